@@ -132,7 +132,7 @@ function(ff_test_folder folder timeout_s)
     set(labels ${folder})
     file(STRINGS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/${name}.c threads REGEX "pthread_create\\(|background_stop\\(")
     # Not where the thread is a false server or client, nor where children have threads: ThreadSanitizer lets nobody fork those.
-    if(threads AND NOT name MATCHES "^(engines|test_(fork|postgres_faults|postgres_setups|redo|slow_clients|transfer|valkey_cluster|valkey_setups))$")
+    if(threads AND NOT name MATCHES "^(engines|test_(fork|postgres_faults|postgres_setups|redo|servers|slow_clients|transfer|valkey_cluster|valkey_setups))$")
       list(APPEND labels threads)
       add_dependencies(threads ${name})
     endif()

@@ -3,7 +3,7 @@
  *
  * fsync is off in PostgreSQL: tests kill processes, never the machine, and what a process wrote survives it.
  */
-#define _GNU_SOURCE /* nftw */
+#define _GNU_SOURCE /* nftw, _Fork */
 #include "test/lib/servers.h"
 
 #include "base/base.h"
@@ -22,6 +22,7 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -87,16 +88,25 @@ static const struct passwd *runner(enum server_kind kind) {
   return user ? user : getpwnam("nobody");
 }
 
-/* In the child. SIGQUIT is PostgreSQL's immediate shutdown and takes its own children along. */
-static void become(const struct server *s, char *const argv[], pid_t parent, bool tied) {
-  char log[600];
-  const struct passwd *user = runner(s->kind);
-  snprintf(log, sizeof log, "%s/log", s->directory);
+/* AddressSanitizer's allocator can deadlock in the child of a threaded process, and the engine's fork handlers
+ * allocate. _Fork runs no handlers. */
+static pid_t fork_for_exec(void) {
+#ifdef __SANITIZE_ADDRESS__
+  return _Fork();
+#else
+  return fork();
+#endif
+}
+
+/* In the child, which must not allocate or take a lock. The C library's setuid and setgid take one.
+ * SIGQUIT is PostgreSQL's immediate shutdown and takes its own children along. */
+static void become(const struct server *s, const struct passwd *user, const char *log,
+                   char *const argv[], pid_t parent, bool tied) {
   int fd = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666);
   if (fd < 0 || flock(fd, LOCK_SH) || dup2(fd, 1) < 0 || dup2(fd, 2) < 0) _exit(126);
   int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
   if (nothing < 0 || dup2(nothing, 0) < 0) _exit(126);
-  if (user && (setgid(user->pw_gid) || setuid(user->pw_uid))) _exit(126);
+  if (user && (syscall(SYS_setgid, user->pw_gid) || syscall(SYS_setuid, user->pw_uid))) _exit(126);
   if (chdir(s->directory)) _exit(126);
   signal(SIGQUIT, SIG_DFL); /* a shell makes what it runs in the background ignore it, and PgBouncer then lives on */
   if (tied) {
@@ -108,9 +118,12 @@ static void become(const struct server *s, char *const argv[], pid_t parent, boo
 }
 
 static pid_t spawn(const struct server *s, char *const argv[], bool tied) {
+  char log[600];
+  const struct passwd *user = runner(s->kind);
+  snprintf(log, sizeof log, "%s/log", s->directory);
   pid_t parent = getpid();
-  pid_t pid = fork();
-  if (pid == 0) become(s, argv, parent, tied);
+  pid_t pid = fork_for_exec();
+  if (pid == 0) become(s, user, log, argv, parent, tied);
   return pid;
 }
 

@@ -6,9 +6,11 @@
 #include "base/base.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -118,6 +120,36 @@ static void a_server_ends_with_the_process_that_started_it(void **state) {
   }
 }
 
+static atomic_bool is_allocating;
+
+static void allocate_once(void) {
+  void *volatile blocks[1000]; /* more than a thread's cache holds, so that the allocator takes its locks */
+  for (size_t i = 0; i < ARRAY_LEN(blocks); i++) blocks[i] = malloc(64);
+  for (size_t i = 0; i < ARRAY_LEN(blocks); i++) free(blocks[i]);
+}
+
+static void *allocate_until_stopped(void *user) {
+  while (is_allocating) allocate_once();
+  return user;
+}
+
+/* The fork handler imitates that of an open SQLite store. It cannot be removed, so this test runs last. */
+static void a_server_starts_while_other_threads_allocate(void **state) {
+  (void)state;
+  pthread_t threads[4];
+  assert_int_equal(pthread_atfork(NULL, NULL, allocate_once), 0);
+  is_allocating = true;
+  for (size_t i = 0; i < ARRAY_LEN(threads); i++)
+    assert_int_equal(pthread_create(&threads[i], NULL, allocate_until_stopped, NULL), 0);
+  for (int i = 0; i < 10; i++) {
+    struct server s;
+    start(&s, SERVER_REDIS);
+    server_stop(&s);
+  }
+  is_allocating = false;
+  for (size_t i = 0; i < ARRAY_LEN(threads); i++) pthread_join(threads[i], NULL);
+}
+
 static void a_missing_server_fails_in_ci_only(void **state) {
   (void)state;
   const char *ci = getenv("CI");
@@ -138,6 +170,7 @@ int main(void) {
       cmocka_unit_test(redis_answers_and_survives_sigkill),
       cmocka_unit_test(a_cluster_has_three_masters_and_serves_all_slots),
       cmocka_unit_test(a_server_ends_with_the_process_that_started_it),
+      cmocka_unit_test(a_server_starts_while_other_threads_allocate),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
