@@ -100,7 +100,8 @@ class Audit:
             if status == "running":
                 yield Violation("still running", name)
         for node, parents in self._nodes:
-            if not all(map(self._may_repeat_cleanup, self._calls[f"undo {node['id']}"][1:])):
+            repeats = self._calls[f"undo {node['id']}"][1:]
+            if not all(map(self._may_repeat_cleanup, repeats)) and not self._is_cut_off(parents):
                 yield Violation("compensated twice", node["id"])
             if node["op"] == "effect" and self._calls[node["id"]] and not self._is_cut_off(parents):
                 yield from self._check_effect(node, parents)
