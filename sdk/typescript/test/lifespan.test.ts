@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { setTimeout } from "node:timers/promises";
 import { App } from "flowfabric";
 import { until } from "./helpers.js";
 import { Project } from "./project.js";
@@ -15,6 +14,7 @@ async function startBusyServer(context: TestContext) {
     process.once("SIGTERM", () => (note("listener"), process.exit(7)));
     await app.lifespan().start();
     await app.lifespan({ grace: "1h" }).start();
+    process.on("newListener", (name) => name === "SIGTERM" && setImmediate(() => console.log("attached again")));
     console.log("ready");`,
   );
   const server = project.node("tasks.mjs");
@@ -27,7 +27,7 @@ async function startBusyServer(context: TestContext) {
 test("the framework's signal listener waits for the running steps", async (context) => {
   const { project, server, run } = await startBusyServer(context);
   server.child.kill("SIGTERM");
-  await setTimeout(700); // the listener is attached again by then, and must still not be called
+  await server.prints("attached again"); // the listener must still not be called
   project.write("go");
   assert.deepEqual(await server.exited, [7, null]);
   assert.deepEqual(project.notes(), ["started", "finished", "listener"]);
@@ -36,7 +36,9 @@ test("the framework's signal listener waits for the running steps", async (conte
 
 test("a second signal reaches the framework's listener during a step", async (context) => {
   const { project, server } = await startBusyServer(context);
-  await until(() => !server.child.kill("SIGTERM"));
+  server.child.kill("SIGTERM");
+  await server.prints("attached again");
+  server.child.kill("SIGTERM"); // a third signal could find no listener, and end the process by default
   assert.deepEqual(await server.exited, [7, null]);
   assert.deepEqual(project.notes(), ["started", "listener"]);
 });
