@@ -155,14 +155,14 @@ static void copy_message(void *result, void *arena) {
   }
 }
 
-/* Runs a step on `member`, and makes its result the exchange's message. Every step is a write, so with `wait=1` no
- * message leaves a member before its replica has the commit. */
+/* Runs a step on `member`, and makes its result the exchange's message. With `wait=1`, no report or reply leaves a
+ * member before its replica has the commit. Only home can reply without writing, so only it needs an extra wait. */
 static enum ff_rc attempt_step(struct permit_exchange *x, struct shard *member, enum op_id op,
                                const void *args, struct ff_error *error) {
   struct permit_message result = {0};
   struct call call = {
       .op = OP_run_scanner, .out = &result, .copy_texts = copy_message, .user = &x->arena};
-  call.acknowledges = true; /* a step that changes nothing may report an unreplicated commit */
+  call.acknowledges = op == OP_lend_permits;
   arena_init(&call.arena);
   call_reserve(&call, 1);
   const struct request *request = call_request(member->engine, &call, op, args);
