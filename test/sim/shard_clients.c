@@ -10,7 +10,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum worker_stage { WORKER_CLAIM, WORKER_CHARGE, WORKER_ACQUIRE, WORKER_FINISH };
+enum worker_stage { WORKER_CLAIM, WORKER_CHARGE, WORKER_ACQUIRE, WORKER_FINISH, WORKER_SUSPEND };
 enum admin_stage {
   ADMIN_LOWER_LIMIT,
   ADMIN_PUBLISH,
@@ -34,8 +34,10 @@ static void handle_commands_reply(struct client *c, const struct ff_apply_comman
     return;
   }
   c->resume_at = w->now + 1 + world_draw(w, 500);
+  if (c->stage == WORKER_SUSPEND) c->stage = WORKER_CLAIM;
   if (c->stage != WORKER_ACQUIRE) return;
   if (r->results.items[0].acquired) c->stage = WORKER_FINISH;
+  else if (world_draw(w, 2)) c->stage = WORKER_SUSPEND;
   if (r->results.items[0].lease_lost) c->stage = WORKER_CLAIM;
 }
 
@@ -183,11 +185,13 @@ static struct prepared_call next_admin_call(struct world *w, struct client *c) {
   }
 }
 
-static struct prepared_call acquire_step(struct world *w, const struct client *c) {
+static struct prepared_call acquire_or_suspend(struct world *w, const struct client *c) {
   static const struct ff_str limit = {"step", 4};
   struct prepared_call call = prepare(w, OP_apply_commands, "{}");
   struct ff_command command = {
       .type = FF_command_type_acquire, .handle = c->handle, .name = limit, .limits = {&limit, 1}};
+  if (c->stage == WORKER_SUSPEND)
+    command = (struct ff_command){.type = FF_command_type_suspend, .handle = c->handle};
   ((struct ff_apply_commands_args *)call.args)->commands =
       (struct ff_commands){arena_copy(&w->arena, &command, sizeof command), 1};
   return call;
@@ -197,7 +201,7 @@ static struct prepared_call next_worker_call(struct world *w, struct client *c) 
   struct prepared_call call;
   if (c->stage == WORKER_CHARGE && (c->run < 0 || !(w->features & FEATURE_BUDGET))) c->stage++;
   if (c->stage == WORKER_ACQUIRE && (c->run % 2 || !(w->features & FEATURE_STEPS))) c->stage++;
-  if (c->stage == WORKER_ACQUIRE) return acquire_step(w, c);
+  if (c->stage == WORKER_ACQUIRE || c->stage == WORKER_SUSPEND) return acquire_or_suspend(w, c);
   if (c->stage == WORKER_CLAIM)
     return prepare(w, OP_apply_commands,
                    "{'lane_ids':['%s'],'kinds':['greet'],'max':1,'worker_id':'w',"

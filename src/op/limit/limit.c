@@ -169,7 +169,7 @@ enum ff_rc limit_count(struct tx *tx, struct ff_str name, struct limit_change c)
   INVARIANT(c.running <= 0 || !bounds || !is_full(bounds->max_running, l->running - 1));
   INVARIANT(c.open <= 0 || !bounds || !is_full(bounds->max_open, l->open - 1));
 #endif
-  if (config_is_shard(tx_config(tx))) holding_count(tx, l, bounds, c);
+  if (config_is_shard(tx_config(tx))) TRY(holding_count(tx, l, bounds, c));
   else if (c.starts && bounds && bounds->per.len)
     l->starts = windows_add(bounds->per, l->starts, tx_now(tx), tx_arena(tx));
   if (l->closes && (c.running < 0 || c.open < 0)) TRY(limit_opens(tx, l));

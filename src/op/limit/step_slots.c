@@ -4,11 +4,13 @@
 #include "op/limit/step_slots.h"
 
 #include "op/limit/limit.h"
+#include "op/limit/queue.h"
 #include "op/step/open_steps.h"
 #include "op/permit/holding.h"
 
 enum {
   INVITATION_MS = 10000, /* how long capacity is reserved for a step whose worker may never come */
+  OVERBOOK_AFTER_MS = 1000,
   INVITATIONS_PER_COMMIT = 256,
   LINE_EXPECTED = 16,
   ANCESTORS_MAX = 16 /* as for the slots that child runs share */
@@ -238,22 +240,36 @@ static void expire_invitation(struct tx *tx, const struct step *invited) {
 
 struct invitations {
   struct named_limit *limit;
-  uint32_t ahead; /* steps with reserved capacity */
+  uint32_t ahead;   /* steps with reserved capacity */
+  uint32_t delayed; /* those among them whose slot is offered to another step too */
   uint32_t written;
-  bool full;
+  int64_t next_delayed_at;
+  bool full, overbooks;
 };
+
+/* On a shard, a woken run can wait for seconds for a permit of its own limits. Its step's slot would be idle
+ * meanwhile, so the next step is invited too, and the first to arrive takes the slot. */
+static void count_if_delayed(struct tx *tx, struct invitations *v, const struct execution *x,
+                             int64_t invited_at) {
+  if (!v->overbooks || !x || execution_runs(x) || !place_limits(x->place, tx_arena(tx)).count)
+    return;
+  int64_t delayed_at = invited_at + OVERBOOK_AFTER_MS;
+  if (delayed_at <= tx_now(tx)) v->delayed++;
+  else if (!v->next_delayed_at || delayed_at < v->next_delayed_at) v->next_delayed_at = delayed_at;
+}
 
 static enum ff_rc consider(struct tx *tx, struct invitations *v, const struct step *s) {
   struct execution key = {.partition = s->partition, .id = s->execution_id};
   const struct execution *x = NULL;
   int64_t now = tx_now(tx), free_at;
+  enum ff_rc loaded = FF_OK;
   if (s->invited_at && now - s->invited_at >= INVITATION_MS) {
     expire_invitation(tx, s);
     v->written++;
     return FF_OK;
   }
+  if (!s->invited_at || v->overbooks) loaded = tx_get_execution(tx, &key, &x);
   if (!s->invited_at) {
-    enum ff_rc loaded = tx_get_execution(tx, &key, &x);
     if (loaded == FF_UNREADABLE || (loaded == FF_OK && !x)) return FF_OK;
     struct ff_str name = v->limit->name;
     bool has_open_slot =
@@ -261,17 +277,22 @@ static enum ff_rc consider(struct tx *tx, struct invitations *v, const struct st
     if (x) loaded = find_open_slot(tx, x, name, &has_open_slot);
     if (loaded != FF_OK) x = NULL;
     struct limit_want want = attempt_wants(x && run_holds(x, name), has_open_slot, v->ahead);
+    want.running = want.open = v->ahead - v->delayed; /* a start can't be used twice */
     TRY(limit_ask(tx, name, &want, &free_at));
     if (free_at) TRY(holding_request(tx, v->limit, &want));
     v->full = free_at != 0;
     if (free_at && free_at != INT64_MAX) limit_due_by(v->limit, free_at);
+    if (free_at && v->next_delayed_at) limit_due_by(v->limit, v->next_delayed_at);
     if (free_at) return loaded;
     v->written++;
     if (x) invite(tx, x, s);
   }
   v->ahead++;
-  limit_due_by(v->limit, (s->invited_at ? s->invited_at : now) + INVITATION_MS);
-  return s->invited_at || x ? FF_OK : FF_MISS;
+  int64_t invited_at = s->invited_at ? s->invited_at : now;
+  count_if_delayed(tx, v, x, invited_at);
+  limit_due_by(v->limit, invited_at + INVITATION_MS);
+  if (s->invited_at) return loaded == FF_UNREADABLE ? FF_OK : loaded;
+  return x ? FF_OK : FF_MISS;
 }
 
 enum ff_rc step_slots_invite(struct tx *tx, struct named_limit *l) {
@@ -279,6 +300,7 @@ enum ff_rc step_slots_invite(struct tx *tx, struct named_limit *l) {
   struct tx_scan line;
   enum ff_rc worst = FF_OK;
   TRY(open_line(tx, l->name, &line));
+  TRY(holding_may_overbook(tx, l, &v.overbooks));
   while (!v.full && v.written < INVITATIONS_PER_COMMIT) {
     const void *record = NULL;
     TRY(tx_scan_next(&line, &record));
@@ -292,18 +314,19 @@ enum ff_rc step_slots_invite(struct tx *tx, struct named_limit *l) {
   return worst;
 }
 
-enum ff_rc step_slots_invited_until(struct tx *tx, const struct named_limit *l, int64_t *until) {
+enum ff_rc step_slots_find_invited(struct tx *tx, const struct named_limit *l,
+                                   struct invited_steps *invited) {
   struct tx_scan line;
-  *until = 0;
+  *invited = (struct invited_steps){0};
   if (!l->steps_wait) return FF_OK;
   TRY(open_line(tx, l->name, &line));
-  for (int count = 0; count < LINE_EXPECTED && !*until; count++) {
+  for (int count = 0; count < LINE_EXPECTED; count++) {
     const void *record = NULL;
     TRY(tx_scan_next(&line, &record));
     const struct step *s = record;
     if (!s) break;
-    if (s->invited_at && tx_now(tx) - s->invited_at < INVITATION_MS)
-      *until = s->invited_at + INVITATION_MS;
+    if (!s->invited_at || tx_now(tx) - s->invited_at >= INVITATION_MS) continue;
+    if (!invited->count++) invited->until = s->invited_at + INVITATION_MS;
   }
   return FF_OK;
 }

@@ -6,7 +6,8 @@
  *
  * A step that finds no capacity joins the limit's line, the index step_throttled. When there is capacity, settle_limit
  * invites as many steps from the front as fit. An invited step is ready, and the capacity stays reserved for it until
- * it acquires or the invitation expires. Later steps cannot overtake it.
+ * it acquires or the invitation expires. Later steps cannot overtake it, except on a shard if its run has to wait
+ * for another limit.
  */
 #ifndef OP_LIMIT_STEP_SLOTS_H
 #define OP_LIMIT_STEP_SLOTS_H
@@ -25,8 +26,13 @@ enum ff_rc step_slots_leave_line(struct tx *, struct step *) MUST_USE;
 enum ff_rc step_slots_follow(struct tx *, const struct execution *before,
                              struct execution *after) MUST_USE;
 enum ff_rc step_slots_invite(struct tx *, struct named_limit *staged) MUST_USE;
-/* When the first invitation at the front of the line expires; 0 if no step there has a valid one. */
-enum ff_rc step_slots_invited_until(struct tx *, const struct named_limit *,
-                                    int64_t *until) MUST_USE;
+
+/* The steps at the front of the line that have a valid invitation. */
+struct invited_steps {
+  int64_t count;
+  int64_t until; /* when the first step's invitation expires; 0 if there is none */
+};
+enum ff_rc step_slots_find_invited(struct tx *, const struct named_limit *,
+                                   struct invited_steps *) MUST_USE;
 
 #endif

@@ -15,7 +15,7 @@ enum {
   RESERVE_MAX_MS = 300000 /* the same for the slowest workers, or if no other shard wants it */
 };
 
-enum { TURN_MS = 250, TURN_REUSES = 16 };
+enum { TURN_MS = 250, TURN_REUSES = 16, OVERBOOK_MS = 5000 };
 
 static void set_earlier(int64_t *time, int64_t at) {
   if (!*time || at < *time) *time = at;
@@ -218,21 +218,43 @@ static bool continues_turn(const struct tx *tx, struct holding *h, const struct 
   return h->sharers != PERMIT_SHARERS_OVERDRAWN;
 }
 
-/* A slot above the shard's share leaves in the commit that releases it, so that no local claim can take it first. */
-static void return_excess(const struct tx *tx, struct holding *h, const struct named_limit *l,
-                          const struct named_limit *bounds, struct limit_change c) {
+static bool exceeds_share(const struct holding *h, const struct named_limit *bounds,
+                          enum permit_kind kind) {
+  return h->sharers && h->held[kind] && h->held[kind] > permit_capacity(bounds, kind) / h->sharers;
+}
+
+/* Each invitation keeps a slot in the shard, so above its share a shard can overbook only just after a grant. */
+enum ff_rc holding_may_overbook(struct tx *tx, const struct named_limit *l, bool *may) {
+  const struct named_limit *own = NULL, *bounds = NULL;
+  *may = false;
+  if (!config_is_shard(tx_config(tx))) return FF_OK;
+  TRY(limit_find(tx, l->name, &own, &bounds));
+  struct holding h = holding_of(l, bounds);
+  if (!bounds || h.sharers == PERMIT_SHARERS_OVERDRAWN) return FF_OK;
+  *may = tx_now(tx) < h.turn_until + OVERBOOK_MS ||
+         !(exceeds_share(&h, bounds, PERMIT_RUNNING) || exceeds_share(&h, bounds, PERMIT_OPEN));
+  return FF_OK;
+}
+
+/* A slot above the shard's share leaves in the commit that releases it, so that no local claim can take it first.
+ * It stays only if an invited step would otherwise find no slot. */
+static enum ff_rc return_excess(struct tx *tx, struct holding *h, const struct named_limit *l,
+                                const struct named_limit *bounds, struct limit_change c) {
   const int changes[] = {c.running, c.open};
   for (enum permit_kind kind = 0; kind < PERMIT_START; kind++) {
-    int64_t share = permit_capacity(bounds, kind) / h->sharers;
-    if (changes[kind] >= 0 || h->held[kind] <= share || h->held[kind] <= in_use(l, kind)) continue;
+    struct invited_steps invited = {0};
+    if (changes[kind] >= 0 || !exceeds_share(h, bounds, kind)) continue;
+    if (h->sharers != PERMIT_SHARERS_OVERDRAWN) TRY(step_slots_find_invited(tx, l, &invited));
+    if (h->held[kind] <= in_use(l, kind) + invited.count) continue;
     h->held[kind]--;
     set_earlier(&h->report_at, tx_now(tx));
   }
+  return FF_OK;
 }
 
-void holding_count(struct tx *tx, struct named_limit *l, const struct named_limit *bounds,
-                   struct limit_change c) {
-  if (!bounds && !l->permits.len) return;
+enum ff_rc holding_count(struct tx *tx, struct named_limit *l, const struct named_limit *bounds,
+                         struct limit_change c) {
+  if (!bounds && !l->permits.len) return FF_OK;
   struct holding h = holding_of(l, bounds);
   if (c.running > 0 || c.starts) note_use(tx, &h, l);
   if (c.running > 0 && c.lane_id.len && lane_turns_note_start(&h.lanes, c.lane_id, tx_now(tx)))
@@ -243,9 +265,10 @@ void holding_count(struct tx *tx, struct named_limit *l, const struct named_limi
     set_earlier(&h.report_at, tx_now(tx) + (h.held[PERMIT_START] ? BATCH_MS : 0));
   }
   if (h.sharers && (c.running < 0 || c.open < 0) && !continues_turn(tx, &h, l))
-    return_excess(tx, &h, l, bounds, c);
+    TRY(return_excess(tx, &h, l, bounds, c));
   if (has_spares(&h, l)) schedule_return(tx, &h);
   store(tx, l, &h);
+  return FF_OK;
 }
 
 static void return_spares(const struct tx *tx, struct holding *h, const struct named_limit *l) {
@@ -260,11 +283,11 @@ static void return_spares(const struct tx *tx, struct holding *h, const struct n
  * another limit for that. The step would otherwise arrive too late, and be throttled again. */
 static enum ff_rc return_spares_if_due(struct tx *tx, struct holding *h,
                                        const struct named_limit *l) {
-  int64_t invited_until = 0;
-  if (has_spares(h, l)) TRY(step_slots_invited_until(tx, l, &invited_until));
-  if (has_come(tx, h->return_at) && invited_until) h->return_at = invited_until;
+  struct invited_steps invited = {0};
+  if (has_spares(h, l)) TRY(step_slots_find_invited(tx, l, &invited));
+  if (has_come(tx, h->return_at) && invited.count) h->return_at = invited.until;
   else if (has_come(tx, h->return_at)) return_spares(tx, h, l);
-  else if (l->steps_wait && !invited_until && has_spares(h, l)) schedule_return(tx, h);
+  else if (l->steps_wait && !invited.count && has_spares(h, l)) schedule_return(tx, h);
   return FF_OK;
 }
 

@@ -54,8 +54,10 @@ enum ff_rc holding_note_blocked(struct tx *, struct ff_str place, struct ff_str 
 enum ff_rc holding_end_turn(struct tx *, struct ff_str name, struct ff_str lane_id) MUST_USE;
 
 /* Call this after the limit's counters have changed. */
-void holding_count(struct tx *, struct named_limit *, const struct named_limit *bounds,
-                   struct limit_change);
+enum ff_rc holding_count(struct tx *, struct named_limit *, const struct named_limit *bounds,
+                         struct limit_change) MUST_USE;
+/* Whether several steps may be invited for one slot. Always false unless the transaction is a shard's. */
+enum ff_rc holding_may_overbook(struct tx *, const struct named_limit *, bool *may) MUST_USE;
 
 /* Makes the spare permits that other shards or lanes wait for due now, because a test clock stands still. */
 enum ff_rc holdings_end_reservations(struct tx *) MUST_USE;

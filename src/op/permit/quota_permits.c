@@ -46,7 +46,7 @@ static enum ff_rc count_slots(struct tx *tx, const struct quota *q) {
   while (l->running != (uint32_t)q->active_concurrency) {
     int change = l->running < (uint32_t)q->active_concurrency ? 1 : -1;
     l->running += (uint32_t)change;
-    holding_count(tx, l, l, (struct limit_change){.running = change});
+    TRY(holding_count(tx, l, l, (struct limit_change){.running = change}));
   }
   limit_drop_if_unused(tx, l);
   return FF_OK;
