@@ -118,6 +118,14 @@ class Customer:
             if not self.workload.wait_out_loss(began):
                 return response
 
+    def read(self, call):
+        """Repeats a read if a cluster's failover may have lost the unacknowledged write that it saw."""
+        while True:
+            began = time.monotonic()
+            response = call()
+            if not self.workload.wait_out_unreplicated_reads(began):
+                return response
+
     def wait_for_result(self, is_idle=False):
         run = self.wait_until_finished(is_idle)
         assert run["status"] == self.expected_status, f"the run is {run['status']}: {run.get('reason')}"
@@ -135,7 +143,7 @@ class Customer:
         deadline = time.monotonic() + self.patience_s
         while True:
             began = time.monotonic()
-            runs = self.request(f"/v1/runs?tag={tag}")["runs"]
+            runs = self.read(lambda: self.request(f"/v1/runs?tag={tag}"))["runs"]
             if is_expected(runs) and not self.workload.wait_out_loss(began):
                 return runs
             assert began < deadline, f"the runs with the tag {tag} are stuck: {runs}"

@@ -86,7 +86,8 @@ def cart(customer):
             break
         shown = customer.read_value("total")
         assert reply["total"] == total, f"expected the total {total}, got {reply}"
-        assert shown == total or customer.workload.wait_out_loss(began), f"expected the value {total}, got {shown}"
+        if shown != total and not customer.workload.wait_out_unreplicated_reads(began):
+            assert customer.workload.wait_out_loss(began), f"expected the value {total}, got {shown}"
         customer.record("outcome", step=f"hold-{number}", token=reply["token"])
     assert customer.wait_for_result() == sum(prices)
 
@@ -147,7 +148,7 @@ def reminder(customer):
     start_at = round(time.time() * 1000) + 2 * CLOCK_ERROR_MS
     expires = start_at + customer.random.choice((1, 20, 50, 200, 2000))
     customer.submit("receipt", {}, start_at=start_at, expires=expires)
-    run = customer.write("start or expiry", customer.wait_until_finished)
+    run = customer.write("start or expiry", lambda: customer.read(customer.wait_until_finished))
     if run["status"] == "timed_out":
         assert "started_at" not in run, f"the run started and also expired: {run}"
         assert run["finished_at"] >= expires - CLOCK_ERROR_MS, f"the run expired before {expires}: {run}"

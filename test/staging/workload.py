@@ -97,6 +97,12 @@ class Workload:
             time.sleep(0.05)
         return since <= self._loss_ended_at
 
+    def wait_out_unreplicated_reads(self, since):
+        """Waits until a cluster has failed over. Returns whether a read after `since` may have seen a lost write."""
+        while self.unreplicated_reads_until == math.inf:
+            time.sleep(0.05)
+        return since <= self.unreplicated_reads_until
+
     def check_all_completed(self):
         """A failover can undo a completion that a client has seen, and children and handlers have no client."""
         self.play_all(Customer.wait_for_result, self.acknowledged)
