@@ -70,6 +70,12 @@ class Proxy:
         cut(self._listener)
         self._listener.close()
 
+    def close_clients(self) -> None:
+        """On Windows, this ends pending reads, so the server's connections close as if the clients had hung up."""
+        for client in list(self.connections):
+            with contextlib.suppress(OSError):
+                socket.close(client.detach())  # close() would wait for the reader
+
     def _accept(self) -> None:
         with contextlib.suppress(OSError):  # the listener was closed
             while True:

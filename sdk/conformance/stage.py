@@ -20,6 +20,7 @@ from world import ON_CLUSTER, SHARDS, start_server
 TASKS = ["sequential", "concurrent"]
 CONNECTIONS = 4
 LEASE_S = 86_400  # longer than all ticks together, so that no lease expires
+LEAKED_AFTER_S = 10  # Wine 8 sometimes leaves a socket of a killed process open
 RECOVERY_MS = 300_000  # covers the delay after repeated crashes; all recoveries together stay below one tick
 
 
@@ -176,7 +177,10 @@ class Stage:
         while self._protected:
             await asyncio.sleep(0.005)
         await self.drivers[-1].kill()
+        leaked_at = time.monotonic() + LEAKED_AFTER_S
         while self.proxy.connections:  # the server may still be handling the driver's last requests
+            if sys.platform == "win32" and time.monotonic() > leaked_at:
+                self.proxy.close_clients()
             await asyncio.sleep(0.005)
         for worker in self.proxy.workers:
             await self.request("worker/leave", {"worker": worker, "crashed": True})
