@@ -20,7 +20,7 @@ static const struct {
     {"corruption", {500, SELF, 0}},
     {"unauthorized", {401, NULL, -1}},
     {"forbidden", {403, NULL, -1}},
-    {"retry_exhausted", {500, SELF, 0}},
+    {"retry_exhausted", {500, SELF, 1}},
     {"rate_limit_exceeded", {429, SELF, 1}},
     {"concurrency_limit_exceeded", {429, SELF, 1}},
     {"execution_not_active", {409, "contention", 0}},

@@ -326,7 +326,7 @@ static void bodies_of_errors(void **state) {
               "\"retryable\":false,\"code\":\"execution_not_active\"}");
   assert_body(FF_CODE_retry_exhausted, "", 500,
               "{\"error\":\"retry_exhausted: RetryExhausted\",\"kind\":\"retry_exhausted\","
-              "\"retryable\":false,\"code\":\"retry_exhausted\"}");
+              "\"retryable\":true,\"code\":\"retry_exhausted\"}");
   assert_body(FF_CODE_lease_expired, "", 409,
               "{\"error\":\"already_satisfied: LeaseExpired\",\"kind\":\"already_satisfied\","
               "\"retryable\":false,\"code\":\"lease_expired\"}");
