@@ -122,6 +122,7 @@ static bool is_known(struct valkey_store *s, struct ff_str mark) {
 static void recall_since(struct valkey_session *c, uint64_t applies) {
   if (c->recall && c->link.alone.known != applies) recall_forget_all(c->recall);
   c->link.alone.known = applies;
+  c->link.alone.is_stale = false;
 }
 
 void valkey_watch_read(struct valkey_session *c, const struct valkey_reply *const *replies,

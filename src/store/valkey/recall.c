@@ -33,7 +33,7 @@ static bool is_watching(struct valkey_session *c, int64_t *now) {
   const struct valkey_link *link = &c->link;
   int64_t server;
   /* An apply by the function counts too, and ends the watch as anybody's would. */
-  if (link->alone.known != link->alone.applies) return false;
+  if (link->alone.known != link->alone.applies || link->alone.is_stale) return false;
   if (!c->recall || (!link->wire && !c->hopes)) return false;
   if (link->demotions != atomic_load(&c->store->demotions)) return false;
   if (!link->alone.watching || link->alone.rests) return false;
@@ -177,6 +177,8 @@ void valkey_recall_applied(struct valkey_session *c, const struct store_group *g
   } else {
     if (c->rows.assumed) pause_assuming(c->store);
     recall_forget_all(c->recall);
+    /* Even an empty cache can answer a fetch of only the time, so a retry would keep the outdated watch. */
+    c->link.alone.is_stale = true;
     c->load_ahead = 0;
   }
 }

@@ -58,6 +58,7 @@ struct valkey_alone {
   uint32_t may_fail;    /* replies in front of the next call's own: a slot that moves refuses absent keys */
   bool opened;          /* something was loaded since the last apply */
   bool watching;        /* the connection watches, since before that */
+  bool is_stale;        /* the cache was dropped, and the watched values haven't been read again */
   uint64_t applies;     /* as watched */
   uint64_t known;       /* how many there were when what is recalled was so */
   uint64_t last_event;  /* likewise */
