@@ -23,6 +23,7 @@ import result_file
 from figures import BLOCKS, RUN_COSTS
 from flowfabric import App, AsyncTask
 from peers import report, servers
+from servers import program
 
 STEPS = ("reserve", "charge", "ship")
 PAYLOAD = "x" * 100
@@ -69,7 +70,7 @@ def counting_relay(url: str) -> Iterator[tuple[str, Callable[[], int]]]:
 
 def postgres_bytes(url: str) -> Usage:
     query = "SELECT pg_current_wal_lsn() - '0/0', pg_database_size(current_database())"
-    command = [servers.postgres_program("psql"), "-XAt", url, "-c", query]
+    command = [program("psql"), "-XAt", url, "-c", query]
     log, stored = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout.split("|")
     return {"log": float(log), "stored": float(stored)}
 

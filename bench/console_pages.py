@@ -19,9 +19,7 @@ import itertools
 import json
 import os
 import pathlib
-import re
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
@@ -29,6 +27,7 @@ from typing import Any
 
 import result_file
 from figures import BLOCKS
+from servers import FfServer, running
 
 LIMIT_MS, REPEATS, DAY_MS = 100, 5, 86_400_000
 OVERVIEW = "overview?failed=false"
@@ -186,25 +185,17 @@ def main() -> int:
     options = parser.parse_args()
     if options.record and options.store:
         parser.error("--record publishes the command line and needs a fresh SQLite store, so omit --store")
+    for name in [name for name in os.environ if name.startswith("FF_API_TOKEN")]:
+        del os.environ[name]
     with tempfile.TemporaryDirectory() as folder:
-        log = pathlib.Path(folder, "server.log")
-        environment = {name: value for name, value in os.environ.items() if not name.startswith("FF_API_TOKEN")}
-        environment["FF_STORE_URL"] = options.store or f"sqlite:{folder}/bench.db"
-        with log.open("wb") as output:
-            server = subprocess.Popen([options.server, "--listen", "127.0.0.1:0"], stderr=output, env=environment)
-        try:
-            while not (listening := re.search(r"listening.*port[\":=]*(\d+)\D", log.read_text())):
-                assert server.poll() is None, log.read_text()
-                time.sleep(0.05)
-            client = Client(int(listening[1]))
+        store_url = options.store or f"sqlite:{folder}/bench.db"
+        with running(FfServer(store_url, pathlib.Path(folder, "server.log"), program=options.server)) as server:
+            client = Client(server.port)
             if not client.call("runs?limit=1")["runs"]:
                 fill(client, options.runs, options.backlog)
             while client.call("search?q=order&limit=1")["behind_ms"]:
                 time.sleep(1)
-            return 0 if measure(client, server.pid, options.record) else 1
-        finally:
-            server.terminate()
-            server.wait()
+            return 0 if measure(client, server.process.pid, options.record) else 1
 
 
 if __name__ == "__main__":

@@ -5,7 +5,6 @@ which that one statement is changed. Each job is also deleted, because deleting 
 """
 
 import os
-import signal
 import time
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
@@ -14,7 +13,8 @@ from pathlib import Path
 from distance.client import Client, Worker
 from pairs import measure_cost
 from peers.report import Row
-from peers.servers import FF_SERVER, free_ports, is_listening, scratch_folder, serving
+from peers.servers import FF_SERVER, scratch_folder
+from servers import FfServer, running
 
 CLIENTS = 4
 VALUE = "x" * 1000
@@ -54,19 +54,19 @@ def measure(is_enabled: bool, runs: int, batch: int) -> float:
 
     The time includes the server's shutdown, which writes the remaining changes from the redo log to the tables.
     """
-    [port], batches = free_ports(1), max(1, runs // CLIENTS // batch)
+    batches = max(1, runs // CLIENTS // batch)
     jobs = CLIENTS * batches * batch
     with scratch_folder() as folder, ProcessPoolExecutor(CLIENTS) as pool:
-        command = [str(copy_server(folder, is_enabled)), f"--listen=127.0.0.1:{port}", "--store-url=sqlite:jobs.db"]
         # By default, the server idles for a second before it stops, which would dilute the cost.
-        with serving(command, folder, lambda: is_listening(port), FF_SHUTDOWN_GRACE_MS="300") as pid:
+        settings, program = {"FF_SHUTDOWN_GRACE_MS": "300"}, copy_server(folder, is_enabled)
+        with running(FfServer("sqlite:jobs.db", folder / "log", settings, program=program, folder=folder)) as server:
             began = time.perf_counter()
-            for client in [pool.submit(run_jobs, port, f"job{n}", batches, batch) for n in range(CLIENTS)]:
+            for client in [pool.submit(run_jobs, server.port, f"job{n}", batches, batch) for n in range(CLIENTS)]:
                 client.result()
-            delete_jobs(port, jobs)
-            os.kill(pid, signal.SIGTERM)
-            _, status = os.waitpid(pid, 0)
-            log = (folder / "servers.log").read_text()[-2000:]
+            delete_jobs(server.port, jobs)
+            server.process.terminate()
+            status = server.process.wait()  # with a timeout, it would poll
+            log = server.output()[-2000:]
             if status or "stopped" not in log:
                 raise RuntimeError(f"the server did not finish its shutdown:\n{log}")
             return jobs / (time.perf_counter() - began)

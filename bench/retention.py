@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from urllib.parse import urlsplit
 
 import result_file
-from distance.client import Worker, is_ready
+from distance.client import Worker
 from figures import BLOCKS
 from peers import report, servers
 
@@ -58,9 +58,6 @@ def deploy(retention_ms: int) -> Iterator[Deployment]:
         servers.flowfabric_server(folder, database.url, **settings) as server,
     ):
         port = urlsplit(server.url).port or 0
-        deadline = time.monotonic() + servers.START_TIMEOUT_S
-        while not is_ready(port) and time.monotonic() < deadline:
-            time.sleep(0.05)
         yield Deployment(database.url, Worker(port), retention_ms)
 
 

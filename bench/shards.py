@@ -7,9 +7,7 @@ flight, because it stands for three times the load. The two stores take turns, e
 import argparse
 import asyncio
 import contextlib
-import functools
 import statistics
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -17,7 +15,7 @@ import result_file
 from figures import BLOCKS
 from footprint import stored_bytes, working
 from peers import report, servers
-from valkey_cluster import HOST, Node, assign_slots
+from servers import ClusterNode, form_cluster
 
 PRIMARIES = 3
 IN_FLIGHT = 96
@@ -25,28 +23,18 @@ MEASURES = ("Memory, bytes", "Log, bytes", "Commands", "CPU, µs")
 
 
 @contextlib.contextmanager
-def cluster(folder: Path) -> Iterator[list[Node]]:
-    ports = servers.free_ports(2 * PRIMARIES)
-    nodes = list(map(Node, ports[:PRIMARIES], ports[PRIMARIES:]))
+def cluster(folder: Path) -> Iterator[list[ClusterNode]]:
+    nodes = [ClusterNode(folder, "--auto-aof-rewrite-percentage", "0", name=servers.VALKEY) for _ in range(PRIMARIES)]
     with contextlib.ExitStack() as running:
         for node in nodes:
-            (own := folder / str(node.port)).mkdir()
-            command = [servers.valkey_program(), *node.options, "--auto-aof-rewrite-percentage", "0"]
-            running.enter_context(servers.serving(command, own, functools.partial(servers.is_listening, node.port)))
-        assign_slots(nodes)
-        for node in nodes[1:]:
-            node.meet(nodes[0])
-        deadline = time.monotonic() + servers.START_TIMEOUT_S
-        while not all(node.is_serving() for node in nodes):
-            if time.monotonic() > deadline:
-                raise RuntimeError("the nodes did not form a cluster")
-            time.sleep(0.1)
+            running.enter_context(servers.disposable(node))
+        form_cluster(nodes)
         yield nodes
 
 
-def read_totals(node: Node, folder: Path) -> dict[str, float]:
+def read_totals(node: ClusterNode, folder: Path) -> dict[str, float]:
     info = node.read_info()
-    memory = stored_bytes("Valkey", f"valkey://{HOST}:{node.port}", folder)
+    memory = stored_bytes("Valkey", node.url, folder)
     cpu_us = (float(info["used_cpu_user"]) + float(info["used_cpu_sys"])) * 1e6
     totals = memory, int(info["aof_current_size"]), int(info["total_commands_processed"]), cpu_us
     return dict(zip(MEASURES, totals, strict=True))
@@ -55,7 +43,7 @@ def read_totals(node: Node, folder: Path) -> dict[str, float]:
 async def measure(shards: int, runs: int) -> dict[str, float]:
     """Returns each cost of a run on the primary where that cost is highest."""
     with servers.scratch_folder() as folder, cluster(folder) as nodes:
-        url = f"valkey://{HOST}:{nodes[0].port}" + (f"?shards={shards}" if shards > 1 else "")
+        url = nodes[0].url + (f"?shards={shards}" if shards > 1 else "")
         totals = []
         for count in IN_FLIGHT, runs:  # the first pass creates the store
             with working(folder, url, "typical", shards * IN_FLIGHT) as workload:

@@ -33,6 +33,7 @@ add_dependencies(threads modules)
 set(environment
   "SOURCE_DIR=${CMAKE_SOURCE_DIR}"
   "FF_MODULE_DIR=${CMAKE_BINARY_DIR}"
+  "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}"
   "ASAN_OPTIONS=detect_leaks=1:strict_string_checks=1:detect_stack_use_after_return=1:quarantine_size_mb=32"
   "PYTEST_ADDOPTS=-rfEs"
   "UBSAN_OPTIONS=print_stacktrace=1"
@@ -358,7 +359,7 @@ if(TARGET ff)
   function(boundary_test name script)
     ff_test(boundaries/${name} "e2e;long" 900 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/boundaries/${script} ${ARGN})
     set_property(TEST boundaries/${name} APPEND PROPERTY ENVIRONMENT "FF_C_CLIENT=$<TARGET_FILE:c_client>"
-      "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python:${CMAKE_CURRENT_SOURCE_DIR}/e2e" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>")
+      "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python:${CMAKE_CURRENT_SOURCE_DIR}" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>")
   endfunction()
   foreach(client py py_async py_file py_async_file shell c c_file runs ops)
     boundary_test(${client} run.py ${client})
@@ -565,7 +566,7 @@ if(TARGET ff)
   ff_test(console/built e2e 1200 sh ${CMAKE_CURRENT_SOURCE_DIR}/console/built.sh)
   ff_test(console/pages e2e 2400 sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh)
   ff_test(cluster/console e2e 2400
-    python3 -B ${CMAKE_SOURCE_DIR}/sdk/conformance/cluster.py sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh)
+    ${CMAKE_CURRENT_SOURCE_DIR}/servers/serve TEST_STORE_URL=cluster -- sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh)
   set_property(TEST console/built console/pages cluster/console APPEND PROPERTY ENVIRONMENT
     "CONSOLE_BUILD=${CMAKE_BINARY_DIR}/console")
 endif()
@@ -577,7 +578,7 @@ if(TARGET ff)
   ff_test(crash/streams "e2e;long" 1200 python3 -m pytest -q -p no:cacheprovider
     ${CMAKE_CURRENT_SOURCE_DIR}/examples/test_stream_kills.py)
   set_property(TEST examples/document_service examples/chat crash/streams APPEND PROPERTY ENVIRONMENT
-    "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python" "PYTHONDONTWRITEBYTECODE=1" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>"
+    "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python:${CMAKE_CURRENT_SOURCE_DIR}" "PYTHONDONTWRITEBYTECODE=1" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>"
     "CONSOLE_BUILD=${CMAKE_BINARY_DIR}/console")
   set_tests_properties(examples/document_service examples/chat sdk/python_libraries PROPERTIES # one virtualenv
     WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/sdk/python_libraries RESOURCE_LOCK python_libraries)

@@ -17,12 +17,12 @@ from typing import Any
 
 from peers import servers
 
-from .client import Client, RequestFailed, Worker, is_ready
+from .client import Client, RequestFailed, Worker
 from .proxy import Proxy
 
 Figures = dict[str, Any]
 URLS = {
-    "postgres": "postgres://bench@127.0.0.1:{port}/postgres?sslmode=disable&gssencmode=disable&schema={name}",
+    "postgres": "postgres://app@127.0.0.1:{port}/postgres?sslmode=disable&gssencmode=disable&schema={name}",
     "valkey": "valkey://127.0.0.1:{port}?prefix={name}",
 }
 ENGINE_COUNTS = (1, 4, 12)
@@ -63,12 +63,8 @@ class Setup:
     def engines(self, count: int) -> Iterator[tuple[Proxy, list[int]]]:
         """Yields the proxy of a new store and the ports of its servers."""
         with self.new_store() as (proxy, url), contextlib.ExitStack() as running:
-            ports: list[int] = []
-            for _ in range(count):
-                ports += servers.free_ports(1)
-                command = [str(servers.FF_SERVER), "--listen", f"127.0.0.1:{ports[-1]}", "--store-url", url]
-                running.enter_context(servers.serving(command, self.folder, functools.partial(is_ready, ports[-1])))
-            yield proxy, ports
+            started = [running.enter_context(servers.flowfabric_server(self.folder, url)) for _ in range(count)]
+            yield proxy, [int(server.url.rpartition(":")[2]) for server in started]
 
 
 def time_calls(worker: Worker, proxy: Proxy, delay_ms: float) -> dict[str, float]:
@@ -143,7 +139,7 @@ def sample_load(setup: Setup, seconds: float) -> Figures:
     figures, (idle_before, total_before) = {}, read_cpu_ticks()
     if setup.store == "postgres":
         sample = f"SELECT count(*) FROM pg_locks WHERE NOT granted; SELECT pg_sleep({seconds / LOCK_SAMPLES:f});"
-        counts = servers.sql(f"postgres://bench@127.0.0.1:{setup.port}/postgres", sample * LOCK_SAMPLES)
+        counts = servers.sql(f"postgres://app@127.0.0.1:{setup.port}/postgres", sample * LOCK_SAMPLES)
         figures["lock_waiters"] = round(statistics.fmean(map(int, counts.split())), 2)
     else:
         time.sleep(seconds)

@@ -9,10 +9,12 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
 
+from servers import find_program
+
 from .engines import Engine
 from .install import pinned_version
 from .measure import Figures
-from .servers import postgres_program, valkey_program
+from .servers import VALKEY
 
 Results = dict[Engine, list[Figures]]
 Row = dict[str, Any]
@@ -75,7 +77,7 @@ def describe_machine() -> str:
     memory_gib = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
     return (
         f"{os.cpu_count()} cores of {model}, {memory_gib:.0f} GiB of memory, "
-        f"PostgreSQL {version(postgres_program('postgres'))}, {Path(valkey_program()).name} {version(valkey_program())}"
+        f"PostgreSQL {version(find_program('postgres') or 'postgres')}, {VALKEY} {version(VALKEY)}"
     )
 
 

@@ -1,25 +1,23 @@
-"""Private servers on free loopback ports. Each syncs its log before it acknowledges a write."""
+"""The benchmarks' settings for each server. Each syncs its log before it acknowledges a write."""
 
 import contextlib
 import os
-import shutil
 import signal
-import socket
 import subprocess
 import tempfile
-import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlsplit
 
 from distance.proxy import Proxy
+from servers import Daemon, FfServer, Postgres, Valkey, find_program, free_port, is_listening, program, running
 
 ROOT = Path(__file__).resolve().parents[2]
 INSTALLED = ROOT / "build/peers"
 FF = Path(os.environ.get("FF") or ROOT / "build/release/ff").resolve()
 FF_SERVER = FF.with_name("ff-server")
-START_TIMEOUT_S = 120
+VALKEY = "valkey-server" if find_program("valkey-server") else "redis-server"
 
 
 @dataclass(frozen=True)
@@ -51,66 +49,36 @@ def cpu_seconds(*pids: int) -> float:
     return total
 
 
-def free_ports(count: int) -> list[int]:
-    with contextlib.ExitStack() as taken:
-        return [taken.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
-
-
-def is_listening(port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
 @contextlib.contextmanager
-def serving(command: list[str], folder: Path, is_up: Callable[[], bool], **environment: str) -> Iterator[int]:
-    log_path = folder / "servers.log"
-    with log_path.open("ab") as log:
-        server = subprocess.Popen(command, cwd=folder, stdout=log, stderr=log, env=os.environ | environment)
-    try:
-        deadline = time.monotonic() + START_TIMEOUT_S
-        while not is_up():
-            if server.poll() is not None or time.monotonic() > deadline:
-                raise RuntimeError(f"{command[0]} did not start:\n{log_path.read_text()[-2000:]}")
-            time.sleep(0.02)
-        yield server.pid
-    finally:
-        server.send_signal(signal.SIGQUIT if "-D" in command else signal.SIGKILL)  # PostgreSQL stops its children
-        server.wait()
+def disposable(daemon: Daemon) -> Iterator[int]:
+    """Runs a server without a clean shutdown, and yields its process ID."""
+    daemon.stop_signal = signal.SIGQUIT if isinstance(daemon, Postgres) else signal.SIGKILL  # also ends the backends
+    with running(daemon):
+        yield daemon.process.pid
 
 
-def valkey_program() -> str:
-    return shutil.which("valkey-server") or "redis-server"
-
-
-def postgres_program(name: str) -> str:
-    versions = sorted(Path("/usr/lib/postgresql").glob("*/bin"), key=lambda folder: float(folder.parent.name))
-    return str(versions[-1] / name) if versions else name
+def serving(
+    command: list[str], folder: Path, is_up: Callable[[], bool], **environment: str
+) -> contextlib.AbstractContextManager[int]:
+    daemon = Daemon(command, folder, folder / "servers.log", is_up)
+    daemon.environment = environment
+    return disposable(daemon)
 
 
 @contextlib.contextmanager
 def valkey(folder: Path) -> Iterator[Store]:
-    [port] = free_ports(1)
-    command = [valkey_program(), "--bind", "127.0.0.1", "--port", str(port), "--save", ""]
-    command += ["--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0"]
-    with serving(command, folder, lambda: is_listening(port)) as pid:
-        yield Store(f"redis://127.0.0.1:{port}", [pid])
+    server = Valkey(folder, "--save", "", "--auto-aof-rewrite-percentage", "0", name=VALKEY)
+    with disposable(server) as pid:
+        yield Store(f"redis://127.0.0.1:{server.port}", [pid])
 
 
 @contextlib.contextmanager
 def postgres(folder: Path) -> Iterator[Store]:
-    [port] = free_ports(1)
-    as_user: list[str] = []
-    if os.geteuid() == 0:  # PostgreSQL doesn't run as root
-        shutil.chown(folder, "postgres")
-        as_user = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"]
-    create = [*as_user, postgres_program("initdb"), "-D", "data", "-U", "bench", "-A", "trust", "-E", "UTF8"]
-    subprocess.run(create, cwd=folder, check=True, capture_output=True)
-    settings = ["listen_addresses=127.0.0.1", f"port={port}", "unix_socket_directories=", "synchronous_commit=on"]
-    settings += ["shared_buffers=512MB", "max_wal_size=4GB", "max_connections=200"]
-    command = [*as_user, postgres_program("postgres"), "-D", "data", *(f"--{setting}" for setting in settings)]
-    probe = [postgres_program("pg_isready"), "-q", "-h", "127.0.0.1", "-p", str(port), "-U", "bench", "-d", "postgres"]
-    with serving(command, folder, lambda: subprocess.run(probe).returncode == 0) as pid:
-        yield Store(f"postgresql://bench@127.0.0.1:{port}/postgres", [pid])
+    settings = "--synchronous_commit=on", "--shared_buffers=512MB", "--max_wal_size=4GB", "--max_connections=200"
+    server = Postgres(folder, *settings)
+    server.run_tool("initdb", "--sync-only")  # otherwise the new files would be written during the measurement
+    with disposable(server) as pid:
+        yield Store(f"postgresql://app@127.0.0.1:{server.port}/postgres", [pid])
 
 
 @contextlib.contextmanager
@@ -123,7 +91,7 @@ def distant_postgres(folder: Path) -> Iterator[Store]:
 
 
 def sql(url: str, statement: str) -> str:
-    return subprocess.check_output([postgres_program("psql"), "-XAtq", url, "-c", statement], text=True).strip()
+    return subprocess.check_output([program("psql"), "-XAtq", url, "-c", statement], text=True).strip()
 
 
 @contextlib.contextmanager
@@ -136,10 +104,9 @@ def flowfabric_sqlite(folder: Path) -> Iterator[Store]:
 
 @contextlib.contextmanager
 def flowfabric_server(folder: Path, store_url: str, **environment: str) -> Iterator[Store]:
-    [port] = free_ports(1)
-    command = [str(FF_SERVER), "--listen", f"127.0.0.1:{port}", "--store-url", store_url]
-    with serving(command, folder, lambda: is_listening(port), **environment) as pid:
-        yield Store(f"http://127.0.0.1:{port}", [pid])
+    server = FfServer(store_url, folder / "servers.log", environment, program=FF_SERVER, folder=folder)
+    with disposable(server) as pid:
+        yield Store(server.origin, [pid])
 
 
 def flowfabric_on(database: Server) -> Server:
@@ -153,7 +120,7 @@ def flowfabric_on(database: Server) -> Server:
 
 @contextlib.contextmanager
 def temporal(folder: Path) -> Iterator[Store]:
-    port, http, metrics = free_ports(3)
+    port, http, metrics = (free_port() for _ in range(3))
     command = [str(INSTALLED / "temporal/bin/temporal"), "server", "start-dev", "--headless", "--ip", "127.0.0.1"]
     command += ["--port", str(port), "--http-port", str(http), "--metrics-port", str(metrics)]
     command += ["--db-filename", "temporal.db"]
@@ -171,7 +138,7 @@ def temporal(folder: Path) -> Iterator[Store]:
 
 @contextlib.contextmanager
 def restate(folder: Path) -> Iterator[Store]:
-    ingress, admin, node, handlers = free_ports(4)
+    ingress, admin, node, handlers = (free_port() for _ in range(4))
     [program] = INSTALLED.glob("node/node_modules/@restatedev/restate-server-*/bin/restate-server")
     settings = {
         "DO_NOT_TRACK": "1",

@@ -12,10 +12,9 @@ from pathlib import Path
 from typing import Any
 
 from child_processes import DEADLINE_S, driver_launch, wait_for_exit
-from cluster import shared_cluster
 from program_generator import TICK_MS
 from proxy import CONTENT_LENGTH, Proxy
-from world import ON_CLUSTER, SHARDS, start_server
+from world import memory_store_url, start_server
 
 TASKS = ["sequential", "concurrent"]
 CONNECTIONS = 4
@@ -73,8 +72,8 @@ class Stage:
         if has_test_clock:
             settings["FF_TEST_CLOCK"] = "1"
         self._log = folder / "log"
-        store_url = f"memory:model:{shared_cluster().new_store_url()}" if ON_CLUSTER else f"memory:{SHARDS}"
-        self._server, self.proxy.server = start_server(store_url, self._log, settings)
+        server = start_server(memory_store_url(), self._log, settings)
+        self._server, self.proxy.server = server.process, server.port
         self._connections: asyncio.Queue[tuple[asyncio.StreamReader, asyncio.StreamWriter]] = asyncio.Queue()
         self._clock = asyncio.Lock()
         self._waiting_for_tick = 0

@@ -10,19 +10,22 @@ import os
 import re
 import secrets
 import subprocess
+import sys
 import time
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from child_processes import DEADLINE_S, driver_launch, wait_for_exit
-from cluster import shared_cluster
-from databases import Database
+from child_processes import driver_launch, wait_for_exit
 from proxy import Proxy
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "test"))
+
+from servers import FfServer, Postgres, Valkey, shared_cluster
 
 LIMITED_ENTRY = {"name": "driver", "scopes": "read+submit+work+operate", "tasks": ["play"], "events": ["*"]}
 READS = re.compile(r"/v1/ops/(read|get|list|describe)_")
-LISTENING = re.compile(r" listening .* port=(\d+)")
+DATABASES: dict[str, type[Postgres | Valkey]] = {"postgres": Postgres, "valkey": Valkey}
 LEASE_S = 6  # a shorter lease can expire on a busy machine, and then a step runs again
 OUTAGE_S = 7  # longer than the lease
 SHARDS = f"?shards={count}" if (count := os.environ.get("CONFORMANCE_SHARDS")) else ""
@@ -32,7 +35,7 @@ ON_CLUSTER = os.environ.get("CONFORMANCE_CLUSTER") == "1"
 class World:
     def __init__(self, folder: Path, drivers: Sequence[list[str]], store: str, is_limited: bool) -> None:
         store = "valkey" if SHARDS else store
-        self._database = None if store == "sqlite" or ON_CLUSTER else Database(store, folder)
+        self._database = None if store == "sqlite" or ON_CLUSTER else DATABASES[store](folder)
         self._store_url = self._database.url + SHARDS if self._database else f"sqlite:{folder}/store.db"
         if ON_CLUSTER:
             self._store_url = shared_cluster().new_store_url()
@@ -59,9 +62,9 @@ class World:
             if self._database:
                 cleanup.callback(self._database.stop)
             cleanup.callback(self.proxy.close)
-            for process in (self._server, self._driver):
-                cleanup.callback(wait_for_exit, process)
-                cleanup.callback(process.terminate)
+            cleanup.callback(self._server.stop)
+            cleanup.callback(wait_for_exit, self._driver)
+            cleanup.callback(self._driver.terminate)
 
     def restart_database(self, step: str) -> None:
         """Lets a gated step return while the database is down, so that saving its result fails at first."""
@@ -83,7 +86,6 @@ class World:
 
     def restart_server(self) -> None:
         self._server.kill()
-        wait_for_exit(self._server)
         self._start_server()
 
     def next_driver(self) -> None:
@@ -137,7 +139,8 @@ class World:
             hashes, path = [hashlib.sha256(self._limited_token.encode()).hexdigest()], self._folder / "access.json"
             path.write_text(json.dumps({"tokens": [{**LIMITED_ENTRY, "hashes": hashes}]}), encoding="utf-8")
             settings["FF_ACCESS_FILE"] = str(path)
-        self._server, self.proxy.server = start_server(self._store_url, self._folder / "log", settings)
+        self._server = start_server(self._store_url, self._folder / "log", settings)
+        self.proxy.server = self._server.port
 
     def _start_driver(self) -> None:
         url = f"http://127.0.0.1:{self.proxy.port}"
@@ -148,20 +151,16 @@ class World:
         self._driver = subprocess.Popen(command, env=environment)
 
 
-def start_server(store_url: str, log: Path, settings: dict[str, str]) -> tuple[subprocess.Popen[bytes], int]:
-    """Returns the process and its port."""
-    server = os.environ.get("FLOWFABRIC_SERVER", "ff-server")
-    command = [server, "--listen", "127.0.0.1:0", "--store-url", store_url]
+def memory_store_url() -> str:
+    """Returns the URL of a new store that supports the test clock."""
+    return f"memory:model:{shared_cluster().new_store_url()}" if ON_CLUSTER else f"memory:{SHARDS}"
+
+
+def start_server(store_url: str, log: Path, settings: dict[str, str]) -> FfServer:
     settings = {**settings, "FF_LOG": "warn,server=info", "FF_LOG_FORMAT": "text"}
-    with log.open("wb") as output:
-        process = subprocess.Popen(command, stdout=output, stderr=output, env={**os.environ, **settings})
-    deadline = time.monotonic() + DEADLINE_S
-    while not (found := LISTENING.search(log.read_text(encoding="utf-8"))):
-        if process.poll() is not None or time.monotonic() > deadline:
-            process.kill()
-            raise RuntimeError(f"{server} did not start: {log.read_text(encoding='utf-8')}")
-        time.sleep(0.01)
-    return process, int(found[1])
+    server = FfServer(store_url, log, settings, program=os.environ.get("FLOWFABRIC_SERVER", "ff-server"), any_port=True)
+    server.start()
+    return server
 
 
 def encoded(value: Any) -> str:

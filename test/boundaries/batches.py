@@ -19,8 +19,8 @@ import store_batches
 from callers import output_of, to_base64, to_json
 from cases import KIB, MIB, Case, Plan, RejectedError, text
 from clients import open_client, open_store
-from private_servers import check, serving
 from probe import WORKER, Probe
+from servers import isolate_home, serving
 
 
 def check_batch(probe: Probe, inputs: list[bytes]) -> None:
@@ -281,7 +281,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         os.chmod(folder, 0o755)  # for the user that runs PostgreSQL
         os.chdir(folder)
-        check.alone(folder)
+        isolate_home(folder)
         with open_store(store_kind, "batches") as store, serving(store, Path(folder)) as server:
             for function, limit in rows:
                 for size in (limit - 1, limit, limit + 1):

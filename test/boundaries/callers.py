@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from cases import RejectedError
 from flowfabric import App, FlowFabricError
-from private_servers import program
+from servers import program
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 import ops_worker
 from callers import Caller, CCaller, OpsCaller, PythonCaller, RunsCaller, ShellCaller, SqlCaller, output_of
 from flowfabric import App
-from private_servers import Postgres, Valkey, running, serving
 from python_worker import definer
+from servers import Postgres, Valkey, running, serving
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -11,7 +11,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from private_servers import check, serving, until
+from servers import isolate_home, serving, until
 
 SKIPPED = 77
 PING, EVENTS = "/healthz", "/v1/events/completions"
@@ -60,7 +60,7 @@ def main() -> None:
             print(f"skipped: `ulimit -Hn` is {available}, and {limit} connections need {limit + 500}")
             sys.exit(SKIPPED)
         with tempfile.TemporaryDirectory() as folder:
-            check.alone(folder)
+            isolate_home(folder)
             os.environ.update(settings)
             with serving("memory:", Path(folder)) as server:
                 check_limit(server.port, path, limit, status_above)

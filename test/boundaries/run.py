@@ -9,7 +9,7 @@ from pathlib import Path
 
 import cases
 from clients import HERE, Client, open_client
-from private_servers import check
+from servers import isolate_home
 
 # How many rows each client runs: always, and with FF_SOAK.
 ROW_COUNTS = {
@@ -67,7 +67,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         os.chmod(folder, 0o755)  # for the user that runs PostgreSQL
         os.chdir(folder)
-        check.alone(folder)
+        isolate_home(folder)
         with open_client(name, store_kind=store or "sqlite") as client:
             passed = sum(run_row(client, case, limit, fails_above=fails) for case, limit, fails in rows)
     expected = 3 * (len(rows) if chosen else ROW_COUNTS[name][IS_SOAK])

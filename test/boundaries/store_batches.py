@@ -8,9 +8,9 @@ from typing import Any
 
 from callers import SqlCaller, output_of, to_base64
 from cases import text
-from private_servers import serving, until
 from probe import Probe
 from python_limits import tags_of_size
+from servers import serving, until
 
 
 def inserted_rows(probe: Probe) -> None:

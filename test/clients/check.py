@@ -11,10 +11,11 @@ import re
 import shutil
 import subprocess
 import sys
-import time
 import urllib.request
 import venv
 from collections.abc import Callable
+
+from servers import FfServer, running
 
 HERE = pathlib.Path(__file__).resolve().parent
 WORK = pathlib.Path.cwd()
@@ -86,23 +87,13 @@ def typescript(document: pathlib.Path, url: str) -> None:
 
 
 def main() -> int:
-    with open("log", "w+", encoding="utf-8") as log:
-        server = subprocess.Popen(
-            [os.environ["FFSERVER"], "--listen", "127.0.0.1:0", "--store-url", "memory:"], stderr=log
-        )
-        worker = None
+    with running(FfServer("memory:", WORK / "log")) as server:
+        url, missing = server.origin, []
+        worker = subprocess.Popen([os.environ["FF"], "--url", url, "-q", "work", "echo", "--", "cat"])
         try:
-            until = time.monotonic() + 60
-            while not (found := re.search(r"port[\":=]+(\d+)", pathlib.Path("log").read_text())):
-                if time.monotonic() > until:
-                    sys.exit("the server does not listen")
-                time.sleep(0.05)
-            url = f"http://127.0.0.1:{found[1]}"
-            worker = subprocess.Popen([os.environ["FF"], "--url", url, "-q", "work", "echo", "--", "cat"])
             document = WORK / "openapi.json"
             with urllib.request.urlopen(f"{url}/v1/openapi.json") as answer:
                 document.write_bytes(answer.read())
-            missing = []
             for part in (python, typescript):
                 try:
                     part(document, url)
@@ -110,10 +101,8 @@ def main() -> int:
                 except Missing as reason:
                     missing.append(f"{part.__name__}: skipped: {reason}")
         finally:
-            for process in (worker, server):
-                if process:
-                    process.terminate()
-                    process.wait(30)
+            worker.terminate()
+            worker.wait(30)
     print(*missing, sep="\n")
     return SKIPPED if missing else 0
 

@@ -23,14 +23,11 @@ Every host in a URL becomes 127.0.0.1, each port a free one. What changes the ma
 FF and FFSERVER name the programs. Ends with 77 where a program is missing that it needs.
 """
 
-import contextlib
 import os
 import pathlib
 import re
 import shlex
-import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -39,6 +36,10 @@ from collections.abc import Iterator, Set
 from typing import NamedTuple
 
 from python_blocks import PythonBlocks
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))  # test/integrations runs this without PYTHONPATH
+
+from servers import find_program, free_port, is_listening
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
@@ -136,15 +137,8 @@ def pattern(shown: str) -> re.Pattern[str]:
 class Ports(dict[str, str]):
     """The ports of a page, and the free ones in their place."""
 
-    def __init__(self) -> None:
-        self.held = contextlib.ExitStack()
-
     def __missing__(self, port: str) -> str:
-        # Bound and not listening: no other test is given it, and a server that names it may listen there.
-        holder = self.held.enter_context(socket.socket())
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(("127.0.0.1", 0))
-        self[port] = str(holder.getsockname()[1])
+        self[port] = str(free_port())
         return self[port]
 
     def move(self, text: str) -> str:
@@ -152,11 +146,6 @@ class Ports(dict[str, str]):
             sys.exit(f"an example changes the machine ({found[0]}): list it in elsewhere.txt")
         text = HOSTS.sub(lambda m: f"{m[1]}://{m[2] or ''}127.0.0.1{m[4] or ':' + DEFAULT_PORTS[m[1]]}", text)
         return re.sub(r"\b(127\.0\.0\.1|localhost):(\d+)", lambda m: f"{m[1]}:{self[m[2]]}", text)
-
-
-def answers(port: str) -> bool:
-    with socket.socket() as s:
-        return s.connect_ex(("127.0.0.1", int(port))) == 0
 
 
 class Shell:
@@ -238,7 +227,7 @@ def check(shell: Shell, ports: Ports, page: str, names: list[str], step: Step) -
     if BACKGROUND.search(command):
         shell.background = shell.children()
         until = time.monotonic() + PATIENCE_S
-        while served and not answers(served[0]) and time.monotonic() < until:
+        while served and not is_listening(int(served[0])) and time.monotonic() < until:
             time.sleep(0.05)
         while PYTHON_WORKER.search(command) and not shell.has_printed() and time.monotonic() < until:
             time.sleep(0.05)
@@ -296,7 +285,6 @@ def run_page(page: str, text: str, setup: pathlib.Path, given: dict[str, str]) -
             not_run = python.finish()
         finally:
             shell.close()
-            ports.held.close()
     for problem in not_run:
         print(problem)
     print(f"{page}: {sum(done)} of {len(done)} examples are as shown, {len(listed)} are listed in elsewhere.txt")
@@ -326,9 +314,9 @@ def verbs() -> list[str]:
 def main() -> int:
     page, *chosen = sys.argv[1:]
     needs_servers = page == "help" or pathlib.Path(page).stem in ("stores", "production")
-    servers = ("initdb", "pg_ctl", "psql", "valkey-server") if needs_servers else ()
+    servers = ("initdb", "psql", "valkey-server") if needs_servers else ()
     for program in ("bash", "ps", "curl", "jq", *servers, *(["fish"] if page == "help" else [])):
-        if not shutil.which(program) and not list(pathlib.Path("/usr/lib/postgresql").glob(f"*/bin/{program}")):
+        if not find_program(program):
             print(f"no {program} on this machine")
             return 77
     if page == "help":

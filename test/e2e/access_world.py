@@ -11,7 +11,8 @@ import subprocess
 import tempfile
 from typing import TYPE_CHECKING, Any
 
-from http_api import ALL_SCOPES, PATIENCE_S, Server, serving, wait_for
+from http_api import ALL_SCOPES, PATIENCE_S, Server, serving
+from servers import until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -46,7 +47,7 @@ def replace_policy(server: Server, policy: dict[str, Any] | None) -> str:
     else:
         path.with_suffix(".new").write_text(json.dumps(policy) + " " * (count + 1))
         path.with_suffix(".new").replace(path)
-    return str(wait_for(lambda: reloads()[count:])[0])
+    return str(until(lambda: reloads()[count:])[0])
 
 
 def environment_of(server: Server, token: str) -> dict[str, str]:

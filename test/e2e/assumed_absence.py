@@ -6,7 +6,7 @@ import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from private_servers import Postgres, Valkey, run_cases, running, serving
+from servers import Postgres, Valkey, run_cases, running, serving
 
 
 def post(server, path, **body):

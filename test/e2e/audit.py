@@ -13,13 +13,12 @@ from typing import TYPE_CHECKING, Any
 from unittest import mock
 
 from flowfabric import App, AsyncTask, FlowFabricError, Task
-from private_servers import Postgres, ff, ff_output, run_cases, running, serving, until
+from servers import FfServer, Postgres, ff, ff_output, run_cases, running, serving, until
 
 if TYPE_CHECKING:
     import pathlib
     from collections.abc import Iterator
 
-    from rolling import Server
 
 ADMIN, FINANCE, WEB = "a" * 40, "f" * 40, "w" * 40
 SCOPES = {ADMIN: "administrator", FINANCE: "read+submit", WEB: "read+submit"}
@@ -40,7 +39,7 @@ def actor(token: str) -> str:
 class Api:
     """A server with three tokens."""
 
-    def __init__(self, server: Server) -> None:
+    def __init__(self, server: FfServer) -> None:
         self.server = server
         self.url = f"http://127.0.0.1:{server.port}"
 
@@ -221,7 +220,6 @@ def lines_and_entries(work: pathlib.Path) -> None:
         assert len(api.lines(message="replay_execution", outcome="failed", subject=run)) == 1
         assert api.request("audit", token=WEB)[0] == 403
         assert len(api.lines(outcome="denied", actor=actor(WEB), path="/v1/audit")) == 1
-        assert api.server.process
         api.server.process.kill()
     with serve(work) as api:
         first = api.ok("audit?run=&actor=&after=&limit=5")

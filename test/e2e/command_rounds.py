@@ -4,7 +4,7 @@ import contextlib
 
 from distance.client import Worker
 from distance.proxy import Proxy
-from private_servers import Postgres, run_cases, running, serving
+from servers import Postgres, run_cases, running, serving
 
 RUNS = 200
 STEP = {"type": "save_step", "name": "small", "value": 1}

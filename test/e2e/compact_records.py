@@ -8,7 +8,7 @@ import pathlib
 import sqlite3
 import subprocess
 
-from private_servers import Postgres, Server, Valkey, ff, ff_output, run_cases, running, serving, until
+from servers import Postgres, Valkey, dev_server, ff, ff_output, run_cases, running, serving
 
 TOOL = pathlib.Path(os.environ["SOURCE_DIR"], "tool/previous-release")
 PREVIOUS = pathlib.Path(subprocess.check_output([TOOL], text=True).strip(), "build/release")
@@ -24,15 +24,8 @@ def previous_ff(*args):
     return subprocess.run([PREVIOUS / "ff", *args], env=environment, capture_output=True, text=True, check=False)
 
 
-@contextlib.contextmanager
 def serving_previous(url, work):
-    server = Server(url, work / "previous.log")
-    server.start(str(PREVIOUS / "ff-server"), str(PREVIOUS))
-    try:
-        until(server.ready)
-        yield server
-    finally:
-        server.stop()
+    return running(dev_server(url, work / "previous.log", PREVIOUS))
 
 
 def post(server, path, **body):

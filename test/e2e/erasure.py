@@ -19,9 +19,9 @@ from typing import TYPE_CHECKING, Any
 from unittest import mock
 
 from flowfabric import App, Task
-from http_api import ALL_SCOPES, Server, wait_for
+from http_api import ALL_SCOPES, Server
 from marked_workload import SCHEDULE, TIMEOUT, Workload
-from private_servers import Postgres, Valkey, ff_output, run_cases, running
+from servers import Postgres, Valkey, ff_output, run_cases, running, until
 from store_dumps import Dump, dump_files, dump_postgres, dump_valkey, find_markers
 
 if TYPE_CHECKING:
@@ -36,12 +36,11 @@ def serving(work: pathlib.Path, url: str = SQLITE, resume_interval_s: int = 0, *
     settings = {"FF_SEARCH": "payloads", "FF_RETENTION_TRIMMER_INTERVAL_S": str(resume_interval_s), **settings}
     server = Server(work, url, **settings)
     try:
-        wait_for(lambda: server.request("GET", "/readyz").status == 200)
+        until(lambda: server.request("GET", "/readyz").status == 200)
         yield server
         server.stop()
     finally:
-        server.process.kill()
-        server.process.wait()
+        server.kill()
 
 
 def previous_release() -> Any:
@@ -72,10 +71,9 @@ def search(server: Server, word: str) -> list[Any]:
 
 
 def restart_after_crash(server: Server) -> None:
-    server.process.kill()
-    server.process.wait()
+    server.kill()
     server.start()
-    wait_for(lambda: server.request("GET", "/readyz").status == 200)
+    until(lambda: server.request("GET", "/readyz").status == 200)
 
 
 def check_erasure(workload: Workload, servers: list[Server], dump: Callable[[], Dump]) -> None:
@@ -84,7 +82,7 @@ def check_erasure(workload: Workload, servers: list[Server], dump: Callable[[], 
     missing = set(markers) - set(find_markers(dump(), markers))
     assert not missing, f"never stored: {missing}"
     for each in servers:
-        wait_for(lambda each=each: search(each, workload.mark("result")))
+        until(lambda each=each: search(each, workload.mark("result")))
 
     app_of(server).unschedule(SCHEDULE)
     assert erase(server, "--subject", workload.mark("subject")) == {"erased": int(workload.has_format_8)}
@@ -95,7 +93,7 @@ def check_erasure(workload: Workload, servers: list[Server], dump: Callable[[], 
     for each in servers:
         assert not search(each, workload.mark("result"))
         for path in ("runs", "counts", "approvals?state=answered", "published", "stats", "overview"):
-            wait_for(lambda e=each, p=path: workload.prefix not in json.dumps(e.ok("GET", f"/v1/{p}")))
+            until(lambda e=each, p=path: workload.prefix not in json.dumps(e.ok("GET", f"/v1/{p}")))
 
 
 def check_shared_store(
@@ -109,7 +107,7 @@ def check_shared_store(
         first.operation("submit", **keyed)  # the key belongs to the queue
         assert first.ff("cancel", "--queue", "unserved", "--yes").returncode == 0
         with workload.app.worker():
-            wait_for(is_settled)
+            until(is_settled)
         check_erasure(workload, [second, first], dump)
         assert [run["id"] for run in first.ok("GET", "/v1/runs")["runs"]] == [bystander]
         assert len(first.operation("subscribe_completion", from_start=True, limit=100)["events"]) == 1
@@ -123,7 +121,7 @@ def sqlite(work: pathlib.Path) -> None:
         workload = Workload(app_of(server))
         workload.run()
         check_erasure(workload, [server], lambda: dump_files(work))
-        wait_for(lambda: search(server, "bystander"))
+        until(lambda: search(server, "bystander"))
         later = server.submit("unserved")
         restart_after_crash(server)
         server.ok("GET", f"/v1/runs/{later}")
@@ -133,11 +131,11 @@ def sqlite_of_previous_release(work: pathlib.Path) -> None:
     with previous_release(), serving(work) as server:
         workload = Workload(app_of(server), has_format_8=False)
         cancelled_run(server, input=workload.large("input") * 100)
-        wait_for(lambda: search(server, workload.mark("input")))
+        until(lambda: search(server, workload.mark("input")))
         server.stop()
         server.start()
-        wait_for(lambda: server.request("POST", "/v1/ops/trim_retention", {"retention_ms": 1}).json.get("count"))
-        wait_for(lambda: not search(server, workload.mark("input")))
+        until(lambda: server.request("POST", "/v1/ops/trim_retention", {"retention_ms": 1}).json.get("count"))
+        until(lambda: not search(server, workload.mark("input")))
         workload.app = app_of(server)
         workload.run()
     with serving(work) as server:
@@ -181,7 +179,7 @@ def valkey_of_previous_release(work: pathlib.Path) -> None:
         with serving(work, database.url) as server:
             assert server.request("DELETE", f"/v1/runs/{run}").problem[:2] == (409, "schema_upgrade_required")
             ff_output("--url", database.url, "schema", "upgrade", "--yes")
-            wait_for(lambda: server.request("DELETE", f"/v1/runs/{run}").status == 200)
+            until(lambda: server.request("DELETE", f"/v1/runs/{run}").status == 200)
             assert not find_markers(dump_valkey(database), ["private"])
 
 
@@ -215,15 +213,14 @@ def blocked_by_a_reader_and_killed(work: pathlib.Path) -> None:
     with serving(work, resume_interval_s=1) as server:
         run = cancelled_run(server, input="private")
         with contextlib.closing(sqlite3.connect(f"file:{work}/app.db?mode=ro", uri=True)) as reader:
-            wait_for(lambda: reader.execute("SELECT 1 FROM execution").fetchall())
+            until(lambda: reader.execute("SELECT 1 FROM execution").fetchall())
             reader.execute("BEGIN").execute("SELECT 1 FROM execution").fetchall()
             assert server.request("DELETE", f"/v1/runs/{run}").problem[1] == "store_busy"
             assert server.request("GET", f"/v1/runs/{run}").status == 404
-            server.process.kill()
-            server.process.wait()
+            server.kill()
         assert find_markers(dump_files(work), ["private"])
         restart_after_crash(server)
-        wait_for(lambda: not find_markers(dump_files(work), ["private"]))
+        until(lambda: not find_markers(dump_files(work), ["private"]))
 
 
 def change_file(work: pathlib.Path, statement: str) -> None:

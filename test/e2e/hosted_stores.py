@@ -13,7 +13,10 @@ import threading
 import time
 from typing import TYPE_CHECKING, Any
 
-from private_servers import (
+from servers import (
+    ClusterNode,
+    FfServer,
+    PgBouncer,
     Postgres,
     Valkey,
     ff,
@@ -21,7 +24,6 @@ from private_servers import (
     free_port,
     members,
     paused,
-    pgbouncer,
     run_cases,
     running,
     serving,
@@ -32,12 +34,11 @@ from private_servers import (
 if TYPE_CHECKING:
     import pathlib
 
-    from rolling import Server
 
 WITHOUT_CLIENT = ("--rename-command", "CLIENT", "", "--rename-command", "CONFIG", "")
 
 
-def assert_rejects_writes(server: Server) -> None:
+def assert_rejects_writes(server: FfServer) -> None:
     """After the first error too, and on every connection of the server."""
     for _ in range(6):
         status, answer = server.ask("POST", "/v1/ops/submit", '{"execution_kind": "late"}')
@@ -62,7 +63,7 @@ def move_under_paused_sqlite_server(work: pathlib.Path) -> None:
     with serving(f"sqlite:{work}/old.db", work) as server:
         server.call("submit", execution_kind="early")
         with paused(server):
-            done = ff("move", "-y", server.url, f"sqlite:{work}/new.db")
+            done = ff("move", "-y", server.store_url, f"sqlite:{work}/new.db")
         assert done.returncode != 0
         assert "store_busy" in done.stderr, done
         server.call("submit", execution_kind="late")
@@ -107,8 +108,7 @@ def tls_cluster_of_addresses(work: pathlib.Path) -> None:
 
     def node(certificate: str, port: int) -> Valkey:
         tls = f"--tls-port {port} --tls-auth-clients no --tls-cluster yes --tls-ca-cert-file {work}/trusted.pem"
-        cluster = f"--cluster-enabled yes --cluster-port {free_port()} --cluster-announce-ip 127.0.0.1"
-        return Valkey(work, *f"{certificate} {tls} {cluster}".split())
+        return ClusterNode(work, *f"{certificate} {tls} --cluster-announce-ip 127.0.0.1".split())
 
     entry_certificate = issue("entry", "DNS:localhost")
     cases = [
@@ -166,7 +166,7 @@ def transaction_poolers(work: pathlib.Path) -> None:
     with running(postgres):
         for size, rotates in [(1, 0), (2, 1), (3, 0)]:
             settings = f"pool_mode = transaction\ndefault_pool_size = {size}\nserver_round_robin = {rotates}"
-            pooler = pgbouncer(work, postgres, settings)
+            pooler = PgBouncer(work, postgres.port, settings)
             url = f"postgres://app@127.0.0.1:{pooler.port}/postgres"
             with running(pooler), concurrent.futures.ThreadPoolExecutor(size) as pool:
                 list(pool.map(postgres.sql, [session_state] * size, [url] * size))
@@ -178,7 +178,7 @@ def transaction_poolers(work: pathlib.Path) -> None:
     assert checked == 3
 
 
-def call_until_stopped(server: Server, number: int, stop: threading.Event, errors: list[object]) -> int:
+def call_until_stopped(server: FfServer, number: int, stop: threading.Event, errors: list[object]) -> int:
     """Submits, reads, claims and completes runs; returns the number of successful calls."""
     succeeded = 0
 
@@ -206,7 +206,7 @@ def call_until_stopped(server: Server, number: int, stop: threading.Event, error
     return succeeded
 
 
-def read_until_stopped(server: Server, stop: threading.Event, errors: list[object]) -> None:
+def read_until_stopped(server: FfServer, stop: threading.Event, errors: list[object]) -> None:
     """Reads that do not wait for a write to succeed first."""
     for operation in itertools.takewhile(lambda _: not stop.is_set(), itertools.cycle(["list_lanes", "list_workers"])):
         status, answer = server.ask("POST", f"/v1/ops/{operation}", "{}")

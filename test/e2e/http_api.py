@@ -12,10 +12,10 @@ import pathlib
 import re
 import subprocess
 import sys
-import tempfile
-import time
 import traceback
 from typing import TYPE_CHECKING, Any
+
+from servers import FfServer, temporary_folder
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -24,15 +24,6 @@ PATIENCE_S = 120
 SCOPES = ["read", "submit", "work", "admin", "work+submit", "read+submit+work+admin"]
 ALL_SCOPES = SCOPES[-1]
 ROLES = ["operate", "viewer", "operator", "administrator"]
-
-
-def wait_for(condition: Callable[[], Any]) -> Any:
-    """Returns the first true result of the condition."""
-    deadline = time.monotonic() + PATIENCE_S
-    while not (result := condition()):
-        assert time.monotonic() < deadline, "the condition never became true"
-        time.sleep(0.01)
-    return result
 
 
 @dataclasses.dataclass
@@ -52,29 +43,18 @@ class Response:
         return self.status, body.get("code"), body.get("context", {}).get("field")
 
 
-class Server:
+class Server(FfServer):
     """Requires a bearer token. Each entry of SCOPES is also the token that has those scopes."""
 
     def __init__(self, folder: pathlib.Path, store_url: str, **environment: str) -> None:
-        self.folder, self.store_url, self.environment = folder, store_url, environment
-        self.log = folder / f"server-{id(self)}.log"
+        hashes = ",".join(f"{scopes}:{hashlib.sha256(scopes.encode()).hexdigest()}" for scopes in SCOPES + ROLES)
+        settings = {"FF_API_TOKEN_HASHES": hashes, **environment}
+        super().__init__(store_url, folder / f"server-{id(self)}.log", settings, folder=folder, any_port=True)
         self.start()
 
-    def start(self) -> None:
-        hashes = ",".join(f"{scopes}:{hashlib.sha256(scopes.encode()).hexdigest()}" for scopes in SCOPES + ROLES)
-        environment = dict(os.environ, FF_API_TOKEN_HASHES=hashes, FF_STORE_URL=self.store_url, **self.environment)
-        with self.log.open("wb") as log:
-            command = [os.environ["FFSERVER"], "--listen", "127.0.0.1:0"]
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, env=environment, cwd=self.folder)
-        self.port = int(wait_for(self._listening)[1])
-
-    def _listening(self) -> re.Match[str] | None:
-        assert self.process.poll() is None, self.log.read_text()
-        return re.search(r"listening.*port[\":=]*(\d+)\D", self.log.read_text())
-
     def stop(self) -> None:
-        self.process.terminate()
-        assert self.process.wait(PATIENCE_S) == 0, self.log.read_text()[-4000:]
+        super().stop()
+        assert self.process.returncode == 0, self.output()[-4000:]
 
     def send(
         self, method: str, path: str, body: Any = None, token: str | None = ALL_SCOPES, **headers: str
@@ -152,14 +132,13 @@ class EventReader:
 
 @contextlib.contextmanager
 def serving(store_url: str = "sqlite:test.db", **environment: str) -> Iterator[Server]:
-    with tempfile.TemporaryDirectory() as folder:
-        server = Server(pathlib.Path(folder), store_url, **environment)
+    with temporary_folder() as folder:
+        server = Server(folder, store_url, **environment)
         try:
             yield server
             server.stop()
         finally:
-            server.process.kill()
-            server.process.wait()
+            server.kill()
 
 
 def run_cases(server: Server, cases: Sequence[Callable[[Server], None]]) -> None:

@@ -19,7 +19,7 @@ from flowfabric import App, FlowFabricError
 from flowfabric._embedded.database_urls import parse_database_url
 from flowfabric._transport.connection import Connection
 from flowfabric.version import VERSION
-from private_servers import Valkey, running
+from servers import Valkey, running
 from test_database_urls import TRANSLATIONS
 
 SERVER = os.environ["FFSERVER"]

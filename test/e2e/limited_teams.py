@@ -8,7 +8,8 @@ import uuid
 from typing import Any
 
 from access_world import entry, environment_of, ff_as, serving_with
-from http_api import Response, Server, run_cases, wait_for
+from http_api import Response, Server, run_cases
+from servers import until
 
 TOKENS = [
     entry("billing", tasks=["billing.*", "invoice"], events=["billing.*"]),
@@ -35,7 +36,7 @@ def claim(server: Server, task: str, queue: str = "default") -> str:
         fields = {"request_id": str(uuid.uuid4()), "lease_ms": LEASE_MS, "queues": [queue], "tasks": [task]}
         return post(server, "worker/claim", worker="w", **fields).json["runs"]
 
-    return str(wait_for(try_claim)[0]["lease"])
+    return str(until(try_claim)[0]["lease"])
 
 
 def command(server: Server, lease: str, kind: str, **fields: Any) -> Response:

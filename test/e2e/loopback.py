@@ -12,8 +12,7 @@ import socket
 import subprocess
 import sys
 import threading
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +22,7 @@ from flowfabric._embedded.location import Loopback
 from flowfabric._transport.client import Client
 from flowfabric.testing import join_memory_server
 from flowfabric.version import VERSION
+from servers import until
 
 FF, SERVER = os.environ["FF"], os.environ["FFSERVER"]
 DEADLINE_S = 120
@@ -34,13 +34,6 @@ def own_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "é x").mkdir()
     monkeypatch.chdir(tmp_path / "é x")
     monkeypatch.setenv("TMPDIR", str(tmp_path))
-
-
-def until(condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + DEADLINE_S
-    while not condition():
-        assert time.monotonic() < deadline, "timed out"
-        time.sleep(0.01)
 
 
 @contextlib.contextmanager

@@ -9,7 +9,7 @@ import urllib.parse
 import urllib.request
 from typing import TYPE_CHECKING
 
-from private_servers import Postgres, Valkey, paused, run_cases, running, serving, until
+from servers import Postgres, Valkey, paused, run_cases, running, serving, until
 
 if TYPE_CHECKING:
     import pathlib

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from distance.client import Client
 from distance.statements import PARSERS, count_statements
-from private_servers import Postgres, Valkey, ff, run_cases, running, serving
+from servers import Postgres, Valkey, ff, run_cases, running, serving
 
 IS_SOAK = bool(os.environ.get("FF_SOAK"))
 SCHEDULES, IDLE_S = (100_000, 60) if IS_SOAK else (1200, 2)  # some background work repeats every minute

@@ -12,7 +12,7 @@ from typing import Any
 
 import flowfabric
 from flowfabric import App, FailedRun, Run, Task
-from http_api import wait_for
+from servers import until
 
 VALUES = [
     *("input", "largeinput", "result", "largeresult", "stepinput", "step", "largestep", "steperror", "log"),
@@ -71,7 +71,7 @@ class Workload:
             runs = [run for scenario in scenarios for run in scenario()]
             for run in runs:
                 for started in (run, *self.app.runs(parent=run)):
-                    wait_for(lambda started=started: started.status in {"completed", "failed", "cancelled"})
+                    until(lambda started=started: started.status in {"completed", "failed", "cancelled"})
         return runs
 
     def _order(self) -> Any:
@@ -106,7 +106,7 @@ class Workload:
             run = limited.options(key=mark("key")).submit(self.large("largeinput"))
             run.signal("ignored", mark("unreadsignal"))
             run.signal("paid", mark("signal"), key=mark("signalkey"))
-            wait_for(lambda: any(step.name == "release" for step in run.steps()))
+            until(lambda: any(step.name == "release" for step in run.steps()))
             run.approve("release", by=mark("approver"), comment=mark("comment"))
             assert run.result(TIMEOUT) == self.large("largeresult")
             unclaimed = limited.options(queue="unserved").submit(mark("input"))

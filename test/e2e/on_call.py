@@ -18,8 +18,9 @@ import unicodedata
 from typing import Any
 from uuid import uuid4
 
-from http_api import ALL_SCOPES, Server, run_cases, serving, wait_for
+from http_api import ALL_SCOPES, Server, run_cases, serving
 from operating import AT_ONCE, SLOW, apply, error, fail, failed_family, get, give_up, save, suspend_for_approval
+from servers import until
 from worker_protocol import HOUR_MS, Worker
 
 ACTOR = f"token:{hashlib.sha256(ALL_SCOPES.encode()).hexdigest()[:8]}"
@@ -94,7 +95,7 @@ def ids(server: Server) -> None:
         return str(json.loads(on_pipe(server, "get", text, "--json"))["execution_id"])
 
     assert [resolve(form) for form in (run_id, uuid, run_id[:-6], whole[:-6], uuid[:30])] == [whole] * 5
-    wait_for(lambda: get(server, "runs", q=uuid[-17:])["runs"])
+    until(lambda: get(server, "runs", q=uuid[-17:])["runs"])
     assert resolve(uuid[-17:]) == whole
     ambiguous, too_short = f"{partition}.{uuid[:4]}", uuid[:7]
     assert [server.ff("cancel", text).returncode for text in (ambiguous, too_short, "unknown")] == [2, 1, 1]
@@ -133,7 +134,7 @@ def retry(server: Server) -> None:
     assert "needs --from 'a b'" in on_pipe(server, "retry", "--error-type", "OSError", "--dry-run")
     assert len(on_pipe(server, "retry", "--error-type", "ValueError", "--yes").splitlines()) == 1
     assert [get(server, f"runs/{key}")["status"] for key in ("saga", "other")] == ["failed", "queued"]
-    wait_for(lambda: get(server, "runs", q="sag")["runs"])
+    until(lambda: get(server, "runs", q="sag")["runs"])
     assert [row[0] for row in rows(on_pipe(server, "list", "--search", "sag", "-o", "wide"))] == ["KEY", "saga"]
 
 
@@ -307,7 +308,7 @@ def flow_history(server: Server) -> None:
     suspend_for_approval(server)
     on_pipe(server, "approve", "deploy", "--by", "bo", "--reject", "--comment", "not today")
     answered_at = max(entry["answered_at"] for entry in get(server, "approvals", state="answered")["approvals"])
-    wait_for(lambda: server.operation("server_time_ms")["now_ms"] > answered_at)
+    until(lambda: server.operation("server_time_ms")["now_ms"] > answered_at)
     worker = Worker(server)
     lease = worker.start()
     for first in range(0, 1000, 100):  # these time out, and push the verdict out of the latest 1,000 answers

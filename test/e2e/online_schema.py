@@ -7,7 +7,7 @@ import os
 import subprocess
 from typing import TYPE_CHECKING
 
-from private_servers import Postgres, ff, ff_output, pgbouncer, program, run_cases, running, until
+from servers import PgBouncer, Postgres, ff, ff_output, program, run_cases, running, until
 
 if TYPE_CHECKING:
     import pathlib
@@ -61,7 +61,7 @@ def build_index(postgres: Postgres, url: str) -> None:
 def direct_and_pooled(work: pathlib.Path) -> None:
     """A new store starts raised. A role that doesn't own an older store is told what to run."""
     postgres = Postgres(work)
-    pooler = pgbouncer(work, postgres, "pool_mode = transaction")
+    pooler = PgBouncer(work, postgres.port, "pool_mode = transaction")
     with running(postgres), running(pooler):
         assert '"schema_raised":"yes"' in ff_output("--url", postgres.url, "schema", "-o", "json")
         postgres.sql("CREATE ROLE engine LOGIN IN ROLE pg_read_all_data, pg_write_all_data")

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Any
 from urllib.parse import urlencode
 
-from http_api import Server, run_cases, serving, wait_for
+from http_api import Server, run_cases, serving
+from servers import until
 from worker_protocol import HOUR_MS, Worker, problem
 
 SLOW = {"type": "fixed", "delay_ms": HOUR_MS}
@@ -238,9 +239,9 @@ def full_step_log(server: Server) -> None:
 def search_finds_a_retrying_step(server: Server) -> None:
     worker = Worker(server, retries=3, backoff=SLOW)
     lease = worker.start(key="gateway-call")
-    wait_for(lambda: keys(server, q=worker.name, task=worker.name))  # indexed before it fails
+    until(lambda: keys(server, q=worker.name, task=worker.name))  # indexed before it fails
     apply(worker, lease, fail("charge", "UpstreamOutage"), {"type": "suspend"})
-    wait_for(lambda: keys(server, q="UpstreamOutage") == ["gateway-call"])
+    until(lambda: keys(server, q="UpstreamOutage") == ["gateway-call"])
 
 
 def search_and_prefixes(server: Server) -> None:
@@ -249,7 +250,7 @@ def search_and_prefixes(server: Server) -> None:
         ids[key] = server.submit("deliver", key=key)
         advance(server, 10)
     found = ["parcel-100", "parcel-1008", "parcel-1007"]
-    wait_for(lambda: keys(server, q="parcel-100") == found)
+    until(lambda: keys(server, q="parcel-100") == found)
     paged, after = [], ""
     while after is not None:
         page = get(server, "runs", q="parcel-100", limit=1, after=after)
@@ -303,7 +304,7 @@ def incidents(server: Server) -> None:
     expected = {("failed", "KeyError", 2), ("failed", "ConnectionError", 1), ("retrying", "HTTPError", 1)}
     expected |= {("throttled", "tenant:acme", 1), ("paused", paused.name, 1), ("no_worker", "resize", 1)}
     expected.add(("no_worker", crm.name, 1))
-    wait_for(lambda: listed() == expected)
+    until(lambda: listed() == expected)
     overview = get(server, "overview")
     assert {"task": held.name, "counts": {"throttled": 1, "running": 1}} in overview["backlog"]["tasks"]
     assert {"queue": "images", "counts": {"queued": 1}} in overview["backlog"]["queues"]
@@ -338,7 +339,7 @@ def counts(server: Server) -> None:
     assert get(server, "counts", task=worker.name) == {"counts": {**rare, "queued": 1000}, "more": ["queued"]}
     server.submit("last", queue="z-short-queue")
     short = {"queue": "z-short-queue", "counts": {"queued": 1}}
-    assert wait_for(lambda: (backlog := get(server, "overview")["backlog"]).get("more") and short in backlog["queues"])
+    assert until(lambda: (backlog := get(server, "overview")["backlog"]).get("more") and short in backlog["queues"])
     assert server.request("GET", "/v1/counts?status=failed").problem == (400, "invalid_input", "status")
 
 

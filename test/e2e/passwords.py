@@ -6,7 +6,7 @@ import os
 import subprocess
 from typing import TYPE_CHECKING
 
-from private_servers import ff, free_port, run_cases
+from servers import ff, free_port, run_cases
 
 if TYPE_CHECKING:
     import pathlib

@@ -13,18 +13,16 @@ import pathlib
 import re
 import statistics
 import sys
-import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 from unittest import mock
 
-from private_servers import Postgres, Valkey, check, ff, ff_output, running, serving, until
+from servers import FfServer, Postgres, Valkey, ff, ff_output, isolate_home, running, serving, temporary_folder, until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from rolling import Server
 
 IS_SOAK = bool(os.environ.get("FF_SOAK"))
 BATCH = 250
@@ -39,41 +37,41 @@ class Store:
         self.url = database.url if database else f"sqlite:{work}/events.db"
 
     @contextlib.contextmanager
-    def engine(self, *, delivers: bool = True) -> Iterator[Server]:
+    def engine(self, *, delivers: bool = True) -> Iterator[FfServer]:
         """One server."""
         settings = {} if delivers else {"FF_PUBLISHED_EVENTS_INTERVAL_S": "0"}
         with mock.patch.dict(os.environ, settings), serving(self.url, self.work) as server:
             yield server
 
     @contextlib.contextmanager
-    def engines(self) -> Iterator[list[Server]]:
+    def engines(self) -> Iterator[list[FfServer]]:
         """Two servers, if the store can have them."""
         with contextlib.ExitStack() as stack:
             yield [stack.enter_context(self.engine()) for _ in range(2 if self.database else 1)]
 
 
-def post(server: Server, path: str, **body: Any) -> Any:
+def post(server: FfServer, path: str, **body: Any) -> Any:
     """A request that must succeed."""
     status, response = server.ask("POST", f"/v1/{path}", json.dumps(body))
     assert status in (200, 201), response
     return response
 
 
-def get(server: Server, path: str) -> Any:
+def get(server: FfServer, path: str) -> Any:
     """A request that must succeed."""
     status, response = server.ask("GET", f"/v1/{path}")
     assert status == 200, response
     return response
 
 
-def read_metric(server: Server, series: str) -> float:
+def read_metric(server: FfServer, series: str) -> float:
     """The value of one series."""
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", server.port, timeout=120)) as connection:
         connection.request("GET", "/metrics")
         return float(re.findall(rf"\n{re.escape(series)} (\S+)", connection.getresponse().read().decode())[0])
 
 
-def read_pages(server: Server, path: str, field: str) -> list[Any]:
+def read_pages(server: FfServer, path: str, field: str) -> list[Any]:
     """The items of all pages."""
     page = get(server, path)
     items: list[Any] = page[field]
@@ -83,17 +81,17 @@ def read_pages(server: Server, path: str, field: str) -> list[Any]:
     return items
 
 
-def receivers(server: Server, event: str) -> list[Any]:
+def receivers(server: FfServer, event: str) -> list[Any]:
     """All receivers so far."""
     return read_pages(server, f"published/{event}?limit={BATCH}", "receivers")
 
 
-def is_delivered(server: Server, event: str) -> bool:
+def is_delivered(server: FfServer, event: str) -> bool:
     """Whether the event has reached all its receivers."""
     return bool(get(server, f"published/{event}?limit=1")["delivered"])
 
 
-def await_delivery(server: Server, event: str) -> None:
+def await_delivery(server: FfServer, event: str) -> None:
     """A large delivery can take minutes under sanitizers."""
     deadline = time.monotonic() + 600
     while not is_delivered(server, event):
@@ -101,12 +99,12 @@ def await_delivery(server: Server, event: str) -> None:
         time.sleep(0.02)
 
 
-def claim(server: Server, queue: str) -> list[Any]:
+def claim(server: FfServer, queue: str) -> list[Any]:
     """The next runs of the queue."""
     return list(post(server, "worker/claim", worker="w", lease_ms=HOUR_MS, queues=[queue], max=BATCH)["runs"])
 
 
-def apply(server: Server, runs: Sequence[Any], *commands: dict[str, Any]) -> list[Any]:
+def apply(server: FfServer, runs: Sequence[Any], *commands: dict[str, Any]) -> list[Any]:
     """Sends the commands for each run."""
     batch = [{"lease": run["lease"], **command} for run in runs for command in commands]
     results: list[Any] = []
@@ -121,7 +119,7 @@ def listen(event: str, key: int = 0, **fields: Any) -> dict[str, Any]:
     return {"type": "wait", "name": "listen", "key": str(key), "event": event, **fields}
 
 
-def start_runs(server: Server, queue: str, subjects: Sequence[str]) -> list[Any]:
+def start_runs(server: FfServer, queue: str, subjects: Sequence[str]) -> list[Any]:
     """Submits and claims a run for each subject."""
     post(server, "runs/batch", runs=[{"task": queue, "queue": queue, "subject": subject} for subject in subjects])
     runs: list[Any] = []
@@ -129,7 +127,7 @@ def start_runs(server: Server, queue: str, subjects: Sequence[str]) -> list[Any]
     return runs
 
 
-def add_listeners(server: Server, event: str, subjects: Sequence[str], waits: int = 1) -> None:
+def add_listeners(server: FfServer, event: str, subjects: Sequence[str], waits: int = 1) -> None:
     """Suspended runs, in a queue that has the event's name."""
     for first in range(0, len(subjects), BATCH):
         runs = start_runs(server, event, subjects[first : first + BATCH])
@@ -266,13 +264,12 @@ def kill_during_delivery(store: Store, event: str | None, received: int, value: 
         while not received and not get(servers[0], f"published/{event}?limit=1")["receivers"]:
             assert time.monotonic() < deadline, "the delivery did not start"
         for server in servers:
-            assert server.process
             server.process.kill()
     with store.engine(delivers=False) as server:
         return event, len(receivers(server, event))
 
 
-def check_received_once(server: Server, count: int, value: int) -> None:
+def check_received_once(server: FfServer, count: int, value: int) -> None:
     """Each run has two open waits, so a repeated delivery would complete the second."""
     woken: set[str] = set()
 
@@ -287,14 +284,14 @@ def check_received_once(server: Server, count: int, value: int) -> None:
     until(check_batch)
 
 
-def submit_ms(server: Server) -> float:
+def submit_ms(server: FfServer) -> float:
     """The latency of one submit."""
     began = time.perf_counter()
     post(server, "runs", task="bystander", queue="bystander")
     return (time.perf_counter() - began) * 1000
 
 
-def compare_latency(server: Server, count: int, value: int) -> None:
+def compare_latency(server: FfServer, count: int, value: int) -> None:
     """Prints the latency of submits before and during a delivery."""
     server.call("run_scanner", name="published_events")
     idle = [submit_ms(server) for _ in range(500 if IS_SOAK else 10)]
@@ -329,9 +326,8 @@ def crashes(store: Store) -> None:
         compare_latency(server, count, value)
 
 
-def read_counter(store: Store, server: Server) -> int:
+def read_counter(store: Store, server: FfServer) -> int:
     """The bytes that Valkey has sent, or that the engine has read from SQLite's files and its sockets."""
-    assert server.process
     if isinstance(store.database, Valkey):
         return int(re.findall(r"total_net_output_bytes:(\d+)", store.database.ask("INFO stats"))[0])
     return int(re.findall(r"rchar: (\d+)", pathlib.Path(f"/proc/{server.process.pid}/io").read_text())[0])
@@ -382,10 +378,8 @@ def main(kind: str, *names: str) -> None:
     in_order = (cost, routes, loops, invalid_value, lagging_delivery, races, crashes, moving)
     checks = [one for one in in_order if one.__name__ in names or not names]
     assert checks
-    with tempfile.TemporaryDirectory() as folder:
-        work = pathlib.Path(folder)
-        work.chmod(0o755)
-        check.alone(folder)
+    with temporary_folder() as work:
+        isolate_home(work)
         database = None if kind == "sqlite" else Postgres(work) if kind == "postgres" else Valkey(work)
         if database and kind == "sharded":
             database.url += "?shards=3"

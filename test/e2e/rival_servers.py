@@ -11,13 +11,14 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from stores import Server, check, two_servers
+from servers import FfServer, program
+from stores import two_servers
 
 JOBS = 400
 WORKERS = 10
 
 
-def drain(server: Server, lane: str, done: list[str]) -> None:
+def drain(server: FfServer, lane: str, done: list[str]) -> None:
     """Works until a claim finds nothing."""
     who = {"worker_id": "w", "worker_instance_id": "w1", "lane_ids": [lane], "lease_ttl_ms": 600000}
     while isinstance(answer := server.call("claim_task", **who), dict) and (task := answer.get("task")):
@@ -25,7 +26,7 @@ def drain(server: Server, lane: str, done: list[str]) -> None:
         done.append(task["execution_id"])
 
 
-def compete(servers: list[Server], lane: str, **more: object) -> None:
+def compete(servers: list[FfServer], lane: str, **more: object) -> None:
     """Each job is done once."""
     jobs = [servers[0].call("submit", lane_id=lane, **more)["execution_id"] for _ in range(JOBS)]
     done: list[str] = []
@@ -40,7 +41,7 @@ def needs(capability: str, **more: object) -> dict[str, object]:
     return {"routing_requirements": {"required_capabilities": [capability]}, **more}
 
 
-def claim_widely(server: Server) -> None:
+def claim_widely(server: FfServer) -> None:
     """A claim over many lanes and requirements with queues in each finds its work in the loads that it has (S-56)."""
     budget = "11111111-1111-4111-8111-111111111111"
     server.call("create_budget", budget_id=budget, limits=[{"dimension": "t", "hard_limit": 1}])
@@ -64,10 +65,10 @@ def claim_widely(server: Server) -> None:
             assert server.call("claim_task", lease_ttl_ms=600000, **who)["task"]
 
 
-def sweep_beside_claim(server: Server) -> None:
+def sweep_beside_claim(server: FfServer) -> None:
     """PostgreSQL: work whose row a rival has locked still needs its requirement set (S-57)."""
     server.call("submit", lane_id="swept", policy=needs("gpu"))
-    command = [check.program("psql"), "-qXAt", "-v", "ON_ERROR_STOP=1", server.url.partition("?")[0]]
+    command = [program("psql"), "-qXAt", "-v", "ON_ERROR_STOP=1", server.store_url.partition("?")[0]]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as psql:
         assert psql.stdin
         assert psql.stdout

@@ -19,7 +19,7 @@ import time
 import uuid
 from typing import TYPE_CHECKING, Any
 
-from private_servers import members, run_cases, serving
+from servers import members, run_cases, serving
 from stores import two_servers
 
 if TYPE_CHECKING:

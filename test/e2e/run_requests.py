@@ -5,7 +5,8 @@ import json
 import os
 import subprocess
 
-from http_api import Server, receive, run_cases, serving, wait_for
+from http_api import Server, receive, run_cases, serving
+from servers import until
 from stores import empty_store
 from worker_protocol import KIB, Worker, problem
 
@@ -27,7 +28,7 @@ def waiting_callers(server, front=None):
     front, path = front or server, f"/v1/runs/{run}"
     total, unset = (front.send("GET", f"{path}/values/{name}?wait=1h") for name in ("total", "unset"))
     added, ignored = (front.send("POST", f"{path}/requests/{name}?wait=1h", 4) for name in ("add", "other"))
-    wait_for(lambda: worker.apply(lease, TAKE)[0]["step"].get("value") == 4)
+    until(lambda: worker.apply(lease, TAKE)[0]["step"].get("value") == 4)
     worker.apply(lease, {**EXPOSE, "value": None, "started_after": 1})
     assert receive(total).json["value"] is None
     worker.apply(lease, {**REPLY, "value": 10**30})
@@ -92,7 +93,7 @@ def command_line(server):
         assert ff("request", run, "add", "[2]", "--key", "yes", "--timeout", "300ms") == (5, "")
         return worker.apply(lease, {**TAKE, "key": "2"})[0]["step"].get("value") == [2]
 
-    wait_for(is_taken_after_timeout)
+    until(is_taken_after_timeout)
     worker.apply(lease, {**REPLY, "key": "2", "value": 3}, {"type": "finish"})
     assert ff("request", run, "add", "--key", "yes") == (0, "3\n")
     assert ff("request", run, "add") == (6, "")
@@ -126,7 +127,7 @@ def full_mailbox(server):
         worker.apply(lease, TAKE, REPLY)
         server.ok("POST", add)
     worker.apply(lease, {"type": "finish"})
-    wait_for(lambda: server.request("GET", f"/v1/runs/{run}").status == 404)
+    until(lambda: server.request("GET", f"/v1/runs/{run}").status == 404)
 
 
 def across_servers(kind):
@@ -135,7 +136,7 @@ def across_servers(kind):
         for _ in range(2):
             servers.append(Server(folder, url, FF_DEV_MODE="1"))
             started.callback(servers[-1].stop)
-            wait_for(lambda: servers[-1].request("GET", "/readyz").status == 200)
+            until(lambda: servers[-1].request("GET", "/readyz").status == 200)
         waiting_callers(*servers)
         export_and_move(servers[0])
 

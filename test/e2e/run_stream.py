@@ -8,7 +8,8 @@ import os
 import resource
 from typing import Any
 
-from http_api import EventReader, Server, run_cases, serving, wait_for
+from http_api import EventReader, Server, run_cases, serving
+from servers import until
 
 ORIGIN = "https://app.example"
 MAX_EVENTS, MAX_BYTES, MAX_EVENT_BYTES, MAX_BATCH = 1_000_000, 64 << 20, 65_536, 10_000
@@ -128,7 +129,7 @@ def tokens(server: Server) -> None:
     assert server.request("GET", run.path, token=token).status == 401
 
     brief = f"{run.path}?token={run.token(ttl='1ms')}"
-    wait_for(lambda: server.request("GET", brief, token=None).problem == (401, "token_expired", "token"))
+    until(lambda: server.request("GET", brief, token=None).problem == (401, "token_expired", "token"))
 
     server.operation("rotate_waitpoint_hmac_secret_all", new_kid="k2", new_secret_hex="12" * 32, grace_ms=3_600_000)
     run.emit("2")
@@ -137,7 +138,7 @@ def tokens(server: Server) -> None:
     second = run.token()
     reader = EventReader(server, f"{run.path}/stream?after=2&token={second}", None)
     server.operation("rotate_waitpoint_hmac_secret_all", new_kid="k3", new_secret_hex="34" * 32, grace_ms=0)
-    wait_for(lambda: server.request("GET", f"{run.path}?token={second}", token=None).status == 401)
+    until(lambda: server.request("GET", f"{run.path}?token={second}", token=None).status == 401)
     run.emit("3")
     [(name, error)] = reader.rest()
     assert name == "failure"
@@ -222,8 +223,7 @@ def server_killed(server: Server) -> None:
     reader = EventReader(server, f"{run.path}/stream?token={token}", None)
     run.emit("1")
     assert reader.next() == ("message", {"id": 1, "value": 1})
-    server.process.kill()
-    server.process.wait()
+    server.kill()
     reader.response.close()
     server.start()
     run.position = 0

@@ -34,7 +34,7 @@ def value(dice: random.Random, depth: int) -> str:
     return "{" + space + ("," + space).join(members) + space + "}"
 
 
-class Server:
+class Client:
     def __init__(self, port: str) -> None:
         self.connection = http.client.HTTPConnection("127.0.0.1", int(port), timeout=60)
 
@@ -51,7 +51,7 @@ class Server:
         return json.loads(self.ask("POST", f"/v1/ops/{name}", json.dumps(arguments)))
 
 
-def there_and_back(server: Server, text: str, member: str = "input") -> None:
+def there_and_back(server: Client, text: str, member: str = "input") -> None:
     run = json.loads(server.ask("POST", "/v1/runs", f'{{"kind": "echo", "{member}": {text}}}'))
     worker = {"worker_id": "w", "worker_instance_id": "w-1", "lease_ttl_ms": 60000}
     task = server.operation("claim_task", lane_ids=["echoes"], kinds=["echo"], **worker)["Claimed"]["task"]
@@ -95,7 +95,7 @@ def main() -> None:
         with open(sys.argv[2], encoding="utf-8") as file:
             tables(json.load(file))
         return
-    server = Server(sys.argv[1])
+    server = Client(sys.argv[1])
     seed = int(os.environ.get("SEED") or random.SystemRandom().randrange(1 << 32))
     print(f"SEED={seed}", flush=True)
     dice = random.Random(seed)

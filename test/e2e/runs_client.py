@@ -9,12 +9,11 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
-from private_servers import ff, ff_output, run_cases, serving
+from servers import FfServer, ff, ff_output, run_cases, serving
 
 if TYPE_CHECKING:
     import pathlib
 
-    from rolling import Server
 
 WORKER = {"worker_id": "w", "worker_instance_id": "w", "lease_ttl_ms": 600000}
 KEYED = {"task": "t", "key": "bad"}
@@ -69,21 +68,21 @@ BAD_QUERIES = {
 }
 
 
-def post(server: Server, path: str, **body: Any) -> Any:
+def post(server: FfServer, path: str, **body: Any) -> Any:
     """A request that must succeed."""
     status, answer = server.ask("POST", f"/v1/runs{path}", json.dumps(body))
     assert status == 200, answer
     return answer
 
 
-def get(server: Server, path: str) -> Any:
+def get(server: FfServer, path: str) -> Any:
     """A request that must succeed."""
     status, answer = server.ask("GET", f"/v1/runs{path}")
     assert status == 200, answer
     return answer
 
 
-def listed(server: Server, query: str) -> list[str]:
+def listed(server: FfServer, query: str) -> list[str]:
     """The ids on all pages."""
     page = get(server, f"?{query}")
     ids = [run["id"] for run in page["runs"]]
@@ -94,7 +93,7 @@ def listed(server: Server, query: str) -> list[str]:
     return ids
 
 
-def check_bad_input(server: Server) -> None:
+def check_bad_input(server: FfServer) -> None:
     """Alone and in a batch, each gets the same error and creates nothing."""
     batch = post(server, "/batch", runs=[body for body, _, _ in BAD_BODIES])["runs"]
     assert len(batch) == len(BAD_BODIES) == 32
@@ -114,7 +113,7 @@ def check_bad_input(server: Server) -> None:
     assert get(server, "") == {"runs": []}
 
 
-def check_batch_and_list(server: Server) -> None:
+def check_batch_and_list(server: FfServer) -> None:
     """The largest batch, read back in pages and by its tags."""
     assert post(server, "/batch", runs=[]) == {"runs": []}
     bodies = [{"task": "bulk", "input": n, "tags": {"odd": str(n % 2), "ten": str(n % 10)}} for n in range(1000)]
@@ -129,7 +128,7 @@ def check_batch_and_list(server: Server) -> None:
     assert post(server, "", task="t", key="batch")["id"] == get(server, "/batch")["id"]
 
 
-def check_mixed_batches(server: Server) -> None:
+def check_mixed_batches(server: FfServer) -> None:
     """Whatever is mixed into a batch, each result stands at the position of its body."""
     dice = random.Random(43)
     junk = ["7", "null", '"]"', "[{}]", "{}", '{"task":"t","wait":"1s"}', '{"task":"t","task":"t"}', '{"x":"},"}']
@@ -142,7 +141,7 @@ def check_mixed_batches(server: Server) -> None:
         assert [None if "error" in run else get(server, f"/{run['id']}")["key"] for run in answer["runs"]] == keys
 
 
-def check_details(server: Server) -> None:
+def check_details(server: FfServer) -> None:
     """A run from its submission through an approval and a failure to a retry."""
     run = post(server, "", task="order", queue="orders", key="o-1", tags={"user": "ann"}, definition="v1", trace="00-a")
     assert (run["status"], run["created"]) == ("queued", True)
@@ -180,7 +179,7 @@ def check_details(server: Server) -> None:
         assert post(server, "/o-1/retry", keep=True, request_id="once")["status"] == "queued"
 
 
-def check_worker_protocol(server: Server) -> None:
+def check_worker_protocol(server: FfServer) -> None:
     """A run of a registered task, and a message that an open wait takes just before the task function returns."""
 
     def work(route: str, **body: Any) -> Any:
@@ -225,7 +224,7 @@ def check_worker_protocol(server: Server) -> None:
     assert get(server, "/bob")["error"] == get(server, "/bob/steps")["steps"][1]["error"] == error
 
 
-def check_command_line(server: Server) -> None:
+def check_command_line(server: FfServer) -> None:
     """The same options as flags."""
     url = ("--url", f"http://127.0.0.1:{server.port}")
     debounced = (*url, "submit", "index", "--key", "doc", "--debounce", "1h", "--max-wait", "2h")
@@ -254,7 +253,7 @@ def check_command_line(server: Server) -> None:
     assert (get(server, "/ann")["input"], get(server, "/ann")["queue"]) == (7, "chats")
 
 
-def check_expiry_and_signal_keys(server: Server) -> None:
+def check_expiry_and_signal_keys(server: FfServer) -> None:
     """HTTP and ff agree on times and on signal keys."""
     url = ("--url", f"http://127.0.0.1:{server.port}")
     post(server, "", task="t", key="by-http", start_at="2100-01-01T02:00:00.25+02:00", expires="750ms", policy={})
@@ -271,7 +270,7 @@ def check_expiry_and_signal_keys(server: Server) -> None:
     assert listed(server, "task=hook") == [first]
 
 
-def check_cancellation_after_a_failure(server: Server) -> None:
+def check_cancellation_after_a_failure(server: FfServer) -> None:
     """The error of an earlier attempt is not the reason for a cancellation."""
     url = ("--url", f"http://127.0.0.1:{server.port}")
     submit = (*url, "submit", "bounce", "--queue", "bounces", "--key", "bounced")
@@ -285,7 +284,7 @@ def check_cancellation_after_a_failure(server: Server) -> None:
         assert "mailbox full" not in done.stdout + done.stderr, done
 
 
-def check_waiting_for_a_job_without_history(server: Server) -> None:
+def check_waiting_for_a_job_without_history(server: FfServer) -> None:
     """Waiting succeeds and prints only the run's ID. Asking for the result fails."""
     url = ("--url", f"http://127.0.0.1:{server.port}")
     definition = {"tasks": [{"name": "notify", "lane_id": "notices"}], "options": [{"no_history": True}]}

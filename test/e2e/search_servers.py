@@ -9,22 +9,23 @@ from __future__ import annotations
 import sys
 import urllib.parse
 
-from stores import Server, two_servers, until
+from servers import FfServer, until
+from stores import two_servers
 
 
-def found(server: Server, words: str) -> list[str]:
+def found(server: FfServer, words: str) -> list[str]:
     """The ids behind these words, the newest first."""
     status, answer = server.ask("GET", f"/v1/search?q={urllib.parse.quote(words)}")
     assert status == 200, answer
     return [item["execution_id"] for item in answer["items"]]
 
 
-def expect(server: Server, words: str, wanted: list[str]) -> None:
+def expect(server: FfServer, words: str, wanted: list[str]) -> None:
     """Within a minute: an index follows its store."""
     until(lambda: found(server, words) == wanted)
 
 
-def share(first: Server, second: Server) -> None:
+def share(first: FfServer, second: FfServer) -> None:
     """What one of them does, the other one tells."""
     work = {"lane_id": "ships", "execution_kind": "load"}
     one = first.call("submit", **work, tags={"port": "Harwich"})["execution_id"]

@@ -6,30 +6,7 @@ command -v cc >/dev/null || exit 77
 cc -shared -fPIC -o clock.so "$SOURCE_DIR/test/released/clock.c" -ldl || fail 'clock.c does not compile'
 chmod 711 "$work" # PostgreSQL runs as another user than root
 CLOCK=$work/clock
-free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }
 there() { [ -e "$1" ]; }
-
-start_valkey() {
-  port=$(free_port)
-  CLOCK=$CLOCK LD_PRELOAD=$work/clock.so valkey-server --port "$port" --bind 127.0.0.1 --save '' --appendonly yes \
-    --appendfsync always --dir "$work" >server.log 2>&1 &
-  ids="$ids $!"
-  until_true 30 grep -q 'Ready to accept' server.log
-}
-start_postgres() {
-  mkdir data
-  as=
-  if [ "$(id -u)" = 0 ]; then # the server refuses root
-    chown postgres data
-    as='setpriv --reuid postgres --regid postgres --clear-groups'
-  fi
-  (cd / && $as "$1/initdb" -D "$work/data/d" -U app --auth=trust --locale=C --encoding=UTF8 --no-sync) >server.log 2>&1 || return 1
-  port=$(free_port)
-  (cd / && CLOCK=$CLOCK LD_PRELOAD=$work/clock.so exec $as "$1/postgres" -D "$work/data/d" -k "$work/data" -p "$port" \
-    -c listen_addresses=127.0.0.1) >>server.log 2>&1 &
-  ids="$ids $!"
-  until_true 30 grep -q 'ready to accept connections' server.log
-}
 
 # waits URL: all that waits for a time there
 waits() {
@@ -69,17 +46,13 @@ sys.exit(abs(created / 1000 - (time.time() - 3600)) > 60)' || fail 'its age is n
   grep -Eq 'it was set back by (3600\.0|359[0-9]\.[0-9]) s' out || fail 'the doctor does not tell of it'
 }
 
-some=
-if command -v valkey-server >/dev/null; then
-  start_valkey || fail "no Valkey: $(cat server.log)"
-  waits "valkey://127.0.0.1:$port"
-  some=1
-fi
-initdb=$(command -v initdb || find /usr/lib/postgresql -name initdb 2>/dev/null | sort -V | tail -n 1)
-if [ -n "$initdb" ]; then
-  start_postgres "$(dirname "$initdb")" || fail "no PostgreSQL: $(cat server.log)"
-  waits "postgres://app@127.0.0.1:$port/postgres"
-  some=1
-fi
-[ -n "$some" ] || exit 77
+mkfifo started
+for kind in valkey postgres; do
+  "$SOURCE_DIR/test/servers/serve" $kind --env "CLOCK=$CLOCK" --env "LD_PRELOAD=$work/clock.so" >started &
+  database=$!
+  read -r url <started || { wait $database; exit; }
+  waits "$url"
+  kill $database
+  wait $database
+done
 echo ok

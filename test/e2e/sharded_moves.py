@@ -11,9 +11,8 @@ import uuid
 from typing import TYPE_CHECKING, Any
 from unittest import mock
 
-from private_servers import Postgres, Valkey, ff, ff_output, run_cases, running, serving, until
 from published_events import HOUR_MS, apply, claim, get, listen, post, read_pages
-from rolling import Server
+from servers import FfServer, Postgres, Valkey, dev_server, ff, ff_output, run_cases, running, serving, until
 from sharded_reads import MONTHS_AWAY, call_pages, claim_all, submit_keyed
 
 if TYPE_CHECKING:
@@ -31,11 +30,11 @@ class Work:
         self.name = f"{type(self).__name__.lower()}{stop}"
         self.ids: list[str] = []
 
-    def start(self, server: Server) -> None:
+    def start(self, server: FfServer) -> None:
         """Leaves the runs unfinished."""
         raise NotImplementedError
 
-    def resume(self, server: Server) -> None:
+    def resume(self, server: FfServer) -> None:
         """Finishes the runs."""
         apply(server, claim_all(server, self.name, RUNS), FINISH)
 
@@ -43,15 +42,15 @@ class Work:
 class Keyed(Work):
     """Keys of a task and of a queue."""
 
-    def submit(self, server: Server) -> list[str]:
+    def submit(self, server: FfServer) -> list[str]:
         """Returns the same IDs while the keys hold."""
         plain = [server.call("submit", lane_id=self.name, idempotency_key=f"{self.name}-{n}") for n in range(RUNS)]
         return submit_keyed(server, self.name, RUNS) + [run["execution_id"] for run in plain]
 
-    def start(self, server: Server) -> None:
+    def start(self, server: FfServer) -> None:
         self.ids = self.submit(server)
 
-    def resume(self, server: Server) -> None:
+    def resume(self, server: FfServer) -> None:
         assert self.submit(server) == self.ids
         for n, run in enumerate(self.ids[RUNS:]):
             assert server.call("find_executions", idempotency_key=f"{self.name}-{n}")["execution_ids"] == [run]
@@ -61,15 +60,15 @@ class Keyed(Work):
 class MixedKeys(Work):
     """A key of a queue is a duplicate of a task's key only if the task is the same."""
 
-    def submit(self, server: Server, task: str, *, key_by_kind: bool) -> list[str]:
+    def submit(self, server: FfServer, task: str, *, key_by_kind: bool) -> list[str]:
         """Uses the same keys for every task."""
         run = {"lane_id": self.name, "execution_kind": task, "key_by_kind": key_by_kind}
         return [server.call("submit", **run, idempotency_key=f"{self.name}-{n}")["execution_id"] for n in range(RUNS)]
 
-    def start(self, server: Server) -> None:
+    def start(self, server: FfServer) -> None:
         self.ids = self.submit(server, self.name, key_by_kind=False)
 
-    def resume(self, server: Server) -> None:
+    def resume(self, server: FfServer) -> None:
         assert self.submit(server, self.name, key_by_kind=True) == self.ids
         assert self.submit(server, "other", key_by_kind=False) == self.ids
         assert set(self.submit(server, "other", key_by_kind=True)).isdisjoint(self.ids)
@@ -79,12 +78,12 @@ class MixedKeys(Work):
 class Policies(Work):
     """Policies of the same definition and size compete for one shared record."""
 
-    def start(self, server: Server) -> None:
+    def start(self, server: FfServer) -> None:
         for n in range(RUNS):
             policy = {"retry_policy": {"max_retries": n % 2, "backoff": {"type": "fixed", "delay_ms": 1}}}
             post(server, "runs", task=self.name, queue=self.name, key=str(n), definition=self.name, policy=policy)
 
-    def resume(self, server: Server) -> None:
+    def resume(self, server: FfServer) -> None:
         apply(server, claim_all(server, self.name, RUNS), {**FINISH, "error": {"type": "E", "message": "no"}})
         failed = get(server, f"runs?task={self.name}&status=failed")["runs"]
         assert sorted(run["key"] for run in failed) == ["0", "2", "4"]
@@ -94,13 +93,13 @@ class Policies(Work):
 class Parents(Work):
     """Runs with a saved step, which wait for a child."""
 
-    def start(self, server: Server) -> None:
+    def start(self, server: FfServer) -> None:
         submit_keyed(server, self.name, RUNS)
         child = {"type": "start_child", "name": "child", "task": "child", "queue": f"{self.name}-child"}
         saved = {"type": "save_step", "name": "first", "value": 1}
         apply(server, claim_all(server, self.name, RUNS), saved, child, {**SUSPEND, "after": 1})
 
-    def resume(self, server: Server) -> None:
+    def resume(self, server: FfServer) -> None:
         apply(server, claim_all(server, f"{self.name}-child", RUNS), {**FINISH, "value": 2})
         runs = claim_all(server, self.name, RUNS)
         assert [[step["value"] for step in run["history"]["steps"]] for run in runs] == [[1, 2]] * RUNS
@@ -110,14 +109,14 @@ class Parents(Work):
 class Limited(Work):
     """Two runs hold a limit while they wait for a signal, and the others are throttled."""
 
-    def start(self, server: Server) -> None:
+    def start(self, server: FfServer) -> None:
         server.call("set_limit", limit=f"{self.name}:*", open=2)
         submit_keyed(server, self.name, RUNS, limits=[f"{self.name}:acme"], share="acme")
         runs = claim_all(server, self.name, 2)
         apply(server, runs, AWAIT_GO, SUSPEND)
         self.ids = [run["run"] for run in runs]
 
-    def resume(self, server: Server) -> None:
+    def resume(self, server: FfServer) -> None:
         assert len(get(server, f"runs?task={self.name}&status=throttled")["runs"]) == RUNS - 2
         assert not claim(server, self.name)
         for run in self.ids:
@@ -131,14 +130,14 @@ class Limited(Work):
 class Metered(Work):
     """A running run holds a quota, and all runs name a budget."""
 
-    def start(self, server: Server) -> None:
+    def start(self, server: FfServer) -> None:
         quota = budget = str(uuid.uuid5(uuid.NAMESPACE_OID, self.name))
         server.call("create_quota_policy", quota_policy_id=quota, max_concurrent=1)
         server.call("create_budget", budget_id=budget, limits=[{"dimension": "tokens", "hard_limit": 10}])
         submit_keyed(server, self.name, 3, policy={"quota_policy_id": quota, "budget_ids": [budget]})
         self.ids = [run["run"] for run in claim_all(server, self.name, 1)]
 
-    def resume(self, server: Server) -> None:
+    def resume(self, server: FfServer) -> None:
         assert not claim(server, self.name)
         post(server, f"runs/{self.ids[0]}/cancel")
         for _ in range(2):
@@ -148,7 +147,7 @@ class Metered(Work):
 class Scheduled(Work):
     """Schedules of a paused task, each with a run that the task holds back."""
 
-    def start(self, server: Server) -> None:
+    def start(self, server: FfServer) -> None:
         post(server, "worker/register", protocol=1, worker=self.name, lease_ms=HOUR_MS, tasks=[{"name": self.name}])
         server.call("set_task_state", name=self.name, state="paused")
         for n in range(RUNS):
@@ -157,7 +156,7 @@ class Scheduled(Work):
             server.call("run_schedule", name=f"{self.name}-{n}")
         assert not claim(server, self.name)
 
-    def resume(self, server: Server) -> None:
+    def resume(self, server: FfServer) -> None:
         assert not claim(server, self.name)
         server.call("set_task_state", name=self.name, state="active")
         super().resume(server)
@@ -169,14 +168,14 @@ class Scheduled(Work):
 class Listening(Work):
     """An undelivered event has listeners and a subscribed task."""
 
-    def start(self, server: Server) -> None:
+    def start(self, server: FfServer) -> None:
         task = {"name": f"on-{self.name}", "on": [self.name]}
         post(server, "worker/register", protocol=1, worker=self.name, lease_ms=HOUR_MS, tasks=[task])
         submit_keyed(server, self.name, RUNS)
         apply(server, claim_all(server, self.name, RUNS), listen(self.name, 0), listen(self.name, 1), SUSPEND)
         post(server, "publish", name=self.name, key="once", value=7)
 
-    def resume(self, server: Server) -> None:
+    def resume(self, server: FfServer) -> None:
         assert not post(server, "publish", name=self.name, key="once", value=7)["created"]
         server.call("run_scanner", name="published_events")
         runs = claim_all(server, self.name, RUNS)
@@ -186,7 +185,7 @@ class Listening(Work):
         post(server, f"runs/{started['id']}/cancel")
 
 
-def read_everything(server: Server) -> dict[str, Any]:
+def read_everything(server: FfServer) -> dict[str, Any]:
     """What must not depend on the kind of store."""
     runs = [(run["id"], run.get("task"), run["created_at"]) for run in read_pages(server, "runs?limit=100", "runs")]
     events = server.call("list_events", execution_id=runs[-1][0])["events"]
@@ -297,8 +296,8 @@ def missing_replicas(work: pathlib.Path) -> None:
         ff_output("move", "-y", source, target)
         assert cause in ff("--url", waiting, "doctor").stdout
 
-        server = Server(waiting, work / "server.log")
-        server.start(os.environ["FFSERVER"], os.environ["FF_MODULE_DIR"])
+        server = dev_server(waiting, work / "server.log")
+        server.launch()
         try:
             until(lambda: cause in server.log.read_text())
             with running(replica):

@@ -13,16 +13,14 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
-from private_servers import Valkey, ff, ff_output, free_port, run_cases, running, serving, until
 from published_events import HOUR_MS, apply, claim, get, listen, post, read_metric, read_pages, receivers
+from servers import ClusterNode, FfServer, Valkey, ff, ff_output, form_cluster, run_cases, running, serving, until
 
 if TYPE_CHECKING:
     import pathlib
     from collections.abc import Iterator
 
-    from rolling import Server
 
-SLOTS = 16384
 MONTHS_AWAY = f"0 0 1 {(time.gmtime().tm_mon + 5) % 12 + 1} *"
 
 
@@ -31,13 +29,13 @@ def partition_of(run: str) -> int:
     return int(run.partition(".")[0])
 
 
-def submit_keyed(server: Server, queue: str, count: int, **fields: Any) -> list[str]:
+def submit_keyed(server: FfServer, queue: str, count: int, **fields: Any) -> list[str]:
     """The keys spread the runs over the shards, in the same way every time."""
     runs = [{"task": queue, "queue": queue, "key": f"key{n}", **fields} for n in range(count)]
     return [run["id"] for run in post(server, "runs/batch", runs=runs)["runs"]]
 
 
-def claim_all(server: Server, queue: str, count: int) -> list[Any]:
+def claim_all(server: FfServer, queue: str, count: int) -> list[Any]:
     """One claim may return the runs of only some shards."""
     runs: list[Any] = []
 
@@ -50,7 +48,7 @@ def claim_all(server: Server, queue: str, count: int) -> list[Any]:
     return runs
 
 
-def call_pages(server: Server, operation: str, field: str, **args: Any) -> list[Any]:
+def call_pages(server: FfServer, operation: str, field: str, **args: Any) -> list[Any]:
     """The items of all pages of an operation."""
     page = server.call(operation, **args)
     items: list[Any] = page[field]
@@ -60,14 +58,14 @@ def call_pages(server: Server, operation: str, field: str, **args: Any) -> list[
     return items
 
 
-def findings(server: Server) -> dict[str, str]:
+def findings(server: FfServer) -> dict[str, str]:
     """The lines of `ff doctor`."""
     report = json.loads(ff("--url", f"http://127.0.0.1:{server.port}", "-o", "json", "doctor").stdout)
     checks = report["checks"] if isinstance(report, dict) else report
     return {check["name"]: f"{check['status']}: {check['detail']}" for check in checks}
 
 
-def check_paging(server: Server) -> None:
+def check_paging(server: FfServer) -> None:
     """Many runs have the same creation time, and one filter matches a single run."""
     ids = submit_keyed(server, "paged", 40) + submit_keyed(server, "rare", 1, tags={"size": "unusual"})
     assert {partition_of(run) % 3 for run in ids} == {0, 1, 2}
@@ -82,11 +80,11 @@ def check_paging(server: Server) -> None:
     assert [(group["task"], group["count"]) for group in groups] == [("paged", 40), ("rare", 1)]
     assert len(server.call("scan_eligible_executions", lane_id="paged", limit=100)["executions"]) == 40
     until(lambda: read_metric(server, 'ff_executions{lane="paged",state="waiting"}') == 40)
-    assert len(json.loads(ff_output("--url", server.url, "-o", "json", "list"))) == len(ids)
+    assert len(json.loads(ff_output("--url", server.store_url, "-o", "json", "list"))) == len(ids)
     assert get(server, "overview")
 
 
-def check_other_lists(server: Server) -> None:
+def check_other_lists(server: FfServer) -> None:
     """Schedules, flows and approvals."""
     names = [f"s{n}" for n in range(9)]
     flows = [str(uuid.uuid5(uuid.NAMESPACE_OID, name)) for name in names]
@@ -104,7 +102,7 @@ def check_other_lists(server: Server) -> None:
         assert (len(page["approvals"]), page["more"]) == (limit, limit < 9)
 
 
-def check_throttled(server: Server) -> None:
+def check_throttled(server: FfServer) -> None:
     """Every shard has its own nodes for the same limit and share, and only some shards hold the slots."""
     server.call("set_limit", limit="gpu", running=2)
     ids = [post(server, "runs", task="gpu", queue="gpu", limits=["gpu"], share=f"s{n % 2}")["id"] for n in range(9)]
@@ -114,7 +112,7 @@ def check_throttled(server: Server) -> None:
         assert "2 of 2 running" in ff_output("--url", f"http://127.0.0.1:{server.port}", "why", run)
 
 
-def check_feed(server: Server) -> None:
+def check_feed(server: FfServer) -> None:
     """A subscription resumes after any event, and a commit in any shard ends its wait."""
     subscribe = functools.partial(server.call, "subscribe_completion")
     runs = claim_all(server, "paged", 40)
@@ -140,7 +138,7 @@ def check_feed(server: Server) -> None:
     assert len(server.call("subscribe_instance_tags", from_start=True, filter=wanted)["events"]) == 1
 
 
-def check_totals(server: Server) -> None:
+def check_totals(server: FfServer) -> None:
     """Statistics and retention cover the 40 finished runs."""
     total = server.call("read_stats", task="paged")["total"]
     assert (total["completed"], total["duration"]["count"]) == (40, 40)
@@ -161,14 +159,10 @@ def one_server(work: pathlib.Path) -> None:
 @contextlib.contextmanager
 def two_primaries(work: pathlib.Path) -> Iterator[list[Valkey]]:
     """A cluster in which the first node has three quarters of the slots."""
-    buses = [free_port(), free_port()]
-    settings = ("--cluster-enabled", "yes", "--cluster-require-full-coverage", "no", "--cluster-node-timeout", "600000")
-    nodes = [Valkey(work, *settings, "--cluster-port", str(bus)) for bus in buses]
+    settings = ("--cluster-require-full-coverage", "no", "--cluster-node-timeout", "600000")
+    nodes = [ClusterNode(work, *settings) for _ in range(2)]
     with running(nodes[0]), running(nodes[1]):
-        nodes[0].ask(f"CLUSTER ADDSLOTSRANGE 0 {SLOTS * 3 // 4 - 1}")
-        nodes[1].ask(f"CLUSTER ADDSLOTSRANGE {SLOTS * 3 // 4} {SLOTS - 1}")
-        nodes[0].ask(f"CLUSTER MEET 127.0.0.1 {nodes[1].port} {buses[1]}")
-        until(lambda: all(f"ok\r\ncluster_slots_assigned:{SLOTS}" in node.ask("CLUSTER INFO") for node in nodes))
+        form_cluster(nodes, weights=(3, 1))
         yield nodes
 
 
@@ -192,7 +186,6 @@ def lost_shard(work: pathlib.Path) -> None:
             assert findings(server)["store"].startswith("fail: shard 3: ")
             # The topic of this subject is in a reachable shard.
             events = [post(server, "publish", name="news", subject="bob", value=n)["id"] for n in range(70)]
-            assert server.process
             server.process.kill()
         nodes[1].start()
         until(lambda: "cluster_state:ok" in nodes[1].ask("CLUSTER INFO"))

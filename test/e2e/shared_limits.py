@@ -8,17 +8,14 @@ import collections
 import contextlib
 import itertools
 import os
-import pathlib
 import random
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from private_servers import Postgres, Valkey, running, serving
-from stores import check
+from servers import Postgres, Valkey, isolate_home, program, running, serving, temporary_folder
 
 ENGINES = 4
 CLIENTS = 12
@@ -190,7 +187,7 @@ def a_stalled_claim_holds_only_its_own_run(database, servers):
         servers[0].call("submit", lane_id="stalled", priority=9 - n, limits=[f"site:{key}"])["execution_id"]
         for n, key in enumerate("aab")
     ]
-    command = [check.program("psql"), "-qXAt", "-v", "ON_ERROR_STOP=1", database.url]
+    command = [program("psql"), "-qXAt", "-v", "ON_ERROR_STOP=1", database.url]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as stalled:
         lock = "BEGIN; SELECT 1 FROM flowfabric.execution WHERE lane_id = 'stalled' AND priority = 9 FOR NO KEY UPDATE;"
         print(lock, file=stalled.stdin, flush=True)
@@ -209,7 +206,7 @@ def competing_claims_keep_their_order_and_limits(database, servers):
         servers[0].call("submit", lane_id="early", priority=99 - n, limits=[f"host:{key}"])["execution_id"]
         for n, key in enumerate(keys)
     ]
-    command = [check.program("psql"), "-qXAt", "-v", "ON_ERROR_STOP=1", database.url]
+    command = [program("psql"), "-qXAt", "-v", "ON_ERROR_STOP=1", database.url]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as stalled:
         lock = "BEGIN; SELECT 1 FROM flowfabric.execution WHERE lane_id = 'early' AND priority = 99 FOR NO KEY UPDATE;"
         print(lock, file=stalled.stdin, flush=True)
@@ -238,7 +235,7 @@ def a_slow_commit_does_not_block_other_keys(database, servers):
         CREATE CONSTRAINT TRIGGER hold AFTER INSERT ON flowfabric.named_limit INITIALLY DEFERRED
           FOR EACH ROW WHEN (NEW.name = 'org:slow') EXECUTE FUNCTION public.hold()""")
     held = "SELECT 1 FROM pg_locks WHERE locktype = 'advisory' AND classid = 0 AND objid = 7 AND NOT granted"
-    command = [check.program("psql"), "-qXAt", "-v", "ON_ERROR_STOP=1", database.url]
+    command = [program("psql"), "-qXAt", "-v", "ON_ERROR_STOP=1", database.url]
     with (
         ThreadPoolExecutor(1) as pool,
         subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as holder,
@@ -342,10 +339,8 @@ SHARDED_CASES = [
 
 
 def main():
-    with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
-        work = pathlib.Path(folder)
-        work.chmod(0o755)
-        check.alone(folder)
+    with temporary_folder() as work, contextlib.ExitStack() as stack:
+        isolate_home(work)
         on_postgres = sys.argv[1] == "postgres"
         database = Postgres(work) if on_postgres else Valkey(work)
         cases = [*POSTGRES_CASES, *CASES] if on_postgres else CASES

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING
 sys.path.insert(0, os.path.join(os.environ["SOURCE_DIR"], "sdk", "python"))
 
 from flowfabric import App, Task
-from private_servers import Postgres, check, ff, ff_output, program, run_cases, running, serving, until
+from released import check
+from servers import FfServer, Postgres, ff, ff_output, program, run_cases, running, serving, until
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from rolling import Server
 
 AWKWARD = 'a "b" \\ é\t\x01/{x}'  # PostgreSQL and the engine must hash it alike
 
@@ -34,7 +34,7 @@ def count_runs(postgres: Postgres, condition: str = "true") -> int:
     return int(postgres.sql(f"SELECT count(*) FROM flowfabric.v_execution WHERE {condition}"))
 
 
-def other_clients(server: Server) -> dict[str, Callable[[str], str]]:
+def other_clients(server: FfServer) -> dict[str, Callable[[str], str]]:
     """Each submits the task `charge` to the queue `charge` with a key, and returns the id of the run."""
     url = f"http://127.0.0.1:{server.port}"
     app = App(url)

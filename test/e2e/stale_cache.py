@@ -2,7 +2,7 @@
 
 import json
 
-from private_servers import Postgres, Valkey, run_cases, running, serving
+from servers import Postgres, Valkey, run_cases, running, serving
 
 ROUNDS = 5  # background work can refresh the cache at any time
 

@@ -12,15 +12,11 @@ import subprocess
 import sys
 import tempfile
 
-from stores import Server, empty_store, until
+from servers import dev_server, until
+from stores import empty_store
 
 WORKER = {"worker_id": "w", "worker_instance_id": "w1", "lane_ids": ["mail"], "lease_ttl_ms": 60000}
 HOSTILE_TASK = "a\x1b[2Jb"
-
-
-def start(server):
-    server.start(os.environ["FFSERVER"], os.environ["FF_MODULE_DIR"])
-    until(server.ready)
 
 
 def run(server, task, *, fails=False):
@@ -49,7 +45,7 @@ def check_restart(server):
         run(server, "send", fails=fails)
     run(server, "digest")
     server.stop()
-    start(server)
+    server.start()
     assert counts(server) == {"digest": (1, 0), "send": (3, 1)}
     assert counts(server, "?task=send&period=30d") == {"send": (3, 1)}
 
@@ -84,15 +80,15 @@ def main(kind):
             url = f"sqlite:{work}/stats.db"
         else:
             url, work = stack.enter_context(empty_store(kind))
-        first, second = Server(url, work / "first.log"), Server(url, work / "second.log")
+        first, second = dev_server(url, work / "first.log"), dev_server(url, work / "second.log")
         stack.callback(first.stop)
         stack.callback(second.stop)
-        start(first)
+        first.start()
         check_restart(first)
         if kind == "sqlite":
             check_command_line(first)
         else:
-            start(second)
+            second.start()
             check_two_servers(first, second)
 
 

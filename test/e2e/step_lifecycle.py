@@ -6,7 +6,8 @@ import os
 import shlex
 import urllib.parse
 
-from http_api import EventReader, run_cases, serving, wait_for
+from http_api import EventReader, run_cases, serving
+from servers import until
 from stores import empty_store
 from worker_protocol import HOUR_MS, KIB, Worker, problem
 
@@ -198,10 +199,10 @@ def many_children(server):
     _, others = start_children(parent, lease, child, "audit", count)
     ask(server, run)
     assert deliver(parent, lease, operation)[0] == (RECORD, "ship/0/0", "waiting")
-    wait_for(lambda: event_types(child, awaited) == ["cancel"] * count)
+    until(lambda: event_types(child, awaited) == ["cancel"] * count)
     assert event_types(child, others) == []
     parent.apply(lease, {"type": "finish", "cancelled": "enough"})
-    wait_for(lambda: event_types(child, others) == ["cancel"] * count)
+    until(lambda: event_types(child, others) == ["cancel"] * count)
 
 
 def children_have_limited_time(server):
@@ -223,9 +224,9 @@ def children_have_limited_time(server):
 
     parent.apply(lease, {"type": "finish", "cancelled": "enough"})
     advance(299_999)
-    wait_for(lambda: event_types(child, leases) == ["cancel"] * len(leases))
+    until(lambda: event_types(child, leases) == ["cancel"] * len(leases))
     advance(1)
-    wait_for(lambda: event_types(child, leases) == ["lost"] * len(leases))
+    until(lambda: event_types(child, leases) == ["lost"] * len(leases))
 
 
 def retry_after_cleanup_starts_over(server):

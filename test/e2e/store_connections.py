@@ -8,14 +8,14 @@ import subprocess
 import urllib.parse
 
 from distance.proxy import Proxy
-from private_servers import (
-    UNPRIVILEGED,
+from servers import (
+    PgBouncer,
     Postgres,
     Valkey,
     ff,
     ff_output,
+    give_to_postgres,
     paused,
-    pgbouncer,
     program,
     run_cases,
     running,
@@ -41,7 +41,7 @@ def accepts_writes(server):
 
 @contextlib.contextmanager
 def pooling(work, target):
-    pooler = pgbouncer(work, target, "pool_mode = transaction\nserver_round_robin = 1\nserver_login_retry = 1")
+    pooler = PgBouncer(work, target.port, "pool_mode = transaction\nserver_round_robin = 1\nserver_login_retry = 1")
     with running(pooler):
         yield pooler.port
 
@@ -93,8 +93,7 @@ def pooled_engines_keep_copies_safe(work):
 
 
 def listen_url_must_reach_the_same_database(work):
-    postgres = Postgres(work)
-    postgres.command += ["-c", "log_statement=all", "-c", "logging_collector=on"]
+    postgres = Postgres(work, "--log_statement=all")
     with running(postgres), pooling(work, postgres) as port:
 
         def listening_at(address):
@@ -102,7 +101,7 @@ def listen_url_must_reach_the_same_database(work):
             return serving(url_at(port, f"?listen_url={direct}"), work)
 
         def has_listened():
-            return any("LISTEN ff_" in log.read_text() for log in work.glob("postgres-*/log/*"))
+            return "LISTEN ff_" in postgres.output()
 
         with listening_at(port) as server:
             until(lambda: "it leads to a pooler" in server.log.read_text())
@@ -192,8 +191,8 @@ def a_write_follows_a_valkey_failover(work):
 
 def a_restored_cluster_is_accepted(work):
     """The first cluster is on timeline 2. A pooler hides the change of server from the engine's connections."""
-    first, restored = Postgres(work), Postgres(work)
-    (work / f"postgres-{first.port}/standby.signal").touch()
+    first, restored = Postgres(work), Postgres(work, create=Postgres.run_initdb)
+    (first.data / "standby.signal").touch()
     with running(first), running(restored), contextlib.closing(Proxy(first.port)) as proxy:
         assert first.sql("SELECT pg_promote()") == "t"
         with (
@@ -229,7 +228,7 @@ def pasted_urls(work):
     postgres, certificate, key = Postgres(work), work / "server.pem", work / "server.key"
     issue = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=127.0.0.1"
     subprocess.run([*issue.split(), "-keyout", key, "-out", certificate], check=True, capture_output=True)
-    os.chown(key, UNPRIVILEGED.get("user", -1), -1)
+    give_to_postgres(key)
     rules = work / "hba.conf"
     rules.write_text("host all app 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n")
     postgres.command += ["-F", "-l", f"--ssl_cert_file={certificate}", f"--ssl_key_file={key}", f"--hba_file={rules}"]

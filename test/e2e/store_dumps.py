@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     import pathlib
     from collections.abc import Iterable
 
-    from private_servers import Postgres, Valkey
+    from servers import Postgres, Valkey
 
 Dump = dict[str, bytes]
 READ_COMMANDS = {b"string": [b"GET"], b"hash": [b"HGETALL"], b"zset": [b"ZRANGE", b"0", b"-1"], b"set": [b"SMEMBERS"]}

@@ -1,45 +1,32 @@
 """A PostgreSQL or Valkey of a test's own, and servers on it."""
 
-from __future__ import annotations
-
 import contextlib
-import os
 import pathlib
-import sys
-import tempfile
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "released"))
-
-import check
-import rolling
-from check import until
-from rolling import Server
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
+from servers import FfServer, Postgres, Valkey, dev_server, isolate_home, running, temporary_folder
 
 
 @contextlib.contextmanager
 def empty_store(kind: str) -> Iterator[tuple[str, pathlib.Path]]:
     """Its URL, and a folder. kind: postgres or valkey."""
-    with tempfile.TemporaryDirectory() as folder:
-        work = pathlib.Path(folder)
-        work.chmod(0o755)  # PostgreSQL's user comes through
-        check.alone(folder)
-        with rolling.stores(kind, work) as (url, another, _was, _env):
-            yield f"{url}{another}own", work
+    with temporary_folder() as work:
+        isolate_home(work)
+        if kind == "postgres":
+            database, query = Postgres(work, "--fsync=off"), "schema=own"
+        else:
+            database, query = Valkey(work, "--appendonly", "no"), "prefix=own"
+        with running(database):
+            yield f"{database.url}?{query}", work
 
 
 @contextlib.contextmanager
-def two_servers(kind: str) -> Iterator[list[Server]]:
+def two_servers(kind: str) -> Iterator[list[FfServer]]:
     """Ready, on one empty store."""
     with empty_store(kind) as (url, work), contextlib.ExitStack() as started:
-        servers = [Server(url, work / f"{name}.log") for name in ("first", "second")]
+        servers = [dev_server(url, work / f"{name}.log") for name in ("first", "second")]
         for server in servers:
-            server.start(os.environ["FFSERVER"], os.environ["FF_MODULE_DIR"])
-            started.callback(server.stop)
-            until(server.ready)
+            started.enter_context(running(server))
         try:
             yield servers
         except Exception:

@@ -10,16 +10,13 @@ import pathlib
 import re
 import sys
 import uuid
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 sys.path.insert(0, os.path.join(os.environ["SOURCE_DIR"], "sdk", "python"))
 
 from flowfabric import App, FlowFabricError
 from flowfabric._client.transactions import check_call
-from private_servers import Postgres, ff, run_cases, running, serving, until
-
-if TYPE_CHECKING:
-    from rolling import Server
+from servers import FfServer, Postgres, ff, run_cases, running, serving, until
 
 Fields = dict[str, Any]
 FULL_TAGS = dict.fromkeys("abcd", "v" * 4095)
@@ -54,7 +51,7 @@ def sql_accepts(postgres: Postgres, calls: list[str]) -> list[bool]:
 class Routes:
     """Each method whose name starts with `by_` submits a run, and returns whether it was accepted."""
 
-    def __init__(self, server: Server, postgres: Postgres) -> None:
+    def __init__(self, server: FfServer, postgres: Postgres) -> None:
         self.server, self.postgres = server, postgres
         self.url = f"http://127.0.0.1:{server.port}"
         self.app = App(self.url)

@@ -8,7 +8,8 @@ import pathlib
 import subprocess
 from typing import Any
 
-from http_api import Server, run_cases, serving, wait_for
+from http_api import Server, run_cases, serving
+from servers import until
 
 DAY_MS = 86_400_000
 
@@ -113,13 +114,13 @@ def exited_processes(server: Server) -> None:
         for worker in workers:
             server.operation("renew_worker", worker_instance_id=worker)
         doomed.kill()
-        wait_for(lambda: status(server, runs["zombie"]) == "queued")
+        until(lambda: status(server, runs["zombie"]) == "queued")
         assert process_state(doomed.pid)[0] == "Z"
     assert (status(server, runs["alive"]), status(server, runs["remote"])) == ("running", "running")
-    wait_for(lambda: "zombie" not in server.ff("workers").stdout)
+    until(lambda: "zombie" not in server.ff("workers").stdout)
 
     register(server, "reused-pid", [{"name": "zombie"}], **identity_of(os.getpid()) | {"process_start": "1"})
-    wait_for(lambda: not server.ok("GET", "/v1/tasks/zombie")["deployments"])
+    until(lambda: not server.ok("GET", "/v1/tasks/zombie")["deployments"])
 
 
 def copies(server: Server) -> None:

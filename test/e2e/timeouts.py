@@ -14,7 +14,8 @@ import sys
 import urllib.parse
 from typing import TYPE_CHECKING
 
-from stores import check, empty_store
+from servers import program
+from stores import empty_store
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -35,7 +36,7 @@ def silenced(url: str) -> Iterator[None]:
             assert server.recv(16) == b"+OK\r\n"
             yield
         return
-    command = [check.program("psql"), "-qX", "-v", "ON_ERROR_STOP=1", url.partition("?")[0]]
+    command = [program("psql"), "-qX", "-v", "ON_ERROR_STOP=1", url.partition("?")[0]]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as psql:
         assert psql.stdin
         assert psql.stdout

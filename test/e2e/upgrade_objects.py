@@ -8,7 +8,8 @@ import sqlite3
 import subprocess
 from typing import TYPE_CHECKING
 
-from private_servers import check, ff, ff_output, program, run_cases, serving, until
+from released import check
+from servers import ff, ff_output, program, run_cases, serving, until
 
 if TYPE_CHECKING:
     import pathlib

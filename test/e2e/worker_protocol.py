@@ -10,7 +10,8 @@ import random
 import signal
 from typing import Any
 
-from http_api import EventReader, Response, Server, receive, run_cases, serving, wait_for
+from http_api import EventReader, Response, Server, receive, run_cases, serving
+from servers import until
 
 HOUR_MS = 3_600_000
 KIB, MIB = 1 << 10, 1 << 20
@@ -274,7 +275,7 @@ def abandoned_claims(server: Server) -> None:
     connection.request("POST", "/v1/worker/claim", body, {"Authorization": "Bearer work"})
     connection.close()
     server.process.send_signal(signal.SIGCONT)
-    wait_for(lambda: "started_at" in server.ok("GET", f"/v1/runs/{run_id}"))
+    until(lambda: "started_at" in server.ok("GET", f"/v1/runs/{run_id}"))
     run = worker.claim()
     assert (run["run"], run.get("attempt")) == (run_id, None)
 

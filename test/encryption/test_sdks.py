@@ -15,8 +15,8 @@ from typing import Any
 
 import pytest
 from flowfabric import App, FlowFabricError, Run, RunFailed
-from http_api import ALL_SCOPES, Server, serving, wait_for
-from private_servers import Postgres, Valkey, running
+from http_api import ALL_SCOPES, Server, serving
+from servers import Postgres, Valkey, running, until
 from store_dumps import Dump, dump_postgres, dump_valkey
 
 TYPESCRIPT = Path(os.environ["TYPESCRIPT_SDK"])
@@ -102,7 +102,7 @@ def exercise(server: Server, keys: str, worker: str, caller: str) -> None:
     assert listed == of_worker("error")
     app = connect(server, "k1")
     assert handler_report(app, app.remote("refund").find(key)) == [{"text": of_caller("debounced")}, *error]
-    wait_for(lambda: [run.result(TIMEOUT_S) for run in app.runs(task="welcome", limit=1)] == [of_caller("trigger")])
+    until(lambda: [run.result(TIMEOUT_S) for run in app.runs(task="welcome", limit=1)] == [of_caller("trigger")])
     order = app.remote("order").find(key)
     [child] = app.runs(task="ship", parent=order)
     limits = [server.ok("GET", f"/v1/runs/{run.id}/history")["limits"] for run in (order, child)]
@@ -207,7 +207,7 @@ def submit_with_step(server: Server, stored: object) -> str:
 
 
 def waits_for_key(run: Run[Any], key_id: str) -> None:
-    wait_for(lambda: f'has the encryption key "{key_id}"' in (run.describe().why or ""))
+    until(lambda: f'has the encryption key "{key_id}"' in (run.describe().why or ""))
 
 
 @pytest.mark.parametrize("sdk", SDKS)
@@ -221,9 +221,9 @@ def test_a_worker_without_the_key_leaves_the_run(server: Server, sdk: str, tmp_p
     with working(server, sdk, "k1"):
         assert old.remote("welcome").run("old") == "old"
         by_signal = new.find(old.remote("parallel").submit(folder=str(tmp_path)).id)
-        wait_for(lambda: any(tmp_path.iterdir()))
+        until(lambda: any(tmp_path.iterdir()))
         by_signal.signal("go", "now")
-        wait_for(lambda: {"completed", "running"} == {step.status for step in by_signal.steps()})
+        until(lambda: {"completed", "running"} == {step.status for step in by_signal.steps()})
         (tmp_path / "finish").touch()
         runs = [by_input, by_step, by_signal, item]
         for run in runs:

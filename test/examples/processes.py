@@ -2,21 +2,10 @@
 
 import contextlib
 import subprocess
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TypeVar
 
-T = TypeVar("T")
 DEADLINE_S = 240
-
-
-def wait_for(condition: Callable[[], T]) -> T:
-    deadline = time.monotonic() + DEADLINE_S
-    while not (value := condition()):
-        assert time.monotonic() < deadline, "the condition didn't become true"
-        time.sleep(0.1)
-    return value
 
 
 @contextlib.contextmanager

@@ -12,12 +12,11 @@ from pathlib import Path
 import httpx2
 import pytest
 from flowfabric import App
-from processes import DEADLINE_S, running, wait_for
+from processes import DEADLINE_S, running
+from servers import Postgres, temporary_folder, until
 
 HERE = Path(__file__).resolve().parent
 EXAMPLE = HERE.parents[1] / "examples/document-service"
-sys.path.append(str(HERE.parents[1] / "sdk/python/tests"))
-from secure_databases import Database, database_folder  # noqa: E402
 
 TENANTS = ["acme"] * 4 + ["globex"] * 3
 PAGES = [f"Page {number}." for number in range(4)]
@@ -29,8 +28,8 @@ def database_url(request, tmp_path):
     if request.param == "file":
         yield f"sqlite:///{tmp_path}/documents.db"
         return
-    with database_folder() as folder:
-        server = Database("postgres", folder)
+    with temporary_folder() as folder:
+        server = Postgres(folder)
         server.start()
         try:
             yield "postgresql+psycopg://" + server.url.partition("://")[2]
@@ -84,7 +83,7 @@ def test_every_document_finishes_and_no_saved_step_repeats(database_url, tmp_pat
             documents[response.raise_for_status().json()["id"]] = users[tenant]
 
         # The workers have six threads, but each tenant gets only two. So both workers are now inside a step.
-        wait_for(lambda: len(read_calls("held")) >= 4)
+        until(lambda: len(read_calls("held")) >= 4)
         held = read_calls("held")
         assert sorted(call["tenant"] for call in held) == ["acme", "acme", "globex", "globex"]
         assert {call["pid"] for call in held} == {killed.pid, replaced.pid}
@@ -98,10 +97,10 @@ def test_every_document_finishes_and_no_saved_step_repeats(database_url, tmp_pat
         (tmp_path / "hold").unlink()
         assert replaced.wait(DEADLINE_S) == 0
 
-        wait_for(lambda: list_statuses() == ["awaiting_approval"] * len(TENANTS))
+        until(lambda: list_statuses() == ["awaiting_approval"] * len(TENANTS))
         for document, headers in documents.items():
             api.post(f"/documents/{document}/review", json={"approved": True}, headers=headers).raise_for_status()
-        wait_for(lambda: list_statuses() == ["completed"] * len(TENANTS))
+        until(lambda: list_statuses() == ["completed"] * len(TENANTS))
 
         app = App(database_url if database_url.startswith("postgres") else tmp_path / "runs.db")
         for document, headers in documents.items():

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 from flowfabric import App
-from processes import DEADLINE_S, running, wait_for
+from processes import DEADLINE_S, running
+from servers import until
 from streaming_app import STEPS, TOKENS
 
 HERE = Path(__file__).resolve().parent
@@ -56,17 +57,17 @@ def test_the_reader_ends_with_the_saved_output(seed, tmp_path):
         processes = {name: stack.enter_context(running(command, tmp_path, env)) for name, command in commands.items()}
         for index, (position, victim) in enumerate(zip(positions, victims, strict=True)):
             hold, reached = tmp_path / f"hold-{position}", tmp_path / f"reached-{position}"
-            wait_for(reached.exists)
+            until(reached.exists)
             if index <= victims.index("worker"):
                 # The first worker dies after the reader has a token of its attempt, so there must be a reset.
                 token = reached.read_text()
-                wait_for(lambda token=token: token in (tmp_path / "events").read_text())
-            server = wait_for(lambda: find_server(tmp_path))
+                until(lambda token=token: token in (tmp_path / "events").read_text())
+            server = until(lambda: find_server(tmp_path))
             if index != victims.index("worker") and chance.random() < 0.5:
                 hold.unlink()  # the kill races with the next events and with saving the step
             if victim == "server":
                 os.kill(server, signal.SIGKILL)
-                wait_for(lambda server=server: find_server(tmp_path) not in (None, server))  # its clients restart it
+                until(lambda server=server: find_server(tmp_path) not in (None, server))  # its clients restart it
             else:
                 processes[victim].kill()
                 processes[victim].wait()

@@ -8,7 +8,7 @@ folder=$(cd "$1" && pwd) part=$2 sdk=$SOURCE_DIR/sdk/go conformance=$SOURCE_DIR/
 shift 2
 # shellcheck source=env.inc
 . "$here/env.inc"
-export SOURCE_DIR FLOWFABRIC_SERVER="$FFSERVER" PYTHONPATH="$SOURCE_DIR/sdk/python:$conformance" PYTHONDONTWRITEBYTECODE=1
+export SOURCE_DIR FLOWFABRIC_SERVER="$FFSERVER" PYTHONPATH="$SOURCE_DIR/sdk/python" PYTHONDONTWRITEBYTECODE=1
 # Every part uses the same flags, so that the standard library is compiled once. The race detector needs cgo.
 export GOFLAGS="$GOFLAGS -race" GORACE='halt_on_error=1 atexit_sleep_ms=0' CGO_ENABLED=1 CC=cc
 driver=$folder/conformance
@@ -57,7 +57,9 @@ mixed() {
 case $part in
   lint) lint ;;
   tests) go -C "$sdk" test -count=1 -vet=off -timeout=25m "$@" ./... ;;
-  integration) python3 "$here/with_databases.py" go -C "$here/integration" test -count=1 -vet=off -timeout=25m "$@" ./... ;;
+  integration)
+    "$SOURCE_DIR/test/servers/serve" POSTGRES_URL=postgres VALKEY_URL=valkey -- \
+      go -C "$here/integration" test -count=1 -vet=off -timeout=25m "$@" ./... ;;
   scenarios)
     for file in scenarios client_scenarios event_scenarios; do
       mixed run.py driver.py --limited --file $file.json "$@"

@@ -1,16 +1,11 @@
 """The Django Tasks backend from the wheel: its guide, Django 6, the backport on Django 5.2, and Wagtail."""
 
 import subprocess
-import sys
-import tempfile
 from pathlib import Path
 
 import pytest
+from servers import Postgres, running, temporary_folder
 from virtualenvs import HERE, ROOT, Virtualenv
-
-sys.path.insert(0, str(ROOT / "test/e2e"))
-
-import private_servers
 
 CASES = 29
 
@@ -35,12 +30,9 @@ def test_django_6_without_the_backport(django_6: Virtualenv) -> None:
 
 
 def test_transactions_on_the_database_of_the_store(django_6: Virtualenv, monkeypatch: pytest.MonkeyPatch) -> None:
-    with tempfile.TemporaryDirectory() as folder:
-        Path(folder).chmod(0o755)  # PostgreSQL runs as another user than root
-        postgres = private_servers.Postgres(Path(folder))
+    with temporary_folder() as work, running(Postgres(work)) as postgres:
         monkeypatch.setitem(django_6.environment, "POSTGRES_PORT", str(postgres.port))
-        with private_servers.running(postgres):
-            assert django_6.pytest("django_cases/test_transactions.py") == 5
+        assert django_6.pytest("django_cases/test_transactions.py") == 5
 
 
 def test_an_unmodified_wagtail(django_6: Virtualenv, tmp_path: Path) -> None:

@@ -8,13 +8,11 @@ import pathlib
 import re
 import socket
 import subprocess
-import tempfile
 import time
 from collections.abc import Iterator
 from typing import Any
 
-from cluster import shared_cluster
-from private_servers import Postgres, Valkey, free_port, running, until
+from servers import FfServer, Postgres, Valkey, running, shared_cluster, temporary_folder, until
 
 START = 1_893_456_000_000  # 2030-01-01
 SHARDS = 3
@@ -38,18 +36,16 @@ def poll(timeout_s: float) -> Iterator[None]:
 
 class Deployment(contextlib.ExitStack):
     def start(self, store: str, server: str, typescript_sdk: str) -> None:
-        work = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
-        work.chmod(0o755)
-        store_url, port = self.start_store(store, work), free_port()
-        self.url, self.now = f"http://127.0.0.1:{port}", START
+        store_url, self.now = self.start_store(store, self.enter_context(temporary_folder())), START
         self.shards = SHARDS if store in ("shards", "cluster") else 1
         self.prefixes = (f"h{number}-" for number in itertools.count())
-        settings = {"FF_STORE_URL": f"memory:model:{store_url}", "FF_TEST_CLOCK": str(START), "FF_DEV_MODE": "1"}
-        settings |= {"FF_LISTEN_ADDR": f"127.0.0.1:{port}", "FF_SEARCH": "off", "FF_SHUTDOWN_GRACE_MS": "100"}
+        settings = {"FF_TEST_CLOCK": str(START), "FF_DEV_MODE": "1", "FF_SEARCH": "off", "FF_SHUTDOWN_GRACE_MS": "100"}
         settings |= {"FF_METRICS": "0", "FF_WORKER_THREADS": "1"}
-        log = self.enter_context(open(f"{store}.log", "w"))  # noqa: SIM115
-        self.server = self.spawn([server], env=os.environ | settings, stderr=log)
-        until(lambda: self.connect(port))
+        log = pathlib.Path(f"{store}.log")
+        log.unlink(missing_ok=True)
+        daemon = self.enter_context(running(FfServer(f"memory:model:{store_url}", log, settings, program=server)))
+        self.server, self.url = daemon.process, daemon.origin
+        until(lambda: self.connect(daemon.port))
         command = ["node", str(pathlib.Path(__file__).with_name("client.cjs")), typescript_sdk, self.url]
         self.node = self.spawn(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.database = self.connect_database(store_url) if store == "postgres" else None
@@ -59,8 +55,7 @@ class Deployment(contextlib.ExitStack):
             return f"sqlite:{work}/model.db?synchronous=off"
         if store == "cluster":
             return shared_cluster().new_store_url()
-        daemon = Postgres(work) if store == "postgres" else Valkey(work, "--appendonly", "no", "--save", "")
-        daemon.command += ["-F"] if store == "postgres" else []
+        daemon = Postgres(work, "-F") if store == "postgres" else Valkey(work, "--appendonly", "no", "--save", "")
         self.enter_context(running(daemon))
         return f"{daemon.url}?shards={SHARDS}" if store == "shards" else daemon.url
 

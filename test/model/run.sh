@@ -17,6 +17,6 @@ if [ ! -e "venv/$psycopg" ]; then
   venv/bin/pip install --quiet --disable-pip-version-check "$psycopg"
   touch "venv/$psycopg"
 fi
-export PYTHONPATH="$source/sdk/python:$source/test/e2e:$source/sdk/conformance"
+export PYTHONPATH="$source/sdk/python:$source/test"
 exec venv/bin/python -B "$source/test/model/explore.py" --server "$build/test/model_server" \
   --typescript-sdk "$build/typescript" "$@"

@@ -8,19 +8,20 @@ import contextlib
 import json
 import os
 import re
+import signal
 import ssl
 import subprocess
 import sys
 import tempfile
-import time
 import urllib.parse
 from collections.abc import Iterator
 from pathlib import Path
 
 import wine
 
-sys.path.append(str(wine.BUILD.parent / "sdk/python/tests"))
-from secure_databases import PASSWORD, Database, SecureDatabase, database_folder, secure_database
+sys.path.extend(str(wine.BUILD.parent / folder) for folder in ("sdk/python/tests", "test"))
+from secure_databases import PASSWORD, SecureDatabase, secure_database
+from servers import FfServer, Postgres, Valkey, running, temporary_folder
 
 SCRIPTS = wine.WINDOWS_PYTHON.parent
 URLS = {
@@ -67,31 +68,19 @@ def ff(system: str, url: str, *arguments: str, succeeds: bool = True) -> str:
 
 
 @contextlib.contextmanager
-def plain_database(kind: str) -> Iterator[Database]:
-    with database_folder() as folder:
-        database = Database(kind, folder)
-        database.start()
-        try:
-            yield database
-        finally:
-            database.stop()
+def plain_database(kind: str) -> Iterator[Postgres | Valkey]:
+    with temporary_folder() as work, running(Postgres(work) if kind == "postgres" else Valkey(work)) as database:
+        yield database
 
 
 @contextlib.contextmanager
 def windows_server(store_url: str) -> Iterator[str]:
-    with tempfile.NamedTemporaryFile() as log:
-        command = ["wine", str(SCRIPTS / "ff-server.exe"), "--listen", "127.0.0.1:0", "--store-url", store_url]
-        server = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        try:
-            deadline = time.monotonic() + DEADLINE_S
-            while not (port := re.search(r" listening .*port=(\d+)\s", text := Path(log.name).read_text())):
-                assert server.poll() is None, text
-                assert time.monotonic() < deadline, text
-                time.sleep(0.1)
-            yield f"http://127.0.0.1:{port[1]}"
-        finally:
-            server.kill()
-            server.wait(DEADLINE_S)
+    with temporary_folder() as work:
+        server = FfServer(store_url, work / "log", program=SCRIPTS / "ff-server.exe", any_port=True)
+        server.command.insert(0, "wine")
+        server.stop_signal = signal.SIGKILL
+        with running(server):
+            yield server.origin
 
 
 def use_sdks(windows_url: str, linux_url: str) -> None:

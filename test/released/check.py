@@ -10,20 +10,18 @@ FF and FFSERVER name the programs. New members, verbs and options are welcome. E
 """
 
 import contextlib
-import glob
 import json
 import os
 import pathlib
-import pwd
 import re
-import shutil
-import socket
+import signal
 import subprocess
 import sys
 import tarfile
-import tempfile
 import time
 import urllib.request
+
+from servers import FfServer, Postgres, Valkey, isolate_home, program, running, temporary_folder
 
 HERE = pathlib.Path(__file__).resolve().parent
 FF = os.environ["FF"]
@@ -37,36 +35,6 @@ def ff(*args, env=None, ok=True):
     if ok and done.returncode:
         problems.append(f"ff {' '.join(args)[:90]}: exit {done.returncode}: {done.stderr.strip()[:200]}")
     return done.stdout
-
-
-held_ports = []
-
-
-def free_port():
-    """Stays bound, without listening: nobody else gets it before its server starts or between two of them."""
-    s = socket.socket()
-    s.bind(("127.0.0.1", 0))
-    s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    held_ports.append(s)
-    return s.getsockname()[1]
-
-
-def until(ready):
-    for _ in range(600):
-        with contextlib.suppress(OSError):
-            if ready():
-                return
-        time.sleep(0.1)
-    sys.exit("check.py: a server does not start")
-
-
-def program(name):
-    """Debian keeps PostgreSQL's programs outside of PATH."""
-    found = shutil.which(name) or max(glob.glob(f"/usr/lib/postgresql/*/bin/{name}"), default=None)
-    if not found:
-        print(f"no {name} on this machine")
-        sys.exit(1 if os.environ.get("CI") else 77)
-    return found
 
 
 # ---- what was offered ----
@@ -272,26 +240,11 @@ def restored(release, work, dump):
 @contextlib.contextmanager
 def empty_postgres(work, env):
     """Yields the URL of an empty database on a new server."""
-    initdb, pg_ctl = program("initdb"), program("pg_ctl")
-    port, data = free_port(), work / "data"
-    data.mkdir()
-    user = {}
-    if os.geteuid() == 0:  # the server refuses root
-        name = pwd.getpwnam("postgres")
-        os.chown(data, name.pw_uid, name.pw_gid)
-        user = {"user": name.pw_uid, "group": name.pw_gid, "extra_groups": []}
-
-    def server(*command):
-        subprocess.run(command, check=True, stdout=subprocess.DEVNULL, cwd="/", env=env, **user)
-
-    server(initdb, "-D", f"{data}/d", "-U", "app", "--auth=trust", "--no-sync")
-    options = f"-p {port} -k {data} -c listen_addresses=127.0.0.1 -c fsync=off"
-    server(pg_ctl, "-D", f"{data}/d", "-o", options, "-l", f"{data}/log", "-w", "start")
-    try:
-        psql(f"postgres://app@127.0.0.1:{port}/postgres", "-c", "create database app")
-        yield f"postgres://app@127.0.0.1:{port}/app"
-    finally:
-        server(pg_ctl, "-D", f"{data}/d", "-m", "immediate", "-w", "stop")
+    postgres = Postgres(work, "--fsync=off")
+    postgres.environment, postgres.stop_signal = env or {}, signal.SIGQUIT
+    with running(postgres):
+        postgres.sql("CREATE DATABASE app")
+        yield f"postgres://app@127.0.0.1:{postgres.port}/app"
 
 
 def psql(url, *args):
@@ -310,20 +263,10 @@ def postgres_server(release, work, archive="postgres.tar.gz"):
 @contextlib.contextmanager
 def valkey_in(folder, env):
     """Yields the URL of a server that loads and saves store.rdb in the folder."""
-    command, port = program("valkey-server"), free_port()
-    options = ["--port", str(port), "--bind", "127.0.0.1", "--dir", str(folder), "--dbfilename", "store.rdb"]
-
-    def ready():
-        with socket.create_connection(("127.0.0.1", port), 1) as s:
-            s.sendall(b"PING\r\n")
-            return s.recv(16) == b"+PONG\r\n"
-
-    with subprocess.Popen([command, *options], stdout=subprocess.DEVNULL, env=env) as server:
-        try:
-            until(ready)
-            yield f"valkey://127.0.0.1:{port}"
-        finally:
-            server.terminate()
+    valkey = Valkey(folder.parent, "--appendonly", "no", "--dir", str(folder), "--dbfilename", "store.rdb")
+    valkey.environment = env or {}
+    with running(valkey):
+        yield valkey.url
 
 
 @contextlib.contextmanager
@@ -335,16 +278,10 @@ def valkey_server(release, work, archive="valkey.tar.gz"):
 
 
 @contextlib.contextmanager
-def ff_server(store_url, env, port=None):
+def ff_server(store_url, env):
     """Yields the URL and the process of an ff-server on the store."""
-    port = port or free_port()
-    command = [os.environ["FFSERVER"], "--listen", f"127.0.0.1:{port}", "--store-url", store_url]
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env=env) as server:
-        try:
-            until(lambda: urllib.request.urlopen(f"http://127.0.0.1:{port}/healthz").close() is None)
-            yield f"http://127.0.0.1:{port}", server
-        finally:
-            server.terminate()
+    with temporary_folder() as work, running(FfServer(store_url, work / "server.log", env)) as server:
+        yield server.origin, server.process
 
 
 def served(server):
@@ -371,19 +308,10 @@ KINDS = {
 }
 
 
-def alone(folder):
-    """Nothing of this machine's user has a say."""
-    for name in ("FF_URL", "FF_PROFILE"):
-        os.environ.pop(name, None)
-    os.environ.update(HOME=folder, FF_DATA_DIR=folder)
-
-
 def main():
     _, release, kind = sys.argv
-    with tempfile.TemporaryDirectory() as folder:
-        work = pathlib.Path(folder)
-        work.chmod(0o755)  # PostgreSQL's user comes through
-        alone(folder)
+    with temporary_folder() as work:
+        isolate_home(work)
         KINDS[kind](HERE / release, work)
     print("\n".join(problems[:20]))
     print(f"{len(problems)} differences")

@@ -17,9 +17,9 @@ import pathlib
 import subprocess
 import sys
 import tarfile
-import tempfile
 
 import check
+from servers import isolate_home, temporary_folder
 
 CURRENT_SDK = check.HERE.parent.parent / "sdk/python"
 
@@ -120,10 +120,8 @@ KINDS = {
 
 def main():
     _, release, kind = sys.argv
-    with tempfile.TemporaryDirectory() as folder:
-        work = pathlib.Path(folder)
-        work.chmod(0o755)  # for PostgreSQL's user
-        check.alone(folder)
+    with temporary_folder() as work:
+        isolate_home(work)
         KINDS[kind](check.HERE / release, work)
     print("\n".join(check.problems))
     return bool(check.problems)

@@ -12,6 +12,7 @@ import tempfile
 
 import check
 import record_release
+from servers import isolate_home
 
 
 def use(programs):
@@ -28,7 +29,7 @@ def crashed_store(programs, folder):
 def main():
     current, following = pathlib.Path(check.FF).parent, pathlib.Path(sys.argv[1])
     with tempfile.TemporaryDirectory() as name:
-        check.alone(name)
+        isolate_home(name)
         forward, backward = pathlib.Path(name, "forward"), pathlib.Path(name, "backward")
         crashed_store(current, forward)
         use(following)

@@ -18,7 +18,10 @@ import tarfile
 import tempfile
 import time
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+
 import check
+from servers import isolate_home, program, until
 
 ROOT = check.HERE.parent.parent
 BUDGET, QUOTA = "11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"
@@ -87,7 +90,7 @@ def create_runs(url, was):
     (was / "leased.json").write_text(json.dumps({"execution_id": leased["execution_id"], "handle": handle}))
     (was / "flow.yaml").write_text(FLOW)
     with subprocess.Popen([check.FF, "--url", url, "flow", "run", "flow.yaml"], cwd=was) as flow:
-        check.until(lambda: ask("list", "--state", "suspended", "-o", "jsonl"))
+        until(lambda: ask("list", "--state", "suspended", "-o", "jsonl"))
         flow.terminate()
     [approval] = check.documents(ask("list", "--state", "suspended", "-o", "jsonl"))
     (was / "suspended.id").write_text(approval["execution_id"])
@@ -127,7 +130,7 @@ def sqlite_store(was):
 def postgres_store(was):
     with check.empty_postgres(was.parent, None) as url:
         yield url
-        subprocess.run([check.program("pg_dump"), "-f", str(was / "store.sql"), url], check=True)
+        subprocess.run([program("pg_dump"), "-f", str(was / "store.sql"), url], check=True)
 
 
 @contextlib.contextmanager
@@ -207,7 +210,7 @@ def main():
             was = pathlib.Path(folder, "compat")
             was.mkdir()
             was.parent.chmod(0o755)  # for PostgreSQL's user
-            check.alone(folder)
+            isolate_home(folder)
             PARTS[part](release, was)
     print("\n".join(check.problems))
     return bool(check.problems)

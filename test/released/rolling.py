@@ -20,12 +20,12 @@ import pathlib
 import re
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from typing import TYPE_CHECKING, Any
 
 import check
+from servers import CallFailed, FfServer, dev_server, isolate_home, members, program, temporary_folder, until
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -35,63 +35,10 @@ FIRST = check.HERE / "cd0cba5"
 BUSY = "busy"
 
 
-class Refused(Exception):
-    """An answer that repeating does not change."""
-
-
-class Server:
-    """One ff-server, at one address whatever its version."""
-
-    def __init__(self, url: str, log: pathlib.Path) -> None:
-        self.url, self.log, self.port = url, log, check.free_port()
-        self.process: subprocess.Popen[bytes] | None = None
-
-    def start(self, program: str, modules: str) -> None:
-        """Begins to run; ready() says when it serves."""
-        env = dict(os.environ, FF_DEV_MODE="1", FF_LANES="images", FF_SHUTDOWN_GRACE_MS="3000")
-        env.update(FF_MODULE_DIR=modules, FF_STORE_URL=self.url)
-        with self.log.open("ab") as log:
-            command = [program, "--listen", f"127.0.0.1:{self.port}"]
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, env=env)
-
-    def stop(self) -> None:
-        """As a service manager does: what is under way ends first."""
-        if self.process:
-            self.process.terminate()
-            self.process.wait(60)
-        self.process = None
-
-    def ask(self, method: str, path: str, body: str | None = None) -> tuple[int, Any]:
-        """One request over a connection of its own."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
-        with contextlib.closing(connection):
-            connection.request(method, path, body, {"Content-Type": "application/json"})
-            answer = connection.getresponse()
-            return answer.status, json.loads(answer.read() or "null")
-
-    def call(self, operation: str, **args: object) -> Any:
-        """An operation that nothing may disturb."""
-        status, answer = self.ask("POST", f"/v1/ops/{operation}", json.dumps(args))
-        if status != 200:
-            message = f"{operation}: {status} {answer}"
-            raise Refused(message)
-        return members(answer)
-
-    def ready(self) -> bool:
-        """Does it serve?"""
-        return self.ask("GET", "/readyz")[0] == 200
-
-
-def members(answer: Any) -> Any:
-    """Of a result that stands below its outcome."""
-    inner = list(answer.values()) if isinstance(answer, dict) else []
-    return inner[0] if len(inner) == 1 and isinstance(inner[0], dict) else answer
-
-
 class Load:
     """Clients that submit and workers that complete, through whichever server answers."""
 
-    def __init__(self, servers: list[Server]) -> None:
+    def __init__(self, servers: list[FfServer]) -> None:
         self.servers = servers
         self.submitted: list[str] = []
         self.ended: list[str] = []
@@ -114,16 +61,16 @@ class Load:
     def call(self, number: int, operation: str, **args: object) -> Any:
         """Tries the other server, for a minute at most, while one is away or too slow for its rival."""
         body = json.dumps(args)
-        until = time.monotonic() + 60
+        deadline = time.monotonic() + 60
         for server in itertools.cycle(self.servers[number:] + self.servers[:number]):
             with contextlib.suppress(OSError, http.client.HTTPException):
                 status, answer = server.ask("POST", f"/v1/ops/{operation}", body)
                 if status == 200:
                     return members(answer)
                 passes = status == 503 or answer.get("code") == "retry_exhausted"
-                if not passes or time.monotonic() > until:
+                if not passes or time.monotonic() > deadline:
                     message = f"{operation}: {status} {answer}"
-                    raise Refused(message)
+                    raise CallFailed(message)
             self.retried += 1
             time.sleep(0.02)
         raise AssertionError
@@ -166,7 +113,7 @@ def expect(what: str, got: object, wanted: object) -> None:
         check.problems.append(f"{what}: {got!r}, expected {wanted!r}")
 
 
-def check_each(server: Server, load: Load) -> None:
+def check_each(server: FfServer, load: Load) -> None:
     """Nothing lost, nothing ended twice."""
     expect("problems", load.problems, [])
     expect("ended", sorted(load.ended), sorted(set(load.submitted)))
@@ -181,13 +128,13 @@ class Rollout:
 
     def __init__(self, url: str, work: pathlib.Path, old: pathlib.Path, new: pathlib.Path) -> None:
         self.url, self.old, self.new = url, old, new
-        self.first, self.second = self.servers = [Server(url, work / "first.log"), Server(url, work / "second.log")]
+        self.first, self.second = self.servers = [dev_server(url, work / log) for log in ("first.log", "second.log")]
 
-    def deploy(self, server: Server, build: pathlib.Path) -> None:
+    def deploy(self, server: FfServer, build: pathlib.Path) -> None:
         """Replaces one server and waits until it is ready, as a rolling deploy does."""
         server.stop()
-        server.start(str(build / "ff-server"), str(build))
-        check.until(server.ready)
+        server.use_build(build)
+        server.start()
 
     def ff(self, build: pathlib.Path, *args: str) -> tuple[int, str]:
         """The exit code and all the output of a command."""
@@ -206,9 +153,9 @@ class Rollout:
         """The schema and the functions that the database has."""
         server, _, name = re.split("[?=]", self.url)
         if server.startswith("postgres"):
-            commands = [[check.program("pg_dump"), "--schema-only", "--schema", name, server]]
+            commands = [[program("pg_dump"), "--schema-only", "--schema", name, server]]
         else:
-            cli = [check.program("valkey-cli"), "-h", "127.0.0.1", "-p", server.rpartition(":")[2]]
+            cli = [program("valkey-cli"), "-h", "127.0.0.1", "-p", server.rpartition(":")[2]]
             commands = [[*cli, "GET", f"{{{name}}}/schema"], [*cli, "FUNCTION", "LIST", "WITHCODE"]]
         lines = "".join(subprocess.check_output(command, text=True) for command in commands).splitlines()
         return sorted(line for line in lines if not line.startswith("\\"))  # pg_dump adds a random \restrict key
@@ -228,14 +175,14 @@ class Rollout:
     def raise_format(self) -> None:
         """The running servers notice the raise, and the old build is locked out."""
 
-        def is_raised(server: Server) -> bool:
+        def is_raised(server: FfServer) -> bool:
             return server.call("read_config")["schema_raised"] == "yes"
 
-        check.until(lambda: "it is safe to run" in self.ff(self.new, "schema", "status")[1])
+        until(lambda: "it is safe to run" in self.ff(self.new, "schema", "status")[1])
         self.expect_output("doctor", "it is safe to run `ff schema upgrade`")
         expect("raised early", any(map(is_raised, self.servers)), wanted=False)
         expect("schema upgrade", self.expect_output("schema upgrade -o json", '"schema_raised":"yes"'), 0)
-        check.until(lambda: all(map(is_raised, self.servers)))
+        until(lambda: all(map(is_raised, self.servers)))
         expect("the old build is locked out", "a newer version" in self.ff(self.old, "submit", "k")[1], wanted=True)
 
 
@@ -248,7 +195,7 @@ def half_upgraded(rollout: Rollout) -> Iterator[Load]:
             rollout.deploy(server, rollout.old)
         load = Load(rollout.servers)
         stack.callback(load.finish)
-        check.until(lambda: len(load.ended) >= 10)
+        until(lambda: len(load.ended) >= 10)
         rollout.deploy(rollout.first, rollout.new)
         yield load
         check_each(rollout.second, load)
@@ -309,17 +256,17 @@ def forced(rollout: Rollout) -> None:
 
 def planned(url: str, was: pathlib.Path, env: dict[str, str], work: pathlib.Path, new: pathlib.Path) -> None:
     """What the first release has stored waits for the word, and then all is there."""
-    server = Server(url, work / "planned.log")
+    server = dev_server(url, work / "planned.log", new)
     os.environ.update({name: env[name] for name in ("LD_PRELOAD", "CLOCK_OFFSET", "ASAN_OPTIONS")})
-    server.start(str(new / "ff-server"), str(new))
+    server.launch()
     try:
-        check.until(lambda: server.ask("GET", "/healthz")[0] == 200)
+        until(lambda: server.ask("GET", "/healthz")[0] == 200)
         expect("readyz", server.ask("GET", "/readyz"), (503, {"status": "not_ready", "reason": "schema_upgrade"}))
         expect("submit", server.ask("POST", "/v1/ops/submit", "{}")[0], 503)
         expect("the log", bool(re.search("ff schema upgrade", server.log.read_text())), wanted=True)
         command = [new / "ff", "--url", url, "schema", "upgrade"]
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL, env=dict(env, FF_MODULE_DIR=str(new)))
-        check.until(server.ready)
+        until(server.ready)
         check.compare(was, url, env)
     finally:
         server.stop()
@@ -342,10 +289,8 @@ def main() -> int:
     current = pathlib.Path(check.FF).parent
     source = subprocess.check_output([check.HERE.parent.parent / "tool/previous-release"], text=True).strip()
     previous = pathlib.Path(source, "build/release")
-    with tempfile.TemporaryDirectory() as folder:
-        work = pathlib.Path(folder)
-        work.chmod(0o755)  # PostgreSQL's user comes through
-        check.alone(folder)
+    with temporary_folder() as work:
+        isolate_home(work)
         with stores(kind, work) as (url, another, was, env):
             for n in range(ROUNDS):
                 from_previous(Rollout(f"{url}{another}p{n}", work, previous, current))

@@ -8,14 +8,11 @@ import os
 import socket
 import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
+from servers import Valkey, running, temporary_folder
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "sdk/conformance"))
-
-from databases import Database  # noqa: E402
-
 SCENARIOS = "" if os.environ.get("FF_SOAK") else "^(steps|lost|signals|cancelled)"
 
 
@@ -64,14 +61,9 @@ def check_sdk(previous: Path) -> None:
 
 def main() -> None:
     previous = Path(subprocess.check_output([ROOT / "tool/previous-release"], text=True).strip())
-    with tempfile.TemporaryDirectory() as folder:
-        valkey = Database("valkey", Path(folder))
-        valkey.start()
-        try:
-            check_engine(previous, valkey.url)
-            check_hash_tags(valkey.url)
-        finally:
-            valkey.stop()
+    with temporary_folder() as work, running(Valkey(work)) as valkey:
+        check_engine(previous, valkey.url)
+        check_hash_tags(valkey.url)
     check_sdk(previous)
 
 

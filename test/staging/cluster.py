@@ -5,8 +5,7 @@ import re
 import socket
 import time
 
-from peers.servers import is_listening, valkey_program
-from valkey_cluster import Node, assign_slots, migrate_slot
+from servers import ClusterNode, form_cluster, is_healthy, join_cluster, migrate_slot
 
 PRIMARIES = 3
 HOME_TAG = b"{ff}"
@@ -64,8 +63,7 @@ class Cluster:
         self.endpoints = {}  # proxies, by node
         self._containers = {}
         nodes = [self._add_node() for _ in range(2 * PRIMARIES)]
-        assign_slots(nodes[:PRIMARIES])
-        self._join(nodes[:PRIMARIES], nodes[PRIMARIES:])
+        form_cluster(nodes[:PRIMARIES], nodes[PRIMARIES:])
 
     def url(self, clients, _prefers_pooler):
         """Each group of clients has its own user, so that its commands can be counted."""
@@ -101,47 +99,29 @@ class Cluster:
     def migrate(self, tag):
         """Adds a fourth primary with a replica on the first call. Moves the tag to a primary that has the fewest."""
         if len(self.endpoints) == 2 * PRIMARIES:
-            self._join([self._add_node()], [self._add_node()])
+            join_cluster(list(self.endpoints), [self._add_node()], [self._add_node()])
         owners = self.find_owners()
         target = min((node for node in self._list_primaries() if node != owners[tag]), key=[*owners.values()].count)
         migrate_slot(target.call("CLUSTER", "KEYSLOT", tag), owners[tag], target)
         assert self.find_owners()[tag] == target, f"{tag} did not move"
 
     def _add_node(self):
-        node = Node(self.machine.reserve_port(), self.machine.reserve_port())
+        options = [word for setting, value in SETTINGS.items() for word in (f"--{setting}", str(value))]
+        options += [word for user in ("servers", "pods") for word in ("--user", user, *DOCUMENTED_ACL.split())]
+        node = ClusterNode(self.machine.folder, *options)
         self.endpoints[node] = self.machine.start_proxy(node.port, "", self._delay_ms)
+        node.command += ["--cluster-announce-port", str(self.endpoints[node].port)]
         self._start(node)
         return node
 
     def _start(self, node):
-        name = f"valkey-{node.port}"
-        (self.machine.folder / name).mkdir(exist_ok=True)
-        settings = SETTINGS | {"dir": name, "cluster-announce-port": self.endpoints[node].port}
-        options = [word for setting, value in settings.items() for word in (f"--{setting}", value)]
-        options += [word for user in ("servers", "pods") for word in ("--user", user, *DOCUMENTED_ACL.split())]
-        command = [valkey_program(), *node.options, *options]
-        self._containers[node] = self.machine.start(name, command, lambda: is_listening(node.port))
-
-    def _join(self, primaries, replicas):
-        def know_each_other():
-            views = [node.call("CLUSTER", "NODES") for node in self.endpoints]
-            return all(node_id in view for node_id in ids for view in views)
-
-        ids = [node.read_id() for node in self.endpoints]
-        for node in *primaries, *replicas:
-            for other in self.endpoints.keys() - {node}:
-                node.meet(other)
-        self.machine.wait_until(know_each_other, "the nodes to meet")
-        for primary, replica in zip(primaries, replicas, strict=True):
-            replica.call("CLUSTER", "REPLICATE", primary.read_id())
-        self._wait_until_healthy()
+        self._containers[node] = self.machine.start_daemon(f"valkey-{node.port}", node)
 
     def _list_primaries(self):
         return [node for node in self.endpoints if node.read_info()["role"] == "master"]
 
     def _wait_until_healthy(self):
-        def is_healthy():
-            linked = [node for node in self.endpoints if node.read_info().get("master_link_status") == "up"]
-            return 2 * len(linked) == len(self.endpoints) and all(node.is_serving() for node in self.endpoints)
+        def has_all_replicas():
+            return 2 * len(self._list_primaries()) == len(self.endpoints) and is_healthy(self.endpoints)
 
-        self.machine.wait_until(is_healthy, "every primary to have a replica", interval_s=0.3)
+        self.machine.wait_until(has_all_replicas, "every primary to have a replica")

@@ -33,13 +33,13 @@ def send_signal(pids, number):
 
 
 class Container:
-    def __init__(self, name, folder, command, environment=None):
+    def __init__(self, name, folder, command, environment, cwd=None):
         self.name = name
         self.log_path = folder / f"{name}.log"
         with self.log_path.open("ab") as log:
             self._init = subprocess.Popen(
                 [sys.executable, "-I", "-S", __file__, *map(str, command)],
-                cwd=folder,
+                cwd=cwd or folder,
                 env=environment,
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,

@@ -7,8 +7,8 @@ import tempfile
 from pathlib import Path
 
 from distance.client import is_ready
+from servers import FfServer, free_port
 
-from .databases import read_output
 from .machine import clean_environment
 
 SHOP = Path(__file__).with_name("shop")
@@ -56,12 +56,13 @@ class Service:
 class Server(Service):
     def __init__(self, name, database):
         super().__init__(name, database)
-        self.port = self.machine.reserve_port()
+        self._daemon = FfServer("", self.machine.folder / f"{name}.log", program="ff-server")
+        self.port = self._daemon.port
 
     def start(self, release):
-        command = [release.programs / "ff-server", "--listen", f"127.0.0.1:{self.port}"]
+        self._daemon.use_build(release.programs)
         environment = release.environment | {"FF_STORE_URL": self.database.url("servers", release.uses_pooler)}
-        self.container = self.machine.start(self.name, command, lambda: is_ready(self.port), environment)
+        self.container = self.machine.start_daemon(self.name, self._daemon, environment)
 
 
 class Pod(Service):
@@ -108,14 +109,16 @@ class Deployment:
         self.services = [*self.servers, *self.pods]
         for service in self.services:
             service.start(release)
-        self.port = self.machine.reserve_port()
+        self.port = free_port()
         self._start_nginx()
 
     def run_ff(self, *args):
         url = self.database.url("servers", self.release.uses_pooler)
         environment = clean_environment() | self.release.environment | {"FF_URL": url}
         command, timeout_s = [self.release.programs / "ff", *args], self.machine.patience_s
-        return read_output(subprocess.run(command, env=environment, capture_output=True, text=True, timeout=timeout_s))
+        done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=timeout_s)
+        assert done.returncode == 0, f"{command} failed: {done.stderr}"
+        return done.stdout.strip()
 
     def _start_nginx(self):
         # By default nginx avoids a restarted server for 10 seconds, so a quick rolling restart would leave it none.

@@ -11,6 +11,8 @@ import pytest
 from flowfabric.app import apps_with_schedules, apps_with_subscriptions
 from flowfabric.pytest_plugin import flowfabric_app as flowfabric_app  # pytest finds it in a package that is installed
 
+sys.path.append(str(Path(__file__).resolve().parents[3] / "test"))  # for the package `servers`
+
 Start = Callable[[str], "subprocess.Popen[str]"]
 
 

@@ -12,7 +12,7 @@ import pytest
 from flowfabric import App, AsyncTask, Task, TestApp
 from flowfabric.runtime import observation
 from helpers import until
-from secure_databases import Database, database_folder
+from servers import Postgres, temporary_folder
 
 sdk = pytest.importorskip("opentelemetry.sdk.trace")
 export = pytest.importorskip("opentelemetry.sdk.trace.export")
@@ -139,8 +139,8 @@ def test_an_unsampled_trace_stays_unsampled(flowfabric_app: TestApp) -> None:
 
 def test_a_transaction_carries_the_trace_of_the_submit_call(tmp_path: Path) -> None:
     sqlalchemy = pytest.importorskip("sqlalchemy")
-    with database_folder() as folder, contextlib.ExitStack() as stack:
-        server = Database("postgres", folder)
+    with temporary_folder() as folder, contextlib.ExitStack() as stack:
+        server = Postgres(folder)
         server.start()
         stack.callback(server.stop)
         engine = sqlalchemy.create_engine(server.url.replace("postgres:", "postgresql+psycopg:"))

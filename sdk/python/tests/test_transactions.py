@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 import pytest
 from flowfabric import App, BadValue, FlowFabricError, Handler, ServerAway, Task
-from secure_databases import Database, database_folder
+from servers import Postgres, temporary_folder
 
 psycopg = pytest.importorskip("psycopg")
 psycopg2 = pytest.importorskip("psycopg2")
@@ -44,8 +44,8 @@ class Shop(NamedTuple):
 
 @pytest.fixture(scope="module")
 def url() -> Iterator[str]:
-    with database_folder() as folder:
-        server = Database("postgres", folder)
+    with temporary_folder() as folder:
+        server = Postgres(folder)
         server.start()
         try:
             with psycopg.connect(server.url, autocommit=True) as connection:

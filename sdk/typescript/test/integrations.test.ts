@@ -8,20 +8,9 @@ import { Client } from "flowfabric/client";
 import pg from "pg";
 import { collect, gate, start, temporaryFolder, until } from "./helpers.js";
 
-const DATABASE = `
-import pathlib, sys
-sys.path.insert(0, sys.argv[1])
-from databases import Database
-database = Database(sys.argv[2], pathlib.Path(sys.argv[3]))
-database.start()
-print(database.url, flush=True)
-sys.stdin.read()
-database.stop()`;
-
 for (const kind of ["postgres", "valkey"]) {
   test(`a ${kind} URL is a store`, async (context) => {
-    const conformance = join(process.env.SOURCE_DIR ?? "../..", "sdk/conformance");
-    const database = start(context, "python3", ["-c", DATABASE, conformance, kind, temporaryFolder(context)]);
+    const database = start(context, join(process.env.SOURCE_DIR ?? "../..", "test/servers/serve"), [kind]);
     await until(() => database.lines[0]);
     const url = database.lines[0] ?? "";
     const app = new App(url);
@@ -32,7 +21,7 @@ for (const kind of ["postgres", "valkey"]) {
       if (kind === "postgres") await checkTransactions(app, url, join(temporaryFolder(context), "other.db"));
     } finally {
       await app.close();
-      database.child.stdin.end();
+      database.child.kill();
       await database.exited;
     }
   });

@@ -16,8 +16,7 @@ import uuid
 from collections import Counter
 from pathlib import Path
 
-from private_servers import Postgres, Valkey, ff_output, run_cases, running
-from rolling import Server
+from servers import FfServer, Postgres, Valkey, ff_output, run_cases, running
 from staging.machine import Machine
 from staging.releases import current_release, previous_release
 
@@ -35,19 +34,18 @@ STABLE_FIELDS = ("id", "status", "task", "queue", "key", "input", "result", "rea
 class Deployment:
     def __init__(self, store_url, folder):
         self.folder = folder
-        self.api = Server(store_url, folder / "server.log")
+        self.api = FfServer(store_url, folder / "server.log")
         self.run_ids = {}  # by SDK and the status in which the previous release leaves the run
 
     @contextlib.contextmanager
     def started(self, release, sdks=SDKS, clock=None):
         """Runs a server and a worker for each SDK, and kills them all with SIGKILL."""
-        address = f"127.0.0.1:{self.api.port}"
-        environment = release.environment | {"SERVER_URL": f"http://{address}"} | (clock or {})
+        environment = release.environment | {"SERVER_URL": self.api.origin} | (clock or {})
         environment["FF_LANES"] = ",".join(f"{sdk}-paused" for sdk in SDKS)
-        server = [release.programs / "ff-server", "--listen", address, "--store-url", self.api.url]
+        self.api.use_build(release.programs)
         workers = {"python": [sys.executable, HERE / "worker.py"], "node": [release.node, HERE / "worker.cjs"]}
         with Machine(self.folder, PATIENCE_S) as self.machine:
-            container = self.machine.start("server", server, self.is_ready, environment)
+            container = self.machine.start_daemon("server", self.api, environment)
             for sdk in sdks:
                 ready = self.folder / f"{sdk}.ready"
                 ready.unlink(missing_ok=True)
@@ -59,12 +57,6 @@ class Deployment:
                     print(f"--- {log.name}", log.read_text()[-3000:], sep="\n")
                 raise
             container.kill()  # first, so that no worker's death is reported
-
-    def is_ready(self):
-        try:
-            return self.api.ready()
-        except OSError:
-            return False
 
     def request(self, path, body=None):
         method, text = ("GET", None) if body is None else ("POST", json.dumps(body))

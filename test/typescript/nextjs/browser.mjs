@@ -15,15 +15,6 @@ const { launchBrowser, PATIENCE_MS, until } = await import('../../console/harnes
 const { Server } = await import('../../console/server.mjs');
 const project = createRequire(`${process.cwd()}/`);
 
-const DATABASE = `
-import pathlib, sys
-sys.path.insert(0, sys.argv[1])
-from databases import Database
-database = Database("postgres", pathlib.Path(sys.argv[2]))
-database.start()
-print(database.url, flush=True)
-sys.stdin.read()
-database.stop()`;
 const GREETING = 'Thanks for getting in touch. Let me look up your order.';
 const REST_OF_OFFER = " qualifies for a full refund, which a colleague has to approve.";
 const startOfOffer = (item) => `I found your ${item}. I'm sorry that it let you down. It`;
@@ -212,9 +203,7 @@ async function useStandaloneBuild() {
   await checkWebhooks(origin);
 }
 
-const database = spawn('python3', ['-c', DATABASE, `${process.env.SOURCE_DIR}/sdk/conformance`, folder], {
-  stdio: ['pipe', 'pipe', 2],
-});
+const database = spawn(`${process.env.SOURCE_DIR}/test/servers/serve`, ['postgres'], { stdio: ['ignore', 'pipe', 2] });
 const databaseEnded = once(database, 'exit');
 const edgeServer = new Server(`sqlite:${folder}/edge.db`, {});
 // `next dev` asks the registry for the latest version, and has no setting that turns this off.
@@ -253,7 +242,7 @@ try {
   await store?.close();
   await edgeServer.stop();
   registry.close().closeAllConnections();
-  database.stdin.end();
+  database.kill();
   await databaseEnded;
   rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 }

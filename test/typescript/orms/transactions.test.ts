@@ -3,9 +3,6 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, test } from "node:test";
 import { PrismaPg } from "@prisma/adapter-pg";
@@ -17,18 +14,8 @@ import pg from "pg";
 import postgres from "postgres";
 import { PrismaClient } from "./generated/index.js";
 
-const DATABASE = `
-import os, pathlib, sys
-sys.path.insert(0, os.environ["SOURCE_DIR"] + "/sdk/conformance")
-from databases import Database
-database = Database("postgres", pathlib.Path(sys.argv[1]))
-database.start()
-print(database.url, flush=True)
-sys.stdin.read()
-database.stop()`;
-
-const folder = mkdtempSync(join(tmpdir(), "flowfabric-orms-"));
-const database = spawn("python3", ["-c", DATABASE, folder], { stdio: ["pipe", "pipe", "inherit"] });
+const serve = `${process.env.SOURCE_DIR}/test/servers/serve`;
+const database = spawn(serve, ["postgres"], { stdio: ["ignore", "pipe", "inherit"] });
 const [url] = (await once(createInterface(database.stdout), "line")) as [string];
 
 const pool = new pg.Pool({ connectionString: url });
@@ -42,9 +29,8 @@ await app.worker({ handleSignals: false });
 
 after(async () => {
   await Promise.all([app.close(), pool.end(), sql.end(), drizzleSql.end(), prisma.$disconnect()]);
-  database.stdin.end();
+  database.kill();
   await once(database, "close");
-  rmSync(folder, { recursive: true, force: true, maxRetries: 10 });
 });
 
 type Work = (transaction: SubmitOptions["transaction"]) => Promise<Run>;
