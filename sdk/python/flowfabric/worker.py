@@ -198,6 +198,7 @@ class Worker:
 
         self._leases.is_supervised = can_be_killed
         self._leases.restart_pipes = restart_pipes
+        self._dispatcher.stragglers.max_overdue = 0
         if (options := self._process_options) and (options.max_runs or options.max_memory_bytes):
             self._dispatcher.recycle(options, note_spent)
 

@@ -38,7 +38,7 @@ def test_abandoned_calls_are_bounded(
             with contextlib.suppress(Exception):
                 task.options(key=key, timeout="20ms").step("query", lambda: calls.append(1) or recovered.wait())
 
-    with app.worker(threads=2):
+    with app.worker(threads=2, grace="1h"):
         runs = [report.submit() for _ in range(10)]
         until(lambda: "occupy 2 of this worker's 2 slots" in caplog.text)
         with pytest.raises(TimeoutError):
@@ -47,6 +47,27 @@ def test_abandoned_calls_are_bounded(
         recovered.set()
         for run in runs:
             run.result(timeout=120)
+
+
+def test_an_embedded_worker_frees_the_slots_of_overdue_calls_up_to_a_cap(
+    app: App, recovered: threading.Event, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("flowfabric.runtime.stragglers.MAX_OVERDUE_CALLS", 3)
+
+    @app.task()
+    def fetch(task: Task) -> None:
+        with contextlib.suppress(Exception):
+            task.options(timeout="20ms").step("query", recovered.wait)
+
+    with app.worker(threads=1, grace="50ms"):
+        for _ in range(5):  # the cap, one tolerated call, and one that occupies the slot
+            fetch.submit().result(timeout=120)
+        until(lambda: "calls are still running" in caplog.text)
+        blocked = fetch.submit()
+        with pytest.raises(TimeoutError):
+            blocked.result(timeout="700ms")
+        recovered.set()
+        blocked.result(timeout=120)
 
 
 @pytest.mark.parametrize("hangs_in", ["task", "step", "to_thread"])

@@ -169,8 +169,10 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
       stop,
       cleanupMs,
     });
-    if (supervision)
+    if (supervision) {
+      dispatcher.stragglers.maxOverdue = 0;
       dispatcher.retirement = new Retirement(supervision, settings.processes!.limits, () => void stop({ grace: 0 }));
+    }
     dispatcher.restartClaim();
   }
 

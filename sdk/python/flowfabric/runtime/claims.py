@@ -20,9 +20,10 @@ class Slots:
         self.capacity = capacity
         self.used = 0
         self.abandoned = 0  # calls that are still running after their timeout or cancellation; `Stragglers` sets it
+        self.overdue = 0  # those of them that no longer count, because their grace period has passed
 
     def blocked(self) -> int:
-        return max(0, self.abandoned - self.capacity)
+        return max(0, self.abandoned - self.overdue - self.capacity)
 
     def free(self) -> int:
         return self.capacity - self.used - self.blocked()

@@ -1,6 +1,7 @@
 """A thread that shows the renewer that the worker is responsive, and notices when abandoned calls occupy its slots."""
 
 import logging
+import math
 import threading
 import time
 from collections.abc import Callable, Collection
@@ -32,7 +33,7 @@ class Health:
         self._slots = slots
         self._running_steps = running_steps
         self._is_loop_responsive = True
-        self._warned: dict[Slots, tuple[int, float]] = dict.fromkeys(slots, (0, 0.0))  # how many slots, and when
+        self._warned: dict[Slots, tuple[int, float]] = dict.fromkeys(slots, (0, -math.inf))  # how many slots, and when
         self._usable_at = time.monotonic()
         self._stopped = threading.Event()
 
@@ -60,7 +61,7 @@ class Health:
         for slots in self._slots:
             blocked = min(slots.blocked(), slots.capacity)
             count, warned_at = self._warned[slots]
-            if blocked > count or (blocked and now >= warned_at + WARN_EVERY_S):
+            if blocked > count or (slots.abandoned > slots.capacity and now >= warned_at + WARN_EVERY_S):
                 self._warned[slots] = blocked, now
                 log.warning(
                     "%d timed-out or cancelled calls are still running, and occupy %d of this worker's %d slots. "

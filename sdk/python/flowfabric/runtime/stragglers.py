@@ -2,7 +2,8 @@
 
 Python cannot interrupt a thread. So that such a function does not overlap with its own retry, or with the next holder
 of a limit whose slot it had, the worker holds that work back until the function returns or the grace period is over.
-So that such functions do not pile up, each one beyond the number of slots occupies a slot.
+So that such functions do not pile up, each one beyond the number of slots occupies a slot. If nothing can replace
+the process, the slot is freed after the grace period, because the worker would otherwise stop permanently.
 """
 
 import logging
@@ -19,6 +20,7 @@ log = logging.getLogger("flowfabric")
 
 POLL_S = 0.02
 MIN_DELAY_S = 0.1
+MAX_OVERDUE_CALLS = 1000
 WARN_S = 60.0  # for this long after the grace period, work that overlaps with the function still causes a warning
 
 
@@ -66,9 +68,18 @@ class Straggler:
         return is_full or (run_id, step_id) == (self.run_id, self.step_id)
 
 
+def count_calls(stragglers: Collection[Straggler]) -> Counter[Slots | None]:
+    calls: Counter[Slots | None] = Counter()
+    steps = Counter(one.owner for one in stragglers if one.step_id)
+    for owner in {one.owner for one in stragglers}:
+        calls[owner.abandoned_slots()] += max(1, steps[owner])  # a task function that waits for its step is one call
+    return calls
+
+
 class Stragglers:
     def __init__(self, grace_s: float) -> None:
         self.current: list[Straggler] = []  # those that can still hold back work
+        self.max_overdue = MAX_OVERDUE_CALLS  # how many calls stop counting toward the slots after the grace period
         self._all: list[Straggler] = []
         self._grace_s = grace_s
         self._lock = threading.Lock()
@@ -82,15 +93,13 @@ class Stragglers:
     def count(self) -> int:
         """Returns how many are still running, and updates the slots that they occupy."""
         with self._lock:
-            calls = {slots: 0 for one in self._all if (slots := one.owner.abandoned_slots())}
+            affected = {slots for one in self._all if (slots := one.owner.abandoned_slots())}
             self._all = [one for one in self._all if one.is_running()]
             self.current = [one for one in self.current if one.is_running() and one.age_s() < self._grace_s + WARN_S]
-            steps = Counter(one.owner for one in self._all if one.step_id)
-            for owner in {one.owner for one in self._all}:
-                if slots := owner.abandoned_slots():
-                    calls[slots] += max(1, steps[owner])  # a task function that waits for its step is the same call
-            for slots, count in calls.items():
-                slots.abandoned = count
+            calls = count_calls(self._all)
+            overdue = count_calls([one for one in self._all if one.age_s() >= self._grace_s])
+            for slots in affected:
+                slots.abandoned, slots.overdue = calls[slots], min(overdue[slots], self.max_overdue)
             return len(self._all)
 
     def pauses(

@@ -58,10 +58,10 @@ async function giveUp(overdue) {
 }
 `;
 
-/** Warns while abandoned calls occupy slots, and measures for how long they have occupied all of them. */
+/** Warns while abandoned calls outnumber the slots, and measures for how long they have occupied all of them. */
 export class SlotHealth {
   #usableAt = now();
-  #warned = { occupied: 0, at: 0 };
+  #warned = { occupied: 0, at: -Infinity };
 
   constructor(
     private readonly hooks: Hooks,
@@ -70,7 +70,7 @@ export class SlotHealth {
 
   /** Returns for how long no slot has been usable, or undefined if one is. */
   check(calls: number, occupied: number): number | undefined {
-    if (occupied > this.#warned.occupied || (occupied > 0 && now() - this.#warned.at > WARN_EVERY_MS)) {
+    if (occupied > this.#warned.occupied || (calls > this.slots && now() - this.#warned.at > WARN_EVERY_MS)) {
       this.#warned = { occupied, at: now() };
       const problem = `${calls} timed-out or cancelled calls are still running`;
       const advice = `Pass the step's signal to what it awaits, or use isolation: "process".`;

@@ -1,6 +1,7 @@
 import { clearTimeout, MAX_TIMER_MS, now, setTimeout } from "./timers.js";
 
 const MAX_LATE_RESULTS = 10_000;
+const MAX_OVERDUE_CALLS = 1000;
 /** While no slot is usable, a run with a timeout goes back to its queue for a quarter of this time. */
 const EXHAUSTED_AGE_MS = 4000;
 
@@ -15,6 +16,8 @@ interface Straggler {
 export class Stragglers {
   /** How many there are, including those whose grace period has passed. */
   size = 0;
+  /** How many of them stop counting toward the slots after their grace period. It is 0 if the process can be replaced. */
+  maxOverdue = MAX_OVERDUE_CALLS;
   /** Only the functions within their grace period hold anything back. */
   readonly #running = new Set<Straggler>();
 
@@ -26,7 +29,8 @@ export class Stragglers {
 
   /** Each straggler beyond the tolerated ones occupies a slot. */
   get occupiedSlots(): number {
-    return Math.min(this.slots, Math.max(0, this.size - this.slots));
+    const overdue = Math.min(this.size - this.#running.size, this.maxOverdue);
+    return Math.min(this.slots, Math.max(0, this.size - overdue - this.slots));
   }
 
   readonly #savedLate = new Set<string>();
@@ -44,32 +48,37 @@ export class Stragglers {
   /** `holds` names the step, and the limits in which the function had a slot. */
   add(holds: readonly string[], call: Promise<unknown>, graceMs: number, onOverdue: () => void): void {
     this.size++;
-    if (this.occupiedSlots === this.slots && !this.#exhaustion) {
-      let end!: () => void;
-      this.#exhaustion = { over: new Promise((resolve) => (end = resolve)), end };
-    }
-    const uncount = () => {
-      this.size--;
-      if (this.occupiedSlots === this.slots) return;
-      this.#exhaustion?.end();
-      this.#exhaustion = undefined;
-    };
-    call.then(uncount, uncount);
     const over = new Promise<void>((resolve) => {
       const forget = () => {
         clearTimeout(timer);
         this.#running.delete(straggler);
+        this.#updateExhaustion();
         resolve();
+      };
+      const remove = () => {
+        this.size--;
+        forget();
       };
       const giveUp = () => {
         if ([...straggler.holds.values()].some(Boolean)) onOverdue();
         forget();
       };
       const timer = setTimeout(giveUp, Math.min(graceMs, MAX_TIMER_MS)).unref();
-      call.then(forget, forget);
+      call.then(remove, remove);
     });
     const straggler: Straggler = { holds: new Map(holds.map((name) => [name, undefined])), since: now(), over };
     this.#running.add(straggler);
+    this.#updateExhaustion();
+  }
+
+  #updateExhaustion(): void {
+    if (this.occupiedSlots < this.slots) {
+      this.#exhaustion?.end();
+      this.#exhaustion = undefined;
+    } else if (!this.#exhaustion) {
+      let end!: () => void;
+      this.#exhaustion = { over: new Promise((resolve) => (end = resolve)), end };
+    }
   }
 
   /**
