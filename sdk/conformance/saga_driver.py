@@ -245,7 +245,8 @@ def define(prefix: str, cancellation: str) -> None:
     async def concurrent(task: AsyncTask, program: str, body: Any) -> None:
         await Concurrent(task, f"{prefix}concurrent_{cancellation}", program, body).saga(body[0])
 
-    options: dict[str, Any] = {} if cancellation == "once" else {"cancellation": cancellation}
+    is_explicit = cancellation == "all" or (prefix and HAS_LIFECYCLE)  # the option lets a request interrupt steps
+    options: dict[str, Any] = {"cancellation": cancellation} if is_explicit else {}
     for function in (sequential, concurrent):
         name = f"{prefix}{function.__name__}_{cancellation}"
         app.task(name=name, queue=f"{prefix}sagas", retries=1, backoff=["20ms"], **options)(function)

@@ -233,7 +233,8 @@ class App(AppClient):
             cancellation: Where `Run.cancel(ask=True)` raises `CancelAsked`. With `"once"`, the default, the oldest open
                 wait or the next step raises it, and later steps run. If that ends a branch, the other branches get it
                 too. A step that starts while an exception is being handled never raises it. With `"all"`, every open
-                wait and later step raises it, unless it has `cleanup=True`.
+                wait and later step raises it, unless it has `cleanup=True`. Passing either value also interrupts a step
+                that outlasts the worker's `grace`. Passing `"once"` lets a child decline its parent's request.
             retention: How long finished runs are stored. Defaults to the server's setting.
             history: With `False`, a run that completes on its first invocation stores no result or events, and is
                 deleted after five minutes. `Run.result` then raises an error. A run that fails, or that has a step,

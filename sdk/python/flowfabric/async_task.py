@@ -241,7 +241,7 @@ class AsyncTask(BaseTask):
     async def _wait(self, pending: Pending) -> Any:
         if pending.operation:
             if self._options.cleanup:
-                pending.operation.is_cleanup = True
+                pending.operation.mark_as_cleanup()
             await self._branches.perform(pending.operation, pending.call, is_repeatable=pending.is_repeatable)
         try:
             return pending.outcome()

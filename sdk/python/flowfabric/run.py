@@ -282,8 +282,9 @@ class Run(Generic[R]):
     def cancel(self, reason: str = "", *, ask: bool = False) -> None:
         """Cancel the run and its unfinished child runs.
 
-        A synchronous step that is in progress runs to its end, and its result is saved. With `ask`, a step that
-        outlasts the worker's `grace` raises `CancelRequested` instead, and its result is dropped.
+        A synchronous step that is in progress runs to its end, and its result is saved. With `ask`, a task option
+        such as `cancellation` makes a step that outlasts the worker's `grace` raise `CancelRequested` instead, and its
+        result is dropped.
 
         Args:
             reason: Stored with the run, and reported as `RunCancelled.reason`.

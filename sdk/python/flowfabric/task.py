@@ -118,6 +118,8 @@ class BaseTask:
             BadValue: An option is invalid.
         """
         old = self._options
+        if cleanup is not None or at_most_once is not None:
+            self._calls.session.invocation.has_interrupting_option = True
         is_same_retry = retries is None and backoff is None and no_retry is None
         changed = object.__new__(type(self))  # copy.copy takes longer than all the rest
         changed.__dict__.update(self.__dict__)
@@ -468,7 +470,7 @@ class Task(BaseTask):
     def _wait(self, pending: Pending) -> Any:
         if pending.operation:
             if self._options.cleanup:
-                pending.operation.is_cleanup = True
+                pending.operation.mark_as_cleanup()
             threads = Threads.of(self._calls.session, self._thread)
             threads.perform(pending.operation, pending.call, is_repeatable=pending.is_repeatable)
         return pending.outcome()

@@ -354,7 +354,7 @@ def test_a_step_that_outlasts_the_grace_period_is_interrupted(tmp_path: Path, ef
         finally:
             effects.append("stopped")
 
-    @app.task
+    @app.task(cancellation="once")
     async def order(task: AsyncTask) -> None:
         try:
             await task.step("hang", hang)
@@ -382,7 +382,7 @@ def test_a_sync_step_that_outlasts_the_grace_period_is_interrupted(tmp_path: Pat
         try:
             task.step("hang", hang)
         finally:
-            task.step("release", effects.append, "release")
+            task.options(cleanup=True).step("release", effects.append, "release")
 
     with app.worker(grace="50ms", threads=1):
         run = order.submit()
@@ -393,6 +393,65 @@ def test_a_sync_step_that_outlasts_the_grace_period_is_interrupted(tmp_path: Pat
         may_return.set()
     assert (effects, statuses(run)["hang"]) == (["started", "release"], "interrupted")
     assert (run.preview_retry().fresh, run.preview_retry().from_step) == (True, None)
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_without_newer_options_a_step_may_outlast_the_grace_period(
+    tmp_path: Path, effects: list[str], caplog: pytest.LogCaptureFixture, is_async: bool
+) -> None:
+    app, may_return = App(tmp_path / "runs.db"), threading.Event()
+
+    def create(cleanup: bool) -> None:
+        effects.append("creating")
+        may_return.wait(120)
+        effects.append("created")
+
+    @app.task
+    def provision(task: Task) -> None:
+        try:
+            task.options(retries=0).step("create", create, cleanup=True)  # an argument, and not the option
+            task.signal("accepted")
+        finally:
+            task.step("delete", effects.append, "deleted")
+
+    @app.task
+    async def provision_async(task: AsyncTask) -> None:
+        try:
+            await task.step("create", create, True)
+            await task.signal("accepted")
+        finally:
+            await task.step("delete", effects.append, "deleted")
+
+    with app.worker(grace="50ms"):
+        run = provision_async.submit() if is_async else provision.submit()
+        until(lambda: effects)
+        run.cancel(ask=True)
+        until(lambda: "still waiting for step 'create'" in caplog.text or "deleted" in effects)
+        may_return.set()
+        with pytest.raises(RunCancelled):
+            run.result(timeout=120)
+    assert (effects, statuses(run)["create"]) == (["creating", "created", "deleted"], "completed")
+
+
+@pytest.mark.parametrize("join", ["gather", pytest.param("group", marks=needs_task_groups)])
+def test_a_wait_beside_an_endless_step_raises_after_the_grace_period(tmp_path: Path, join: str) -> None:
+    app = App(tmp_path / "runs.db")
+
+    @app.task
+    async def monitor(task: AsyncTask) -> None:
+        branches = [task.step("poll", asyncio.Event().wait), task.signal("stop")]
+        if join == "gather":
+            await asyncio.gather(*branches)
+        async with asyncio.TaskGroup() as group:
+            for branch in branches:
+                group.create_task(branch)
+
+    with app.worker(grace="50ms"):
+        run = monitor.submit()
+        until(lambda: "stop" in statuses(run))
+        run.cancel(ask=True)
+        with pytest.raises(RunCancelled):
+            run.result(timeout=120)
 
 
 def test_invalid_options_are_rejected(app: TestApp) -> None:

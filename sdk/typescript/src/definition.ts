@@ -63,6 +63,15 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
   return { name, queue, hash, spec, options, schema, isBatch, fields: { ...fields, definition: hash }, handler };
 }
 
+/**
+ * Whether a cancellation request interrupts a step that outlasts the grace period. Release 0.2.0 promised to let the step
+ * finish, and 0.3.0 promised to interrupt it. A task gets the later behavior only if it has an option that 0.2.0 lacked.
+ */
+export function allowsInterruption({ options, fields }: Definition): boolean {
+  const { cancellation, isolation, cancelOn, on, limitBy } = options;
+  return [cancellation, isolation, cancelOn, on, limitBy, fields.no_history, fields.after_failure].some(Boolean);
+}
+
 /** The same task, registered so that the server starts its `afterFailure` handler. */
 export function withAfterFailure(definition: Definition): Definition {
   const hash = sha256(`${definition.hash} after_failure`).slice(0, 24);

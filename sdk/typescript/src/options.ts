@@ -49,6 +49,7 @@ export interface TaskOptions extends RetryOptions {
   /**
    * Where a cancellation request is thrown. With `"all"`, the default, every open wait and later step throws it, unless
    * it is marked `cleanup`. With `"once"`, the oldest one throws it, and the steps that its branch starts then run.
+   * Passing either value also interrupts a step that outlasts the worker's `grace`.
    */
   cancellation?: "all" | "once";
   /**

@@ -83,7 +83,7 @@ test("a running step is saved before a wait beside it throws, and a last step co
 test("a step that outlasts the grace period is interrupted, unless it is cleanup", async (context) => {
   const hasty = new App("unused.db", { logger: { warn: () => undefined } });
   const [effects, started, mayRelease] = [[] as string[], gate(), gate()];
-  const order = hasty.task("order", (task) =>
+  const order = hasty.task("order", { cancellation: "all" }, (task) =>
     Promise.all([
       task.step("release", () => mayRelease.opened, { cleanup: true }),
       orRefund(task, effects, "card", () => task.step("charge", () => (started.open(), gate().opened))),
@@ -99,6 +99,45 @@ test("a step that outlasts the grace period is interrupted, unless it is cleanup
   await isCancelled(run);
   const { charge, release } = await stepStatuses(run);
   assert.deepEqual([charge, release], ["interrupted", "completed"]);
+});
+
+test("without newer options, a step may outlast the grace period unless the handler throws", async (context) => {
+  const [effects, warnings, mayCharge] = [[] as string[], [] as string[], gate()];
+  const hasty = new App("unused.db", { logger: { warn: (line) => warnings.push(line) } });
+  const order = hasty.task("order", (task) =>
+    orRefund(task, effects, "card", async () => {
+      await task.step("charge", () => mayCharge.opened.then(() => effects.push("charge")));
+      await task.signal("go");
+    }),
+  );
+  const monitor = hasty.task("monitor", (task) =>
+    Promise.all([task.step("poll", () => gate().opened), task.signal("go")]),
+  );
+  const store = await TestApp.start(hasty, { grace: "10ms" });
+  context.after(() => store.close());
+  const [run, endless] = [await order.submit(), await monitor.submit()];
+  await stepReaches(run, "charge", "running").then(() => ask(run));
+  await stepReaches(endless, "poll", "running").then(() => ask(endless));
+  await until(() => effects.length > 0 || warnings.some((line) => line.includes('still waiting for step "charge"')));
+  mayCharge.open();
+  await Promise.all([run, endless].map(isCancelled));
+  assert.deepEqual(effects, ["charge", "refund card"]);
+});
+
+test("a started child continues after its result throws the request, until a cleanup step starts", async () => {
+  const effects: string[] = [];
+  const shipment = app.task("shipment", (task) => orRefund(task, effects, "child", () => task.sleep("transit", "1h")));
+  const purchase = app.task("purchase", async (task, declines: boolean) => {
+    const child = await task.start("ship", shipment, undefined);
+    if (declines) await child.result().catch(() => child.result({ cleanup: true }));
+    else await orRefund(task, effects, "parent", () => child.result());
+  });
+  const [declining, refunding] = [await purchase.submit(true), await purchase.submit(false)];
+  await clock.advance(0);
+  await Promise.all([declining, refunding].map(ask));
+  await clock.advance("1h");
+  await Promise.all([declining.result(), isCancelled(refunding)]);
+  assert.deepEqual(effects, ["refund child", "refund parent"]);
 });
 
 test("a run between attempts is invoked at once, and not retried", async () => {

@@ -144,11 +144,25 @@ static bool is_store_failure(const struct request *r) {
           (r->error.code == FF_CODE_retry_exhausted || r->error.code == FF_CODE_store_busy));
 }
 
+/* These commands can cancel a child run (WP-19), whose worker must then stop the task function. */
+static bool has_ended_lease(const struct request *r) {
+  const struct apply_command_result *result = r->result;
+  uint8_t type = ((const struct apply_command_args *)r->args)->command->type;
+  return (type == FF_command_type_deliver_cancel || type == FF_command_type_fail_step) &&
+         result->public_state == FF_public_state_cancelled;
+}
+
 static void view_result(const struct request *r, struct ff_command_slot *out) {
   const struct apply_command_result *from = r->result;
   if (r->rc != FF_OK) {
     out->error = r->error;
     out->lease_lost = is_lease_lost(r->error.code);
+    return;
+  }
+  if (has_ended_lease(r)) {
+    (void)!error_field(&out->error, FF_CODE_execution_not_active, "lease",
+                       "the run was cancelled at its parent's request");
+    out->lease_lost = true;
     return;
   }
   out->step = from->step;

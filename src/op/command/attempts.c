@@ -5,6 +5,7 @@
 #include "op/command/command.h"
 #include "op/limit/place.h"
 #include "op/limit/step_slots.h"
+#include "op/step/child_cancel.h"
 #include "op/step/running.h"
 #include "op/step/step_log.h"
 #include "op/stream/run_stream.h"
@@ -212,6 +213,12 @@ static enum ff_rc record_failure(struct command_call *c, struct step *s) {
   return FF_OK;
 }
 
+/* The Python SDK of 0.2.0 saves its own record, and then runs every later step without identifying cleanup. A child
+ * with that SDK is cancelled without cleanup, as in that release, because it might never stop otherwise. */
+static bool is_unenforced_delivery(const struct ff_command *a) {
+  return text_equal_c(a->name, CANCEL_RECORD_NAME) && text_equal_c(a->error.type, "CancelAsked");
+}
+
 static enum ff_rc fail_run(struct command_call *c) {
   const struct ff_command *a = c->args;
   TRY(command_begin_step(c, a->name, FF_step_kind_step));
@@ -222,6 +229,7 @@ static enum ff_rc fail_run(struct command_call *c) {
     s->tries = a->attempt < UINT32_MAX ? a->attempt : a->attempt - 1;
     TRY(record_failure(c, s));
   }
+  if (is_unenforced_delivery(a)) TRY(child_enforce_request(c->tx, c->x));
   return command_report_step(c, a->name);
 }
 

@@ -30,6 +30,7 @@ struct delivery {
   size_t count;
   const struct step **reported;
   size_t reported_count;
+  const struct step *earlier; /* under the rule `once`, the record that leaves no receivers */
 };
 
 /* ---- arguments ---- */
@@ -71,6 +72,12 @@ static enum ff_rc load_child(struct command_call *c, struct operation *o, struct
   return children_add(c->tx, s, &(struct children){&child, 0});
 }
 
+/* Whether the operation waits for a child that an earlier operation started, and leaves that child running. */
+static bool spares_child(const struct operation *o) {
+  return o->step && step_kind_of(o->step) == FF_step_kind_child && o->given->ordinal &&
+         !o->given->children.count;
+}
+
 static enum ff_rc load_operation(struct command_call *c, struct operation *o) {
   struct arena *arena = tx_arena(c->tx);
   struct step at = step_key_of(c->x, o->given->name, o->given->key);
@@ -84,7 +91,7 @@ static enum ff_rc load_operation(struct command_call *c, struct operation *o) {
     tx_note(load_child(c, o, keys.items[i]), &worst);
     lists_first |= text_equal(keys.items[i], at.step_key);
   }
-  if (o->step && child_goes_on(o->step) && !lists_first)
+  if (o->step && child_goes_on(o->step) && !lists_first && !spares_child(o))
     tx_note(load_child(c, o, at.step_key), &worst);
   return worst;
 }
@@ -101,25 +108,35 @@ static bool report_unseen_outcomes(struct delivery *d) {
   for (size_t i = 0; i < d->count; i++) {
     const struct operation *o = &d->operations[i];
     if (o->record || o->open_children) continue;
-    if (o->step && step_kind_of(o->step) == FF_step_kind_step && o->step->saved > after)
-      report(d, o->step);
+    bool has_effect = o->step && (step_kind_of(o->step) == FF_step_kind_step || spares_child(o));
+    if (has_effect && o->step->saved > after) report(d, o->step);
     for (uint32_t j = 0; j < o->child_count; j++)
       if (o->children[j]->saved > after) report(d, o->children[j]);
   }
   return d->reported_count > 0;
 }
 
-static enum ff_rc count_receivers(struct command_call *c, size_t *count) {
+static enum ff_rc count_receivers(struct delivery *d, size_t *count) {
+  struct command_call *c = d->call;
   const struct ff_command_options *options = c->options;
   const struct registered_task *task = NULL;
-  bool delivered = false;
   if (!options->cancellation.len) TRY(task_find(c->tx, c->x->execution_kind, &task));
   bool once = task ? task->cancels_once : text_equal_c(options->cancellation, "once");
   *count = SIZE_MAX;
   if (!once || options->spread) return FF_OK;
-  TRY(cancel_record_exists(c->tx, c->x, &delivered));
-  *count = !delivered;
+  TRY(cancel_record_find(c->tx, c->x, &d->earlier));
+  *count = !d->earlier;
   return FF_OK;
+}
+
+/* Whether the task function has caught the request, and continues with an operation that isn't cleanup. */
+static bool is_declined(const struct delivery *d) {
+  bool has_ordinary = false;
+  for (size_t i = 0; i < d->count; i++) {
+    if (d->operations[i].record) return false; /* the command is a repeat of the delivery */
+    has_ordinary |= !d->operations[i].given->cleanup;
+  }
+  return d->earlier && has_ordinary;
 }
 
 /* ---- delivering ---- */
@@ -236,7 +253,7 @@ static enum ff_rc run(struct command_call *c) {
     return error_field(c->e, FF_CODE_invalid_input, "type",
                        "cannot deliver a cancellation, because none was requested");
   d.operations = ARENA_ARRAY(arena, struct operation, open.count + 1);
-  enum ff_rc worst = count_receivers(c, &receivers);
+  enum ff_rc worst = count_receivers(&d, &receivers);
   for (size_t i = 0; i < open.count; i++) {
     d.operations[i].given = &open.items[i];
     tx_note(load_operation(c, &d.operations[i]), &worst);
@@ -245,6 +262,10 @@ static enum ff_rc run(struct command_call *c) {
   TRY(worst);
   d.reported = ARENA_ARRAY(arena, const struct step *, steps);
   if (report_unseen_outcomes(&d)) return view_reported(&d);
+  if (is_declined(&d)) {
+    cancel_record_note_declined(c->tx, c->x, d.earlier);
+    return child_enforce_request(c->tx, c->x);
+  }
   for (size_t i = 0; i < open.count && receivers; i++) {
     d.operations[i].receives = !open.items[i].cleanup && !d.operations[i].record;
     receivers -= d.operations[i].receives;

@@ -80,14 +80,11 @@ static enum ff_rc keep_batch_size(struct command_call *c) {
   return FF_OK;
 }
 
-/* A run that was asked to cancel is not retried. But if the request arrived during this invocation, the task function
- * may have failed before it could receive it. It is then invoked once more, so that it can undo its steps. */
-static enum ff_rc needs_cleanup(struct command_call *c, const struct execution *x, bool *needs) {
-  bool delivered = false;
-  *needs = x->steps_saved && x->cancel_asked_epoch == x->current_lease_epoch;
-  if (*needs) TRY(cancel_record_exists(c->tx, x, &delivered));
-  *needs &= !delivered;
-  return FF_OK;
+/* If the request arrived during this invocation, the task function may have failed before it could receive it. The
+ * function is then invoked once more, so that it can undo its steps. */
+static bool needs_cleanup(const struct execution *x, enum cancel_phase phase) {
+  return phase == CANCEL_PHASE_ASKED && x->steps_saved &&
+         x->cancel_asked_epoch == x->current_lease_epoch;
 }
 
 static enum ff_rc cancel_instead_of_retry(struct command_call *c, const struct execution *read) {
@@ -107,11 +104,11 @@ static enum ff_rc finish_with_error(struct command_call *c, const struct executi
                                   a->name, a->key};
   struct ff_fail_result ignored;
   struct receipt_answer repeated;
-  if (text_nonempty(x->cancel_asked) && !a->final) {
-    bool invokes_again = true;
+  enum cancel_phase phase = CANCEL_PHASE_WORKING;
+  if (!a->final) TRY(cancel_phase_of(c->tx, x, &phase));
+  if (phase == CANCEL_PHASE_ASKED || phase == CANCEL_PHASE_DELIVERED) {
     if (receipt_match(x, &fence, FF_receipt_op_cancel, &repeated)) return FF_OK;
-    if (is_first) TRY(needs_cleanup(c, x, &invokes_again));
-    if (!invokes_again) return cancel_instead_of_retry(c, x);
+    if (is_first && !needs_cleanup(x, phase)) return cancel_instead_of_retry(c, x);
     extras = (struct failure_extras){a->error.details, true, 0, a->name, a->key};
   }
   TRY(execution_fail(c->tx, c->prep->delegate_args, &c->prep->handle, extras, &ignored, c->e));

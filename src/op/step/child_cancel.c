@@ -5,6 +5,7 @@
 
 #include "op/step/child.h"
 #include "op/step/open_steps.h"
+#include "op/task/task.h"
 
 enum { GRACE_MS = 5 * 60 * 1000 };
 
@@ -13,27 +14,37 @@ enum ff_rc child_ask(struct tx *tx, const struct execution *parent, struct step 
   struct children found = {&child, 0};
   s->child_asked = 1;
   TRY(children_add(tx, s, &found));
-  if (!found.count || text_nonempty(child->cancel_asked)) return FF_OK;
+  if (!found.count) return FF_OK;
+  enum cancel_phase phase;
+  TRY(cancel_phase_of(tx, child, &phase));
+  if (phase == CANCEL_PHASE_DECLINED) return child_enforce_request(tx, child);
+  if (phase != CANCEL_PHASE_WORKING) return FF_OK;
   return execution_ask_to_cancel(tx, child, parent->cancel_asked, TEXT_LIT("parent"),
                                  FF_revoked_by_reconciler);
 }
 
-enum ff_rc cancel_record_exists(struct tx *tx, const struct execution *x, bool *exists) {
-  struct step from = step_key_of(x, TEXT_LIT(CANCEL_RECORD_NAME), TEXT_LIT(""));
-  struct tx_scan scan;
-  const void *record = NULL;
-  TRY(tx_scan_open(tx, INDEX_step_by_execution, &from, true, 1, &scan));
-  TRY(tx_scan_next(&scan, &record));
-  const struct step *next = record;
-  *exists = next && next->generation == x->generation && text_equal(next->name, from.name);
+static enum ff_rc was_asked_by_parent(struct tx *tx, const struct execution *x, bool *was_asked) {
+  struct step key = {.partition = x->partition,
+                     .execution_id = x->parent_id,
+                     .generation = x->parent_generation,
+                     .name = x->parent_step,
+                     .step_key = x->parent_key};
+  const struct step *s = NULL;
+  if (!uuid_is_nil(x->parent_id)) TRY(tx_get_step(tx, &key, &s));
+  *was_asked = s && s->child_asked && child_goes_on(s) && uuid_equal(s->child_id, x->id);
   return FF_OK;
 }
 
-void cancel_record_end(struct tx *tx, struct execution *x, struct step *record) {
-  record->tries = 1;
-  record->category = TEXT_LIT("CancelAsked");
-  record->reason = x->cancel_asked;
-  step_end(tx, x, record, FF_step_state_failed);
+enum ff_rc child_enforce_request(struct tx *tx, const struct execution *x) {
+  const struct registered_task *task = NULL;
+  bool is_inherited = false;
+  TRY(was_asked_by_parent(tx, x, &is_inherited));
+  if (!is_inherited) return FF_OK;
+  TRY(task_find(tx, x->execution_kind, &task));
+  if (task && task->cancels_once) return FF_OK;
+  TRY(execution_cancel(tx, x, x->cancel_asked, TEXT_LIT("parent"), FF_revoked_by_reconciler));
+  children_begin_grace(tx, tx_edit_execution(tx, x));
+  return FF_OK;
 }
 
 enum ff_rc child_count_down(struct tx *tx, struct execution *parent, const struct step *s) {

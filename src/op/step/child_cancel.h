@@ -11,9 +11,7 @@
 #ifndef OP_STEP_CHILD_CANCEL_H
 #define OP_STEP_CHILD_CANCEL_H
 
-#include "op/step/step.h"
-
-#define CANCEL_RECORD_NAME "cancel requested"
+#include "op/step/cancel_phase.h"
 
 /* How many children one commit asks or cancels. Each commit reads the parent's steps again, so there must be few. */
 enum { CHILDREN_AT_ONCE = 500 };
@@ -22,10 +20,9 @@ enum { CHILDREN_AT_ONCE = 500 };
 enum ff_rc child_ask(struct tx *, const struct execution *parent, struct step *) MUST_USE;
 /* The child of this step has just finished. */
 enum ff_rc child_count_down(struct tx *, struct execution *parent, const struct step *) MUST_USE;
-/* Whether the cancellation has been delivered to anything. */
-enum ff_rc cancel_record_exists(struct tx *, const struct execution *, bool *) MUST_USE;
-/* Finishes a record, which delivers the cancellation. */
-void cancel_record_end(struct tx *, struct execution *, struct step *);
+/* Call when a run continues with ordinary work after a request. Cancels the run if its parent has asked it, unless
+ * its task was registered with the rule `once`. */
+enum ff_rc child_enforce_request(struct tx *, const struct execution *) MUST_USE;
 
 /* The worker has just ended a run that was asked to cancel. */
 void children_begin_grace(struct tx *, struct execution *);

@@ -3,7 +3,7 @@
  */
 #include "op/step/retry_plan.h"
 
-#include "op/step/child_cancel.h"
+#include "op/step/cancel_phase.h"
 #include "op/step/running.h"
 
 static bool started_after(const struct step *s, const struct step *other) {

@@ -13,7 +13,7 @@ import inspect
 import logging
 import sys
 import time
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Collection, Coroutine
 from typing import Any
 
 from .._telemetry.log_context import log_fields
@@ -129,6 +129,10 @@ class Branches:
     def replay_patience_s(self) -> float:
         """A task function that raises the request passes it on to every branch, however late."""
         return 0
+
+    def is_handling_request(self, owed: Collection[Any]) -> bool:
+        """The task function may be awaiting something else between two cleanup steps."""
+        return self.patience_s(self._root) > 0 or not all(branch.done() for branch in owed)
 
     def has_ended_branch(self, operation: Operation) -> bool:
         return is_caused_by_request(getattr(operation.branch, "_exception", None))  # `exception()` marks it as seen

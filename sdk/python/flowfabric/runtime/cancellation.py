@@ -5,16 +5,17 @@ outcome. Replaying those records rebuilds the state here, so none of it is store
 """
 
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from typing import Protocol
 
 from ..errors import CancelAsked
 from .failure import members_of
-from .history import StepId
+from .history import Step, StepId
 from .operations import FunctionStep, Operation
 
 CANCEL_STEP = "cancel requested"  # saved as a failed step, so that retrying the run deletes it
 MAX_FINAL_DELIVERIES = 100  # a branch that keeps swallowing the request must not keep its run from ending
+ASK_CHILD_ORDINAL = 1_000_000  # of the record that waits for a spared child; no operation has this ordinal
 
 
 class BranchObserver(Protocol):
@@ -26,6 +27,8 @@ class BranchObserver(Protocol):
 class Cancellation:
     is_raised = False
     is_delivering = False  # a `deliver_cancel` is unanswered
+    is_declined = False  # the server knows that the function continues with ordinary work
+    is_group_exiting = False  # a TaskGroup is cancelling its branches because of the request
     end_run: Callable[[], None] | None = None  # set once the task function has raised
 
     def __init__(self, rule: str, grace_s: float) -> None:
@@ -33,23 +36,24 @@ class Cancellation:
         self._grace_s = grace_s
         self._grace_end: float | None = None
         self._final_deliveries = 0
+        self.spared_children: set[StepId] = set()  # their `result()` has received the request
         # Branches, under the rule "once":
         self._first: Operation | None = None  # the first receiver, until its error ends its branch
         self._open: set[object] = set()  # had an open operation when the function last settled
-        self._owed: set[object] = set()  # were open when that branch ended
+        self.owed: set[object] = set()  # were open when that branch ended
         self._received: set[object] = set()
 
     def note_raised(self, operation: Operation, pending: Collection[Operation]) -> None:
         if not self.is_raised and self.rule == "once":
             self._first, self._open = operation, {other.branch for other in pending}
         self.is_raised = True
-        self._owed.discard(operation.branch)
+        self.owed.discard(operation.branch)
         self._received.add(operation.branch)
 
     def note_settled(self, pending: Collection[Operation], observer: BranchObserver) -> None:
         if self._first and observer.has_ended_branch(self._first):
             self._first = None
-            self._owed |= self._open - self._received
+            self.owed |= self._open - self._received
         elif self._first:
             self._open = {operation.branch for operation in pending}
 
@@ -59,7 +63,8 @@ class Cancellation:
 
     def owe(self, branch: object) -> None:
         """A TaskGroup has passed the request on to this branch."""
-        self._owed.add(branch)
+        self.owed.add(branch)
+        self.is_group_exiting = True
 
     def handling_branch(self) -> object:
         """The branch that may still pass the request on, or None."""
@@ -73,18 +78,39 @@ class Cancellation:
         if self.rule == "all":
             return eligible
         if self.is_raised:
-            return [operation for operation in eligible if operation.branch in self._owed]
+            return [operation for operation in eligible if operation.branch in self.owed]
         if any(operation.has_cancel_record for operation in pending):
             return []
         return sorted(eligible, key=lambda operation: operation.is_ordered)  # `task.start` precedes all other outcomes
 
-    def held(self, pending: Collection[Operation]) -> set[Operation]:
+    def declining_operation(self, pending: Collection[Operation], scheduled: Collection[Operation]) -> Operation | None:
+        """The first ordinary operation that is about to start after all branches have handled the request."""
+        if self.is_declined or not self.is_raised or self.end_run is not None or self.due_at(pending):
+            return None
+        if any(operation.is_cleanup or operation.has_cancel_record for operation in pending):
+            return None
+        return next(iter(scheduled), None)
+
+    def children_to_ask(self, scheduled: Collection[Operation], steps: Mapping[StepId, Step]) -> list[StepId]:
+        """A spared child is asked once a compensation is about to start."""
+        children = self._unfinished_children(steps) if any(map(is_compensation, scheduled)) else {}
+        return sorted(child for child, record in children.items() if record is None)
+
+    def _unfinished_children(self, steps: Mapping[StepId, Step]) -> dict[StepId, Step | None]:
+        """The spared children that a compensation must wait for, with the records that limit the wait."""
+        children = (child for child in self.spared_children if not steps[child].seq)
+        records = {child: steps.get(record_id(child, ASK_CHILD_ORDINAL)) for child in children}
+        return {child: record for child, record in records.items() if not (record and record.seq)}
+
+    def held(self, pending: Collection[Operation], steps: Mapping[StepId, Step]) -> set[Operation]:
         """The operations that must not start. An effect that started during cleanup could end after its undoing."""
         held = set(self.due_at(pending))
         if not self.is_raised or self.end_run is not None or any(operation.is_cleanup for operation in pending):
             held.update(one for one in pending if one.kind in ("step", "child") and not one.is_cleanup)
         if any(one.has_cancel_record and one.position is None for one in pending):  # its children are still cleaning up
             held.update(one for one in pending if one.kind in ("step", "child"))
+        if self._unfinished_children(steps):
+            held.update(filter(is_compensation, pending))
         return held
 
     def is_complete(self, pending: Collection[Operation]) -> bool:
@@ -99,6 +125,10 @@ class Cancellation:
             return 0
         self._grace_end = self._grace_end or time.monotonic() + self._grace_s
         return max(0, self._grace_end - time.monotonic())
+
+
+def is_compensation(operation: Operation) -> bool:
+    return operation.has_cleanup_option and (isinstance(operation, FunctionStep) or operation.kind == "child")
 
 
 def is_implied_cleanup(operation: Operation, handled: BaseException) -> bool:
@@ -117,9 +147,13 @@ def is_caused_by_request(problem: BaseException | None) -> bool:
 
 
 def cancel_step_id(operation: Operation) -> StepId:
-    """The step that records a cancellation request for this operation. It is stored, so its format must not change."""
-    name, key = operation.id
-    place = f"{name}/{key}/{operation.ordinal}"
+    return record_id(operation.id, operation.ordinal)
+
+
+def record_id(step_id: StepId, ordinal: int) -> StepId:
+    """The step that records a cancellation request for an operation. It is stored, so its format must not change."""
+    name, key = step_id
+    place = f"{name}/{key}/{ordinal}"
     if len(place.encode()) > 200:
         import hashlib  # slow to import, and rarely needed
 

@@ -23,6 +23,7 @@ from collections.abc import Callable, Collection
 from types import MappingProxyType
 from typing import Any, Protocol
 
+from .._definition.definition import Definition
 from .._definition.step_limits import MAX_STEPS, check_name_and_key, check_step_count
 from .._encryption.commands import encrypt_command
 from .._encryption.keyring import Keyring
@@ -30,11 +31,12 @@ from .._encryption.responses import decrypt_input
 from .._telemetry.log_context import log_fields
 from ..context import StepInfo
 from ..errors import CancelAsked, DecryptionFailed, FlowFabricError
-from .cancellation import CANCEL_STEP, Cancellation, cancel_step_id, is_implied_cleanup
+from .cancellation import ASK_CHILD_ORDINAL, CANCEL_STEP, Cancellation, cancel_step_id, is_implied_cleanup
 from .commands import Command, Emit, RecentEmits, StepEvents, error_of
 from .history import Fields, History, Step, StepId, UndecryptableStep, read_step, read_value
 from .interruptions import Interruptions
-from .operations import FunctionStep, Operation
+from .operations import ChildResult, FunctionStep, Operation
+from .step_interruption import allows_interruption
 
 log = logging.getLogger("flowfabric")
 
@@ -79,6 +81,10 @@ class Driver(Protocol):
         """How much longer to wait for a branch to reach a wait that an earlier invocation has opened."""
         ...
 
+    def is_handling_request(self, owed: Collection[object]) -> bool:
+        """Whether cleanup may still follow, although none is open. The `owed` branches have yet to get the request."""
+        ...
+
     def has_ended_branch(self, operation: Operation) -> bool: ...
     def has_other_branches(self) -> bool: ...
 
@@ -89,6 +95,7 @@ class Invocation:
     is_suspended = False
     is_cancel_raised = False
     has_returned = False
+    has_interrupting_option = False  # see step_interruption.py
     drained: threading.Event | None = None  # exists once the function has failed while steps were executing
     unread_signals: Collection[Operation] = ()  # waits that were delivered to a branch whose result was never read
     delivered = 0  # the highest seq that the function has received
@@ -96,6 +103,8 @@ class Invocation:
 
     _cancellation: Cancellation | None = None  # exists once it is requested, if the server delivers it
     _cancellation_rule = "once"
+    _definition: Definition
+    _has_overdue_step = False  # a step has outlasted the grace period after a cancellation request
     _interruptions: Interruptions | None = None
     _unanswered = 0  # requests whose results have not arrived
     _barriers = 0  # those of them that must be answered before new work starts
@@ -138,10 +147,12 @@ class Invocation:
         self._used, self._pending, self._waiting_on, self._scheduled, self._step_events = {}, {}, {}, {}, {}
         self._outcomes, self._unordered, self._withdrawals, self._abandoned_attempts = [], [], [], []
 
-    def set_cancellation_rule(self, rule: str) -> None:
+    def set_definition(self, definition: Definition) -> None:
         """Called before the task function."""
-        self._cancellation_rule = rule
-        self._prepare_cancellation()
+        self._definition = definition
+        if definition.cancellation:
+            self._cancellation_rule = definition.cancellation
+            self._prepare_cancellation()
 
     @property
     def has_encryption(self) -> bool:
@@ -277,6 +288,24 @@ class Invocation:
             return False
         return self._executing.issubset(self._cancellation.due_at(self._pending))
 
+    def may_interrupt_steps(self) -> bool:
+        """Called when executing steps have outlasted the grace period. Warns once if the request keeps waiting."""
+        if self._cancellation and (self._cancellation.end_run or self._cancellation.is_group_exiting):
+            return True  # the task itself has stopped waiting for them
+        if not (self._has_overdue_step or self.has_interrupting_option):
+            self._has_overdue_step = True
+            self.has_interrupting_option = allows_interruption(self._definition)
+            if not self.has_interrupting_option:
+                log.warning(
+                    "run %s was asked to cancel, and is still waiting for step %r after %g s. Give the step a timeout, "
+                    "or set the task's cancellation option to interrupt it.",
+                    self.run_id,
+                    min(step.id[0] for step in self._executing),
+                    self._host.grace_s,
+                    extra=log_fields(self.claim),
+                )
+        return self.has_interrupting_option
+
     def is_used(self, step_id: StepId) -> bool:
         return step_id in self._used
 
@@ -402,8 +431,10 @@ class Invocation:
             if cancellation.is_delivering:
                 return None
             if unordered:
-                held = cancellation.held(self._pending)
+                held = cancellation.held(self._pending, self.history.steps)
                 unordered = [one for one in unordered if one not in held or one not in self._scheduled]
+                if self._report_decline(cancellation, [one for one in unordered if one in self._scheduled]):
+                    return None
         if unordered:
             return self._advance_unordered(unordered)
         while self._outcomes and is_stale(*self._outcomes[0]):
@@ -477,13 +508,20 @@ class Invocation:
     def _advance_cancellation(self, cancellation: Cancellation) -> float | None:
         due, is_complete = cancellation.due_at(self._pending), cancellation.is_complete(self._pending)
         grace_s = cancellation.grace_left_s(bool(self._executing) and (is_complete or bool(due)))
+        if not grace_s and not self._executing.isdisjoint(due) and not self.may_interrupt_steps():
+            due = [one for one in due if one not in self._executing]
         if (due or is_complete) and not grace_s:
             if self._unanswered:
                 return None
             return self._deliver_cancel(cancellation, due) if due else self._finish_cancelled(cancellation)
-        held = cancellation.held(self._pending)
+        if children := cancellation.children_to_ask(self._scheduled, self.history.steps):
+            self._ask_children(cancellation, children)
+            return None
+        held = cancellation.held(self._pending, self.history.steps)
         branch = cancellation.handling_branch()
         patience_s = self._patience_s(branch) if branch else 0  # it may be about to open a cleanup step
+        if not patience_s and self._report_decline(cancellation, self._scheduled):
+            return None
         for operation in [one for one in self._scheduled if one not in held and (one.is_cleanup or not patience_s)]:
             del self._scheduled[operation]
             self._linger_until = None
@@ -509,10 +547,7 @@ class Invocation:
             return delay_s
         offered = operations[:1] if is_repeat else operations
 
-        def delivered(result: Fields) -> None:
-            cancellation.is_delivering = False
-            for fields in result.get("steps", ()):
-                self._record(read_step(self.keys, fields))
+        def delivered(_result: Fields) -> None:
             records = {one: record for one in offered if (record := steps.get(cancel_step_id(one)))}
             if not records and self.history.last == last:  # for example, the run has reached its limit of steps
                 records = dict.fromkeys(offered[:1] if is_first else offered, self._unsaved_cancel_record())
@@ -521,17 +556,48 @@ class Invocation:
                     operation.is_started = False  # the server has withdrawn it
                     self._follow_cancel_record(operation, record)
 
-        fields = {"after": self.history.seen, "cancellation": cancellation.rule, "spread": is_repeat or not is_first}
-        fields |= {"open": [self._describe(one) for one in offered], "running": self._running_entries()}
-        cancellation.note_delivery()
-        self._send("deliver_cancel", fields, delivered)
+        fields = {"open": [self._describe(one) for one in offered], "spread": is_repeat or not is_first}
+        self._offer_operations(cancellation, fields, delivered)
         return None
+
+    def _report_decline(self, cancellation: Cancellation, scheduled: Collection[Operation]) -> bool:
+        """Before ordinary work starts, the server decides whether the run may continue. Returns True if it is asked."""
+        operation = cancellation.declining_operation(self._pending, scheduled)
+        if operation is None or (self.driver and self.driver.is_handling_request(cancellation.owed)):
+            return False
+        cancellation.is_declined = True
+        if all(name != CANCEL_STEP for name, _ in self.history.steps):  # the server would deliver the request again
+            return False
+        self._offer_operations(cancellation, {"open": [self._describe(operation)]}, lambda _result: None)
+        return True
+
+    def _ask_children(self, cancellation: Cancellation, children: list[StepId]) -> None:
+        def asked(result: Fields) -> None:
+            if not result.get("steps"):  # a rejected command must not block the cleanup
+                cancellation.spared_children.difference_update(children)
+
+        waits = [{"name": name, "key": key, "ordinal": ASK_CHILD_ORDINAL, "children": [key]} for name, key in children]
+        self._offer_operations(cancellation, {"open": waits, "spread": True}, asked)
+
+    def _offer_operations(self, cancellation: Cancellation, fields: Fields, then: Callable[[Fields], None]) -> None:
+        """Sends `deliver_cancel`. Nothing is started or delivered until its steps have been recorded."""
+
+        def receive(result: Fields) -> None:
+            cancellation.is_delivering = False
+            for step in result.get("steps", ()):
+                self._record(read_step(self.keys, step))
+            then(result)
+
+        common = {"after": self.history.seen, "cancellation": cancellation.rule, "running": self._running_entries()}
+        cancellation.note_delivery()
+        self._send("deliver_cancel", common | fields, receive)
 
     def _unsaved_cancel_record(self) -> Step:
         return Step({"name": CANCEL_STEP, "state": "failed", "seq": self.history.last + 0.5})
 
     def _describe(self, operation: Operation) -> Fields:
-        steps = filter(None, map(self.history.steps.get, operation.step_ids))
+        step_ids = () if isinstance(operation, ChildResult) else operation.step_ids
+        steps = filter(None, map(self.history.steps.get, step_ids))
         children = [step.id[1] for step in steps if step.kind == "child" and not step.seq]
         return {"name": operation.id[0], "key": operation.id[1], "ordinal": operation.ordinal, "children": children}
 
@@ -540,6 +606,8 @@ class Invocation:
         self._detach(operation)
         operation.has_cancel_record, operation.position = True, None
         operation.error = CancelAsked(self.cancel_reason or "")
+        if self._cancellation and isinstance(operation, ChildResult):
+            self._cancellation.spared_children.add(operation.id)
         if record.seq:
             self._push_outcome(operation, record.seq)
         else:

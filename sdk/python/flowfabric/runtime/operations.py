@@ -30,6 +30,7 @@ class Machine(Protocol):
 class Operation:
     is_interruptible = True  # no attempt is in progress
     is_cleanup = False  # a cancellation request is never raised here
+    has_cleanup_option = False
     is_withdrawable = True
     is_ordered = True  # the outcome has a seq
 
@@ -53,6 +54,10 @@ class Operation:
 
     def start(self, machine: Machine) -> None:
         raise NotImplementedError
+
+    def mark_as_cleanup(self) -> None:
+        """The task has passed `cleanup=True`."""
+        self.is_cleanup = self.has_cleanup_option = True
 
     def children_needed(self) -> int | None:
         """How many more children must finish before this operation can make progress."""
@@ -156,6 +161,10 @@ class Children(Operation):
 
     def _running(self) -> int:
         return len(self._calls) - len(self.finished) - len(self._unstarted)
+
+
+class ChildResult(Children):
+    """Waits for a child that `ChildStart` has started. The task may wait for that child again."""
 
 
 class FunctionStep(Operation):

@@ -59,8 +59,7 @@ class Session:
         self.runs = runs
         self.services = services
         self.running: set[Any] = set()  # this session while its function runs, and the attempts of its steps
-        if definition.cancellation:
-            invocation.set_cancellation_rule(definition.cancellation)
+        invocation.set_definition(definition)
 
     def run_id(self) -> str | None:
         """None for a batch of several runs."""

@@ -26,7 +26,7 @@ from ..retries import RetryOptions
 from .cause import SAVED_FIELDS, restore_cause
 from .exposed_values import ExposedValues
 from .history import Fields, Step, StepId
-from .operations import Charge, Children, ChildStart, FunctionStep, Listen, Operation, Request
+from .operations import Charge, Children, ChildResult, ChildStart, FunctionStep, Listen, Operation, Request
 from .session import Session
 from .step_attempt import StepCall
 from .unscoped_children import child_key
@@ -220,7 +220,7 @@ class Calls:
 
     def run(self, key: str, name: str, call: Call[Any], *, is_started: bool = False) -> Pending:
         self._check_child(name, key, call)
-        child = Children(name, {key: (self._child_fields(call), call.input)})
+        child = (ChildResult if is_started else Children)(name, {key: (self._child_fields(call), call.input)})
 
         def read() -> Any:
             if has_failed(child.finished[key]):

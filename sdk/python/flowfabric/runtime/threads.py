@@ -5,8 +5,11 @@ import sys
 import threading
 import time
 import traceback
+from collections.abc import Collection
+from typing import Any
 
 from ..errors import TaskEnded
+from .cancellation import is_caused_by_request
 from .operations import Operation
 from .session import Session
 from .step_attempt import StepAttempt, StepCall
@@ -59,6 +62,8 @@ class Threads:
         with invocation.lock:
             if self._grace_timer is not threading.current_thread() or not invocation.blocks_cancellation():
                 return
+            if not invocation.may_interrupt_steps():
+                return
             for attempt in list(self._session.running):
                 if isinstance(attempt, StepAttempt):
                     attempt.drop_result()
@@ -67,6 +72,11 @@ class Threads:
 
     def has_other_branches(self) -> bool:
         return self._has_other_threads
+
+    def is_handling_request(self, owed: Collection[object]) -> bool:
+        """A handler may pass its steps to other threads, which don't inherit its exception."""
+        handled: Any = sys._current_exceptions().get(self._main_thread)
+        return is_caused_by_request(handled[1] if isinstance(handled, tuple) else handled)  # a tuple before Python 3.12
 
     def has_ended_branch(self, operation: Operation) -> bool:
         """An error that ends a thread or the job of an executor has their frames in its traceback."""

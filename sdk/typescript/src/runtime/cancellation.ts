@@ -4,21 +4,26 @@
 // among the run's outcomes. An operation that has a record takes its outcome from the record alone, live and on replay.
 
 import { CancelRequested } from "../client/errors.js";
+import type { Hooks } from "../client/hooks.js";
 import { type History, type SavedStep, sha256, stepId } from "./history.js";
 import type { Operation } from "./operation.js";
-import type { CommandResult, WireStep } from "./protocol.js";
+import type { ClaimedRun, CommandResult, WireStep } from "./protocol.js";
 import { clearTimeout, MAX_TIMER_MS, setTimeout } from "./timers.js";
 
 export const CANCEL_STEP = "cancel requested"; // saved as a failed step, so that retrying the run deletes it
 const MAX_SPARED = 100; // so that the list fits into the details of an error
 const MAX_ROUNDS_AFTER_THROW = 1000; // a branch that swallows the request in a loop must not keep the run alive
+const ASK_CHILD_ORDINAL = 1_000_000; // of the record that waits for a spared child; no operation has this ordinal
 
 /** The invocation, as its cancellation sees it. */
 interface Owner {
+  readonly claim: ClaimedRun;
+  readonly host: { readonly hooks: Hooks };
   readonly history: History;
   readonly pending: ReadonlySet<Operation>;
   /** The handler has thrown, and only the cleanup of its other branches is left. */
   readonly isUnwinding: boolean;
+  readonly mayInterruptSteps: boolean;
   running(): object[] | undefined;
   post(type: string, fields: object): Promise<CommandResult>;
   request(type: string, step: { name: string; key: string }, fields: object): Promise<CommandResult>;
@@ -47,6 +52,9 @@ export class Cancellation {
   #others?: ReadonlySet<Operation>;
   /** On older servers: steps that were in progress may finish, including their retries. */
   readonly #spared = new Set<Operation>();
+  /** The children from `task.start` whose `result` has received the request. */
+  readonly #sparedChildren = new Set<SavedStep>();
+  #hasWarned = false;
   #graceTimer?: NodeJS.Timeout;
   #isGraceOver = false;
   #roundsAfterThrow = 0;
@@ -62,6 +70,7 @@ export class Cancellation {
     const record = operation.failure ? undefined : this.run.history.steps.get(stepId(recordOf(operation)));
     if (!record) return false;
     if (!record.seq) this.#openRecords.push(record);
+    if (isChildResult(operation)) this.#sparedChildren.add(operation.steps[0]);
     operation.failure = {
       error: this.#error(),
       get position() {
@@ -97,6 +106,7 @@ export class Cancellation {
     if (plan.kind === "sleep" || plan.kind === "signal") return false;
     // A compensation must not overtake the effect of a child or of another branch.
     if (!plan.isUnordered && this.#openRecords.some(({ seq }) => !seq)) return true;
+    if (isCompensation(operation) && this.#unfinishedChildren().length > 0) return true;
     return this.rules.mode === "once" && !this.#others && !this.#isCleanup(operation) && !this.#spared.has(operation);
   }
 
@@ -113,7 +123,7 @@ export class Cancellation {
     const candidates = this.#isSpent ? [] : pending.filter((one) => this.#mayReceive(one));
     const isSent = this.rules.isByServer ? this.#askServer(candidates, pending) : this.#saveRecord(candidates, pending);
     if (isSent && this.run.isUnwinding) this.#roundsAfterThrow++;
-    return isSent;
+    return isSent || this.#askChildren(pending);
   }
 
   stopGrace(): void {
@@ -139,9 +149,48 @@ export class Cancellation {
   #askServer(candidates: Operation[], pending: Operation[]): boolean {
     if (candidates.length === 0) this.stopGrace();
     if (candidates.length === 0 || this.#isWaitingFor(pending)) return false;
-    this.stopGrace();
+    const receivers = this.run.mayInterruptSteps ? candidates : this.#withoutRunningSteps(candidates);
+    if (receivers.length === 0) return false;
+    if (receivers.length === candidates.length) this.stopGrace();
     this.isSending = true;
-    this.run.holdBack(this.#deliverCancel(candidates).finally(() => (this.isSending = false)));
+    this.run.holdBack(this.#deliverCancel(receivers).finally(() => (this.isSending = false)));
+    return true;
+  }
+
+  /** Warns once if a step has outlasted the grace period. */
+  #withoutRunningSteps(candidates: Operation[]): Operation[] {
+    const overdue = candidates.find(({ running }) => running)?.steps[0].name;
+    if (overdue && !this.#hasWarned) {
+      this.#hasWarned = true;
+      const problem = `run ${this.run.claim.run} was asked to cancel, and is still waiting for step "${overdue}"`;
+      const advice = "Give the step a timeout, or set the task's cancellation option to interrupt it.";
+      this.run.host.hooks.warn(`${problem} after ${this.rules.graceMs / 1000} s. ${advice}`);
+    }
+    return candidates.filter(({ isAttempting }) => !isAttempting);
+  }
+
+  /** The spared children that a compensation must wait for. */
+  #unfinishedChildren(): SavedStep[] {
+    if (!this.rules.isByServer) return [];
+    return [...this.#sparedChildren].filter((child) => !child.seq && !this.#recordOfChild(child)?.seq);
+  }
+
+  #recordOfChild(child: SavedStep): SavedStep | undefined {
+    return this.run.history.steps.get(stepId(recordOf({ steps: [child], ordinal: ASK_CHILD_ORDINAL })));
+  }
+
+  /** Asks the spared children once a compensation is about to start. Returns true if it has sent a command. */
+  #askChildren(pending: Operation[]): boolean {
+    const { run } = this;
+    const children = this.#unfinishedChildren().filter((child) => !this.#recordOfChild(child));
+    if (children.length === 0 || !pending.some((one) => isCompensation(one) && one.due.length > 0)) return false;
+    const open = children.map(({ name, key }) => ({ name, key, ordinal: ASK_CHILD_ORDINAL, children: [key] }));
+    const receive = ({ steps = [] }: CommandResult) => {
+      for (const step of steps) run.receiveStep(step);
+      // A rejected command must not block the cleanup.
+      if (steps.length === 0) for (const child of children) this.#sparedChildren.delete(child);
+    };
+    run.holdBack(run.post("deliver_cancel", { after: run.history.seen, cancellation: "all", open }).then(receive));
     return true;
   }
 
@@ -196,14 +245,19 @@ export class Cancellation {
   }
 }
 
+const isChildResult = ({ plan }: Operation) => plan.kind === "child" && !!plan.isShared && !plan.isUnordered;
+const isCompensation = ({ isCleanup, plan }: Operation) => isCleanup && (!!plan.isFunction || plan.kind === "child");
+
 /** The operation as `deliver_cancel` lists it. */
-function describe({ steps, ordinal, plan }: Operation): object {
-  const started = plan.kind === "child" ? steps.filter(({ state }) => state === "waiting") : [];
+function describe(operation: Operation): object {
+  const { steps, ordinal, plan } = operation;
+  const started =
+    plan.kind === "child" && !isChildResult(operation) ? steps.filter(({ state }) => state === "waiting") : [];
   return { name: steps[0].name, key: steps[0].key, ordinal, children: started.map(({ key }) => key) };
 }
 
 /** The step that records a cancellation request for this operation. Every SDK must use this format. */
-function recordOf({ steps: [step], ordinal }: Operation): { name: string; key: string } {
+function recordOf({ steps: [step], ordinal }: Pick<Operation, "steps" | "ordinal">): { name: string; key: string } {
   const place = `${step.name}/${step.key}/${ordinal}`;
   return { name: CANCEL_STEP, key: Buffer.byteLength(place) > 200 ? sha256(place) : place };
 }

@@ -15,7 +15,7 @@ import { BadValue, CancelRequested, DecryptionFailed, FlowFabricError } from "..
 import type { Hooks } from "../client/hooks.js";
 import type { Encrypted } from "../client/keyring.js";
 import { withField } from "../client/values.js";
-import type { Definition } from "../definition.js";
+import { allowsInterruption, type Definition } from "../definition.js";
 import { CANCEL_STEP, Cancellation } from "./cancellation.js";
 import { History, type HistoryCache, type SavedStep, stepId } from "./history.js";
 import { Operation, type Plan, type Turn } from "./operation.js";
@@ -68,6 +68,8 @@ export class Invocation {
   readonly hasStepLifecycle: boolean;
   /** The handler has read `task.abortSignal`. */
   hasAbortSignal = false;
+  /** The handler has passed a step option that has the effect described at `allowsInterruption`. */
+  hasInterruptingOption = false;
   /** Set when the invocation has finished. From then on its promises never settle. */
   outcome?: Outcome;
   /** What the handler threw, if the outcome is a failure. */
@@ -178,6 +180,11 @@ export class Invocation {
 
   get isUnwinding(): boolean {
     return this.#onUnwound !== undefined;
+  }
+
+  /** Whether a cancellation request interrupts steps after the grace period. */
+  get mayInterruptSteps(): boolean {
+    return this.isUnwinding || this.hasInterruptingOption || allowsInterruption(this.definition);
   }
 
   /**

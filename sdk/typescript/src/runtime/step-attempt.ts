@@ -32,6 +32,7 @@ export function planStep<T>(
   if (schema && typeof schema["~standard"]?.validate !== "function") {
     throw new BadValue("schema", "this is not a schema", "pass a Standard Schema, such as one from Zod");
   }
+  if (options.atMostOnce !== undefined) run.hasInterruptingOption = true;
   const caller = new AsyncResource("flowfabric.step");
   let cause: unknown;
   let latest: Scope | undefined;

@@ -149,6 +149,7 @@ function define(name: string, queue: string): void {
     queue,
     retries: 1,
     backoff: [20],
+    ...(name.startsWith("hasty_") && !isReleased && { cancellation: "all" as const }), // so that steps are interrupted
     ...(name.endsWith("once") && { cancellation: "once" as const }),
   };
   app.task(name, options, (task, { program, body }: Input) => {

@@ -1,0 +1,151 @@
+"""Tasks that catch a cancellation request and continue."""
+
+import asyncio
+import contextlib
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+from flowfabric import App, AsyncTask, CancelAsked, Run, Task, TestApp
+
+
+@pytest.fixture(scope="module")
+def app() -> Iterator[TestApp]:
+    with TestApp(App("never-opened.db")) as test:
+        yield test
+
+
+def ask(app: TestApp, run: Run[Any], then: str = "0s") -> Run[Any]:
+    app.advance()
+    run.cancel(ask=True)
+    app.advance(then)
+    return run
+
+
+def cancel_parent_of(app: TestApp, child: Any) -> str:
+    """Returns the child's status."""
+
+    @app.task(name=f"parent_of_{child.name}")
+    def parent(task: Task) -> None:
+        task.run("child", child.call())
+
+    run = ask(app, parent.submit())
+    assert run.status == "cancelled"
+    return next(iter(app.runs(parent=run.id))).status
+
+
+@pytest.mark.parametrize("rule", [None, "once"])
+@pytest.mark.parametrize("work", ["step", "start"])
+def test_a_child_that_swallows_the_request_cleans_up_and_stops(app: TestApp, rule: Any, work: str) -> None:
+    effects: list[str] = []
+
+    @app.task(name=f"mail_{rule}_{work}")
+    def mail(task: Task) -> None:
+        effects.append("mail")
+
+    @app.task(name=f"swallows_{rule}_{work}", cancellation=rule)
+    def child(task: Task) -> None:
+        try:
+            task.signal("go")
+        except Exception:
+            task.step("undo", effects.append, "undo")
+        if work == "step":
+            task.step("mail", effects.append, "mail")
+        else:
+            task.start("mail", mail.call(), detached=True)
+
+    status = cancel_parent_of(app, child)
+    assert (status, effects) == (("completed", ["undo", "mail"]) if rule else ("cancelled", ["undo"]))
+
+
+def test_a_child_that_ignores_the_errors_of_its_branches_stops(app: TestApp) -> None:
+    sent: list[str] = []
+
+    @app.task
+    async def in_batches(task: AsyncTask) -> None:
+        await asyncio.gather(task.signal("a"), task.signal("b"), return_exceptions=True)
+        await asyncio.gather(task.step("c", sent.append, "c"), task.step("d", sent.append, "d"))
+
+    assert (cancel_parent_of(app, in_batches), sent) == ("cancelled", [])
+
+
+def test_a_child_can_clean_up_on_other_threads(app: TestApp) -> None:
+    undone: list[str] = []
+
+    @app.task
+    def threaded(task: Task) -> None:
+        try:
+            task.signal("go")
+        finally:
+            with ThreadPoolExecutor(1) as pool:
+                pool.submit(task.step, "undo", undone.append, "undo").result()
+
+    assert (cancel_parent_of(app, threaded), undone) == ("cancelled", ["undo"])
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_parent_can_wait_again_for_a_started_child(app: TestApp, is_async: bool) -> None:
+    @app.task(name=f"ship_{is_async}")
+    def ship(task: Task) -> str:
+        task.sleep("transit", "1h")
+        return "delivered"
+
+    def order(task: Task) -> str:
+        shipment = task.start("ship", ship.call())
+        try:
+            return shipment.result()
+        except CancelAsked:
+            task.step("apologize", str)
+            return shipment.result()
+
+    async def order_async(task: AsyncTask) -> str:
+        shipment = await task.start("ship", ship.call())
+        with contextlib.suppress(CancelAsked):
+            await shipment.result()
+        return await shipment.result()
+
+    parent = app.task(order_async) if is_async else app.task(order)
+    assert ask(app, parent.submit(), "1h").result(timeout=120) == "delivered"
+
+
+@pytest.mark.parametrize(
+    ("cleanup", "child_s", "first"), [(True, 29, "child"), (True, 31, "parent"), (False, 1, "parent")]
+)
+def test_a_marked_step_waits_for_a_started_child(app: TestApp, cleanup: bool, child_s: int, first: str) -> None:
+    refunds: list[str] = []
+
+    @app.task(name=f"hotel_{child_s}")
+    def hotel(task: Task) -> None:
+        try:
+            task.signal("confirmed")
+        finally:
+            task.sleep("bank", child_s)
+            task.step("refund", refunds.append, "child")
+
+    @app.task(name=f"trip_{child_s}")
+    def trip(task: Task) -> None:
+        try:
+            task.start("hotel", hotel.call()).result()
+        finally:
+            task.options(cleanup=cleanup).step("refund", refunds.append, "parent")
+
+    assert ask(app, trip.submit(), "1m").status == "cancelled"
+    assert (refunds[0], sorted(refunds)) == (first, ["child", "parent"])
+
+
+@pytest.mark.parametrize(("cleanup", "status"), [(False, "completed"), (True, "cancelled")])
+def test_only_an_ordinary_step_restores_the_retries(app: TestApp, cleanup: bool, status: str) -> None:
+    @app.task(name=f"subscription_{status}", retries=2, backoff=["1m"])
+    async def subscription(task: AsyncTask) -> None:
+        if task.attempt == 1:
+            raise ConnectionError("before the replay reaches the request")
+        try:
+            await task.signal("period ended")
+        except CancelAsked:
+            await task.step("notify", str)
+        await task.options(cleanup=cleanup).step("read usage", str)
+        if task.attempt == 0:
+            raise ConnectionError("after the step")
+
+    assert ask(app, subscription.submit(), "1h").status == status
