@@ -3,7 +3,7 @@
 
 usage: check.py RELEASE KIND     RELEASE: a folder beside this file, named after its commit
   offers     every operation with its arguments and results, verb, option and route is there
-  file, backup, portable, postgres, valkey
+  file, backup, portable, postgres, valkey, sharded
              the store that it wrote gives the answers that it gave, and its work goes on
   crashed    the same for a SQLite store that was killed with all its work still in the redo log
 FF and FFSERVER name the programs. New members, verbs and options are welcome. Ends with 77 where a server is missing.
@@ -27,6 +27,8 @@ HERE = pathlib.Path(__file__).resolve().parent
 FF = os.environ["FF"]
 NEED_SCHEMA_UPGRADE = {"cd0cba5"}  # their servers don't announce themselves, so no store is upgraded unasked
 CAN_SHARE_STORE = {"fbc84f8a"}  # their servers work beside this version
+HAVE_CURRENT_FORMAT = {"de5a5557"}  # their stores need no upgrade
+SHARDS = "?shards=3"
 problems = []
 
 
@@ -284,11 +286,19 @@ def ff_server(store_url, env):
         yield server.origin, server.process
 
 
+@contextlib.contextmanager
+def sharded_store(release, work, archive="sharded.tar.gz"):
+    with valkey_server(release, work, archive) as (url, was, env):
+        yield url + SHARDS, was, env
+
+
 def served(server):
     def run(release, work):
         with server(release, work) as (url, was, env):
             if release.name in NEED_SCHEMA_UPGRADE:
                 compare_upgraded(was, url, env)
+            elif release.name in HAVE_CURRENT_FORMAT:
+                compare(was, url, env)
             elif release.name in CAN_SHARE_STORE:
                 compare_unraised(was, url, env)
             else:
@@ -305,6 +315,7 @@ KINDS = {
     "portable": lambda release, work: restored(release, work, "portable.ffdump"),
     "postgres": served(postgres_server),
     "valkey": served(valkey_server),
+    "sharded": served(sharded_store),
 }
 
 

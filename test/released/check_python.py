@@ -5,7 +5,7 @@ usage: check_python.py RELEASE KIND
   api          the current SDK has every class, member and parameter of the released one
   examples     the released examples pass their released tests on the current SDK
   old_sdk      the released SDK passes its examples and conformance scenarios against the current server
-  in_flight_sqlite, in_flight_postgres, in_flight_valkey
+  in_flight_sqlite, in_flight_postgres, in_flight_valkey, in_flight_sharded
                the current server and SDK finish the runs that the release left unfinished (in_flight.py)
 """
 
@@ -115,6 +115,7 @@ KINDS = {
     "in_flight_sqlite": in_flight("sqlite", sqlite_store),
     "in_flight_postgres": in_flight("postgres", check.postgres_server),
     "in_flight_valkey": in_flight("valkey", check.valkey_server),
+    "in_flight_sharded": in_flight("sharded", check.sharded_store),
 }
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Records what a release offers and stores in test/released/COMMIT, for check.py, check_python.py and programs.sh.
+"""Records what a release offers and stores in test/released/COMMIT, for the tests in this folder.
 
 usage: FF=… FFSERVER=… record_release.py COMMIT [PART …]
 FF and FFSERVER are programs built from that commit.
@@ -60,6 +60,10 @@ def programs(release, was):
 def python(release, was):
     paths = ["flowfabric", "examples", "tests/test_examples.py"]
     archive_sources(release, "python.tar.gz", "sdk/conformance", *(f"sdk/python/{path}" for path in paths))
+
+
+def go(release, was):
+    archive_sources(release, "go.tar.gz", "sdk/go", ":!*_test.go")
 
 
 def create_runs(url, was):
@@ -139,6 +143,12 @@ def valkey_store(was):
         yield url
 
 
+@contextlib.contextmanager
+def sharded_store(was):
+    with valkey_store(was) as url:
+        yield url + check.SHARDS
+
+
 def store(release, was):
     with sqlite_store(was) as url:
         with check.ff_server(url, None) as (server_url, _):
@@ -191,13 +201,16 @@ PARTS = {
     "offers": offers,
     "programs": programs,
     "python": python,
+    "go": go,
     "store": store,
     "crashed": crashed,
     "postgres": on_server("postgres", postgres_store),
     "valkey": on_server("valkey", valkey_store),
+    "sharded": on_server("sharded", sharded_store),
     "in_flight_sqlite": in_flight("sqlite", sqlite_store),
     "in_flight_postgres": in_flight("postgres", postgres_store),
     "in_flight_valkey": in_flight("valkey", valkey_store),
+    "in_flight_sharded": in_flight("sharded", sharded_store),
 }
 
 

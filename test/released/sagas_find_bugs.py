@@ -4,8 +4,6 @@
 import itertools
 import os
 import pathlib
-import shutil
-import subprocess
 import sys
 import tempfile
 
@@ -15,16 +13,11 @@ sys.path[:0] = [str(SUITE), str(ROOT / "test"), str(ROOT / "bench")]
 
 from saga_generator import CANCEL, random_saga  # noqa: E402
 from saga_programs import Suite, describe  # noqa: E402
-from staging.releases import CACHE, previous_release  # noqa: E402
+from staging.releases import previous_release  # noqa: E402
 
 PROGRAMS = 150  # in a batch
 MAX_BATCHES = 10
 PATIENCE_S = 30
-TRANSPILE = """
-const source = require("fs").readFileSync(process.argv[1], "utf8");
-const compilerOptions = { target: "es2022", module: "es2022" };
-console.log(require("typescript").transpile(source, compilerOptions));
-"""
 
 
 def has_all(saga, *words):
@@ -62,15 +55,12 @@ def find_bugs(driver, cancellation, bugs):
 
 
 def main():
-    release = previous_release()
+    release = previous_release("fbc84f8a")
     os.environ.update(release.environment)
     find_bugs([sys.executable, str(SUITE / "saga_driver.py")], "once", BUGS)
     with tempfile.TemporaryDirectory() as folder:
-        shutil.copytree(release.environment["NODE_PATH"], f"{folder}/node_modules")
-        driver = pathlib.Path(folder, "sagas.mjs")
-        transpile = [release.node, "-e", TRANSPILE, ROOT / "sdk/typescript/test/drivers/sagas.ts"]
-        driver.write_bytes(subprocess.check_output(transpile, cwd=CACHE))
-        find_bugs([str(release.node), str(driver), "--released"], "all", list(BUGS)[:2])  # it has cleanup steps
+        driver = release.build_typescript_driver("sagas", pathlib.Path(folder))
+        find_bugs([*driver, "--released"], "all", list(BUGS)[:2])  # it has cleanup steps
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the SDK tests of a release against today's SDK and server. FF and FFSERVER name the programs.
 
-usage: sdk_tests.py RELEASE python|typescript [FILE ...]
+usage: sdk_tests.py RELEASE python|typescript|go [FILE ...]
 
 The tests come from git. sdk_tests_excluded.txt lists those that don't apply, each with a reason.
 """
@@ -110,12 +110,27 @@ def run_typescript(release: str, folder: Path, wanted: list[str]) -> int:
     return subprocess.call(["node", "--test", "--test-reporter=spec", *compiled], cwd=sdk) or type_status
 
 
+def run_go(release: str, folder: Path, wanted: list[str]) -> int:
+    """Go compiles a package's test files together, so `wanted` has the names of tests."""
+    sdk = folder / "sdk/go"
+    for file in list(sdk.rglob("*.go")):
+        if not file.name.endswith("_test.go"):
+            file.unlink()
+    shutil.copytree(ROOT / "sdk/go", sdk, ignore=shutil.ignore_patterns("*_test.go"), dirs_exist_ok=True)
+    exclusions = read_exclusions(release, ".go")
+    choose_files(sdk, "*_test.go", exclusions, [])
+    skipped = "|".join(exclusion.partition("::")[2] for exclusion in exclusions)
+    options = ["-count=1", "-vet=off", "-timeout=25m", f"-skip=^({skipped})$", f"-run={'|'.join(wanted)}"]
+    environment = os.environ | {"PYTHONPATH": str(ROOT / "sdk/python")}
+    return subprocess.call([HERE / "go.sh", "-C", sdk, "test", *options, "./..."], env=environment)
+
+
 def main(release: str, language: str, *wanted: str) -> int:
     os.environ.update(FLOWFABRIC_SERVER=os.environ["FFSERVER"], PYTHONDONTWRITEBYTECODE="1")
     with tempfile.TemporaryDirectory(prefix="released-") as folder:
         archive = subprocess.check_output(["git", "archive", release], cwd=ROOT)
         subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-        run = {"python": run_python, "typescript": run_typescript}[language]
+        run = {"python": run_python, "typescript": run_typescript, "go": run_go}[language]
         return run(release, Path(folder), list(wanted))
 
 

@@ -1,4 +1,4 @@
-"""The programs and SDKs of this tree and of the previous release."""
+"""The programs and SDKs of this tree and of earlier releases."""
 
 import fcntl
 import hashlib
@@ -10,14 +10,20 @@ from pathlib import Path
 from peers.servers import FF, ROOT
 
 CACHE = ROOT / "build/staging"
+TRANSPILE = """
+const source = require("fs").readFileSync(process.argv[1], "utf8");
+const compilerOptions = { target: "es2022", module: "es2022" };
+console.log(require("typescript").transpile(source, compilerOptions));
+"""
 
 
-def run_tool(name):
-    return Path(subprocess.check_output([ROOT / "tool" / name], text=True).strip())
+def run_tool(name, *arguments):
+    return Path(subprocess.check_output([ROOT / "tool" / name, *arguments], text=True).strip())
 
 
 class Release:
     def __init__(self, source, programs, uses_pooler):
+        self.source = source
         self.programs = programs
         self.uses_pooler = uses_pooler
         self.node = run_tool("node-path") / "node"
@@ -29,14 +35,22 @@ class Release:
             "PYTHONDONTWRITEBYTECODE": "1",
         }
 
+    def build_typescript_driver(self, name, folder):
+        """Returns the command that runs one of today's conformance drivers with this release's SDK."""
+        shutil.copytree(self.environment["NODE_PATH"], folder / "node_modules")
+        driver, source = folder / f"{name}.mjs", ROOT / f"sdk/typescript/test/drivers/{name}.ts"
+        driver.write_bytes(subprocess.check_output([self.node, "-e", TRANSPILE, source], cwd=CACHE))
+        return [str(self.node), str(driver)]
+
 
 def current_release(uses_pooler):
     return Release(ROOT, FF.parent, uses_pooler)
 
 
-def previous_release():
-    source = run_tool("previous-release")
-    return Release(source, source / "build/release", uses_pooler=False)  # it rejects a pooler in transaction mode
+def previous_release(commit=""):
+    """By default, the last release with an older store format."""
+    source = run_tool("previous-release", commit)
+    return Release(source, source / "build/release", uses_pooler=False)  # 0.2.0 rejects a pooler in transaction mode
 
 
 def compile_typescript_sdk(source, node):

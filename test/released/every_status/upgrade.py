@@ -1,6 +1,6 @@
-"""The previous release leaves Python and TypeScript runs in every status and is killed. This release finishes the runs.
+"""An earlier release leaves Python and TypeScript runs in every status and is killed. This release finishes the runs.
 
-usage: upgrade.py [CASE...]
+usage: upgrade.py RELEASE [CASE...]
 
 Every delay lasts an hour, so no status changes until the test restarts all programs with the clock two hours ahead.
 """
@@ -16,6 +16,7 @@ import uuid
 from collections import Counter
 from pathlib import Path
 
+from check import HAVE_CURRENT_FORMAT
 from servers import FfServer, Postgres, Valkey, ff_output, run_cases, running
 from staging.machine import Machine
 from staging.releases import current_release, previous_release
@@ -167,7 +168,8 @@ def upgrade(folder, database=None, raises_format=False):
         database.start()
     with deployment.started(CURRENT, clock=clock):
         if database:
-            assert deployment.api.call("read_config")["schema_raised"] == ("yes" if raises_format else "no")
+            is_raised = raises_format or RELEASE in HAVE_CURRENT_FORMAT
+            assert deployment.api.call("read_config")["schema_raised"] == ("yes" if is_raised else "no")
         for sdk in SDKS:
             finish_runs(deployment, sdk)
             for status in UNTOUCHED:
@@ -197,5 +199,6 @@ def valkey(folder):
     upgrade_database(folder, Valkey, signal.SIGKILL)
 
 
-PREVIOUS, CURRENT = previous_release(), current_release(uses_pooler=False)
+RELEASE = sys.argv.pop(1)
+PREVIOUS, CURRENT = previous_release(RELEASE), current_release(uses_pooler=False)
 run_cases([sqlite, postgres, valkey])
