@@ -29,6 +29,7 @@
 #define READY_US (60 * INT64_C(1000000))
 #define TRIES 5 /* a process that names a port may take it before the server does */
 #define ARGS 48
+#define TEMPLATE_VERSION 1 /* increase it when you change run_initdb */
 
 static const char *const names[SERVER_KINDS] = {"postgres", "valkey", "redis", "cluster"};
 static const char *const programs[SERVER_KINDS] = {"postgres", "valkey-server", "redis-server",
@@ -55,12 +56,18 @@ static bool find_postgres(const char *program, char *out, size_t size) {
   return best >= 0;
 }
 
+/* Debian's wrapper for PostgreSQL's clients starts Perl for each call. */
+static bool is_wrapper(const char *path) {
+  char target[512] = "";
+  return readlink(path, target, sizeof target - 1) > 0 && strstr(target, "pg_wrapper");
+}
+
 static bool find_program(const char *program, char *out, size_t size) {
   const char *path = getenv("PATH");
   for (const char *p = path ? path : ""; *p;) {
     size_t n = strcspn(p, ":");
     snprintf(out, size, "%.*s/%s", (int)n, p, program);
-    if (n && access(out, X_OK) == 0) return true;
+    if (n && access(out, X_OK) == 0 && !is_wrapper(out)) return true;
     p += n + (p[n] == ':');
   }
   return find_postgres(program, out, size);
@@ -279,9 +286,8 @@ bool server_restart(struct server *s, uint32_t node) {
 }
 
 /* With SCRAM a login takes the client 20 ms under AddressSanitizer, and an engine logs in several times. */
-static bool create_postgres(struct server *s) {
-  char program[512], data[600], secret[600], option[640];
-  if (!find_program("initdb", program, sizeof program)) return false;
+static bool run_initdb(const struct server *s, char *program) {
+  char data[600], secret[600], option[640];
   snprintf(data, sizeof data, "%s/data", s->directory);
   snprintf(secret, sizeof secret, "%s/secret", s->directory);
   snprintf(option, sizeof option, "--pwfile=%s", secret);
@@ -292,6 +298,39 @@ static bool create_postgres(struct server *s) {
   char *argv[] = {program, "-D", data, "-U", "ff", "-A", "md5", option,
                   "-E", "UTF8", "--locale=C", "--no-sync", "--no-instructions", NULL};
   return run(s, argv) == 0;
+}
+
+/* The template is one archive, so neither an interruption nor a cleanup of /tmp can leave a part of it. */
+static bool save_template(const struct server *s, char *template) {
+  char script[] = "partial=$(mktemp /tmp/ff-postgres-partial-XXXXXX) && "
+                  "tar -cf \"$partial\" data && mv \"$partial\" \"$0\"";
+  return run(s, (char *[]){"/bin/sh", "-c", script, template, NULL}) == 0;
+}
+
+/* A copy gets its own password, but keeps the template's system identifier. */
+static bool copy_template(struct server *s, char *template) {
+  char program[512];
+  char script[] = "[ -O \"$0\" ] || { echo \"$0 belongs to another user. Delete it.\"; exit 1; }\n"
+                  "tar -xmf \"$0\" && echo \"ALTER ROLE ff PASSWORD '$2'\" | "
+                  "\"$1\" --single -F -c exit_on_error=on -D data postgres";
+  return find_program("postgres", program, sizeof program) &&
+         run(s, (char *[]){"/bin/sh", "-c", script, template, program, s->password, NULL}) == 0;
+}
+
+/* Only the first server on a machine runs initdb. A lock on that program makes the others wait. */
+static bool create_postgres(struct server *s) {
+  char program[512], template[128];
+  struct stat st;
+  if (!find_program("initdb", program, sizeof program) || stat(program, &st)) return false;
+  snprintf(template, sizeof template, "/tmp/ff-postgres-ff%d-%u-%lld.tar", TEMPLATE_VERSION,
+           geteuid(), (long long)st.st_mtime);
+  int lock = open(program, O_RDONLY | O_CLOEXEC);
+  INVARIANT(lock >= 0 && flock(lock, LOCK_EX) == 0);
+  bool exists = access(template, F_OK) == 0;
+  bool created = !exists && run_initdb(s, program) && save_template(s, template);
+  flock(lock, LOCK_UN); /* also for a child that was forked meanwhile */
+  close(lock);
+  return exists ? copy_template(s, template) : created;
 }
 
 /* A node sees all others and every slot served; a replica hears its master. */

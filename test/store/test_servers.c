@@ -150,14 +150,31 @@ static void a_server_starts_while_other_threads_allocate(void **state) {
   for (size_t i = 0; i < ARRAY_LEN(threads); i++) pthread_join(threads[i], NULL);
 }
 
+/* Captures the message, because the summary of a test run would report it as a real skip. */
+static void assert_missing(int code, const char *message) {
+  char line[128] = "";
+  FILE *captured = tmpfile();
+  assert_non_null(captured);
+  int saved = dup(STDERR_FILENO);
+  dup2(fileno(captured), STDERR_FILENO);
+  int returned = server_missing(SERVER_VALKEY);
+  dup2(saved, STDERR_FILENO);
+  close(saved);
+  rewind(captured);
+  assert_non_null(fgets(line, sizeof line, captured));
+  fclose(captured);
+  assert_int_equal(returned, code);
+  assert_string_equal(line, message);
+}
+
 static void a_missing_server_fails_in_ci_only(void **state) {
   (void)state;
   const char *ci = getenv("CI");
   char *old = ci ? strdup(ci) : NULL;
   setenv("CI", "true", 1);
-  assert_int_equal(server_missing(SERVER_VALKEY), 1);
+  assert_missing(1, "FAIL: valkey-server is not installed; `./dev setup` installs it\n");
   unsetenv("CI");
-  assert_int_equal(server_missing(SERVER_VALKEY), SERVER_SKIP);
+  assert_missing(SERVER_SKIP, "SKIP: valkey-server is not installed; `./dev setup` installs it\n");
   if (old) setenv("CI", old, 1);
   free(old);
 }
