@@ -22,8 +22,7 @@ from .report import print_report
 from .tokens import rotate_token
 from .workload import Workload
 
-LONG = {"pods": 8, "idle_clients": 300, "rounds": 15, "rate": 4}
-CALM_S = 2
+LONG = {"pods": 8, "idle_clients": 300, "rounds": 15, "customers": 20, "rate": 4}
 
 
 def parse_options():
@@ -47,8 +46,9 @@ def parse_options():
     add_number("--seed", 1, 0, 2**32, "selects the customers, the order of the disruptions and their victims")
     add_number("--delay", 5, 0, 100, "round-trip time to the database in milliseconds")
     add_number("--pods", 4, 2, 16, "Python and Node processes with embedded engines")
-    add_number("--idle-clients", 200, 0, 300, "clients that stream or wait during the disruptions")
-    add_number("--rate", 2, 1, 100, "new customers a second")
+    add_number("--idle-clients", 100, 0, 300, "clients that stream or wait during the disruptions")
+    add_number("--customers", 4, 2, 100, "customers that arrive around each disruption or restart")
+    add_number("--rate", 2, 1, 100, "new customers a second once a disruption has begun")
     add_number("--rounds", 1, 1, 1000, "how often each disruption happens")
     add_number("--patience", 240, 1, 3600, "seconds until a run or a process counts as stuck")
     if parser.parse_args().long:
@@ -70,8 +70,8 @@ def run_phase(workload, name, action, *args):
     assert not workload.ledger.read()["problem"], f"stopped after the phase '{name}'"
 
 
-def stay_calm(_workload):
-    time.sleep(CALM_S)
+def stay_calm(workload):
+    workload.start_wave()
 
 
 def run_shop(machine, ledger, options):
@@ -80,7 +80,7 @@ def run_shop(machine, ledger, options):
     tested.environment |= FIRST_KEYS if rotates_key else {}
     first = previous_release() if "upgrade" in options.only and not options.previous else tested
     deployment = Deployment(DATABASES[options.store](machine, options.delay), first, options.pods)
-    workload = Workload(deployment, ledger, options.seed, options.rate)
+    workload = Workload(deployment, ledger, options.seed, options.rate, options.customers)
     if first is not tested:
         with workload.traffic():
             run_phase(workload, "previous release", stay_calm)

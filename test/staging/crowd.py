@@ -1,4 +1,4 @@
-"""Hundreds of open browser tabs. Each chat has one client that streams and one that waits for the result."""
+"""Many open browser tabs. Each chat has one client that streams and one that waits for the result."""
 
 import contextlib
 import functools

@@ -35,6 +35,30 @@ def submit_to_pod(customer, pod, gate=None):
     customer.submit("receipt", {"gate": gate}, queue=pod.name)
 
 
+def hold_runs(workload, name):
+    """Returns a customer for each pod, whose run is waiting at its gate."""
+    customers = [workload.new_customer(f"{name}-{pod.language}") for pod in workload.deployment.pods]
+    for pod, customer in zip(workload.deployment.pods, customers, strict=True):
+        submit_to_pod(customer, pod, gate=customer.key)
+    for customer in customers:
+        Gate(customer).wait_until_reached()
+    return customers
+
+
+def finish_held_run(customer):
+    Gate(customer).open()
+    customer.record("outcome", step="send", token=customer.wait_for_result())
+
+
+@contextlib.contextmanager
+def work_in_flight(workload):
+    """Starts a wave. Also keeps every pod inside a step during the block, however fast the wave is served."""
+    held = hold_runs(workload, "held")
+    workload.start_wave()
+    yield
+    workload.play_all(finish_held_run, held)
+
+
 def wait_for_recovery(workload):
     """Returns once every server has accepted a new run and every pod has completed one."""
 
@@ -60,6 +84,7 @@ def roll_out(workload, release):
     deployment = workload.deployment
     half = len(deployment.pods) // 2
     for server, pods in zip(deployment.servers, (deployment.pods[:half], deployment.pods[half:]), strict=True):
+        workload.start_wave()
         with ThreadPoolExecutor() as pool:
             list(pool.map(replace, [server, *pods]))
         wait_for_recovery(workload)
@@ -82,6 +107,7 @@ def check_expiry_is_rejected(workload):
 
 def raise_format(workload):
     check_expiry_is_rejected(workload)
+    workload.start_wave()
     workload.deployment.run_ff("schema", "upgrade")
     wait_for_recovery(workload)  # a server learns the format in its next transaction
     workload.use_current_format()
@@ -96,23 +122,25 @@ def choose_victims(workload, random):
 
 def kill(workload, random):
     victims = choose_victims(workload, random)
-    for service in victims:
-        service.container.kill()
-    for service in victims:
-        service.start(workload.deployment.release)
+    with work_in_flight(workload):
+        for service in victims:
+            service.container.kill()
+        for service in victims:
+            service.start(workload.deployment.release)
 
 
 def freeze(workload, random):
     """Pauses processes until their leases have expired."""
-    with contextlib.ExitStack() as paused:
+    with work_in_flight(workload), contextlib.ExitStack() as paused:
         for service in choose_victims(workload, random):
             paused.enter_context(service.container.frozen())
         time.sleep(LEASE_S * random.uniform(1.1, 1.5))
 
 
 def silence(workload, _random):
-    for proxy in workload.deployment.database.endpoints.values():
-        proxy.silence()
+    with work_in_flight(workload):
+        for proxy in workload.deployment.database.endpoints.values():
+            proxy.silence()
 
 
 def failover(workload, _random):
@@ -122,30 +150,28 @@ def failover(workload, _random):
     reader = workload.new_customer("lost-answer")
     reader.submit("chat", {"words": words, "gate": reader.key})
     clients = [workload.spawn(read_answer, reader, words)]
-    finishers = {pod: workload.new_customer(f"lost-finish-{pod.language}") for pod in workload.deployment.pods}
-    for pod, customer in finishers.items():
-        submit_to_pod(customer, pod, gate=customer.key)
-    for customer in finishers.values():
-        Gate(customer).wait_until_reached()
+    finishers = hold_runs(workload, "lost-finish")
+    workload.start_wave()
 
     with workload.losing_commits():
         database.stop_replication()
         clients.append(workload.spawn(Customer.signal, reader, "question", "Is my refund approved?"))
-        for customer in finishers.values():
+        for customer in finishers:
             Gate(customer).open()
-        workload.play_all(Customer.wait_for_result, list(finishers.values()))
+        workload.play_all(Customer.wait_for_result, finishers)
         workload.machine.wait_until(lambda: len(reader.events) > 2, "the start of the answer")
         database.fail_over()
 
     Gate(reader).open()
-    workload.play_all(Customer.wait_for_result, list(finishers.values()))  # before a restart could free these runs
+    workload.play_all(Customer.wait_for_result, finishers)  # before a restart could free these runs
     workload.join(clients)
 
 
 def crash_primary(workload, node):
-    workload.unreplicated_reads_until = math.inf
-    workload.deployment.database.fail_over(node, UNREPLICATED_S)
-    workload.unreplicated_reads_until = time.monotonic()
+    with work_in_flight(workload):
+        workload.unreplicated_reads_until = math.inf
+        workload.deployment.database.fail_over(node, UNREPLICATED_S)
+        workload.unreplicated_reads_until = time.monotonic()
 
 
 def shard_failover(workload, random):
@@ -160,9 +186,11 @@ def home_failover(workload, _random):
 def migration(workload, random):
     """Moves the slot of a shard to another primary, and then the slot of home."""
     cluster = workload.deployment.database
-    cluster.migrate(random.choice([tag for tag in cluster.find_owners() if tag != HOME_TAG]))
+    with work_in_flight(workload):
+        cluster.migrate(random.choice([tag for tag in cluster.find_owners() if tag != HOME_TAG]))
     wait_for_recovery(workload)
-    cluster.migrate(HOME_TAG)
+    with work_in_flight(workload):
+        cluster.migrate(HOME_TAG)
 
 
 def list_disruptions(store):

@@ -53,9 +53,10 @@ def deploy_keys(workload, key_ids, wait_for_recovery):
         workload.machine.wait_until(has_started.exists, f"all workers of {pod.name}")
 
     release.environment[VARIABLE] = list_keys(key_ids)
-    for wave in pods[: len(pods) // 2], pods[len(pods) // 2 :]:
+    for half in pods[: len(pods) // 2], pods[len(pods) // 2 :]:
+        workload.start_wave()
         with ThreadPoolExecutor() as pool:
-            list(pool.map(replace, wave))
+            list(pool.map(replace, half))
         wait_for_recovery(workload)
 
 

@@ -52,6 +52,7 @@ def rotate_token(workload):
 
         machine.wait_until(save_steps_and_check, "the servers to reload the access file")
 
+    workload.start_wave()
     write_access_file(path, [old, new])
     work_until(new, accepted=True)
     worker.token = new

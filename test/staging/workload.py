@@ -1,4 +1,4 @@
-"""Starts customers at a steady rate, each in a thread, and tracks the runs that the shop has acknowledged."""
+"""Starts customers in waves of a fixed size, each in a thread, and tracks the runs that the shop has acknowledged."""
 
 import collections
 import contextlib
@@ -6,16 +6,18 @@ import math
 import random
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from . import erasure  # noqa: F401 (registers its scenario)
 from .customer import Customer
 from .scenarios import SCENARIOS
 
 MAX_ACTIVE = 20  # bounds the backlog on a slow machine
+BURST_INTERVAL_S = 0.05
 
 
 class Workload:
-    def __init__(self, deployment, ledger, seed, rate):
+    def __init__(self, deployment, ledger, seed, rate, wave_size):
         self.deployment = deployment
         self.machine = deployment.machine
         self.ledger = ledger
@@ -24,6 +26,10 @@ class Workload:
         self.acknowledged = []
         self.unreplicated_reads_until = -math.inf  # unlike a write, a read doesn't wait for a replica
         self._rate = rate
+        self._wave_size = wave_size
+        self._arrivals = None  # runs one arrival after another while there is traffic
+        self._active = []
+        self._deck = []
         self._random = random.Random(seed)
         self._counts = collections.Counter()
         self._loss_ended_at = -math.inf
@@ -34,6 +40,7 @@ class Workload:
         for pod in self.deployment.pods:
             self.machine.wait_until((self.machine.folder / f"{pod.name}.travel").exists, f"the new tasks of {pod.name}")
         self.is_upgraded = True
+        self._deck.clear()
 
     def new_customer(self, name):
         self._counts[name] += 1
@@ -62,24 +69,29 @@ class Workload:
 
     @contextlib.contextmanager
     def traffic(self):
-        """Customers arrive during the block, and have all left when it ends."""
-        active, closed = [], threading.Event()
-
-        def admit_customers():
-            while not closed.wait(1 / self._rate):
-                active[:] = [thread for thread in active if thread.is_alive()]
-                if len(active) < MAX_ACTIVE:
-                    play = self._choose_scenario().play
-                    active.append(self.spawn(play, self.new_customer(play.__name__)))
-
-        arrivals = threading.Thread(target=admit_customers)
-        arrivals.start()
+        """The block may start waves. Their customers have all left when it ends."""
+        self._arrivals = ThreadPoolExecutor(1)
         try:
             yield
-        finally:
-            closed.set()
-            arrivals.join()
-        self.join(active)
+        except BaseException:
+            self._arrivals.shutdown(wait=False, cancel_futures=True)
+            raise
+        self._arrivals.shutdown()
+        self.join(self._active)
+
+    def start_wave(self):
+        """Call it just before a disruption. Returns when half of the customers have arrived, and the rest follow.
+
+        The number of customers doesn't depend on how long a phase lasts, so a busy machine gets no additional work.
+        """
+        self._arrivals.submit(self._wait_for_capacity).result()
+        plays = [self._choose_scenario().play for _ in range(self._wave_size)]
+        for number, play in enumerate(plays):
+            customer = self.new_customer(play.__name__)
+            if number < len(plays) / 2:
+                self._admit(play, customer, BURST_INTERVAL_S)
+            else:
+                self._arrivals.submit(self._admit, play, customer, 1 / self._rate)
 
     @contextlib.contextmanager
     def losing_commits(self):
@@ -114,7 +126,19 @@ class Workload:
             assert time.monotonic() < deadline, f"all runs but {dict(expected)} should have completed: {counts}"
             time.sleep(0.25)
 
+    def _wait_for_capacity(self):
+        self._active = [thread for thread in self._active if thread.is_alive()]
+        self.join(self._active[: max(0, len(self._active) + self._wave_size - MAX_ACTIVE)])
+
+    def _admit(self, play, customer, delay_s):
+        time.sleep(delay_s)
+        self._active.append(self.spawn(play, customer))
+
     def _choose_scenario(self):
+        """Draws without replacement, so that even a short test plays every scenario."""
         store = self.deployment.database.name
         usable = [one for one in SCENARIOS if store in one.stores and (self.is_upgraded or not one.needs_upgrade)]
-        return self._random.choices(usable, [one.weight for one in usable])[0]
+        if not self._deck:
+            self._deck = [one for one in usable for _ in range(one.weight)]
+            self._random.shuffle(self._deck)
+        return self._deck.pop()
