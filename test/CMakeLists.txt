@@ -552,8 +552,6 @@ if(TARGET ff)
     endif()
     ff_test(staging/${store} long 1800 python3 -B -m staging --store ${store} ${options_for_${store}})
   endforeach()
-  # Customers arrive for as long as a phase lasts, so sharing the processors would multiply the work.
-  set_tests_properties(staging/postgres staging/valkey staging/cluster PROPERTIES RUN_SERIAL ON)
   ff_test(staging/checks unit 300 python3 -B -m pytest -q -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/staging)
   ff_test(staging/bench e2e 900 python3 -B -m distance --scale 0.01 --delay 5)
   set_property(TEST staging/postgres staging/valkey staging/cluster staging/checks staging/bench APPEND PROPERTY ENVIRONMENT
