@@ -12,6 +12,7 @@
  * durability.
  */
 #include "test/crash/crash.h"
+#include "test/lib/seed.h"
 #include "test/lib/servers.h"
 
 #include <errno.h>
@@ -205,7 +206,7 @@ int main(int argc, char **argv) {
                                              .pipe = (int)number(argv[3]),
                                              .seed = number(argv[4]),
                                              .round = (uint32_t)number(argv[5])});
-  struct run r = {.seed = (uint64_t)clock_wall_ms()};
+  struct run r = {.seed = test_first_seed()};
   for (int i = 1; i < argc; i++) {
     if (strcmp(argv[i], "--rounds") == 0)
       r.rounds = (uint32_t)number(argv[++i]);

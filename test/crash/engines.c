@@ -9,6 +9,7 @@
  */
 #define _GNU_SOURCE /* pipe2 */
 #include "test/crash/crash.h"
+#include "test/lib/seed.h"
 #include "test/lib/stores.h"
 
 #include <errno.h>
@@ -335,7 +336,7 @@ static int child(char **argv) {
 }
 
 int main(int argc, char **argv) {
-  uint64_t seed = (uint64_t)clock_wall_ms();
+  uint64_t seed = test_first_seed();
   uint32_t rounds = getenv("FF_SOAK") ? 30 : 2;
   const char *only = NULL;
   int status = 0;

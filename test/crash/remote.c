@@ -8,6 +8,7 @@
  */
 #define _GNU_SOURCE /* pipe2 */
 #include "test/crash/crash.h"
+#include "test/lib/seed.h"
 
 #include <arpa/inet.h>
 #include <dirent.h>
@@ -396,7 +397,7 @@ static int child(char **argv) {
 }
 
 int main(int argc, char **argv) {
-  struct run r = {.seed = (uint64_t)clock_wall_ms(), .kills = getenv("FF_SOAK") ? 320 : 10};
+  struct run r = {.seed = test_first_seed(), .kills = getenv("FF_SOAK") ? 320 : 10};
   if (argc == 7) return child(argv);
   for (int i = 1; i < argc; i++) {
     if (strcmp(argv[i], "--kills") == 0) r.kills = (uint32_t)number(argv[++i]);

@@ -8,6 +8,7 @@
  * usage: steps [--kills N] [--seed N]      20, FF_SOAK=1: 1,000
  */
 #include "test/crash/crash.h"
+#include "test/lib/seed.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -212,7 +213,7 @@ static bool kill_and_audit(const char *directory, uint32_t kills, uint64_t seed)
 
 int main(int argc, char **argv) {
   uint32_t kills = getenv("FF_SOAK") ? 1000 : 20;
-  uint64_t seed = (uint64_t)clock_wall_ms();
+  uint64_t seed = test_first_seed();
   char directory[] = "steps-XXXXXX";
   if (argc == 4 && strcmp(argv[1], "--child") == 0) {
     log_fd = open(argv[3], O_WRONLY | O_APPEND | O_CLOEXEC);

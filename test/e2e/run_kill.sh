@@ -16,7 +16,7 @@ awk -v n="$total" 'BEGIN {
 }' >jobs.txt
 
 # Random pauses that are the same for the same seed.
-seed=${FF_SEED:-$$}
+seed=${FF_SEED:-1}
 echo "seed $seed"
 pauses=$(awk -v s="$seed" -v n="$rounds" 'BEGIN { srand(s); for (i = 0; i < n; i++) printf "%.2f ", 0.02 + rand() * rand() * 1.4 }')
 

@@ -96,8 +96,8 @@ def main() -> None:
             tables(json.load(file))
         return
     server = Client(sys.argv[1])
-    seed = int(os.environ.get("SEED") or random.SystemRandom().randrange(1 << 32))
-    print(f"SEED={seed}", flush=True)
+    seed = int(os.environ.get("FF_SEED", "1"))
+    print(f"FF_SEED={seed}", flush=True)
     dice = random.Random(seed)
     for text in NUMBERS + TEXTS + ["[" * 200 + "]" * 200, '{"a":' * 200 + "null" + "}" * 200, '{"b":1,"a":2,"b":3}']:
         there_and_back(server, text)

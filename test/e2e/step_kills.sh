@@ -25,7 +25,7 @@ while [ $killed -lt $kills ]; do
     runner=$!
     ids=$runner
     tries=$((tries + 1))
-    sleep "$(awk -v seed=$(($$ * 100 + tries)) -v ms=$latest_ms 'BEGIN { srand(seed); printf "%.3f", (1 + 7 * rand()) * ms / 8000 }')"
+    sleep "$(awk -v seed=$((${FF_SEED:-1} + tries)) -v ms=$latest_ms 'BEGIN { srand(seed); printf "%.3f", (1 + 7 * rand()) * ms / 8000 }')"
     kill -9 $runner 2>/dev/null
     wait $runner 2>/dev/null
     [ $? = 137 ] || break # it was done

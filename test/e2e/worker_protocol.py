@@ -199,7 +199,7 @@ def random_json(dice: random.Random, depth: int) -> str:
 
 def random_batches(server: Server) -> None:
     """Wherever a malformed command stands, it gets its own error, and the values around it are stored unchanged."""
-    seed = int(os.environ.get("SEED", "1"))
+    seed = int(os.environ.get("FF_SEED", "1"))
     dice, worker = random.Random(seed), Worker(server)
     for _ in range(300 if os.environ.get("FF_SOAK") else 5):
         lease = worker.start()

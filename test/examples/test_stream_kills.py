@@ -41,7 +41,7 @@ def apply_resets(events: list[dict]) -> list[str]:
 
 @pytest.mark.parametrize("seed", range(50 if os.environ.get("FF_SOAK") else 2))
 def test_the_reader_ends_with_the_saved_output(seed, tmp_path):
-    chance = random.Random(seed)
+    chance = random.Random(int(os.environ.get("FF_SEED", "0")) + seed)
     positions = sorted(chance.sample(range(STEPS * TOKENS), len(VICTIMS)))
     victims = chance.sample(VICTIMS, len(VICTIMS))
     for name in ["events", *(f"hold-{position}" for position in positions)]:

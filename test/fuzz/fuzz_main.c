@@ -6,6 +6,7 @@
  * failing input is left in ./crash-input.
  */
 #include "fuzz.h"
+#include "test/lib/seed.h"
 
 #include <signal.h>
 #include <stdlib.h>
@@ -116,7 +117,7 @@ int main(int argc, char **argv) {
   uint64_t runs = 0;
   bool runs_given = false, ok = true;
   int files = 0;
-  random_state = 1;
+  random_state = test_first_seed();
   signal(SIGABRT, on_abort);
   if (__sanitizer_set_death_callback != NULL) __sanitizer_set_death_callback(keep_input);
   for (int i = 1; i < argc; i++) {

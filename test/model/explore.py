@@ -4,6 +4,7 @@ import argparse
 import collections
 import itertools
 import logging
+import os
 import re
 import sys
 from collections.abc import Iterator
@@ -73,7 +74,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("stores", nargs="+", type=store_and_count, metavar="STORE=HISTORIES")
     parser.add_argument("--server", required=True, help="the path of model_server")
     parser.add_argument("--typescript-sdk", required=True, help="a folder with the built SDK")
-    parser.add_argument("--seed", type=int, default=0, help="the first seed")
+    parser.add_argument("--seed", type=int, default=int(os.environ.get("FF_SEED", "0")), help="the first seed")
     parser.add_argument("--length", type=int, default=50, help="the number of actions in a history")
     parser.add_argument("--timeout", type=float, default=TIMEOUT_S, help="the seconds to wait for the workers")
     parser.add_argument("--pairs", action="store_true", help="report the pairs of features, and fail if one is missing")

@@ -18,6 +18,7 @@
 
 #include "op/values.h"
 #include "test/lib/script.h"
+#include "test/lib/seed.h"
 #include "test/lib/stores.h"
 #include "test/lib/stream_workload.h"
 
@@ -343,7 +344,7 @@ static uint64_t run_all(const struct plan *p, uint64_t *histories) {
 }
 
 int main(int argc, char **argv) {
-  struct plan p = {.seed = 1, .steps = 150, .parts = 1};
+  struct plan p = {.seed = test_first_seed(), .steps = 150, .parts = 1};
   uint64_t histories = 0, calls = 0;
   int missing = 0;
   if (argc == 0 || !read_plan(argv, &p))

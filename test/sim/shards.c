@@ -3,6 +3,7 @@
  *
  * usage: shards [FIRST_SEED [COUNT]]. A single seed prints a trace.
  */
+#include "test/lib/seed.h"
 #include "test/sim/shard_world.h"
 
 #include <stdio.h>
@@ -11,7 +12,7 @@
 enum { SEEDS = 200, SEEDS_SOAK = 10000 };
 
 int main(int argc, char **argv) {
-  unsigned long long first = 1, count = getenv("FF_SOAK") ? SEEDS_SOAK : SEEDS;
+  unsigned long long first = test_first_seed(), count = getenv("FF_SOAK") ? SEEDS_SOAK : SEEDS;
   unsigned long long commits = 0, crashes = 0;
   if (argc > 1) first = strtoull(argv[1], NULL, 10);
   if (argc > 1) count = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;

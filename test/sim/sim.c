@@ -9,6 +9,7 @@
  * Workers are processes, so that a broken invariant of the library ends one of them and its seed is
  * known.
  */
+#include "test/lib/seed.h"
 #include "test/lib/simulation.h"
 
 #include <stdio.h>
@@ -173,7 +174,8 @@ static uint64_t number(const char *text) { return text ? strtoull(text, NULL, 10
 
 int main(int argc, char **argv) {
   long cores = sysconf(_SC_NPROCESSORS_ONLN);
-  struct plan p = {.first = 1, .operations = 300, .workers = cores > 0 ? (uint32_t)cores : 1};
+  struct plan p = {
+      .first = test_first_seed(), .operations = 300, .workers = cores > 0 ? (uint32_t)cores : 1};
   bool one = false;
   for (int i = 1; i < argc; i++) {
     if (strcmp(argv[i], "--seed") == 0)

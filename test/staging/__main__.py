@@ -1,6 +1,7 @@
 """Runs a shop on a production-like deployment on 127.0.0.1, disrupts it, and checks the guarantees."""
 
 import argparse
+import os
 import random
 import shutil
 import signal
@@ -43,7 +44,8 @@ def parse_options():
     parser.add_argument("--previous", action="store_true", help="test the previous release alone, without an upgrade")
     parser.add_argument("--direct", action="store_true", help="connect the engines to PostgreSQL without PgBouncer")
     parser.add_argument("--keep", action="store_true", help="keep the ledger and the logs even if the test passes")
-    add_number("--seed", 1, 0, 2**32, "selects the customers, the order of the disruptions and their victims")
+    seed = int(os.environ.get("FF_SEED", "1"))
+    add_number("--seed", seed, 0, 2**32, "selects the customers, the order of the disruptions and their victims")
     add_number("--delay", 5, 0, 100, "round-trip time to the database in milliseconds")
     add_number("--pods", 4, 2, 16, "Python and Node processes with embedded engines")
     add_number("--idle-clients", 100, 0, 300, "clients that stream or wait during the disruptions")

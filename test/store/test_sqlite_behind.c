@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "store/sqlite/recent.h"
+#include "test/lib/seed.h"
 #include "test/lib/sqlite_fixture.h"
 
 #include <stdlib.h>
@@ -282,7 +283,7 @@ static void run_history(uint64_t seed, uint32_t steps) {
 static void test_it_answers_as_if_all_were_in_memory(void **state) {
   (void)state;
   uint64_t histories = getenv("FF_SMOKE") ? 8 : 400;
-  for (uint64_t seed = 1; seed <= histories; seed++) run_history(seed, 600);
+  for (uint64_t i = 0; i < histories; i++) run_history(test_first_seed() + i, 600);
 }
 
 /* Each checkpoint writes a row of its own, after which what is in memory is as good as it was. */

@@ -16,6 +16,7 @@
 #include "engine/engine.h"
 #include "op/op.h"
 #include "op/values.h"
+#include "test/lib/seed.h"
 #include "test/lib/stores.h"
 
 #include <stdio.h>
@@ -350,7 +351,7 @@ static void random_graphs(void **state) {
   struct dag *d = heap_zalloc(sizeof *d);
   for (size_t s = 0; s < chosen_count; s++) {
     uint32_t graphs = getenv("FF_SOAK") ? 2000 : chosen[s] == 0 ? 60 : 15;
-    for (uint64_t seed = 1; seed <= graphs; seed++) {
+    for (uint64_t seed = test_first_seed(); seed < test_first_seed() + graphs; seed++) {
       begin(d, chosen[s], seed);
       draw_graph(d);
       create(d);
