@@ -90,7 +90,7 @@ def test_a_worker_keeps_retrying_after_a_caller_would_give_up(app: App, proxy: P
 
 def test_a_caller_gets_server_away(app: App, proxy: Proxy) -> None:
     assert app.client.patience_s == 30
-    app.client.patience_s = 0.1
+    app.client.patience_s = 3
     proxy.plan = lambda _operation: Fault(429, after_server=False)
     with pytest.raises(ServerAway, match=r"is unavailable \(HTTP 429\)"):
         app.find("order-7")
