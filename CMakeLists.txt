@@ -26,6 +26,7 @@ option(FF_COVERAGE "instrument for coverage" OFF)
 option(FF_HARDEN "stack protector, fortified C library, full RELRO; wants optimisation" OFF)
 option(FF_LTO "link-time optimisation" OFF)
 option(FF_LTO_PROGRAMS "of ff and ff-server, too" ON)
+option(FF_PRECOMPILE "precompile the most used headers, which is faster but hides missing includes" OFF)
 option(FF_TESTS "tests are part of `all`; else of the target `tests` only" ON)
 option(FF_SOAK "tests run their long tiers: FF_SOAK=1 instead of FF_SMOKE=1, no time limits" OFF)
 option(FF_STATIC "ff needs nothing of the system but its kernel, and has ff-server and the stores inside" OFF)
@@ -212,6 +213,11 @@ if(SSL_FOUND)
   target_link_libraries(ff_module_tls PRIVATE PkgConfig::SSL)
 endif()
 
+add_library(ff_store_shared OBJECT EXCLUDE_FROM_ALL src/store/answer.c src/store/format.c src/store/hints.c
+  src/store/log_cursor.c src/store/mark_value.c src/store/pack.c src/store/recall.c src/store/sql.c src/store/btree.c
+  src/store/slab.c src/store/tree_cache.c)
+target_link_libraries(ff_store_shared PRIVATE ff_options PkgConfig::NETTLE Threads::Threads)
+
 # ff_store_module(NAME LIBRARY…), of src/store/NAME and what stores share: nothing when a library's target does not exist.
 function(ff_store_module name)
   file(GLOB sources CONFIGURE_DEPENDS src/store/${name}/*.c)
@@ -224,10 +230,8 @@ function(ff_store_module name)
   if(NOT sources OR FF_FUZZ)
     return()
   endif()
-  ff_module(${name} flowfabric-${name} ${sources} src/store/answer.c src/store/format.c src/store/hints.c src/store/log_cursor.c
-   src/store/mark_value.c src/store/pack.c src/store/recall.c src/store/sql.c src/store/btree.c src/store/slab.c
-   src/store/tree_cache.c)
-  target_link_libraries(ff_module_${name} PRIVATE ${ARGN})
+  ff_module(${name} flowfabric-${name} ${sources})
+  target_link_libraries(ff_module_${name} PRIVATE ff_store_shared ${ARGN})
 endfunction()
 
 include(cmake/embed.cmake)
@@ -277,6 +281,12 @@ if(FF_STATIC) # `ff ff-server …`: both carry the same libraries, which are mos
   include(cmake/static_notices.cmake)
 endif()
 
+if(FF_PRECOMPILE)
+  target_precompile_headers(ff_op PRIVATE src/op/op.h)
+  target_precompile_headers(ff_engine REUSE_FROM ff_op)
+  target_precompile_headers(ff_cli_parts PRIVATE src/cli/cli.h)
+endif()
+
 ff_hot(ff_base ff_record ff_store)
 ff_cold(ff_api ff_client ff_worker ff_open ff_cli_parts ff_server_parts)
 
@@ -319,9 +329,7 @@ endfunction()
 if(NOT FF_FUZZ)
   if(LIBPQ_FOUND AND HIREDIS_FOUND)
     ff_programs(bench/floor PkgConfig::LIBPQ PkgConfig::HIREDIS)
-    if(NOT FF_TESTS) # each is optimised whole when it is linked: only who wants one waits for it
-      set_target_properties(${programs} PROPERTIES EXCLUDE_FROM_ALL ON)
-    endif()
+    set_target_properties(${programs} PROPERTIES EXCLUDE_FROM_ALL ON) # only benchmarks use them
   endif()
   file(GLOB examples CONFIGURE_DEPENDS examples/*.c)
   foreach(example ${examples})

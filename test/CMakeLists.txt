@@ -23,7 +23,6 @@ endif()
 include_directories(${CMAKE_SOURCE_DIR})
 add_custom_target(tests)
 add_custom_target(threads) # what has the label `threads`: all that ./dev tsan builds
-add_custom_target(tests-unsanitized) # the test programs that CI runs in the release build
 add_executable(cpu_time harness/cpu_time.c)
 add_dependencies(modules cpu_time) # every test needs both
 add_dependencies(ff_test cpu_time)
@@ -48,83 +47,7 @@ else()
   list(APPEND environment "FF_SMOKE=1")
 endif()
 
-# read_test_list(VARIABLE FILE LINES): joins the lines of FILE that match LINES into one regular expression for test names.
-function(read_test_list variable file lines)
-  file(STRINGS ${file} patterns REGEX ${lines})
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
-  list(JOIN patterns "|" patterns)
-  set(${variable} "^(${patterns})$" PARENT_SCOPE)
-endfunction()
-read_test_list(quick_tests quick.txt "^[^#!]")
-read_test_list(not_quick_tests quick.txt "^!")
-read_test_list(slow_tests slow.txt "^[^#]")
-read_test_list(soak_tests soak.txt "^[^#]")
-read_test_list(unsanitized_tests unsanitized.txt "^[^#!]")
-read_test_list(not_unsanitized_tests unsanitized.txt "^!")
-read_test_list(portable_tests portable.txt "^[^#]")
-read_test_list(linux_only_tests linux_only.txt "^[^#]")
-
-# A fresh clone has no recorded durations. These start first, in this order, so that short tests fill up the end.
-set(long_tests
-  staging/postgres staging/valkey staging/cluster
-  sdk/rust sdk/python/t-z sdk/python/l-s sdk/python/d-k sdk/python/a-c sdk/python/package
-  console/pages integrations/django integrations/pydantic_ai integrations/agent_frameworks
-  typescript/nextjs typescript/stacks
-  typescript/tests typescript/programs typescript/scenarios typescript/docs typescript/package integrations/mcp unit/test_bad_rows
-  docs/help store/test_transfer clients docs/benchmarks script/on_servers_0 store/conformance
-  script/on_servers_1 e2e/canary crash/engines store/test_power_loss sdk/conformance e2e/terminal e2e/hosted_stores
-  released/6aa13a2f_python_old_sdk boundaries/shell crash/crash sdk/python_libraries e2e/transfer store/test_postgres_faults
-  sim/differential boundaries/c sim/differential_on_servers sim/sim e2e/cli_basics unit/test_runtime boundaries/batches
-  store/test_postgres_setups boundaries/py released/crash_upgrade released/cd0cba5_programs released/6aa13a2f_programs
-  e2e/little_memory e2e/work unit/test_quota e2e/run_basics e2e/sql_keys e2e/packages e2e/trace boundaries/sql e2e/bench_http
-  released/6aa13a2f_python_examples e2e/follow released/rolling_postgres released/rolling_valkey store/test_valkey_faults
-  e2e/timeouts fuzz/fuzz_values fuzz/fuzz_http fuzz/fuzz_valkey unit/test_apart crash/cluster console/built)
-
-# ff_test(NAME LABELS TIMEOUT_S COMMAND …): each test has a folder of its own to run in.
-function(ff_test name labels timeout_s program)
-  list(FIND long_tests ${name} rank)
-  set(cost 0)
-  if(rank GREATER -1)
-    math(EXPR cost "1000 - ${rank}")
-  endif()
-  if(name MATCHES "${soak_tests}")
-    list(APPEND labels soak)
-  elseif(name MATCHES "${slow_tests}")
-    list(APPEND labels slow)
-  endif()
-  if(name MATCHES "${unsanitized_tests}" AND NOT "!${name}" MATCHES "${not_unsanitized_tests}")
-    list(APPEND labels unsanitized)
-    if(TARGET ${program})
-      add_dependencies(tests-unsanitized ${program})
-    endif()
-  endif()
-  if(TARGET ${program})
-    set(program $<TARGET_FILE:${program}>)
-  endif()
-  if(name MATCHES "${quick_tests}" AND NOT "!${name}" MATCHES "${not_quick_tests}")
-    list(APPEND labels quick)
-  endif()
-  if(FF_SOAK)
-    set(timeout_s 86400)
-  elseif(rank GREATER -1 AND timeout_s LESS 1800) # under load, a long test can take several times as long as alone
-    set(timeout_s 1800)
-  endif()
-  # Frames that outlive their function cost a sixth of all time, and are the same ones in every kind of test.
-  if(NOT labels MATCHES "unit|script|fuzz")
-    string(REPLACE "use_after_return=1" "use_after_return=0" environment "${environment}")
-  endif()
-  if(name MATCHES "${linux_only_tests}")
-    set(environment ${environment} FF_OS_BACKEND=)
-  endif()
-  file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/${name})
-  add_test(NAME ${name} COMMAND cpu_time ${program} ${ARGN} WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/${name})
-  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT ${timeout_s} COST ${cost} ENVIRONMENT "${environment}"
-    SKIP_RETURN_CODE 77) # CI accepts only the skips in skips.txt
-  if(FF_PURITY AND NOT FF_SOAK AND name MATCHES "${portable_tests}")
-    set_property(DIRECTORY APPEND PROPERTY portable_twins ${name})
-    ff_test(portable/${name} "portable;slow" ${timeout_s} ${program} ${ARGN})
-  endif()
-endfunction()
+include(harness/register.cmake)
 
 function(ff_test_folder folder timeout_s)
   ff_programs(${folder} ${test_libraries} PkgConfig::CMOCKA)
@@ -160,11 +83,6 @@ if(NOT FF_FUZZ)
     target_sources(test_hints_fork PRIVATE ${CMAKE_SOURCE_DIR}/src/store/hints.c) # a part of the modules
   endif()
   ff_test_folder(sim 1800)
-  add_dependencies(tests-unsanitized tests-sim)
-  if(TARGET test_fork) # in the release build, too: under AddressSanitizer a child that hangs is passed over
-    add_dependencies(tests-sim test_fork)
-    set_property(TEST unit/test_fork APPEND PROPERTY LABELS sim)
-  endif()
   ff_test_folder(crash 1800)
   if(TARGET crash)
     foreach(store postgres valkey redis)
@@ -190,8 +108,7 @@ if(NOT FF_FUZZ)
 
   ff_programs(script ${test_libraries} PkgConfig::CMOCKA)
   if(TARGET run_scripts)
-    add_dependencies(tests run_scripts)
-    add_dependencies(tests-unsanitized run_scripts) # for docs/test
+    ff_test_tool(run_scripts) # for docs/test
     foreach(module tls postgres valkey) # loaded while it runs, not linked
       if(TARGET ff_module_${module})
         add_dependencies(run_scripts ff_module_${module})
@@ -217,7 +134,7 @@ if(NOT FF_FUZZ)
   if(TARGET ff)
     add_executable(translate_urls e2e/translate_urls.c) # for e2e/join
     target_link_libraries(translate_urls PRIVATE ff_server_parts ff_options)
-    add_dependencies(tests translate_urls)
+    ff_test_tool(translate_urls)
     file(GLOB scripts CONFIGURE_DEPENDS e2e/*.sh)
     foreach(script ${scripts})
       get_filename_component(name ${script} NAME_WE)
@@ -234,14 +151,12 @@ if(NOT FF_FUZZ)
       file(STRINGS ${example} checks_itself REGEX "#include \"example.h\"")
       if(checks_itself)
         ff_test(examples/${name} e2e 120 sh ${CMAKE_CURRENT_SOURCE_DIR}/example.sh ${name})
-        add_dependencies(tests ${name})
       endif()
+      ff_test_tool(${name})
     endforeach()
     set_property(TEST e2e/step_kills APPEND PROPERTY LABELS crash) # it has a long tier
     set_property(TEST e2e/little_memory e2e/many_schedules e2e/published_events e2e/requests e2e/run_keys
       e2e/run_stream e2e/shared_limits e2e/step_lifecycle e2e/worker_protocol APPEND PROPERTY LABELS long)
-    # installing writes files with the prefix into the build
-    set_tests_properties(e2e/install e2e/packages PROPERTIES RESOURCE_LOCK install)
   endif()
 
   ff_test(headers unit 60 sh ${CMAKE_SOURCE_DIR}/tool/check-headers ${CMAKE_SOURCE_DIR}/include)
@@ -285,7 +200,7 @@ if(TARGET ff)
     endif()
   endforeach()
   # A part is one file, or the remaining files whose subjects start with these letters.
-  set(python_tests large_values package step_limits a-c d-k l-s t-z)
+  set(python_tests databases large_values package step_limits a-c d-k l-s t-z)
   foreach(part ${python_tests})
     string(REGEX REPLACE "^(.-.)$" "[\\1][^/]*" subject ${part})
     set(chosen ${files})
@@ -302,7 +217,7 @@ if(TARGET ff)
   ff_test(sdk/conformance e2e 600 python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/run.py
     python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/async_driver.py -- python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/driver.py)
   if(FF_PURITY AND NOT FF_SOAK)
-    ff_test(portable/sdk/conformance "portable;slow" 600 python3 -B ${CMAKE_SOURCE_DIR}/sdk/conformance/run.py
+    ff_test(portable/sdk/conformance portable 600 python3 -B ${CMAKE_SOURCE_DIR}/sdk/conformance/run.py
       --name "^(steps|lost|signals|cancelled|.* killed between)" python3 -B ${CMAKE_SOURCE_DIR}/sdk/conformance/driver.py)
     set_property(TEST portable/sdk/conformance APPEND PROPERTY ENVIRONMENT FF_OS_BACKEND=portable
       "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>")
@@ -353,8 +268,7 @@ endif()
 if(TARGET ff)
   add_executable(c_client boundaries/c_client.c)
   target_link_libraries(c_client PRIVATE flowfabric_static ff_options)
-  add_dependencies(tests c_client)
-  add_dependencies(tests-unsanitized c_client)
+  ff_test_tool(c_client)
   # boundary_test(NAME SCRIPT ARGS…)
   function(boundary_test name script)
     ff_test(boundaries/${name} "e2e;long" 900 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/boundaries/${script} ${ARGN})
@@ -363,7 +277,7 @@ if(TARGET ff)
   endfunction()
   foreach(client py py_async py_file py_async_file shell c c_file runs ops)
     boundary_test(${client} run.py ${client})
-    if(client STREQUAL ops OR (FF_SOAK AND NOT client MATCHES "^py.*_file$"))
+    if(NOT client MATCHES "^py.*_file$")
       boundary_test(${client}_postgres run.py ${client}@postgres)
       boundary_test(${client}_valkey run.py ${client}@valkey)
     endif()
@@ -373,13 +287,11 @@ if(TARGET ff)
   boundary_test(sql_batches batches.py postgres sql_all_tags sql_submissions callers_of_one_run)
   boundary_test(connections connections.py configured)
   boundary_test(scanners scanners.py $<TARGET_FILE:run_scripts>)
-  if(FF_SOAK)
-    boundary_test(batches_postgres batches.py postgres)
-    boundary_test(batches_valkey batches.py valkey)
-    boundary_test(default_streams connections.py default_streams)
-    boundary_test(default_connections connections.py default_connections)
-    boundary_test(scanners_on_servers scanners.py $<TARGET_FILE:run_scripts> --servers)
-  endif()
+  boundary_test(batches_postgres batches.py postgres)
+  boundary_test(batches_valkey batches.py valkey)
+  boundary_test(default_streams connections.py default_streams)
+  boundary_test(default_connections connections.py default_connections)
+  boundary_test(scanners_on_servers scanners.py $<TARGET_FILE:run_scripts> --servers)
 endif()
 
 # ---- the TypeScript SDK; its conformance tests alternate between a Node and a Python worker ----
@@ -409,6 +321,8 @@ if(TARGET ff)
   ff_test(go/lint "e2e;long" 1800 ${go} lint)
   ff_test(go/scenarios "e2e;long" 1800 ${go} scenarios --name ${go_scenarios})
   ff_test(go/programs "e2e;long" 1800 ${go} programs --count ${go_programs})
+  math(EXPR mixed_programs "${go_programs} / 4")
+  ff_test(go/mixed_programs "e2e;long" 1800 ${go} mixed_programs --count ${mixed_programs})
   ff_test(go/sagas "e2e;long" 1800 ${go} sagas --count ${go_programs})
   ff_test(encryption/sdks e2e 1800 ${CMAKE_CURRENT_SOURCE_DIR}/encryption/run.sh ${CMAKE_BINARY_DIR})
 endif()
@@ -417,8 +331,7 @@ endif()
 if(TARGET ff)
   add_executable(model_server model/model_server.c ../src/daemon/main.c ../src/daemon/await.c)
   target_link_libraries(model_server PRIVATE ff_server_parts ff_tls ff_program ff_options -fno-lto -Wl,--wrap=store_open)
-  add_dependencies(tests model_server)
-  add_dependencies(tests-unsanitized model_server)
+  ff_test_tool(model_server)
   set(histories postgres=16 valkey=10 sqlite=14 shards=8)
   if(FF_SOAK)
     set(histories postgres=3000 valkey=3000 sqlite=4000 shards=2000)
@@ -509,7 +422,7 @@ if(TARGET ff)
   ff_test(released/random_programs_find_bugs released 1200
     python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/random_programs_find_bugs.py)
   ff_test(released/sagas_find_bugs released 1800 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/sagas_find_bugs.py)
-  add_dependencies(tests flowfabric)
+  ff_test_tool(flowfabric flowfabric_archive)
 endif()
 
 # ---- fuzzers: libFuzzer, or a driver of our own that mutates the seeds of the target for a while ----
@@ -560,17 +473,10 @@ endif()
 
 # ---- two versions on one store ----
 if(TARGET ff AND NOT FF_TEST_NEXT)
-  set(next ${CMAKE_BINARY_DIR}/next)
-  add_custom_target(next # only tests of the slow tier use it
-    COMMAND ${CMAKE_COMMAND} -S ${CMAKE_SOURCE_DIR} -B ${next} -G ${CMAKE_GENERATOR} -DFF_TEST_NEXT=ON -DFF_TESTS=OFF
-      -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG=-O0 -DCMAKE_C_COMPILER=${CMAKE_C_COMPILER}
-      -DCMAKE_C_COMPILER_LAUNCHER=${CMAKE_C_COMPILER_LAUNCHER}
-    COMMAND ${CMAKE_COMMAND} --build ${next} --target ff ff-server modules
-    USES_TERMINAL)
-  add_dependencies(tests next)
-  ff_test(released/crash_upgrade released 300 ${CMAKE_CURRENT_SOURCE_DIR}/released/crash_upgrade.py ${next})
+  set(next ${CMAKE_SOURCE_DIR}/build/next) # ./dev builds the preset `next` for tests with that label
+  ff_test(released/crash_upgrade "released;next" 300 ${CMAKE_CURRENT_SOURCE_DIR}/released/crash_upgrade.py ${next})
   foreach(store postgres valkey)
-    ff_test(released/rolling_${store} "released;servers" 1200 ${CMAKE_CURRENT_SOURCE_DIR}/released/rolling.py ${store} ${next})
+    ff_test(released/rolling_${store} "released;servers;next" 1200 ${CMAKE_CURRENT_SOURCE_DIR}/released/rolling.py ${store} ${next})
   endforeach()
 endif()
 
@@ -578,9 +484,10 @@ endif()
 if(TARGET ff)
   ff_test(console/built e2e 1200 sh ${CMAKE_CURRENT_SOURCE_DIR}/console/built.sh)
   ff_test(console/pages e2e 2400 sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh)
+  ff_test(console/smoke e2e 1200 sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh "a run follows a signal" "a bulk action")
   ff_test(cluster/console e2e 2400
     ${CMAKE_CURRENT_SOURCE_DIR}/servers/serve TEST_STORE_URL=cluster -- sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh)
-  set_property(TEST console/built console/pages cluster/console APPEND PROPERTY ENVIRONMENT
+  set_property(TEST console/built console/smoke console/pages cluster/console APPEND PROPERTY ENVIRONMENT
     "CONSOLE_BUILD=${CMAKE_BINARY_DIR}/console")
 endif()
 
@@ -603,3 +510,4 @@ foreach(name ${twins})
   get_property(twin_environment TEST ${name} PROPERTY ENVIRONMENT)
   set_property(TEST portable/${name} PROPERTY ENVIRONMENT ${twin_environment} FF_OS_BACKEND=portable)
 endforeach()
+ff_reject_unused_rows()

@@ -21,4 +21,26 @@ hasnt err clang
 
 PATH=$work/bin "$SOURCE_DIR/dev" test nothing >out 2>err
 equal $? 1 'exit code of ./dev test'
-for missing in ninja clang 'cmocka' 'libpq>=' 'hiredis>='; do has err " $missing"; done
+for missing in ninja jq 'cmocka' 'libpq>=' 'hiredis>='; do has err " $missing"; done
+
+# On an empty Debian, each command asks only for the packages that it uses. This apt-get installs nothing.
+mkdir -p debian clone/tool
+cp "$SOURCE_DIR/dev" clone
+cp "$SOURCE_DIR/tool/install-packages" clone/tool
+for tool in dpkg-query apt-get sudo; do printf '#!/bin/sh\n' >"debian/$tool"; done
+printf '#!/bin/sh\necho 1000\n' | tee debian/id >debian/apt-cache
+printf '#!/bin/sh\nexit 1\n' >debian/cmake
+chmod +x debian/*
+
+# installs COMMAND WANTED UNWANTED
+installs() {
+  # shellcheck disable=SC2086
+  PATH=$work/debian:$PATH clone/dev $1 >out 2>err
+  for package in $2; do has out " $package"; done
+  for package in $3 clang chromium nginx prometheus; do hasnt out " $package"; done
+}
+installs demo 'gcc libsqlite3-dev' 'libpq-dev postgresql redis valkey g++'
+installs 'setup build' 'gcc libpq-dev libhiredis-dev python3-venv' 'postgresql redis valkey'
+installs 'build programs' 'gcc libpq-dev libhiredis-dev' 'postgresql redis valkey'
+installs 'package npm' 'gcc libpq-dev libhiredis-dev' 'postgresql redis valkey wine'
+installs test 'postgresql valkey-server' 'npm'

@@ -43,8 +43,8 @@ reports 1 '2 passed, 7 failed, 1 skipped' . --strict --times 3
 has out 'killed by signal 9'
 
 ctest --output-junit results.xml -R passes >out 2>err
-echo '0 5 3 build dev' >phases
+echo '0 5 4 3 ./dev demo' >phases
 reports 0 '2 passed, 0 failed, 0 skipped' . . --strict --phases phases
-echo '1 5 3 check: linters' >>phases
+echo '1 5 9 3 ./dev check' >>phases
 reports 1 '1 passed, 1 failed, 0 skipped' . --strict --phases phases
-has out 'FAILED: check: linters'
+has out 'FAILED: ./dev check'

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the Go SDK under the race detector. FF and FFSERVER name the programs.
-# usage: run.sh FOLDER lint|tests|integration|scenarios|programs|sagas|behavior_tables|install [ARGS]
+# usage: run.sh FOLDER lint|tests|integration|scenarios|[mixed_]programs|sagas|behavior_tables|install [ARGS]
 set -eu
 SOURCE_DIR=$(cd "$(dirname "$0")/../.." && pwd)
 mkdir -p "$1"
@@ -64,9 +64,10 @@ case $part in
     for file in scenarios client_scenarios event_scenarios; do
       mixed run.py driver.py --limited --file $file.json "$@"
     done ;;
-  programs)
-    python3 "$conformance/random_programs.py" "$@" "$driver" programs
-    mixed random_programs.py program_driver.py --mode suspended --mode faults --seed 20000 "$@" ;;
+  programs) python3 "$conformance/random_programs.py" "$@" "$driver" programs ;;
+  mixed_programs)
+    part=programs
+    mixed random_programs.py program_driver.py --mode suspended --mode faults --seed $((${FF_SEED:-0} + 20000)) "$@" ;;
   sagas) python3 "$conformance/saga_programs.py" "$@" "$driver" sagas ;;
   behavior_tables) python3 "$conformance/behavior_tables.py" "$@" "$driver" sagas ;;
   install) "$here/install.sh" ;;

@@ -19,6 +19,8 @@ SKIP_LINE = re.compile(
 )
 CPU_TIME = re.compile(r"\nCPU time: ([\d.]+) s\n")  # from cpu_time.c
 FAILURE_LINES = 50
+RECORDED_TIMES = Path(__file__).with_name("cpu_times.txt")
+MIN_RECORDED_S = 8
 
 
 @dataclass
@@ -87,12 +89,23 @@ def print_failures(tests: list[Test]) -> None:
 
 
 def print_phases(log: Path) -> list[str]:
-    """Each line of the log has an exit status, CPU seconds, elapsed seconds and a name. Returns the failed phases."""
-    phases = [line.split(maxsplit=3) for line in log.read_text().splitlines()]
-    print("\n   CPU s  wall s  result  phase")
-    for status, cpu_s, wall_s, name in phases:
-        print(f"{cpu_s:>8}{wall_s:>8}  {'ok' if status == '0' else 'FAILED':6}  {name}")
-    return [name for status, _, _, name in phases if status != "0"]
+    """Prints the phases that .ci/run has logged, and returns the commands that failed."""
+    phases = [line.split(maxsplit=4) for line in log.read_text().splitlines()]
+    print("\n   CPU s  budget  wall s  result  phase")
+    for status, cpu_s, budget_s, wall_s, command in phases:
+        print(f"{cpu_s:>8}{budget_s:>8}{wall_s:>8}  {'ok' if status == '0' else 'FAILED':6}  {command}")
+    print(f"{sum(int(phase[1]) for phase in phases):8}{sum(int(phase[2]) for phase in phases):8}  total")
+    return [command for status, *_, command in phases if status != "0"]
+
+
+def record_times(tests: list[Test]) -> None:
+    """Updates the times of the tests that passed, and keeps the others."""
+    header, *lines = RECORDED_TIMES.read_text().splitlines()
+    times = {name: int(cpu_s) for name, cpu_s in map(str.split, lines)}
+    passed = sorted((test for test in tests if test.status == "passed"), key=lambda test: test.cpu_s)
+    times |= {test.name: round(test.cpu_s) for test in passed}
+    lines = [f"{name} {cpu_s}" for name, cpu_s in sorted(times.items()) if cpu_s >= MIN_RECORDED_S]
+    RECORDED_TIMES.write_text("\n".join([header, *lines, ""]))
 
 
 def main() -> int:
@@ -101,18 +114,21 @@ def main() -> int:
     parser.add_argument("--times", type=int, default=0, metavar="N", help="list the N tests with the most CPU time")
     parser.add_argument("--strict", action="store_true", help="fail on skips that test/skips.txt does not list")
     parser.add_argument("--phases", type=Path, metavar="LOG", help="include the phases that `./dev ci` has logged")
+    parser.add_argument("--record", action="store_true", help="save the times of the long tests in cpu_times.txt")
     options = parser.parse_args()
 
     tests = [test for build in options.builds for test in read_results(build)]
     if options.strict:
         fail_unlisted_skips(tests)
+    if options.record:
+        record_times(tests)
     if options.times:
         print_times(tests, options.times)
     print_failures(tests)
     failed = [str(test) for test in tests if test.status == "failed"]
     if options.phases:
-        already_counted = {f"test {test.build}" for test in tests if test.status == "failed"}
-        failed += [phase for phase in print_phases(options.phases) if phase not in already_counted]
+        failed_phases = print_phases(options.phases)
+        failed = failed or failed_phases  # a failed test also fails its phase, which must not count twice
     skipped = [f"{test}: {skip}" for test in tests if test.status != "failed" for skip in test.skips()]
     print("", *(f"skipped: {skip}" for skip in skipped), *(f"FAILED: {name}" for name in failed), sep="\n")
     print(f"{sum(test.status == 'passed' for test in tests)} passed, {len(failed)} failed, {len(skipped)} skipped")
