@@ -8,7 +8,7 @@ from pathlib import Path
 
 TREE = Path(__file__).resolve().parent.parent.parent.parent  # the root directory if the SDK was copied to /app
 ADVICE = (
-    "run `./dev setup` in a clone first to install the build tools, "
+    "run `./dev setup build` in a clone first to install the build tools, "
     "or install the SDK without a server: `pip install --config-settings programs=no`"
 )
 DESKTOP_TAGS = {"windows-x86_64": "win_amd64", "macos-arm64": "macosx_13_0_arm64", "macos-x86_64": "macosx_13_0_x86_64"}

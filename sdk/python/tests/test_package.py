@@ -105,4 +105,4 @@ def test_who_cannot_compile_is_told(tmp_path: Path) -> None:
     command = [sys.executable, "-c", f"import flowfabric_build as b; b.build_wheel({str(tmp_path)!r})"]
     done = subprocess.run(command, cwd=SDK / "backend", env={"PATH": ""}, stderr=subprocess.PIPE, text=True)
     assert done.returncode == 1
-    assert "run `./dev setup` in a clone first" in done.stderr
+    assert "run `./dev setup build` in a clone first" in done.stderr

@@ -30,7 +30,7 @@ def find_server() -> str:
     if not named and sys.platform != "linux":
         advice = f"install the FlowFabric wheel for this platform, or {advice}"
     elif not named:
-        advice = f"run `./dev setup` in a clone of FlowFabric and install the SDK from there, or {advice}"
+        advice = f"run `./dev setup build` in a clone of FlowFabric and install the SDK from there, or {advice}"
     raise FlowFabricError(
         f"{named} is not an executable file"
         if named
