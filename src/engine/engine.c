@@ -131,6 +131,7 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
                                  .shard_index = e->config.shard_index,
                                  .inline_bytes = 256,
                                  .raised_format = &e->store->traits.raised_format,
+                                 .ordinary_rows = e->store->traits.ordinary_rows,
                                  .retention_ms = o->retention_ms ? o->retention_ms : ended};
   /* Programs such as `ff run` set the option to extend the defaults. That must not delete the runs
    * of a server with a still longer retention. */

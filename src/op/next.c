@@ -43,7 +43,7 @@ static enum ff_rc count_indexed(struct tx *tx, const void *args, const void *pre
   struct execution from = {.lane_id = a->lane_id};
   struct tx_scan scan;
   (void)prep;
-  TRY(tx_require_format(tx, RECORD_FORMAT, "count_indexed", e));
+  TRY(tx_require_feature(tx, FEATURE_next, "count_indexed", e));
   TRY(tx_scan_open(tx, INDEX_execution_next, &from, false, 1000, &scan));
   for (const void *record;; r->count++) {
     TRY(tx_scan_next(&scan, &record));

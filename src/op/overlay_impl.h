@@ -99,7 +99,7 @@ struct tx {
   const struct overlay_run *run;
   uint64_t draws;
   uint32_t minted;
-  int format; /* tx_format; copied so that it cannot change during a run */
+  int format; /* the raised format; copied so that it cannot change during a run */
   int64_t newest_event; /* tx_newest_event; copied for the same reason */
   VEC(struct slot *) staged;
   VEC(struct event *) events;

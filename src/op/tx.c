@@ -37,21 +37,31 @@ int64_t tx_standstill_ended_at(const struct tx *tx, int64_t min_ms) {
 const struct op_config *tx_config(const struct tx *tx) { return tx->overlay->config; }
 const struct caller *tx_caller(const struct tx *tx) { return tx->run->caller; }
 int64_t tx_newest_event(const struct tx *tx) { return tx->newest_event; }
-int tx_format(const struct tx *tx) { return tx->format ? tx->format : RECORD_FORMAT; }
 int config_format(const struct op_config *config) {
   int format = config->raised_format ? *config->raised_format : 0;
   return format ? format : RECORD_FORMAT;
 }
-enum ff_rc tx_require_format(const struct tx *tx, int format, const char *feature,
-                             struct ff_error *e) {
-  return format_require(tx_format(tx), format, feature, e);
+bool config_has_feature(const struct op_config *config, enum format_feature feature) {
+  return feature_is_enabled(feature, config_format(config), config->ordinary_rows);
 }
-enum ff_rc format_require(int current, int format, const char *feature, struct ff_error *e) {
-  if (current >= format) return FF_OK;
+bool tx_has_feature(const struct tx *tx, enum format_feature feature) {
+  return feature_is_enabled(feature, tx->format, tx_config(tx) && tx_config(tx)->ordinary_rows);
+}
+static enum ff_rc require_feature(int format, enum format_feature feature, const char *usage,
+                                  struct ff_error *e) {
+  if (feature_is_enabled(feature, format, false)) return FF_OK;
   return error_set(e, FF_CODE_schema_upgrade_required,
                    "%s needs store format %d, but the store is still compatible with format %d; "
                    "upgrade every server, then run `ff schema upgrade`",
-                   feature, format, current);
+                   usage, feature_info(feature)->format, format);
+}
+enum ff_rc config_require_feature(const struct op_config *config, enum format_feature feature,
+                                  const char *usage, struct ff_error *e) {
+  return require_feature(config_format(config), feature, usage, e);
+}
+enum ff_rc tx_require_feature(const struct tx *tx, enum format_feature feature, const char *usage,
+                              struct ff_error *e) {
+  return require_feature(tx->format, feature, usage, e);
 }
 bool tx_contended(const struct tx *tx) { return tx->run->contended; }
 void tx_misses_first(struct tx *tx, const void *args) { tx->overlay->missed_first = args; }

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/ids/ids.h"
 #include "base/metrics.h"
+#include "record/features.h"
 #include "record/record.h"
 
 /* Internal answer of a read: not loaded yet. Return it up at once; the executor loads the key and
@@ -44,6 +45,7 @@ struct op_config {
   uint32_t cascade_steps;        /* of one transaction, 16..4,096 (256) */
   bool rivals; /* others write at the same time: who rests on a row that he has read writes it */
   const _Atomic int *raised_format; /* points to the store's trait; NULL means RECORD_FORMAT */
+  bool ordinary_rows;               /* the store's trait */
   /* The position of the newest published event. NULL if other engines can publish too. */
   _Atomic int64_t *newest_event;
   /* Of a sharded store, and otherwise 0. The index of home is shard_count. */
@@ -73,9 +75,12 @@ static inline int64_t config_failed_retention_ms(const struct op_config *c) {
   return c->failed_retention_ms ? c->failed_retention_ms : c->retention_ms;
 }
 
-/* As tx_format and tx_require_format, for the checks of arguments. */
+/* The format that every engine on this store understands. Use it only for reporting. */
 int config_format(const struct op_config *);
-enum ff_rc format_require(int current, int format, const char *feature, struct ff_error *) MUST_USE;
+/* As tx_has_feature and tx_require_feature, for the checks of arguments. */
+bool config_has_feature(const struct op_config *, enum format_feature);
+enum ff_rc config_require_feature(const struct op_config *, enum format_feature, const char *usage,
+                                  struct ff_error *) MUST_USE;
 
 struct tx;
 
@@ -90,14 +95,12 @@ int64_t tx_standstill_ended_at(const struct tx *, int64_t min_ms);
 const struct op_config *tx_config(const struct tx *);
 /* The value of op_config.newest_event, or 0. */
 int64_t tx_newest_event(const struct tx *);
-/* The format that every engine on this store understands (store/format.h). It costs no read. */
-int tx_format(const struct tx *);
-/* False while engines of format 7 may share the store. Write nothing that they would misread then. */
-static inline bool tx_format_raised(const struct tx *tx) { return tx_format(tx) >= 8; }
-/* Fails with schema_upgrade_required if tx_format is below `format`. `feature` is the subject of the
- * message, such as "the option `ordered`". */
-enum ff_rc tx_require_format(const struct tx *, int format, const char *feature,
-                             struct ff_error *) MUST_USE;
+/* False while engines that would misread the feature may share the store. It costs no read. */
+bool tx_has_feature(const struct tx *, enum format_feature);
+/* Fails with schema_upgrade_required if the feature needs a later format. `usage` is the subject of
+ * the message, such as "the option `ordered`". */
+enum ff_rc tx_require_feature(const struct tx *, enum format_feature, const char *usage,
+                              struct ff_error *) MUST_USE;
 /* Whether it runs again after a lost race, or has needed many loads: what may be left for later is
  * better left (FK-6). */
 bool tx_contended(const struct tx *);

@@ -34,6 +34,6 @@ struct ff_str value_types_of(struct ff_str encoding) {
 enum ff_rc encoding_check(const struct op_config *config, struct ff_str encoding, const char *field,
                           struct ff_error *e) {
   if (!value_types_of(encoding).len) return text_check(encoding, field, NAME_MAX_BYTES, e);
-  TRY(format_require(config_format(config), 8, "a value with types", e));
+  TRY(config_require_feature(config, FEATURE_value_types, "a value with types", e));
   return text_check(encoding, field, sizeof PREFIX - 1 + FF_VALUE_TYPES_MAX, e);
 }

@@ -8,9 +8,6 @@
 
 #include "record/access.h"
 
-/* Engines of earlier formats hold a lock on the whole tree, and would deadlock with reservations. */
-enum { ADMISSION_MERGE_FORMAT = 8 };
-
 static inline bool record_is_of_admission(enum record_kind kind) {
   return kind == RECORD_KIND_queue || kind == RECORD_KIND_named_limit ||
          kind == RECORD_KIND_lane_share;

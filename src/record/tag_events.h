@@ -13,7 +13,6 @@
 #include "record/record.h"
 
 enum {
-  TAG_EVENTS_FORMAT = 8,
   TAG_EVENTS_EARLIER_MAX = 3, /* PostgreSQL needs an index for each (store/postgres/tag_events.c) */
   TAG_EVENT_OMITTED = -1
 };

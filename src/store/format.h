@@ -6,7 +6,7 @@
  *
  * An upgrade has two phases, and neither stops the engines. The first new engine adds its tables and fields and sets
  * `format`. Older engines keep working, so the release can be rolled back. `ff schema upgrade` then raises `oldest` to
- * `format`, which locks older engines out and enables the features that they would misread (tx_format).
+ * `format`, which locks older engines out and enables the features that they would misread (record/features.def).
  */
 #ifndef STORE_FORMAT_H
 #define STORE_FORMAT_H

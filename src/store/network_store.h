@@ -15,6 +15,7 @@ static inline void network_store_init(struct store *store, const struct store_vt
                                         .shared = true,
                                         .remote = true,
                                         .recalls = true,
+                                        .raised_format = RECORD_OLDEST, /* until it is read */
                                         .newest_generation = RECORD_FORMAT};
   store_time_open(&store->time, options);
 }

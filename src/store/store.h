@@ -15,6 +15,7 @@
 #include "flowfabric/error.h"
 #include "flowfabric/transfer.h"
 #include "record/admission.h"
+#include "record/features.h"
 #include "store/time.h"
 
 struct store;
@@ -51,6 +52,7 @@ struct store_traits {
   _Atomic int schema_generation; /* the format that an opened store has; 0: no schema (memory) */
   int newest_generation; /* the one this program would give it */
   _Atomic int raised_format; /* whose features may be used (format.h); 0 if only one engine can write */
+  bool ordinary_rows;        /* the URL has compact=0 */
 };
 
 /* A stored row that does not parse fails nobody but who asked for it: the answer of a get, or a row
@@ -209,8 +211,12 @@ struct store {
   struct store_time time;
 };
 
+static inline bool store_has_feature(const struct store *s, enum format_feature feature) {
+  return feature_is_enabled(feature, s->traits.raised_format, s->traits.ordinary_rows);
+}
+
 static inline bool store_merges(const struct store *s) {
-  return s->traits.merges && s->traits.raised_format >= ADMISSION_MERGE_FORMAT;
+  return s->traits.merges && store_has_feature(s, FEATURE_admission_merge);
 }
 
 /* The faults a memory store can inject, for simulation and conformance tests. Each hook may be

@@ -101,6 +101,46 @@ def check_views(url, work, query):
     assert (query(count_packed), query(steps)) == ("0", packed)
 
 
+def check_ordinary_rows(url, work, query):
+    """With compact=0, the tables have the same data as the views, and the engine still reads compact rows."""
+    assert "0 or 1" in ff("--url", f"{url}?compact=no", "schema").stderr
+    with serving(f"{url}?compact=0", work) as server:
+        start(server, "ordinary")
+        for key in "ab":
+            post(server, "runs", task="limited", queue="limited", limits=[f"tenant:{key}"])
+            claim(server, "limited")
+    assert json.loads(query("SELECT json FROM policy")) == POLICY
+    for table in "step", "event":
+        assert query(f"SELECT count(*) FROM {table}") == query(f"SELECT count(*) FROM v_{table}") != "0", table
+    assert json.loads(query("SELECT cold FROM execution WHERE lane_id = 'ordinary'"))["idempotency_key"] == "ordinary"
+    assert query("SELECT DISTINCT worker_instance_id FROM event WHERE worker_id = 'w'") == "w"
+    assert query("SELECT running FROM named_limit WHERE name = 'tenant'") == "2"
+    check_mixed_forms(url, work)
+
+
+def check_mixed_forms(url, work):
+    with serving(url, work) as server:
+        resume(server, "ordinary")
+        start(server, "packed")
+    with serving(f"{url}?compact=0", work) as server:
+        resume(server, "packed")
+
+
+def query_file(path, sql):
+    with contextlib.closing(sqlite3.connect(path)) as database, database:
+        return "\n".join("|".join(map(str, row)) for row in database.execute(sql))
+
+
+def ordinary_rows(work):
+    check_ordinary_rows(f"sqlite:{work}/store.db", work, lambda sql: query_file(work / "store.db", sql))
+    with running(postgres := Postgres(work)):
+        check_ordinary_rows(postgres.url, work, lambda sql: postgres.sql(f"SET search_path = flowfabric; {sql}"))
+    with running(valkey := Valkey(work)):
+        with serving(f"{valkey.url}?compact=0&shards=2", work) as server:
+            start(server, "ordinary")
+        check_mixed_forms(valkey.url, work)
+
+
 def assert_too_new(done):
     assert done.returncode != 0
     assert "schema_too_new" in done.stderr, done.stderr
@@ -108,8 +148,7 @@ def assert_too_new(done):
 
 def sqlite_files_backups_and_exports(work):
     def query(sql):
-        with contextlib.closing(sqlite3.connect(work / "store.db")) as database, database:
-            return "\n".join("|".join(map(str, row)) for row in database.execute(sql))
+        return query_file(work / "store.db", sql)
 
     url = f"sqlite:{work}/store.db"
     with serving_previous(url, work) as old:
@@ -196,4 +235,4 @@ def valkey_upgrade(work):
         share_with_previous_release(valkey.url, work)
 
 
-run_cases([sqlite_files_backups_and_exports, postgres_upgrade, valkey_upgrade])
+run_cases([sqlite_files_backups_and_exports, postgres_upgrade, valkey_upgrade, ordinary_rows])

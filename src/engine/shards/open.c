@@ -21,7 +21,7 @@ struct engine *shards_member(const struct engine *e, uint32_t index) {
 enum ff_rc shards_create_layout(struct engine *e, struct ff_error *error) {
   uint32_t wanted = e->store->traits.wanted_shards;
   /* Only a raised format keeps older engines from treating home as the whole store. */
-  if (!wanted || e->shard || !store_is_raised(e->store)) return FF_OK;
+  if (!wanted || e->shard || !store_has_feature(e->store, FEATURE_shards)) return FF_OK;
   return shard_layout_create(e->slots.batches[0].writer, wanted, e->config.flow_partitions, error);
 }
 

@@ -76,7 +76,7 @@ static enum ff_rc fail_interrupted(struct command_call *c, struct step *s) {
 
 static enum ff_rc start_run(struct command_call *c) {
   const struct ff_command *a = c->args;
-  TRY(tx_require_format(c->tx, 8, "a step that runs at most once", c->e));
+  TRY(tx_require_feature(c->tx, FEATURE_step_lifecycle, "a step that runs at most once", c->e));
   TRY(command_begin_step(c, a->name, FF_step_kind_step));
   step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
   struct step *s = c->step.step;

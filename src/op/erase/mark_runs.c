@@ -167,7 +167,7 @@ static enum ff_rc mark_runs(struct tx *tx, const void *args, const void *prep, v
   const struct execution *root = NULL;
   const struct execution *parent = NULL;
   struct runs runs = {0};
-  TRY(tx_require_format(tx, 8, "erasure", e));
+  TRY(tx_require_feature(tx, FEATURE_erasure, "erasure", e));
   TRY(tx_get_execution(tx, &key, &root));
   if (root && root->erasing) return FF_OK;
   TRY(require_finished(root, "run", e));

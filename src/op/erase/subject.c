@@ -25,7 +25,7 @@ static enum ff_rc mark_subject(struct tx *tx, const void *args, const void *prep
   const struct event_topic *topic = NULL;
   const struct erasure *stored = NULL;
   (void)prep;
-  TRY(tx_require_format(tx, 8, "erasure", e));
+  TRY(tx_require_feature(tx, FEATURE_erasure, "erasure", e));
   TRY(tx_get_event_topic(tx, &topic_key, &topic));
   key->partition = topic_key.partition;
   key->id = topic_key.topic;

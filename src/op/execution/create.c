@@ -93,7 +93,7 @@ enum ff_rc create_check(const struct op_config *config, const struct ff_create_e
   p->policy_bytes = a->policy.len;
   TRY(policy_parse(a->policy, arena, &p->policy, e));
   bool expires = p->policy.start_within_ms || p->policy.start_by;
-  return expires ? format_require(config_format(config), 8, "an expiry", e) : FF_OK;
+  return expires ? config_require_feature(config, FEATURE_expiry, "an expiry", e) : FF_OK;
 }
 
 static enum ff_rc create_prepare(const struct op_config *config, const void *args, void *prep,

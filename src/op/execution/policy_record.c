@@ -22,7 +22,8 @@ void policy_record_declare(struct declare *d, const struct create_prep *p) {
 
 enum ff_rc policy_record_create(struct tx *tx, struct execution *x, const struct create_prep *p,
                                 struct ff_str json) {
-  struct shared_policy key = {.id = tx_format_raised(tx) ? shared_id(tx_config(tx), p) : 0};
+  bool may_share = tx_has_feature(tx, FEATURE_shared_policies);
+  struct shared_policy key = {.id = may_share ? shared_id(tx_config(tx), p) : 0};
   const struct shared_policy *shared = NULL;
   if (key.id) TRY(tx_get_shared_policy(tx, &key, &shared));
   if (!key.id || (shared && !text_equal(shared->json, json))) {

@@ -30,7 +30,7 @@ static enum ff_rc send_prepare(const struct op_config *config, const void *args,
   TRY(encoding_check(config, a->payload_encoding, "payload_encoding", e));
   TRY(text_check(a->sender, "sender", SENDER_MAX_BYTES, e));
   TRY(message_check_size(a->payload, "payload", e));
-  return format_require(config_format(config), 8, "a request to a run", e);
+  return config_require_feature(config, FEATURE_requests, "a request to a run", e);
 }
 
 /* Most runs are in their first generation, so their open waits are loaded together with the run. */

@@ -30,7 +30,7 @@ static enum ff_rc check_arguments(const struct op_config *config,
   TRY(text_check(a->key, "key", NAME_MAX_BYTES, e));
   TRY(text_check(a->request_id, "request_id", REQUEST_ID_MAX_BYTES, e));
   TRY(text_check(a->trace, "trace", TRACE_MAX_BYTES, e));
-  TRY(format_require(config_format(config), 8, "publishing an event", e));
+  TRY(config_require_feature(config, FEATURE_events, "publishing an event", e));
   TRY(encoding_check(config, a->value_encoding, "value_encoding", e));
   if (a->value.len <= VALUE_MAX_BYTES) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, "value",

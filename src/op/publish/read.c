@@ -98,7 +98,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   struct tx_scan scan;
   enum ff_rc worst = FF_OK;
   (void)e;
-  if (!tx_format_raised(tx)) return FF_OK;
+  if (!tx_has_feature(tx, FEATURE_events)) return FF_OK;
   r->events.items = items;
   TRY(tx_scan_open_backwards(tx, index_for(a), &from, a->cursor.len > 0, limit + 1, &scan));
   for (const void *record = NULL;;) {
@@ -186,7 +186,7 @@ static enum ff_rc describe_run(struct tx *tx, const void *args, const void *prep
   struct ff_describe_published_event_result *r = result;
   const struct published_event *event = NULL;
   (void)args;
-  if (tx_format_raised(tx)) TRY(event_find(tx, p->id, &event));
+  if (tx_has_feature(tx, FEATURE_events)) TRY(event_find(tx, p->id, &event));
   if (!event || !caller_allows_event(tx_caller(tx), event->name))
     return error_field(e, FF_CODE_event_not_found, "event",
                        "no event has this ID; events are deleted after 7 days");

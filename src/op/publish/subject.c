@@ -14,7 +14,7 @@ enum ff_rc subject_check_tags(const struct op_config *config, struct ff_pairs ta
   struct ff_str subject = find_subject(tags);
   if (!subject.len) return FF_OK;
   TRY(event_check_subject(subject, e));
-  return format_require(config_format(config), 8, "a run with a subject", e);
+  return config_require_feature(config, FEATURE_events, "a run with a subject", e);
 }
 
 /* Saves most runs with tags from decoding them. */
@@ -75,7 +75,7 @@ enum ff_rc subject_follow(struct tx *tx, const struct execution *before, struct 
   struct uuid topic = {{0}};
   if (before && before->tags.ptr == after->tags.ptr && is_finished(before) == is_finished(after))
     return FF_OK;
-  if (!tx_format_raised(tx)) return FF_OK;
+  if (!tx_has_feature(tx, FEATURE_events)) return FF_OK;
   struct ff_str subject = is_finished(after) ? TEXT_LIT("") : subject_of_run(tx_arena(tx), after);
   if (subject.len) topic = event_topic_id(tx_arena(tx), TEXT_LIT(""), subject);
   if (!before) TRY(position_new_run(tx, after, topic));

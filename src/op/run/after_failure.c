@@ -27,7 +27,7 @@ enum ff_rc after_failure_load(struct tx *tx, const struct execution *x,
                               enum ff_terminal_outcome outcome, struct after_failure *out) {
   const struct registered_task *task = NULL;
   *out = (struct after_failure){.task = {NULL, 0}};
-  if (!status_of(outcome) || !tx_format_raised(tx)) return FF_OK;
+  if (!status_of(outcome) || !tx_has_feature(tx, FEATURE_after_failure)) return FF_OK;
   TRY(unless_unreadable(task_find(tx, x->execution_kind, &task)));
   if (!task || !task->after_failure) return FF_OK;
   out->task = arena_printf(tx_arena(tx), TEXT_FMT AFTER_FAILURE_SUFFIX, TEXT_ARG(task->name));

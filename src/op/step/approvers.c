@@ -40,7 +40,7 @@ enum ff_rc approvers_check(const struct op_config *config, const struct ff_await
   }
   if (!a->question.len)
     return error_field(e, FF_CODE_invalid_input, "approvers", "can be used only with a question");
-  return format_require(config_format(config), 8, "the option `approvers`", e);
+  return config_require_feature(config, FEATURE_approvers, "the option `approvers`", e);
 }
 
 static struct ff_str join(struct arena *arena, struct ff_strs items, const char *separator) {

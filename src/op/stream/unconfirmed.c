@@ -20,7 +20,8 @@ struct found {
 
 /* Older engines would drop repeated events without confirming them. */
 const struct execution *run_stream_begin_attempt(struct tx *tx, const struct execution *read) {
-  if (!read->emitted || read->emit_attempt == read->attempt_index || !tx_format_raised(tx))
+  if (!read->emitted || read->emit_attempt == read->attempt_index ||
+      !tx_has_feature(tx, FEATURE_unconfirmed_items))
     return read;
   struct execution *x = tx_edit_execution(tx, read);
   x->emit_attempt = x->attempt_index;

@@ -8,6 +8,7 @@
 #include "op/task/deploy.h"
 #include "op/task/limits.h"
 #include "op/task/lines.h"
+#include "op/task/offered_features.h"
 #include "op/task/task.h"
 
 #include <stdlib.h>
@@ -157,7 +158,7 @@ static const struct worker *store_worker(struct registration *r, const struct wo
   w->process_start = absent_if_empty(a->process_start);
   w->app = absent_if_empty(a->app);
   w->tasks = r->prep->tasks;
-  w->knows_features = tx_format_raised(r->tx);
+  w->knows_features = offered_features_level(r->tx);
   w->limits = a->keep_limits ? (struct ff_str){0} : task_limits_encode(tx_arena(r->tx), a->limits);
   worker_announce(r->tx, w, was_live);
   r->result->outcome = was_live ? FF_outcome_refreshed : FF_outcome_registered;
@@ -288,24 +289,15 @@ static struct ff_neighbors list_neighbors(struct tx *tx, const struct roster *ot
   return (struct ff_neighbors){items, count};
 }
 
-/* Until the format is raised, an older engine may get the worker's next request. */
 static enum ff_rc offer_features(struct registration *r, struct ff_error *e) {
-  static const struct ff_str features[] = {
-#define FEATURE(name) {name, sizeof name - 1}
-      FEATURE("expiry"),   FEATURE("step_lifecycle"), FEATURE("after_failure"),
-      FEATURE("limit_by"), FEATURE("value_types"),    FEATURE("exposed_values"),
-      FEATURE("requests"), FEATURE("events"),         FEATURE("encryption"),
-      FEATURE("approvers")
-#undef FEATURE
-  };
   for (size_t i = 0; i < r->args->tasks.count; i++) {
     const struct task_definition *d = &r->prep->definitions[i];
-    if (d->after_failure) TRY(tx_require_format(r->tx, 8, "after_failure", e));
-    if (d->limit_by.len) TRY(tx_require_format(r->tx, 8, "limit_by", e));
-    if (d->subscriptions.len) TRY(tx_require_format(r->tx, 8, "subscribing to an event", e));
+    if (d->after_failure) TRY(tx_require_feature(r->tx, FEATURE_after_failure, "after_failure", e));
+    if (d->limit_by.len) TRY(tx_require_feature(r->tx, FEATURE_limit_by, "limit_by", e));
+    if (d->subscriptions.len)
+      TRY(tx_require_feature(r->tx, FEATURE_events, "subscribing to an event", e));
   }
-  if (tx_format_raised(r->tx))
-    r->result->features = (struct ff_strs){features, ARRAY_LEN(features)};
+  r->result->features = offered_features_list(r->tx);
   return FF_OK;
 }
 

@@ -38,7 +38,7 @@ static int put_alike(struct postgres_session *c, enum record_kind kind,
     }
   }
   if (shape == POSTGRES_LEAN_ROW && record_infos[kind].has_cold) {
-    bool uses_short_keys = c->store->base.traits.raised_format >= 8;
+    bool uses_short_keys = store_has_feature(&c->store->base, FEATURE_short_rows);
     struct ff_str cold = record_cold_encode(kind, head->record, uses_short_keys, &c->scratch);
     starts[count++] = b->len;
     postgres_put_i32(b, cold.ptr ? (int32_t)cold.len : -1);
@@ -222,7 +222,7 @@ static enum postgres_shape_id events_shape(const struct store_group *g) {
 static bool add_tag_events(struct postgres_session *c, const struct event *const *events,
                            uint32_t count) {
   enum { OID_INT2 = 21 };
-  if (c->store->base.traits.raised_format < TAG_EVENTS_FORMAT) return false;
+  if (!store_has_feature(&c->store->base, FEATURE_tag_events)) return false;
   const int16_t *plan = tag_events_plan(events, count, &c->scratch);
   if (!plan) return false;
   struct buffer *rows = &c->out[0], *array = &c->out[1];

@@ -1,7 +1,8 @@
 /*
  * Builds the missing indexes of existing tables while engines keep writing to them.
  *
- * `ff schema upgrade` does this before it raises the format, so an operation that checks tx_format finds them complete.
+ * `ff schema upgrade` does this before it raises the format, so an operation that checks its feature finds them
+ * complete.
  */
 #ifndef STORE_POSTGRES_INDEX_BUILD_H
 #define STORE_POSTGRES_INDEX_BUILD_H

@@ -139,7 +139,8 @@ static struct postgres_param put_locks(const struct record_changes *changes, boo
 }
 
 uint32_t postgres_merge_add(struct postgres_session *c, const struct record_changes *changes) {
-  bool uses_stripes = can_use_stripes(changes);
+  bool uses_stripes =
+      store_has_feature(&c->store->base, FEATURE_limit_stripes) && can_use_stripes(changes);
   struct buffer *numbers = &c->out[4];
   buffer_clear(numbers);
   postgres_put_i64(numbers, record_changes_count_runs(changes));

@@ -128,6 +128,7 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   struct postgres_store *s = heap_zalloc(sizeof *s);
   network_store_init(&s->base, &vtable, FF_backend_postgres, target.writers, options);
   s->base.traits.merges = true;
+  s->base.traits.ordinary_rows = target.ordinary_rows;
   s->target = target;
   s->clock_ms = options->clock_ms;
   s->clock_user = options->clock_user;

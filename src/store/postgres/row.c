@@ -154,7 +154,7 @@ static void put_big(struct buffer *b, bool lean, uint64_t n) {
 static void put_cold(struct postgres_session *c, struct buffer *b, enum record_kind kind,
                      const void *record) {
   postgres_put_i32(b, OID_TEXT);
-  bool uses_short_keys = c->store->base.traits.raised_format >= 8;
+  bool uses_short_keys = store_has_feature(&c->store->base, FEATURE_short_rows);
   struct ff_str cold = record_cold_encode(kind, record, uses_short_keys, &c->scratch);
   postgres_put_i32(b, cold.ptr ? (int32_t)cold.len : -1);
   if (cold.len) buffer_append_text(b, cold);
@@ -176,7 +176,8 @@ void postgres_put_row(struct postgres_session *c, struct buffer *b, enum record_
     return;
   }
   size_t start = row_open(b, s->count + !l->log + s->cold + postgres_shape_changes(shape));
-  bool lean = postgres_shape_is_lean(shape), compact = c->store->base.traits.raised_format >= 8;
+  bool lean = postgres_shape_is_lean(shape);
+  bool compact = store_has_feature(&c->store->base, FEATURE_short_rows);
   for (unsigned i = 0; i < s->count; i++) {
     if (s->empty >> i & 1) put_empty(b, postgres_type_oid(s->fields[i]));
     else put_column(b, s->fields[i], record, compact);

@@ -8,6 +8,7 @@
 
 #include "base/submit_limits.h"
 #include "flowfabric/invocation.h"
+#include "record/features.h"
 
 #define DIGITS(number) #number
 #define N(limit) DIGITS(limit)
@@ -145,10 +146,12 @@ static const char argument_checks[] =
     REJECT_IF("total>" N(TAGS_MAX_BYTES),
               "'tags: the keys and values total %s bytes, which exceeds the limit of "
               N(TAGS_MAX_BYTES) "',total")
-    "    EXIT checks WHEN policy IS NULL;\n"
+    "    EXIT checks WHEN policy IS NULL;\n";
+
+static const char expiry_check[] =
     "    IF coalesce(policy->>'start_within_ms',policy->>'start_by') IS NOT NULL THEN\n"
-    REJECT_IF("EXISTS (SELECT 1 FROM @schema.meta m WHERE m.oldest<8)",
-              "'policy: an expiry needs store format 8; upgrade every server, then run "
+    REJECT_IF("EXISTS (SELECT 1 FROM @schema.meta m WHERE m.oldest<%d)",
+              "'policy: an expiry needs store format %d; upgrade every server, then run "
               "`ff schema upgrade`'")
     "    END IF;\n";
 
@@ -188,6 +191,8 @@ static void append_policy_check(const struct policy_check *check, struct buffer 
 
 void postgres_submit_checks(struct buffer *out) {
   buffer_append_c(out, argument_checks);
+  int expiry_format = feature_info(FEATURE_expiry)->format;
+  buffer_printf(out, expiry_check, expiry_format, expiry_format);
   for (size_t i = 0; i < ARRAY_LEN(policy_checks); i++) append_policy_check(&policy_checks[i], out);
   buffer_append_c(out, limit_count_check);
 }

@@ -115,7 +115,7 @@ bool postgres_tree_before_apply(struct postgres_session *c, const struct store_g
                                 uint32_t count) {
   struct postgres_store *s = c->store;
   /* Engines of format 7 wait for rows while they hold the lock, so taking it at the commit could deadlock. */
-  if (!c->queues && s->base.traits.raised_format < ADMISSION_MERGE_FORMAT) return true;
+  if (!c->queues && !store_has_feature(&s->base, FEATURE_admission_merge)) return true;
   for (uint32_t i = 0; i < count; i++) c->tree.changes |= changes_tree(c, &groups[i].changes);
   if (!c->recalls || !c->tree.changes || c->queues) return true;
   choose_role(c);

@@ -186,7 +186,7 @@ static inline void bind(struct sqlite_prepared *p, int at, const struct field *f
                         const void *record) {
   const void *where = field_at(f, record);
   if (is_text(f)) {
-    bind_octets(p, at, f, worker_instance_shorten(f, where));
+    bind_octets(p, at, f, p->writes_short_rows ? worker_instance_shorten(f, where) : where);
   } else if (f->type != FIELD_UUID) {
     bind_number(p, at, f, where);
   } else if ((f->flags & FIELD_OPT) && uuid_is_nil(*(const struct uuid *)where)) {

@@ -155,6 +155,7 @@ static void traits_fill(struct sqlite_store *s) {
   t->backend = FF_backend_sqlite;
   t->writers = 1;
   t->near = true;
+  t->ordinary_rows = s->target.ordinary_rows;
   t->schema_generation = t->newest_generation = SQLITE_SCHEMA_GENERATION;
   t->durable = !s->target.memory && s->target.synchronous == 2;
   snprintf(t->durability, sizeof t->durability, "%s",

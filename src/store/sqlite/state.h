@@ -94,6 +94,7 @@ enum sqlite_bound { SQLITE_BOUND_NULL, SQLITE_BOUND_ZERO, SQLITE_BOUND_OTHER };
 struct sqlite_prepared {
   sqlite3_stmt *st;
   uint8_t *bound; /* heap; enum sqlite_bound of each parameter, from 1 */
+  bool writes_short_rows;
 };
 
 /* So many rows a statement inserts: each opens all indexes. */

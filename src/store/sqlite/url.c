@@ -56,6 +56,9 @@ static enum ff_rc take_parameter(struct url_state *s, struct ff_str key, struct 
     else if (s->uri && text_equal_c(value, "memory")) out->memory = true;
     else if (!text_equal_c(value, "rw") && !text_equal_c(value, "rwc"))
       return bad_value(key, value, "ro, rw or rwc", e);
+  } else if (text_equal_c(key, "compact")) {
+    out->ordinary_rows = text_equal_c(value, "0");
+    if (!out->ordinary_rows && !text_equal_c(value, "1")) return bad_value(key, value, "0 or 1", e);
   } else if (text_equal_c(key, "synchronous")) {
     /* What `extra` adds concerns journals that we do not use. */
     static const char *const words[] = {"off", "normal", "full", "extra"};

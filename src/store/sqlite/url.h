@@ -11,6 +11,7 @@ struct sqlite_target {
   bool memory, read_only;
   int synchronous; /* 0 off, 1 normal, 2 full */
   uint32_t pool;
+  bool ordinary_rows; /* compact=0 */
 };
 /* Parses, and demands consent for what can lose acknowledged work; touches no file. */
 enum ff_rc sqlite_target_parse(struct ff_str url, bool dev_mode, struct sqlite_target *out,

@@ -22,7 +22,7 @@ static int bind_cold(struct sqlite_session *c, struct sqlite_prepared *p, int at
   struct ff_str cold = {NULL, 0};
   if (memcmp((const uint8_t *)record + layout->hot_size,
              (const uint8_t *)layout->blank + layout->hot_size, info->size - layout->hot_size))
-    cold = record_cold_encode(kind, record, true, &c->scratch);
+    cold = record_cold_encode(kind, record, p->writes_short_rows, &c->scratch);
   if (cold.ptr) {
     sqlite3_bind_text(p->st, at, cold.ptr, (int)cold.len, SQLITE_STATIC);
     p->bound[at] = SQLITE_BOUND_OTHER;

@@ -636,7 +636,7 @@ static enum ff_rc send_group(struct apply *a, struct store_group *g, struct ff_e
   bool done = false;
   buffer_init(&list.text);
   c->stamp = hash_mix64(++c->stamps);
-  if (valkey_is_compact(c->store))
+  if (store_has_feature(&c->store->base, FEATURE_tag_events))
     a->tag_plan = tag_events_plan(g->changes.events, g->changes.event_count, &c->scratch);
   a->merges = g->changes.merge_count || c->reserved;
   a->conflict |= (a->merges && c->recalled) || !valkey_merges_fit(c->store, &g->changes);

@@ -165,7 +165,7 @@ static inline const struct valkey_schema *valkey_schema(const struct valkey_stor
   return atomic_load(&s->schema);
 }
 static inline bool valkey_is_compact(const struct valkey_store *s) {
-  return s->base.traits.raised_format >= 8;
+  return store_has_feature(&s->base, FEATURE_short_rows);
 }
 /* The server's time when no clock was given. */
 static inline int64_t valkey_clock(const struct valkey_store *s, int64_t server_ms) {

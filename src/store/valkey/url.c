@@ -62,6 +62,10 @@ static const char *take_value(struct ff_str key, struct ff_str value, struct val
     t->read_only = text_equal_c(value, "ro");
     return t->read_only || text_equal_c(value, "rw") ? NULL : "ro or rw";
   }
+  if (text_equal_c(key, "compact")) {
+    t->ordinary_rows = text_equal_c(value, "0");
+    return t->ordinary_rows || text_equal_c(value, "1") ? NULL : "0 or 1";
+  }
   if (text_equal_c(key, "writers")) {
     bool ok = take_number(value, 1, 8, &n);
     t->writers = (uint32_t)n;
@@ -103,7 +107,7 @@ static enum ff_rc take_query(struct ff_str query, struct valkey_target *t, struc
                          value.len ? value.ptr : "");
     return error_field(e, FF_CODE_config, "url",
                        "valkey: unknown parameter `%.*s`; use prefix, mode, writers, timeout_ms, "
-                       "shards, wait, tls, tls_insecure, tls_ca, tls_cert or tls_key",
+                       "shards, compact, wait, tls, tls_insecure, tls_ca, tls_cert or tls_key",
                        shown, key.ptr);
   }
   return FF_OK;

@@ -20,6 +20,7 @@ struct valkey_target {
   uint32_t writers, shards;
   int64_t timeout_ms;
   bool read_only;
+  bool ordinary_rows; /* compact=0 */
   bool wait_aof;
   uint32_t wait_replicas;
   bool reached; /* a server of it was found fit: what is wrong now may pass */

@@ -125,6 +125,7 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   if (options->shard_count)
     valkey_target_select_shard(&target, options->shard_index, options->shard_count);
   s->base.traits.wanted_shards = target.shards;
+  s->base.traits.ordinary_rows = target.ordinary_rows;
   s->target = target;
   s->clock_ms = options->clock_ms;
   s->clock_user = options->clock_user;
