@@ -1,13 +1,20 @@
 // The entry point flowfabric/react. Like src/client, it uses only web APIs.
 "use client";
 
-import { useCallback, useEffect, useRef, useSyncExternalStore } from "react";
+import * as React from "react"; // a named import that React 17 lacks would fail before the version check
 import { Client } from "./client/client.js";
 import type { Contract, SchemaOutput } from "./client/contract.js";
 import type { TokenSource } from "./client/run-token.js";
 import { setTimeout } from "./client/timers.js";
 import type { Duration } from "./client/values.js";
 import type { RunSnapshot } from "./client/watch.js";
+
+// The package accepts any React as its peer, so that projects that don't import this file can install it.
+if (typeof React.useSyncExternalStore !== "function") {
+  throw new Error(
+    `flowfabric/react needs React 18 or later, but found ${React.version}. Upgrade React, or use run.watch.`,
+  );
+}
 
 /** Options of `useRun`. */
 export interface UseRunOptions {
@@ -92,13 +99,13 @@ export function useRun(...args: unknown[]): unknown {
     string | null | undefined,
     UseRunOptions,
   ];
-  const latestOptions = useRef(options);
-  useEffect(() => void (latestOptions.current = options));
+  const latestOptions = React.useRef(options);
+  React.useEffect(() => void (latestOptions.current = options));
 
   const key = JSON.stringify([options.url, runId, task?.name]);
   // A new string resubscribes, which restarts a watch that has failed. An inline function is new on every render.
   const fixedToken = typeof options.token === "string" && options.token;
-  const subscribe = useCallback(
+  const subscribe = React.useCallback(
     (notify: () => void) => {
       if (!runId) return () => undefined;
       const watch = watches.get(key) ?? new SharedWatch(key, runId, task);
@@ -107,7 +114,7 @@ export function useRun(...args: unknown[]): unknown {
     },
     [key, fixedToken],
   );
-  return useSyncExternalStore(
+  return React.useSyncExternalStore(
     subscribe,
     () => watches.get(key)?.state ?? INITIAL,
     () => INITIAL,
