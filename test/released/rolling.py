@@ -164,11 +164,13 @@ class Rollout:
     def roll_back_and_forward(self) -> None:
         """An old server that restarts changes nothing, and prevents the raise."""
         before = self.definitions()
+        expect("during the rollout", self.expect_output("schema upgrade", "the format was not raised"), 5)
         self.deploy(self.first, self.old)
         expect("the old schema upgrade", self.ff(self.old, "schema", "upgrade")[0], 0)
         self.expect_output("doctor", "older engines are still connected")
         self.expect_output("schema status", "must stop first")
-        expect("schema upgrade", self.expect_output("schema upgrade", "the format was not raised"), 5)
+        until(lambda: "keeps running" not in self.ff(self.new, "schema", "status")[1])
+        expect("before the rollout", self.expect_output("schema upgrade", "the format was not raised"), 0)
         expect("changed definitions", set(self.definitions()) ^ set(before), set())
         for server in self.servers:
             self.deploy(server, self.new)
@@ -231,6 +233,17 @@ def from_previous(rollout: Rollout, *, changes_format: bool = True) -> None:
         load.finish()
 
 
+def offered_features(server: FfServer) -> set[str]:
+    """Registers a worker, and returns those of a released and a future feature that it may use."""
+    worker = {"worker": "f", "protocol": 1, "lease_ms": 3_600_000, "tasks": [{"name": "f"}]}
+    return set(server.ask("POST", "/v1/worker/register", json.dumps(worker))[1]["features"]) & {"events", "next"}
+
+
+def must_register(server: FfServer) -> bool:
+    """Whether a heartbeat asks that worker to register again."""
+    return bool(server.ask("POST", "/v1/worker/heartbeat", '{"worker": "f", "leases": []}')[1].get("register"))
+
+
 def to_next(rollout: Rollout) -> None:
     """The old server preserves the new fields. The new index is complete when its feature becomes available."""
     with half_upgraded(rollout) as load:
@@ -245,7 +258,10 @@ def to_next(rollout: Rollout) -> None:
         status, error = first.ask("POST", "/v1/ops/count_indexed", json.dumps({"lane_id": BUSY}))
         expect("the gate", (status, error.get("code")), (409, "schema_upgrade_required"))
         expect("its advice", "ff schema upgrade" in str(error), wanted=True)
+        expect("before the raise", (offered_features(first), must_register(first)), ({"events"}, False))
         rollout.raise_format()
+        until(lambda: must_register(first))
+        expect("after the raise", (offered_features(first), must_register(first)), ({"events", "next"}, False))
         load.finish()
         expect("the index exists", any("execution_next" in line for line in rollout.definitions()), wanted=True)
         for lane, count in (("kept", 1), (BUSY, len(load.submitted))):

@@ -152,29 +152,44 @@ static int bring_up_to_date(struct cli *cli) {
   return CLI_OK;
 }
 
-static void count_older(void *user, const struct ff_program *p) {
-  if (!p->stays && p->format >= FIRST_ROLLING_FORMAT) *(uint32_t *)user += p->connections;
+struct connections {
+  uint32_t older, current;
+};
+
+static void count_connections(void *user, const struct ff_program *p) {
+  struct connections *found = user;
+  if (p->stays) found->current += p->connections;
+  else if (p->format >= FIRST_ROLLING_FORMAT) found->older += p->connections;
 }
 
-/* While older engines are connected, this makes only the changes that they can work with. */
+/* While older engines are connected, this makes only the changes that they can work with. That
+ * is a success before a rollout, and an error during one. */
 static int upgrade_unless_shared(struct cli *cli) {
   struct ff_error error = {0};
-  uint32_t older = 0;
+  struct connections found = {0};
   cli_choose_store(cli, NULL, CLI_TO_WRITE);
   if (cli_store_is_database(cli) &&
-      ff_programs(cli_timed_url(cli, cli->url), count_older, &older, &error) != FF_OK) {
+      ff_programs(cli_timed_url(cli, cli->url), count_connections, &found, &error) != FF_OK) {
     if (error.code != FF_CODE_unavailable) return cli_fail(cli, &error);
     cli_note(cli, "ff: note: upgrading without a check for older engines: %s", error.detail);
   }
-  if (!older) return cli_open_upgrade(cli);
+  if (!found.older) return cli_open_upgrade(cli);
   int code = cli_open(cli, CLI_WRITE);
   if (code != CLI_OK || is_raised(cli)) return code;
+  if (!found.current) {
+    cli_note(cli,
+             "ff: note: the compatible changes were applied, but the format was not raised, "
+             "because only older engines are connected (connections: %u); upgrade them, then run "
+             "`ff schema upgrade` again to enable the new features",
+             found.older);
+    return CLI_OK;
+  }
   error = (struct ff_error){.rc = FF_UNAVAILABLE, .code = FF_CODE_unavailable};
   snprintf(error.detail, sizeof error.detail,
            "the format was not raised, because older engines are still connected (connections: "
            "%u); list them with `ff schema status` and upgrade them, or use --force to lock them "
            "out",
-           older);
+           found.older);
   return cli_fail(cli, &error);
 }
 
@@ -224,7 +239,9 @@ const struct cli_verb cli_verb_schema = {
         "`schema upgrade` builds new indexes and raises the format, which enables the\n"
         "features that the previous version can't read. schema_raised shows whether\n"
         "that has happened. Upgraded servers keep running, but you can't roll back\n"
-        "afterwards. The command fails while older engines are connected.\n"
+        "afterwards. While older engines are connected, the command applies only the\n"
+        "compatible changes. It then exits with 5 if upgraded engines are connected too,\n"
+        "because the rollout is unfinished, and otherwise with 0.\n"
         "\n"
         "Exits with 5 if this version of ff is incompatible with the schema. The error\n"
         "message explains what to do.",
