@@ -53,8 +53,9 @@ struct ff_submit_args {
   uint8_t on_conflict;  /* enum ff_on_conflict: what to do if another run holds the key */
   uint8_t unique_until; /* enum ff_unique_until: when a run releases the key; none = use the run's policy */
   uint64_t unique_ms;   /* how long after its submission a run releases the key; implies `elapsed` */
-  /* Delays the run. Until it starts, each submission replaces its input and options and restarts the delay, up to
-   * debounce_max_ms (0 = no limit) after the first. */
+  /* Delays the run. Until it starts, each submission replaces its input and restarts the delay, up to
+   * debounce_max_ms (0 = no limit) after the first. It also replaces the options that it sets. A priority of 0
+   * counts as not set, so pass -1 to reset the priority. */
   uint64_t debounce_ms, debounce_max_ms;
   /* Sends this signal to the unfinished run that has the key, or else to a new run, in the same commit. */
   struct ff_str signal_name;

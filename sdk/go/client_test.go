@@ -80,6 +80,8 @@ func TestBulkSubmissionsFailOnTheirOwnAndManyCallersCanWait(t *testing.T) {
 		items[i] = ff.Submission[int]{Input: i, Options: &ff.SubmitOptions{Key: fmt.Sprint(i)}}
 	}
 	items[300].Options.Priority, items[301].Options.OnConflict = 9001, "ignore"
+	_, err := echo.Submit(t.Context(), env.Client, 0, &ff.SubmitOptions{RunOptions: ff.RunOptions{Subject: "a\nb"}})
+	matches(t, err, ff.ErrInvalid, "control characters")
 	runs, err := echo.SubmitMany(t.Context(), env.Client, items)
 	matches(t, err, ff.ErrInvalid, "2 of 302")
 	matches(t, err.(ff.ItemErrors)[301], ff.ErrInvalid, "on_conflict")

@@ -67,7 +67,7 @@ func CurrentRun(ctx context.Context) RunInfo {
 	}
 	c := inv.claim
 	return RunInfo{ID: c.Run, Task: c.Task, Queue: c.Queue, Key: c.Key, Parent: c.Parent, Tags: maps.Clone(c.Tags),
-		Subject: c.Tags[subjectTag], Attempt: c.Attempt, ScheduledFor: timeOf(c.ScheduledFor)}
+		Subject: subjectOf(c.Tags), Attempt: c.Attempt, ScheduledFor: timeOf(c.ScheduledFor)}
 }
 
 // StepInfo describes the step that a context belongs to.

@@ -3,9 +3,25 @@ package flowfabric
 import (
 	"cmp"
 	"context"
+	"strings"
 )
 
 const subjectTag = "ff.subject"
+
+func checkSubject(subject string) error {
+	if strings.ContainsFunc(subject, func(r rune) bool { return r < ' ' || r == 0x7f }) {
+		return invalid("Subject", "must not contain control characters, but is %.40q", subject)
+	}
+	return checkText("Subject", subject, 0, 256)
+}
+
+// subjectOf returns the subject of a run. A value that cannot be a subject is a plain tag.
+func subjectOf(tags map[string]string) string {
+	if subject := tags[subjectTag]; checkSubject(subject) == nil {
+		return subject
+	}
+	return ""
+}
 
 // Event names a published event with a value of type T. One event can start tasks, cancel runs and wake listeners. See
 // On and CancelOn in [TaskOptions].

@@ -93,7 +93,7 @@ func (inv *invocation) compareSubject(op *operation) {
 		return
 	}
 	cmd := op.commandFor(s)
-	subject := *cmp.Or(cmd.Subject, pointer(inv.claim.Tags[subjectTag]))
+	subject := *cmp.Or(cmd.Subject, pointer(subjectOf(inv.claim.Tags)))
 	if cmd.Event != "" && subject != s.Subject && inv.replay.changedSubject.Verdict == "" {
 		message := fmt.Sprintf("the code listens for the subject %q, but the open step %q still waits for %q", subject, s.Name, s.Subject)
 		inv.replay.changedSubject = CheckResult{Verdict: VerdictChanged, Step: s.Name, Message: message}

@@ -47,7 +47,7 @@ func (o *RunOptions) fields(task *definition) (runFields, error) {
 	if !o.ExpiresAt.IsZero() && (o.ExpiresIn != 0 || o.ExpiresAt.Before(o.StartAt)) {
 		return fields, invalid("ExpiresAt", "must not be before StartAt or be combined with ExpiresIn, but is %v", o.ExpiresAt)
 	}
-	return fields, cmp.Or(checkRange("Priority", o.Priority, 0, 9000), checkText("Subject", o.Subject, 0, 256),
+	return fields, cmp.Or(checkRange("Priority", o.Priority, 0, 9000), checkSubject(o.Subject),
 		checkDuration("ExpiresIn", o.ExpiresIn))
 }
 
@@ -63,6 +63,7 @@ type SubmitOptions struct {
 	// UniqueUntil is when the run releases its key. By default it holds the key for 24 hours, and until it finishes.
 	UniqueUntil UniqueUntil
 	// Debounce delays the run. Until it starts, each submission with its key replaces the input and restarts the delay.
+	// The run keeps the options that a submission leaves at their zero value, except for the expiry.
 	Debounce time.Duration
 	// MaxWait is the longest that Debounce delays the run.
 	MaxWait time.Duration

@@ -1,6 +1,7 @@
 /*
  * The path from the server down to an engine.
  */
+#include "api/api.h"
 #include "server/server.h"
 
 static enum ff_rc call_engine(void *engine, const struct ff_operation *op, const void *args,
@@ -13,4 +14,9 @@ static bool end_wait(void *engine, const void *done_user) { return ff_end_wait(e
 
 struct backend backend_of_engine(struct ff_engine *engine) {
   return (struct backend){engine, call_engine, end_wait};
+}
+
+const struct op_config *backend_config(const struct backend *backend) {
+  const struct ff_engine *handle = backend->call == call_engine ? backend->user : NULL;
+  return handle && handle->engine ? engine_config(handle->engine) : NULL;
 }

@@ -519,8 +519,10 @@ void runs_begin(struct connection *c, struct ff_str body) {
   buffer_init(&run->body);
   if (c->target.len > path.len)
     query = text_of(c->target.ptr + path.len + 1, c->target.len - path.len - 1);
-  bool is_valid = run_request_read(c->request.run, path, query, arena_text(&run->arena, body),
-                                   &run->arena, &run->request, &status, &e);
+  const struct op_config *config = backend_config(&c->loop->server->options.backend);
+  bool is_valid =
+      run_request_read(config, c->request.run, path, query, arena_text(&run->arena, body),
+                       &run->arena, &run->request, &status, &e);
   /* Only the body tells a retry from its preview. */
   unsigned asks = run->request.dry_run ? SCOPE_READ : access_of(c->request.op).asks;
   const char *lacks = request_require(c, asks, text, sizeof text);

@@ -108,6 +108,8 @@ struct backend {
   bool (*end_wait)(void *user, const void *done_user);
 };
 struct backend backend_of_engine(struct ff_engine *);
+/* NULL unless the backend is an engine in this process. */
+const struct op_config *backend_config(const struct backend *);
 
 struct server_options {
   struct backend backend;

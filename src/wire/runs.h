@@ -67,6 +67,8 @@ struct run_request {
   uint64_t wait_ms;   /* 0: it does not */
   bool plain;         /* its input is plain text: the result is, too, unless the worker says otherwise */
   struct ff_str start_at, expires, signal_key; /* of a submission, as written */
+  struct ff_strs task_defaults;
+  bool has_priority;
   bool reject;
   bool dry_run, oldest_first;
   bool without_input; /* or, of steps, without results */
@@ -76,13 +78,17 @@ struct run_request {
   uint32_t given; /* a bit for each TEXT member of the route that has a value */
 };
 /* What a request says, in the arena, where it points to the texts too. False: the error says what is wrong, the status
- * is 400 or 422. */
-bool run_request_read(const struct run_route *, struct ff_str path, struct ff_str query,
-                      struct ff_str body, struct arena *, struct run_request *, int *status,
-                      struct ff_error *) MUST_USE;
+ * is 400, 409 or 422. The config is NULL if the engine is in another process. */
+struct op_config;
+bool run_request_read(const struct op_config *, const struct run_route *, struct ff_str path,
+                      struct ff_str query, struct ff_str body, struct arena *, struct run_request *,
+                      int *status, struct ff_error *) MUST_USE;
 /* Checks `start_at` and `expires`, and adds them to the arguments of a submission. */
 enum ff_rc run_request_apply_start(const struct run_request *, struct arena *,
                                    struct ff_error *) MUST_USE;
+/* Marks which options of a debounced submission replace those of its run. */
+enum ff_rc run_request_apply_debounce(const struct run_request *, struct arena *,
+                                      struct ff_error *) MUST_USE;
 /* An error of the engine names a member of ours, not its argument. */
 void run_error_name(const struct run_request *, struct ff_error *);
 

@@ -1,7 +1,7 @@
 /*
  * The responses of the routes that operators use: counts, the retry preview, a step's attempts and approvals.
  */
-#include "flowfabric/publish.h"
+#include "op/publish/subject.h"
 #include "wire/json_writer.h"
 #include "wire/runs.h"
 
@@ -167,9 +167,7 @@ void run_write_context(struct buffer *out, const struct ff_describe_run_result *
   write_time(out, "retained_until", r->details.retained_until);
   write_text(out, "share", r->details.share);
   write_text(out, "event", ff_text(r->event.text));
-  for (size_t i = 0; i < r->execution.tags.count; i++)
-    if (text_equal_c(r->execution.tags.items[i].key, FF_SUBJECT_TAG))
-      write_text(out, "subject", r->execution.tags.items[i].value);
+  write_text(out, "subject", subject_of_tags(r->execution.tags));
   write_text(out, "worker", r->execution.worker_instance_id);
   if (r->details.limits.count) write_open(out, "limits", '[');
   for (size_t i = 0; i < r->details.limits.count; i++) {

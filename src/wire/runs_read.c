@@ -7,6 +7,7 @@
 #include "base/json/json_scan.h"
 #include "flowfabric/lifecycle.h"
 #include "flowfabric/publish.h"
+#include "op/publish/subject.h"
 #include "op/value_types.h"
 #include "op/values.h"
 #include "wire/meant.h"
@@ -24,6 +25,7 @@ struct reading {
   const struct ff_struct *args;
   struct arena *arena;
   struct ff_error *error;
+  const struct op_config *config;
 };
 
 /* A value of the body, or a text of the query. */
@@ -270,6 +272,7 @@ static bool set_number(const struct reading *r, const struct run_member *m, cons
     return refuse(r, run_member_name(m), "expected an integer from 0 to %d, got %.*s",
                   RUN_NUMBER_MAX, shown_length(v->raw), v->raw.ptr);
   *(int32_t *)argument_at(r, m->argument) = (int32_t)number;
+  r->out->has_priority |= strcmp(m->argument, "priority") == 0;
   return true;
 }
 
@@ -284,7 +287,8 @@ static bool set_names(const struct reading *r, const struct run_member *m, struc
     if (item->type != JSON_STRING) return reject_type(r, m, "an array of strings", raw);
     items[count++] = item->text;
   }
-  *(struct ff_strs *)argument_at(r, m->argument) = (struct ff_strs){items, count};
+  struct ff_strs *names = *m->argument ? argument_at(r, m->argument) : &r->out->task_defaults;
+  *names = (struct ff_strs){items, count};
   return true;
 }
 
@@ -515,7 +519,11 @@ static bool choose_kind(const struct reading *r) {
   submit->key_by_kind = submit->offer_by_kind = submit->with_status = true;
   if (r->out->signal_key.ptr) submit->request_id = signal_request_id(r->out->signal_key, r->arena);
   if (run_request_apply_start(r->out, r->arena, r->error) != FF_OK) return false;
-  if (r->out->subject.len) append_tag(r, &submit->tags, TEXT_LIT(FF_SUBJECT_TAG), r->out->subject);
+  if (run_request_apply_debounce(r->out, r->arena, r->error) != FF_OK) return false;
+  if (r->out->subject.len) {
+    if (subject_check_option(r->config, r->out->subject, r->error) != FF_OK) return false;
+    append_tag(r, &submit->tags, TEXT_LIT(FF_SUBJECT_TAG), r->out->subject);
+  }
   if (text_present(submit->idempotency_key) && !submit->idempotency_key.len)
     return refuse(r, TEXT_LIT("key"), "must not be empty; omit the field if the run has no key");
   return submit->execution_kind.len ||
@@ -552,7 +560,8 @@ static bool set_batch(const struct reading *r, const struct run_member *m, struc
   for (size_t i = 0; i < count; i++) {
     struct run_request item = {.route = &run_routes[RUN_submit], .args = &items[valid]};
     items[valid] = (struct ff_submit_args){.size = sizeof *items};
-    if (take_item(&(struct reading){&item, args, r->arena, r->error}, bodies[i])) valid++;
+    if (take_item(&(struct reading){&item, args, r->arena, r->error, r->config}, bodies[i]))
+      valid++;
     else r->out->rejected[i] = arena_copy(r->arena, r->error, sizeof *r->error);
   }
   *(struct ff_submit_list *)argument_at(r, m->argument) = (struct ff_submit_list){items, valid};
@@ -585,11 +594,12 @@ static void complete_histories(struct ff_query_executions_args *list, struct are
       "awaiting_signal,awaiting_approval,awaiting_children");
 }
 
-bool run_request_read(const struct run_route *route, struct ff_str path, struct ff_str query,
-                      struct ff_str body, struct arena *arena, struct run_request *out, int *status,
+bool run_request_read(const struct op_config *config, const struct run_route *route,
+                      struct ff_str path, struct ff_str query, struct ff_str body,
+                      struct arena *arena, struct run_request *out, int *status,
                       struct ff_error *e) {
   const struct ff_struct *args = ff_operation_find(ff_text(route->op))->args;
-  struct reading r = {out, args, arena, e};
+  struct reading r = {out, args, arena, e, config};
   *out = (struct run_request){.route = route, .args = arena_zalloc(arena, args->size)};
   memcpy(out->args, &args->size, sizeof args->size);
   *status = 400;
@@ -619,7 +629,10 @@ bool run_request_read(const struct run_route *route, struct ff_str path, struct 
   if (route->name == RUN_schedule || route->name == RUN_unschedule) run_complete_schedule(out);
   if (route->name == RUN_steps && out->without_input)
     *(struct ff_str *)argument_at(&r, "omit") = TEXT_LIT("results");
-  return route->name != RUN_submit || choose_kind(&r);
+  if (route->name != RUN_submit || choose_kind(&r)) return true;
+  if (e->code == FF_CODE_schema_upgrade_required) *status = 409;
+  else if (strcmp(e->field, "subject") == 0) *status = 400; /* as for the engine's own checks */
+  return false;
 }
 
 /* Arguments that are only a part of a member. */

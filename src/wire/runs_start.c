@@ -1,8 +1,10 @@
 /*
- * `start_at` and `expires` of a submission. The engine takes the expiry as a field of the policy.
+ * `start_at`, `expires` and `task_defaults` of a submission. The engine takes the last two as fields
+ * of the policy.
  */
 #include "base/time/duration.h"
 #include "base/time/timestamp.h"
+#include "op/run/debounce_options.h"
 #include "wire/runs.h"
 
 #define SHOWN_MAX 60
@@ -40,7 +42,8 @@ static enum ff_rc add_to_policy(struct ff_submit_args *submit, const char *name,
   const struct json *policy = NULL;
   bool is_parsed = json_parse(text, arena, &policy, &(struct json_error){0});
   INVARIANT(is_parsed);
-  if (json_member(policy, "start_within_ms") || json_member(policy, "start_by"))
+  bool is_expiry = strcmp(name, POLICY_TASK_DEFAULTS) != 0;
+  if (is_expiry && (json_member(policy, "start_within_ms") || json_member(policy, "start_by")))
     return error_field(e, FF_CODE_invalid_input, "expires",
                        "expires: the policy has an expiry too; send only one");
   submit->policy = arena_printf(arena, "{\"%s\":%lld%s%.*s", name, (long long)value,
@@ -63,4 +66,20 @@ enum ff_rc run_request_apply_start(const struct run_request *request, struct are
   if (!duration_parse(expires, &duration_ms) || !duration_ms)
     return reject_value("expires", "a positive duration such as \"10m\", " TIME_FORMS, expires, e);
   return add_to_policy(submit, "start_within_ms", (int64_t)duration_ms, arena, e);
+}
+
+enum ff_rc run_request_apply_debounce(const struct run_request *request, struct arena *arena,
+                                      struct ff_error *e) {
+  struct ff_submit_args *submit = request->args;
+  int64_t defaults = 0;
+  for (size_t i = 0; i < request->task_defaults.count; i++) {
+    struct ff_str name = request->task_defaults.items[i];
+    if (text_equal_c(name, "queue")) defaults |= INHERITS_QUEUE;
+    else if (text_equal_c(name, "limits")) defaults |= INHERITS_LIMITS;
+    else if (text_equal_c(name, "share")) defaults |= INHERITS_SHARE;
+    else return reject_value("task_defaults", "queue, limits or share", name, e);
+  }
+  if (!submit->debounce_ms) return FF_OK;
+  if (request->has_priority && !submit->priority) submit->priority = -1; /* 0 means absent */
+  return defaults ? add_to_policy(submit, POLICY_TASK_DEFAULTS, defaults, arena, e) : FF_OK;
 }

@@ -29,6 +29,7 @@ BOUNDARIES: list[tuple[str, list[Any], list[Any]]] = [
     ("limits", [["n" * 64 + ":" + "é" * 64], ["a:*b:c"], list("abcd")], [["n" * 65], ["n:" + "é" * 64 + "x"]]),
     ("limits", [], [["a:*"], ["a:"], ["é"], ["a:b c"], list("abcde")]),
     ("tags", [{"é" * 128: "é" * 2048}], [{"é" * 128 + "x": "v"}, {"k": "é" * 2048 + "x"}]),
+    ("tags", [{"ff.subject": "x" * 257}, {"ff.subject": "a\nb"}], []),
     ("tags", [FULL_TAGS], [{**FULL_TAGS, "a": "v" * 4096}]),
 ]
 

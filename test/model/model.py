@@ -6,7 +6,7 @@ journal of the tasks, and then requires a documented reason for the status of ev
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from conversation import Conversation
@@ -41,7 +41,7 @@ PROMISES = {
     "progress": "A run waits only for a documented reason (reference/glossary.md).",
     "outcome": "A run finishes as its own code or an operator decides (reference/guarantees.md).",
     "stays-finished": "A finished run stays finished unless it is retried (reference/guarantees.md).",
-    "last-input": "A run has the input and options of its last submission (guides/unique-runs.md).",
+    "last-input": "A run has the last input and the last value of each option (guides/unique-runs.md).",
     "held": "A delayed, paused or throttled run doesn't start (reference/tasks.md).",
     "order": "Runs that are submitted together start in order within a shard (rules/claim.md).",
     "saved-step": "A saved step or child is not repeated (reference/guarantees.md).",
@@ -113,6 +113,7 @@ class Run:
     id: str = ""
     until: str | int | None = None  # the unique_until of its first submission
     max_wait: int | None = None
+    has_default_queue: bool = False  # a debounced submission copied it from its task
     expires_at: int | None = None  # until the run starts or is retried
     parent: Run | None = None
     outcome: str | None = None
@@ -145,6 +146,15 @@ class Run:
     def set_expiry(self, due_at: int) -> None:
         hours = self.request.action.expires
         self.expires_at = due_at + hours * HOUR if hours else None
+
+    def debounce(self, request: Request) -> None:
+        """The run keeps the options that the submission omits. Every submission has tags, which include its subject."""
+        action, earlier = request.action, self.request
+        self.request = request._replace(action=replace(action, limited=action.limited or earlier.action.limited))
+        if earlier.queue and not action.queue and not (request.queue and self.has_default_queue):
+            self.request = self.request._replace(queue=earlier.queue, inherits_queue=earlier.queue == request.queue)
+        else:
+            self.has_default_queue = not action.queue
 
     def needs_key(self) -> bool:
         """Whether the run would hold its key if it were unfinished."""
@@ -230,6 +240,7 @@ class Model:
         action = request.action
         run = Run(request, self.now, self.now + (action.delay or action.debounce or 0) * HOUR, {self.version}, run_id)
         run.until, run.max_wait, run.hands_over = unique_until(action), action.max_wait, not action.signal
+        run.has_default_queue = bool(action.debounce) and not action.queue
         run.set_expiry(run.due_at)
         self.runs.append(run)
         if request.key:
@@ -261,7 +272,8 @@ class Model:
             if action.debounce:
                 run.max_wait = action.max_wait or run.max_wait
                 latest = run.created_at + run.max_wait * HOUR if run.max_wait else float("inf")
-                run.request, run.due_at = request, min(self.now + action.debounce * HOUR, latest)
+                run.debounce(request)
+                run.due_at = min(self.now + action.debounce * HOUR, latest)
                 run.definitions.add(self.version)
                 run.set_expiry(max(run.due_at, self.now))
         else:

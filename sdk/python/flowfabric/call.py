@@ -33,6 +33,7 @@ class Options:
     subject: str | None = None
     start_at_ms: int | None = None
     expiry: Expiry | None = None
+    chosen: frozenset[str] = dataclasses.field(default=frozenset(), compare=False)  # the fields that options() has set
 
     def __post_init__(self) -> None:
         if self.start_at_ms is None:
@@ -48,6 +49,15 @@ class Options:
         """The options that decide what happens if another run holds the key."""
         names = ("on_conflict", "unique_until", "debounce", "max_wait")
         return {name: value for name in names if (value := getattr(self, name))}
+
+    def task_defaults(self) -> list[str]:
+        """The options that are only copied from the task, so that a debounced run keeps its own values for them."""
+        is_chosen = {
+            "queue": "lane" in self.chosen,
+            "limits": "limits" in self.chosen or bool(self.extra_limits),
+            "share": "share" in self.chosen,
+        }
+        return [name for name, chosen in is_chosen.items() if not chosen]
 
     def all_tags(self) -> dict[str, str]:
         return {**self.tags, SUBJECT_TAG: self.subject} if self.subject else dict(self.tags)

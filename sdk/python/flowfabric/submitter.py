@@ -106,7 +106,7 @@ class Submitter(Generic[P, R]):
                 `"replace"` cancels it if it is unfinished, and creates a run. `"reject"` raises `DuplicateRun`.
             unique_until: When the run releases its key: `"started"`, `"finished"` or a duration after submission.
             debounce: Delays the run. Until the run starts, each submission with its key replaces its arguments and
-                options, and restarts the delay.
+                restarts the delay. The run keeps the options that a submission omits, except for `expires`.
             max_wait: The longest that `debounce` may delay the run after the first submission. Defaults to no limit.
             transaction: A psycopg connection, a SQLAlchemy session or connection, or a Django connection. The run is
                 submitted only if its transaction commits.
@@ -135,8 +135,9 @@ class Submitter(Generic[P, R]):
         changes["start_at_ms"] = None if start_at is None else read_time(start_at, "start_at")
         changes["expiry"] = None if expires is None else read_expiry(expires)
         changes["subject"] = check_subject(subject)
+        changes = {name: value for name, value in changes.items() if value is not None}
         changed = copy.copy(self)
-        changed._options = dataclasses.replace(self._options, **{k: v for k, v in changes.items() if v is not None})
+        changed._options = dataclasses.replace(self._options, **changes, chosen=self._options.chosen.union(changes))
         return changed
 
     def submit(self, *args: P.args, **kwargs: P.kwargs) -> Run[R]:

@@ -7,7 +7,7 @@ from typing import Any, Generic, Literal, NoReturn, ParamSpec, TypeVar, cast, ov
 
 from ._codec.signature import return_type
 from ._definition.definition import check_flag, positive_ms
-from ._definition.events import SUBJECT_TAG
+from ._definition.events import subject_of
 from ._definition.limits import check_limit_names
 from .call import Call
 from .context import running_step
@@ -77,7 +77,7 @@ class BaseTask:
     @property
     def subject(self) -> str:
         """The subject of the event that started the run, or from `Handler.options`. Empty if the run has none."""
-        return self.tags.get(SUBJECT_TAG, "")
+        return subject_of(self.tags)
 
     @property
     def scheduled_for(self) -> datetime.datetime | None:

@@ -83,6 +83,19 @@ def test_listen_returns_the_matches_since_the_run_was_created(app: App, own: str
         assert [run.result(120) for run in runs] == [[1, 2, 3]] * 2
 
 
+@pytest.mark.parametrize("value", ["é" * 129, "a\nb"], ids=["long", "line break"])
+def test_a_tag_that_cannot_be_a_subject_is_a_plain_tag(app: App, value: str) -> None:
+    @app.task
+    def mail(task: Task) -> list[Any]:
+        return [task.tags["ff.subject"], task.subject, task.listen("tick")]
+
+    with TestApp(app):
+        run = mail.options(tags={"ff.subject": value}).submit()
+        app.publish("tick", 1)
+        assert run.result() == [value, "", 1]
+        assert "subject" not in get(app, f"runs/{run.id}")
+
+
 @pytest.mark.parametrize("subject", ["a", ""])
 def test_a_run_does_not_hear_the_event_that_started_it(app: App, subject: str) -> None:
     @app.task(on="edit")

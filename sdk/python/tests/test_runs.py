@@ -225,6 +225,29 @@ def test_debounce_runs_the_last_input(test: TestApp) -> None:
     assert task.submit("d").id != runs[0].id
 
 
+def test_debounce_keeps_the_options_that_a_submission_omits(test: TestApp) -> None:
+    task = test.task(queue="usual", limits=["db"], share="all")(echo).options(key="doc", debounce="1h")
+
+    def submit(**options: Any) -> list[Any]:
+        run = test.connect().request("GET", f"/v1/runs/{task.options(**options).submit('a').id}")
+        return [run["queue"], run["limits"], run["share"], run.get("priority", 0), run.get("tags", {})]
+
+    assert submit() == ["usual", ["db"], "all", 0, {}]
+    chosen = submit(queue="urgent", extra_limits=["mail"], share="acme", priority=5, tags={"a": "1"})
+    assert chosen == submit() == submit() == ["urgent", ["db", "mail"], "acme", 5, {"a": "1"}]
+    restored = submit(queue="usual", limits=["db"], share="all", priority=0, tags={"b": "2"})
+    assert restored == ["usual", ["db"], "all", 0, {"b": "2"}]
+
+
+def test_debounce_derives_limits_from_the_last_input(test: TestApp) -> None:
+    @test.task(limit_by={"tenant": "/name"})
+    def index(task: Task, name: str) -> None: ...
+
+    debounced = index.options(key="doc", debounce="1h")
+    debounced.options(limits=["db"]).submit("a")
+    assert test.connect().request("GET", f"/v1/runs/{debounced.submit('b').id}")["limits"] == ["db", "tenant:b"]
+
+
 def test_signal_with_start(test: TestApp) -> None:
     @test.task
     def chat(task: Task, user: str) -> list[str]:

@@ -2,7 +2,7 @@ import { checkApprovers } from "./approvers.js";
 import { type AnySignals, type IfDeclared, parseWith, type SchemaOutput, type SignalName } from "./client/contract.js";
 import { packFor, signalSchema, type TaskSpec } from "./client/contract.js";
 import { BadValue, BudgetExceeded, needsNewerServer, type StepFailed } from "./client/errors.js";
-import { checkEventName, checkSubject, MAX_EVENT_NAME_BYTES, SUBJECT_TAG } from "./client/events.js";
+import { checkEventName, checkSubject, MAX_EVENT_NAME_BYTES, subjectOf } from "./client/events.js";
 import { childFields, childSpec, type ChildTask } from "./client/handle.js";
 import { markHandled } from "./client/hooks.js";
 import { limitPointers } from "./client/limit-keys.js";
@@ -89,7 +89,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
 
   /** The subject of the event that started the run, or of its submission. Empty if the run has none. */
   get subject(): string {
-    return this.tags[SUBJECT_TAG] ?? "";
+    return subjectOf(this.tags);
   }
 
   /** Aborted when the worker no longer holds the run, because it was cancelled, timed out or was released. */

@@ -53,7 +53,7 @@ struct submission {
   bool wait;
   uint64_t delay_ms, deadline_ms;
   struct ff_submit_args unique; /* the options for a repeated key */
-  bool has_unique;
+  bool has_unique, has_priority;
   const char *start_at, *expires;
 };
 
@@ -108,6 +108,7 @@ static int take_option(struct cli *cli, struct submission *s, int option, const 
     if (!cli_parse_number(value, 0, 9000, &number))
       return cli_usage(cli, "--priority expects a number from 0 to 9000, got '%s'", value);
     a->priority = (int32_t)number;
+    s->has_priority = true;
     break;
   case TAG:
     if (!cli_pairs_add(&s->tags, value))
@@ -202,7 +203,8 @@ static enum ff_rc store(struct cli *cli, const struct submission *s,
   args.execution_kind = a->execution_kind;
   args.input_payload = a->input_payload;
   args.payload_encoding = a->payload_encoding;
-  args.priority = a->priority;
+  bool resets_priority = args.debounce_ms && s->has_priority && !a->priority;
+  args.priority = resets_priority ? -1 : a->priority;
   args.creator_identity = a->creator_identity;
   args.idempotency_key = a->idempotency_key;
   args.tags = a->tags;

@@ -14,7 +14,7 @@
 #include "op/execution/tag_rows.h"
 #include "op/flow/flow.h"
 #include "op/limit/place.h"
-#include "op/publish/subject.h"
+#include "op/run/debounce_options.h"
 #include "op/run/expiry.h"
 #include "op/run/submit.h"
 #include "op/task/task.h"
@@ -78,7 +78,6 @@ enum ff_rc create_check(const struct op_config *config, const struct ff_create_e
   TRY(text_check(a->creator_identity, "creator_identity", NAME_MAX_BYTES, e));
   TRY(text_check(a->idempotency_key, "idempotency_key", NAME_MAX_BYTES, e));
   TRY(check_tags(a->tags, e));
-  if (a->tags.count) TRY(subject_check_tags(config, a->tags, e));
   if (a->input_payload.len > config->max_input_payload_bytes) {
     enum ff_rc rc = error_field(e, FF_CODE_payload_too_large, "input_payload",
                                 "%zu bytes exceeds the limit of %llu; store the input elsewhere "
@@ -449,8 +448,10 @@ enum ff_rc submit_insert(const struct submit *s, struct uuid id, struct executio
 enum ff_rc submit_replace_options(const struct submit *s, struct execution **run) {
   struct tx *tx = s->tx;
   struct execution *x = *run;
-  const struct create_prep *p = &s->prep->create;
+  struct create_prep merged = s->prep->create, *p = &merged;
   struct ff_create_execution_args a = submit_as_create(s->args, tx_now(tx));
+  execution_move_dates(tx, x);
+  TRY(debounce_keep_options(tx, x, &a, p, s->error));
   bool moves = !text_equal(x->lane_id, p->lane);
   if (moves) TRY(create_check_lane(tx, p->lane, s->error));
   enum ff_rc worst = tags_replace(tx, x, a.tags);

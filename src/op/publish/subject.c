@@ -3,18 +3,18 @@
  */
 #include "op/publish/subject.h"
 
-static struct ff_str find_subject(struct ff_pairs tags) {
-  for (size_t i = tags.count; i > 0; i--)
-    if (text_equal(tags.items[i - 1].key, TEXT_LIT(FF_SUBJECT_TAG))) return tags.items[i - 1].value;
+struct ff_str subject_of_tags(struct ff_pairs tags) {
+  for (size_t i = 0; i < tags.count; i++)
+    if (text_equal(tags.items[i].key, TEXT_LIT(FF_SUBJECT_TAG)) &&
+        event_check_subject(tags.items[i].value, NULL) == FF_OK)
+      return tags.items[i].value;
   return TEXT_LIT("");
 }
 
-enum ff_rc subject_check_tags(const struct op_config *config, struct ff_pairs tags,
-                              struct ff_error *e) {
-  struct ff_str subject = find_subject(tags);
-  if (!subject.len) return FF_OK;
+enum ff_rc subject_check_option(const struct op_config *config, struct ff_str subject,
+                                struct ff_error *e) {
   TRY(event_check_subject(subject, e));
-  return config_require_feature(config, FEATURE_events, "a run with a subject", e);
+  return config ? config_require_feature(config, FEATURE_events, "a run with a subject", e) : FF_OK;
 }
 
 /* Saves most runs with tags from decoding them. */
@@ -26,7 +26,7 @@ static bool mentions_subject(struct ff_str tags) {
 }
 
 struct ff_str subject_of_run(struct arena *arena, const struct execution *x) {
-  return mentions_subject(x->tags) ? find_subject(tags_decode(arena, x->tags)) : TEXT_LIT("");
+  return mentions_subject(x->tags) ? subject_of_tags(tags_decode(arena, x->tags)) : TEXT_LIT("");
 }
 
 int64_t run_position_in(const struct execution *x, struct uuid topic) {
@@ -73,8 +73,10 @@ static bool is_finished(const struct execution *x) {
 
 enum ff_rc subject_follow(struct tx *tx, const struct execution *before, struct execution *after) {
   struct uuid topic = {{0}};
-  if (before && before->tags.ptr == after->tags.ptr && is_finished(before) == is_finished(after))
-    return FF_OK;
+  bool is_unchanged =
+      before && before->tags.ptr == after->tags.ptr && is_finished(before) == is_finished(after);
+  /* A run that got its tag before the format was raised is indexed with its next change. */
+  if (is_unchanged && (after->has_subject_run || !mentions_subject(after->tags))) return FF_OK;
   if (!tx_has_feature(tx, FEATURE_events)) return FF_OK;
   struct ff_str subject = is_finished(after) ? TEXT_LIT("") : subject_of_run(tx_arena(tx), after);
   if (subject.len) topic = event_topic_id(tx_arena(tx), TEXT_LIT(""), subject);

@@ -9,9 +9,11 @@
 
 #include "op/publish/event.h"
 
-/* Checks the subject among the tags of a new run, if there is one. */
-enum ff_rc subject_check_tags(const struct op_config *config, struct ff_pairs tags,
-                              struct ff_error *e) MUST_USE;
+/* Checks the option `subject` of a submission. Without a config, the format is not checked. */
+enum ff_rc subject_check_option(const struct op_config *config, struct ff_str subject,
+                                struct ff_error *e) MUST_USE;
+/* Empty if the tag is missing, or if its value can't be a subject and is therefore a plain tag. */
+struct ff_str subject_of_tags(struct ff_pairs tags);
 /* Empty if the run has none. */
 struct ff_str subject_of_run(struct arena *arena, const struct execution *x);
 /* The events of the topic up to this position were published before the run was created. */

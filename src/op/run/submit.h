@@ -47,7 +47,7 @@ void submit_declare(struct declare *, const void *args, const void *prep);
 enum ff_rc submit_find_elsewhere(const struct submit *, struct exec_id *found) MUST_USE;
 /* Creates the run and gives it the key. The caller has checked that the id and the key are free. */
 enum ff_rc submit_insert(const struct submit *, struct uuid id, struct execution **) MUST_USE;
-/* Gives a staged run that has not started the options of this submission. *run may be replaced. */
+/* Gives a staged run that has not started the options that this submission sets. *run may be replaced. */
 enum ff_rc submit_replace_options(const struct submit *, struct execution **run) MUST_USE;
 
 /* ---- submit_options.c ---- */

@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from .._definition.events import SUBJECT_TAG
+from .._definition.events import subject_of
 from .._encryption.responses import decrypt_step
 from ..errors import FlowFabricError
 from ..runtime.cancellation import Cancellation
@@ -74,7 +74,7 @@ class Replay(Invocation):
 
     def open(self, operation: Operation, **options: Any) -> None:
         if isinstance(operation, Listen):
-            default = self.claim.get("tags", {}).get(SUBJECT_TAG, "")
+            default = subject_of(self.claim.get("tags", {}))
             self.subjects[operation.id] = default if operation.subject is None else operation.subject
         elif isinstance(operation, RequestWait):
             self.request_waits.add(operation.id)

@@ -73,7 +73,7 @@ def overrides_of(call: Call[Any], tasks: Tasks) -> dict[str, Any]:
     """A schedule outlives many deploys, so it stores only the options that differ from the task's."""
     options = call.options
     for name, default in vars(DEFAULT_OPTIONS).items():
-        if name not in RUN_OPTIONS and getattr(options, name) != default:
+        if name not in (*RUN_OPTIONS, "chosen") and getattr(options, name) != default:
             option = "expires" if name == "expiry" else name.removesuffix("_ms")
             raise BadValue(option, "a scheduled call cannot have this option", "remove it")
     if task := tasks.get(call.task):

@@ -66,11 +66,17 @@ def check_options(call: Call[Any], transaction: Any) -> None:
 def send_calls(calls: list[Call[Any]]) -> Exchange[list[str]]:
     """Returns the IDs of the runs."""
     run_ids: list[str] = []
-    has_keys = any(call.options.key is not None for call in calls)
-    for batch in batches(request_bodies(calls), KEYED_BATCH_RUNS if has_keys else BATCH_RUNS):
+    ids = list(request_ids.take(len(calls)))
+    max_runs = KEYED_BATCH_RUNS if any(call.options.key is not None for call in calls) else BATCH_RUNS
+    marks_defaults = any(call.options.debounce for call in calls)
+    while (sent := len(run_ids)) < len(calls):
         try:
-            yield from send_batch(batch, run_ids)
+            for batch in batches(request_bodies(calls[sent:], ids[sent:], marks_defaults=marks_defaults), max_runs):
+                yield from send_batch(batch, run_ids)
         except FlowFabricError as problem:
+            if marks_defaults and problem.code == "old_server":
+                marks_defaults = False  # 0.3.0 and older reject the field task_defaults
+                continue
             problem.field = RELEASED_FIELDS.get(problem.field, problem.field)
             if len(calls) > 1:
                 problem.args = (f"calls[{len(run_ids)}]: {problem}",)
@@ -111,13 +117,13 @@ def batches(bodies: Iterable[bytes], max_runs: int) -> Iterator[list[bytes]]:
         yield batch
 
 
-def request_bodies(calls: list[Call[Any]]) -> Iterator[bytes]:
+def request_bodies(calls: list[Call[Any]], ids: list[str], *, marks_defaults: bool) -> Iterator[bytes]:
     """Consecutive calls usually differ only in their input, so they share the encoding of their other fields."""
     encoded: Call[Any] | None = None
     opening = ""
-    for call, request_id in zip(calls, request_ids.take(len(calls)), strict=True):
+    for call, request_id in zip(calls, ids, strict=True):
         if encoded is None or not differs_only_in_input(call, encoded):
-            encoded, opening = call, encode_options(call)
+            encoded, opening = call, encode_options(call, marks_defaults=marks_defaults)
         yield f'{opening},"request_id":"{request_id}","input":{call.input}}}'.encode()
 
 
@@ -132,12 +138,17 @@ def differs_only_in_input(call: Call[Any], other: Call[Any]) -> bool:
     )
 
 
-def encode_options(call: Call[Any]) -> str:
+def encode_options(call: Call[Any], *, marks_defaults: bool) -> str:
     """Returns a JSON object without its closing brace."""
     options = call.options
     fields = {"task": call.task, **call.fields()}
     if options.key is not None:
         fields |= {"key": options.key, **options.uniqueness()}
+    if options.debounce and "priority" in options.chosen:
+        fields.setdefault("priority", 0)
+    if options.debounce and marks_defaults:
+        # Even an empty list is sent, so that an older server rejects all debounced runs and their order is preserved.
+        fields["task_defaults"] = options.task_defaults() if call.definition else []
     if options.delay_ms:
         fields["delay"] = f"{options.delay_ms}ms"
     if not call.signal:

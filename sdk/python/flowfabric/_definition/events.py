@@ -1,7 +1,7 @@
 """The names and subjects of published events. The server has the same limits."""
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
 from ..errors import BadValue
 
@@ -25,6 +25,12 @@ def check_event_name(name: object, field: str = "name") -> str:
 
 def check_subject(subject: object) -> str | None:
     return None if subject is None else check_text(subject, "subject", 0, MAX_SUBJECT_BYTES, "user-7")
+
+
+def subject_of(tags: Mapping[str, str]) -> str:
+    """A value that cannot be a subject is a plain tag."""
+    value = tags.get(SUBJECT_TAG, "")
+    return "" if re.search(FORBIDDEN, value) or len(value.encode()) > MAX_SUBJECT_BYTES else value
 
 
 def check_subscriptions(names: str | Collection[str], field: str) -> tuple[str, ...]:

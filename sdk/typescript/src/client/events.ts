@@ -16,19 +16,27 @@ export interface PublishOptions {
   values?: ValueMode;
 }
 
-export const SUBJECT_TAG = "ff.subject";
+const SUBJECT_TAG = "ff.subject";
+const MAX_SUBJECT_BYTES = 256;
+const CONTROL_CHARACTER = /[^ -~\x80-\uffff]/;
 export const MAX_EVENT_NAME_BYTES = 128;
 
 function checkPrintable(text: string, field: string, least: number, most: number): string {
   checkText(text, field, least, most);
-  if (!/[^ -~\x80-\uffff]/.test(text)) return text;
+  if (!CONTROL_CHARACTER.test(text)) return text;
   throw new BadValue(field, `${JSON.stringify(text)} is not valid`, "remove the control characters");
 }
 
 export const checkEventName = (name: string, field = "name") => checkPrintable(name, field, 1, MAX_EVENT_NAME_BYTES);
 
 export const checkSubject = (subject: string | undefined) =>
-  subject === undefined ? undefined : checkPrintable(subject, "subject", 0, 256);
+  subject === undefined ? undefined : checkPrintable(subject, "subject", 0, MAX_SUBJECT_BYTES);
+
+/** A value that cannot be a subject is a plain tag. */
+export function subjectOf(tags: Readonly<Record<string, string>>): string {
+  const value = tags[SUBJECT_TAG] ?? "";
+  return CONTROL_CHARACTER.test(value) || new TextEncoder().encode(value).length > MAX_SUBJECT_BYTES ? "" : value;
+}
 
 /** Undefined without any events, because older servers reject the field. */
 export function subscriptions(names: string | readonly string[] = [], field: string): string[] | undefined {

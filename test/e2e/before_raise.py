@@ -1,0 +1,80 @@
+"""`ff schema upgrade`, subjects and the Python SDK's debounce while the previous release still serves a store."""
+
+import json
+import os
+import pathlib
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.join(os.environ["SOURCE_DIR"], "sdk", "python"))
+
+from flowfabric import App
+from servers import Postgres, Valkey, dev_server, ff, ff_output, run_cases, running, serving, until
+
+TOOL = pathlib.Path(os.environ["SOURCE_DIR"], "tool/previous-release")
+PREVIOUS = pathlib.Path(subprocess.check_output([TOOL], text=True).strip(), "build/release")
+
+
+def post(server, path, **body):
+    return server.ask("POST", f"/v1/{path}", json.dumps(body))
+
+
+def register(server, **options):
+    tasks = [{"name": "mail", **options}]
+    return post(server, "worker/register", worker="w", protocol=1, lease_ms=3_600_000, tasks=tasks)[1]
+
+
+def must_register(server):
+    return post(server, "worker/heartbeat", worker="w", leases=[])[1].get("register")
+
+
+def check_debounce(old):
+    """The SDK sends the rejected runs again without `task_defaults`, and doesn't duplicate the others."""
+    app = App(f"http://127.0.0.1:{old.port}")
+    index = app.task(name="index")(lambda _task, text: text)
+    debounced = index.options(key="doc", debounce="1h")
+    runs = index.submit_many([index.call("a"), debounced.call("b"), index.call("c"), debounced.call("d")])
+    assert [old.ask("GET", f"/v1/runs/{run.id}")[1]["input"]["text"] for run in runs] == list("adcd")
+    assert len(list(app.runs())) == 3
+
+
+def check_rollout(url, work):
+    with running(dev_server(url, work / "previous.log", PREVIOUS)) as old:
+        upgrade = ff("--url", url, "schema", "upgrade", "-o", "json")
+        assert upgrade.returncode == 0, upgrade
+        assert "run `ff schema upgrade` again" in upgrade.stderr
+        assert json.loads(upgrade.stdout)["config"]["schema_raised"] == "no"
+        check_debounce(old)
+        with serving(url, work) as new:
+            assert ff("--url", url, "schema", "upgrade").returncode == 5
+            check_subjects(url, new)
+
+
+def check_subjects(url, server):
+    assert post(server, "runs", task="mail", subject="a\nb")[0] == 400
+    assert post(server, "runs", task="mail", subject="ann")[0] == 409
+    status, run = post(server, "runs", task="mail", tags={"ff.subject": "ann"})
+    assert status == 200, run
+    assert not register(server).get("features")
+    assert not must_register(server)
+
+    ff_output("--url", url, "schema", "upgrade", "--force")
+    until(lambda: must_register(server))
+    assert "events" in register(server, cancel_on=["left"])["features"]
+    assert not must_register(server)
+    server.call("change_priority", execution_id=run["id"], new_priority=1)
+    server.call("publish_event", name="left", subject="ann")
+    until(lambda: server.ask("GET", f"/v1/runs/{run['id']}")[1]["status"] == "cancelled")
+
+
+def on_postgres(work):
+    with running(postgres := Postgres(work)):
+        check_rollout(postgres.url, work)
+
+
+def on_valkey(work):
+    with running(valkey := Valkey(work)):
+        check_rollout(valkey.url, work)
+
+
+run_cases([on_postgres, on_valkey])
