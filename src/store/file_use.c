@@ -26,10 +26,33 @@ static bool same(int fd, const struct stat *file) {
   return fstat(fd, &st) == 0 && st.st_dev == file->st_dev && st.st_ino == file->st_ino;
 }
 
+bool file_use_is_owned(const char *canonical) {
+  struct buffer name;
+  buffer_init(&name);
+  buffer_printf(&name, "%s.lock", canonical);
+  int fd = open(name.ptr, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+  buffer_fini(&name);
+  bool held = fd >= 0 && !os_lock(fd, OS_LOCK_SHARED, false);
+  if (fd >= 0) close(fd);
+  return held;
+}
+
+/* A database with a rollback journal has no record locks between transactions. */
+static bool has_owner(const char *path) {
+  char *canonical = realpath(path, NULL);
+  bool is_owned = canonical && file_use_is_owned(canonical);
+  free(canonical);
+  return is_owned;
+}
+
 struct look {
   bool exists, here, locked;
   uint8_t head[16]; /* zeros of a locked file, and of one that cannot be read */
 };
+
+static bool is_database(const struct look *look) {
+  return look->locked || memcmp(look->head, "SQLite format 3", 16) == 0;
+}
 
 static struct look look_at(const char *path) {
   struct look look = {.exists = false};
@@ -44,11 +67,8 @@ static struct look look_at(const char *path) {
   if (fd >= 0 && !look.locked && pread(fd, look.head, sizeof look.head, 0) < 0)
     memset(look.head, 0, sizeof look.head);
   if (fd >= 0 && !look.here) close(fd);
+  if (!look.locked && is_database(&look)) look.locked = has_owner(path);
   return look;
-}
-
-static bool is_database(const struct look *look) {
-  return look->locked || memcmp(look->head, "SQLite format 3", 16) == 0;
 }
 
 /* SQLite's write-ahead log in either order of bytes, its rollback journal, and the redo log: each is there
@@ -162,6 +182,15 @@ enum ff_rc file_use_check_write(const char *path, struct ff_error *e) {
   return check_left(path, e);
 }
 
+enum ff_rc file_use_reject_hard_link(const char *database, struct ff_error *e) {
+  struct stat st;
+  if (stat(database, &st) != 0 || st.st_nlink < 2) return FF_OK;
+  return error_set(e, FF_CODE_store_busy,
+                   "%s is in use under another name (the file has %lu hard links); open it by that "
+                   "name",
+                   database, (unsigned long)st.st_nlink);
+}
+
 /* Who uses it under this name has the index of its log locked, too. */
 static enum ff_rc check_links(const char *database, struct ff_error *e) {
   struct stat st;
@@ -169,13 +198,9 @@ static enum ff_rc check_links(const char *database, struct ff_error *e) {
   struct buffer name;
   buffer_init(&name);
   buffer_printf(&name, "%s-shm", database);
-  bool by_this_name = look_at(name.ptr).locked;
+  bool by_this_name = look_at(name.ptr).locked || file_use_is_owned(database);
   buffer_fini(&name);
-  if (by_this_name) return FF_OK;
-  return error_set(e, FF_CODE_store_busy,
-                   "%s is in use under another name (the file has %lu hard links); open it by that "
-                   "name",
-                   database, (unsigned long)st.st_nlink);
+  return by_this_name ? FF_OK : file_use_reject_hard_link(database, e);
 }
 
 enum ff_rc file_use_check_database(const char *database, struct ff_error *e) {

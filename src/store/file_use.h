@@ -24,5 +24,9 @@ enum ff_rc file_use_check_database(const char *path, struct ff_error *) MUST_USE
 enum ff_rc file_use_check_gone(const char *path, struct ff_error *) MUST_USE;
 /* Before one is made: config when another one would take it for a part of itself. */
 enum ff_rc file_use_check_name(const char *path, struct ff_error *) MUST_USE;
+/* Whether some process owns the file, this one included. */
+bool file_use_is_owned(const char *canonical);
+/* For a database that is in use, but not under this name: store_busy if it has other names. */
+enum ff_rc file_use_reject_hard_link(const char *database, struct ff_error *) MUST_USE;
 
 #endif

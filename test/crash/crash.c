@@ -5,7 +5,8 @@
  * killed too, every third round while the process still works, or stopped for a while.
  *
  * usage: crash [--store sqlite|postgres|valkey|redis] [--rounds N] [--seed N] [--keep]
- * 50 rounds, 10 where a server has to be started again and again; FF_SOAK=1 runs 400.
+ * 50 rounds, 10 where a server has to be started again and again; FF_SOAK=1 runs 400. SQLite
+ * then gets more rounds with wal=0: a fifth as many, or as many under FF_SOAK.
  *
  * SIGKILL loses nothing the kernel has: what a power cut loses is test/store/test_power_loss.c's
  * business. Here every instant between two instructions of a busy engine counts, with the default
@@ -32,6 +33,7 @@ struct run {
   struct ledger ledger;
   uint64_t seed, dice;
   uint32_t rounds, early, server_kills; /* early: killed before the store was open */
+  uint32_t rounds_without_wal; /* they follow `rounds` */
   uint32_t stops; /* of processes and servers that went on afterwards */
   bool keep, opened; /* opened: by some child, so the store is there */
 };
@@ -126,10 +128,18 @@ static bool live_and_die(struct run *r, uint32_t round) {
   return false;
 }
 
+static void set_file_url(struct run *r, bool wal) {
+  snprintf(r->url, sizeof r->url, "sqlite:%s%s", r->path, wal ? "" : "?wal=0");
+}
+
 static bool run_rounds(struct run *r) {
   bool ok = true;
-  for (uint32_t round = 1; round <= r->rounds && ok; round++) {
+  uint32_t rounds = r->rounds + r->rounds_without_wal;
+  for (uint32_t round = 1; round <= rounds && ok; round++) {
+    if (round > r->rounds) set_file_url(r, false);
     ok = live_and_die(r, round);
+    /* Some crashed files are recovered in the other mode. */
+    if (!r->in_server && round >= r->rounds) set_file_url(r, (round - r->rounds) % 4 == 2);
     struct stat st;
     if (!ok || (r->in_server ? !r->opened : stat(r->path, &st) != 0)) continue;
     /* sometimes what was under way is sent again first, sometimes the audit sees the file as it was
@@ -142,7 +152,7 @@ static bool run_rounds(struct run *r) {
              (unsigned long long)r->seed, r->rounds);
   }
   if (ok) ok = audit_drain(&r->ledger, r->url);
-  if (ok) ok = audit(&r->ledger, r->url, r->rounds + 1, true);
+  if (ok) ok = audit(&r->ledger, r->url, rounds + 1, true);
   return ok && (r->in_server || audit_file(r->path));
 }
 
@@ -172,7 +182,8 @@ static int report(const struct run *r, bool ok, int64_t us) {
       (unsigned long long)l->acknowledged[NOTE_DELAY], (unsigned long long)l->repeated);
   printf("crash: %u kills (%u while opening, %u of the server too), %u stops, %u executions, "
          "%.1f s: %s\n",
-         r->rounds, r->early, r->server_kills, r->stops, l->count, (double)us / 1e6,
+         r->rounds + r->rounds_without_wal, r->early, r->server_kills, r->stops, l->count,
+         (double)us / 1e6,
          ok ? "nothing acknowledged was lost, nothing ended twice" : "VIOLATIONS");
   return !ok;
 }
@@ -226,7 +237,8 @@ int main(int argc, char **argv) {
   snprintf(r.directory, sizeof r.directory, "crash-XXXXXX");
   if (!mkdtemp(r.directory)) return perror("crash-XXXXXX"), 2;
   snprintf(r.path, sizeof r.path, "%s/crash.db", r.directory);
-  snprintf(r.url, sizeof r.url, "sqlite:%s", r.path);
+  set_file_url(&r, true);
+  if (!r.in_server) r.rounds_without_wal = getenv("FF_SOAK") ? r.rounds : r.rounds / 5;
   if (r.in_server && !use_server(&r)) return 2;
   ledger_init(&r.ledger);
   bool ok = run_rounds(&r);

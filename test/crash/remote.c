@@ -1,10 +1,11 @@
 /*
  * kill -9 of ff-server on a real file at random instants while eight workers, each a process of its
  * own, call it over HTTP; some of them are killed too. What the workers were told must stand in the
- * file, whatever died (P1 … P7), and when the killing is over everything ends.
+ * file, whatever died (P1 … P7), and when the killing is over everything ends. Every second
+ * phase uses wal=0.
  *
  * usage: remote [--kills N] [--seed N] [--keep]
- * FF_SOAK=1 kills 320 servers. FFSERVER names the program, else it is looked for beside this one.
+ * FF_SOAK=1 kills 640 servers. FFSERVER names the program, else it is looked for beside this one.
  */
 #define _GNU_SOURCE /* pipe2 */
 #include "test/crash/crash.h"
@@ -188,6 +189,7 @@ static bool repeat_all(struct run *r) {
 /* Workers work while servers die; then all die, and what they left is looked at without any server. */
 static bool phase(struct run *r) {
   uint32_t opening = WORKERS;
+  snprintf(r->file_url, sizeof r->file_url, "sqlite:%s?wal=%u", r->path, r->phase % 2);
   memset(r->ledger.killed, 0, sizeof r->ledger.killed);
   bool ok = start_server(r) && await_server(r);
   for (uint32_t i = 0; i < WORKERS && ok; i++) ok = start_worker(r, i);
@@ -397,7 +399,7 @@ static int child(char **argv) {
 }
 
 int main(int argc, char **argv) {
-  struct run r = {.seed = test_first_seed(), .kills = getenv("FF_SOAK") ? 320 : 10};
+  struct run r = {.seed = test_first_seed(), .kills = getenv("FF_SOAK") ? 640 : 10};
   if (argc == 7) return child(argv);
   for (int i = 1; i < argc; i++) {
     if (strcmp(argv[i], "--kills") == 0) r.kills = (uint32_t)number(argv[++i]);

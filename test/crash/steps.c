@@ -193,7 +193,8 @@ static void clean(const char *directory) {
 
 static bool kill_and_audit(const char *directory, uint32_t kills, uint64_t seed) {
   char url[128], log[96];
-  uint32_t count = EXECUTIONS + kills;
+  uint32_t kills_without_wal = getenv("FF_SOAK") ? kills : kills / 4;
+  uint32_t count = EXECUTIONS + kills + kills_without_wal;
   struct ff_id *ids = heap_zalloc(sizeof *ids * count);
   uint64_t dice = hash_mix64(seed);
   snprintf(url, sizeof url, "sqlite:%s/steps.db", directory);
@@ -204,11 +205,13 @@ static bool kill_and_audit(const char *directory, uint32_t kills, uint64_t seed)
   for (uint32_t i = 0; ok && i < count; i++) ok = submit(engine, i, &ids[i]);
   ff_close(engine);
   for (uint32_t i = 0; ok && i < kills; i++) ok = live_and_die(url, log, &dice);
+  snprintf(url, sizeof url, "sqlite:%s/steps.db?wal=0", directory);
+  for (uint32_t i = 0; ok && i < kills_without_wal; i++) ok = live_and_die(url, log, &dice);
   engine = ok ? crash_open(url, true) : NULL;
   ok = engine && finish(engine, ids, count);
   ff_close(engine);
   free(ids);
-  return ok && audit_log(log, count, kills);
+  return ok && audit_log(log, count, kills + kills_without_wal);
 }
 
 int main(int argc, char **argv) {

@@ -3,7 +3,7 @@
  * and failing writes and syncs.
  *
  * Promise P1: what apply acknowledged is there completely after any cut; what it did not is there
- * completely or not at all. FF_SMOKE=1 samples the cut points.
+ * completely or not at all. FF_SMOKE=1 samples the cut points. Every test runs in WAL mode and with wal=0.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -19,6 +19,10 @@
 #include <unistd.h>
 
 enum { STEPS = 40, REOPEN_AT = 23 };
+
+static bool without_wal;
+
+static const char *journal_query(void) { return without_wal ? "?wal=0" : ""; }
 
 /* What the store must hold after each number of applies, as text hashes. */
 static uint64_t expected[STEPS + 1];
@@ -77,8 +81,10 @@ static enum store_outcome run_step(struct fixture *f, uint32_t i, enum ff_rc *rc
   return fixture_apply(f, writes, n, events, events_count, rc);
 }
 
-static void idle(struct fixture *f) {
+/* The steps are faster than the flush thread, so they would rarely meet a rollback journal. */
+static void idle(struct fixture *f, uint32_t step) {
   bool more;
+  if (without_wal && step % 8 == 3) (void)sqlite_flush(sqlite_store_of(f->store), NULL);
   f->store->vtable->idle(f->writer, &more);
 }
 
@@ -112,7 +118,7 @@ static void close_store(struct fixture *f, bool written) {
 
 static void record_run(struct fixture *f, struct run *run) {
   vfs_power_record();
-  assert_int_equal(fixture_open(f, ""), FF_OK);
+  assert_int_equal(fixture_open(f, journal_query()), FF_OK);
   run->created = vfs_power_now();
   shorten_log(f);
   for (uint32_t i = 0; i < STEPS; i++) {
@@ -120,10 +126,13 @@ static void record_run(struct fixture *f, struct run *run) {
     run->started[i] = vfs_power_now();
     assert_int_equal(run_step(f, i, &rc), STORE_APPLIED);
     run->done[i] = vfs_power_now();
-    if (i % 4 == 3) idle(f);
+    if (i % 4 == 3) idle(f, i);
     if (i == REOPEN_AT) {
       close_store(f, false);
-      assert_int_equal(fixture_open(f, ""), FF_OK);
+      /* The cuts also fall into a switch to WAL mode and back. */
+      if (without_wal) assert_int_equal(fixture_open(f, ""), FF_OK);
+      if (without_wal) close_store(f, false);
+      assert_int_equal(fixture_open(f, journal_query()), FF_OK);
       shorten_log(f);
     }
   }
@@ -132,8 +141,9 @@ static void record_run(struct fixture *f, struct run *run) {
 
 /* Opens an image and compares it with what may be there: `least` applies, or any number up to
  * `most`. */
-static void check_image(struct fixture *image, uint32_t least, uint32_t most, const char *what) {
-  enum ff_rc rc = fixture_open(image, "?synchronous=off");
+static void check_image(struct fixture *image, uint32_t least, uint32_t most, bool wal,
+                        const char *what) {
+  enum ff_rc rc = fixture_open(image, wal ? "?synchronous=off" : "?synchronous=off&wal=0");
   if (rc) fail_msg("%s: cannot open: %s", what, image->error.detail);
   uint64_t hash = dump_hash(image);
   bool known = false;
@@ -160,15 +170,17 @@ static void check_cut(struct fixture *image, const struct run *run, uint64_t cut
            (unsigned long long)seed);
   vfs_power_image(cut, loss, seed, image->directory);
   vfs_fault_bypass(true); /* images are read with the system's VFS */
-  check_image(image, done, started > done ? started : done, what);
+  bool switches_mode = hash_mix64(seed + loss) % 4 == 0;
+  check_image(image, done, started > done ? started : done, without_wal == switches_mode, what);
   vfs_fault_bypass(false);
 }
 
 /* The short run looks at 5 cuts of the making of the store, each of which makes the schema anew, and at 30
- * of its life. */
+ * of its life. With wal=0, it looks at a third as many. */
 static uint64_t next_cut(const struct run *run, uint64_t cut, uint64_t end) {
   if (!smoke()) return cut + 1;
-  return cut + 1 + (cut < run->created ? run->created / 5 : (end - run->created) / 30);
+  uint64_t gap = cut < run->created ? run->created / 5 : (end - run->created) / 30;
+  return cut + 1 + (without_wal ? 3 * gap : gap);
 }
 
 static void test_every_cut_keeps_what_was_acknowledged(void **state) {
@@ -211,7 +223,7 @@ static bool run_until_fault(struct fixture *f, uint32_t *acknowledged) {
     if (rc == FF_OK && outcome == STORE_APPLIED) {
       assert_true(!hit || vfs_fault_count(VFS_SYNC) > 0);
       ++*acknowledged;
-      idle(f);
+      idle(f, *acknowledged);
       continue;
     }
     assert_true(hit || rc != FF_OK);
@@ -228,7 +240,7 @@ static bool run_until_fault(struct fixture *f, uint32_t *acknowledged) {
 /* Goes on after the fault on a healthy medium. What the reopened store shows is there for good. */
 static uint32_t go_on(struct fixture *f, struct run *run, uint32_t acknowledged, bool maybe,
                       const char *what) {
-  enum ff_rc rc = fixture_open(f, "");
+  enum ff_rc rc = fixture_open(f, journal_query());
   if (rc) fail_msg("%s: cannot reopen: %s", what, f->error.detail);
   shorten_log(f);
   uint64_t hash = dump_hash(f);
@@ -254,7 +266,7 @@ static bool run_with_fault(struct fixture *f, struct fixture *image, const struc
   snprintf(what, sizeof what, "fault op %d nth %llu", (int)r->op, (unsigned long long)r->nth);
   vfs_fault_reset();
   vfs_power_record();
-  assert_int_equal(fixture_open(f, ""), FF_OK);
+  assert_int_equal(fixture_open(f, journal_query()), FF_OK);
   shorten_log(f);
   vfs_fault_fail(r->op, r->nth, r->forever, r->code);
   bool maybe = run_until_fault(f, &acknowledged);
@@ -263,7 +275,7 @@ static bool run_with_fault(struct fixture *f, struct fixture *image, const struc
   vfs_fault_disarm();
   uint64_t reopen = vfs_power_now();
   go_on(f, &run, acknowledged, maybe, what);
-  uint64_t step = 1 + (vfs_power_now() - reopen) / (smoke() ? 3 : 12);
+  uint64_t step = 1 + (vfs_power_now() - reopen) / (!smoke() ? 12 : without_wal ? 1 : 3);
   for (uint64_t cut = reopen + r->nth % step; cut <= vfs_power_now(); cut += step) {
     check_cut(image, &run, cut, VFS_LOSS_ALL, r->nth);
     check_cut(image, &run, cut, VFS_LOSS_TORN, r->nth);
@@ -272,7 +284,7 @@ static bool run_with_fault(struct fixture *f, struct fixture *image, const struc
 }
 
 static void sweep_faults(enum vfs_op op, int code, bool forever) {
-  uint64_t nth = 1, step = smoke() ? 9 : 1;
+  uint64_t nth = 1, step = !smoke() ? 1 : !without_wal ? 9 : op == VFS_SYNC ? 13 : 89;
   unsigned runs = 0;
   for (bool hit = true; hit; nth += step, runs++) {
     struct fixture f, image;
@@ -310,7 +322,7 @@ static void test_a_sync_fails_within_a_transaction(void **state) {
   enum ff_rc rc;
   fixture_init(&f);
   vfs_fault_install();
-  assert_int_equal(fixture_open(&f, ""), FF_OK);
+  assert_int_equal(fixture_open(&f, journal_query()), FF_OK);
   struct sqlite_store *s = sqlite_store_of(f.store);
   s->flush_ms = 60000; /* not before we say so */
   assert_int_equal(sqlite3_exec(s->db, "PRAGMA cache_size=10", NULL, NULL, NULL), SQLITE_OK);
@@ -324,7 +336,7 @@ static void test_a_sync_fails_within_a_transaction(void **state) {
   assert_int_equal(rc, FF_TRANSPORT);
   fixture_close(&f);
   vfs_fault_disarm();
-  assert_int_equal(fixture_open(&f, ""), FF_OK);
+  assert_int_equal(fixture_open(&f, journal_query()), FF_OK);
   assert_non_null(fixture_get(&f, RECORD_KIND_payload, &p));
   vfs_fault_remove();
   fixture_fini(&f);
@@ -340,5 +352,7 @@ int main(int argc, char **argv) {
       cmocka_unit_test(test_failed_writes_lose_nothing),
       cmocka_unit_test(test_a_sync_fails_within_a_transaction),
   };
-  return cmocka_run_group_tests_name("power loss", tests, record_expected, NULL);
+  int failed = cmocka_run_group_tests_name("power loss", tests, record_expected, NULL);
+  without_wal = true;
+  return failed + cmocka_run_group_tests_name("power loss with wal=0", tests, NULL, NULL);
 }

@@ -97,6 +97,7 @@ static void unknown_parameters(void **state) {
              {"?mode=rox", "mode=rox: must be"},
              {"?mode", "mode=: must be"},
              {"?synchronous=none", "synchronous=none: must be"},
+             {"?wal=off", "wal=off: must be 0 or 1"},
              {"?pool=65", "pool=65: must be"},
              {"?pool=-1", "pool=-1: must be"},
              {"?pool=", "pool=: must be"}};

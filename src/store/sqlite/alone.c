@@ -7,12 +7,17 @@
  * there it is out of date.
  *
  * The other way round, a log beside a file that was put there later: what the log was made for has the row.
+ *
+ * A file with a rollback journal has no checkpoints. Its row has the value OPEN_WITHOUT_WAL until a clean close.
  */
 #include "store/sqlite/connection.h"
+
+#include "store/file_use.h"
 
 #include <sys/stat.h>
 
 #define ROW "log_beside"
+#define OPEN_WITHOUT_WAL "-2"
 
 int sqlite_alone_say(sqlite3 *db) {
   return sqlite3_exec(db,
@@ -29,21 +34,27 @@ int sqlite_alone_forget(sqlite3 *db) {
   return sqlite3_exec(db, "DELETE FROM meta WHERE name='" ROW "'", NULL, NULL, NULL);
 }
 
-/* The row as the logs have it, when `with_logs`, else as the file alone does. */
-static int find_row(sqlite3 *db, bool with_logs, bool *out) {
+enum ff_rc sqlite_alone_mark_open(struct sqlite_session *c, struct ff_error *e) {
+  int code = sqlite3_exec(c->db, "INSERT INTO meta VALUES('" ROW "'," OPEN_WITHOUT_WAL ")", NULL,
+                          NULL, NULL);
+  c->said = !code;
+  return code ? sqlite_error(c->store, c->db, code, "begin", e) : FF_OK;
+}
+
+#define ROW_IS(value) "SELECT 1 FROM meta WHERE name='" ROW "' AND value=" value
+
+static int find_row(sqlite3 *db, const char *sql, bool *out) {
   sqlite3_stmt *st;
-  int code = sqlite3_prepare_v2(db,
-                                "SELECT 1 FROM meta a JOIN meta b ON b.name='" SQLITE_META_REDO_MARK
-                                "' AND a.value=CASE WHEN ?1 THEN -1 ELSE b.value END "
-                                "WHERE a.name='" ROW "'",
-                                -1, &st, NULL);
+  int code = sqlite3_prepare_v2(db, sql, -1, &st, NULL);
   if (code) return code;
-  sqlite3_bind_int(st, 1, with_logs);
   *out = sqlite3_step(st) == SQLITE_ROW;
   return sqlite3_finalize(st);
 }
 
-int sqlite_alone_says(sqlite3 *db, bool *out) { return find_row(db, false, out); }
+int sqlite_alone_says(sqlite3 *db, bool *out) {
+  return find_row(db, ROW_IS("(SELECT value FROM meta WHERE name='" SQLITE_META_REDO_MARK "')"),
+                  out);
+}
 
 static bool is_there(const struct sqlite_store *s, const char *suffix, off_t size) {
   struct buffer name;
@@ -69,13 +80,15 @@ static void warn(const struct sqlite_store *s) {
 }
 
 enum ff_rc sqlite_alone_check(struct sqlite_store *s, sqlite3 *db, struct ff_error *e) {
-  bool alone = false, with_logs = false;
-  if (s->target.memory || (!s->db && sqlite_owned(s->name))) return FF_OK;
-  int code = find_row(db, false, &alone);
-  if (!code) code = find_row(db, true, &with_logs);
+  bool alone = false, with_logs = false, without_wal = false;
+  if (s->target.memory || (!s->db && file_use_is_owned(s->name))) return FF_OK;
+  int code = sqlite_alone_says(db, &alone);
+  if (!code) code = find_row(db, ROW_IS("-1"), &with_logs);
+  if (!code) code = find_row(db, ROW_IS(OPEN_WITHOUT_WAL), &without_wal);
   if (code) return sqlite_error(s, db, code, "check the log files", e);
   if (is_there(s, "-redo0", 0) || is_there(s, "-redo1", 0)) return FF_OK;
-  if (with_logs && is_there(s, "-wal", 1)) warn(s);
+  if (without_wal) TRY(file_use_reject_hard_link(s->name, e));
+  if (without_wal || (with_logs && is_there(s, "-wal", 1))) warn(s);
   if (!alone) return FF_OK;
   return error_set(e, FF_CODE_corruption,
                    "%s was copied or moved while in use, without the log files that hold its "

@@ -3,7 +3,8 @@
  * of a file at rest into a store.
  *
  * One read transaction sees to it that all of it is of one instant. The reader holds no lock that a writer would
- * meet; until it has ended, checkpoints of the owner stop where it began to read and the log grows.
+ * meet; until it has ended, checkpoints of the owner stop where it began to read and the log grows. With a rollback
+ * journal, the owner's flushes wait instead.
  */
 #include "store/sqlite/sqlite.h"
 
@@ -131,8 +132,10 @@ enum ff_rc store_sqlite_backup(struct store *store, const struct save_file *file
   enum ff_rc rc = sqlite_connect(s, false, &from, e);
   if (rc) return rc;
   if (!s->flusher) rc = sqlite_await_owner(s, from, LOOKS * LOOK_MS, e);
+  (void)sqlite3_exec(from, "BEGIN", NULL, NULL, NULL);
   bool loose = !rc && sqlite_is_loose(from); /* having read it locks it, for the next check */
   if (!rc) rc = file_use_check_write(file->path, e); /* the store itself, with nobody at work on it */
+  (void)sqlite3_exec(from, "ROLLBACK", NULL, NULL, NULL);
   if (!rc) rc = (loose ? save_packed : save_as_it_is)(s, from, file->temporary, progress, user, e);
   sqlite3_close(from);
   return rc;
@@ -190,30 +193,13 @@ enum ff_rc store_sqlite_compact(struct store *store, store_backup_progress_fn *p
 
 /* With a journal in place of the log every page is written once, and a copy that is cut off leaves what was there
  * before. Nobody else may have the file open for that. */
-static enum ff_rc take_over(struct sqlite_store *s, sqlite3 **out, struct ff_error *e) {
-  sqlite3_stmt *st;
-  TRY(sqlite_connect(s, true, out, e));
-  int code = sqlite3_prepare_v2(*out, "PRAGMA journal_mode=DELETE", -1, &st, NULL);
-  bool done = !code && sqlite3_step(st) == SQLITE_ROW &&
-              strcmp((const char *)sqlite3_column_text(st, 0), "delete") == 0;
-  if (!code) code = sqlite3_finalize(st);
-  if (done) return FF_OK;
-  enum ff_rc rc = code && (code & 0xff) != SQLITE_BUSY
-                      ? sqlite_error(s, *out, code, "lock the database", e)
-                      : error_set(e, FF_CODE_store_busy,
-                                  "another process is reading %s; try again when it has finished",
-                                  s->target.path);
-  sqlite3_close(*out);
-  *out = NULL;
-  return rc;
-}
-
 static enum ff_rc replace(struct sqlite_store *s, struct sqlite_store *source,
                           store_backup_progress_fn *progress, void *user, struct ff_error *e) {
   sqlite3 *from, *to = NULL;
   bool stopped = false;
   TRY(sqlite_connect(source, false, &from, e));
-  enum ff_rc rc = take_over(s, &to, e);
+  enum ff_rc rc = sqlite_connect(s, true, &to, e);
+  if (!rc) rc = sqlite_set_journal_mode(s, to, false, e);
   int code = rc ? SQLITE_OK : copy_pages(to, from, progress, user, &stopped);
   if (!rc) rc = copied(s, to, code, stopped, e);
   sqlite3_close(to);

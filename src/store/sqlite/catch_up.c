@@ -4,6 +4,7 @@
  */
 #include "store/sqlite/sqlite.h"
 
+#include "store/file_use.h"
 #include "store/sqlite/redo.h"
 
 #include <unistd.h>
@@ -12,7 +13,7 @@ enum { POLL_MS = 5 };
 
 enum ff_rc sqlite_await_owner(struct sqlite_store *s, sqlite3 *db, int timeout_ms,
                               struct ff_error *e) {
-  if (s->immutable || !sqlite_owned(s->name)) return FF_OK;
+  if (s->immutable || !file_use_is_owned(s->name)) return FF_OK;
   int64_t deadline_us = clock_monotonic_us() + (int64_t)timeout_ms * 1000;
   uint64_t newest, written = 0;
   TRY(redo_newest(NULL, s->name, &newest, e));
@@ -25,7 +26,7 @@ enum ff_rc sqlite_await_owner(struct sqlite_store *s, sqlite3 *db, int timeout_m
                      "check whether it is suspended",
                      s->name, timeout_ms / 1000);
     else usleep(POLL_MS * 1000);
-    if (!rc && !sqlite_owned(s->name)) rc = sqlite_left_behind(s->name, e);
+    if (!rc && !file_use_is_owned(s->name)) rc = sqlite_left_behind(s->name, e);
     if (!rc) rc = sqlite_mark_get(c, SQLITE_FIXED_REDO_MARK, &written, e);
   }
   sqlite_session_free(c);

@@ -24,6 +24,7 @@ void sqlite_checkpoint_watch(struct sqlite_session *c) {
 
 /* Whatever goes wrong costs only log space, except for a medium that fails to sync. */
 void sqlite_checkpoint(struct sqlite_session *c) {
+  if (c->store->target.rollback_journal) return;
   int frames = 0, done = 0;
   bool said = sqlite_write_beside(c, sqlite_alone_say) == SQLITE_OK;
   c->said |= said;

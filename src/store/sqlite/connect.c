@@ -4,10 +4,31 @@
 #include "store/sqlite/connection.h"
 
 #include <stdlib.h>
+#include <unistd.h>
+
+enum { WRITE_VERSION_OFFSET = 18, READER_WAIT_MS = 10000 };
+
+/* Reads the header, because a PRAGMA would need a lock, and a reader's URL doesn't name the mode. */
+static bool uses_rollback_journal(sqlite3 *db) {
+  sqlite3_file *file = NULL;
+  uint8_t version = 0;
+  if (sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file) || !file->pMethods)
+    return false;
+  return !file->pMethods->xRead(file, &version, 1, WRITE_VERSION_OFFSET) && version == 1;
+}
+
+/* With a rollback journal, every flush locks readers out. SQLite's own handler backs off to 100 ms,
+ * and would miss the short gaps between the flushes of a busy store. */
+static int wait_for_flush(void *user, int attempts) {
+  (void)user;
+  usleep(1000);
+  return attempts < READER_WAIT_MS;
+}
 
 static enum ff_rc configure(struct sqlite_store *s, sqlite3 *db, bool writer, struct ff_error *e) {
   char sql[320];
-  static const char *const words[] = {"OFF", "NORMAL", "FULL"};
+  /* Deleting a rollback journal commits its transaction, and only EXTRA syncs that deletion. */
+  const char *const words[] = {"OFF", "NORMAL", s->target.rollback_journal ? "EXTRA" : "FULL"};
   /* A log that a stuck reader let grow is cut back to 32 MiB; the usual one is far shorter and
    * written over, never cut. */
   snprintf(sql, sizeof sql,
@@ -51,7 +72,9 @@ enum ff_rc sqlite_connect(struct sqlite_store *s, bool writer, sqlite3 **out, st
   buffer_fini(&uri);
   enum ff_rc rc = code ? sqlite_error(s, db, code, "open", e) : FF_OK;
   if (!rc) {
-    sqlite3_busy_timeout(db, SQLITE_BUSY_TIMEOUT_MS);
+    if (!writer && !s->target.memory && uses_rollback_journal(db))
+      sqlite3_busy_handler(db, wait_for_flush, NULL);
+    else sqlite3_busy_timeout(db, SQLITE_BUSY_TIMEOUT_MS);
     rc = configure(s, db, writer, e);
   }
   if (rc) {
@@ -60,6 +83,26 @@ enum ff_rc sqlite_connect(struct sqlite_store *s, bool writer, sqlite3 **out, st
   }
   *out = db;
   return rc;
+}
+
+enum ff_rc sqlite_set_journal_mode(struct sqlite_store *s, sqlite3 *db, bool wal,
+                                   struct ff_error *e) {
+  sqlite3_stmt *st;
+  const char *sql = wal ? "PRAGMA journal_mode=WAL" : "PRAGMA journal_mode=DELETE";
+  int code = sqlite3_prepare_v2(db, sql, -1, &st, NULL);
+  bool is_set = !code && sqlite3_step(st) == SQLITE_ROW &&
+                strcmp((const char *)sqlite3_column_text(st, 0), wal ? "wal" : "delete") == 0;
+  if (!code) code = sqlite3_finalize(st);
+  if (!code && is_set) return FF_OK;
+  if (code && (wal || (code & 0xff) != SQLITE_BUSY))
+    return sqlite_error(s, db, code, "set the journal mode", e);
+  if (wal)
+    return error_set(e, FF_CODE_transport,
+                     "%s: this file system does not support SQLite's write-ahead log; use a local "
+                     "disk",
+                     s->target.path);
+  return error_set(e, FF_CODE_store_busy,
+                   "another process is reading %s; try again when it has finished", s->target.path);
 }
 
 struct sqlite_session *sqlite_session_new(struct sqlite_store *s, sqlite3 *db) {

@@ -96,6 +96,9 @@ void sqlite_scan_run(enum index_id index, unsigned level, unsigned *first, unsig
 /* ---- connect.c ---- */
 enum ff_rc sqlite_connect(struct sqlite_store *s, bool writer, sqlite3 **out,
                           struct ff_error *e) MUST_USE;
+/* Leaving WAL mode fails with store_busy while any other connection has the file open. */
+enum ff_rc sqlite_set_journal_mode(struct sqlite_store *s, sqlite3 *db, bool wal,
+                                   struct ff_error *e) MUST_USE;
 struct sqlite_session *sqlite_session_new(struct sqlite_store *s, sqlite3 *db);
 /* Leaves the connection open. */
 void sqlite_session_free(struct sqlite_session *c);
@@ -146,8 +149,6 @@ enum ff_rc sqlite_file_locate(const char *path, bool create, char **canonical,
 /* For the store's name, in lock_fd. In a child of this process the store is of no use, and the lock its parent's. */
 enum ff_rc sqlite_lock_take(struct sqlite_store *s, struct ff_error *e) MUST_USE;
 void sqlite_lock_drop(struct sqlite_store *s);
-/* Whether some process owns the file, this one included. */
-bool sqlite_owned(const char *canonical);
 /* Refuses a file whose owner died with work acknowledged that only an owner can put into the tables. */
 enum ff_rc sqlite_left_behind(const char *canonical, struct ff_error *e) MUST_USE;
 
@@ -163,6 +164,8 @@ int sqlite_alone_say(sqlite3 *db);
 int sqlite_alone_unsay(sqlite3 *db);
 int sqlite_alone_forget(sqlite3 *db); /* nothing is beside it */
 int sqlite_alone_says(sqlite3 *db, bool *out);
+/* With a rollback journal: records that the file has a redo log, until sqlite_alone_forget. */
+enum ff_rc sqlite_alone_mark_open(struct sqlite_session *c, struct ff_error *e) MUST_USE;
 /* corruption when the file has lost its logs, a warning when it has lost one. Before anything makes new ones. */
 enum ff_rc sqlite_alone_check(struct sqlite_store *s, sqlite3 *db, struct ff_error *e) MUST_USE;
 /* corruption when a dead owner's log is another file's. Before a connection that would write it to this one. */

@@ -50,6 +50,8 @@ enum ff_rc sqlite_error(struct sqlite_store *s, sqlite3 *db, int code, const cha
   if (!is_latest) extended = code;
   const char *text = is_latest ? sqlite3_errmsg(db) : sqlite3_errstr(code);
   if (extended == SQLITE_IOERR_SHORT_READ) text = "the file is truncated";
+  if (extended == SQLITE_READONLY_ROLLBACK)
+    text = "the file needs recovery after a crash; open it for writing once";
   int quota = extended == SQLITE_IOERR_WRITE && db ? quota_reached(db) : 0;
   enum ff_rc rc = error_set(e, quota ? FF_CODE_store_full : sqlite_code(extended),
                             "%s: cannot %s: %s", s->target.path, doing,

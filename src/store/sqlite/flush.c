@@ -17,6 +17,7 @@
 #include <stdlib.h>
 
 #define NICE 5
+#define RETRY_BUSY_TIMEOUT_MS 50
 #define SHRINK_MS 50    /* between steps while the file shrinks, at least */
 #define SHRINK_SHARE 10 /* and so much of the time at most, as a divisor: steps are long in large files */
 
@@ -201,8 +202,9 @@ static void *flusher_main(void *user) {
     bool work = f->first != NULL;
     pthread_mutex_unlock(&f->lock);
     pthread_mutex_lock(&f->tables);
-    /* Readers of a database in memory wait while it is written. */
-    if (!s->target.memory) f->bout_us = clock_monotonic_us();
+    /* Without a write-ahead log, readers wait while this thread writes or waits for the lock. */
+    if (!s->target.memory && !s->target.rollback_journal) f->bout_us = clock_monotonic_us();
+    if (s->target.rollback_journal && f->stuck) sqlite3_busy_timeout(s->db, RETRY_BUSY_TIMEOUT_MS);
     if (flush_locked(s, false, NULL) == FF_OK && work) sqlite_checkpoint_once(f->session);
     if (!f->moved) shrink(f);
     if (!work && !f->shrinking && !f->moved) {
@@ -210,6 +212,7 @@ static void *flusher_main(void *user) {
       sqlite3_db_release_memory(s->db);
     }
     f->bout_us = 0;
+    if (s->target.rollback_journal) sqlite3_busy_timeout(s->db, SQLITE_BUSY_TIMEOUT_MS);
     pthread_mutex_unlock(&f->tables);
     rested = !work && !f->shrinking;
     pthread_mutex_lock(&f->lock);
@@ -255,6 +258,7 @@ static enum ff_rc recover(struct sqlite_store *s, struct ff_error *e) {
   int code = sqlite_alone_forget(s->db); /* of a dead owner, or of a file opened as it is */
   if (code) return sqlite_error(s, s->db, code, "begin", e);
   TRY(redo_open(NULL, s->name, s->target.synchronous == 2, &f->redo, e));
+  if (s->target.rollback_journal) TRY(sqlite_alone_mark_open(f->session, e));
   TRY(queue_logged_entries(s, mark, e));
   TRY(flush_locked(s, true, e));
   return entry_layout_save(f->session, e);

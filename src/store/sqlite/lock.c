@@ -234,17 +234,6 @@ enum ff_rc sqlite_lock_take(struct sqlite_store *s, struct ff_error *e) {
   return FF_OK;
 }
 
-bool sqlite_owned(const char *canonical) {
-  struct buffer name;
-  buffer_init(&name);
-  buffer_printf(&name, "%s.lock", canonical);
-  int fd = open(name.ptr, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-  buffer_fini(&name);
-  bool held = fd >= 0 && !os_lock(fd, OS_LOCK_SHARED, false);
-  if (fd >= 0) close(fd);
-  return held;
-}
-
 enum ff_rc sqlite_left_behind(const char *canonical, struct ff_error *e) {
   struct buffer name;
   struct stat st;
@@ -256,7 +245,7 @@ enum ff_rc sqlite_left_behind(const char *canonical, struct ff_error *e) {
     left |= stat(name.ptr, &st) == 0 && st.st_size > 0;
   }
   buffer_fini(&name);
-  if (!left || sqlite_owned(canonical)) return FF_OK;
+  if (!left || file_use_is_owned(canonical)) return FF_OK;
   return error_set(e, FF_CODE_unavailable,
                    "%s needs recovery, because the process that owned it crashed; open it for "
                    "writing once, for example with `ff schema upgrade`",

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 
 enum ff_rc sqlite_room(struct store *store, struct store_use *out, struct ff_error *e) {
-  static const char *const files[] = {"", "-wal", "-redo0", "-redo1"};
+  static const char *const files[] = {"", "-wal", "-journal", "-redo0", "-redo1"};
   const struct sqlite_store *s = sqlite_store_of(store);
   (void)e;
   *out = (struct store_use){0};

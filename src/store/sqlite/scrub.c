@@ -91,6 +91,12 @@ static int scrub_locked_file(sqlite3 *db) {
   return log_size ? SQLITE_BUSY : scrub_pages(file);
 }
 
+static int scrub_file(struct sqlite_session *c) {
+  int code = sqlite_write_beside(c, scrub_locked_file);
+  (void)sqlite3_db_release_memory(c->db); /* cached pages would bring the bytes back */
+  return code;
+}
+
 /* Like sqlite_checkpoint, this notes in the file that it has logs (alone.c). */
 static int checkpoint_and_scrub(struct sqlite_session *c) {
   int code = sqlite_write_beside(c, sqlite_alone_say);
@@ -100,8 +106,7 @@ static int checkpoint_and_scrub(struct sqlite_session *c) {
   if (!code) {
     c->file_says = true;
     c->wal_frames = c->wal_checkpointed = c->wal_tried = 0;
-    code = sqlite_write_beside(c, scrub_locked_file);
-    (void)sqlite3_db_release_memory(c->db); /* cached pages would bring the bytes back */
+    code = scrub_file(c);
   }
   (void)sqlite_write_beside(c, c->file_says ? sqlite_alone_unsay : sqlite_alone_forget);
   return code;
@@ -125,7 +130,7 @@ static int vacuum_if_needed(sqlite3 *db) {
 
 static int scrub_tables(struct sqlite_session *c) {
   int code = vacuum_if_needed(c->db);
-  if (!code) code = checkpoint_and_scrub(c);
+  if (!code) code = c->store->target.rollback_journal ? scrub_file(c) : checkpoint_and_scrub(c);
   if ((code & 0xff) == SQLITE_IOERR && !sqlite_write_refused(code)) sqlite_poison(c->store, code);
   return code;
 }

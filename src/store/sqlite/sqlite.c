@@ -164,8 +164,7 @@ static void traits_fill(struct sqlite_store *s) {
   snprintf(t->version, sizeof t->version, "SQLite %s", sqlite3_libversion());
 }
 
-/* Turns a file that is ours (or empty) into one with a write-ahead log; one that is neither is left
- * as it is. */
+/* Gives a file that is ours (or empty) the URL's journal mode. Any other file is left unchanged. */
 static enum ff_rc prepare_file(struct sqlite_store *s, struct ff_error *e) {
   int64_t generation;
   uint64_t fingerprint;
@@ -180,20 +179,7 @@ static enum ff_rc prepare_file(struct sqlite_store *s, struct ff_error *e) {
   if (s->target.memory) return FF_OK;
   if (generation == 0)
     sqlite3_exec(s->db, "PRAGMA page_size=4096", NULL, NULL, NULL);
-  sqlite3_stmt *st;
-  int code = sqlite3_prepare_v2(s->db, "PRAGMA journal_mode=WAL", -1, &st, NULL);
-  bool wal = false;
-  if (!code) {
-    if (sqlite3_step(st) == SQLITE_ROW)
-      wal = strcmp((const char *)sqlite3_column_text(st, 0), "wal") == 0;
-    code = sqlite3_finalize(st);
-  }
-  if (!code && !wal)
-    return error_set(e, FF_CODE_transport,
-                     "%s: this file system does not support SQLite's write-ahead log; use a local "
-                     "disk",
-                     s->target.path);
-  return code ? sqlite_error(s, s->db, code, "recover", e) : FF_OK;
+  return sqlite_set_journal_mode(s, s->db, !s->target.rollback_journal, e);
 }
 
 enum ff_rc sqlite_connect_owner(struct sqlite_store *s, struct ff_error *e) {
@@ -240,6 +226,7 @@ static bool lacks_shared_index(const struct ff_error *e) {
   const char *text = ff_error_context_get(e, "sqlite_code");
   int64_t code = 0;
   if (!text || !parse_i64(ff_text(text), &code)) return false;
+  if (code == SQLITE_READONLY_ROLLBACK) return false; /* the file holds half a transaction */
   return (code & 0xff) == SQLITE_CANTOPEN || (code & 0xff) == SQLITE_READONLY;
 }
 

@@ -192,7 +192,7 @@ void sqlite_scan_sql(enum index_id index, unsigned level, bool backwards, bool h
 static void fixed_sql(enum sqlite_fixed_statement which, struct buffer *out) {
   static const char *const texts[SQLITE_FIXED_COUNT] = {
       [SQLITE_FIXED_BEGIN] = "BEGIN",
-      [SQLITE_FIXED_BEGIN_WRITE] = "BEGIN IMMEDIATE",
+      [SQLITE_FIXED_BEGIN_WRITE] = "BEGIN EXCLUSIVE", /* in WAL mode, the same as IMMEDIATE */
       [SQLITE_FIXED_COMMIT] = "COMMIT",
       [SQLITE_FIXED_ROLLBACK] = "ROLLBACK",
       [SQLITE_FIXED_LOG_END] = "SELECT max(event_id) FROM event",

@@ -17,6 +17,7 @@ static unsigned data_version(struct sqlite_session *c) {
 
 enum ff_rc sqlite_sync_commits(struct sqlite_session *c, bool on, struct ff_error *e) {
   if (c->lax == !on || c->store->target.synchronous < 2 || c->store->target.memory) return FF_OK;
+  if (c->store->target.rollback_journal) return FF_OK; /* it needs every sync to stay atomic */
   const char *sql = on ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL";
   int code = sqlite3_exec(c->db, sql, NULL, NULL, NULL);
   if (code) return sqlite_error(c->store, c->db, code, "set the sync mode", e);

@@ -60,7 +60,7 @@ static enum ff_rc take_parameter(struct url_state *s, struct ff_str key, struct 
     out->ordinary_rows = text_equal_c(value, "0");
     if (!out->ordinary_rows && !text_equal_c(value, "1")) return bad_value(key, value, "0 or 1", e);
   } else if (text_equal_c(key, "synchronous")) {
-    /* What `extra` adds concerns journals that we do not use. */
+    /* `extra` affects only a rollback journal, for which `full` implies it (connect.c). */
     static const char *const words[] = {"off", "normal", "full", "extra"};
     for (int i = 0; i < 4; i++)
       if (text_equal_c(value, words[i])) {
@@ -71,6 +71,10 @@ static enum ff_rc take_parameter(struct url_state *s, struct ff_str key, struct 
   } else if (text_equal_c(key, "pool")) {
     if (!parse_u64(value, &n) || n > 64) return bad_value(key, value, "a number from 0 to 64", e);
     out->pool = n ? (uint32_t)n : 1;
+  } else if (text_equal_c(key, "wal")) {
+    out->rollback_journal = text_equal_c(value, "0");
+    if (!out->rollback_journal && !text_equal_c(value, "1"))
+      return bad_value(key, value, "0 or 1", e);
   } else if (!(s->uri && text_equal_c(key, "cache"))) {
     return error_field(e, FF_CODE_config, "url", "sqlite: unknown parameter `" TEXT_FMT "`",
                        TEXT_ARG(key));
@@ -120,6 +124,7 @@ enum ff_rc sqlite_target_parse(struct ff_str url, bool dev_mode, struct sqlite_t
     if (rc) return rc;
   }
   if (text_equal_c(path, ":memory:") || starts_with(url, "file::memory:")) out->memory = true;
+  if (out->memory) out->rollback_journal = false;
   if (state.uri) {
     path = text_of(path.ptr + 5, path.len - 5);
     if (starts_with(path, "///")) path = text_of(path.ptr + 2, path.len - 2);

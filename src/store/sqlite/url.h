@@ -9,6 +9,7 @@
 struct sqlite_target {
   char *path; /* heap; the file as given, without `file:`; ":memory:" for memory */
   bool memory, read_only;
+  bool rollback_journal; /* a file with wal=0 */
   int synchronous; /* 0 off, 1 normal, 2 full */
   uint32_t pool;
   bool ordinary_rows; /* compact=0 */

@@ -179,6 +179,7 @@ enum ff_rc sqlite_write_group(struct sqlite_session *c, const struct store_group
   enum ff_rc rc = clear ? clear_all(c, g, &code, e) : FF_OK;
   if (!rc && code == SQLITE_DONE) rc = write_records(c, g, clear, &code, e);
   arena_reset(&c->scratch);
+  if (code == SQLITE_IOERR_FSYNC) sqlite_poison(c->store, code);
   *as_expected = code == SQLITE_DONE;
   if (!rc && code != SQLITE_DONE && (clear || (code & 0xff) != SQLITE_CONSTRAINT))
     rc = sqlite_error(c->store, c->db, code, "write", e);
