@@ -30,7 +30,7 @@ struct ff_open_options {
   uint32_t size;            /* sizeof(struct ff_open_options) */
   uint32_t flow_partitions; /* 0 = $FF_FLOW_PARTITIONS, else as stored, else 256; a difference to
                                what is stored refuses (PT-4) */
-  bool no_scanners;         /* do not run background scanners in this process (OP-5) */
+  bool no_scanners;         /* run no background scanners until ff_start_scanners (OP-5) */
   bool dev_mode;            /* consent to a store that can lose acknowledged work (CP-8) */
   uint32_t inbox_limit;     /* operations waiting at most, beyond: resource_exhausted; 0 = 65,536 */
   uint32_t batch_limit;     /* operations per transaction at most; 0 = 1,024 */
@@ -77,7 +77,7 @@ struct ff_open_options {
  *
  * url: "memory:", "memory:<name>", "sqlite:<path>", "sqlite:<path>?mode=ro", "sqlite::memory:", or NULL for
  * the durable default file (flowfabric.db in $FF_DATA_DIR, else in the XDG state directory). Parameters of
- * sqlite: mode=ro, synchronous=full|extra|normal|off, pool=N; "sqlite:?pool=8" is the default file with
+ * sqlite: mode=ro, synchronous=full|extra|normal|off, pool=N, wal=0|1; "sqlite:?pool=8" is the default file with
  * parameters. options NULL = all defaults. error may be NULL. On success *out must be closed with ff_close.
  * Blocks while it opens; any thread. An engine starts threads of its own, and when eight or more calls come at the
  * same time one more for each writer of its store (SQLite has one). A new store gets a secret for waitpoint tokens:
@@ -117,6 +117,19 @@ struct ff_open_options {
  */
 FF_API FF_MUST_USE enum ff_rc ff_open(const char *url, const struct ff_open_options *options,
                                       struct ff_engine **out, struct ff_error *error);
+
+/*
+ * Starts the background scanners of an engine that was opened with no_scanners. They process overdue
+ * work first, and run until the engine's last ff_close. Any thread may call this, and it does no I/O.
+ *
+ * Sets `*started` to true in the one call that starts the scanners, and to false in all others.
+ * started and error may be NULL. If the engine is a client of a server or of a file's owner, the call
+ * succeeds without starting anything, because that process controls its own scanners.
+ *
+ * Errors: store_read_only (mode=ro), unavailable (the engine is closing, or was opened before a fork).
+ */
+FF_API FF_MUST_USE enum ff_rc ff_start_scanners(struct ff_engine *engine, bool *started,
+                                                struct ff_error *error);
 
 /* Stops taking calls, waits until every call under way has been answered, then releases the engine.
  * NULL is a no-op. Call once per ff_open; no other thread may use the engine afterwards. In a

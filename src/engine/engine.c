@@ -318,7 +318,7 @@ enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_error *err
   if (!reads_only) TRY(slots_open(e, error));
   TRY(search_configure(e, url, error));
   TRY(check_marks(e, error));
-  if (reads_only) e->options.open.no_scanners = true;
+  e->duties.scanners_started = !reads_only && !e->options.open.no_scanners;
   if (!reads_only) TRY(shards_create_layout(e, error));
   if (!reads_only) TRY(check_deployment(e, error));
   if (e->shard) return FF_OK; /* it copies the rest from home */
@@ -328,24 +328,44 @@ enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_error *err
   return lanes_seed(e, error);
 }
 
-enum ff_rc engine_start(struct engine *e, struct ff_error *error) {
-  TRY(hear_others(e, error));
-  if (!e->slots.count) return e->options.manual ? FF_OK : service_start(e, error);
-  /* Whatever fell due while nobody looked is found by the first cycle. */
+/* The first cycle finds the work that became due while no scanner ran. Any thread. */
+static void schedule_first_scans(struct engine *e) {
   struct duties *d = &e->duties;
   atomic_store(&d->next_due, 0);
   atomic_store(&d->next_unblock, engine_scans(e, SCANNER_UNBLOCK) ? 0 : INT64_MAX);
-  atomic_store(&d->flow_work, !e->options.open.no_scanners && (d->scanning & SCANNERS_CASCADE));
+  if (d->scanners_started && (d->scanning & SCANNERS_CASCADE)) atomic_store(&d->flow_work, true);
   atomic_store(&d->next_cancel, 0);
   atomic_store(&d->next_schedule, engine_scans(e, SCANNER_SCHEDULES) ? 0 : INT64_MAX);
   atomic_store(&d->events.due_at, engine_scans(e, SCANNER_EVENTS) ? 0 : INT64_MAX);
-  d->next_poll = store_now(e) + interval_shortest_ms(e, UINT32_MAX, POLL_MS);
-  d->retention.due_at = store_now(e) + POLL_MS; /* short-lived programs skip it */
   d->next_sweep = store_now(e) + interval_shortest_ms(e, SCANNERS_SWEEP, SWEEP_MS);
-  if (!e->options.open.no_scanners && !config_is_shard(&e->config)) intervals_warn(e);
+  if (d->scanners_started && !config_is_shard(&e->config)) intervals_warn(e);
+}
+
+enum ff_rc engine_start(struct engine *e, struct ff_error *error) {
+  TRY(hear_others(e, error));
+  if (!e->slots.count) return e->options.manual ? FF_OK : service_start(e, error);
+  e->duties.next_poll = store_now(e) + interval_shortest_ms(e, UINT32_MAX, POLL_MS);
+  e->duties.retention.due_at = store_now(e) + POLL_MS; /* short-lived programs skip it */
+  schedule_first_scans(e);
   if (e->options.manual) return FF_OK;
   TRY(service_start(e, error));
   if (!e->shard) search_start(e);
+  return FF_OK;
+}
+
+enum ff_rc engine_start_scanners(struct engine *e, bool *started, struct ff_error *error) {
+  uint32_t home = e->config.shard_count;
+  TRY(engine_check_writable(e, error));
+  TRY(gate_enter(e, error));
+  *started = !atomic_exchange(&shards_member(e, home)->duties.scanners_started, true);
+  for (uint32_t i = 0; *started && i <= home; i++) {
+    struct engine *member = shards_member(e, i);
+    member->duties.scanners_started = true;
+    schedule_first_scans(member);
+    duties_wake(member);
+    if (member->shard) shard_scanners_started(member->shard);
+  }
+  gate_leave(e);
   return FF_OK;
 }
 

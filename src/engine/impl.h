@@ -136,6 +136,7 @@ struct readers {
 /* The duties (duties.c) and the scanners: when each is due, and how far it has come. */
 #define SCANNERS_MAX 32
 struct duties {
+  _Atomic bool scanners_started; /* at the open or by engine_start_scanners; never reset */
   /* store time; INT64_MAX = nothing is due */
   _Atomic int64_t next_due, next_sweep, next_unblock, next_cancel;
   _Atomic int64_t next_schedule; /* by the clock, which may be set */

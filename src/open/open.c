@@ -323,6 +323,14 @@ void ff_close(struct ff_engine *engine) {
     (void)close_last(store);
 }
 
+enum ff_rc ff_start_scanners(struct ff_engine *engine, bool *started, struct ff_error *error) {
+  bool ignored;
+  if (!started) started = &ignored;
+  *started = false;
+  if (api_is_left_behind(engine)) return api_refuse_forked(error);
+  return engine->client ? FF_OK : engine_start_scanners(engine->engine, started, error);
+}
+
 enum ff_rc ff_shutdown_prepare(struct ff_engine *engine, int64_t grace_ms, struct ff_error *error) {
   if (api_is_left_behind(engine)) return FF_OK;
   if (engine->client ? client_quiesce(engine->client, grace_ms)

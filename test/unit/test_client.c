@@ -553,6 +553,13 @@ static void count_submit(void *user, enum ff_rc rc, struct ff_submit_result *res
   c->done++;
 }
 
+static void the_server_controls_its_scanners(void **state) {
+  (void)state;
+  bool started = true;
+  assert_int_equal(ff_start_scanners(world.remote, &started, &error), FF_OK);
+  assert_false(started);
+}
+
 static void asynchronous_calls(void **state) {
   (void)state;
   struct counted c = {0};
@@ -713,6 +720,7 @@ int main(void) {
                                      WITH_SERVER(unwanted_answers),
                                      WITH_SERVER(claims_carry_request_ids),
                                      WITH_SERVER(frames_arrive_exactly),
+                                     WITH_SERVER(the_server_controls_its_scanners),
                                      WITH_SERVER(asynchronous_calls),
                                      WITH_SERVER(a_callback_may_close),
                                      WITH_SERVER(a_planned_restart),

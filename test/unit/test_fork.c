@@ -84,6 +84,7 @@ static int child_of_a_file(struct ff_engine *engine) {
   alarm(ALARM_S);
   if (submit(engine, "l") != FF_UNAVAILABLE) return 1;
   if (!strstr(error.detail, "forked")) return 2;
+  if (ff_start_scanners(engine, NULL, &error) != FF_UNAVAILABLE) return 9;
   if (ff_shutdown_prepare(engine, 2000 * ALARM_S, &error) != FF_OK) return 3;
   ff_close(engine);
   if (ff_open(FILE_URL, NULL, &again, &error) == FF_OK || error.code != FF_CODE_store_busy)

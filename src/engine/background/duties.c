@@ -38,7 +38,7 @@ static bool run_due(struct engine *e, int64_t now) {
 
 static int64_t cascade_left(const struct engine *e, int64_t now) {
   (void)now;
-  return e->options.open.no_scanners && atomic_load(&e->duties.flow_work) ? 0 : INT64_MAX;
+  return !e->duties.scanners_started && atomic_load(&e->duties.flow_work) ? 0 : INT64_MAX;
 }
 
 static bool run_cascades(struct engine *e, int64_t now) {
@@ -220,7 +220,7 @@ static const struct duty {
 };
 
 static bool is_ours(const struct engine *e, const struct duty *d) {
-  return !(d->when & LOOKS && e->options.open.no_scanners) &&
+  return !(d->when & LOOKS && !e->duties.scanners_started) &&
          (d->when & BY_HAND || !e->options.manual);
 }
 

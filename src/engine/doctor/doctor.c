@@ -191,7 +191,7 @@ static struct ff_str name_scanners(const struct doctor *d,
 /* They may run in another process: then only what they have left undone shows that they do not. */
 static enum ff_rc check_scanners(struct doctor *d, struct ff_error *error) {
   const struct find_overdue_result *o = &d->overdue;
-  bool here = !d->e->options.open.no_scanners;
+  bool here = d->e->duties.scanners_started;
   struct ff_str late = {0}, off = {0};
   struct ff_id id;
   (void)error;

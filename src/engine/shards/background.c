@@ -136,3 +136,8 @@ void shard_hinted(struct shard *shard, const struct store_hint *hint) {
   definitions_hinted(shard, hint);
   permits_hinted(shard, hint);
 }
+
+void shard_scanners_started(struct shard *shard) {
+  shard_duty_due(shard, &shard->relays.due_at,
+                 relay_first_due_at(shard->shards->home->engine, shard->index));
+}

@@ -39,6 +39,8 @@ void shard_committed(struct shard *shard, const struct record_changes *changes,
                      const struct effects *effects);
 /* Another engine has changed the member. Must only set flags and wake threads. */
 void shard_hinted(struct shard *shard, const struct store_hint *hint);
+/* The member's scanners were started after the open. */
+void shard_scanners_started(struct shard *shard);
 
 /* For the test clock: whether a write or duty is between two members, and whether a claim waits.
  * `worker` is the FNV hash of an instance ID, or 0 for any worker. */

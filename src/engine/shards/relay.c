@@ -69,7 +69,7 @@ static enum ff_rc load_page(struct shard *origin, const struct event_relay *afte
 /* ---- the duty ---- */
 
 int64_t relay_first_due_at(const struct engine *home, uint32_t member) {
-  bool scans = !home->options.open.no_scanners && engine_scans(home, SCANNER_EVENTS);
+  bool scans = home->duties.scanners_started && engine_scans(home, SCANNER_EVENTS);
   return scans && member < home->config.shard_count ? 0 : INT64_MAX;
 }
 

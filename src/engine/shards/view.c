@@ -29,7 +29,6 @@ enum ff_rc view_open(struct shards *shards, struct ff_error *error) {
   e->is_remote = home->is_remote;
   e->config = home->config;
   e->config.shard_count = e->config.shard_index = 0;
-  e->options.open.no_scanners = true;
   e->options.open.clock_ms = home_time;
   e->options.open.clock_user = shards;
   TRY(search_configure(e, TEXT_LIT(""), error));
