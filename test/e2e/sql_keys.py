@@ -136,6 +136,17 @@ def released_keys(work: pathlib.Path) -> None:
         assert server.ask("GET", "/v1/runs/k?task=charge")[1]["queue"] == "other"
         postgres.sql("DELETE FROM flowfabric.submission")
 
+        # SQL recognizes its own key if the run outlasts the key's window, or is retried after that window.
+        slow, retried = by_sql("slow"), by_sql("retried")
+        server.call("cancel_execution", execution_id=retried)
+        expire = "UPDATE flowfabric.kind_key SET expires_at = 1, version = version + 1"
+        postgres.sql(f"{expire} WHERE idempotency_key IN ('slow', 'retried')")
+        server.call("run_scanner", name="dedup_sweep")
+        server.call("replay_execution", execution_id=retried)
+        for run_id in (slow, retried):
+            server.call("cancel_execution", execution_id=run_id)
+        assert (by_sql("slow"), by_sql("retried")) == (slow, retried)
+
         # A key outlives its run.
         policy = json.dumps({"stream_policy": {"retention_ttl_ms": 1}})
         deleted = postgres.sql(f"SELECT flowfabric.submit('charge', key => 'gone', policy => '{policy}')")

@@ -15,7 +15,7 @@
 #include "store/postgres/submit_checks.h"
 #include "store/postgres/submit_format5.h"
 
-#define REVISION "6" /* count it up with every change of the text */
+#define REVISION "7" /* count it up with every change of the text */
 
 #define RAISE(text, code) "RAISE EXCEPTION " text " USING ERRCODE='" code "';\n"
 #define REJECT(text) RAISE(text, "invalid_parameter_value")
@@ -82,7 +82,8 @@ static const char choose_id[] =
  * lane are their CRC-16 (partition_of_lane). The lookup takes no locks: the engine checks the key again.
  *
  * The key's own ID may belong to a run that has lost the key. The next run's ID then derives from the key's record
- * (successor_id), on which concurrent transactions still agree. */
+ * (successor_id), on which concurrent transactions still agree. If the record still names the key's own ID, that run
+ * is a duplicate for as long as it is retained, even if a sweep or a retry has given the record a unique_until. */
 static const char find_holder[] =
     "  IF octet_length(key) BETWEEN 1 AND 256 AND NOT EXISTS (SELECT 1 FROM @schema.execution x "
     "WHERE x.partition=place AND x.id=id UNION ALL SELECT 1 FROM @schema.submission s "
@@ -118,7 +119,7 @@ static const char find_holder[] =
     "AND coalesce(p.json,'')!~'\"dedup_window_ms\"[[:space:]]*:[[:space:]]*[1-9]' END "
     "ORDER BY h.rank,h.space LIMIT 1;\n"
     "    IF FOUND THEN\n      RETURN holder;\n    END IF;\n"
-    "    IF latest.execution_id<>key_id OR latest.unique_until>0 THEN\n"
+    "    IF latest.execution_id<>key_id THEN\n"
     "      previous:='{fp:'||places[1]||'}:'||latest.execution_id;\n"
     "      IF EXISTS (SELECT 1 FROM @schema.execution x WHERE x.partition=places[1] AND "
     "x.id=key_id) THEN\n"
