@@ -9,6 +9,7 @@
 #include "op/limit/place.h"
 #include "op/task/limit_by.h"
 #include "op/task/lines.h"
+#include "op/task/roster.h"
 #include "op/task/task.h"
 
 /* ---- copies of a definition ----
@@ -87,6 +88,13 @@ static enum ff_rc remove_copies(struct tx *tx, struct execution *x, const struct
 
 /* ---- applying ---- */
 
+/* A deploy can extend or remove a deadline. A new or shorter one could end a run that was accepted without it. */
+static void extend_deadline(struct tx *tx, struct execution *x, int64_t deadline_ms) {
+  if (x->deadline_ms && (!deadline_ms || deadline_ms > x->deadline_ms))
+    x->deadline_ms = deadline_ms;
+  x->execution_deadline_at = x->deadline_ms ? add_saturating(tx_now(tx), x->deadline_ms) : 0;
+}
+
 static enum ff_rc replace_inherited(struct tx *tx, struct execution *x,
                                     const struct registered_task *task,
                                     const struct policy_facts *own, struct ff_error *e) {
@@ -98,12 +106,18 @@ static enum ff_rc replace_inherited(struct tx *tx, struct execution *x,
   TRY(place_make(limits, share, arena, &x->place, e));
   x->policy_attempt_timeout_ms = own->attempt_timeout_ms;
   x->policy_retention_ms = own->present ? own->retention_ms : -1;
-  if (x->inherited & INHERITS_DEADLINE) x->execution_deadline_at = x->deadline_ms = 0;
   TRY(task_apply_to_stored(tx, x, task, names_limits));
-  if (x->inherited & INHERITS_DEADLINE && task->deadline_ms) {
-    x->deadline_ms = task->deadline_ms;
-    x->execution_deadline_at = add_saturating(tx_now(tx), task->deadline_ms);
-  }
+  if (x->inherited & INHERITS_DEADLINE) extend_deadline(tx, x, task->deadline_ms);
+  return FF_OK;
+}
+
+/* Two apps can use one task name with different queues, and neither app's definition replaces the other's. */
+static enum ff_rc is_run_by_other_app(struct tx *tx, const struct execution *x,
+                                      const struct registered_task *task, bool *is_other) {
+  struct worker key = roster_key(x->worker_instance_id);
+  const struct worker *worker = NULL;
+  if (task->app.len && x->worker_instance_id.len) TRY(tx_get_worker(tx, &key, &worker));
+  *is_other = worker && worker->app.len && !text_equal(worker->app, task->app);
   return FF_OK;
 }
 
@@ -124,6 +138,9 @@ enum ff_rc task_inherit_current(struct tx *tx, const struct execution *before,
     tx_note(tx_get_task_definition(tx, &key, &submitted), &worst);
   tx_note(execution_policy(tx, x, &own, e), &worst);
   if (worst != FF_OK || !task) return worst;
+  bool is_other_app;
+  TRY(is_run_by_other_app(tx, before, task, &is_other_app));
+  if (is_other_app) return FF_OK;
   TRY(limit_by_remove(tx_arena(tx), x, e));
   if (submitted) TRY(remove_copies(tx, x, submitted, &own, e));
   TRY(replace_inherited(tx, x, task, &own, e));
