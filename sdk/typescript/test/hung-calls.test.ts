@@ -18,6 +18,7 @@ app.task("bystander", async (task) => {
 app.task("step", (task) => task.step("match", runaway, { timeout: "1s" }));
 app.task("run", { timeout: "2s" }, runaway);
 app.task("thaws", (task) => task.step("block", () => isFirst("froze") && block(), { timeout: "1s" }));
+app.task("overdue", (task) => task.step("wait", () => (note("overdue"), opened("thaw")), { timeout: "3s" }));
 app.task("patient", (task) => task.step("block", () => (note("patient"), block())));
 `;
 
@@ -99,17 +100,19 @@ test("a frozen worker without a supervisor works again when it thaws", async (co
   assert.equal(await bystander.result(), worker.child.pid);
 });
 
-test("blocking code without a timeout keeps its lease", async (context) => {
+test("blocking code without a timeout keeps its lease, even if it makes another run overdue", async (context) => {
   const project = new Project(context, FREEZING_TASKS);
   const command = project.flowfabric("work tasks.mjs --lease 3s");
   await project.run("pid");
   project.write("froze");
   await Promise.allSettled([project.run("step"), project.run("run")]); // the timeouts of finished work don't count
-  const run = await project.submit("patient");
+  await project.submit("overdue");
   await until(() => project.notes().length > 0);
+  const run = await project.submit("patient");
+  await until(() => project.notes().length > 1);
   await new Promise((resolve) => setTimeout(resolve, 5000));
   project.write("thaw");
   await run.result();
-  assert.deepEqual(project.notes(), ["patient"]);
+  assert.deepEqual(project.notes(), ["overdue", "patient"]);
   assert.doesNotMatch(command.output, /frozen/);
 });

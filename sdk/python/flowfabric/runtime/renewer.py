@@ -34,6 +34,7 @@ EARLY_HEARTBEAT_S = 1.0  # the least time between two heartbeats that report ste
 KILL_AFTER_S = 1.0  # past a timeout, if the worker is too busy to kill the isolated process itself
 # Ends a frozen worker without a core dump, and tells its supervisor why. On Windows, this is the exit status.
 FROZEN_SIGNAL: int = getattr(signal, "SIGVTALRM", 75)
+BUSY_STEP_LEASES = 20  # how many lease durations a step may block the worker while only other runs are overdue
 MIN_TIMEOUT_S = 2.0
 MAX_LEASES = 10_000  # in one heartbeat
 
@@ -91,17 +92,25 @@ class Renewer:
                 continue
             unresponsive_s += CHECK_S  # unlike a clock, this stops while the whole container is paused
             now = time.monotonic()
-            overdue = [start for start in read_starts(self._table) if now > start.deadline]
+            starts = read_starts(self._table)
+            overdue = [start for start in starts if now > start.deadline]
             for start in overdue:
                 if start.pid and now > start.deadline + KILL_AFTER_S and start not in killed:
                     killed.add(start)
                     kill_processes([start])
-            if overdue and unresponsive_s * 1000 >= self._terms["lease_ms"] and not self._table[FROZEN]:
-                self._give_up({start.lease for start in overdue})
+            leases = {start.lease for start in overdue}
+            if leases and unresponsive_s >= self._freeze_limit_s(starts, leases) and not self._table[FROZEN]:
+                self._give_up(leases)
         kill_processes(read_starts(self._table))
         if not self._table[FROZEN]:
             with contextlib.suppress(FlowFabricError):  # then the leases expire
                 self._request("leave", self._running_steps(), crashed=True)
+
+    def _freeze_limit_s(self, starts: list[Start], overdue: set[str]) -> float:
+        """The call that started last is probably the one that blocks. If its run is not overdue, it may be slow."""
+        latest = max(starts, key=lambda start: (not start.pid, start.began))
+        is_busy = not latest.pid and latest.lease not in overdue
+        return float(self._terms["lease_ms"]) / 1000 * (BUSY_STEP_LEASES if is_busy else 1)
 
     def _give_up(self, overdue: set[str]) -> None:
         self._table[FROZEN] = 1

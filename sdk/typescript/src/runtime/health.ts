@@ -31,6 +31,7 @@ export class Pulse {
  */
 export const FREEZE_DETECTOR = `
 const CHECK_MS = 200;
+const BUSY_STEP_LEASES = 20; // how many lease durations a step may block the worker while only other runs are overdue
 const hasGivenUp = () => Atomics.load(state.pulse, 1) !== 0;
 let [lastPulse, unresponsiveMs] = [0, 0];
 setInterval(() => {
@@ -38,8 +39,11 @@ setInterval(() => {
   unresponsiveMs = pulse === lastPulse ? unresponsiveMs + CHECK_MS : 0;
   lastPulse = pulse;
   if (unresponsiveMs < state.leaseMs || hasGivenUp()) return;
-  const overdue = runningSteps(pages).filter(({ startedAt, timeoutMs }) => clock() > startedAt + timeoutMs);
-  if (overdue.length > 0) giveUp([...new Set(overdue.map(({ lease }) => lease))]);
+  const steps = runningSteps(pages).sort((a, b) => a.startedAt - b.startedAt);
+  const overdue = new Set(steps.filter((step) => clock() > step.startedAt + step.timeoutMs).map(({ lease }) => lease));
+  if (overdue.size === 0) return;
+  // The call that started last is probably the one that blocks. If its run is not overdue, it may just be slow.
+  if (overdue.has(steps.at(-1).lease) || unresponsiveMs >= BUSY_STEP_LEASES * state.leaseMs) giveUp([...overdue]);
 }, CHECK_MS);
 async function giveUp(overdue) {
   Atomics.store(state.pulse, 1, 1);
