@@ -57,6 +57,7 @@ function captureFailedRun({ final, error, task, runId, step }: FailedAttempt): v
   if (!scope) return;
   const cause = error instanceof StepFailed ? (error.cause ?? error) : error; // Sentry groups by this error
   // One error can fail several runs, as in a batch. An error that the program has reported itself stays ignored.
+  if (error instanceof StepFailed && error !== cause && SEEN in error) return;
   if (typeof cause === "object" && cause) {
     if (reportedErrors.has(cause)) Reflect.deleteProperty(cause, SEEN);
     else if (!(SEEN in cause)) reportedErrors.add(cause);

@@ -52,6 +52,7 @@ test("Sentry gets one event for each run that fails permanently, without setup",
   const shared = [await fail("shared"), await fail("shared")];
   await app.remote("caught").run();
   const own = await fail("own");
+  const hook = await fail("hook", "joe");
   const isolated = await fail("isolated", "eve");
   child.kill("SIGTERM");
   await exited;
@@ -70,6 +71,7 @@ test("Sentry gets one event for each run that fails permanently, without setup",
     `${bob} pay charge RangeError bob`,
     ...shared.map((id) => `${id} shared TypeError`),
     `${own} own SyntaxError`,
+    `${hook} hook StepFailed joe`,
     `${isolated} isolated charge RangeError eve`,
   ];
   assert.deepEqual(events.map(summary).sort(), expected.sort());

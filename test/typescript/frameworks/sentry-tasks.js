@@ -24,3 +24,5 @@ app.task("own", () => {
   Sentry.captureException(error);
   throw error;
 });
+app.task("hook", pay);
+app.onFailure(({ task, final, error }) => task === "hook" && final && Sentry.captureException(error));
