@@ -1,6 +1,7 @@
 """A bad item, value or branch fails only its own work."""
 
 import asyncio
+import functools
 import json
 import sys
 import threading
@@ -9,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from flowfabric import App, AsyncTask, NonRetryable, RetryAfter, RunFailed, Task
+from flowfabric import App, AsyncTask, NonRetryable, RetryAfter, RunFailed, Task, TestApp, testing
 from flowfabric._codec.deep_json import parse_without_recursion
 from flowfabric.runtime.invocation import Invocation
 from flowfabric.runtime.link import Link
@@ -143,6 +144,16 @@ def test_a_step_beside_a_failed_branch_is_saved(app: App, failing: threading.Eve
         run.retry()
         run.result(DEADLINE_S)
     assert effects == ["charged", "shipped"]
+
+
+def test_a_failure_is_reported_before_the_timeout_of_its_run(app: App, monkeypatch: pytest.MonkeyPatch) -> None:
+    @app.task(timeout="1s")
+    async def order(task: AsyncTask) -> None:
+        await asyncio.gather(task.step("hang", asyncio.sleep, 3600), task.step("reserve", int, "sold out"))
+
+    monkeypatch.setattr(testing, "Worker", functools.partial(testing.Worker, grace_ms=3_600_000))
+    with TestApp(app), pytest.raises(RunFailed, match="sold out"):  # on a stopped clock, a slow machine can't time out
+        order.submit().result(DEADLINE_S)
 
 
 @pytest.mark.parametrize(("grace", "saved"), [("1h", True), ("10ms", False)])

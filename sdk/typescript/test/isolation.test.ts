@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { App, Client, NonRetryable } from "flowfabric";
+import { App, Client, NonRetryable, TestApp } from "flowfabric";
 import { gate, temporaryFolder, until } from "./helpers.js";
 
 const logger = { warn() {} };
@@ -58,6 +58,16 @@ test("a step beside a failed branch is abandoned after the grace period", async 
   );
   await app.worker({ grace: 10 });
   await assert.rejects(order.run(), { name: "RunFailed" });
+});
+
+test("a failure is reported before the run's timeout, even if another step is still running", async (context) => {
+  const app = new App("unused.db", { logger });
+  const order = app.task("order", { timeout: "1s" }, (task) =>
+    Promise.all([task.step("hang", () => gate().opened), task.step("reserve", () => assert.fail("sold out"))]),
+  );
+  const store = await TestApp.start(app, { grace: "1h" }); // its clock is stopped, so a slow machine can't time out
+  context.after(() => store.close());
+  await assert.rejects(order.run(), /sold out/);
 });
 
 test("a signal that is too deep for JSON.stringify doesn't crash the worker", async (context) => {

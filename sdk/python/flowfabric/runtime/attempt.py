@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("flowfabric")
 
+REPORT_MARGIN_S = 1.0  # a failure must reach the server before the run times out, or its error is lost
+
 
 class Attempt:
     """Sync and async task functions are both called inside `with attempt:`."""
@@ -200,7 +202,8 @@ class Attempt:
             return
 
         def wait_and_end() -> None:
-            drained.wait(services.grace_s)
+            left_s = self._session.time_left_s()
+            drained.wait(min(services.grace_s, max(left_s - REPORT_MARGIN_S, left_s / 2)))
             end_run()
 
         services.pool.run(wait_and_end)

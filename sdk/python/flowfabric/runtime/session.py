@@ -1,5 +1,7 @@
 """Everything that belongs to one call of a task function: its state machine, its definition and its worker."""
 
+import math
+import time
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from typing import Any, Protocol
@@ -58,6 +60,7 @@ class Session:
         self.invocation = invocation
         self.runs = runs
         self.services = services
+        self._began = time.monotonic()
         self.running: set[Any] = set()  # this session while its function runs, and the attempts of its steps
         invocation.set_definition(definition)
 
@@ -90,6 +93,10 @@ class Session:
         """How long this invocation may take at most, or 0."""
         definition = self.definition
         return int(self.invocation.claim.get("timeout_ms") or definition.timeout_ms or definition.deadline_ms)
+
+    def time_left_s(self) -> float:
+        """The time until the run's timeout or deadline."""
+        return self._began + (self.timeout_ms() or math.inf) / 1000 - time.monotonic()
 
     def pausable_timeout_ms(self) -> int:
         """The timeout that waiting would use up, and that releasing the run pauses. A test clock stands anyway."""

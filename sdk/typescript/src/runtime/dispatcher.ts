@@ -266,10 +266,9 @@ export class Dispatcher implements Host {
     else invoke(runs);
   }
 
-  /** Code without a timeout may block the event loop for as long as it likes. An older server doesn't send the time. */
+  /** Code without a timeout may block the event loop for as long as it likes. */
   #noteTimeout(run: Invocation): void {
-    const { timeout_ms, deadline_ms } = run.definition.fields;
-    const timeoutMs = this.features.has("step_lifecycle") ? run.claim.timeout_ms : (timeout_ms ?? deadline_ms);
+    const { timeoutMs } = run;
     if (timeoutMs !== undefined) this.#timeoutNotes.set(run, this.runningSteps.addRun(run.claim.lease, timeoutMs));
   }
 

@@ -27,6 +27,7 @@ import { clearTimeout, MAX_TIMER_MS, now, setImmediate, setTimeout } from "./tim
 import type { WorkerKeys } from "./worker-keys.js";
 
 const MAX_STEPS = 10_000;
+const REPORT_MARGIN_MS = 1000; // a failure must reach the server before the run times out, or its error is lost
 const LINGER_MIN_STEPS = 50; // with a longer history, a run waits a few times the cost of a replay before it suspends
 const MIN_HOLD_BACK_MS = 100;
 export const RELEASE_DELAY_MS = 10_000;
@@ -88,6 +89,7 @@ export class Invocation {
   /** Replaces the host's sender. All commands go through one sender, which keeps them in order. */
   sender?: Host["sender"];
 
+  readonly #beganAt = now();
   readonly #uses = new Map<SavedStep, number>();
   readonly #signalWaits: Operation[] = [];
   #withdrawals: { step: SavedStep; running?: object[] }[] = [];
@@ -189,13 +191,24 @@ export class Invocation {
 
   /**
    * The handler has failed. If steps are executing, nothing more is started or delivered, and the returned promise
-   * resolves once they are saved or the grace period has passed.
+   * resolves once they are saved, the grace period has passed or the run is about to time out.
    */
-  drain(graceMs = this.host.settings.graceMs): Promise<void> | undefined {
+  drain(graceMs = this.#graceBeforeTimeoutMs()): Promise<void> | undefined {
     if (![...this.pending].some(isAttempting)) return undefined;
     const timer = setTimeout(() => this.#onDrained?.(), Math.min(graceMs, MAX_TIMER_MS));
     this.#drained ??= new Promise<void>((resolve) => (this.#onDrained = resolve));
     return this.#drained.finally(() => clearTimeout(timer));
+  }
+
+  #graceBeforeTimeoutMs(): number {
+    const leftMs = this.#beganAt + (this.timeoutMs ?? Infinity) - now();
+    return Math.min(this.host.settings.graceMs, Math.max(leftMs - REPORT_MARGIN_MS, leftMs / 2, 0));
+  }
+
+  /** How long this invocation may take. Older servers don't send the time that is left. */
+  get timeoutMs(): number | undefined {
+    const { timeout_ms, deadline_ms } = this.definition.fields;
+    return this.hasStepLifecycle ? this.claim.timeout_ms : (timeout_ms ?? deadline_ms);
   }
 
   /** An attempt asks again just before it calls the function, because it may have waited for a slot. */
