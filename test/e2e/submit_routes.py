@@ -170,12 +170,21 @@ def check_policies(routes: Routes) -> None:
         assert routes.post("/v1/ops/submit", body) == is_accepted, (is_accepted, body)
 
 
+def check_debounced_priority(routes: Routes) -> None:
+    """The engine reads a priority of 0 as omitted, but an explicit 0 must replace the run's."""
+    for options, expected in (["--priority=5"], 5), ([], 5), (["--priority=0"], 0):
+        assert ff("--url", routes.url, "submit", "t", "--key=ranked", "--debounce=1h", *options).returncode == 0
+        assert routes.server.ask("GET", "/v1/runs/ranked?task=t")[1].get("priority", 0) == expected
+    assert not routes.by_debounce({"task": "t", "task_defaults": ["priority"]})
+
+
 def same_rules(work: pathlib.Path) -> None:
     postgres = Postgres(work)
     with running(postgres), serving(postgres.url, work) as server:
         routes = Routes(server, postgres)
         check_boundaries(routes)
         check_policies(routes)
+        check_debounced_priority(routes)
         until(lambda: postgres.sql("SELECT count(*) FROM flowfabric.submission WHERE problem IS NULL") == "0")
         assert postgres.sql("SELECT problem FROM flowfabric.submission") == ""
 
