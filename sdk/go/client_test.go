@@ -130,21 +130,27 @@ func TestLostResponsesRepeatNothing(t *testing.T) {
 		}
 		return respond(reply.StatusCode, string(body))
 	})
+	const shipped = ff.Event[int]("shipped")
 	task := job("relay", nil, func(ctx context.Context) error {
 		for _, value := range must(proceed.Drain(ctx)) {
 			check(ff.Emit(ctx, value))
+		}
+		for key := range 2 {
+			check(ff.Emit(ctx, must(shipped.Listen(ctx, ff.WithKey(key)))))
 		}
 		return nil
 	})
 	run := must(task.Submit(t.Context(), client, none{}, &ff.SubmitOptions{Key: "k", OnConflict: ff.ConflictReject}))
 	check(proceed.Send(t.Context(), run, 1, nil))
 	check(proceed.Send(t.Context(), run, 2, nil))
+	must(shipped.Publish(t.Context(), client, 3, nil))
+	must(shipped.Publish(t.Context(), client, 4, nil))
 	must(client.StartWorker(t.Context(), workerFor(task)))
 	var j journal
 	for event, err := range ff.Stream[int](t.Context(), run, 0) {
 		j.add(must(event, err).Value)
 	}
-	equal(t, j.String(), "1, 2")
+	equal(t, j.String(), "1, 2, 3, 4")
 	equal(t, streams.Load(), 2)
 }
 

@@ -293,11 +293,55 @@ static void too_late_is_a_conflict(struct world *w) {
   assert_non_null(get(w, RECORD_KIND_execution, x));
 }
 
+/* Without a test clock, PostgreSQL and Valkey check the deadline inside the database server. */
+static void deadlines_apply_on_the_real_clock(struct world *w) {
+  world_close(w);
+  OK(store_open(ff_text(w->url), NULL, &w->store, &w->error));
+  OK(store_session_open(w->store, STORE_WRITER, &w->writer, &w->error));
+  OK(store_session_open(w->store, STORE_READER, &w->reader, &w->error));
+  struct execution *x = execution_new(w, 1);
+  struct record_write one = write_of(RECORD_INSERT, RECORD_KIND_execution, x, 0);
+  struct store_group group = {.changes = {.writes = &one, .write_count = 1}};
+  group.changes.valid_until = store_time(w, w->writer) - 1000;
+  /* This bypasses the check in store_apply, as if the engine had stalled just after it. */
+  OK(w->store->vtable->apply(w->writer, &group, 1, &w->error));
+  assert_int_equal(group.outcome, STORE_CONFLICT);
+  assert_null(get(w, RECORD_KIND_execution, x));
+
+  group.changes.valid_until = store_time(w, w->writer) + 3600000;
+  OK(store_apply(w->writer, &group, 1, &w->error));
+  assert_int_equal(group.outcome, STORE_APPLIED);
+}
+
 static void events_alone_and_nothing_at_all(struct world *w) {
   struct execution *x = execution_new(w, 1);
   assert_int_equal(append(w, event_new(w, x, CLOCK_START)), STORE_APPLIED);
   assert_int_equal(commit(w, NULL, 0, NULL, 0), STORE_APPLIED);
   assert_int_equal(read_log(w, log_beginning(w), 9).count, 1);
+}
+
+/* Four engines have loaded a limit with two free slots, and each commits one claim. */
+static void merged_claims_stay_within_the_limit(struct world *w) {
+  struct named_limit *limit = record_new(w, RECORD_KIND_named_limit);
+  limit->name = TEXT_LIT("api");
+  limit->defined_at = CLOCK_START;
+  limit->max_running = 2;
+  assert_int_equal(insert(w, RECORD_KIND_named_limit, limit), STORE_APPLIED);
+  const struct named_limit *loaded = get(w, RECORD_KIND_named_limit, limit);
+  struct named_limit *claimed = record_next(w, RECORD_KIND_named_limit, loaded);
+  claimed->running = 1;
+  struct record_merge merge = {RECORD_KIND_named_limit, loaded, claimed};
+  int committed = 0;
+  for (int i = 0; i < 4; i++) {
+    struct store_group group = {
+        .changes = {.merges = &merge, .merge_count = 1, .valid_until = INT64_MAX}};
+    (void)store_time(w, w->writer);
+    OK(store_apply(w->writer, &group, 1, &w->error));
+    committed += group.outcome == STORE_APPLIED;
+  }
+  if (committed != 2) fail_msg("%d claims were committed, but the limit has 2 slots", committed);
+  const struct named_limit *stored = get(w, RECORD_KIND_named_limit, limit);
+  assert_int_equal(stored->running, 2);
 }
 
 const struct conformance_check checks_writes[] = {
@@ -314,6 +358,9 @@ const struct conformance_check checks_writes[] = {
     {"a large group", a_large_group, ON_ALL},
     {"rows alike and not", rows_alike_and_not, ON_ALL},
     {"too late is a conflict (SR-4)", too_late_is_a_conflict, ON_ALL},
+    {"deadlines apply on the real clock (SR-4)", deadlines_apply_on_the_real_clock, ON_LASTING},
     {"events alone and nothing at all", events_alone_and_nothing_at_all, ON_ALL},
+    {"merged claims stay within the limit (LI-1)", merged_claims_stay_within_the_limit,
+     ON_POSTGRES | ON_VALKEY},
     {0},
 };

@@ -50,11 +50,11 @@ def test_every_call_survives_a_fault(app: App, proxy: Proxy, fault: Fault) -> No
         task.step("pack", effects.append, "packed")
 
     @app.task
-    def order(task: Task) -> tuple[int, str]:
+    def order(task: Task) -> tuple[int, str, list[str]]:
         task.step("charge", effects.append, "charged")
         task.all("parts", {1: pack.call()})
         task.log("waiting")
-        return task.attempt, task.signal("address", str)
+        return task.attempt, task.signal("address", str), task.options(key="repeats").signals("address", str)
 
     worker_calls = {"register", "claim", "commands"}
     caller_calls = {"runs", "send_signal", "wait_execution", "get_execution_result", "cancel_execution"}
@@ -62,7 +62,7 @@ def test_every_call_survives_a_fault(app: App, proxy: Proxy, fault: Fault) -> No
     run = order.submit()
     run.signal("address", "Main St")
     with app.worker():
-        assert run.result(timeout=60) == (0, "Main St")
+        assert run.result(timeout=60) == (0, "Main St", [])
     unwanted = order.submit()
     unwanted.cancel()
     with pytest.raises(RunCancelled):

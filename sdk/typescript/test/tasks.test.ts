@@ -79,6 +79,17 @@ test("retries follow the backoff and RetryAfter, with one idempotency key", asyn
   assert.match([...new Set(keys)].join(), /^[0-9a-f]{32}$/);
 });
 
+test("idempotency keys differ between runs, step names and step keys", async () => {
+  const payments = app.task("payments", async (task) => [
+    await task.step("charge", (step) => step.idempotencyKey, { key: "a" }),
+    await task.step("charge", (step) => step.idempotencyKey, { key: "b" }),
+    await task.step("refund", (step) => step.idempotencyKey, { key: "a" }),
+  ]);
+  const runs = [await payments.submit(), await payments.submit()];
+  const keys = await Promise.all(runs.map((run) => run.result()));
+  assert.equal(new Set(keys.flat()).size, 6);
+});
+
 test("a failure keeps its type, message and details, reaches the hooks, and can be retried", async () => {
   class Declined extends Error {}
   const failures: FailedAttempt[] = [];
