@@ -33,7 +33,7 @@ case $part in
     node_modules/.bin/prettier --check .
     node scripts/reference.js | diff "$SOURCE_DIR/doc/reference/typescript.md" - ||
       { echo "The API reference is out of date. Run 'npm run reference' in sdk/typescript."; exit 1; } ;;
-  tests) find out/test -name '*.test.js' ! -name loopback.test.js -exec node --test --test-reporter=spec {} + ;;
+  tests) find out/test -name "${1:-*}.test.js" ! -name loopback.test.js -exec node --test --test-reporter=spec {} + ;;
   loopback) exec node --test --test-reporter=spec out/test/loopback.test.js ;; # release builds lack the portable back end
   scenarios) exec python3 "$conformance/run.py" "$@" node out/test/drivers/scenarios.js -- python3 "$conformance/driver.py" ;;
   client_scenarios)
