@@ -111,13 +111,22 @@ static enum ff_rc replace_inherited(struct tx *tx, struct execution *x,
   return FF_OK;
 }
 
-/* Two apps can use one task name with different queues, and neither app's definition replaces the other's. */
-static enum ff_rc is_run_by_other_app(struct tx *tx, const struct execution *x,
-                                      const struct registered_task *task, bool *is_other) {
-  struct worker key = roster_key(x->worker_instance_id);
+/* Two apps can use one task name with different queues, and neither app's definition replaces the other's. So if the
+ * run's worker belongs to another app, the settings of that worker's definition replace those in `task`. */
+static enum ff_rc use_settings_of_own_app(struct tx *tx, const struct execution *x,
+                                          struct registered_task *task) {
+  struct worker worker_key = roster_key(x->worker_instance_id);
+  struct task_definition key = {.name = task->name};
   const struct worker *worker = NULL;
-  if (task->app.len && x->worker_instance_id.len) TRY(tx_get_worker(tx, &key, &worker));
-  *is_other = worker && worker->app.len && !text_equal(worker->app, task->app);
+  const struct task_definition *own = NULL;
+  if (task->app.len && x->worker_instance_id.len) TRY(tx_get_worker(tx, &worker_key, &worker));
+  if (!worker || !worker->app.len || text_equal(worker->app, task->app)) return FF_OK;
+  TRY(roster_definition_of(tx, x->worker_instance_id, task->name, &key.definition));
+  if (key.definition.len) TRY(tx_get_task_definition(tx, &key, &own));
+  if (!own) return FF_OK;
+#define COPY(type, name, flags, words) task->name = own->name;
+  RECORD_TASK_SETTINGS(COPY)
+#undef COPY
   return FF_OK;
 }
 
@@ -138,15 +147,16 @@ enum ff_rc task_inherit_current(struct tx *tx, const struct execution *before,
     tx_note(tx_get_task_definition(tx, &key, &submitted), &worst);
   tx_note(execution_policy(tx, x, &own, e), &worst);
   if (worst != FF_OK || !task) return worst;
-  bool is_other_app;
-  TRY(is_run_by_other_app(tx, before, task, &is_other_app));
-  if (is_other_app) return FF_OK;
+  struct registered_task settings = *task;
+  TRY(use_settings_of_own_app(tx, before, &settings));
+  struct ff_str queue = settings.lane_id;
+  settings.lane_id = task->lane_id; /* a run without a queue is always offered to this one */
   TRY(limit_by_remove(tx_arena(tx), x, e));
   if (submitted) TRY(remove_copies(tx, x, submitted, &own, e));
-  TRY(replace_inherited(tx, x, task, &own, e));
-  if (x->inherited & INHERITS_QUEUE && !text_equal(x->lane_id, task->lane_id)) {
+  TRY(replace_inherited(tx, x, &settings, &own, e));
+  if (x->inherited & INHERITS_QUEUE && !text_equal(x->lane_id, queue)) {
     *run = execution_rewrite(tx, x);
-    (*run)->lane_id = task->lane_id;
+    (*run)->lane_id = queue;
   }
   return FF_OK;
 }
