@@ -133,6 +133,8 @@ enum ff_rc debounce_keep_options(struct tx *tx, const struct execution *run,
   }
   args->policy = merge_policies(arena, &earlier, &later, kept);
   TRY(policy_parse(args->policy, arena, &prep->policy, e));
+  /* A deploy may have added limits to the task since the kept ones were accepted. */
+  if (kept & LIMITS) prep->was_accepted = true;
   const struct options *with_limits = kept & LIMITS ? &earlier : &later;
   prep->policy.names_limits = with_limits->names_limits;
   return place_make(with_limits->limits, kept & SHARE ? earlier.share : later.share, arena,
