@@ -29,13 +29,16 @@ def must_register(server):
 
 
 def check_debounce(old):
-    """The SDK sends the rejected runs again without `task_defaults`, and doesn't duplicate the others."""
+    """The SDK sends a rejected batch again without `task_defaults`, in order and without duplicates."""
     app = App(f"http://127.0.0.1:{old.port}")
     index = app.task(name="index")(lambda _task, text: text)
     debounced = index.options(key="doc", debounce="1h")
     runs = index.submit_many([index.call("a"), debounced.call("b"), index.call("c"), debounced.call("d")])
     assert [old.ask("GET", f"/v1/runs/{run.id}")[1]["input"]["text"] for run in runs] == list("adcd")
     assert len(list(app.runs())) == 3
+    replacing = index.options(key="doc", on_conflict="replace")
+    last = index.submit_many([debounced.call("draft"), replacing.call("final")])[1]
+    assert old.ask("GET", f"/v1/runs/{last.id}")[1]["input"]["text"] == "final"
 
 
 def check_rollout(url, work):

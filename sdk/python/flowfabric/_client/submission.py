@@ -146,8 +146,8 @@ def encode_options(call: Call[Any], *, marks_defaults: bool) -> str:
         fields |= {"key": options.key, **options.uniqueness()}
     if options.debounce and "priority" in options.chosen:
         fields.setdefault("priority", 0)
-    if options.debounce and marks_defaults:
-        # Even an empty list is sent, so that an older server rejects all debounced runs and their order is preserved.
+    if marks_defaults:
+        # Every run has the field, so that an older server rejects the whole batch and the order is preserved.
         fields["task_defaults"] = options.task_defaults() if call.definition else []
     if options.delay_ms:
         fields["delay"] = f"{options.delay_ms}ms"
