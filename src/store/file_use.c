@@ -12,6 +12,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sqlite3.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -37,17 +38,42 @@ bool file_use_is_owned(const char *canonical) {
   return held;
 }
 
-/* A database with a rollback journal has no record locks between transactions. */
-static bool has_owner(const char *path) {
+static bool has_redo_log(const char *canonical) {
+  struct buffer name;
+  buffer_init(&name);
+  buffer_printf(&name, "%s-redo0", canonical);
+  bool exists = access(name.ptr, F_OK) == 0;
+  buffer_fini(&name);
+  return exists;
+}
+
+static bool is_marked_open(const char *canonical) {
+  sqlite3 *db = NULL;
+  sqlite3_stmt *query = NULL;
+  int code = sqlite3_open_v2(canonical, &db, SQLITE_OPEN_READONLY, NULL);
+  if (!code) code = sqlite3_prepare_v2(db, LOG_ROW_IS(LOG_ROW_WITHOUT_WAL), -1, &query, NULL);
+  if (!code) code = sqlite3_step(query);
+  sqlite3_finalize(query);
+  sqlite3_close(db);
+  return code == SQLITE_ROW || code == SQLITE_BUSY;
+}
+
+/* A database with a rollback journal has no record locks between transactions. A hard link doesn't
+ * lead to the lock file either, so only the database's contents show that it has an owner. */
+static bool has_owner(const char *path, bool is_linked_without_wal) {
   char *canonical = realpath(path, NULL);
-  bool is_owned = canonical && file_use_is_owned(canonical);
+  if (!canonical) return false;
+  bool is_owned = file_use_is_owned(canonical) ||
+                  (is_linked_without_wal && !has_redo_log(canonical) && is_marked_open(canonical));
   free(canonical);
   return is_owned;
 }
 
+enum { WRITE_VERSION_OFFSET = 18 }; /* in a database's header; 1 means a rollback journal */
+
 struct look {
   bool exists, here, locked;
-  uint8_t head[16]; /* zeros of a locked file, and of one that cannot be read */
+  uint8_t head[20]; /* zeros of a locked file, and of one that cannot be read */
 };
 
 static bool is_database(const struct look *look) {
@@ -67,7 +93,8 @@ static struct look look_at(const char *path) {
   if (fd >= 0 && !look.locked && pread(fd, look.head, sizeof look.head, 0) < 0)
     memset(look.head, 0, sizeof look.head);
   if (fd >= 0 && !look.here) close(fd);
-  if (!look.locked && is_database(&look)) look.locked = has_owner(path);
+  if (!look.locked && is_database(&look))
+    look.locked = has_owner(path, st.st_nlink > 1 && look.head[WRITE_VERSION_OFFSET] == 1);
   return look;
 }
 
@@ -182,15 +209,6 @@ enum ff_rc file_use_check_write(const char *path, struct ff_error *e) {
   return check_left(path, e);
 }
 
-enum ff_rc file_use_reject_hard_link(const char *database, struct ff_error *e) {
-  struct stat st;
-  if (stat(database, &st) != 0 || st.st_nlink < 2) return FF_OK;
-  return error_set(e, FF_CODE_store_busy,
-                   "%s is in use under another name (the file has %lu hard links); open it by that "
-                   "name",
-                   database, (unsigned long)st.st_nlink);
-}
-
 /* Who uses it under this name has the index of its log locked, too. */
 static enum ff_rc check_links(const char *database, struct ff_error *e) {
   struct stat st;
@@ -200,7 +218,11 @@ static enum ff_rc check_links(const char *database, struct ff_error *e) {
   buffer_printf(&name, "%s-shm", database);
   bool by_this_name = look_at(name.ptr).locked || file_use_is_owned(database);
   buffer_fini(&name);
-  return by_this_name ? FF_OK : file_use_reject_hard_link(database, e);
+  if (by_this_name) return FF_OK;
+  return error_set(e, FF_CODE_store_busy,
+                   "%s is in use under another name (the file has %lu hard links); open it by that "
+                   "name",
+                   database, (unsigned long)st.st_nlink);
 }
 
 enum ff_rc file_use_check_database(const char *database, struct ff_error *e) {

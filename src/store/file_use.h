@@ -26,7 +26,10 @@ enum ff_rc file_use_check_gone(const char *path, struct ff_error *) MUST_USE;
 enum ff_rc file_use_check_name(const char *path, struct ff_error *) MUST_USE;
 /* Whether some process owns the file, this one included. */
 bool file_use_is_owned(const char *canonical);
-/* For a database that is in use, but not under this name: store_busy if it has other names. */
-enum ff_rc file_use_reject_hard_link(const char *database, struct ff_error *) MUST_USE;
+
+/* The row of the table `meta` that shows that a database needs its log files (sqlite/alone.c). */
+#define LOG_ROW "log_beside"
+#define LOG_ROW_WITHOUT_WAL "-2"
+#define LOG_ROW_IS(value) "SELECT 1 FROM meta WHERE name='" LOG_ROW "' AND value=" value
 
 #endif

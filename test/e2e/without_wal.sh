@@ -49,10 +49,10 @@ expect 0 --url "$url" backup backup.db
 rejected 'in use' --url sqlite:backup.db backup app.db --force
 ln app.db link.db
 rejected 'under another name' --url sqlite:link.db schema upgrade
+rejected 'in use' --url sqlite:backup.db backup link.db --force
 expect 0 --url 'sqlite:app.db?mode=ro' get "$run"
 rm link.db
 expect 0 --url 'sqlite:restored.db?wal=0' restore backup.db
-hasnt err 'copied while in use'
 has_wal restored.db && fail "restoring turned WAL mode on"
 expect 0 --url sqlite:restored.db get "$run"
 
@@ -71,10 +71,14 @@ cp app.db copy.db
 kill -9 "$server"
 wait "$server" 2>/dev/null
 release
+ln app.db link.db
 expect 0 --url sqlite:app.db get "$run"
+rm link.db
 has_wal app.db || fail "the default did not turn WAL mode on again"
-expect 0 --url sqlite:copy.db list
-has err 'copied while in use'
+rejected 'copied or moved while in use' --url sqlite:copy.db list
+rejected 'copied or moved while in use' --url sqlite:from-copy.db restore copy.db
+: >copy.db-redo0
+expect 0 --url sqlite:from-copy.db restore copy.db
 
 # A reader outlasts a write that takes longer than the busy timeout of WAL mode.
 submit

@@ -8,7 +8,7 @@
  *
  * The other way round, a log beside a file that was put there later: what the log was made for has the row.
  *
- * A file with a rollback journal has no checkpoints. Its row has the value OPEN_WITHOUT_WAL until a clean close.
+ * A file with a rollback journal has no checkpoints. Its row has the value LOG_ROW_WITHOUT_WAL until a clean close.
  */
 #include "store/sqlite/connection.h"
 
@@ -16,32 +16,27 @@
 
 #include <sys/stat.h>
 
-#define ROW "log_beside"
-#define OPEN_WITHOUT_WAL "-2"
-
 int sqlite_alone_say(sqlite3 *db) {
   return sqlite3_exec(db,
-                      "INSERT OR REPLACE INTO meta SELECT '" ROW
+                      "INSERT OR REPLACE INTO meta SELECT '" LOG_ROW
                       "',value FROM meta WHERE name='" SQLITE_META_REDO_MARK "'",
                       NULL, NULL, NULL);
 }
 
 int sqlite_alone_unsay(sqlite3 *db) {
-  return sqlite3_exec(db, "UPDATE meta SET value=-1 WHERE name='" ROW "'", NULL, NULL, NULL);
+  return sqlite3_exec(db, "UPDATE meta SET value=-1 WHERE name='" LOG_ROW "'", NULL, NULL, NULL);
 }
 
 int sqlite_alone_forget(sqlite3 *db) {
-  return sqlite3_exec(db, "DELETE FROM meta WHERE name='" ROW "'", NULL, NULL, NULL);
+  return sqlite3_exec(db, "DELETE FROM meta WHERE name='" LOG_ROW "'", NULL, NULL, NULL);
 }
 
 enum ff_rc sqlite_alone_mark_open(struct sqlite_session *c, struct ff_error *e) {
-  int code = sqlite3_exec(c->db, "INSERT INTO meta VALUES('" ROW "'," OPEN_WITHOUT_WAL ")", NULL,
-                          NULL, NULL);
+  int code = sqlite3_exec(c->db, "INSERT INTO meta VALUES('" LOG_ROW "'," LOG_ROW_WITHOUT_WAL ")",
+                          NULL, NULL, NULL);
   c->said = !code;
   return code ? sqlite_error(c->store, c->db, code, "begin", e) : FF_OK;
 }
-
-#define ROW_IS(value) "SELECT 1 FROM meta WHERE name='" ROW "' AND value=" value
 
 static int find_row(sqlite3 *db, const char *sql, bool *out) {
   sqlite3_stmt *st;
@@ -52,7 +47,7 @@ static int find_row(sqlite3 *db, const char *sql, bool *out) {
 }
 
 int sqlite_alone_says(sqlite3 *db, bool *out) {
-  return find_row(db, ROW_IS("(SELECT value FROM meta WHERE name='" SQLITE_META_REDO_MARK "')"),
+  return find_row(db, LOG_ROW_IS("(SELECT value FROM meta WHERE name='" SQLITE_META_REDO_MARK "')"),
                   out);
 }
 
@@ -83,13 +78,12 @@ enum ff_rc sqlite_alone_check(struct sqlite_store *s, sqlite3 *db, struct ff_err
   bool alone = false, with_logs = false, without_wal = false;
   if (s->target.memory || (!s->db && file_use_is_owned(s->name))) return FF_OK;
   int code = sqlite_alone_says(db, &alone);
-  if (!code) code = find_row(db, ROW_IS("-1"), &with_logs);
-  if (!code) code = find_row(db, ROW_IS(OPEN_WITHOUT_WAL), &without_wal);
+  if (!code) code = find_row(db, LOG_ROW_IS("-1"), &with_logs);
+  if (!code) code = find_row(db, LOG_ROW_IS(LOG_ROW_WITHOUT_WAL), &without_wal);
   if (code) return sqlite_error(s, db, code, "check the log files", e);
   if (is_there(s, "-redo0", 0) || is_there(s, "-redo1", 0)) return FF_OK;
-  if (without_wal) TRY(file_use_reject_hard_link(s->name, e));
-  if (without_wal || (with_logs && is_there(s, "-wal", 1))) warn(s);
-  if (!alone) return FF_OK;
+  if (with_logs && is_there(s, "-wal", 1)) warn(s);
+  if (!alone && !without_wal) return FF_OK;
   return error_set(e, FF_CODE_corruption,
                    "%s was copied or moved while in use, without the log files that hold its "
                    "latest writes; use `ff backup FILE` to make copies. To open it anyway, create "
@@ -103,7 +97,7 @@ enum row { ROW_UNKNOWN, ROW_MISSING, ROW_UNSAID, ROW_SAID, ROW_SPOILED };
  * locked says nothing. */
 static enum row look(struct sqlite_store *s, bool with_log) {
   static const char sql[] =
-      "SELECT coalesce((SELECT 2+(value<>-1) FROM meta WHERE name='" ROW "'),1)";
+      "SELECT coalesce((SELECT 2+(value<>-1) FROM meta WHERE name='" LOG_ROW "'),1)";
   enum row row = ROW_UNKNOWN;
   sqlite3 *db = NULL;
   sqlite3_stmt *st;

@@ -201,6 +201,7 @@ static enum ff_rc replace(struct sqlite_store *s, struct sqlite_store *source,
   enum ff_rc rc = sqlite_connect(s, true, &to, e);
   if (!rc) rc = sqlite_set_journal_mode(s, to, false, e);
   int code = rc ? SQLITE_OK : copy_pages(to, from, progress, user, &stopped);
+  if (!rc && !code && !stopped) code = sqlite_alone_forget(to);
   if (!rc) rc = copied(s, to, code, stopped, e);
   sqlite3_close(to);
   sqlite3_close(from);
