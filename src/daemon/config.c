@@ -93,7 +93,7 @@ static void sqlite_url(struct config *c) {
   static const char *const levels[] = {"full", "extra", "normal", "off", NULL};
   const char *path = given("FF_SQLITE_PATH"), *level = given("FF_SQLITE_SYNCHRONOUS");
   int chosen = word(c, "FF_SQLITE_SYNCHRONOUS", levels, 0);
-  int64_t pool = number(c, "FF_SQLITE_POOL_SIZE", 1, 64, 4);
+  int64_t pool = number(c, "FF_SQLITE_POOL_SIZE", 1, 64, 8);
   if (!path && !level && !given("FF_SQLITE_POOL_SIZE")) return;
   if (!path) path = ""; /* the default file */
   snprintf(c->url, sizeof c->url, "sqlite:%.4000s%csynchronous=%s&pool=%lld", path,

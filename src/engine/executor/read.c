@@ -3,13 +3,15 @@
  */
 #include "engine/impl.h"
 #include "store/calls.h"
+#include "store/sqlite/pool.h"
 
 #define READER_IDLE_MS 5000 /* then a connection is closed, unless it is the last */
 #define GROW_AGAIN_MS 5000
 
 static bool may_open(const struct engine *e) {
   const struct readers *r = &e->readers;
-  if (r->count == ARRAY_LEN(r->sessions)) return false;
+  if (r->count == ARRAY_LEN(r->sessions) || r->count == store_sqlite_pool_size(e->store))
+    return false;
   return !r->count || e->store->time.unreachable || engine_now(e) >= r->grow_at;
 }
 

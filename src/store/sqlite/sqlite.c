@@ -4,6 +4,7 @@
  * Order matters and is fixed here: consent, file, lock, connection, whose database it is, and only
  * then anything that writes.
  */
+#include "store/sqlite/pool.h"
 #include "store/sqlite/recent.h"
 #include "store/sqlite/sqlite.h"
 
@@ -147,6 +148,10 @@ static const struct store_vtable vtable = {
     .unlisten = sqlite_unlisten,
     .notify = sqlite_notify,
 };
+
+uint32_t store_sqlite_pool_size(const struct store *store) {
+  return store->vtable == &vtable ? ((const struct sqlite_store *)store)->target.pool : UINT32_MAX;
+}
 
 static void traits_fill(struct sqlite_store *s) {
   static const char *const words[] = {"none (synchronous=off)", "checkpoint (synchronous=normal)",

@@ -115,7 +115,7 @@ static enum ff_rc demand_consent(const struct sqlite_target *t, bool dev_mode, s
 
 enum ff_rc sqlite_target_parse(struct ff_str url, bool dev_mode, struct sqlite_target *out,
                                struct ff_error *e) {
-  *out = (struct sqlite_target){.synchronous = 2, .pool = 4};
+  *out = (struct sqlite_target){.synchronous = 2, .pool = UINT32_MAX};
   struct url_state state = {.out = out, .uri = starts_with(url, "file:")};
   const char *mark = url.len ? memchr(url.ptr, '?', url.len) : NULL;
   struct ff_str path = {url.ptr, mark ? (size_t)(mark - url.ptr) : url.len};
