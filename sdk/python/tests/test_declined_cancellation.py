@@ -30,7 +30,7 @@ def cancel_parent_of(app: TestApp, child: Any) -> str:
     def parent(task: Task) -> None:
         task.run("child", child.call())
 
-    run = ask(app, parent.submit())
+    run = ask(app, parent.submit(), "1s")
     assert run.status == "cancelled"
     return next(iter(app.runs(parent=run.id))).status
 
@@ -82,6 +82,116 @@ def test_a_child_can_clean_up_on_other_threads(app: TestApp) -> None:
                 pool.submit(task.step, "undo", undone.append, "undo").result()
 
     assert (cancel_parent_of(app, threaded), undone) == ("cancelled", ["undo"])
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_the_queued_branches_of_a_child_get_the_request_before_its_cleanup(app: TestApp, is_async: bool) -> None:
+    effects: list[str] = []
+
+    def with_pool(task: Task) -> None:
+        with ThreadPoolExecutor(1) as pool:
+            first = pool.submit(task.signal, "go")
+            for name in "ab":
+                pool.submit(task.step, name, effects.append, name)
+        try:
+            first.result()
+        finally:
+            task.step("undo", effects.append, "undo")
+
+    async def with_lock(task: AsyncTask) -> None:
+        lock = asyncio.Lock()
+
+        async def in_turn(name: str) -> None:
+            async with lock:
+                await (asyncio.gather(task.step(name, effects.append, name)) if name else task.signal("go"))
+
+        branches = [asyncio.create_task(in_turn(name)) for name in ("", "a", "b")]
+        try:
+            await asyncio.gather(*branches)
+        except CancelAsked:
+            await asyncio.wait(branches)
+            await task.sleep("replay", "1s")
+            await task.step("undo", effects.append, "undo")
+            raise
+
+    child = app.task(with_lock) if is_async else app.task(with_pool)
+    assert (cancel_parent_of(app, child), effects) == ("cancelled", ["undo"])
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_the_handler_of_a_child_can_wait_for_another_branch(app: TestApp, is_async: bool) -> None:
+    effects: list[str] = []
+
+    def joins_thread(task: Task) -> None:
+        def listen() -> None:
+            try:
+                task.signal("go")
+            except CancelAsked:
+                pool.submit(task.step, "flush", effects.append, "flush").result()
+                task.step("undo", effects.append, "undo")
+                raise
+
+        with ThreadPoolExecutor(2) as pool:
+            pool.submit(listen).result()
+
+    async def joins_branch(task: AsyncTask) -> None:
+        stopping = asyncio.Event()
+
+        async def flush() -> None:
+            await stopping.wait()
+            await task.step("flush", effects.append, "flush")
+
+        writer = asyncio.create_task(flush())
+        try:
+            await task.signal("go")
+        finally:
+            stopping.set()
+            await writer
+            await task.step("undo", effects.append, "undo")
+
+    child = app.task(joins_branch) if is_async else app.task(joins_thread)
+    assert (cancel_parent_of(app, child), effects) == ("cancelled", ["flush", "undo"])
+
+
+@pytest.mark.parametrize(("in_handler", "status"), [(False, "cancelled"), (True, "completed")])
+def test_a_child_can_continue_as_new_only_in_its_handler(app: TestApp, in_handler: bool, status: str) -> None:
+    @app.task(name=f"restarts_{status}")
+    def child(task: Task, is_restarted: bool = False) -> None:
+        if is_restarted:
+            return
+        try:
+            task.signal("go")
+        except Exception:
+            if in_handler:
+                task.continue_as_new(True)
+        task.continue_as_new(True)
+
+    assert cancel_parent_of(app, child) == status
+
+
+def test_a_parent_waits_for_the_child_that_its_own_child_has_started(app: TestApp) -> None:
+    refunds: list[str] = []
+
+    @app.task
+    def room(task: Task) -> None:
+        try:
+            task.signal("confirmed")
+        finally:
+            task.sleep("bank", "1s")
+            task.step("refund", refunds.append, "room")
+
+    @app.task
+    def stay(task: Task) -> None:
+        task.start("room", room.call()).result()
+
+    @app.task
+    def holiday(task: Task) -> None:
+        try:
+            task.run("stay", stay.call())
+        finally:
+            task.step("refund", refunds.append, "holiday")
+
+    assert (ask(app, holiday.submit(), "1m").status, refunds) == ("cancelled", ["room", "holiday"])
 
 
 @pytest.mark.parametrize("is_async", [False, True])

@@ -21,7 +21,7 @@ struct operation {
   const struct step *record, *step; /* as they were before the command; NULL = absent */
   const struct step **children;
   uint32_t child_count, open_children;
-  bool receives;
+  bool receives, spares_child;
 };
 
 struct delivery {
@@ -72,10 +72,15 @@ static enum ff_rc load_child(struct command_call *c, struct operation *o, struct
   return children_add(c->tx, s, &(struct children){&child, 0});
 }
 
-/* Whether the operation waits for a child that an earlier operation started, and leaves that child running. */
-static bool spares_child(const struct operation *o) {
-  return o->step && step_kind_of(o->step) == FF_step_kind_child && o->given->ordinal &&
-         !o->given->children.count;
+/* A wait for a child that an earlier operation started leaves that child running. A request from the run's parent is
+ * passed on anyway, because the parent must not compensate while its descendants are working. */
+static enum ff_rc decide_to_spare_child(struct command_call *c, struct operation *o) {
+  bool is_inherited = false;
+  if (!o->step || step_kind_of(o->step) != FF_step_kind_child) return FF_OK;
+  if (!o->given->ordinal || o->given->children.count) return FF_OK;
+  TRY(child_was_asked(c->tx, c->x, &is_inherited));
+  o->spares_child = !is_inherited;
+  return FF_OK;
 }
 
 static enum ff_rc load_operation(struct command_call *c, struct operation *o) {
@@ -91,7 +96,8 @@ static enum ff_rc load_operation(struct command_call *c, struct operation *o) {
     tx_note(load_child(c, o, keys.items[i]), &worst);
     lists_first |= text_equal(keys.items[i], at.step_key);
   }
-  if (o->step && child_goes_on(o->step) && !lists_first && !spares_child(o))
+  tx_note(decide_to_spare_child(c, o), &worst);
+  if (o->step && child_goes_on(o->step) && !lists_first && !o->spares_child)
     tx_note(load_child(c, o, at.step_key), &worst);
   return worst;
 }
@@ -108,7 +114,7 @@ static bool report_unseen_outcomes(struct delivery *d) {
   for (size_t i = 0; i < d->count; i++) {
     const struct operation *o = &d->operations[i];
     if (o->record || o->open_children) continue;
-    bool has_effect = o->step && (step_kind_of(o->step) == FF_step_kind_step || spares_child(o));
+    bool has_effect = o->step && (step_kind_of(o->step) == FF_step_kind_step || o->spares_child);
     if (has_effect && o->step->saved > after) report(d, o->step);
     for (uint32_t j = 0; j < o->child_count; j++)
       if (o->children[j]->saved > after) report(d, o->children[j]);
@@ -242,6 +248,20 @@ static enum ff_rc view_reported(const struct delivery *d) {
   return worst;
 }
 
+/* A run that may not decline is cancelled, unless it still has cleanup to do. Its worker then gets the record again. */
+static enum ff_rc decline(struct delivery *d) {
+  struct command_call *c = d->call;
+  bool may_decline = false, has_cleanup = false;
+  for (size_t i = 0; i < d->count; i++) has_cleanup |= d->operations[i].given->cleanup;
+  TRY(child_may_decline(c->tx, c->x, &may_decline));
+  if (has_cleanup && !may_decline) {
+    report(d, d->earlier);
+    return view_reported(d);
+  }
+  cancel_record_note_declined(c->tx, c->x, d->earlier);
+  return child_enforce_request(c->tx, c->x);
+}
+
 static enum ff_rc run(struct command_call *c) {
   struct ff_open_operations open = c->options->open;
   struct arena *arena = tx_arena(c->tx);
@@ -262,10 +282,7 @@ static enum ff_rc run(struct command_call *c) {
   TRY(worst);
   d.reported = ARENA_ARRAY(arena, const struct step *, steps);
   if (report_unseen_outcomes(&d)) return view_reported(&d);
-  if (is_declined(&d)) {
-    cancel_record_note_declined(c->tx, c->x, d.earlier);
-    return child_enforce_request(c->tx, c->x);
-  }
+  if (is_declined(&d)) return decline(&d);
   for (size_t i = 0; i < open.count && receivers; i++) {
     d.operations[i].receives = !open.items[i].cleanup && !d.operations[i].record;
     receivers -= d.operations[i].receives;

@@ -23,7 +23,7 @@ enum ff_rc child_ask(struct tx *tx, const struct execution *parent, struct step 
                                  FF_revoked_by_reconciler);
 }
 
-static enum ff_rc was_asked_by_parent(struct tx *tx, const struct execution *x, bool *was_asked) {
+enum ff_rc child_was_asked(struct tx *tx, const struct execution *x, bool *was_asked) {
   struct step key = {.partition = x->partition,
                      .execution_id = x->parent_id,
                      .generation = x->parent_generation,
@@ -35,13 +35,19 @@ static enum ff_rc was_asked_by_parent(struct tx *tx, const struct execution *x, 
   return FF_OK;
 }
 
-enum ff_rc child_enforce_request(struct tx *tx, const struct execution *x) {
+enum ff_rc child_may_decline(struct tx *tx, const struct execution *x, bool *may_decline) {
   const struct registered_task *task = NULL;
   bool is_inherited = false;
-  TRY(was_asked_by_parent(tx, x, &is_inherited));
-  if (!is_inherited) return FF_OK;
-  TRY(task_find(tx, x->execution_kind, &task));
-  if (task && task->cancels_once) return FF_OK;
+  TRY(child_was_asked(tx, x, &is_inherited));
+  if (is_inherited) TRY(task_find(tx, x->execution_kind, &task));
+  *may_decline = !is_inherited || (task && task->cancels_once);
+  return FF_OK;
+}
+
+enum ff_rc child_enforce_request(struct tx *tx, const struct execution *x) {
+  bool may_decline = false;
+  TRY(child_may_decline(tx, x, &may_decline));
+  if (may_decline) return FF_OK;
   TRY(execution_cancel(tx, x, x->cancel_asked, TEXT_LIT("parent"), FF_revoked_by_reconciler));
   children_begin_grace(tx, tx_edit_execution(tx, x));
   return FF_OK;

@@ -20,8 +20,11 @@ enum { CHILDREN_AT_ONCE = 500 };
 enum ff_rc child_ask(struct tx *, const struct execution *parent, struct step *) MUST_USE;
 /* The child of this step has just finished. */
 enum ff_rc child_count_down(struct tx *, struct execution *parent, const struct step *) MUST_USE;
-/* Call when a run continues with ordinary work after a request. Cancels the run if its parent has asked it, unless
- * its task was registered with the rule `once`. */
+/* Whether the run has a parent that has asked it to cancel. */
+enum ff_rc child_was_asked(struct tx *, const struct execution *, bool *) MUST_USE;
+/* A run may decline its parent's request only if its task was registered with the rule `once`. */
+enum ff_rc child_may_decline(struct tx *, const struct execution *, bool *) MUST_USE;
+/* Call when a run continues with ordinary work after a request. Cancels the run unless it may decline. */
 enum ff_rc child_enforce_request(struct tx *, const struct execution *) MUST_USE;
 
 /* The worker has just ended a run that was asked to cancel. */

@@ -13,6 +13,7 @@ from ..context import running_task
 from ..errors import BadValue, CancelAsked, DecryptionFailed, TaskEnded
 from ..hooks import Outcome
 from ..task import Task
+from .cancellation import is_caused_by_request
 from .commands import error_of
 from .failure import failed_step_fields, failure_fields, is_final, members_of, reason_of
 from .history import Fields
@@ -175,6 +176,9 @@ class Attempt:
             fields: Fields = {"definition": self._session.definition.hash()}
             if run.keys.encrypts:
                 fields[LIMIT_POINTERS] = self._session.definition.limit_by.values()
+            if not is_caused_by_request(members[0]):
+                with run.lock:
+                    run.decline_before_restart()
             self._end_successfully(run, "continue_as_new", fields, members[0].input_text)
         elif step_id := undecodable_signal(members):
             step = {"name": step_id[0], "key": step_id[1]}

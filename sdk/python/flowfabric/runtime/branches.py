@@ -39,6 +39,8 @@ warned_tasks: set[tuple[str, str]] = set()
 class Branches:
     is_finished = False  # the function has returned, and has left nothing behind to cancel
     _groups: TaskGroups | None = None
+    _first_receiver: Operation | None = None  # of a cancellation request
+    _unaware: set[object] | None = None  # the other branches at that time and their descendants, until they receive it
     _outer_error: BaseException | None = None  # the program's loop may itself run in an `except` block
 
     def __init__(self, session: Session, loop: EventLoop) -> None:
@@ -107,6 +109,7 @@ class Branches:
                 del self._waiting[outcome]
             outcome = self._loop.loop.create_future()
         if operation.has_cancel_record:
+            self._note_receiver(operation)
             if execution:
                 execution.cancel()  # it has outlasted the grace period
             if self._spared.get(operation.branch):
@@ -133,6 +136,19 @@ class Branches:
     def is_handling_request(self, owed: Collection[Any]) -> bool:
         """The task function may be awaiting something else between two cleanup steps."""
         return self.patience_s(self._root) > 0 or not all(branch.done() for branch in owed)
+
+    def _note_receiver(self, operation: Operation) -> None:
+        if self._unaware is None:
+            self._first_receiver = operation
+            self._unaware = {branch for branch in self._branches if branch is not self._root}
+        self._unaware.discard(operation.branch)
+
+    def is_unaware_of_request(self, operation: Operation) -> bool:
+        first = self._first_receiver
+        if first is None or operation.branch not in (self._unaware or ()):
+            return False
+        receiver: Any = first.branch
+        return not receiver.done() or self.has_ended_branch(first)
 
     def has_ended_branch(self, operation: Operation) -> bool:
         return is_caused_by_request(getattr(operation.branch, "_exception", None))  # `exception()` marks it as seen
@@ -204,6 +220,8 @@ class Branches:
         branch = getattr(callback, "__self__", None)
         if isinstance(branch, asyncio.Task) and branch not in self._branches:
             self._branches.add(branch)
+            if self._unaware and asyncio.current_task(self._loop.loop) in self._unaware:
+                self._unaware.add(branch)
             if self._callbacks > 1:  # the first callback starts the root, which `note_return` discards
                 branch.add_done_callback(self._branches.discard, context=contextvars.Context())
         if not self._is_starting or self._invocation.is_ended:  # `perform` requests the first check

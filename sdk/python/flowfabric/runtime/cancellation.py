@@ -15,6 +15,7 @@ from .operations import FunctionStep, Operation
 
 CANCEL_STEP = "cancel requested"  # saved as a failed step, so that retrying the run deletes it
 MAX_FINAL_DELIVERIES = 100  # a branch that keeps swallowing the request must not keep its run from ending
+MAX_LATE_DELIVERIES = 1000  # the same, for a child that keeps ignoring the errors of new branches
 ASK_CHILD_ORDINAL = 1_000_000  # of the record that waits for a spared child; no operation has this ordinal
 
 
@@ -28,6 +29,7 @@ class Cancellation:
     is_raised = False
     is_delivering = False  # a `deliver_cancel` is unanswered
     is_declined = False  # the server knows that the function continues with ordinary work
+    is_binding = False  # the server has reported that the run may not decline
     is_group_exiting = False  # a TaskGroup is cancelling its branches because of the request
     end_run: Callable[[], None] | None = None  # set once the task function has raised
 
@@ -35,7 +37,7 @@ class Cancellation:
         self.rule = rule
         self._grace_s = grace_s
         self._grace_end: float | None = None
-        self._final_deliveries = 0
+        self._final_deliveries = self._late_deliveries = 0
         self.spared_children: set[StepId] = set()  # their `result()` has received the request
         # Branches, under the rule "once":
         self._first: Operation | None = None  # the first receiver, until its error ends its branch
@@ -66,6 +68,14 @@ class Cancellation:
         self.owed.add(branch)
         self.is_group_exiting = True
 
+    def owe_late(self, operations: Collection[Operation]) -> bool:
+        """Passes the request on to branches that were queued when it was raised. Returns False at the limit."""
+        self._late_deliveries += 1
+        if self._late_deliveries > MAX_LATE_DELIVERIES:
+            return False
+        self.owed.update(operation.branch for operation in operations)
+        return True
+
     def handling_branch(self) -> object:
         """The branch that may still pass the request on, or None."""
         return self._first and self._first.branch
@@ -83,13 +93,11 @@ class Cancellation:
             return []
         return sorted(eligible, key=lambda operation: operation.is_ordered)  # `task.start` precedes all other outcomes
 
-    def declining_operation(self, pending: Collection[Operation], scheduled: Collection[Operation]) -> Operation | None:
-        """The first ordinary operation that is about to start after all branches have handled the request."""
+    def has_only_ordinary_work(self, pending: Collection[Operation]) -> bool:
+        """Whether all open branches have handled the request, and the server doesn't know that the run continues."""
         if self.is_declined or not self.is_raised or self.end_run is not None or self.due_at(pending):
-            return None
-        if any(operation.is_cleanup or operation.has_cancel_record for operation in pending):
-            return None
-        return next(iter(scheduled), None)
+            return False
+        return not any(operation.is_cleanup or operation.has_cancel_record for operation in pending)
 
     def children_to_ask(self, scheduled: Collection[Operation], steps: Mapping[StepId, Step]) -> list[StepId]:
         """A spared child is asked once a compensation is about to start."""

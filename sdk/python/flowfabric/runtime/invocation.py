@@ -85,6 +85,10 @@ class Driver(Protocol):
         """Whether cleanup may still follow, although none is open. The `owed` branches have yet to get the request."""
         ...
 
+    def is_unaware_of_request(self, operation: Operation) -> bool:
+        """Whether the operation's branch hasn't caught the request, which another branch may still be raising."""
+        ...
+
     def has_ended_branch(self, operation: Operation) -> bool: ...
     def has_other_branches(self) -> bool: ...
 
@@ -278,6 +282,12 @@ class Invocation:
             self._notify()
         return self._cancellation is not None
 
+    def decline_before_restart(self) -> None:
+        """Continuing as new is ordinary work. Otherwise a child could swallow the request after every restart."""
+        cancellation = self._cancellation
+        if cancellation and cancellation.is_raised and cancellation.rule == "once" and not self.is_ended:
+            self._report_decline(cancellation, [{"name": CANCEL_STEP}])
+
     def is_only_execution(self) -> bool:
         """Whether one step is executing, and nothing else would be lost by releasing the run."""
         return len(self._executing) == 1 and not self._unanswered and not self.drained
@@ -433,8 +443,8 @@ class Invocation:
             if unordered:
                 held = cancellation.held(self._pending, self.history.steps)
                 unordered = [one for one in unordered if one not in held or one not in self._scheduled]
-                if self._report_decline(cancellation, [one for one in unordered if one in self._scheduled]):
-                    return None
+                if self._check_ordinary_work(cancellation, [one for one in unordered if one in self._scheduled]):
+                    return 0
         if unordered:
             return self._advance_unordered(unordered)
         while self._outcomes and is_stale(*self._outcomes[0]):
@@ -520,8 +530,8 @@ class Invocation:
         held = cancellation.held(self._pending, self.history.steps)
         branch = cancellation.handling_branch()
         patience_s = self._patience_s(branch) if branch else 0  # it may be about to open a cleanup step
-        if not patience_s and self._report_decline(cancellation, self._scheduled):
-            return None
+        if not patience_s and self._check_ordinary_work(cancellation, self._scheduled):
+            return 0
         for operation in [one for one in self._scheduled if one not in held and (one.is_cleanup or not patience_s)]:
             del self._scheduled[operation]
             self._linger_until = None
@@ -560,15 +570,32 @@ class Invocation:
         self._offer_operations(cancellation, fields, delivered)
         return None
 
-    def _report_decline(self, cancellation: Cancellation, scheduled: Collection[Operation]) -> bool:
-        """Before ordinary work starts, the server decides whether the run may continue. Returns True if it is asked."""
-        operation = cancellation.declining_operation(self._pending, scheduled)
-        if operation is None or (self.driver and self.driver.is_handling_request(cancellation.owed)):
+    def _check_ordinary_work(self, cancellation: Cancellation, scheduled: Collection[Operation]) -> bool:
+        """Before ordinary work starts, the server decides whether the run may continue. Returns True to hold it."""
+        driver = self.driver
+        if not (driver and scheduled and cancellation.has_only_ordinary_work(self._pending)):
             return False
+        if driver.is_handling_request(cancellation.owed):
+            return False
+        offered = [self._describe(next(iter(scheduled)))]
+        if all(map(driver.is_unaware_of_request, scheduled)):
+            if not cancellation.is_binding:
+                offered.append({"name": CANCEL_STEP, "cleanup": True})  # stands for the cleanup that may follow
+            elif cancellation.handling_branch():  # its handler may be waiting for this work
+                return False
+            elif cancellation.owe_late(scheduled):
+                return True
+        return self._report_decline(cancellation, offered)
+
+    def _report_decline(self, cancellation: Cancellation, offered: list[Fields]) -> bool:
+        def decided(result: Fields) -> None:
+            cancellation.is_binding = any(step["name"] == CANCEL_STEP for step in result.get("steps", ()))
+            cancellation.is_declined = not cancellation.is_binding
+
         cancellation.is_declined = True
         if all(name != CANCEL_STEP for name, _ in self.history.steps):  # the server would deliver the request again
             return False
-        self._offer_operations(cancellation, {"open": [self._describe(operation)]}, lambda _result: None)
+        self._offer_operations(cancellation, {"open": offered}, decided)
         return True
 
     def _ask_children(self, cancellation: Cancellation, children: list[StepId]) -> None:

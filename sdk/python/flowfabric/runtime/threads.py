@@ -28,6 +28,7 @@ class Threads:
         self._main_thread = main_thread
         self._has_other_threads = False
         self._last_call = 0.0
+        self._receivers: dict[Any, Operation] = {}  # by thread, the last operation that raised a cancellation request
 
     @staticmethod
     def of(session: Session, main_thread: int) -> "Threads":
@@ -75,8 +76,13 @@ class Threads:
 
     def is_handling_request(self, owed: Collection[object]) -> bool:
         """A handler may pass its steps to other threads, which don't inherit its exception."""
-        handled: Any = sys._current_exceptions().get(self._main_thread)
-        return is_caused_by_request(handled[1] if isinstance(handled, tuple) else handled)  # a tuple before Python 3.12
+        by_thread: dict[int, Any] = sys._current_exceptions()  # the values are tuples before Python 3.12
+        handled = map(by_thread.get, (self._main_thread, *self._receivers))
+        return any(is_caused_by_request(one[1] if isinstance(one, tuple) else one) for one in handled)
+
+    def is_unaware_of_request(self, operation: Operation) -> bool:
+        """An executor starts its next job before the task function reads the error of the last job."""
+        return operation.branch != self._main_thread and all(map(self.has_ended_branch, self._receivers.values()))
 
     def has_ended_branch(self, operation: Operation) -> bool:
         """An error that ends a thread or the job of an executor has their frames in its traceback."""
@@ -135,6 +141,8 @@ class Threads:
             delay_s = invocation.advance()
             if delay_s != 0 and not invocation.is_ended and not (call and call.operation.must_execute):
                 self._changed.wait(delay_s)
+        if operation.has_cancel_record:
+            self._receivers[operation.branch] = operation
         if self._has_other_threads:
             self._last_call = time.monotonic()
 
