@@ -422,6 +422,13 @@ if(TARGET ff)
   ff_test(released/random_programs_find_bugs released 1200
     python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/random_programs_find_bugs.py)
   ff_test(released/sagas_find_bugs released 1800 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/sagas_find_bugs.py)
+  set(comparison ${CMAKE_COMMAND} -E env
+    "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}:${CMAKE_SOURCE_DIR}/sdk/conformance:${CMAKE_SOURCE_DIR}/bench" python3 -B)
+  foreach(language python typescript go)
+    ff_test(released/comparison_${language}_tests released 7200
+      ${comparison} ${CMAKE_CURRENT_SOURCE_DIR}/released/comparison/compare.py ${language})
+  endforeach()
+  ff_test(released/comparison_find_bugs released 3600 ${comparison} ${CMAKE_CURRENT_SOURCE_DIR}/released/comparison/find_bugs.py)
   ff_test_tool(flowfabric flowfabric_archive)
 endif()
 

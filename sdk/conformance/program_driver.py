@@ -1,4 +1,4 @@
-"""The Python SDK's driver for random programs (README.md). It uses only API that every release has."""
+"""The Python SDK's driver for random programs (README.md). It uses newer API only if a program asks for it."""
 
 import asyncio
 import contextlib
@@ -16,6 +16,9 @@ from flowfabric import App, AsyncTask, CancelAsked, StepFailed, Task
 Node = dict[str, Any]
 Block = list[Node]
 Trace = list[list[Any]]
+
+TASK_OPTIONS: dict[str, Any] = {"cancellation": rule} if (rule := os.environ.get("CANCELLATION")) else {}
+GRACE = os.environ.get("GRACE", "1h")
 
 app = App(os.environ["FF_URL"])
 calls: dict[int, Future[str]] = {}
@@ -42,6 +45,7 @@ class Invocation:
         self.run = run
         self.program = program
         self.trace: Trace = []
+        self.children: dict[str, Any] = {}
 
     def start_step(self, step: str) -> Future[str]:
         call = next(call_numbers)
@@ -53,6 +57,11 @@ class Invocation:
         if "id" in node:
             report(program=self.program, run=self.run, index=len(self.trace), entry=[node["id"], outcome])
             self.trace.append([node["id"], outcome])
+
+    def throw(self, node: Node, attempt: int) -> None:
+        if attempt == 0:
+            self.record(node, "thrown")
+            raise ConnectionError("unavailable")
 
     @contextlib.contextmanager
     def recording_errors(self, node: Node) -> Iterator[None]:
@@ -66,6 +75,8 @@ class Invocation:
 
 
 def child_bodies(node: Node) -> dict[int, Block]:
+    if "branches" in node:
+        return dict(enumerate(node["branches"]))
     return {index: [{"op": "step", "id": f"{node['id']}.{index}", "retries": 0}] for index in range(node["count"])}
 
 
@@ -97,22 +108,33 @@ class Sequential(Invocation):
             if "catch" not in node:
                 raise
             self.block(node["catch"])
+            if node.get("rethrow"):
+                raise
         finally:
             self.block(node.get("finally", []))
 
     def leaf(self, node: Node) -> Any:
-        name = node["id"]
+        name, task = node["id"], self.task.options(cleanup=True) if node.get("cleanup") else self.task
         if node["op"] == "step":
-            return self.task.options(retries=node["retries"]).step(name, self.step, name)
+            return task.options(retries=node["retries"]).step(name, self.step, name)
         if node["op"] == "sleep":
-            return self.task.sleep(name, seconds(node))
+            return task.sleep(name, seconds(node))
         if node["op"] == "signal":
-            return self.task.options(key=name).signal(node["name"], timeout=seconds(node))
+            return task.options(key=name).signal(node["name"], timeout=seconds(node))
         if node["op"] == "padding":
-            steps = (self.task.options(key=index) for index in range(node["count"]))
-            return sum(len(task.step(name, padding, node["length"])) for task in steps)
+            steps = (task.options(key=index) for index in range(node["count"]))
+            return sum(len(keyed.step(name, padding, node["length"])) for keyed in steps)
+        if node["op"] == "run":
+            return task.run(name, sequential.call(self.program, node["body"]))
+        if node["op"] == "start":
+            self.children[name] = task.start(name, sequential.call(self.program, node["body"]))
+            return None
+        if node["op"] == "result":
+            return self.children[node["child"]].result()
+        if node["op"] == "throw":
+            return self.throw(node, task.attempt)
         children = {index: sequential.call(self.program, body) for index, body in child_bodies(node).items()}
-        return list(self.task.all(name, children).values())
+        return list(task.all(name, children).values())
 
     def step(self, name: str) -> str:
         return self.start_step(name).result()
@@ -138,6 +160,8 @@ class Concurrent(Invocation):
             if "catch" not in node:
                 raise
             await self.block(node["catch"])
+            if node.get("rethrow"):
+                raise
         finally:
             await self.block(node.get("finally", []))
 
@@ -173,18 +197,27 @@ class Concurrent(Invocation):
         return branches
 
     async def leaf(self, node: Node) -> Any:
-        name = node["id"]
+        name, task = node["id"], self.task.options(cleanup=True) if node.get("cleanup") else self.task
         if node["op"] == "step":
-            return await self.task.options(retries=node["retries"]).step(name, self.step, name)
+            return await task.options(retries=node["retries"]).step(name, self.step, name)
         if node["op"] == "sleep":
-            return await self.task.sleep(name, seconds(node))
+            return await task.sleep(name, seconds(node))
         if node["op"] == "signal":
-            return await self.task.options(key=name).signal(node["name"], timeout=seconds(node))
+            return await task.options(key=name).signal(node["name"], timeout=seconds(node))
         if node["op"] == "padding":
-            steps = (self.task.options(key=index) for index in range(node["count"]))
-            return sum([len(await task.step(name, padding, node["length"])) for task in steps])
+            steps = (task.options(key=index) for index in range(node["count"]))
+            return sum([len(await keyed.step(name, padding, node["length"])) for keyed in steps])
+        if node["op"] == "run":
+            return await task.run(name, concurrent.call(self.program, node["body"]))
+        if node["op"] == "start":
+            self.children[name] = await task.start(name, concurrent.call(self.program, node["body"]))
+            return None
+        if node["op"] == "result":
+            return await self.children[node["child"]].result()
+        if node["op"] == "throw":
+            return self.throw(node, task.attempt)
         children = {index: concurrent.call(self.program, body) for index, body in child_bodies(node).items()}
-        return list((await self.task.all(name, children)).values())
+        return list((await task.all(name, children)).values())
 
     async def step(self, name: str) -> str:
         return await asyncio.wrap_future(self.start_step(name))
@@ -195,22 +228,23 @@ async def cancel(branches: list[asyncio.Task[None]]) -> None:
         await asyncio.wait(unfinished)
 
 
-@app.task(retries=0)
-def sequential(task: Task, program: str, body: Any) -> Any:
+def run_sequential(task: Task, program: str, body: Any) -> Any:
     invocation = Sequential(task, program)
     invocation.block(body)
     return invocation.trace
 
 
-@app.task(retries=0)
-async def concurrent(task: AsyncTask, program: str, body: Any) -> Any:
+async def run_concurrent(task: AsyncTask, program: str, body: Any) -> Any:
     invocation = Concurrent(task, program)
     await invocation.block(body)
     return invocation.trace
 
 
+sequential = app.task(name="sequential", retries=0, **TASK_OPTIONS)(run_sequential)
+concurrent = app.task(name="concurrent", retries=0, **TASK_OPTIONS)(run_concurrent)
+
 if __name__ == "__main__":
     logging.getLogger("flowfabric").setLevel(logging.CRITICAL)  # many programs fail or ignore a cancellation on purpose
-    with app.worker(threads=int(os.environ["SLOTS"]), lease=int(os.environ["LEASE_S"]), grace="1h"):
+    with app.worker(threads=int(os.environ["SLOTS"]), lease=int(os.environ["LEASE_S"]), grace=GRACE):
         read_replies()
         os._exit(0)  # the harness is gone, so running steps would wait for the whole grace period

@@ -16,10 +16,12 @@ import (
 )
 
 type node struct {
-	Op, ID, Name, Losers        string
+	Op, ID, Name, Losers, Child string
 	Retries, MS, Count, Length  int
 	Body, Catch, Finally, After []node
 	Branches                    [][]node
+	Rethrow                     bool
+	Cleanup                     *bool
 }
 
 type program[Body any] struct {
@@ -39,7 +41,8 @@ var (
 )
 
 func servePrograms() {
-	tasks := []flowfabric.AnyTask{flowfabric.NewTask("concurrent", nil, interpret), flowfabric.NewTask("sequential", nil, interpret)}
+	options := &flowfabric.TaskOptions{CancelOnce: os.Getenv("CANCELLATION") == "once"}
+	tasks := []flowfabric.AnyTask{flowfabric.NewTask("concurrent", options, interpret), flowfabric.NewTask("sequential", options, interpret)}
 	startWorker(context.Background(), flowfabric.WorkerConfig{Tasks: tasks, Grace: time.Hour})
 	for input := json.NewDecoder(os.Stdin); ; {
 		var r reply
@@ -54,10 +57,11 @@ func servePrograms() {
 
 // The branches share the interpreter without a lock, so the race detector checks that they take turns.
 type interpreter struct {
-	root    context.Context
-	program string
-	trace   [][]any
-	isAsked bool
+	root     context.Context
+	program  string
+	trace    [][]any
+	isAsked  bool
+	children map[string]*flowfabric.Child[any]
 }
 
 // A cancelled branch gets a new context, because a second cancellation must interrupt its cleanup.
@@ -72,6 +76,7 @@ type branch struct {
 
 func interpret(ctx context.Context, input program[[]node]) ([][]any, error) {
 	root := &branch{interpreter: &interpreter{root: ctx, program: input.Program, trace: [][]any{}}}
+	root.children = map[string]*flowfabric.Child[any]{}
 	root.renewContext()
 	err := root.block(input.Body)
 	return root.trace, err
@@ -104,7 +109,9 @@ func (b *branch) block(nodes []node) error {
 func (b *branch) try(n node) (err error) {
 	defer func() { err = cmp.Or(b.block(n.Finally), err) }()
 	if err = b.block(n.Body); n.Catch != nil && (isStepError(err) || isCancelRequest(err)) {
-		return b.block(n.Catch)
+		if failure := b.block(n.Catch); failure != nil || !n.Rethrow {
+			return failure
+		}
 	}
 	return err
 }
@@ -200,9 +207,10 @@ func (b *branch) recordLeaf(n node) error {
 
 func (b *branch) leaf(n node) (any, error) {
 	ctx := b.ctx
-	if b.isAsked {
+	if *cmp.Or(n.Cleanup, &b.isAsked) {
 		ctx = b.cleanupCtx
 	}
+	self := flowfabric.Remote[program[any], any](flowfabric.CurrentRun(ctx).Task)
 	switch n.Op {
 	case "step":
 		return flowfabric.Step(ctx, n.ID, b.askHarness, flowfabric.WithRetries(n.Retries))
@@ -219,7 +227,24 @@ func (b *branch) leaf(n node) (any, error) {
 		for i := range inputs {
 			inputs[i] = program[any]{b.program, []any{map[string]any{"op": "step", "id": fmt.Sprint(n.ID, ".", i), "retries": 0}}}
 		}
-		return flowfabric.Remote[program[any], any](flowfabric.CurrentRun(ctx).Task).RunChildren(ctx, n.ID, inputs)
+		for i, body := range n.Branches {
+			inputs[i].Body = body
+		}
+		return self.RunChildren(ctx, n.ID, inputs)
+	case "run":
+		return self.RunChild(ctx, n.ID, program[any]{b.program, n.Body})
+	case "start":
+		child, err := self.StartChild(ctx, n.ID, program[any]{b.program, n.Body})
+		b.children[n.ID] = child
+		return nil, err
+	case "result":
+		return b.children[n.Child].Result(ctx)
+	case "throw":
+		if flowfabric.CurrentRun(ctx).Attempt > 0 {
+			return nil, nil
+		}
+		b.record(n.ID, "thrown")
+		return nil, errUnavailable
 	}
 	total, pad := 0, func(context.Context) (string, error) { return strings.Repeat("x", n.Length), nil }
 	for key := range n.Count {

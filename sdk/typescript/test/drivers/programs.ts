@@ -1,22 +1,25 @@
 // The driver for the random programs of sdk/conformance. Each branch has an AbortSignal that cancels it.
 
 import { createInterface } from "node:readline";
-import { App, CancelRequested, StepFailed, type Task, TimeoutError } from "flowfabric";
+import { App, CancelRequested, type Child, type Duration, StepFailed, type Task, TimeoutError } from "flowfabric";
 
 type Block = Node[];
-type Leaf = { id: string } & (
+type Leaf = { id: string; cleanup?: boolean } & (
   | { op: "step"; retries: number }
   | { op: "sleep"; ms: number }
   | { op: "signal"; name: string; ms?: number }
-  | { op: "children"; count: number }
+  | { op: "children"; count: number; branches?: Block[] }
+  | { op: "run" | "start"; body: Block }
+  | { op: "result"; child: string }
+  | { op: "throw" }
   | { op: "padding"; count: number; length: number }
 );
-type Try = { op: "try"; body: Block; catch?: Block; finally?: Block };
+type Try = { op: "try"; body: Block; catch?: Block; rethrow?: boolean; finally?: Block };
 type Race = { op: "race"; id?: string; branches: Block[]; after?: Block; losers: "cancel" | "await" | "leave" };
 type Node = Leaf | Try | Race | { op: "all"; branches: Block[] };
 type Input = { program: string; body: unknown };
 
-const { FF_URL = "", SLOTS, LEASE_S } = process.env;
+const { FF_URL = "", SLOTS, LEASE_S, GRACE = "1h", CANCELLATION } = process.env;
 const app = new App(FF_URL, { logger: { warn: () => undefined } });
 const calls: { resolve(value: unknown): void; reject(error: Error): void }[] = [];
 const report = (message: object) => process.stdout.write(`${JSON.stringify(message)}\n`);
@@ -64,6 +67,7 @@ class Branch {
 
 class Interpreter {
   readonly trace: [string, unknown][] = [];
+  readonly #children = new Map<string, Child<unknown>>();
   #cleanup = false;
 
   constructor(
@@ -91,6 +95,7 @@ class Interpreter {
     } catch (error) {
       if (!node.catch || !(error instanceof StepFailed || error instanceof CancelRequested)) throw error;
       await this.#block(node.catch, branch);
+      if (node.rethrow) throw error;
     } finally {
       await this.#block(node.finally ?? [], branch);
     }
@@ -135,7 +140,7 @@ class Interpreter {
 
   async #leaf(node: Leaf, branch: Branch): Promise<unknown> {
     const { task, program } = this;
-    const options = { signal: branch.signal, cleanup: this.#cleanup };
+    const options = { signal: branch.signal, cleanup: node.cleanup ?? this.#cleanup };
     switch (node.op) {
       case "step":
         return task.step(node.id, () => this.#askHarness(node.id), { ...options, retries: node.retries });
@@ -144,10 +149,24 @@ class Interpreter {
       case "signal":
         return task.signal(node.name, { ...options, key: node.id, timeout: node.ms });
       case "children": {
-        const bodyOf = (index: number) => [{ op: "step", id: `${node.id}.${index}`, retries: 0 }];
+        const bodyOf = (index: number) =>
+          node.branches?.[index] ?? [{ op: "step", id: `${node.id}.${index}`, retries: 0 }];
         const inputs = Array.from({ length: node.count }, (_, index) => ({ program, body: bodyOf(index) }));
         return task.all(node.id, app.remote<Input>(this.taskName), inputs, options);
       }
+      case "run":
+        return task.run(node.id, app.remote<Input>(this.taskName), { program, body: node.body }, options);
+      case "start": {
+        const input = { program, body: node.body };
+        this.#children.set(node.id, await task.start(node.id, app.remote<Input>(this.taskName), input, options));
+        return null;
+      }
+      case "result":
+        return this.#children.get(node.child)?.result(options);
+      case "throw":
+        if (task.attempt > 0) return null;
+        this.#record(node.id, "thrown");
+        throw new Error("unavailable");
       case "padding": {
         let total = 0;
         for (let key = 0; key < node.count; key++) {
@@ -169,15 +188,16 @@ class Interpreter {
   }
 }
 
+const taskOptions = CANCELLATION ? { cancellation: CANCELLATION as "once" | "all" } : {};
 for (const name of ["concurrent", "sequential"]) {
-  app.task(name, async (task, { program, body }: Input) => {
+  app.task(name, taskOptions, async (task, { program, body }: Input) => {
     const interpreter = new Interpreter(task, name, program);
     await interpreter.spawn(body as Block).done;
     return interpreter.trace;
   });
 }
 
-await app.worker({ concurrency: Number(SLOTS), lease: Number(LEASE_S) * 1000, grace: "1h" });
+await app.worker({ concurrency: Number(SLOTS), lease: Number(LEASE_S) * 1000, grace: GRACE as Duration });
 for await (const line of createInterface(process.stdin)) {
   const reply = JSON.parse(line) as { call: number; value?: unknown; error?: string };
   if (reply.error === undefined) calls[reply.call]?.resolve(reply.value);
