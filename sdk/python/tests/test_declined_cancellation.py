@@ -219,6 +219,23 @@ def test_a_parent_can_wait_again_for_a_started_child(app: TestApp, is_async: boo
     assert ask(app, parent.submit(), "1h").result(timeout=120) == "delivered"
 
 
+def test_with_all_a_started_child_finishes_before_its_result_raises(app: TestApp) -> None:
+    @app.task()
+    def export(task: Task) -> str:
+        with contextlib.suppress(CancelAsked):
+            task.signal("more rows")
+        return "partial"
+
+    @app.task(cancellation="all")
+    def report(task: Task) -> str:
+        child = task.start("export", export.call())
+        with contextlib.suppress(CancelAsked):
+            child.result()
+        return child.result()
+
+    assert ask(app, report.submit()).result(timeout=120) == "partial"
+
+
 @pytest.mark.parametrize(
     ("cleanup", "child_s", "first"), [(True, 29, "child"), (True, 31, "parent"), (False, 1, "parent")]
 )

@@ -128,7 +128,7 @@ def child_cannot_swallow_request(diff):
 @contradiction(V0_3)
 def started_child_continues(diff):
     """A request in `child.result()` was passed on to the child at once. In 0.2.0, the parent can wait again."""
-    if diff.setup.language == "go":
+    if diff.setup.language == "go" or (diff.setup.language, diff.options.cancellation) == ("python", "all"):
         return False
     if not diff.run:
         return diff.new.is_request and diff.new.entry.node.startswith("result")

@@ -220,7 +220,8 @@ class Calls:
 
     def run(self, key: str, name: str, call: Call[Any], *, is_started: bool = False) -> Pending:
         self._check_child(name, key, call)
-        child = (ChildResult if is_started else Children)(name, {key: (self._child_fields(call), call.input)})
+        may_wait_again = is_started and self.session.definition.cancellation != "all"
+        child = (ChildResult if may_wait_again else Children)(name, {key: (self._child_fields(call), call.input)})
 
         def read() -> Any:
             if has_failed(child.finished[key]):
