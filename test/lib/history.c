@@ -32,6 +32,7 @@ static const struct draw_table *const tables[] = {&history_lifecycle_draws, &his
                                                   &history_flow_read_draws, &history_quota_draws,
                                                   &history_run_draws,
                                                   &history_command_draws,
+                                                  &history_message_draws, &history_record_draws,
                                                   &history_step_draws, &history_calendar_draws,
                                                   &history_limit_draws, &history_task_draws};
 
@@ -45,6 +46,7 @@ static const struct draw *draw_at(uint32_t i) {
 }
 
 static uint32_t weight(const struct history *h, const struct draw *d) {
+  if (d->kind == DRAW_UNMODELED && !h->options.unmodeled) return 0;
   return d->kind == DRAW_READ && !h->options.reads ? 0 : d->weight;
 }
 

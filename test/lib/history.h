@@ -28,6 +28,7 @@ struct history_options {
   bool signals; /* every other call is one of suspension and signals */
   bool strands; /* also policies that only an operator ends: auto-reclaim off, capabilities nobody
                    offers */
+  bool unmodeled; /* also draw the operations that the simulator's oracle has no model of */
 };
 
 /* One call as it would be sent, and sent again. Counted references. */

@@ -82,6 +82,7 @@ struct history {
   uint32_t members[HISTORY_FLOWS];   /* which of the fixed executions, a bit each */
   struct staged staged[STAGED];
   uint32_t staged_count;             /* ever */
+  struct ff_id event;                /* the last one published */
   struct history_call *recent[REPEATS];
   uint32_t total_weight;
   const struct sequel *sequel; /* of the call that succeeded last, until the next is drawn */
@@ -96,7 +97,12 @@ extern const struct history_worker history_workers[HISTORY_WORKERS];
 /* The call succeeded: the next one may be what naturally follows it. */
 void history_choose_sequel(struct history *, enum op_id);
 
-enum draw_kind { DRAW_ANY, DRAW_READ /* never writes */, DRAW_LEASE /* needs a handle */ };
+enum draw_kind {
+  DRAW_ANY,
+  DRAW_READ,     /* never writes */
+  DRAW_LEASE,    /* needs a handle */
+  DRAW_UNMODELED /* needs history_options.unmodeled */
+};
 /* Fills the arguments of one operation; `args` is zeroed but for its size. */
 typedef void draw_fn(struct history *, struct arena *, int64_t now, void *args);
 struct draw {
@@ -115,7 +121,8 @@ extern const struct draw_table history_lifecycle_draws, history_schedule_draws,
     history_flow_draws, history_budget_draws, history_flow_read_draws, history_quota_draws,
     history_step_draws, history_command_draws, history_calendar_draws, history_limit_draws,
     history_task_draws;
-extern const struct draw_table history_run_stream_draws;
+extern const struct draw_table history_run_stream_draws, history_message_draws,
+    history_record_draws;
 
 /* ---- dice ---- */
 #define dice history_dice

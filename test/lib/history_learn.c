@@ -332,6 +332,7 @@ void history_learn(struct history *h, const struct history_call *call, const voi
                   RESULT(create_waitpoint)->waitpoint_key,
                   RESULT(create_waitpoint)->waitpoint_token, 0);
       break;
+    case OP_publish_event: h->event = RESULT(publish_event)->event; break;
     case OP_renew: note_time(h, RESULT(renew)->expires_at_ms); break;
     case OP_save_step: note_time(h, RESULT(save_step)->lease_expires_at); break;
     case OP_fail_step: note_time(h, RESULT(fail_step)->lease_expires_at); break;

@@ -75,7 +75,7 @@ static void side_open(struct run *r, int i) {
                                    .manual = true,
                                    .faults = r->servers ? &in_rounds : NULL};
   struct history_options history = {
-      .seed = r->seed, .reads = true, .spoils = true, .strands = true};
+      .seed = r->seed, .reads = true, .spoils = true, .strands = true, .unmodeled = true};
   char url[640];
   test_store_place(chosen[i], "differential", "?synchronous=off", url, sizeof url);
   if (engine_open(ff_text(url), &options, &side->engine, &error) != FF_OK) {
@@ -153,6 +153,8 @@ static bool step_call(struct run *r) {
     printf("%4u %lld %s\n", r->step, (long long)(r->clock - HISTORY_START),
            buffer_text(&texts[0]).ptr);
   bool ok = same(r, name, texts);
+  /* Within a millisecond, only an engine that is alone on its store orders all topics and runs. */
+  if (strcmp(name, "publish_event") == 0) r->clock++;
   for (int i = 0; i < stores; i++) buffer_fini(&texts[i]);
   return ok;
 }
