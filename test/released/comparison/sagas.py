@@ -124,9 +124,10 @@ class Generator:
         return [self.leaf("children", count=2) | {"branches": [self.child(depth), self.child(MAX_DEPTH)]}]
 
     def start_child(self, depth, is_top):
-        """The step after `start` keeps the parent from finishing before the child has been claimed."""
+        """The node after `start` keeps the parent from finishing before the child has been claimed."""
         start = self.leaf("start", is_fast=self.chance.random() < 0.2) | {"body": self.child(depth)}
-        body = [self.step(), self.leaf("result", child=start["id"])]
+        # A worker may or may not hear of a child that finishes during a step, and then `result` races with the request.
+        body = [self.signal() if start["is_fast"] else self.step(), self.leaf("result", child=start["id"])]
         wait_again = self.leaf("result", is_cleanup=True, child=start["id"])
         too_late_to_cancel = [{"op": "try", "body": body, "catch": [wait_again]}]
         return [start, *self.chance.choice([body[:1], body, too_late_to_cancel, too_late_to_cancel])]
