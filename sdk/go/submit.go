@@ -143,12 +143,23 @@ func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []
 			body, err := encoder.encode(&item.Input, item.Options)
 			if errs[i] = err; err == nil {
 				hasKey := item.Options != nil && item.Options.Key != ""
-				queued = append(queued, &submission{ctx: ctx, index: i, body: body, hasKey: hasKey, done: make(chan struct{})})
+				s := &submission{ctx: ctx, index: i, body: body, hasKey: hasKey, done: make(chan struct{})}
+				if item.Options != nil && item.Options.Subject != "" {
+					// Unlike the tag, the field is rejected until the store's format is raised.
+					s.body, s.tagOnlyBody = withField(slices.Clone(body), "subject", marshal(item.Options.Subject)), body
+				}
+				queued = append(queued, s)
 			}
 		}
 		client.submissions.add(queued...)
 		for _, s := range queued {
-			if errs[s.index] = s.wait(); errs[s.index] == nil {
+			err := s.wait()
+			if e := (*Error)(nil); s.tagOnlyBody != nil && errors.As(err, &e) && e.Code == "invalid_input" && e.Field == "subject" {
+				s = &submission{ctx: ctx, index: s.index, body: s.tagOnlyBody, hasKey: s.hasKey, done: make(chan struct{})}
+				client.submissions.add(s)
+				err = s.wait()
+			}
+			if errs[s.index] = err; err == nil {
 				runs[s.index] = &Run[Out]{runRef{client: client, id: s.id, isDuplicate: s.isDuplicate}}
 			}
 		}
@@ -216,6 +227,8 @@ type submission struct {
 	index  int
 	body   []byte
 	hasKey bool
+
+	tagOnlyBody []byte // for a server of 0.2.0, which doesn't know the field subject
 
 	done        chan struct{}
 	id          string

@@ -522,7 +522,8 @@ static bool choose_kind(const struct reading *r) {
   if (run_request_apply_debounce(r->out, r->arena, r->error) != FF_OK) return false;
   if (r->out->subject.len) {
     if (subject_check_option(r->config, r->out->subject, r->error) != FF_OK) return false;
-    append_tag(r, &submit->tags, TEXT_LIT(FF_SUBJECT_TAG), r->out->subject);
+    if (!text_equal(subject_of_tags(submit->tags), r->out->subject)) /* the SDKs send both */
+      append_tag(r, &submit->tags, TEXT_LIT(FF_SUBJECT_TAG), r->out->subject);
   }
   if (text_present(submit->idempotency_key) && !submit->idempotency_key.len)
     return refuse(r, TEXT_LIT("key"), "must not be empty; omit the field if the run has no key");

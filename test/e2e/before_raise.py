@@ -8,7 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.environ["SOURCE_DIR"], "sdk", "python"))
 
-from flowfabric import App
+from flowfabric import App, FlowFabricError
 from servers import Postgres, Valkey, dev_server, ff, ff_output, run_cases, running, serving, until
 
 TOOL = pathlib.Path(os.environ["SOURCE_DIR"], "tool/previous-release")
@@ -41,6 +41,15 @@ def check_debounce(old):
     assert old.ask("GET", f"/v1/runs/{last.id}")[1]["input"]["text"] == "final"
 
 
+def error_of_subject_option(server):
+    task = App(f"http://127.0.0.1:{server.port}").task(name="greet")(lambda _task: None)
+    try:
+        task.options(subject="bob").submit()
+    except FlowFabricError as error:
+        return error.code
+    return None
+
+
 def check_rollout(url, work):
     with running(dev_server(url, work / "previous.log", PREVIOUS)) as old:
         upgrade = ff("--url", url, "schema", "upgrade", "-o", "json")
@@ -48,6 +57,7 @@ def check_rollout(url, work):
         assert "run `ff schema upgrade` again" in upgrade.stderr
         assert json.loads(upgrade.stdout)["config"]["schema_raised"] == "no"
         check_debounce(old)
+        assert error_of_subject_option(old) is None
         with serving(url, work) as new:
             assert ff("--url", url, "schema", "upgrade").returncode == 5
             check_subjects(url, new)
@@ -56,6 +66,7 @@ def check_rollout(url, work):
 def check_subjects(url, server):
     assert post(server, "runs", task="mail", subject="a\nb")[0] == 400
     assert post(server, "runs", task="mail", subject="ann")[0] == 409
+    assert error_of_subject_option(server) == "schema_upgrade_required"
     status, run = post(server, "runs", task="mail", tags={"ff.subject": "ann"})
     assert status == 200, run
     assert not register(server).get("features")

@@ -68,14 +68,14 @@ def send_calls(calls: list[Call[Any]]) -> Exchange[list[str]]:
     run_ids: list[str] = []
     ids = list(request_ids.take(len(calls)))
     max_runs = KEYED_BATCH_RUNS if any(call.options.key is not None for call in calls) else BATCH_RUNS
-    marks_defaults = any(call.options.debounce for call in calls)
+    has_new_fields = any(call.options.debounce or call.options.subject for call in calls)
     while (sent := len(run_ids)) < len(calls):
         try:
-            for batch in batches(request_bodies(calls[sent:], ids[sent:], marks_defaults=marks_defaults), max_runs):
+            for batch in batches(request_bodies(calls[sent:], ids[sent:], has_new_fields=has_new_fields), max_runs):
                 yield from send_batch(batch, run_ids)
         except FlowFabricError as problem:
-            if marks_defaults and problem.code == "old_server":
-                marks_defaults = False  # 0.3.0 and older reject the field task_defaults
+            if has_new_fields and problem.code == "old_server":
+                has_new_fields = False  # 0.3.0 and older reject the field task_defaults
                 continue
             problem.field = RELEASED_FIELDS.get(problem.field, problem.field)
             if len(calls) > 1:
@@ -117,13 +117,13 @@ def batches(bodies: Iterable[bytes], max_runs: int) -> Iterator[list[bytes]]:
         yield batch
 
 
-def request_bodies(calls: list[Call[Any]], ids: list[str], *, marks_defaults: bool) -> Iterator[bytes]:
+def request_bodies(calls: list[Call[Any]], ids: list[str], *, has_new_fields: bool) -> Iterator[bytes]:
     """Consecutive calls usually differ only in their input, so they share the encoding of their other fields."""
     encoded: Call[Any] | None = None
     opening = ""
     for call, request_id in zip(calls, ids, strict=True):
         if encoded is None or not differs_only_in_input(call, encoded):
-            encoded, opening = call, encode_options(call, marks_defaults=marks_defaults)
+            encoded, opening = call, encode_options(call, has_new_fields=has_new_fields)
         yield f'{opening},"request_id":"{request_id}","input":{call.input}}}'.encode()
 
 
@@ -138,7 +138,7 @@ def differs_only_in_input(call: Call[Any], other: Call[Any]) -> bool:
     )
 
 
-def encode_options(call: Call[Any], *, marks_defaults: bool) -> str:
+def encode_options(call: Call[Any], *, has_new_fields: bool) -> str:
     """Returns a JSON object without its closing brace."""
     options = call.options
     fields = {"task": call.task, **call.fields()}
@@ -146,9 +146,11 @@ def encode_options(call: Call[Any], *, marks_defaults: bool) -> str:
         fields |= {"key": options.key, **options.uniqueness()}
     if options.debounce and "priority" in options.chosen:
         fields.setdefault("priority", 0)
-    if marks_defaults:
+    if has_new_fields:
         # Every run has the field, so that an older server rejects the whole batch and the order is preserved.
         fields["task_defaults"] = options.task_defaults() if call.definition else []
+        if options.subject:
+            fields["subject"] = options.subject  # unlike the tag, this is rejected until the store's format is raised
     if options.delay_ms:
         fields["delay"] = f"{options.delay_ms}ms"
     if not call.signal:

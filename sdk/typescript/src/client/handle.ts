@@ -7,7 +7,7 @@ import { limitPointers } from "./limit-keys.js";
 import type { OrmTransaction, Transaction } from "./orms.js";
 import { findRun, Run } from "./run.js";
 import { DEFAULT_OPTIONS, RUN_OPTIONS, type RunDefaults, type RunOptions, withDefaults } from "./run-options.js";
-import { BadValue } from "./errors.js";
+import { BadValue, FlowFabricError } from "./errors.js";
 import { startPolicy } from "./start-window.js";
 import { restore } from "./stored-values.js";
 import { currentTraceparent } from "./tracing.js";
@@ -123,9 +123,21 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
       signal?.throwIfAborted();
       const body = withField(withField(JSON.stringify(fields), "signal", startSignal), "input", input);
       if (transaction) return submitInTransaction(this.#connection, transaction, { spec, fields, input, body });
-      const id = await this.#connection.submit(body, options.key !== undefined, signal);
+      const send = (json: string) => this.#connection.submit(json, options.key !== undefined, signal);
+      const id = await (options.subject ? sendWithSubject(send, body, options.subject) : send(body));
       return new Run<Result, Signals, Event>(this.#connection, id, { spec });
     });
+  }
+}
+
+/** Unlike the tag, the field `subject` is rejected until the store's format is raised. 0.2.0 accepts only the tag. */
+async function sendWithSubject(send: (body: string) => Promise<string>, body: string, subject: string) {
+  try {
+    return await send(withField(body, "subject", JSON.stringify(subject)));
+  } catch (error) {
+    if (error instanceof FlowFabricError && error.code === "invalid_input" && error.field === "subject")
+      return send(body);
+    throw error;
   }
 }
 
