@@ -454,6 +454,37 @@ def test_a_wait_beside_an_endless_step_raises_after_the_grace_period(tmp_path: P
             run.result(timeout=120)
 
 
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_step_that_times_out_after_the_grace_period_raises_the_request(tmp_path: Path, is_async: bool) -> None:
+    app, may_return = App(tmp_path / "runs.db"), threading.Event()
+
+    def hang(task: Task) -> None:
+        app.find(task.id).cancel(ask=True)
+        task.progress(1)  # the response carries the request
+        may_return.wait(120)
+
+    async def hang_async(task: AsyncTask) -> None:
+        await asyncio.to_thread(lambda: app.find(task.id).cancel(ask=True))
+        await task.progress(1)
+        await asyncio.Event().wait()
+
+    @app.task
+    def order(task: Task) -> None:
+        task.options(retries=0, timeout="3s").step("hang", hang, task)
+
+    @app.task
+    async def order_async(task: AsyncTask) -> None:
+        await asyncio.gather(*(task.options(retries=0, timeout="3s").step(name, hang_async, task) for name in "ab"))
+
+    with app.worker(grace="10ms"):
+        run = order_async.submit() if is_async else order.submit()
+        try:
+            with pytest.raises(RunCancelled):
+                run.result(timeout=120)
+        finally:
+            may_return.set()
+
+
 def test_invalid_options_are_rejected(app: TestApp) -> None:
     rule: Any = "never"
     with pytest.raises(BadValue, match="cancellation: 'never' is not valid"):

@@ -276,3 +276,36 @@ def test_only_an_ordinary_step_restores_the_retries(app: TestApp, cleanup: bool,
             raise ConnectionError("after the step")
 
     assert ask(app, subscription.submit(), "1h").status == status
+
+
+@pytest.mark.parametrize("ending", ["after_failure", "restart"])
+def test_a_started_child_cleans_up_before_a_failure_handler_or_a_restart(app: TestApp, ending: str) -> None:
+    effects: list[str] = []
+
+    @app.task(name=f"seat_{ending}")
+    def seat(task: Task) -> None:
+        try:
+            task.signal("confirmed")
+        finally:
+            task.sleep("bank", "1s")
+            task.step("refund", effects.append, "child")
+
+    @app.task(name=f"flight_{ending}")
+    def flight(task: Task, is_restarted: bool = False) -> None:
+        if is_restarted:
+            effects.append(ending)
+            return
+        try:
+            task.start("seat", seat.call()).result()
+        except CancelAsked:
+            if ending == "restart":
+                task.continue_as_new(True)
+            raise
+
+    def notify(task: Task, failure: Any) -> None:
+        effects.append(ending)
+
+    if ending == "after_failure":
+        flight.after_failure(notify)
+    ask(app, flight.submit(), "2s")
+    assert effects == ["child", ending]

@@ -263,7 +263,8 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
       const { hash, spec } = this.#run.definition;
       const { json, types } = packFor(spec, input, "input");
       const fields = { definition: hash, input_types: types, [LIMIT_POINTERS]: limitPointers(spec) };
-      void endSuccessfully(this.#run, "continue_as_new", fields, json);
+      if (this.#run.cancellation?.askChildrenBeforeRestart()) this.#run.suspendBeforeRestart();
+      else void endSuccessfully(this.#run, "continue_as_new", fields, json);
       return { kind: "step", keys: [], perform: never, read: never };
     });
   }

@@ -140,6 +140,54 @@ test("a started child continues after its result throws the request, until a cle
   assert.deepEqual(effects, ["refund child", "refund parent"]);
 });
 
+test("a step that times out after the grace period throws the request", async (context) => {
+  const hasty = new App("unused.db", { logger: { warn: () => undefined } });
+  const [started, asked] = [gate(), gate()];
+  const order = hasty.task("order", (task) => {
+    const hang = async () => {
+      started.open();
+      await asked.opened;
+      task.progress(1); // the response carries the request
+      await gate().opened;
+    };
+    return task.step("hang", hang, { retries: 0, timeout: "3s" });
+  });
+  const store = await TestApp.start(hasty, { grace: "10ms" });
+  context.after(() => store.close());
+  const run = await order.submit();
+  await started.opened.then(() => ask(run));
+  asked.open();
+  await isCancelled(run);
+});
+
+test("a started child cleans up before its parent continues as new", async () => {
+  const effects: string[] = [];
+  const seat = app.task("seat", (task) => orRefund(task, effects, "seat", () => task.signal("go")));
+  const rebooking = app.task("rebooking", async (task, isRestarted: boolean) => {
+    if (isRestarted) return effects;
+    const child = await task.start("seat", seat, undefined);
+    return child.result().catch(() => task.continueAsNew(true));
+  });
+  const run = await rebooking.submit(false);
+  await clock.advance(0);
+  await ask(run);
+  assert.deepEqual(await run.result(), ["refund seat"]);
+});
+
+test("a child that swallows its parent's request continues as new only once", async () => {
+  let lastRound = 0;
+  const poller = app.task("poller", async (task, round: number) => {
+    lastRound = round;
+    await task.signal("go").catch(() => undefined);
+    if (round < 5) await task.continueAsNew(round + 1);
+  });
+  const run = await app.task("supervisor", (task) => task.run("poll", poller, 0)).submit();
+  await clock.advance(0);
+  await ask(run);
+  await isCancelled(run);
+  assert.equal(lastRound, 1);
+});
+
 test("a run between attempts is invoked at once, and not retried", async () => {
   let calls = 0;
   const failing = app.task("failing", { retries: 5, backoff: ["1h"] }, () => Promise.reject(new Error(`${++calls}`)));

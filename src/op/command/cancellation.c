@@ -73,13 +73,16 @@ static enum ff_rc load_child(struct command_call *c, struct operation *o, struct
 }
 
 /* A wait for a child that an earlier operation started leaves that child running. A request from the run's parent is
- * passed on anyway, because the parent must not compensate while its descendants are working. */
+ * passed on anyway, because the parent must not compensate while its descendants are working. The same holds
+ * for an after_failure handler, which starts as soon as the run ends. */
 static enum ff_rc decide_to_spare_child(struct command_call *c, struct operation *o) {
+  const struct registered_task *task = NULL;
   bool is_inherited = false;
   if (!o->step || step_kind_of(o->step) != FF_step_kind_child) return FF_OK;
   if (!o->given->ordinal || o->given->children.count) return FF_OK;
   TRY(child_was_asked(c->tx, c->x, &is_inherited));
-  o->spares_child = !is_inherited;
+  TRY(task_find(c->tx, c->x->execution_kind, &task));
+  o->spares_child = !is_inherited && !(task && task->after_failure);
   return FF_OK;
 }
 

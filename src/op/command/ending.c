@@ -160,6 +160,13 @@ static enum ff_rc continue_check(struct command_check *k) {
 static enum ff_rc continue_run(struct command_call *c) {
   struct ff_begin_again_result restarted = {0};
   const struct execution *read = NULL;
+  bool may_restart = true;
+  TRY(execution_load(c->tx, c->prep->handle.execution, &read, c->e));
+  TRY(child_count_restart(c->tx, read, &may_restart));
+  if (!may_restart) {
+    TRY(command_begin(c));
+    return child_enforce_request(c->tx, c->x);
+  }
   TRY(command_run_delegate(c, NULL, &restarted));
   TRY(execution_load(c->tx, c->prep->handle.execution, &read, c->e));
   struct execution *x = tx_edit_execution(c->tx, read);

@@ -8,11 +8,12 @@
 #include "op/task/task.h"
 
 enum { GRACE_MS = 5 * 60 * 1000 };
+enum { ASKED = 1, ASKED_AND_RESTARTED }; /* values of a step's child_asked */
 
 enum ff_rc child_ask(struct tx *tx, const struct execution *parent, struct step *s) {
   const struct execution *child = NULL;
   struct children found = {&child, 0};
-  s->child_asked = 1;
+  if (!s->child_asked) s->child_asked = ASKED;
   TRY(children_add(tx, s, &found));
   if (!found.count) return FF_OK;
   enum cancel_phase phase;
@@ -23,7 +24,9 @@ enum ff_rc child_ask(struct tx *tx, const struct execution *parent, struct step 
                                  FF_revoked_by_reconciler);
 }
 
-enum ff_rc child_was_asked(struct tx *tx, const struct execution *x, bool *was_asked) {
+/* Finds the parent's step for this run, or NULL if the parent hasn't asked the run to cancel. */
+static enum ff_rc find_asking_step(struct tx *tx, const struct execution *x,
+                                   const struct step **out) {
   struct step key = {.partition = x->partition,
                      .execution_id = x->parent_id,
                      .generation = x->parent_generation,
@@ -31,7 +34,14 @@ enum ff_rc child_was_asked(struct tx *tx, const struct execution *x, bool *was_a
                      .step_key = x->parent_key};
   const struct step *s = NULL;
   if (!uuid_is_nil(x->parent_id)) TRY(tx_get_step(tx, &key, &s));
-  *was_asked = s && s->child_asked && child_goes_on(s) && uuid_equal(s->child_id, x->id);
+  *out = s && s->child_asked && child_goes_on(s) && uuid_equal(s->child_id, x->id) ? s : NULL;
+  return FF_OK;
+}
+
+enum ff_rc child_was_asked(struct tx *tx, const struct execution *x, bool *was_asked) {
+  const struct step *s = NULL;
+  TRY(find_asking_step(tx, x, &s));
+  *was_asked = s != NULL;
   return FF_OK;
 }
 
@@ -50,6 +60,17 @@ enum ff_rc child_enforce_request(struct tx *tx, const struct execution *x) {
   if (may_decline) return FF_OK;
   TRY(execution_cancel(tx, x, x->cancel_asked, TEXT_LIT("parent"), FF_revoked_by_reconciler));
   children_begin_grace(tx, tx_edit_execution(tx, x));
+  return FF_OK;
+}
+
+enum ff_rc child_count_restart(struct tx *tx, const struct execution *x, bool *may_restart) {
+  const struct step *s = NULL, *record = NULL;
+  *may_restart = true;
+  if (text_nonempty(x->cancel_asked)) TRY(find_asking_step(tx, x, &s));
+  if (s) TRY(cancel_record_find(tx, x, &record));
+  if (!record) return FF_OK;
+  if (s->child_asked == ASKED_AND_RESTARTED) return child_may_decline(tx, x, may_restart);
+  tx_edit_step(tx, s)->child_asked = ASKED_AND_RESTARTED;
   return FF_OK;
 }
 

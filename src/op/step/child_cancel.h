@@ -26,6 +26,9 @@ enum ff_rc child_was_asked(struct tx *, const struct execution *, bool *) MUST_U
 enum ff_rc child_may_decline(struct tx *, const struct execution *, bool *) MUST_USE;
 /* Call when a run continues with ordinary work after a request. Cancels the run unless it may decline. */
 enum ff_rc child_enforce_request(struct tx *, const struct execution *) MUST_USE;
+/* Call before a run continues as new. After it has received a request that it may not decline, a run may restart only
+ * once, which lets it clean up with new input. */
+enum ff_rc child_count_restart(struct tx *, const struct execution *, bool *may_restart) MUST_USE;
 
 /* The worker has just ended a run that was asked to cancel. */
 void children_begin_grace(struct tx *, struct execution *);

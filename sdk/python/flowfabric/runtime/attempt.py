@@ -176,8 +176,9 @@ class Attempt:
             fields: Fields = {"definition": self._session.definition.hash()}
             if run.keys.encrypts:
                 fields[LIMIT_POINTERS] = self._session.definition.limit_by.values()
-            if not is_caused_by_request(members[0]):
-                with run.lock:
+            with run.lock:
+                run.await_children_before_restart()
+                if not is_caused_by_request(members[0]):
                     run.decline_before_restart()
             self._end_successfully(run, "continue_as_new", fields, members[0].input_text)
         elif step_id := undecodable_signal(members):

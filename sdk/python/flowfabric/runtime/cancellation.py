@@ -39,6 +39,7 @@ class Cancellation:
         self._grace_end: float | None = None
         self._final_deliveries = self._late_deliveries = 0
         self.spared_children: set[StepId] = set()  # their `result()` has received the request
+        self.timeouts: dict[Operation, Callable[[], None]] = {}  # see `Invocation.defer_timeout`
         # Branches, under the rule "once":
         self._first: Operation | None = None  # the first receiver, until its error ends its branch
         self._open: set[object] = set()  # had an open operation when the function last settled
@@ -101,10 +102,10 @@ class Cancellation:
 
     def children_to_ask(self, scheduled: Collection[Operation], steps: Mapping[StepId, Step]) -> list[StepId]:
         """A spared child is asked once a compensation is about to start."""
-        children = self._unfinished_children(steps) if any(map(is_compensation, scheduled)) else {}
+        children = self.unfinished_children(steps) if any(map(is_compensation, scheduled)) else {}
         return sorted(child for child, record in children.items() if record is None)
 
-    def _unfinished_children(self, steps: Mapping[StepId, Step]) -> dict[StepId, Step | None]:
+    def unfinished_children(self, steps: Mapping[StepId, Step]) -> dict[StepId, Step | None]:
         """The spared children that a compensation must wait for, with the records that limit the wait."""
         children = (child for child in self.spared_children if not steps[child].seq)
         records = {child: steps.get(record_id(child, ASK_CHILD_ORDINAL)) for child in children}
@@ -117,7 +118,7 @@ class Cancellation:
             held.update(one for one in pending if one.kind in ("step", "child") and not one.is_cleanup)
         if any(one.has_cancel_record and one.position is None for one in pending):  # its children are still cleaning up
             held.update(one for one in pending if one.kind in ("step", "child"))
-        if self._unfinished_children(steps):
+        if self.unfinished_children(steps):
             held.update(filter(is_compensation, pending))
         return held
 

@@ -288,6 +288,17 @@ class Invocation:
         if cancellation and cancellation.is_raised and cancellation.rule == "once" and not self.is_ended:
             self._report_decline(cancellation, [{"name": CANCEL_STEP}])
 
+    def await_children_before_restart(self) -> None:
+        """Continuing as new would cancel spared children without cleanup, so they are asked and the run is suspended.
+
+        The next invocation replays up to the restart.
+        """
+        cancellation = self._cancellation
+        if cancellation and not self.is_ended and (children := cancellation.unfinished_children(self.history.steps)):
+            self._ask_children(cancellation, sorted(children))
+            self.is_suspended = True
+            self.end("suspend", {"after": self.history.seen, "children": 1, "cancel_seen": True})
+
     def is_only_execution(self) -> bool:
         """Whether one step is executing, and nothing else would be lost by releasing the run."""
         return len(self._executing) == 1 and not self._unanswered and not self.drained
@@ -315,6 +326,18 @@ class Invocation:
                     extra=log_fields(self.claim),
                 )
         return self.has_interrupting_option
+
+    def defer_timeout(self, step: FunctionStep, report: Callable[[], None]) -> bool:
+        """Returns True if the step has timed out after the grace period, so that the request interrupts it instead.
+
+        `report` is called if another operation receives the request.
+        """
+        cancellation = self._cancellation
+        if not (cancellation and self._has_overdue_step) or self.drained:
+            return False
+        cancellation.timeouts[step] = report
+        self._notify()
+        return True
 
     def is_used(self, step_id: StepId) -> bool:
         return step_id in self._used
@@ -518,8 +541,12 @@ class Invocation:
     def _advance_cancellation(self, cancellation: Cancellation) -> float | None:
         due, is_complete = cancellation.due_at(self._pending), cancellation.is_complete(self._pending)
         grace_s = cancellation.grace_left_s(bool(self._executing) and (is_complete or bool(due)))
+        for step in [one for one in cancellation.timeouts if one not in due]:
+            cancellation.timeouts.pop(step)()
+        if cancellation.timeouts:
+            grace_s = 0  # a synchronous task's grace period has passed on its driver's timer
         if not grace_s and not self._executing.isdisjoint(due) and not self.may_interrupt_steps():
-            due = [one for one in due if one not in self._executing]
+            due = [one for one in due if one not in self._executing or one in cancellation.timeouts]
         if (due or is_complete) and not grace_s:
             if self._unanswered:
                 return None

@@ -135,10 +135,14 @@ class StepAttempt:
         def recorded(is_permanent: bool) -> None:
             session.services.reports.report_failure(session.invocation.claim, self.info, problem, is_permanent)
 
-        with session.invocation.lock:
-            if self._claim_report() and session.invocation.end_execution(operation):
+        def report() -> None:
+            if session.invocation.end_execution(operation):
                 operation.problem = problem
                 operation.fail(session.invocation, fields, recorded)
+
+        with session.invocation.lock:
+            if self._claim_report() and not (self._timeout and session.invocation.defer_timeout(operation, report)):
+                report()
 
     def drop_result(self) -> None:
         """A coroutine that is cancelled may return early, with a partial result."""

@@ -54,6 +54,8 @@ export class Cancellation {
   readonly #spared = new Set<Operation>();
   /** The children from `task.start` whose `result` has received the request. */
   readonly #sparedChildren = new Set<SavedStep>();
+  /** Steps that have timed out after the grace period, with the functions that would report their timeouts. */
+  readonly #timeouts = new Map<Operation, () => void>();
   #hasWarned = false;
   #graceTimer?: NodeJS.Timeout;
   #isGraceOver = false;
@@ -123,7 +125,21 @@ export class Cancellation {
     const candidates = this.#isSpent ? [] : pending.filter((one) => this.#mayReceive(one));
     const isSent = this.rules.isByServer ? this.#askServer(candidates, pending) : this.#saveRecord(candidates, pending);
     if (isSent && this.run.isUnwinding) this.#roundsAfterThrow++;
-    return isSent || this.#askChildren(pending);
+    return isSent || (pending.some((one) => isCompensation(one) && one.due.length > 0) && this.#askChildren());
+  }
+
+  /** Returns true if the step has timed out after the grace period, so that the request interrupts it instead. */
+  deferTimeout(operation: Operation, report: () => void): boolean {
+    if (!this.#isGraceOver || !this.rules.isByServer || this.run.mayInterruptSteps) return false;
+    if (!this.#mayReceive(operation)) return false;
+    this.#timeouts.set(operation, report);
+    this.run.notify();
+    return true;
+  }
+
+  /** Continuing as new would cancel spared children without cleanup. Returns true if the run must wait for them. */
+  askChildrenBeforeRestart(): boolean {
+    return this.#askChildren() || this.#unfinishedChildren().length > 0;
   }
 
   stopGrace(): void {
@@ -166,7 +182,7 @@ export class Cancellation {
       const advice = "Give the step a timeout, or set the task's cancellation option to interrupt it.";
       this.run.host.hooks.warn(`${problem} after ${this.rules.graceMs / 1000} s. ${advice}`);
     }
-    return candidates.filter(({ isAttempting }) => !isAttempting);
+    return candidates.filter((one) => !one.isAttempting || this.#timeouts.has(one));
   }
 
   /** The spared children that a compensation must wait for. */
@@ -179,11 +195,11 @@ export class Cancellation {
     return this.run.history.steps.get(stepId(recordOf({ steps: [child], ordinal: ASK_CHILD_ORDINAL })));
   }
 
-  /** Asks the spared children once a compensation is about to start. Returns true if it has sent a command. */
-  #askChildren(pending: Operation[]): boolean {
+  /** Asks the spared children to cancel. Returns true if it has sent a command. */
+  #askChildren(): boolean {
     const { run } = this;
     const children = this.#unfinishedChildren().filter((child) => !this.#recordOfChild(child));
-    if (children.length === 0 || !pending.some((one) => isCompensation(one) && one.due.length > 0)) return false;
+    if (children.length === 0) return false;
     const open = children.map(({ name, key }) => ({ name, key, ordinal: ASK_CHILD_ORDINAL, children: [key] }));
     const receive = ({ steps = [] }: CommandResult) => {
       for (const step of steps) run.receiveStep(step);
@@ -224,7 +240,9 @@ export class Cancellation {
     if (hasNews() || hasUnseenOutcome) return;
     await run.refresh();
     // The server has rejected the command, for example because an older one has replaced it.
-    if (!hasNews()) rules.isByServer = false;
+    if (hasNews()) return;
+    rules.isByServer = false;
+    for (const [{ running }, report] of this.#timeouts) if (running) report();
   }
 
   /** Saves that one operation throws the request before it does, so that later invocations agree. */

@@ -245,6 +245,7 @@ export class Invocation {
   /** Sends a command. If the lease is lost, the invocation ends and the result is empty. */
   async post(type: string, fields: object, json?: string): Promise<CommandResult> {
     const result = await this.send(type, fields, json, this.outcome && this);
+    if (result.cancel_requested !== undefined && !this.cancellation) this.notify(); // starts the grace period
     this.receiveCancel(result.cancel_requested);
     if (result.error?.code !== "lease_lost") return result;
     this.lose();
@@ -288,6 +289,11 @@ export class Invocation {
 
   release(delayMs = 0): void {
     if (!this.outcome) void this.end("interrupted", "release", { delay_ms: delayMs });
+  }
+
+  /** The next invocation replays up to `continueAsNew`. */
+  suspendBeforeRestart(): void {
+    void this.end("suspended", "suspend", { after: this.history.seen, children: 1, cancel_seen: true });
   }
 
   lose(): void {

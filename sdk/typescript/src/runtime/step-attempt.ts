@@ -115,7 +115,9 @@ export function planStep<T>(
         const failure = failureFields(stepTimeoutError(name, timeoutMs), noRetry, atMostOnce);
         run.host.enforceTimeout(operation.running!, { ...retry, ...failure, input });
       } else if (timeoutMs !== undefined) {
-        timer = setTimeout(() => abandon(stepTimeoutError(name, timeoutMs)), Math.min(timeoutMs, MAX_TIMER_MS));
+        const report = () => abandon(stepTimeoutError(name, timeoutMs));
+        const timeOut = () => run.cancellation?.deferTimeout(operation, report) || report();
+        timer = setTimeout(timeOut, Math.min(timeoutMs, MAX_TIMER_MS));
       }
       const running = scopes.run(scope, async () => await work(step));
       running.then(resolve, reject);
