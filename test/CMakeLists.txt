@@ -125,9 +125,9 @@ if(NOT FF_FUZZ)
     set(over_tls smoke claim_wait create_executions_bytes list_executions signal stream tail worker)
     list(TRANSFORM over_tls REPLACE "(.+)" "${CMAKE_CURRENT_SOURCE_DIR}/script/\\1.ff")
     ff_test(script/over_tls script 400 run_scripts --tls ${over_tls})
-    foreach(part 0 1)
+    foreach(part 0 1 2 3)
       ff_test(script/on_servers_${part} servers 1800
-        run_scripts --servers ${part}/2 ${CMAKE_CURRENT_SOURCE_DIR}/script)
+        run_scripts --servers ${part}/4 ${CMAKE_CURRENT_SOURCE_DIR}/script)
     endforeach()
   endif()
 
@@ -159,6 +159,7 @@ if(NOT FF_FUZZ)
       e2e/run_stream e2e/shared_limits e2e/step_lifecycle e2e/worker_protocol APPEND PROPERTY LABELS long)
   endif()
 
+  ff_test(musl e2e 1800 ${CMAKE_SOURCE_DIR}/tool/check-musl)
   ff_test(headers unit 60 sh ${CMAKE_SOURCE_DIR}/tool/check-headers ${CMAKE_SOURCE_DIR}/include)
 endif()
 
