@@ -164,7 +164,7 @@ def upgrade(folder, database=None, raises_format=False):
     clock = later_clock(folder)
     if database:
         database.stop()
-        database.options["env"] = os.environ | clock
+        database.environment |= clock
         database.start()
     with deployment.started(CURRENT, clock=clock):
         if database:
