@@ -4,8 +4,8 @@
  * never stuck (X-3 X-4 X-5 X-6 X-7 X-8 X-14).
  *
  * A crash drops a manual engine with the call loaded but not applied, or applied but not answered;
- * the call is repeated on the next engine. Under AddressSanitizer every seventh order runs: ./dev test runs all
- * of them in the release build, too, and so does ./dev soak.
+ * the call is repeated on the next engine. Under AddressSanitizer every seventh order runs: ./dev test-slow runs all
+ * of them in the optimized build, too, and so does ./dev soak.
  */
 #include "engine/engine.h"
 #include "op/values.h"

@@ -4,7 +4,7 @@
  * usage: sim [--seed N] [--count N] [--operations N] [--workers N] [--trace]
  *   --seed alone runs that one history and tells its hash; a failing seed fails the same way every
  * time. FF_SOAK=1 runs ten times as many; under AddressSanitizer, which makes them ten times slower,
- * few run, and `./dev test` runs them all in the release build.
+ * few run, and `./dev sim` runs them all in the optimized build.
  *
  * Workers are processes, so that a broken invariant of the library ends one of them and its seed is
  * known.

@@ -26,7 +26,7 @@
 enum { CHILDREN = 4, SUBMITS = 50, ALARM_S = 60 };
 
 /* AddressSanitizer's allocator may be locked for ever in the child of a program with threads: there, who hangs says
- * nothing. `./dev test` also runs this without it. */
+ * nothing. `./dev test-slow` also runs this without it. */
 #ifdef __SANITIZE_ADDRESS__
 enum { HANGS = 77 };
 #else
