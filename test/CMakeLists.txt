@@ -298,9 +298,12 @@ endif()
 # ---- the TypeScript SDK; its conformance tests alternate between a Node and a Python worker ----
 if(TARGET ff)
   set(typescript ${CMAKE_CURRENT_SOURCE_DIR}/typescript/run.sh ${CMAKE_BINARY_DIR}/typescript)
-  foreach(part lint tests loopback scenarios client_scenarios package stacks nextjs frameworks orms docs)
+  foreach(part lint tests scenarios client_scenarios package stacks nextjs frameworks orms docs)
     ff_test(typescript/${part} e2e 1800 ${typescript} ${part})
   endforeach()
+  # CI runs only this part on the debug build, so it borrows the compiled SDK of the other parts.
+  ff_test(typescript/loopback e2e 1800
+    ${CMAKE_CURRENT_SOURCE_DIR}/typescript/run.sh ${CMAKE_SOURCE_DIR}/build/optimized/typescript loopback)
   ff_test(typescript/programs "e2e;long" 1800 ${typescript} programs --count ${random_programs})
   ff_test(typescript/event_scenarios e2e 1800 ${typescript} scenarios --file event_scenarios.json)
   ff_test(typescript/sagas "e2e;long" 1800 ${typescript} sagas --count ${sagas})
