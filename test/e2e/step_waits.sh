@@ -91,6 +91,15 @@ done
 effects 'heard 143' 4 # twice each: a sleep gives the task back
 effects refund 2
 
+# A retry would reuse the results that the refund has undone, so it warns.
+cat >saga.txt <<'EOF'
+ff step charge -- true; test -e retried && exit; ff cancel --ask "$FF_EXECUTION_ID"; ff receive go || { ff step refund --cleanup -- true; false; }
+EOF
+expect 1 run saga.txt
+touch retried
+expect 0 run saga.txt --retry-failed
+has err 'If the step "refund"'
+
 # A worker is free meanwhile.
 export FF_URL="sqlite:$work/work.db"
 cat >asks.sh <<'EOF'

@@ -212,6 +212,7 @@ static bool begin(struct run *run, struct run_line *line, uint32_t attempt) {
   while (line->state == RUN_RUNNING && !atomic_load(&run->runner.ending))
     pthread_cond_wait(&run->idle, &run->lock);
   bool ok = line->state != RUN_RUNNING && !atomic_load(&run->runner.ending);
+  run_reopen(run, line);
   if (ok) run_settle(run, line, RUN_RUNNING, NULL, NULL);
   if (line->attempts < attempt + 1) line->attempts = attempt + 1;
   pthread_mutex_unlock(&run->lock);

@@ -16,8 +16,10 @@ struct entry {
   uint64_t hash;
   uint32_t number;
   struct run_job *job; /* NULL for a stored run */
+  int64_t created_at;
   enum progress progress;
   bool was_removed; /* the run is on hold because an earlier version of the file lacked its line */
+  const struct ff_id *expired_id; /* set if the key has expired, and so no longer finds the run */
   bool is_matched;
 };
 
@@ -27,7 +29,7 @@ struct entries {
 };
 
 struct collector {
-  const struct run *run;
+  struct run *run;
   struct entries stored;
   size_t capacity;
 };
@@ -73,25 +75,35 @@ static void collect_run(void *user, const struct ff_execution *e, struct ff_str 
   struct run_job job = {0};
   struct ff_str namespace_ = ff_text(c->run->cli->namespace_);
   if ((e->namespace_.len || namespace_.len) && !text_equal(e->namespace_, namespace_)) return;
-  bool has_expired_key = c->run->since_ms - e->created_at >= RUN_KEEP_MS;
-  if (has_expired_key || !key.len || !parse_key(&c->run->file, key, &job)) return;
+  int64_t expires_at = e->created_at + RUN_KEEP_MS;
+  bool has_expired_key = c->run->since_ms >= expires_at;
+  bool outlasts_key =
+      e->lifecycle_phase != FF_lifecycle_phase_terminal || e->completed_at >= expires_at;
+  if (has_expired_key && !outlasts_key) return;
+  if (!key.len || !parse_key(&c->run->file, key, &job)) return;
   if (c->stored.count == c->capacity) {
     c->capacity = c->capacity ? 2 * c->capacity : 256;
     c->stored.items = cli_grow(c->stored.items, c->capacity * sizeof *c->stored.items);
   }
   c->stored.items[c->stored.count++] = (struct entry){.hash = job.hash,
                                                       .number = job.key_line,
+                                                      .created_at = e->created_at,
                                                       .progress = progress_of(e),
                                                       .was_removed = run_is_held_as_removed(e)};
+  if (has_expired_key)
+    c->stored.items[c->stored.count - 1].expired_id =
+        arena_copy(&c->run->file.arena, &e->execution_id, sizeof e->execution_id);
 }
 
-/* Two lines must never get the same key, even if the store lists it twice. */
+/* Two lines must never get the same key, so only the newest run of a key remains. */
 static void sort_unique(struct entries *list) {
   size_t count = 0;
   qsort(list->items, list->count, sizeof *list->items, compare_keys);
   for (size_t i = 0; i < list->count; i++)
     if (!count || compare_keys(&list->items[count - 1], &list->items[i]) != 0)
       list->items[count++] = list->items[i];
+    else if (list->items[i].created_at > list->items[count - 1].created_at)
+      list->items[count - 1] = list->items[i];
   list->count = count;
 }
 
@@ -103,6 +115,12 @@ static struct entries next_group(struct entries *rest, uint64_t hash) {
   rest->items += group.count;
   rest->count -= group.count;
   return group;
+}
+
+static void assign_run(struct entry *line, struct entry *stored) {
+  line->is_matched = stored->is_matched = true;
+  line->job->key_line = stored->number;
+  line->expired_id = stored->expired_id;
 }
 
 /*
@@ -117,16 +135,17 @@ static void match_group(struct entries lines, struct entries runs) {
     struct entry *line = &lines.items[i];
     struct entry *same = bsearch(line, runs.items, runs.count, sizeof *line, compare_keys);
     if (!same || (same->was_removed && has_spare_runs)) continue;
-    line->is_matched = same->is_matched = true;
+    assign_run(line, same);
     moved--;
   }
   qsort(runs.items, runs.count, sizeof *runs.items, compare_candidates);
   qsort(runs.items, moved, sizeof *runs.items, compare_keys);
   for (size_t i = 0, next = 0; i < lines.count && next < moved; i++)
-    if (!lines.items[i].is_matched) lines.items[i].job->key_line = runs.items[next++].number;
+    if (!lines.items[i].is_matched) assign_run(&lines.items[i], &runs.items[next++]);
 }
 
-static void match_file(struct run_file *file, struct entries stored) {
+static void match_file(struct run *run, struct entries stored) {
+  struct run_file *file = &run->file;
   struct entry *all = cli_alloc((file->job_count + 1) * sizeof *all);
   struct entries lines = {all, file->job_count};
   for (size_t i = 0; i < lines.count; i++) {
@@ -139,6 +158,13 @@ static void match_file(struct run_file *file, struct entries stored) {
     uint64_t hash = lines.items->hash;
     match_group(next_group(&lines, hash), next_group(&stored, hash));
   }
+  for (size_t i = 0; i < file->job_count; i++) {
+    if (!all[i].expired_id) continue;
+    uint32_t index = (uint32_t)(all[i].job - file->jobs);
+    run->lines[index].id = *all[i].expired_id;
+    run->lines[index].duplicate = true;
+    run_remember(run, index);
+  }
   free(all);
 }
 
@@ -147,7 +173,7 @@ int run_match_lines(struct run *run) {
   struct ff_query_executions_args args = FF_ARGS(query_executions);
   args.with_details = true;
   int code = run_walk(run, &args, collect_run, &collector);
-  if (code == CLI_OK && collector.stored.count) match_file(&run->file, collector.stored);
+  if (code == CLI_OK && collector.stored.count) match_file(run, collector.stored);
   free(collector.stored.items);
   return code;
 }

@@ -65,6 +65,18 @@ void run_settle(struct run *run, struct run_line *line, enum run_state state, co
   pthread_cond_broadcast(&run->idle);
 }
 
+void run_reopen(struct run *run, struct run_line *line) {
+  struct run_counts *c = &run->counts;
+  if (line->state == RUN_WAITING || line->state == RUN_RUNNING) return;
+  if (line->state == RUN_DONE) c->done--, c->done_before -= line->before;
+  if (line->state == RUN_FAILED) c->failed--, c->failed_before -= line->before;
+  if (line->state == RUN_SKIPPED) c->skipped--, c->skipped_before -= line->before;
+  if (line->state == RUN_FORGOTTEN) c->forgotten--;
+  c->left++;
+  line->before = false;
+  line->state = RUN_WAITING;
+}
+
 /* "exit 3\n…\nlast output" as a worker stored it. */
 static void settle_by_reason(struct run *run, struct run_line *line, const struct ff_execution *e,
                              const char *word) {

@@ -126,6 +126,8 @@ void run_poll_signals(struct run *run);
 /* Changes a line's state and the counters. how and last may be NULL; both are copied. Call with run->lock held. */
 void run_settle(struct run *run, struct run_line *line, enum run_state state, const char *how,
                 const char *last);
+/* Makes a finished line wait again, because another client has retried its run. Call with run->lock held. */
+void run_reopen(struct run *run, struct run_line *line);
 /* Settles a line by what the engine says of its execution. Call with run->lock held. */
 void run_settle_as(struct run *run, struct run_line *line, const struct ff_execution *execution);
 
@@ -146,7 +148,8 @@ int run_walk(struct run *run, struct ff_query_executions_args *args, run_visitor
 bool run_is_held_as_removed(const struct ff_execution *execution);
 
 /* ---- match.c ---- */
-/* Sets key_line for the lines that have moved since they were submitted. Returns an exit code. */
+/* Sets key_line for the lines that have moved since they were submitted. A line whose run has outlasted its key
+ * gets that run's ID, and must not be submitted. Returns an exit code. */
 int run_match_lines(struct run *run);
 
 /* ---- attempt.c ---- */

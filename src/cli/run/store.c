@@ -9,6 +9,7 @@
 
 #include "base/os/wait.h"
 #include "cli/child/child.h"
+#include "cli/output/run_view.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -180,11 +181,13 @@ int run_submit(struct run *run) {
        i++) {
     const struct run_job *job = &run->file.jobs[i];
     bool full = chunk.count == CHUNK_ITEMS || chunk.bytes + job->command.len > CHUNK_BYTES;
-    if (full && chunk.count) {
+    bool has_run = run->lines[i].duplicate;
+    if ((full || has_run) && chunk.count) {
       code = submit_chunk(run, &chunk);
       run_poll_signals(run);
     }
-    if (code == CLI_OK) add_item(run, &chunk, job);
+    if (has_run) chunk.first++;
+    else if (code == CLI_OK) add_item(run, &chunk, job);
   }
   if (code == CLI_OK && chunk.count) code = submit_chunk(run, &chunk);
   arena_fini(&chunk.arena);
@@ -248,8 +251,10 @@ static enum ff_rc do_replay(struct ff_engine *engine, struct ff_str id, struct f
   struct ff_replay_execution_result result;
   args.execution_id = id;
   enum ff_rc rc = ff_replay_execution(engine, &args, &result, error);
-  if (rc == FF_OK) ff_clear(&result);
-  return rc;
+  if (rc != FF_OK) return rc;
+  cli_print_warnings(result.warnings);
+  ff_clear(&result);
+  return FF_OK;
 }
 
 static enum ff_rc do_hold(struct ff_engine *engine, struct ff_str id, struct ff_error *error) {
@@ -293,9 +298,9 @@ static enum ff_rc do_todo(struct run *run, const struct todo *todo, struct ff_er
   return FF_OK;
 }
 
-/* A line with steps that were begun behind a failed one does not run again by itself. */
-static bool needs_choice(const struct ff_error *error) {
-  return error->code == FF_CODE_invalid_input && strcmp(error->field, "from_step") == 0;
+/* The user asked for the retry, so its error matters unless another client has already retried the run. */
+static bool is_rejected_retry(const struct todo *todo, const struct ff_error *error) {
+  return todo->action == REPLAY && error->code != FF_CODE_execution_not_terminal;
 }
 
 /* Several threads, because the engine commits what waits together. */
@@ -308,7 +313,8 @@ static void *do_todos(void *user) {
     enum ff_rc rc = do_todo(todos->run, &todos->items[at], &error);
     /* Somebody else moved it meanwhile (a scanner): fine. A store that fails is not. */
     if (rc == FF_TRANSPORT || rc == FF_UNAVAILABLE || rc == FF_BUG) run_fatal(todos->run, &error);
-    else if (rc != FF_OK && (todos->run->cli->verbose || needs_choice(&error)))
+    else if (rc != FF_OK &&
+             (todos->run->cli->verbose || is_rejected_retry(&todos->items[at], &error)))
       cli_fail_about(todos->run->cli, todos->items[at].id.text, &error);
   }
 }
@@ -426,6 +432,9 @@ int run_resume(struct run *run) {
   struct todos todos = {.run = run};
   struct ff_query_executions_args args = FF_ARGS(query_executions);
   args.created_to = run->since_ms + 1; /* the very ms before counts: those of this run are known by their ids */
+  /* A concurrent `ff run` may have created a duplicate's run after that time. */
+  for (size_t i = 0; i < run->file.job_count; i++)
+    if (run->lines[i].duplicate) args.created_to = 0;
   int code = run_walk(run, &args, each_found, &todos);
   pthread_mutex_lock(&run->lock);
   for (size_t i = 0; i < run->file.job_count && code == CLI_OK; i++) {

@@ -17,8 +17,7 @@ static void refuse(struct task_message *answer, const char *why) {
   task_message_add(answer, "why", why);
 }
 
-/* Call with the lock held. */
-static bool others_run(const struct task_call *call) {
+bool task_has_running_step(const struct task_call *call) {
   const struct task_call *other = call->server->calls;
   while (other && (other->task != call->task || !other->runs)) other = other->next;
   return other != NULL;
@@ -41,7 +40,7 @@ bool task_begin_wait(struct task_call *call) {
   for (;;) {
     bool over =
         task->ended || task->given_back || task->child->ending || ff_job_cancelled(task->job);
-    if (over || (!task->waits && !others_run(call))) {
+    if (over || (!task->waits && !task_has_running_step(call))) {
       task->waits = !over;
       pthread_mutex_unlock(&call->server->lock);
       return !over;

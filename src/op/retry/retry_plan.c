@@ -153,6 +153,16 @@ static enum ff_rc reject_after_cleanup(struct retry_plan *p, const struct step *
   return rc;
 }
 
+/* A shell script doesn't name the step that ended it, but exits with the status of its last step. */
+static const struct step *find_exit_cause(const struct execution *x, struct step_list steps) {
+  if (!text_equal_c(text_cut(x->failure_category, sizeof "exit_" - 1), "exit_")) return NULL;
+  for (uint32_t i = 0; i < steps.count; i++) {
+    const struct step *s = steps.items[i];
+    if (s->saved == x->steps_saved && text_equal(s->category, x->failure_category)) return s;
+  }
+  return NULL;
+}
+
 /* A step that started after a failure may have compensated for it, as a refund does, so the operator has to decide. */
 static enum ff_rc plan_without_failures(const struct tx *tx, const struct execution *x,
                                         struct retry_plan *p, struct ff_error *e) {
@@ -175,8 +185,8 @@ static enum ff_rc plan_without_failures(const struct tx *tx, const struct execut
     if (!p->fates[i] && (!latest || s->behind > latest->behind)) latest = s;
   }
   if (!first || !latest || !step_started_after(latest, first)) return FF_OK;
-  const struct step *cause =
-      cause_applies(x) ? find_step(p->steps, x->cause_step, x->cause_key) : NULL;
+  const struct step *cause = cause_applies(x) ? find_step(p->steps, x->cause_step, x->cause_key)
+                                              : find_exit_cause(x, p->steps);
   /* The task did the rest of its cleanup and then raised this failure, so no step has replaced the failed one. */
   if (p->keeps_request && !p->phase.has_declined && cause == first) return FF_OK;
   if (!p->keeps_request) TRY(reject_after_cleanup(p, latest, e));

@@ -64,6 +64,19 @@ static const struct step *find_missed_by_key(const struct retry_plan *p) {
   return NULL;
 }
 
+/* Shell and C workers don't mark their cleanup steps, so any step but the first may be an undo. */
+static const struct step *find_unmarked_cleanup(const struct execution *x,
+                                                const struct retry_plan *p,
+                                                const struct step *first) {
+  const struct step *last = first;
+  if (x->definition.len || p->phase.cancel != CANCEL_PHASE_ASKED) return NULL;
+  for (uint32_t i = 0; i < p->steps.count; i++) {
+    const struct step *s = p->steps.items[i];
+    if (step_has_effect(s) && s->saved > last->saved) last = s;
+  }
+  return last == first ? NULL : last;
+}
+
 void retry_plan_add_warnings(struct tx *tx, const struct execution *x, struct retry_plan *p) {
   struct findings f = find_first_steps(p);
   bool resumes_work = f.kept && !p->keeps_request && !f.has_undo;
@@ -75,6 +88,7 @@ void retry_plan_add_warnings(struct tx *tx, const struct execution *x, struct re
   bool has_completed = x->terminal_outcome == FF_terminal_outcome_success;
   if (resumes_work && !has_completed && !p->phase.undone.count && f.kept_cleanup != f.kept)
     about[WARNING_retried_after_cleanup] = f.kept_cleanup;
+  if (resumes_work) about[WARNING_retried_after_request] = find_unmarked_cleanup(x, p, f.kept);
   if (p->keeps_request) about[WARNING_cleanup_may_be_skipped] = f.redone;
   for (enum warning_code code = 0; code < WARNING_COUNT; code++)
     if (about[code]) warning_append(tx_arena(tx), x, code, about[code], &p->warnings);

@@ -17,6 +17,7 @@ enum warning_code {
   WARNING_consumed_wait_cleared,
   WARNING_deadline_removed,
   WARNING_retried_after_cleanup,
+  WARNING_retried_after_request,
   WARNING_cleanup_not_reached,
   WARNING_set_aside_after_cleanup,
   WARNING_steps_not_reached,

@@ -1,0 +1,91 @@
+#!/bin/sh
+# Shell jobs that meet a stopping worker, a retry from another client, a second runner or an expired key.
+# shellcheck disable=SC2016
+. "$(dirname "$0")/lib.inc"
+
+# After a step that takes most of the grace period, a stopping worker doesn't start the next one.
+store="sqlite:$work/work.db"
+expect 0 submit deploy --key deploy --url "$store"
+"$FF" work deploy --url "$store" -- sh -c \
+  'trap "exit 0" TERM; kill $PPID; ff step long -- sleep 18; ff step next -- touch started' &
+worker=$!
+ids=$worker
+
+# The summary has the outcome of a line that was retried while the file was running.
+cat >retry.txt <<'JOBS'
+{"command": "test -e fixed", "priority": 2}
+{"command": "touch fixed; ff retry --run retry.txt --yes", "priority": 1}
+true
+JOBS
+expect 0 run retry.txt -j 1 --retries 0
+
+# The suggested retry starts at the step that ended the script.
+echo 'ff step optional -- false; ff step pay -- true; ff step mail -- false' >handled.txt
+expect 1 run handled.txt
+expect 1 run handled.txt --retry-failed
+has err '--from mail'
+
+export FF_TEST_CLOCK=1 FF_API_TOKEN=0123456789abcdef0123456789abcdef
+limited=fedcba9876543210fedcba9876543210
+FF_API_TOKEN_HASHES="read+submit+work:$(printf %s $limited | sha256sum | cut -d' ' -f1)"
+export FF_API_TOKEN_HASHES
+start_server --store-url memory:
+export FF_URL="http://127.0.0.1:$port"
+
+# A retry that the token doesn't allow is reported.
+echo 'exit 65' >denied.txt
+expect 1 run denied.txt
+FF_API_TOKEN=$limited "$FF" run denied.txt --retry-failed >out 2>err
+has err operate
+
+# A line that outlasts its key keeps its steps, and stays completed afterwards.
+echo 'ff step pay -- sh -c "echo paid >>effects"; test -e due || ff sleep trial 40d' >long.txt
+"$FF" run long.txt -q &
+ids="$ids $!"
+is_sleeping() { "$FF" list --run long.txt -q -o json | grep -q '"delayed"'; }
+until_true 120 is_sleeping || fail 'the line did not sleep'
+kill $!
+wait $!
+expect 0 call advance_clock "{\"by_ms\": $((41 * 86400000))}"
+touch due
+sed -i -e '1i: before' -e '$a: after' long.txt
+expect 0 run long.txt
+expect 0 run long.txt
+equal "$(cat effects)" paid
+
+# Another runner submits the line just before this one does. The line must not count as deleted.
+echo 'exit 65' >race.txt
+python3 -S - "$FF" "$port" <<'PYTHON' || fail 'the concurrent run was missed'
+import http.client, http.server, json, subprocess, sys, threading
+
+ff, port = sys.argv[1:]
+
+class Proxy(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if self.path.endswith("/create_executions"):
+            subprocess.run([ff, "call", "advance_clock", '{"by_ms": 10}'], check=True)
+            subprocess.run([ff, "run", "race.txt"])
+        server = http.client.HTTPConnection("127.0.0.1", int(port))
+        server.request(self.command, self.path, body, self.headers)
+        response = server.getresponse()
+        self.send_response_only(response.status)
+        for header in response.getheaders():
+            self.send_header(*header)
+        self.end_headers()
+        self.wfile.write(response.read())
+
+proxy = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy)
+threading.Thread(target=proxy.serve_forever, daemon=True).start()
+url = f"http://127.0.0.1:{proxy.server_port}"
+summary = subprocess.run([ff, "run", "race.txt", "-o", "json", "--url", url], stdout=subprocess.PIPE).stdout
+assert json.loads(summary)["already_failed"] == 1, summary
+PYTHON
+
+unset FF_TEST_CLOCK FF_API_TOKEN
+wait $worker
+test ! -e started || fail 'the stopping worker started a step that might not fit'
+expect 0 state deploy --url "$store"
+hasnt out completed
