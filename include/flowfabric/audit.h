@@ -1,5 +1,5 @@
 /*
- * The audit log: which caller changed what (doc/guides/audit.md).
+ * The audit log: which caller changed what (doc/guides/security.md).
  *
  * An operation with the property .audit stores an entry in the same commit as its change. A call that fails or changes
  * nothing stores no entry.

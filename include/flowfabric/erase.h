@@ -1,5 +1,5 @@
 /*
- * Erasure: permanently deleting a customer's runs and published events. See doc/guides/erasure.md.
+ * Erasure: permanently deleting a customer's runs and published events. See doc/guides/customer-data.md.
  */
 #ifndef FLOWFABRIC_ERASE_H
 #define FLOWFABRIC_ERASE_H

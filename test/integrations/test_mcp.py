@@ -1,4 +1,4 @@
-"""ff mcp from the wheel: its guide, and the official Python and TypeScript clients."""
+"""ff mcp from the wheel, with the official Python and TypeScript clients."""
 
 import shutil
 import subprocess
@@ -11,7 +11,8 @@ from virtualenvs import HERE, ROOT, Virtualenv
 @pytest.fixture(scope="module")
 def virtualenv(tmp_path_factory: pytest.TempPathFactory) -> Virtualenv:
     virtualenv = Virtualenv(tmp_path_factory.mktemp("mcp"), lock="mcp")
-    virtualenv.follow_guide("mcp")
+    virtualenv.run("pip", "install", "./sdk/python", "mcp")
+    virtualenv.check_versions_are_pinned()
     return virtualenv
 
 

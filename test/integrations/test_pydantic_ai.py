@@ -13,7 +13,7 @@ ADVICE = 'Run: pip install "flowfabric[pydantic-ai]"'
 def virtualenv(tmp_path_factory: pytest.TempPathFactory) -> Virtualenv:
     """As a reader of the guide leaves it."""
     virtualenv = Virtualenv(tmp_path_factory.mktemp("pydantic-ai"), lock="pydantic-ai")
-    virtualenv.follow_guide("pydantic-ai")
+    virtualenv.follow_guide("agents")
     return virtualenv
 
 

@@ -1,7 +1,7 @@
 """Empty virtualenvs in which `pip install` takes FlowFabric from a wheel of this build, and pins everything else.
 
     virtualenv = Virtualenv(tmp_path, lock="pydantic-ai")
-    virtualenv.follow_guide("pydantic-ai")  # including its `pip install "./sdk/python[pydantic-ai]"`
+    virtualenv.follow_guide("agents")  # including its `pip install "./sdk/python[pydantic-ai]"`
     virtualenv.run("pip", "install", "pytest")
     virtualenv.pytest("pydantic_ai_cases")
 

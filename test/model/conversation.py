@@ -1,4 +1,4 @@
-"""The part of the model for one run's exposed value and requests (guides/requests.md)."""
+"""The part of the model for one run's exposed value and requests (guides/long-lived-runs.md)."""
 
 from dataclasses import dataclass, field
 

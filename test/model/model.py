@@ -43,7 +43,7 @@ PROMISES = {
     "held": "A delayed, paused or throttled run doesn't start (reference/tasks.md).",
     "order": "Runs that are submitted together start in order within a shard (rules/claim.md).",
     "saved-step": "A saved step or child is not repeated (reference/guarantees.md).",
-    "no-history": "Only a plain run that completes at once loses its result (guides/jobs-without-history.md).",
+    "no-history": "Only a plain run that completes at once loses its result (guides/batches.md).",
     "signals": "Acknowledged signals are read once and in order (guides/waiting.md).",
     "signal-key": "A repeated signal key returns the first receiver and changes nothing (reference/run-keys.md).",
     "events": "An event starts, wakes or cancels each of its receivers once (guides/published-events.md).",

@@ -1,4 +1,4 @@
-"""Turns encryption on and rotates its key while customers arrive, as doc/guides/encryption.md describes.
+"""Turns encryption on and rotates its key while customers arrive, as doc/guides/customer-data.md describes.
 
 The current release is deployed with FIRST_KEYS, which only decrypt, because the previous release's SDKs cannot.
 """

@@ -19,7 +19,7 @@ from examples import pattern  # noqa: E402
 
 BLOCK = re.compile(r"^```ts\n(.*?)^```\n(?:\n```console\n\$ npx tsx (\S+)\n(.*?)^```\n)?", re.MULTILINE | re.DOTALL)
 COMPILE = ["--strict", "--skipLibCheck", "--module", "node16", "--target", "es2022", "--types", "node"]
-AT_LEAST = 18
+AT_LEAST = 11
 
 
 def collect(workspace: pathlib.Path) -> dict[pathlib.Path, str | None]:

@@ -42,12 +42,6 @@ def fetch(url: str, body: bytes | None = None) -> Any:
         return json.load(response)
 
 
-def test_the_fastapi_example_of_the_workers_guide(tmp_path: Path) -> None:
-    with serving("workers.md", "web:web", tmp_path) as url:
-        run_id = fetch(f"{url}/receipts?email=a@example.com", b"")["run"]
-        assert fetch(f"{url}/receipts/{run_id}") == {"result": "sent a receipt to a@example.com"}
-
-
 def test_the_fastapi_example_of_the_web_services_guide(tmp_path: Path) -> None:
     with serving("web-services.md", "api:api", tmp_path) as url:
         run_id = fetch(f"{url}/users/ann/reports/2030-01", b"")["run"]

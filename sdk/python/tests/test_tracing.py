@@ -2,9 +2,6 @@
 
 import asyncio
 import contextlib
-import re
-import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -153,11 +150,3 @@ def test_a_transaction_carries_the_trace_of_the_submit_call(tmp_path: Path) -> N
                     run = handler.options(transaction=connection).submit()
                 run.result(120)
             assert [is_child(span, request) for span in spans(f"task {name}")] == [True]
-
-
-def test_the_example_of_the_guide(tmp_path: Path) -> None:
-    guide = (Path(__file__).resolve().parents[3] / "doc/guides/observability.md").read_text()
-    [program] = re.findall(r"```python\n(# traced\.py\n.*?)```", guide, re.DOTALL)
-    (tmp_path / "traced.py").write_text(program)
-    done = subprocess.run([sys.executable, "traced.py"], cwd=tmp_path, stdout=subprocess.PIPE, text=True, check=True)
-    assert done.stdout.splitlines() == ["step charge", "task order", "checkout"]

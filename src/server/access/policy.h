@@ -1,5 +1,5 @@
 /*
- * The contents of an access file (doc/guides/access.md). A parsed policy is immutable and reference-counted.
+ * The contents of an access file (doc/guides/security.md). A parsed policy is immutable and reference-counted.
  */
 #ifndef SERVER_ACCESS_POLICY_H
 #define SERVER_ACCESS_POLICY_H
