@@ -25,6 +25,24 @@ expect 1 run handled.txt
 expect 1 run handled.txt --retry-failed
 has err '--from mail'
 
+# A runner releases a line that was added after it started, and the line is soon due for another runner.
+start_server --store-url memory:
+export FF_URL="http://127.0.0.1:$port"
+echo 'touch began; until test -e added; do sleep 0.1; done' >edited.txt
+"$FF" run edited.txt -q -j 2 --capability gpu &
+first=$!
+ids="$ids $first"
+until_true 120 test -e began || fail 'the first runner did not start'
+echo '{"command": "touch added", "capabilities": ["gpu"]}' >>edited.txt
+"$FF" run edited.txt -q >/dev/null 2>&1 & # only submits the line, because it lacks the capability
+ids="$ids $!"
+is_parked() { "$FF" list --run edited.txt -q -o json | grep '"delayed"' >parked; }
+until_true 120 is_parked || fail 'the first runner did not release the line'
+python3 -Sc 'import json, time; assert json.load(open("parked"))["delay_until"] / 1000 < time.time() + 5' ||
+  fail 'the line is parked for too long'
+expect 0 run edited.txt --capability gpu
+wait $first
+
 export FF_TEST_CLOCK=1 FF_API_TOKEN=0123456789abcdef0123456789abcdef
 limited=fedcba9876543210fedcba9876543210
 FF_API_TOKEN_HASHES="read+submit+work:$(printf %s $limited | sha256sum | cut -d' ' -f1)"

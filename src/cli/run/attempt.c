@@ -16,7 +16,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
-enum { PARK_MS = 60000, RESTART_MS = 1000 };
+enum { PARK_MIN_MS = 500, PARK_MAX_MS = 30000, PARK_GAP_MS = 5, RESTART_MS = 1000 };
 
 /* ---- how it ended, in words ---- */
 
@@ -248,13 +248,24 @@ static void ask(struct run_attempt *a) {
   say_end(a);
 }
 
+/* A line that isn't in this file may belong to a concurrent `ff run` of an edited file, so it must be due again soon.
+ * The gap limits the rate at which this process claims such lines. */
+static int64_t next_park_time(struct run *run) {
+  int64_t now = cli_now_ms(), until = now + PARK_MIN_MS;
+  pthread_mutex_lock(&run->lock);
+  if (until < run->parked_until + PARK_GAP_MS) until = run->parked_until + PARK_GAP_MS;
+  if (until > now + PARK_MAX_MS) until = now + PARK_MAX_MS;
+  run->parked_until = until;
+  pthread_mutex_unlock(&run->lock);
+  return until;
+}
+
 int run_handle(struct ff_job *job, void *user) {
   struct run *run = user;
   const struct ff_task *task = ff_job_task(job);
   struct run_line *line = run_find(run, task->execution_id.text);
   if (!line || !begin(run, line, task->attempt_index)) {
-    /* Of a line that is no longer in the file: it is left alone. */
-    ff_job_delay(job, line ? 1 : cli_now_ms() + PARK_MS);
+    ff_job_delay(job, line ? 1 : next_park_time(run));
     return 0;
   }
   struct run_attempt *a = cli_alloc(sizeof *a);

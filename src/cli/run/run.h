@@ -92,6 +92,7 @@ struct run {
   size_t leftovers;    /* executions of lines that are no longer in the file */
   int64_t started;     /* monotonic ms */
   int64_t since_ms;    /* the store's clock before the first line was submitted */
+  int64_t parked_until; /* when the last run that was released as unknown is due */
   bool shown;          /* a progress bar is on the terminal's last line */
   struct run_counts said; /* by the last progress line of a flow */
 };
