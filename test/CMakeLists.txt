@@ -425,7 +425,10 @@ if(TARGET ff)
     ff_test(released/${name}_tests released 3600 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/sdk_tests.py ${suite})
   endforeach()
   foreach(release fbc84f8a de5a5557)
-    foreach(store sqlite postgres valkey)
+    foreach(store sqlite postgres valkey shards)
+      if(release STREQUAL "fbc84f8a" AND store STREQUAL "shards")
+        continue()
+      endif()
       ff_test(released/every_status_${release}_${store} released 1800
         python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/every_status/upgrade.py ${release} ${store})
       set_property(TEST released/every_status_${release}_${store} APPEND PROPERTY ENVIRONMENT

@@ -1,8 +1,9 @@
-"""An earlier release leaves Python and TypeScript runs in every status and is killed. This release finishes the runs.
+"""An earlier release leaves runs of each of its SDKs in every status and is killed. This release finishes the runs.
 
 usage: upgrade.py RELEASE [CASE...]
 
 Every delay lasts an hour, so no status changes until the test restarts all programs with the clock two hours ahead.
+The Go worker keeps the real time, because Go doesn't read the clock through the C library.
 """
 
 import binascii
@@ -22,13 +23,19 @@ from staging.releases import current_release, previous_release
 
 HERE = Path(__file__).resolve().parent
 PATIENCE_S = 120
-SDKS = ("python", "node")
 NOT_STARTED = ("scheduled", "queued", "throttled", "paused")
 STARTED = ("running", "sleeping", "retrying", "awaiting_signal", "awaiting_approval", "awaiting_children")
 RETRIED = ("failed", "cancelled")
 UNTOUCHED = ("completed", "timed_out", "skipped")
 COMPLETING = (*NOT_STARTED, *STARTED, *RETRIED, "completed")
 STABLE_FIELDS = ("id", "status", "task", "queue", "key", "input", "result", "reason", "created_at", "finished_at")
+
+
+def build_go_worker(source: Path, folder: Path) -> Path:
+    program = folder / "go-worker"
+    build = [HERE.parent / "go.sh", "-C", source / "sdk/go", "build", "-race=false", "-o", program, HERE / "worker.go"]
+    subprocess.run(build, check=True)
+    return program
 
 
 class Deployment:
@@ -38,12 +45,14 @@ class Deployment:
         self.run_ids = {}  # by SDK and the status in which the previous release leaves the run
 
     @contextlib.contextmanager
-    def started(self, release, sdks=SDKS, clock=None):
+    def started(self, release, sdks, clock=None):
         """Runs a server and a worker for each SDK, and kills them all with SIGKILL."""
         environment = release.environment | {"SERVER_URL": self.api.origin} | (clock or {})
         environment["FF_LANES"] = ",".join(f"{sdk}-paused" for sdk in SDKS)
         self.api.use_build(release.programs)
         workers = {"python": [sys.executable, HERE / "worker.py"], "node": [release.node, HERE / "worker.cjs"]}
+        if "go" in sdks:
+            workers["go"] = [build_go_worker(release.source, self.folder)]
         with Machine(self.folder, PATIENCE_S) as self.machine:
             container = self.machine.start_daemon("server", self.api, environment)
             for sdk in sdks:
@@ -148,7 +157,7 @@ def later_clock(folder):
 
 def upgrade(folder, database=None, raises_format=False):
     deployment = Deployment(database.url if database else f"sqlite:{folder}/store.db", folder)
-    with deployment.started(PREVIOUS):
+    with deployment.started(PREVIOUS, SDKS):
         for sdk in SDKS:
             create_runs(deployment, sdk)
         before = {run: deployment.describe(*run) for run in deployment.run_ids}
@@ -165,7 +174,7 @@ def upgrade(folder, database=None, raises_format=False):
         database.stop()
         database.environment |= clock
         database.start()
-    with deployment.started(CURRENT, clock=clock):
+    with deployment.started(CURRENT, SDKS, clock=clock):
         if database:
             assert deployment.api.call("read_config")["schema_raised"] == ("yes" if raises_format else "no")
         for sdk in SDKS:
@@ -174,12 +183,13 @@ def upgrade(folder, database=None, raises_format=False):
                 assert deployment.describe(sdk, status) == before[sdk, status], (sdk, status)
 
 
-def upgrade_database(folder, kind, crash_signal):
+def upgrade_database(folder, kind, crash_signal, url_options=""):
     """Finishes the runs of one store before `ff schema upgrade`, and those of another store after it."""
     for raises_format in (False, True):
         work = folder / ("raised" if raises_format else "unraised")
         work.mkdir()
         database = kind(work)
+        database.url += url_options
         database.stop_signal = crash_signal
         with running(database):
             upgrade(work, database, raises_format)
@@ -197,6 +207,12 @@ def valkey(folder):
     upgrade_database(folder, Valkey, signal.SIGKILL)
 
 
+def shards(folder: Path) -> None:
+    upgrade_database(folder, Valkey, signal.SIGKILL, "?shards=3")
+
+
 RELEASE = sys.argv.pop(1)
 PREVIOUS, CURRENT = previous_release(RELEASE), current_release(uses_pooler=False)
-run_cases([sqlite, postgres, valkey])
+HAS_GO_AND_SHARDS = RELEASE != "fbc84f8a"
+SDKS = ("python", "node", *(["go"] if HAS_GO_AND_SHARDS else []))
+run_cases([sqlite, postgres, valkey, *([shards] if HAS_GO_AND_SHARDS else [])])
