@@ -331,12 +331,12 @@ async def a_run_between_attempts_is_invoked_at_once(play: Play) -> None:
 
 
 @row()
-async def a_retrying_run_without_steps_is_cancelled_at_once(play: Play) -> None:
+async def a_run_that_fails_again_is_cancelled(play: Play) -> None:
     await play.submit(throw(attempts=9), policy={"retry_policy": {"max_retries": 5}})
     await play.reaches("retrying")
     await play.cancel()
     await play.ends("cancelled")
-    expect(play.ids("error"), ["throw"])
+    expect(play.ids("error"), ["throw", "throw"])
 
 
 @row(moves_clock=True)

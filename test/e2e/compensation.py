@@ -333,12 +333,14 @@ def errors_do_not_drop_the_cleanup(server):  # WP-25
     assert status(server, run) == "cancelled"
 
 
-def a_run_with_nothing_to_undo_ends_at_once(server):
+def an_event_ends_a_run_with_nothing_to_undo_at_once(server):
     for earlier, expected in [("release", "cancelled"), ("continue_as_new", "queued"), ("crash", "queued")]:
-        shop = Shop(server, **HOURLY)
-        run = shop.begin({"type": "release", "crashed": True} if earlier == "crash" else {"type": earlier})
+        shop = Shop(server, cancel_on=["stop"], **HOURLY)
+        ending = {"type": "release", "crashed": True} if earlier == "crash" else {"type": earlier}
+        run = shop.begin(ending, subject=shop.name)
         shop.resume(ERROR, idle=True)
-        ask(server, run)
+        server.ok("POST", "/v1/ops/publish_event", {"name": "stop", "subject": shop.name})
+        until(lambda run=run: status(server, run) != "retrying")
         assert status(server, run) == expected, earlier
 
 
@@ -570,7 +572,7 @@ CASES = [
     a_revoked_request_is_revoked_in_children,
     a_run_that_keeps_its_request_receives_it_at_an_undone_step,
     errors_do_not_drop_the_cleanup,
-    a_run_with_nothing_to_undo_ends_at_once,
+    an_event_ends_a_run_with_nothing_to_undo_at_once,
     a_timeout_does_not_overtake_the_request,
     children_that_clean_up_are_spared,
     the_backoff_of_cleanup_extends_the_timeout,

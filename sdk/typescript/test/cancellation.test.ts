@@ -188,14 +188,14 @@ test("a child that swallows its parent's request continues as new only once", as
   assert.equal(lastRound, 1);
 });
 
-test("a job between attempts is cancelled without another call", async () => {
+test("a run between attempts is invoked at once, and not retried", async () => {
   let calls = 0;
   const failing = app.task("failing", { retries: 5, backoff: ["1h"] }, () => Promise.reject(new Error(`${++calls}`)));
   const run = await failing.submit();
   await reaches(run, "retrying");
   await ask(run);
   await isCancelled(run);
-  assert.equal(calls, 1);
+  assert.equal(calls, 2);
 });
 
 test("children and grandchildren clean up before their parent does", async () => {

@@ -10,6 +10,13 @@
 #include "op/step/phase.h"
 #include "op/task/task.h"
 
+/* A request would invoke a retrying job, so the event would cause the effect that it should prevent. */
+static enum ff_rc cancel_for_event(struct tx *tx, const struct execution *x, struct ff_str name) {
+  if (run_has_nothing_to_undo(x))
+    return execution_cancel(tx, x, name, TEXT_LIT("event"), FF_revoked_by_operator);
+  return execution_ask_to_cancel(tx, x, name, TEXT_LIT("event"), FF_revoked_by_operator);
+}
+
 enum ff_rc cancel_on_apply(struct tx *tx, const struct execution *x,
                            const struct published_event *event) {
   const struct registered_task *task = NULL;
@@ -21,8 +28,7 @@ enum ff_rc cancel_on_apply(struct tx *tx, const struct execution *x,
   tx_edit_execution(tx, x)->timers_held_until = 0;
   tx_note(event_record_receipt(tx, event, EFFECT_CANCELLED, execution_id_of(x), x->execution_kind),
           &worst);
-  tx_note(execution_ask_to_cancel(tx, x, event->name, TEXT_LIT("event"), FF_revoked_by_operator),
-          &worst);
+  tx_note(cancel_for_event(tx, x, event->name), &worst);
   return worst;
 }
 

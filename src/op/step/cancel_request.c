@@ -37,7 +37,6 @@ static enum ff_rc check_holder(struct tx *tx, const struct ff_cancel_execution_a
 
 /* A run that has started may have something to undo. */
 static bool can_be_asked(const struct execution *x) {
-  if (run_has_nothing_to_undo(x)) return false;
   return x->total_attempt_count && (x->lifecycle_phase == FF_lifecycle_phase_active ||
                                     x->lifecycle_phase == FF_lifecycle_phase_runnable);
 }

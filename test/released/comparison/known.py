@@ -46,13 +46,6 @@ def is_stopped(diff):
 
 
 @corrected(SERVER)
-def run_without_steps_is_not_invoked(diff):
-    """A request made a run execute again, although it was waiting for a retry and had nothing to undo."""
-    own = [entry for entry in diff.new.before if entry.run == diff.run and entry.node]
-    return CANCEL in diff.new.before and [entry.value for entry in own] == ["thrown"] and diff.new.is_cancelled
-
-
-@corrected(SERVER)
 def error_does_not_drop_cleanup(diff):
     """0.3.0 cancelled a run with steps at its next error, before its code had received the request."""
     is_undelivered = CANCEL in diff.old.before and not diff.old.since_request(diff.run)
