@@ -51,8 +51,8 @@ class Case:
         assert status == 200, (self.name, operation, text)
         return members(json.loads(text))
 
-    def register(self, queue):
-        tasks = [{"name": self.name, "lane_id": queue}, {"name": self.task, "lane_id": queue, "limits": ["api"]}]
+    def register(self, queue, limits=("api",)):
+        tasks = [{"name": self.name, "lane_id": queue}, {"name": self.task, "lane_id": queue, "limits": limits}]
         options = [{"after_failure": True}, {"on": [self.name]}]
         self.call("register_tasks", worker_instance_id=self.name, liveness_ttl_ms=HOUR_MS, tasks=tasks, options=options)
 
@@ -132,15 +132,10 @@ def event(case):
     case.call("publish_event", name=case.name, trace=SOURCE["trace"])
 
 
-def handler(case, **args):
-    failed = case.submit_source(**args)
+def handler(case):
+    failed = case.submit_source()
     case.set_state()
     case.call("cancel_execution", execution_id=failed)
-
-
-def handler_of_routed_run(case):
-    case.register("elsewhere")
-    handler(case, lane_id=case.queue)
 
 
 def successor(case):
@@ -169,7 +164,6 @@ ORIGINS = [
     Origin(low_level_child, "rejected", "namespace creator_identity"),
     Origin(event, "paused", "trace"),
     Origin(handler, "queued", "namespace creator_identity priority trace"),
-    Origin(handler_of_routed_run, "queued", "namespace creator_identity priority trace"),
     Origin(successor, "queued", "namespace creator_identity priority trace share tags"),
 ]
 
@@ -206,9 +200,32 @@ def check_views(case):
     assert statuses == [200, 404], (case.name, statuses)
 
 
+def check_routed_handler(case: Case) -> None:
+    """The failed run has overridden its task's queue `elsewhere`."""
+
+    def claim(queue: str, token: str = "admin") -> list[str]:
+        fields = {"worker": f"{case.name}-{token}", "request_id": uuid.uuid4().hex, "lease_ms": HOUR_MS}
+        fields |= {"queues": [queue], "tasks": [case.task] if queue == "elsewhere" else []}
+        status, text = case.ask("POST", "/v1/worker/claim", fields, token)
+        assert status == 200, text
+        return [run["lease"] for run in json.loads(text)["runs"]]
+
+    case.register("elsewhere", limits=())
+    failed = case.submit_source(lane_id=case.queue)
+    case.set_state()
+    case.call("cancel_execution", execution_id=failed)
+    for queue in "elsewhere", case.queue if case.state == "active" else "elsewhere":
+        [run] = case.waiting_runs(token="own")
+        assert case.ask("GET", f"/v1/runs/{run['id']}", token="other")[0] == 404, case.name
+        assert (claim("elsewhere", token="other"), claim("unrelated")) == ([], []), case.name
+        [lease] = until(lambda queue=queue: claim(queue), case.name)
+        commands = [{"type": "continue_as_new", "lease": lease}]
+        case.ask("POST", "/v1/worker/commands", {"worker": f"{case.name}-admin", "commands": commands})
+
+
 def check_origins(work, url, database=None):
     def token(name, **limits):
-        return {"name": name, "hashes": [sha256(sha256(name))], "scopes": "read", **limits}
+        return {"name": name, "hashes": [sha256(sha256(name))], "scopes": "read+work", **limits}
 
     server = dev_server(url, work / "server.log")
     origins = [origin for origin in ORIGINS if database or origin.create is not sql]
@@ -230,6 +247,8 @@ def check_origins(work, url, database=None):
         for case in created:
             claimed = until(lambda case=case: case.claim(case.task), case.name)
             assert claimed["execution_id"][-36:] == case.run_id[-36:], case.name
+        for state in STATES:
+            check_routed_handler(Case(server, database, Origin(check_routed_handler, "queued"), state))
 
 
 def on_postgres(work):

@@ -431,13 +431,7 @@ class Model:
             if child.parent is run:
                 self.finish(child, "cancelled")
         if run.task == "batch" and outcome != "completed":
-            run.handler = self.create(Request(Submit(task=HANDLER), run.request.label, (), queue=self.override_of(run)))
-
-    def override_of(self, run: Run) -> str | None:
-        """The run's queue, unless that came from a definition of its task."""
-        request = run.request
-        is_copy = request.inherits_queue and request.action.version in self.fleet.registered
-        return None if is_copy or request.queue == self.fleet.queue_of(run.task) else request.queue
+            run.handler = self.create(Request(Submit(task=HANDLER), run.request.label, ()))
 
     def last_holder(self, run: Run) -> Run | None:
         """The unfinished run that last had the key that a retry of the run would need. The retry may be rejected."""

@@ -69,8 +69,8 @@ class Handler(Submitter[P, R]):
         Use it as `@order.after_failure`. The server creates a run of the task `order.after_failure` in the commit that
         ends the original run, even if no worker is alive then. That run can have steps and waits. It has this task's
         queue, retries, backoff and retention, but not its timeout, deadline or limits. If the original run overrode
-        the queue, the handler uses that queue. The original run is retained as long as the handler's run, and cannot
-        be retried until that has finished.
+        the queue, workers of either queue can execute it. The original run is retained as long as the handler's run,
+        and cannot be retried until that has finished.
 
         Args:
             function: A sync or async function that takes a task and a `FailedRun`.

@@ -81,8 +81,9 @@ static bool declines_task(const struct call *call, const struct execution *x) {
 bool claim_suits(const struct call *call, const struct execution *x) {
   const struct acquire_args *args = call->requests[0].args;
   bool of_queue = text_present(x->task_lane) && waits_in(call, x->task_lane);
-  if (x->execution_kind.len && !caller_allows_task(call->requests[0].caller, x->execution_kind))
-    return false;
+  const struct caller *caller = call->requests[0].caller;
+  if (x->execution_kind.len && !caller_allows_task(caller, x->execution_kind)) return false;
+  if (x->task_lane.len && !caller_allows_run(caller, x->execution_kind, x->task_lane)) return false;
   return (waits_in(call, x->lane_id) || is_offered(args, x) || of_queue) &&
          capabilities_cover(args->capabilities, x->required_capabilities) &&
          !declines_task(call, x);

@@ -46,7 +46,7 @@ enum ff_rc access_sees_schedule(struct tx *tx, const struct schedule *schedule, 
 
 /* A run that was submitted before its task was registered moves to the task's queue when it is claimed. */
 enum ff_rc access_may_claim(struct tx *tx, const struct execution *run, bool *allowed) {
-  if (run->kind_offer && task_is_unapplied(run))
+  if (run->kind_offer && !run->task_lane.len && task_is_unapplied(run))
     return access_sees_task_name(tx, run->execution_kind, allowed);
   *allowed = access_sees_run(tx, run);
   return FF_OK;

@@ -46,7 +46,7 @@ enum ff_rc after_failure_load(struct tx *tx, const struct execution *x,
   if (!task || !task->after_failure) return FF_OK;
   bool keeps_queue;
   enum ff_rc worst = unless_unreadable(task_queue_is_overridden(tx, x, task, &keeps_queue));
-  if (keeps_queue) out->queue = x->lane_id;
+  if (keeps_queue && tx_has_feature(tx, FEATURE_ready_lines)) out->queue = x->lane_id;
   out->task = handler_task(tx_arena(tx), x);
   tx_note(task_find(tx, out->task, &task), &worst);
   tx_note(unless_unreadable(view_payload(tx, x, &out->input)), &worst);
@@ -142,7 +142,6 @@ enum ff_rc after_failure_start(struct tx *tx, struct execution *x,
   struct arena *arena = tx_arena(tx);
   struct uuid id = handler_id(arena, x, x->replay_count);
   struct ff_create_execution_args args = {.size = sizeof args,
-                                          .lane_id = loaded->queue,
                                           .execution_kind = loaded->task,
                                           .delay_until = x->lease_was_lost ? x->settles_at : 0,
                                           .input_payload = describe(arena, x, loaded),
@@ -154,7 +153,11 @@ enum ff_rc after_failure_start(struct tx *tx, struct execution *x,
       .id = {x->partition, id}, .args = &args, .prep = &prep, .creator = x, .is_detached = true};
   struct execution *handler;
   x->after_failure_id = id;
-  return run_create(tx, &run, &handler, NULL);
+  TRY(run_create(tx, &run, &handler, NULL));
+  if (!loaded->queue.len) return FF_OK;
+  handler->task_lane = loaded->queue;
+  handler->inherited |= INHERITS_FAILED_QUEUE;
+  return FF_OK;
 }
 
 enum ff_rc after_failure_stored_until(struct tx *tx, const struct execution *x, int64_t *until) {
@@ -175,9 +178,7 @@ enum ff_rc after_failure_stored_until(struct tx *tx, const struct execution *x, 
 }
 
 static bool is_handler(const struct execution *x) {
-  struct ff_str task = x->execution_kind, suffix = TEXT_LIT(AFTER_FAILURE_SUFFIX);
-  return !uuid_is_nil(x->detached_from) && task.len > suffix.len &&
-         text_equal(text_of(task.ptr + task.len - suffix.len, suffix.len), suffix);
+  return !uuid_is_nil(x->detached_from) && task_is_failure_handler(x->execution_kind);
 }
 
 enum ff_rc after_failure_find_run(struct tx *tx, const struct execution *handler, const char *field,

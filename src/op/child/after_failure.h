@@ -16,11 +16,9 @@
 
 #include "op/step/open_steps.h"
 
-#define AFTER_FAILURE_SUFFIX ".after_failure"
-
 struct after_failure {
   struct ff_str task;  /* absent = there is no handler */
-  struct ff_str queue; /* absent = that of the handler's task */
+  struct ff_str queue; /* present if the run overrode its task's queue */
   struct ff_bytes input;
   struct step_list steps;
   bool worker_settles;

@@ -4,8 +4,13 @@
  * Queues are served in the order given. Within a queue, the share's turn and the priority come first, and then first
  * starts alternate with returning runs. A line is read only when its bound says that it may have the next run.
  */
+#include "op/access/access.h"
 #include "op/claim/worker_walk.h"
 #include "op/limit/share.h"
+#include "op/task/inherit.h"
+
+/* How many failure handlers a claim skips in one line. The backlog of another queue must stay cheap. */
+enum { OWN_SKIPPED_MAX = 1000, OTHER_SKIPPED_MAX = 100 };
 
 /* ---- the first run of a source ---- */
 
@@ -17,11 +22,22 @@ static bool is_in_listed_line(struct tx *tx, const struct execution *x) {
          tx_lines(tx, x->lane_id, &lines) == FF_OK && listed_lines_contain(lines, &line);
 }
 
+static bool is_for_other_workers(const struct worker_walk *w, const struct source *s) {
+  if (!(s->run->inherited & INHERITS_FAILED_QUEUE)) return s->is_of_other_queue;
+  if (!access_sees_run(w->tx, s->run)) return true;
+  return s->is_of_other_queue && claim_scope_position(w->scope, s->run->task_lane) == NAME_ABSENT;
+}
+
 static enum ff_rc read_line(struct worker_walk *w, struct source *s) {
   for (;; s->head->next = NULL) {
     TRY(candidate_head_fill(w->tx, s->head));
     s->run = s->head->next;
-    if (!s->run || s->hint.type == SOURCE_LINE || is_in_listed_line(w->tx, s->run)) return FF_OK;
+    if (!s->run) return FF_OK;
+    if (s->hint.type != SOURCE_LINE && !is_in_listed_line(w->tx, s->run)) continue;
+    if (!is_for_other_workers(w, s)) return FF_OK;
+    s->run = NULL;
+    if (++s->skipped_handlers >= (s->is_of_other_queue ? OTHER_SKIPPED_MAX : OWN_SKIPPED_MAX))
+      s->head->ended = true;
   }
 }
 

@@ -96,12 +96,21 @@ static enum ff_rc load_queue_tasks(struct finder *f) {
   return FF_OK;
 }
 
-static enum ff_rc place_line(struct finder *f, const struct ready_line *line, uint32_t *position) {
+/* The runs of such a line can belong to different queues, so each run is checked when it is read. */
+static bool has_failure_handlers(const struct ready_line *line) {
+  return line->kind_offer && task_is_failure_handler(line->task);
+}
+
+static enum ff_rc place_line(struct finder *f, struct source *s) {
+  const struct ready_line *line = &s->hint.line;
+  uint32_t *position = &s->position;
   const struct caller *caller = tx_caller(f->tx);
   bool is_allowed = line->kind_offer ? caller_allows_task(caller, line->task)
                                      : caller_allows_run(caller, line->task, line->lane_id);
   *position = is_allowed ? claim_scope_position(f->scope, line->lane_id) : NAME_ABSENT;
   if (is_allowed && line->kind_offer) TRY(place_by_task(f, line->task, position));
+  s->is_of_other_queue = is_allowed && *position == NAME_ABSENT && has_failure_handlers(line);
+  if (s->is_of_other_queue) *position = 0;
   return drop_if_unregistered(f, name_hash(line->task), position);
 }
 
@@ -191,7 +200,7 @@ static enum ff_rc add_line(struct finder *f, const struct listed_line *listed, b
                      .is_returning = line_is_returning(&listed->line),
                      .is_stored = listed->is_stored,
                      .has_shares = has_shares};
-  TRY(place_line(f, &listed->line, &s.position));
+  TRY(place_line(f, &s));
   if (s.position != NAME_ABSENT) add_source(f, s);
   else if (listed->line.kind_offer) add_hint(f, &listed->line, SOURCE_TASK);
   return FF_OK;
@@ -207,6 +216,7 @@ static enum ff_rc merge_lines(struct finder *f, uint32_t first) {
   for (uint32_t i = first; i < all->count; i++) {
     const struct source *s = &all->items[i];
     const struct registered_task *task = NULL;
+    if (has_failure_handlers(&s->hint.line)) return FF_OK;
     if (task_find(f->tx, s->hint.line.task, &task) == FF_MISS) worst = FF_MISS;
     if (!are_served_alike(s, &merged) || s->hint.line.required.len || (task && task->batch_size))
       return FF_OK;

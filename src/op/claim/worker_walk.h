@@ -30,6 +30,8 @@ struct source {
   uint32_t expect;   /* how many runs to load */
   bool is_returning; /* its runs have started before */
   bool is_stored, has_shares;
+  bool is_of_other_queue;          /* failure handlers of a task whose queue the claim doesn't serve */
+  uint32_t skipped_handlers;
   VEC(const struct queue *) nodes; /* of a tree; none means the whole root */
   struct candidate_head *head;     /* once a line is open */
   struct queue_walk *tree;         /* once a tree is open */

@@ -6,6 +6,14 @@
 
 #include "op/tx.h"
 
+#define AFTER_FAILURE_SUFFIX ".after_failure"
+
+static inline bool task_is_failure_handler(struct ff_str task) {
+  struct ff_str suffix = TEXT_LIT(AFTER_FAILURE_SUFFIX);
+  return task.len > suffix.len &&
+         text_equal(text_of(task.ptr + task.len - suffix.len, suffix.len), suffix);
+}
+
 /* *out is NULL if no worker has registered the task. */
 static inline MUST_USE enum ff_rc task_find(struct tx *tx, struct ff_str name,
                                             const struct registered_task **out) {

@@ -1,9 +1,11 @@
 /*
  * Finds the tasks whose runs can belong to a queue although they are stored in `default`.
  *
- * Such a run has the queue of the definition that was applied to it, which need not be the current one.
+ * Such a run has the queue of the definition that was applied to it, which need not be the current one. A failure
+ * handler can have any queue.
  */
 #include "base/lines.h"
+#include "op/execution/task_and_queue.h"
 #include "op/query/query.h"
 #include "op/worker/deploy.h"
 
@@ -12,7 +14,8 @@ enum { TASKS_EXPECTED = 128, DEFINITIONS_READ_MAX = 5000 };
 static enum ff_rc may_have_used_queue(struct tx *tx, const struct registered_task *task,
                                       struct ff_strs hashes, struct ff_str queue, bool *may) {
   enum ff_rc worst = FF_OK;
-  *may = text_equal(task->lane_id, queue) || hashes.count >= TASK_DEFINITIONS_KEPT;
+  *may = text_equal(task->lane_id, queue) || hashes.count >= TASK_DEFINITIONS_KEPT ||
+         task_is_failure_handler(task->name);
   for (size_t i = 0; i < hashes.count && !*may; i++) {
     struct task_definition key = {.name = task->name, .definition = hashes.items[i]};
     const struct task_definition *stored = NULL;

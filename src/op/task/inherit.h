@@ -17,7 +17,10 @@ enum {
   INHERITS_LIMITS = 4, /* apart from execution.extra_limits, which has one name on each line */
   INHERITS_SHARE = 8,
   /* A debounced submission replaced the input after a fresh retry, so `definition` is still a submitter's. */
-  INHERITS_RESUBMITTED = 16
+  INHERITS_RESUBMITTED = 16,
+  /* A failure handler whose task_lane is the failed run's queue. Tokens need access to that queue, and its workers
+   * can claim the handler in addition to the task's workers. */
+  INHERITS_FAILED_QUEUE = 32
 };
 
 /* Call it after the new generation has begun and has its input. *run is staged, and may be replaced. `before` is its

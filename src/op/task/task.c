@@ -89,7 +89,8 @@ static void apply_settings(struct execution *x, const struct registered_task *ta
   x->adds_limits = 0;
   if (!x->total_attempt_count) x->no_history = task_has_no_history(task);
   bool has_other_queue = x->kind_offer && !text_equal(task->lane_id, x->lane_id);
-  x->task_lane = has_other_queue ? task->lane_id : (struct ff_str){0};
+  if (!(x->inherited & INHERITS_FAILED_QUEUE))
+    x->task_lane = has_other_queue ? task->lane_id : (struct ff_str){0};
   if (!x->policy_attempt_timeout_ms) x->policy_attempt_timeout_ms = task->timeout_ms;
   if (!x->execution_deadline_at && task->deadline_ms) {
     x->execution_deadline_at = add_saturating(x->created_at, task->deadline_ms);

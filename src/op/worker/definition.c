@@ -5,7 +5,7 @@
 
 #include "base/json/json.h"
 #include "base/lines.h"
-#include "op/child/after_failure.h"
+#include "op/execution/task_and_queue.h"
 #include "op/place.h"
 #include "op/publish/subscriptions.h"
 #include "op/task/limit_by.h"
