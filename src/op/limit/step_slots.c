@@ -11,6 +11,7 @@
 #include "op/limit/turns.h"
 #include "op/step/open_steps.h"
 #include "op/task/hold.h"
+#include "op/vec.h"
 
 enum {
   INVITATION_MS = 10000, /* how long capacity is reserved for a step whose worker may never come */
@@ -109,6 +110,8 @@ static enum ff_rc may_pass(struct tx *tx, const struct execution *x, const struc
   TRY(limit_ask(tx, name, &want, &free_at));
   *passes = !free_at;
   if (free_at || invited || !bounds || !own || !own->steps_wait) return FF_OK;
+  bool needs_slot = !covered && (bounds->max_running >= 0 || !has_open_slot);
+  if (!needs_slot && !bounds->per.len) return FF_OK;
   TRY(open_line(tx, name, &line));
   for (uint32_t ahead = 1; *passes; ahead++) {
     const void *record = NULL;
@@ -250,10 +253,12 @@ struct invitations {
   struct named_limit *limit;
   uint32_t ahead;   /* steps with reserved capacity */
   uint32_t delayed; /* those among them whose slot is offered to another step too */
-  uint32_t written;
+  uint32_t handled;
   int64_t next_delayed_at;
   bool full, overbooks;
-  bool met_paused; /* so the runs that are not loaded yet are probably paused too */
+  bool
+      has_dismissed; /* so the steps of runs that are not loaded yet will probably be dismissed too */
+  VEC(const struct execution *) unclaimed; /* runs that no worker claimed during their invitation */
 };
 
 /* On a shard, a woken run can wait for seconds for a permit of its own limits. Its step's slot would be idle
@@ -267,13 +272,27 @@ static void count_if_delayed(struct tx *tx, struct invitations *v, const struct 
   else if (!v->next_delayed_at || delayed_at < v->next_delayed_at) v->next_delayed_at = delayed_at;
 }
 
-/* A paused run couldn't use an invitation. Its step acquires again when the run resumes. */
-static enum ff_rc dismiss_if_paused(struct tx *tx, const struct execution *x, const struct step *s,
-                                    bool *paused) {
+static bool resembles_unclaimed(const struct invitations *v, const struct execution *x) {
+  for (uint32_t i = 0; i < v->unclaimed.count; i++) {
+    const struct execution *other = v->unclaimed.items[i];
+    if (text_equal(x->execution_kind, other->execution_kind) &&
+        text_equal(x->lane_id, other->lane_id) && queue_same_limits(x, other))
+      return true;
+  }
+  return false;
+}
+
+/* Reserves no capacity for a run that is unlikely to use it in time. The step acquires again when a worker has claimed
+ * the run. */
+static enum ff_rc dismiss_if_stalled(struct tx *tx, const struct invitations *v,
+                                     const struct execution *x, const struct step *s,
+                                     bool *stalled) {
   if (execution_runs(x)) return FF_OK;
-  if (run_is_paused(tx, x, paused) == FF_MISS) return FF_MISS;
-  *paused |= run_stored_status(x) == FF_run_status_paused;
-  if (!*paused) return FF_OK;
+  if (run_is_paused(tx, x, stalled) == FF_MISS) return FF_MISS;
+  bool is_delayed = x->delay_until > tx_now(tx) && !execution_awaits_steps(x);
+  *stalled |=
+      run_stored_status(x) == FF_run_status_paused || is_delayed || resembles_unclaimed(v, x);
+  if (!*stalled) return FF_OK;
   invite(tx, x, s);
   expire_invitation(tx, s);
   return FF_OK;
@@ -286,17 +305,20 @@ static enum ff_rc consider(struct tx *tx, struct invitations *v, const struct st
   enum ff_rc loaded = FF_OK;
   if (s->invited_at && now - s->invited_at >= INVITATION_MS) {
     expire_invitation(tx, s);
-    v->written++;
+    v->handled++;
+    if (tx_get_execution(tx, &key, &x) == FF_MISS) return FF_MISS;
+    if (x && !execution_runs(x) && !resembles_unclaimed(v, x))
+      VEC_PUSH(tx_arena(tx), v->unclaimed, x);
     return FF_OK;
   }
   if (!s->invited_at || v->overbooks) loaded = tx_get_execution(tx, &key, &x);
   if (!s->invited_at) {
     if (loaded == FF_UNREADABLE || (loaded == FF_OK && !x)) return FF_OK;
-    bool paused = false;
-    if (x) loaded = dismiss_if_paused(tx, x, s, &paused);
-    if (paused || (loaded == FF_MISS && v->met_paused)) {
-      v->met_paused = true;
-      v->written++;
+    bool stalled = false;
+    if (x) loaded = dismiss_if_stalled(tx, v, x, s, &stalled);
+    v->has_dismissed |= stalled;
+    if (stalled || v->full || (loaded == FF_MISS && v->has_dismissed)) {
+      v->handled++;
       return loaded;
     }
     struct ff_str name = v->limit->name;
@@ -313,7 +335,7 @@ static enum ff_rc consider(struct tx *tx, struct invitations *v, const struct st
     if (free_at && free_at != INT64_MAX) limit_due_by(v->limit, free_at);
     if (free_at && v->next_delayed_at) limit_due_by(v->limit, v->next_delayed_at);
     if (free_at) return loaded;
-    v->written++;
+    v->handled++;
     if (x) invite(tx, x, s);
   }
   v->ahead++;
@@ -330,10 +352,11 @@ enum ff_rc step_slots_invite(struct tx *tx, struct named_limit *l) {
   enum ff_rc worst = FF_OK;
   TRY(open_line(tx, l->name, &line));
   TRY(capacity_may_overbook(tx, l, &v.overbooks));
-  while (!v.full && v.written < INVITATIONS_PER_COMMIT) {
+  while ((!v.full || v.unclaimed.count) && v.handled < INVITATIONS_PER_COMMIT) {
     const void *record = NULL;
     TRY(tx_scan_next(&line, &record));
     if (!record) {
+      if (v.full) break;
       if (!v.ahead) TRY(turns_leave(tx, l->name, PARTY_STEPS));
       l->steps_wait = v.ahead > 0;
       return worst;
