@@ -256,8 +256,7 @@ struct invitations {
   uint32_t handled;
   int64_t next_delayed_at;
   bool full, overbooks;
-  bool
-      has_dismissed; /* so the steps of runs that are not loaded yet will probably be dismissed too */
+  bool has_dismissed; /* so runs that are not loaded yet are probably stalled too */
   VEC(const struct execution *) unclaimed; /* runs that no worker claimed during their invitation */
 };
 
