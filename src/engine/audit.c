@@ -37,8 +37,9 @@ static void mark_request(struct call *call, struct request *request, enum op_id 
 void audit_mark_requests(const struct engine *e, struct call *call) {
   if (!audit_applies(call->op, call->args, e->config.audits_submissions)) return;
   /* Home has only an inactive copy of a schedule, so the schedule's shard stores the entry. */
-  bool defines_schedule = call->op == OP_put_schedule || call->op == OP_delete_schedule;
-  if (defines_schedule && config_is_home(&e->config)) return;
+  bool changes_schedule = call->op == OP_put_schedule || call->op == OP_delete_schedule ||
+                          call->op == OP_pause_schedule || call->op == OP_resume_schedule;
+  if (changes_schedule && config_is_home(&e->config)) return;
   for (uint32_t i = 0; i < call->request_count; i++) {
     struct request *request = &call->requests[i];
     bool is_implicit = request->op == OP_register_lane && call->op != OP_register_lane;

@@ -148,6 +148,7 @@ static enum ff_rc try_copy(struct copy *copy, bool *is_current) {
   *is_current = text_equal(args.old_stamps, args.new_stamps);
   if (*is_current) return FF_OK;
   copy->new_stamps = args.new_stamps;
+  if (!args.old_stamps.len) TRY(find_changes(copy, &definition_lost_schedules));
   for (size_t i = 0; i < definition_kind_count; i++) {
     enum record_kind kind = definition_kinds[i].kind;
     if (!args.old_stamps.len || !text_equal(definition_stamp(args.old_stamps, kind),

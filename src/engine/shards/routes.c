@@ -135,8 +135,23 @@ static struct shard *shard_of_schedule(struct routed_call *call) {
   return shard_of_partition(call->shards, rc == FF_OK ? key.partition : 0);
 }
 
+static enum ff_rc adopt_schedule_result(struct routed_call *call) {
+  return route_adopt(call, call->state);
+}
+
+/* Only a recreated shard reads the pause from home, so an error at home doesn't fail the call. */
+static enum ff_rc mirror_pause_at_home(struct routed_call *call) {
+  struct shard *home = call->shards->home;
+  TRY(route_check(call));
+  if (shard_is_down(home)) return adopt_schedule_result(call);
+  route_send(call, home, call->op, call->args)->may_abandon = true;
+  return route_then(call, adopt_schedule_result);
+}
+
 enum ff_rc route_schedule(struct routed_call *call) {
-  return route_forward(call, shard_of_schedule(call));
+  bool changes_pause = call->op == OP_pause_schedule || call->op == OP_resume_schedule;
+  call->state = route_send(call, shard_of_schedule(call), call->op, call->args);
+  return route_then(call, changes_pause ? mirror_pause_at_home : adopt_schedule_result);
 }
 
 /* If the schedule belongs to a task, the background copy may have reached the shard first. */

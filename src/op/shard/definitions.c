@@ -153,6 +153,37 @@ static enum ff_rc apply_schedule(struct tx *tx, const void *copy, const void *or
   return FF_OK;
 }
 
+/* ---- the schedules that a recreated shard has lost, whatever their source ---- */
+
+static bool is_own_schedule(const struct op_config *config, const void *row) {
+  return config_owns(config, ((const struct schedule *)row)->partition);
+}
+
+/* Home doesn't know which times have fired, so the schedule continues with its next time. */
+static enum ff_rc restore_schedule(struct tx *tx, const void *copy, const void *original,
+                                   struct ff_error *error) {
+  const struct schedule *lost = original;
+  (void)error;
+  if (copy) return FF_OK;
+  struct schedule fresh = {.partition = lost->partition,
+                           .schedule_id = lost->schedule_id,
+                           .namespace_ = lost->namespace_,
+                           .name = lost->name,
+                           .created_at = lost->created_at,
+                           .updated_at = lost->updated_at,
+                           .revision = lost->revision,
+                           .paused_at = lost->paused_at,
+                           .note = lost->note,
+                           .starts_after = tx_clock(tx, tx_now(tx))};
+  fresh = with_definition(fresh, lost);
+  schedule_settle(&fresh, false, fresh.starts_after);
+  definition_replace(tx, RECORD_KIND_schedule, NULL, &fresh);
+  return FF_OK;
+}
+
+const struct definition_kind definition_lost_schedules = {RECORD_KIND_schedule, is_own_schedule,
+                                                          schedules_equal, restore_schedule};
+
 const struct definition_kind definition_kinds[] = {
     {RECORD_KIND_setting, is_global_setting, NULL, NULL},
     {RECORD_KIND_token_key, NULL, NULL, NULL},

@@ -26,6 +26,8 @@ struct definition_kind {
 };
 extern const struct definition_kind definition_kinds[];
 extern const size_t definition_kind_count;
+/* Precedes the other kinds in a shard's first copy, so that a recreated shard regains its schedules. */
+extern const struct definition_kind definition_lost_schedules;
 
 /* Either row may be NULL. */
 bool definition_differs(const struct definition_kind *type, const struct op_config *config,
