@@ -9,6 +9,7 @@ import os
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime, timezone
 from unittest import mock
 
 from flowfabric import App
@@ -184,6 +185,70 @@ def recreate(url):
         ff_output("--url", url, "schema")
 
 
+def check_copies_fail(url, work, message):
+    for command in ["--url", url, "backup", f"{work}/backup"], ["move", "--yes", url, f"sqlite:{work}/moved.db"]:
+        assert message in ff(*command).stderr, command
+
+
+def list_schedules(server):
+    return {schedule["name"]: schedule for schedule in get(server, "schedules")["schedules"]}
+
+
+def check_schedules_return(url, work, node):
+    """A recreated shard regains its schedules and their pauses, but not the times that have already fired."""
+    with serving(url, work) as server:
+        tasks = [{"name": f"cron{n}", "schedules": [{"cron": "every 1s"}]} for n in range(4)]
+        post(server, "worker/register", protocol=1, worker="cron", lease_ms=600000, tasks=tasks)
+        for n in range(8):
+            server.call("put_schedule", name=f"digest{n}", expression="every 2920d", lane_id="digest")
+            server.call("pause_schedule", name=f"digest{n}")
+        for n in range(4):
+            server.call("resume_schedule", name=f"digest{n}")
+        until(lambda: all(list_schedules(server)[task["name"]].get("run_count") for task in tasks))
+        for task in tasks:
+            server.call("pause_schedule", name=task["name"])
+        before = list_schedules(server)
+    node.call("FLUSHALL")
+    ff("--url", url, "submit", "job")  # an engine gives the shard a schema, but doesn't use it
+    check_copies_fail(url, work, "shard 1 has lost its data")
+    lost_at = datetime.fromtimestamp(int(node.call("TIME")[0]), timezone.utc).strftime("%FT%TZ")
+    recreate(url)
+    with serving(url, work) as server:
+        after = list_schedules(server)
+        assert after.keys() == before.keys()
+        assert all(bool(after[name].get("paused_at")) == bool(before[name].get("paused_at")) for name in before)
+        for task in tasks:
+            server.call("resume_schedule", name=task["name"], make_up=True)
+        runs = until(lambda: [run for run in get(server, "runs")["runs"] if in_shard([run["id"]], 1)])
+        assert all(get(server, f"runs/{run['id']}")["tags"]["scheduled_for"] > lost_at for run in runs)
+
+
+def check_permits_return(url, work, node):
+    """The lost shard held the only slot of a limit, and gets no further runs."""
+    with serving(url, work) as server:
+        keys = {partition_of(run) % 2: f"key{n}" for n, run in enumerate(submit_keyed(server, "probe", 8))}
+        server.call("set_limit", limit="gpu", running=1)
+        post(server, "runs", task="gpu", queue="gpu", key=keys[1], limits=["gpu"])
+        claim_all(server, "gpu", 1)
+        post(server, "runs", task="gpu", queue="gpu", key=keys[0], limits=["gpu"])
+        assert not claim(server, "gpu")
+    node.call("FLUSHALL")
+    recreate(url)
+    with serving(url, work) as server:
+        claim_all(server, "gpu", 1)
+
+
+def check_emptied_after_move(url, work, nodes):
+    """The loss is detected although no engine has opened the store before."""
+    for node in nodes:
+        node.call("FLUSHALL")
+    ff_output("--url", f"sqlite:{work}/source.db", "submit", "job")
+    ff_output("move", "--yes", f"sqlite:{work}/source.db", f"{url}&shards=2")
+    nodes[1].call("FLUSHALL")
+    with serving(url, work) as server:
+        await_cause(server, "emptied", "shard 1 has lost its data")
+
+
 def check_emptied(url, work, nodes):
     with serving(url, work) as server:
         nodes[1].call("FLUSHALL")
@@ -195,6 +260,7 @@ def check_emptied(url, work, nodes):
     nodes[0].call("FLUSHALL")
     for command in ["list"], ["submit", "job"]:
         assert "home has lost its data" in ff("--url", url, *command).stderr
+    check_copies_fail(f"{url}&shards=2", work, "home has lost its data")
     recreate(url)
     with serving(url, work) as server:
         assert {run["id"] for run in get(server, "runs")["runs"]} == set(survivors)
@@ -213,6 +279,9 @@ def failed_primary(work):
         check_slow_start(f"{url}&timeout_ms=90000", work, nodes[1])
         check_late_start(url, work, nodes)
         check_emptied(url, work, nodes)
+        check_permits_return(url, work, nodes[1])
+        check_schedules_return(url, work, nodes[1])
+        check_emptied_after_move(url, work, nodes)
 
 
 def failed_replica(work):

@@ -13,6 +13,7 @@ from unittest import mock
 
 from published_events import HOUR_MS, apply, claim, get, listen, post, read_pages
 from servers import FfServer, Postgres, Valkey, dev_server, ff, ff_output, members, run_cases, running, serving, until
+from servers.daemon import paused
 from sharded_reads import MONTHS_AWAY, call_pages, claim_all, submit_keyed
 
 if TYPE_CHECKING:
@@ -318,8 +319,26 @@ def interruptions(work: pathlib.Path) -> None:
         second.ask("CONFIG SET maxmemory 0")
         for url in (source, target):
             assert "move" in ff("--url", url, "list").stderr
+        assert "is incomplete" in ff("--url", target, "backup", f"{work}/partial.backup").stderr
         assert not when_idle("move", "-y", source, target)
         assert listed_ids(target) == sorted(run[-36:] for run in ids)
+
+
+def suspended_server(work: pathlib.Path) -> None:
+    """A server that the move couldn't see must not write to the old shards."""
+    with running(Valkey(work)) as valkey, serving(f"{valkey.url}?shards=2", work) as server:
+
+        def move() -> bool:
+            valkey.disconnect_clients()
+            valkey.call("CLIENT", "KILL", "TYPE", "pubsub")
+            return ff("move", "-y", valkey.url, f"sqlite:{work}/target.db").returncode == 0
+
+        with paused(server):
+            until(move)
+        until(lambda: "has moved" in server.output())
+        for n in range(RUNS):
+            status, response = server.ask("POST", "/v1/runs", json.dumps({"task": "job", "key": f"key{n}"}))
+            assert status >= 500, response
 
 
 def missing_replicas(work: pathlib.Path) -> None:
@@ -348,4 +367,4 @@ def missing_replicas(work: pathlib.Path) -> None:
 
 
 if __name__ == "__main__":
-    run_cases([tour, key_options, interruptions, missing_replicas])
+    run_cases([tour, key_options, interruptions, suspended_server, missing_replicas])

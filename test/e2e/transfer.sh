@@ -102,6 +102,8 @@ expect 2 --yes move sqlite:a.db sqlite:c.db
 expect 2 move --cancel sqlite:a.db sqlite:c.db
 has err 'a finished move cannot be cancelled'
 expect 0 submit job --url sqlite:b.db --payload 4
+expect 0 --yes move sqlite:mistyped.db sqlite:unused.db
+has err 'no records were copied'
 
 # one execution, and a flow with its members, as text and back as they were
 cat >flow.yaml <<'FLOW'

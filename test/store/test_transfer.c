@@ -277,8 +277,7 @@ static void engines_are_noticed(void **state) {
     place_make(&to, stores[i], "noticed_to");
     fill(from.url, 3);
     assert_fine(try_engine(to.url, &engine));
-    enum ff_rc rc = move(from.url, to.url, NULL, NULL);
-    assert_int_equal(rc, FF_TRANSPORT);
+    assert_int_equal(move(from.url, to.url, NULL, NULL), FF_TRANSPORT);
     assert_int_equal(error.code, FF_CODE_store_busy);
     engine_close(engine);
     assert_fine(try_engine(from.url, &engine));
@@ -308,6 +307,7 @@ static void a_move_is_taken_back(void **state) {
   assert_refused(move(from.url, to.url, &stops, NULL), FF_CODE_unavailable, "interrupted");
   assert_refused(move(from.url, other.url, NULL, NULL), FF_CODE_config, "is being moved to");
   assert_refused(move(to.url, other.url, NULL, NULL), FF_CODE_config, "is incomplete");
+  assert_int_not_equal(ff_restore(strchr(to.url, ':') + 1, other.url, NULL, NULL, &error), FF_OK);
   assert_fine(ff_move(from.url, to.url, &options, NULL, &error));
   assert_fine(try_engine(from.url, &engine));
   engine_close(engine);
@@ -449,7 +449,8 @@ static void every_format(void **state) {
       assert_int_equal(saved.bytes, st.st_size);
       assert_refused(save(from.url, portable, false, NULL), FF_CODE_config, "already exists");
       assert_fine(save(from.url, portable, true, NULL));
-      bool same_file = !portable && !saved.by_pages; /* as the portable one, which goes everywhere */
+      bool same_file =
+          !portable && !saved.by_pages; /* as the portable one, which goes everywhere */
       for (size_t j = same_file ? i : 0; j < (same_file ? i + 1 : store_count); j++) {
         struct place to;
         place_make(&to, stores[j], "backup_to");
@@ -533,8 +534,7 @@ static void parts_go_everywhere(void **state) {
       export_of(to.url, ids[k].text, &after);
       assert_same(&before, &after);
     }
-    assert_refused(ff_import(file_name, to.url, &options, NULL, &error), FF_CODE_config,
-                   "already");
+    assert_refused(ff_import(file_name, to.url, &options, NULL, &error), FF_CODE_config, "already");
     place_remove(&from);
     place_remove(&to);
   }

@@ -263,6 +263,8 @@ static int run_move(struct cli *cli, int argc, char **argv) {
   if (code == CLI_OK && options.cancel)
     cli_note(cli, "ff: move cancelled; the old store can be used again");
   else if (code == CLI_OK) report(cli, "moved", "everything", "; all verified", &done);
+  if (code == CLI_OK && !options.cancel && !done.records)
+    cli_note(cli, "ff: warning: no records were copied; check the URL of the old store");
   return code;
 }
 

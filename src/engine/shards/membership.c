@@ -4,6 +4,7 @@
 #include "engine/shards/membership.h"
 
 #include "store/calls.h"
+#include "store/copy.h"
 #include "store/mark.h"
 
 #include <stdio.h>
@@ -34,6 +35,15 @@ static enum ff_rc read_own_setting(struct engine *e, const char *name, uint64_t 
   TRY(reader_take(e, &reader, error));
   enum ff_rc rc = read_setting(reader, name, value, error);
   reader_give(e, reader);
+  return rc;
+}
+
+static enum ff_rc read_store_setting(struct store *store, const char *name, uint64_t *value,
+                                     struct ff_error *error) {
+  struct store_session *reader;
+  TRY(store_session_open(store, STORE_READER, &reader, error));
+  enum ff_rc rc = read_setting(reader, name, value, error);
+  store_session_close(reader);
   return rc;
 }
 
@@ -78,15 +88,34 @@ enum ff_rc membership_load(struct shards *shards, struct ff_error *error) {
   return FF_OK;
 }
 
+enum { PLACE_SIZE = 40 };
+
+static struct ff_str format_place(char place[PLACE_SIZE], uint32_t index, uint32_t count) {
+  if (index == count) snprintf(place, PLACE_SIZE, "shard home of %u", count);
+  else snprintf(place, PLACE_SIZE, "shard %u of %u", index, count);
+  return ff_text(place);
+}
+
+/* Home still counts the permits that an emptied shard held. This report stays unanswered, so an
+ * engine repeats it, and home then audits its loans. */
+static enum ff_rc report_lost_permits(struct engine *member, struct ff_error *error) {
+  struct report_permits_args args = {.for_audit = true};
+  struct permit_message report = {0};
+  uint64_t is_member = 0;
+  TRY(read_own_setting(member, MEMBER_SETTING, &is_member, error));
+  return is_member ? FF_OK : run_step(member, OP_report_permits, &args, &report, error);
+}
+
 enum ff_rc membership_join(struct engine *member, bool is_starting, struct ff_error *error) {
   struct shard *shard = member->shard;
   bool recreates = false;
   if (is_starting) TRY(read_recreate_option(&recreates, error));
   if (!member->slots.count || (shard->shards->has_membership && !recreates))
     return membership_check(member, error);
-  char place[40];
-  snprintf(place, sizeof place, "shard %s of %u", shard->name, shard->shards->count);
-  struct check_setting_args args = {sizeof args, TEXT_LIT(MEMBER_SETTING), ff_text(place)};
+  if (shard->shards->has_membership) TRY(report_lost_permits(member, error));
+  char place[PLACE_SIZE];
+  struct check_setting_args args = {sizeof args, TEXT_LIT(MEMBER_SETTING),
+                                    format_place(place, shard->index, shard->shards->count)};
   struct check_setting_result result;
   TRY(run_step(member, OP_check_setting, &args, &result, error));
   if (shard == shard->shards->home) shard->shards->has_membership = true;
@@ -105,12 +134,9 @@ static bool visit(struct ff_str url, struct survivor *shard) {
   struct store_options options = {
       .dev_mode = true, .visitor = true, .shard_count = shard->count, .shard_index = shard->index};
   struct store *store = NULL;
-  struct store_session *reader = NULL;
   struct ff_error error;
   enum ff_rc rc = store_open(url, &options, &store, &error);
-  if (rc == FF_OK) rc = store_session_open(store, STORE_READER, &reader, &error);
-  if (rc == FF_OK) rc = read_setting(reader, PARTITIONS_SETTING, &shard->partitions, &error);
-  store_session_close(reader);
+  if (rc == FF_OK) rc = read_store_setting(store, PARTITIONS_SETTING, &shard->partitions, &error);
   store_close(store);
   return rc != FF_TRANSPORT || membership_is_lost(&error);
 }
@@ -129,36 +155,83 @@ static struct survivor find_survivor(struct ff_str url) {
   return (struct survivor){0};
 }
 
+struct home {
+  struct store *store;
+  struct engine *engine; /* lends a session, unless it is NULL */
+};
+
 /* A read-only engine finds no schema in an empty home. */
-static enum ff_rc read_home_partitions(struct engine *e, uint64_t *count, struct ff_error *error) {
+static enum ff_rc read_home_partitions(struct home home, uint64_t *count, struct ff_error *error) {
   struct ff_error why;
-  if (read_own_setting(e, PARTITIONS_SETTING, count, &why) == FF_OK || membership_is_lost(&why))
-    return FF_OK;
+  enum ff_rc rc = home.engine ? read_own_setting(home.engine, PARTITIONS_SETTING, count, &why)
+                              : read_store_setting(home.store, PARTITIONS_SETTING, count, &why);
+  if (rc == FF_OK || membership_is_lost(&why)) return FF_OK;
   if (error) *error = why;
   return why.rc;
 }
 
-enum ff_rc shards_reject_emptied_home(struct engine *e, struct ff_str url, struct ff_error *error) {
+/* Leaves *shard unchanged unless home has been emptied. */
+static enum ff_rc detect_emptied_home(struct home home, struct ff_str url, struct survivor *shard,
+                                      struct ff_error *error) {
   uint64_t partitions = 0;
   struct store_use use;
-  bool recreates;
-  if (e->shard || e->store->traits.backend != FF_backend_valkey) return FF_OK;
-  TRY(read_home_partitions(e, &partitions, error));
+  if (home.store->traits.backend != FF_backend_valkey) return FF_OK;
+  TRY(read_home_partitions(home, &partitions, error));
   if (partitions) return FF_OK;
-  TRY(store_room(e->store, &use, error));
+  TRY(store_room(home.store, &use, error));
   if (use.primaries < 2) return FF_OK; /* one server loses all members at once */
-  struct survivor shard = find_survivor(url);
+  struct survivor found = find_survivor(url);
   /* Another engine may have created the store in the meantime. It writes to home first. */
-  TRY(read_home_partitions(e, &partitions, error));
-  if (partitions || !shard.count) return FF_OK;
+  TRY(read_home_partitions(home, &partitions, error));
+  if (!partitions) *shard = found;
+  return FF_OK;
+}
+
+static enum ff_rc report_emptied_home(struct survivor shard, struct ff_error *error) {
+  return error_set(
+      error, FF_CODE_corruption,
+      "shard home has lost its data, but shard %u of %u still exists; " MEMBERSHIP_ADVICE,
+      shard.index, shard.count);
+}
+
+enum ff_rc shards_reject_emptied_home(struct engine *e, struct ff_str url, struct ff_error *error) {
+  struct survivor shard = {0};
+  bool recreates;
+  if (!e->shard) TRY(detect_emptied_home((struct home){e->store, e}, url, &shard, error));
+  if (!shard.count) return FF_OK;
   TRY(read_recreate_option(&recreates, error));
-  if (!recreates)
-    return error_set(
-        error, FF_CODE_corruption,
-        "shard home has lost its data, but shard %u of %u still exists; " MEMBERSHIP_ADVICE,
-        shard.index, shard.count);
+  if (!recreates) return report_emptied_home(shard, error);
   TRY(shard_layout_check(e->store, shard.count, error));
   e->store->traits.wanted_shards = shard.count;
   e->config.flow_partitions = (uint32_t)shard.partitions;
   return FF_OK;
+}
+
+/* ---- stores that are opened without an engine ---- */
+
+enum ff_rc membership_check_home(struct store *home, struct ff_str url, struct ff_error *error) {
+  struct survivor shard = {0};
+  TRY(detect_emptied_home((struct home){.store = home}, url, &shard, error));
+  return shard.count ? report_emptied_home(shard, error) : FF_OK;
+}
+
+enum ff_rc membership_check_shard(struct store_session *home, struct store_session *shard,
+                                  uint32_t index, struct ff_error *error) {
+  uint64_t has_membership = 0, is_member = 0;
+  TRY(read_setting(home, MEMBER_SETTING, &has_membership, error));
+  TRY(read_setting(shard, MEMBER_SETTING, &is_member, error));
+  if (is_member || !has_membership) return FF_OK;
+  return error_set(error, FF_CODE_corruption, "shard %u has lost its data; " MEMBERSHIP_ADVICE,
+                   index);
+}
+
+enum ff_rc membership_save(struct store_session *reader, struct store_session *writer,
+                           uint32_t index, uint32_t count, struct ff_error *error) {
+  char place[PLACE_SIZE];
+  struct setting row = {
+      {.version = 1}, TEXT_LIT(MEMBER_SETTING), format_place(place, index, count)};
+  const void *rows[] = {&row};
+  uint64_t is_member = 0;
+  TRY(read_setting(reader, MEMBER_SETTING, &is_member, error));
+  return is_member ? FF_OK : copy_insert(writer, RECORD_KIND_setting, rows, 1, error);
 }

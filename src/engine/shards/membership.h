@@ -22,4 +22,13 @@ enum ff_rc membership_verify(const struct shards *shards, struct store_session *
 enum ff_rc membership_check(struct engine *member, struct ff_error *error) MUST_USE;
 bool membership_is_lost(const struct ff_error *error);
 
+/* The same checks for backups, restores and moves, which have no engine. */
+enum ff_rc membership_check_home(struct store *home, struct ff_str url,
+                                 struct ff_error *error) MUST_USE;
+enum ff_rc membership_check_shard(struct store_session *home, struct store_session *shard,
+                                  uint32_t index, struct ff_error *error) MUST_USE;
+/* Saves the setting of a member that a copy has filled. Home's index is `count`. */
+enum ff_rc membership_save(struct store_session *reader, struct store_session *writer,
+                           uint32_t index, uint32_t count, struct ff_error *error) MUST_USE;
+
 #endif

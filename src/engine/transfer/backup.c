@@ -75,8 +75,8 @@ static enum ff_rc save_records(struct transfer_side *side, struct save_file *fil
   TRY(copy_log_end(side->reader, &end, e));
   transfer_report_counts(report, counts);
   phase = (struct transfer_phase){o, "copy", 0, report->records};
-  enum ff_rc rc = dump_begin(&w, file->file, file->path, made_by, side->shown, clock_wall_ms(),
-                             end, e);
+  enum ff_rc rc =
+      dump_begin(&w, file->file, file->path, made_by, side->shown, clock_wall_ms(), end, e);
   if (!rc) rc = write_all(side, &w, &phase, e);
   if (!rc) rc = copy_log_end(side->reader, &after, e);
   if (!rc && (after != end || memcmp(w.counts, counts, sizeof counts) != 0))
@@ -105,7 +105,8 @@ static enum ff_rc save_portable(const char *url, struct save_file *file, const c
                                 struct ff_transfer_report *report, struct ff_error *e) {
   struct transfer_side side;
   TRY(transfer_open(&side, url, false, o, e));
-  enum ff_rc rc = (side.shards ? save_shards : save_records)(&side, file, made_by, o, report, e);
+  enum ff_rc rc = transfer_check_complete(&side, e);
+  if (!rc) rc = (side.shards ? save_shards : save_records)(&side, file, made_by, o, report, e);
   transfer_close(&side);
   return rc;
 }
@@ -174,8 +175,7 @@ static enum ff_rc fill(struct transfer_side *to, struct dump_reader *r,
   TRY(copy_count(to->reader, counts, e));
   transfer_report_counts(report, counts);
   if (memcmp(counts, r->counts, sizeof counts) == 0) return FF_OK;
-  return error_set(e, FF_CODE_corruption,
-                   "the record counts in %s do not match those in %s",
+  return error_set(e, FF_CODE_corruption, "the record counts in %s do not match those in %s",
                    to->shown, r->path);
 }
 
@@ -225,10 +225,9 @@ static bool check_progress(void *user, uint64_t done, uint64_t total) {
 static enum ff_rc can_copy_pages(const struct transfer_side *from, const struct transfer_side *to,
                                  const struct ff_transfer_options *o, bool *can,
                                  struct ff_error *e) {
-  struct mark source, target;
+  struct mark source;
   TRY(mark_read(from->reader, MARK_SOURCE, &source, e));
-  TRY(mark_read(from->reader, MARK_TARGET, &target, e));
-  *can = store_is_sqlite_file(to->store) && !source.state && !target.state &&
+  *can = store_is_sqlite_file(to->store) && !source.state &&
          store_sqlite_sound(from->store, check_progress, (void *)(uintptr_t)o);
   return FF_OK;
 }
@@ -240,6 +239,7 @@ static enum ff_rc open_database(struct source *from, const struct ff_transfer_op
   snprintf(url, size, "sqlite:%s?mode=ro", from->path);
   enum ff_rc rc = transfer_open(&from->side, url, false, o, e);
   free(url);
+  if (!rc) rc = transfer_check_complete(&from->side, e);
   return rc ? rc : transfer_alone(&from->side, e);
 }
 

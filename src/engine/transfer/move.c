@@ -32,12 +32,7 @@ static bool same_move(const struct move *m) {
 
 /* May this move begin, or go on? */
 static enum ff_rc judge(struct move *m, struct ff_error *e) {
-  struct mark inner;
-  TRY(mark_read(m->from.reader, MARK_TARGET, &inner, e));
-  if (inner.state != MARK_NONE)
-    return error_set(e, FF_CODE_config,
-                     "%s is incomplete, because it is the target of an unfinished copy from %s",
-                     m->from.shown, inner.other);
+  if (m->source.state != MARK_MOVED) TRY(transfer_check_complete(&m->from, e));
   if (m->source.state != MARK_NONE && same_move(m)) return FF_OK;
   if (m->source.state == MARK_MOVED)
     return error_set(e, FF_CODE_config, "%s has already moved to %s", m->from.shown,
@@ -66,6 +61,7 @@ static enum ff_rc mark_both(struct move *m, struct ff_error *e) {
     snprintf(m->source.other, sizeof m->source.other, "%s", m->to.shown);
     TRY(mark_write(m->from.writer, MARK_SOURCE, &m->source, e));
   }
+  TRY(transfer_mark_members(&m->from, &m->source, e));
   if (m->target.state != MARK_NONE) return FF_OK;
   m->target = m->source;
   m->target.state = MARK_FILLING;
@@ -87,6 +83,7 @@ static void name_new_location(struct mark *mark, const struct transfer_side *to)
 static enum ff_rc finish(struct move *m, struct ff_error *e) {
   m->source.state = MARK_MOVED;
   name_new_location(&m->source, &m->to);
+  TRY(transfer_mark_members(&m->from, &m->source, e));
   TRY(mark_write(m->from.writer, MARK_SOURCE, &m->source, e));
   m->target.state = MARK_NONE;
   return mark_write(m->to.writer, MARK_TARGET, &m->target, e);
@@ -141,6 +138,7 @@ static enum ff_rc cancel(const char *from, const struct ff_transfer_options *o,
   else if (!rc && mark.state == MARK_NONE)
     rc = error_set(e, FF_CODE_config, "%s is not being moved", side.shown);
   mark.state = MARK_NONE;
+  if (!rc) rc = transfer_mark_members(&side, &mark, e);
   if (!rc) rc = mark_write(side.writer, MARK_SOURCE, &mark, e);
   transfer_close(&side);
   return rc;

@@ -7,19 +7,20 @@
 #include "engine/transfer/sharded.h"
 
 #include "base/error.h"
+#include "engine/shards/membership.h"
 #include "engine/transfer/reshard.h"
 #include "store/calls.h"
 
 enum { BATCH_MAX = 512 };
 
-struct batch {
+struct row_batch {
   enum record_kind kind;
   const void **records;
   uint32_t count;
 };
 
 struct copy;
-typedef enum ff_rc visit_fn(struct copy *c, struct batch batch, struct ff_error *e);
+typedef enum ff_rc visit_fn(struct copy *c, struct row_batch batch, struct ff_error *e);
 
 struct copy {
   struct record_source from;
@@ -37,11 +38,11 @@ struct copy {
 
 /* ---- one pass over the source ---- */
 
-static enum ff_rc visit_batch(struct copy *c, struct batch all, struct ff_error *e) {
+static enum ff_rc visit_batch(struct copy *c, struct row_batch all, struct ff_error *e) {
   for (uint32_t at = 0; at < all.count; at += BATCH_MAX) {
     uint32_t count = all.count - at < BATCH_MAX ? all.count - at : BATCH_MAX;
     arena_reset(&c->arena);
-    TRY(c->visit(c, (struct batch){all.kind, all.records + at, count}, e));
+    TRY(c->visit(c, (struct row_batch){all.kind, all.records + at, count}, e));
     c->read[all.kind] += count;
     if (!transfer_progress(&c->phase, all.kind, count))
       return error_set(e, FF_CODE_unavailable, "interrupted");
@@ -57,7 +58,7 @@ static enum ff_rc visit_store(struct copy *c, struct ff_error *e) {
     copy_walk_begin(&walk, (enum record_kind)kind);
     do {
       rc = copy_walk_next(&walk, e);
-      if (!rc) rc = visit_batch(c, (struct batch){walk.kind, walk.records, walk.count}, e);
+      if (!rc) rc = visit_batch(c, (struct row_batch){walk.kind, walk.records, walk.count}, e);
     } while (!rc && walk.count);
   }
   copy_walk_fini(&walk);
@@ -66,7 +67,7 @@ static enum ff_rc visit_store(struct copy *c, struct ff_error *e) {
 
 static enum ff_rc visit_file(struct copy *c, struct ff_error *e) {
   struct dump_reader reader;
-  struct batch batch = {.count = 1};
+  struct row_batch batch = {.count = 1};
   if (fseeko(c->from.file, 0, SEEK_SET) != 0)
     return error_field(e, FF_CODE_config, "file", "%s must be a regular file", c->from.path);
   enum ff_rc rc = dump_open(&reader, c->from.file, c->from.path, e);
@@ -92,15 +93,15 @@ static enum ff_rc run_pass(struct copy *c, const char *name, visit_fn *visit, st
                    c->from.side ? c->from.side->shown : c->from.path);
 }
 
-static enum ff_rc observe_batch(struct copy *c, struct batch batch, struct ff_error *e) {
+static enum ff_rc observe_batch(struct copy *c, struct row_batch batch, struct ff_error *e) {
   (void)e;
   for (uint32_t i = 0; i < batch.count; i++)
     reshard_observe(&c->reshard, batch.kind, batch.records[i], &c->arena);
   return FF_OK;
 }
 
-static struct batch convert_batch(struct copy *c, uint32_t member, struct batch batch) {
-  struct batch rows = {batch.kind, ARENA_ARRAY(&c->arena, const void *, batch.count), 0};
+static struct row_batch convert_batch(struct copy *c, uint32_t member, struct row_batch batch) {
+  struct row_batch rows = {batch.kind, ARENA_ARRAY(&c->arena, const void *, batch.count), 0};
   for (uint32_t i = 0; i < batch.count; i++) {
     const void *row = reshard_convert(&c->reshard, member, batch.kind, batch.records[i], &c->arena);
     if (row) rows.records[rows.count++] = row;
@@ -117,8 +118,8 @@ static void release(struct copy *c) {
 /* ---- into a store ---- */
 
 /* Converted events have consecutive IDs, so one range finds them. */
-static enum ff_rc find_stored(struct store_session *reader, struct batch rows, struct arena *arena,
-                              struct record_get *gets, struct ff_error *e) {
+static enum ff_rc find_stored(struct store_session *reader, struct row_batch rows,
+                              struct arena *arena, struct record_get *gets, struct ff_error *e) {
   int64_t now = 0;
   for (uint32_t i = 0; i < rows.count; i++)
     gets[i] = (struct record_get){.kind = rows.kind, .key = rows.records[i]};
@@ -132,7 +133,7 @@ static enum ff_rc find_stored(struct store_session *reader, struct batch rows, s
   return FF_OK;
 }
 
-static enum ff_rc store_rows(struct copy *c, struct transfer_side *member, struct batch rows,
+static enum ff_rc store_rows(struct copy *c, struct transfer_side *member, struct row_batch rows,
                              struct ff_error *e) {
   struct record_get *gets = ARENA_ARRAY(&c->arena, struct record_get, rows.count);
   uint32_t missing = 0;
@@ -150,9 +151,9 @@ static enum ff_rc store_rows(struct copy *c, struct transfer_side *member, struc
   return FF_OK;
 }
 
-static enum ff_rc store_batch(struct copy *c, struct batch batch, struct ff_error *e) {
+static enum ff_rc store_batch(struct copy *c, struct row_batch batch, struct ff_error *e) {
   for (uint32_t i = 0; i <= c->to->shards; i++) {
-    struct batch rows = convert_batch(c, i, batch);
+    struct row_batch rows = convert_batch(c, i, batch);
     if (rows.count) TRY(store_rows(c, transfer_member(c->to, i), rows, e));
   }
   return FF_OK;
@@ -182,6 +183,8 @@ enum ff_rc sharded_copy(struct record_source from, struct transfer_side *to,
   c.inserts = true;
   if (!rc) rc = run_pass(&c, "copy", store_batch, e);
   c.inserts = false;
+  for (uint32_t i = 0; !rc && to->shards && i <= to->shards; i++)
+    rc = membership_save(to->members[i].reader, to->members[i].writer, i, to->shards, e);
   if (!rc) rc = run_pass(&c, "verify", store_batch, e);
   if (!rc) rc = check_no_extra_rows(&c, e);
   memcpy(source_counts, c.read, sizeof c.read);
@@ -191,8 +194,8 @@ enum ff_rc sharded_copy(struct record_source from, struct transfer_side *to,
 
 /* ---- into a file ---- */
 
-static enum ff_rc dump_batch(struct copy *c, struct batch batch, struct ff_error *e) {
-  struct batch rows = convert_batch(c, 0, batch);
+static enum ff_rc dump_batch(struct copy *c, struct row_batch batch, struct ff_error *e) {
+  struct row_batch rows = convert_batch(c, 0, batch);
   for (uint32_t i = 0; i < rows.count; i++)
     TRY(dump_record(c->dump, rows.kind, rows.records[i], e));
   return FF_OK;

@@ -5,12 +5,14 @@
 
 #include "base/error.h"
 #include "base/net/password.h"
+#include "engine/shards/membership.h"
 #include "engine/shards/union.h"
 #include "engine/transfer/sharded.h"
 #include "op/limit/permit.h"
 #include "store/calls.h"
 #include "store/file_use.h"
 #include "store/format.h"
+#include "store/mark.h"
 #include "store/shard_layout.h"
 
 #include <errno.h>
@@ -103,10 +105,12 @@ enum ff_rc transfer_begin_sessions(struct transfer_side *s, bool writes, struct 
 }
 
 /* A URL with a number of shards creates the layout of a new store. */
-static enum ff_rc settle_layout(struct transfer_side *s, uint32_t *shards, struct ff_error *e) {
+static enum ff_rc settle_layout(struct transfer_side *s, const char *url, uint32_t *shards,
+                                struct ff_error *e) {
   const struct store_traits *traits = &s->store->traits;
   if (traits->backend != FF_backend_valkey && traits->backend != FF_backend_memory) return FF_OK;
   TRY(shard_layout_read(s->reader, shards, e));
+  if (!*shards) TRY(membership_check_home(s->store, ff_text(url), e));
   if (!*shards && traits->wanted_shards && s->writer && transfer_check_empty(s, NULL) == FF_OK) {
     TRY(shard_layout_create(s->writer, traits->wanted_shards, PARTITIONS_DEFAULT, e));
     TRY(shard_layout_read(s->reader, shards, e));
@@ -143,7 +147,7 @@ enum ff_rc transfer_open(struct transfer_side *s, const char *url, bool writes,
   transfer_shown(url, s->shown, sizeof s->shown);
   TRY(store_open(ff_text(url), &options, &s->store, e));
   enum ff_rc rc = transfer_begin_sessions(s, writes, e);
-  if (!rc) rc = settle_layout(s, &options.shard_count, e);
+  if (!rc) rc = settle_layout(s, url, &options.shard_count, e);
   if (!rc && options.shard_count) rc = open_shards(s, url, options, e);
   if (rc) transfer_close(s);
   return rc;
@@ -153,8 +157,27 @@ enum ff_rc transfer_alone(struct transfer_side *s, struct ff_error *e) {
   bool any;
   TRY(store_others(s->store, &any, e));
   if (!any) return FF_OK;
-  return error_set(e, FF_CODE_store_busy,
-                   "a server or worker is using %s; stop it first", s->shown);
+  return error_set(e, FF_CODE_store_busy, "a server or worker is using %s; stop it first",
+                   s->shown);
+}
+
+enum ff_rc transfer_check_complete(struct transfer_side *s, struct ff_error *e) {
+  struct mark mark;
+  TRY(mark_read(s->reader, MARK_TARGET, &mark, e));
+  if (mark.state != MARK_NONE)
+    return error_set(e, FF_CODE_config,
+                     "%s is incomplete, because it is the target of an unfinished copy from %s",
+                     s->shown, mark.other);
+  for (uint32_t i = 0; i < s->shards; i++)
+    TRY(membership_check_shard(s->members[s->shards].reader, s->members[i].reader, i, e));
+  return FF_OK;
+}
+
+enum ff_rc transfer_mark_members(struct transfer_side *source, const struct mark *mark,
+                                 struct ff_error *e) {
+  for (uint32_t i = 0; i < source->shards; i++)
+    TRY(mark_write(source->members[i].writer, MARK_SOURCE, mark, e));
+  return FF_OK;
 }
 
 /* What an engine makes by itself in a store that is new. Without work a secret has signed nothing. */

@@ -7,6 +7,7 @@
 
 #include "flowfabric/transfer.h"
 #include "store/copy.h"
+#include "store/mark.h"
 #include "store/store.h"
 
 #include <stdio.h>
@@ -33,6 +34,12 @@ void transfer_end_sessions(struct transfer_side *);
 enum ff_rc transfer_begin_sessions(struct transfer_side *, bool writes, struct ff_error *) MUST_USE;
 /* store_busy when an engine is at work there. */
 enum ff_rc transfer_alone(struct transfer_side *, struct ff_error *) MUST_USE;
+/* Fails if a copy into the store is unfinished, or if a shard has lost its data. */
+enum ff_rc transfer_check_complete(struct transfer_side *, struct ff_error *) MUST_USE;
+/* A running engine uses its shards even without home, so each shard needs the mark too. Home's mark
+ * decides whether a move can be resumed or cancelled, so it is created first and changed last. */
+enum ff_rc transfer_mark_members(struct transfer_side *source, const struct mark *,
+                                 struct ff_error *) MUST_USE;
 /* config when anything is stored there, but for what an engine writes when it opens: a look at the target,
  * with `ff doctor` say, does not spoil it. */
 enum ff_rc transfer_check_empty(struct transfer_side *, struct ff_error *) MUST_USE;
