@@ -143,6 +143,8 @@ static enum ff_rc store_run(struct tx *tx, const void *args, const void *prep, v
     s->created_at = now;
   }
   if (!stored || !same_times(stored, a->put)) schedule_change_times(tx, s, a->next_at, now);
+  else if (a->put->missed == FF_schedule_missed_none && p->jitter_ms < s->jitter_ms)
+    schedule_change_times(tx, s, s->next_at, now); /* a waiting time must not become late */
   s->orphaned = 0;
   s->updated_at = now;
   define(s, a->put, p);
