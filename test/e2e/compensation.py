@@ -389,6 +389,50 @@ def signals_during_cleanup_reach_a_new_run(server):
         assert (shop.run == run, read) == ((False, ["after"]) if cleanup else (True, ["before", "after"]))
 
 
+def a_signal_with_start_does_not_overtake_the_request(server):
+    shop = Shop(server)
+    run = shop.begin(PAID, {"type": "suspend"}, key="chat")
+    ask(server, run)
+    server.submit(shop.name, key="chat", signal={"name": "paid", "value": 1})
+    shop.resume()
+    assert shop.do(PAID)["step"]["state"] == "waiting"
+    shop.receive_request()
+    shop.do(save("archive"), CANCELLED)
+    shop.resume()
+    assert shop.run != run and shop.do(PAID)["step"]["value"] == 1
+
+
+def a_wait_that_survives_the_request_gets_its_signals_in_order(server):
+    for declines in False, True:
+        shop = Shop(server, cancellation="once")
+        run = shop.begin(PAID, key="chat")
+        ask(server, run)
+        server.submit(shop.name, key="chat", signal={"name": "paid", "value": 1})
+        deliver(shop, shop.lease, {"name": "other"})
+        server.submit(shop.name, key="chat", signal={"name": "paid", "value": 2})
+        if declines:
+            deliver(shop, shop.lease, {"name": "paid"}, after=1)
+        else:
+            shop.do({"type": "suspend", "after": 1, "cancel_seen": True})
+            shop.resume()
+        assert [shop.do(wait)["step"]["value"] for wait in (PAID, {**PAID, "key": "next"})] == [1, 2]
+
+
+def a_later_event_cancels_the_signals_that_arrived_during_cleanup(server):
+    for is_later in False, True:
+        shop = Shop(server, cancel_on=["deleted"])
+        event, chat = {"name": "deleted", "subject": shop.name}, {"key": "chat", "subject": shop.name}
+        run = shop.begin(PAID, **chat)
+        assert server.request("POST", "/v1/publish", event).status == 201
+        server.submit(shop.name, **chat, signal={"name": "message"})
+        if is_later:
+            assert server.request("POST", "/v1/publish", event).status == 201
+        shop.receive_request()
+        shop.do(save("archive"), CANCELLED)
+        runs = server.ok("GET", f"/v1/runs?task={shop.name}")["runs"]
+        assert [one["status"] for one in runs if one["id"] != run] == ["cancelled" if is_later else "queued"]
+
+
 def the_backoff_of_cleanup_extends_the_timeout(server):
     shop = Shop(server, timeout_ms=1000)
     run = shop.begin(fail("refund", final=False, retries=1, retry_after_ms=5000, cleanup=True))
@@ -560,6 +604,8 @@ ON_EVERY_STORE = [
     the_handler_waits_for_running_steps,
     a_retry_resumes_failed_cleanup,
     signals_during_cleanup_reach_a_new_run,
+    a_signal_with_start_does_not_overtake_the_request,
+    a_wait_that_survives_the_request_gets_its_signals_in_order,
     commands_warn,
     an_unusable_result_is_cleared,
 ]
@@ -587,6 +633,7 @@ CASES = [
     a_retry_only_lengthens_the_timeout,
     a_retry_restarts_or_removes_the_deadline,
     force_overrides_the_limit_of_retries,
+    a_later_event_cancels_the_signals_that_arrived_during_cleanup,
 ]
 
 if __name__ == "__main__":

@@ -263,7 +263,7 @@ static enum ff_rc decline(struct delivery *d) {
     return view_reported(d);
   }
   cancel_record_note_declined(c->tx, c->x, d->earlier);
-  return child_enforce_request(c->tx, c->x);
+  return may_decline ? steps_take_held_signals(c->tx, c->x) : child_enforce_request(c->tx, c->x);
 }
 
 static enum ff_rc run(struct command_call *c) {

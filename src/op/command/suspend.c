@@ -125,7 +125,10 @@ static enum ff_rc run(struct command_call *c) {
   struct suspension_plan p = {.has_news = false};
   TRY(command_begin(c));
   struct execution *x = c->x;
+  uint64_t saved = x->steps_saved;
   prefetch_open_steps(c);
+  TRY(steps_take_held_signals(c->tx, x));
+  p.has_news = x->steps_saved > saved;
   enum ff_rc worst = check_finished(c, &p);
   tx_note(check_open(c, &p), &worst);
   TRY(worst);

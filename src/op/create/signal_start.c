@@ -8,6 +8,7 @@
 #include "op/access/access.h"
 #include "op/create/submit.h"
 #include "op/message/send_signal.h"
+#include "op/publish/cancel_on.h"
 #include "op/step/phase.h"
 #include "op/step/step.h"
 #include "op/values.h"
@@ -166,7 +167,11 @@ static enum ff_rc move_to_next_run(struct tx *tx, struct execution *x,
   TRY(decode_submit(tx, restart, &s));
   TRY(submit_find_holder(&s, &holder));
   if (uuid_is_nil(holder.uuid)) {
-    TRY(submit_create(&s, tx_mint_uuid(tx), &next));
+    struct execution key = {.partition = s.prep->create.id.partition, .id = tx_mint_uuid(tx)};
+    const struct execution *absent = NULL;
+    /* This operation can only cancel a new run whose ID it has read. */
+    if (!has_completed(x)) TRY(tx_get_execution(tx, &key, &absent));
+    TRY(submit_create(&s, key.id, &next));
   } else {
     const struct execution *read = NULL;
     TRY(execution_load(tx, holder, &read, NULL));
@@ -180,7 +185,8 @@ static enum ff_rc move_to_next_run(struct tx *tx, struct execution *x,
     x->mail_count--;
     x->start_signals--;
   }
-  return FF_OK;
+  if (has_completed(x) || !uuid_is_nil(holder.uuid)) return FF_OK;
+  return cancel_on_apply_to_successor(tx, x, next);
 }
 
 /* A run that has cleaned up can't be resumed, so no retry would read the signals that came after the request. */

@@ -83,7 +83,9 @@ enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_si
   TRY(step_find_listener(tx, read, a->name, &awaited));
   if (awaited && origin.moved && step_has_approvers(awaited)) awaited = NULL;
   if (awaited) TRY(approvers_authorize(tx, awaited, e));
-  bool waits = awaited != NULL;
+  bool is_held = false;
+  TRY(step_should_hold_signal(tx, read, awaited, starts_run, &is_held));
+  bool waits = awaited && !is_held;
   /* Any other signal may be meant for a plain wait that the run has yet to reach. */
   if (a->answer && !waits) TRY(step_reject_late_answer(tx, read, a->name, e));
   if (!waits && read->mail_count >= MAIL_MAX)

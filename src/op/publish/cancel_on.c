@@ -38,6 +38,7 @@ struct search {
   struct tx *tx;
   const struct execution *x;
   bool includes_delivered;
+  int64_t after; /* the position to search from, or 0 for the run's own */
   struct ff_str subject, names;
   struct cancelling_events found;
 };
@@ -76,7 +77,8 @@ static enum ff_rc search_channel(struct search *s, struct ff_str name) {
   struct uuid channel = event_channel_id(tx_arena(s->tx), name, s->subject);
   struct tx_scan scan;
   enum ff_rc worst = FF_OK;
-  TRY(event_open_channel(s->tx, channel, run_position_in(s->x, s->found.topic), &scan));
+  int64_t after = s->after ? s->after : run_position_in(s->x, s->found.topic);
+  TRY(event_open_channel(s->tx, channel, after, &scan));
   for (const void *record = NULL;;) {
     TRY(tx_scan_next(&scan, &record));
     const struct published_event *event = record;
@@ -135,4 +137,17 @@ enum ff_rc cancel_on_catch_up(struct tx *tx, struct execution *x) {
   TRY(subject_guard_topic(tx, x, s.found.topic));
   TRY(search_channels(&s));
   return s.found.first ? cancel_on_apply(tx, x, s.found.first) : FF_OK;
+}
+
+enum ff_rc cancel_on_apply_to_successor(struct tx *tx, const struct execution *x,
+                                        const struct execution *next) {
+  struct subject_run key = {.partition = x->partition, .execution_id = x->id};
+  const struct subject_run *entry = NULL;
+  if (x->has_subject_run) TRY(tx_get_subject_run(tx, &key, &entry));
+  if (!entry || !entry->requested_again) return FF_OK;
+  struct search s = {
+      .tx = tx, .x = next, .includes_delivered = true, .after = entry->requested_again};
+  TRY(begin_search(&s));
+  TRY(search_channels(&s));
+  return s.found.first ? cancel_on_apply(tx, next, s.found.first) : FF_OK;
 }

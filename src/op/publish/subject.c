@@ -109,10 +109,15 @@ static bool is_finished(const struct execution *x) {
   return x->lifecycle_phase == FF_lifecycle_phase_terminal;
 }
 
+static bool is_submitted_again(const struct execution *before, const struct execution *after) {
+  return before->debounce_count < after->debounce_count ||
+         (after->cancel_asked.len && before->start_signals < after->start_signals);
+}
+
 enum ff_rc subject_follow(struct tx *tx, const struct execution *before, struct execution *after) {
   struct uuid topic = {{0}};
-  bool is_debounced = before && before->debounce_count < after->debounce_count;
-  bool is_unchanged = before && !is_debounced && before->tags.ptr == after->tags.ptr &&
+  bool is_submitted = before && is_submitted_again(before, after);
+  bool is_unchanged = before && !is_submitted && before->tags.ptr == after->tags.ptr &&
                       is_finished(before) == is_finished(after);
   /* A run that got its tag before the format was raised is indexed with its next change. */
   if (is_unchanged && (after->has_subject_run || !mentions_subject(after->tags))) return FF_OK;
@@ -121,5 +126,5 @@ enum ff_rc subject_follow(struct tx *tx, const struct execution *before, struct 
   if (subject.len) topic = event_topic_id(tx_arena(tx), TEXT_LIT(""), subject);
   if (!before) TRY(position_new_run(tx, after, topic));
   if (!subject.len && !after->has_subject_run) return FF_OK;
-  return index_run(tx, after, topic, is_debounced || (before && is_finished(before)));
+  return index_run(tx, after, topic, is_submitted || (before && is_finished(before)));
 }

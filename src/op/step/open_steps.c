@@ -184,7 +184,7 @@ static bool has_ordinary_timeout(const struct step *s) {
 
 /* A timeout that overtook an earlier cancellation request would end the task function without its cleanup. A wait may
  * be unmarked cleanup if the run has suspended since the request, or if its worker sends no marks. */
-static enum ff_rc should_hold_timeouts(struct tx *tx, const struct execution *x, bool *holds) {
+static enum ff_rc should_hold_waits(struct tx *tx, const struct execution *x, bool *holds) {
   const struct step *record = NULL;
   *holds = text_nonempty(x->cancel_asked) && !x->awaits_open_steps &&
            tx_has_feature(tx, FEATURE_compensation);
@@ -216,7 +216,7 @@ static enum ff_rc fire_timers(struct tx *tx, struct execution *x, int64_t throug
   enum ff_rc worst = FF_OK;
   bool holds_timeouts;
   TRY(tx_scan_open(tx, INDEX_step_open, &from, false, TIMERS_EXPECTED, &scan));
-  TRY(should_hold_timeouts(tx, x, &holds_timeouts));
+  TRY(should_hold_waits(tx, x, &holds_timeouts));
   x->step_timer_at = 0;
   for (const void *record;;) {
     TRY(tx_scan_next(&scan, &record));
@@ -324,4 +324,38 @@ enum ff_rc step_take_buffered(struct tx *tx, struct execution *x, struct step *s
   x->mail_count--;
   tx_delete_mail(tx, m);
   return step_take(tx, x, s, m);
+}
+
+static bool is_plain_signal_wait(const struct step *s) {
+  return s && s->signal.len && !s->question.len && !s->takes_request && !s->listens;
+}
+
+static bool may_have_held_signals(const struct execution *x) {
+  return x->start_signals && x->mail_count &&
+         (x->cancel_asked.len || x->phase_flags & RUN_WAS_REVOKED);
+}
+
+enum ff_rc step_should_hold_signal(struct tx *tx, const struct execution *x,
+                                   const struct step *wait, bool starts_run, bool *holds) {
+  const struct mail *earlier = NULL;
+  *holds = false;
+  if (!x->steps_tracked || execution_awaits_steps(x) || !is_plain_signal_wait(wait)) return FF_OK;
+  if (may_have_held_signals(x)) TRY(step_find_mail(tx, x, wait->signal, &earlier));
+  if (starts_run && !wait->is_cleanup) TRY(should_hold_waits(tx, x, holds));
+  *holds |= earlier != NULL;
+  return FF_OK;
+}
+
+enum ff_rc steps_take_held_signals(struct tx *tx, struct execution *x) {
+  struct step_list open = {0};
+  if (may_have_held_signals(x)) TRY(steps_load_open(tx, x, false, &open));
+  for (uint32_t i = 0; i < open.count; i++) {
+    const struct step *oldest = NULL;
+    const struct mail *held = NULL;
+    struct ff_str signal = open.items[i]->signal;
+    if (is_plain_signal_wait(open.items[i])) TRY(step_find_mail(tx, x, signal, &held));
+    if (held) TRY(step_find_listener(tx, x, signal, &oldest));
+    if (is_plain_signal_wait(oldest)) TRY(step_take_buffered(tx, x, tx_edit_step(tx, oldest)));
+  }
+  return FF_OK;
 }

@@ -74,4 +74,11 @@ enum ff_rc step_find_open_wait(struct tx *, const struct execution *, struct ff_
 /* Completes an open wait with the oldest buffered signal of its name, if there is one. */
 enum ff_rc step_take_buffered(struct tx *, struct execution *, struct step *) MUST_USE;
 
+/* Whether a signal must stay in the mailbox although `wait` is open. A signal with start that overtook an earlier
+ * cancellation request would be read but never acted on. Later signals queue behind a held signal. */
+enum ff_rc step_should_hold_signal(struct tx *, const struct execution *, const struct step *wait,
+                                   bool starts_run, bool *holds) MUST_USE;
+/* Gives held signals to the waits that the request has left open. */
+enum ff_rc steps_take_held_signals(struct tx *, struct execution *) MUST_USE;
+
 #endif
