@@ -65,7 +65,7 @@ static enum ff_rc read_one(const struct schedule *s, struct arena *arena, struct
 static void ask(struct engine *e, struct call *call, const struct schedule *s,
                 struct last_zone *last, int64_t clock) {
   struct fire_schedule_args *a = ARENA_NEW(&call->arena, struct fire_schedule_args);
-  struct calendar calendar;
+  struct calendar calendar, backfill;
   struct ff_error error;
   *a = (struct fire_schedule_args){.size = sizeof *a,
                                    .partition = s->partition,
@@ -73,10 +73,13 @@ static void ask(struct engine *e, struct call *call, const struct schedule *s,
                                    .revision = s->revision,
                                    .next_at = s->next_at};
   enum ff_rc rc = read_one(s, &call->arena, last, &calendar, &error);
+  bool has_own_times = text_nonempty(s->backfill_expression);
+  if (rc == FF_OK && has_own_times)
+    rc = calendar_read(s->backfill_expression, s->backfill_zone, &call->arena, &backfill, &error);
   if (rc == FF_OK) rc = lane_assure(e, s->lane_id, s->policy, &error);
   if (rc == FF_OK) {
     calendar_come(&calendar, s, clock, &call->arena, a);
-    calendar_span(&calendar, s, &call->arena, a);
+    calendar_span(has_own_times ? &backfill : &calendar, s, &call->arena, a);
   } else {
     a->again_at = clock + AGAIN_MS;
     engine_log(e, FF_LOG_WARN, "schedule " TEXT_FMT ": %s", TEXT_ARG(s->name), error.detail);

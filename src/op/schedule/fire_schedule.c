@@ -170,6 +170,7 @@ static void take_span(struct fire *f) {
   if (!f->s->backfill_from || text_nonempty(f->s->waiting)) return;
   f->s->waiting = waiting_add(tx_arena(f->tx), f->s->waiting, a->span, a->span_count);
   f->s->backfill_from = a->span_goes_on;
+  if (!a->span_goes_on) f->s->backfill_expression = f->s->backfill_zone = (struct ff_str){0};
 }
 
 /* Times that have their run already are passed over, some in one go. */
