@@ -275,7 +275,10 @@ class Submitter(Generic[P, R]):
             problem = f"expected a call of {self.name}, got one of {call.task}"
             raise BadValue("call", problem, f"use {self.name}.call(…)")
         defined = vars(self._defined_options)
-        changes = {option: chosen for option, chosen in vars(self._options).items() if chosen != defined[option]}
+        changes = {option: value for option, value in vars(self._options).items() if value != defined[option]}
+        # These options also count if they were set to the task's own value.
+        chosen = self._options.chosen & {"lane", "priority", "share", "delay_ms"}
+        changes |= {option: getattr(self._options, option) for option in chosen}
         signal = name, json_text(to_json(value, f"signal {name}"), f"signal {name}")
         if signal_key is not None:
             check_signal_key(signal_key)

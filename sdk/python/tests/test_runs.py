@@ -265,6 +265,8 @@ def test_signal_with_start(test: TestApp) -> None:
     same = asyncio.run(ann.asignal_with_start("message", "bye", call=chat.call("ignored")))
     assert (same.id, same.result(), same.describe().tags) == (first.id, ["Ann", "hi", "bye"], {"a": "b"})
     assert ann.signal_with_start("message", "again", call=chat.call("Ann")).id != first.id
+    reset = chat.options(key="bob", priority=0).signal_with_start("message", call=chat.options(priority=5).call("Bob"))
+    assert not test.client.request("GET", f"/v1/runs/{reset.id}").get("priority")
 
 
 def test_bad_options_submit_nothing(test: TestApp) -> None:
