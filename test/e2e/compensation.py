@@ -433,6 +433,19 @@ def a_later_event_cancels_the_signals_that_arrived_during_cleanup(server):
         assert [one["status"] for one in runs if one["id"] != run] == ["cancelled" if is_later else "queued"]
 
 
+def a_later_event_cancels_the_signals_that_a_completed_run_left_unread(server):
+    for is_later in False, True:
+        shop = Shop(server, cancel_on=["deleted"])
+        chat = {"task": shop.name, "key": "chat", "subject": shop.name, "signal": {"name": "message"}}
+        run = shop.begin(key="chat", subject=shop.name)
+        calls = [("/v1/runs", chat), ("/v1/publish", {"name": "deleted", "subject": shop.name})]
+        for path, body in calls if is_later else reversed(calls):
+            assert server.request("POST", path, body).status < 300
+        shop.do(DONE)
+        runs = server.ok("GET", f"/v1/runs?task={shop.name}")["runs"]
+        assert [one["status"] for one in runs if one["id"] != run] == ["cancelled" if is_later else "queued"]
+
+
 def the_backoff_of_cleanup_extends_the_timeout(server):
     shop = Shop(server, timeout_ms=1000)
     run = shop.begin(fail("refund", final=False, retries=1, retry_after_ms=5000, cleanup=True))
@@ -634,6 +647,7 @@ CASES = [
     a_retry_restarts_or_removes_the_deadline,
     force_overrides_the_limit_of_retries,
     a_later_event_cancels_the_signals_that_arrived_during_cleanup,
+    a_later_event_cancels_the_signals_that_a_completed_run_left_unread,
 ]
 
 if __name__ == "__main__":

@@ -124,6 +124,7 @@ class Run:
     is_listening: bool = False
     unheard: Event | None = None  # taken by its wait, but not yet by its code
     is_asked: bool = False  # to cancel, by an event
+    unread_when_asked: tuple[Message, ...] = ()
     has_started: bool = False
     hands_over: bool = True  # its unread signals with start; false while the one that started it is unread
     next_start: Request | None = None  # the latest signal with start that found it, or else one that was handed over
@@ -382,7 +383,7 @@ class Model:
         self.events.append(event)
         for run in self.stopped_by(action):
             self.features.add("event")
-            run.is_asked = True
+            run.is_asked, run.unread_when_asked = True, tuple(run.unread)
             if not run.has_started:
                 self.finish(run, "cancelled")
         for task in self.fleet.subscribers(action.name, self.now):
@@ -636,14 +637,18 @@ class Model:
         self.finish(run, "failed")  # Exception: "A run fails or is cancelled with unread signals"
 
     def on_complete(self, run: Run) -> None:
+        stopped = run.unread_when_asked if run.is_asked else ()
         self.finish(run, "completed")
         messages = [message for message in run.unread if message.start]
         if messages and run.hands_over:
             latest = run.next_start or messages[-1].start
             run.unread = [message for message in run.unread if not message.start]
-            successor = self.holder(latest) or self.create(latest)
+            holder = self.holder(latest)
+            successor = holder or self.create(latest)
             successor.unread += messages
             successor.next_start = successor.next_start or latest
+            if not holder and messages[-1] in stopped and latest.action.subject == run.request.action.subject:
+                self.finish(successor, "cancelled")
 
     # ---- the state in which the workers have nothing to do ----
 

@@ -170,7 +170,7 @@ static enum ff_rc move_to_next_run(struct tx *tx, struct execution *x,
     struct execution key = {.partition = s.prep->create.id.partition, .id = tx_mint_uuid(tx)};
     const struct execution *absent = NULL;
     /* This operation can only cancel a new run whose ID it has read. */
-    if (!has_completed(x)) TRY(tx_get_execution(tx, &key, &absent));
+    if (x->has_subject_run) TRY(tx_get_execution(tx, &key, &absent));
     TRY(submit_create(&s, key.id, &next));
   } else {
     const struct execution *read = NULL;
@@ -185,8 +185,7 @@ static enum ff_rc move_to_next_run(struct tx *tx, struct execution *x,
     x->mail_count--;
     x->start_signals--;
   }
-  if (has_completed(x) || !uuid_is_nil(holder.uuid)) return FF_OK;
-  return cancel_on_apply_to_successor(tx, x, next);
+  return uuid_is_nil(holder.uuid) ? cancel_on_apply_to_successor(tx, x, next) : FF_OK;
 }
 
 /* A run that has cleaned up can't be resumed, so no retry would read the signals that came after the request. */

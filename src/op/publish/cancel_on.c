@@ -144,9 +144,18 @@ enum ff_rc cancel_on_apply_to_successor(struct tx *tx, const struct execution *x
   struct subject_run key = {.partition = x->partition, .execution_id = x->id};
   const struct subject_run *entry = NULL;
   if (x->has_subject_run) TRY(tx_get_subject_run(tx, &key, &entry));
-  if (!entry || !entry->requested_again) return FF_OK;
-  struct search s = {
-      .tx = tx, .x = next, .includes_delivered = true, .after = entry->requested_again};
+  if (!entry || !tx_has_feature(tx, FEATURE_compensation)) return FF_OK;
+  bool was_asked = text_nonempty(x->cancel_asked);
+  const struct step *declined = NULL;
+  if (was_asked && x->terminal_outcome == FF_terminal_outcome_success)
+    TRY(cancel_record_find(tx, x, &declined));
+  /* If no event has reached `x`, only one that is still being delivered can apply. */
+  struct search s = {.tx = tx,
+                     .x = was_asked ? next : x,
+                     .includes_delivered = was_asked,
+                     .after = later_position(entry->position, entry->requested_again)};
+  struct arena *arena = tx_arena(tx);
+  if (declined || !text_equal(subject_of_run(arena, x), subject_of_run(arena, next))) return FF_OK;
   TRY(begin_search(&s));
   TRY(search_channels(&s));
   return s.found.first ? cancel_on_apply(tx, next, s.found.first) : FF_OK;

@@ -22,8 +22,8 @@ enum ff_rc cancel_on_apply_pending(struct tx *tx, const struct execution **x) MU
 /* Applies the events that were published between the position of a new run and its creation. */
 enum ff_rc cancel_on_catch_up(struct tx *tx, struct execution *x) MUST_USE;
 
-/* `next` starts for the signals that reached `x` during its cleanup. Cancels `next` if an event
- * followed the last of those signals. */
+/* `next` starts for the signals that `x` left unread. Cancels `next` if an event followed the last
+ * of those signals, unless `x` has received a request and still completed. */
 enum ff_rc cancel_on_apply_to_successor(struct tx *tx, const struct execution *x,
                                         const struct execution *next) MUST_USE;
 
