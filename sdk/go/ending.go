@@ -122,7 +122,7 @@ func (inv *invocation) end(outcome Outcome, cmd *command) {
 		for _, unsent := range inv.withdrawals {
 			cmd.Running = append(cmd.Running, unsent.Running...)
 		}
-		if cmd.Type == "finish" && outcome != OutcomeCompleted && len(inv.calls) > 0 {
+		if len(inv.calls) > 0 {
 			inv.beginSettling() // No undo may overtake those calls.
 		}
 		if (cmd.Type == "finish" || cmd.Type == "continue_as_new") && inv.worker.hasFeature(featureFailoverChecks) {

@@ -51,7 +51,7 @@ func (inv *invocation) loseBecause(reason string) {
 	inv.beginSettling()
 }
 
-// beginSettling is called again if the ending of a failed run finds that its lease is lost.
+// beginSettling is called again if the ending of an invocation finds that its lease is lost.
 func (inv *invocation) beginSettling() {
 	if inv.worker.hasFeature(featureCompensation) {
 		inv.settleBy = time.Now().Add(inv.worker.config.Grace)

@@ -2,6 +2,7 @@ package flowfabric_test
 
 import (
 	"context"
+	"errors"
 	"reflect"
 	"strings"
 	"sync/atomic"
@@ -140,14 +141,19 @@ func TestCancellationRequestComesBeforeALaterTimeout(t *testing.T) {
 }
 
 func TestUndoWaitsForACallThatTimedOut(t *testing.T) {
+	t.Run("failed child", func(t *testing.T) { checkUndoWaits(t, func(err error) error { return err }) })
+	t.Run("completed child", func(t *testing.T) { checkUndoWaits(t, func(error) error { return nil }) })
+}
+
+func checkUndoWaits(t *testing.T, handleTimeout func(error) error) {
 	var j, handled journal
 	mayReturn := make(chan struct{})
 	pay := job("pay", nil, func(ctx context.Context) error {
 		charge := func(context.Context) error { <-mayReturn; j.add("charge"); return nil }
-		return ff.Do(ctx, "charge", charge, ff.WithTimeout(10*time.Millisecond))
+		return handleTimeout(ff.Do(ctx, "charge", charge, ff.WithTimeout(10*time.Millisecond)))
 	})
 	task := job("order", nil, func(ctx context.Context) error {
-		return errorOf(pay.RunChild(ctx, "charge", none{}))
+		return errors.Join(errorOf(pay.RunChild(ctx, "charge", none{})), errors.New("out of stock"))
 	}).AfterFailure(func(ctx context.Context, _ ff.FailedRun) error {
 		handled.add("handler")
 		return ff.Do(ctx, "refund", func(context.Context) error { j.add("refund"); return nil }, ff.Undoes("charge"))

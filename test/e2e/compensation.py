@@ -233,6 +233,47 @@ def only_undos_wait_for_a_call_that_timed_out(server):
     assert shop.do(undo("charge"))["started"]
 
 
+def an_undo_waits_for_the_calls_of_every_lease(server):
+    for order in list, reversed:
+        shop = Shop(server, after_failure=True)
+        shop.begin(fail("charge"), {"type": "settle"}, {"type": "release"})
+        leases = [shop.lease, shop.resume({"type": "settle"}, raised("charge"))["lease"]]
+        shop.handle()
+        for lease in order(leases):
+            assert shop.do(undo("charge")) == {}
+            shop.apply(lease, SETTLED, SETTLED)
+        assert shop.do(undo("charge"))["started"]
+
+
+def an_undo_waits_for_the_calls_of_a_completed_child(server):
+    for order in list, reversed:
+        shop, bank, card = Shop(server, after_failure=True), Shop(server), Shop(server)
+        shop.begin(child("pay", bank))
+        bank.resume(child("debit", card), child("audit", Shop(server), detached=True))
+        card.resume()
+        bank.do({"type": "settle"}, DONE)
+        until(lambda card=card: status(server, card.run) == "cancelled")
+        shop.do(ERROR)
+        shop.handle()
+        for worker in order([bank, card]):
+            assert shop.do(undo("pay")) == {}
+            worker.do(SETTLED)
+        assert shop.do(undo("pay"))["started"]
+
+
+def resumed_children_get_the_result_of_a_redone_step(server):
+    shop, depot, courier = Shop(server, after_failure=True), Shop(server), Shop(server)
+    server.submit(shop.name)
+    for charge, saved in ("ch_1", []), ("ch_2", ["pack"]), ("ch_3", ["pack"]):
+        run = shop.resume(save("charge"), child("ship", depot, input=charge))["run"]
+        claimed = depot.resume(save("pack"), child("send", courier, input=charge))
+        assert (claimed["input"], names(claimed), courier.resume(ERROR)["input"]) == (charge, saved, charge)
+        depot.do(raised("send"))
+        shop.do(raised("ship"))
+        shop.handle(undo("charge"), save("refund"), DONE)
+        retry(server, run)
+
+
 def the_handler_waits_for_running_steps(server):  # WP-23
     shop = Shop(server, after_failure=True)
     server.ok("POST", f"/v1/runs/{shop.begin()}/cancel")
@@ -614,6 +655,9 @@ ON_EVERY_STORE = [
     undone_descendants_are_not_resumed,
     an_undo_with_another_key_warns,
     only_undos_wait_for_a_call_that_timed_out,
+    an_undo_waits_for_the_calls_of_every_lease,
+    an_undo_waits_for_the_calls_of_a_completed_child,
+    resumed_children_get_the_result_of_a_redone_step,
     the_handler_waits_for_running_steps,
     a_retry_resumes_failed_cleanup,
     signals_during_cleanup_reach_a_new_run,

@@ -1,13 +1,14 @@
 """Compensation in an after_failure handler, and cleanup steps whose run has finished or is waiting for them."""
 
 import asyncio
+import contextlib
 import dataclasses
 import json
 import pickle
 import threading
 
 import pytest
-from flowfabric import App, FlowFabricError, RunFailed, TestApp, current_step
+from flowfabric import App, FlowFabricError, RunFailed, StepFailed, TestApp, current_step
 from flowfabric.runtime.running_steps import RunningSteps, read_starts
 from helpers import until
 
@@ -163,7 +164,8 @@ def test_a_handler_waits_for_the_running_step(tmp_path, kind):
     assert seen == [(True, None, ["charge"]) if kind == "coroutine" else (True, "receipt", [])]
 
 
-def test_an_undo_waits_for_a_call_that_timed_out(tmp_path):
+@pytest.mark.parametrize("continues", [False, True])
+def test_an_undo_waits_for_a_call_that_timed_out(tmp_path, continues):
     app, invocations, effects = App(tmp_path / "runs.db"), [], []
 
     def charge():
@@ -172,7 +174,11 @@ def test_an_undo_waits_for_a_call_that_timed_out(tmp_path):
 
     @app.task
     def order(task):
-        task.options(timeout=0.1).step("charge", charge)
+        with contextlib.suppress(StepFailed):
+            task.options(timeout=0.1).step("charge", charge)
+        if continues:
+            task.signal("reviewed")
+        raise ValueError("not paid")
 
     @order.after_failure
     def undo(task, failure):
@@ -180,7 +186,10 @@ def test_an_undo_waits_for_a_call_that_timed_out(tmp_path):
         task.options(undoes=["charge"]).step("refund", effects.append, "refund")
 
     with app.worker(lease="1h", grace="1h"):
-        order.submit()
+        run = order.submit()
+        if continues:
+            until(lambda: run.status not in ("queued", "running"))
+            run.signal("reviewed")
         until(lambda: len(effects) == 2)
     assert effects == ["charge", "refund"]
 

@@ -164,21 +164,30 @@ test("retry takes keep and force, and logs the warnings of its preview", async (
   assert.equal(calls, 2);
 });
 
-test("an undo waits for a call that timed out", async (context) => {
-  const { app, clock } = await setUp(context);
-  const [isHandled, mayReturn] = [gate(), gate()];
-  const effects: string[] = [];
-  const charge = () => mayReturn.opened.then(() => effects.push("charge"));
-  const order = app.task("order", (task) => task.step("charge", charge, { timeout: "10ms" }));
-  order.afterFailure(async (task) => {
-    isHandled.open();
-    await task.step("refund", () => effects.push("refund"), { undoes: ["charge"] });
+for (const ending of ["failed", "completed"]) {
+  test(`an undo waits for a call that timed out in a ${ending} child`, async (context) => {
+    const { app, clock } = await setUp(context);
+    const [isHandled, mayReturn] = [gate(), gate()];
+    const effects: string[] = [];
+    const charge = () => mayReturn.opened.then(() => effects.push("charge"));
+    const pay = app.task("pay", async (task, amount: number) => {
+      await task.step("charge", charge, { timeout: "10ms" }).catch(() => assert.equal(ending, "completed"));
+      return amount;
+    });
+    const order = app.task("order", async (task) => {
+      await task.run("charge", pay, 1);
+      throw new Error("out of stock");
+    });
+    order.afterFailure(async (task) => {
+      isHandled.open();
+      await task.step("refund", () => effects.push("refund"), { undoes: ["charge"] });
+    });
+    await clock.advance();
+    await order.submit();
+    await isHandled.opened;
+    await clock.advance();
+    mayReturn.open();
+    await until(() => clock.advance("1s").then(() => effects.length === 2));
+    assert.deepEqual(effects, ["charge", "refund"]);
   });
-  await clock.advance();
-  await order.submit();
-  await isHandled.opened;
-  await clock.advance();
-  mayReturn.open();
-  await until(() => clock.advance("1s").then(() => effects.length === 2));
-  assert.deepEqual(effects, ["charge", "refund"]);
-});
+}

@@ -8,6 +8,7 @@
 #include "op/child/original_error.h"
 #include "op/create/run_create.h"
 #include "op/execution/rewrite.h"
+#include "op/execution/settle.h"
 #include "op/execution/task_and_queue.h"
 #include "op/hooks.h"
 #include "op/step/phase.h"
@@ -40,7 +41,7 @@ enum ff_rc after_failure_load(struct tx *tx, const struct execution *x,
   *out = (struct after_failure){.task = {NULL, 0}};
   if (!status_of(outcome) || !tx_has_feature(tx, FEATURE_after_failure)) return FF_OK;
   TRY(unless_unreadable(task_find(tx, x->execution_kind, &task)));
-  bool may_be_running = x->settles_at || x->lease_expires_at;
+  bool may_be_running = x->unsettled.len || x->lease_expires_at;
   if (may_be_running && task && (task->after_failure || !uuid_is_nil(x->parent_id)))
     TRY(unless_unreadable(roster_compensates(tx, x->worker_instance_id, &out->worker_settles)));
   if (!task || !task->after_failure) return FF_OK;
@@ -137,15 +138,18 @@ static struct uuid handler_id(struct arena *arena, const struct execution *x, ui
 
 enum ff_rc after_failure_start(struct tx *tx, struct execution *x,
                                const struct after_failure *loaded) {
-  if (!loaded->worker_settles || x->settles_at <= tx_now(tx)) x->settles_at = 0;
+  uint64_t epoch = x->current_lease_epoch;
+  bool is_awaited = loaded->worker_settles || !x->lease_was_lost;
+  lease_set_settles_at(tx, x, epoch, is_awaited ? lease_settles_at(x, epoch) : 0);
   if (!loaded->task.len) return FF_OK;
   struct arena *arena = tx_arena(tx);
   struct uuid id = handler_id(arena, x, x->replay_count);
-  struct ff_create_execution_args args = {.size = sizeof args,
-                                          .execution_kind = loaded->task,
-                                          .delay_until = x->lease_was_lost ? x->settles_at : 0,
-                                          .input_payload = describe(arena, x, loaded),
-                                          .payload_encoding = TEXT_LIT("json")};
+  struct ff_create_execution_args args = {
+      .size = sizeof args,
+      .execution_kind = loaded->task,
+      .delay_until = x->lease_was_lost ? lease_settles_at(x, epoch) : 0,
+      .input_payload = describe(arena, x, loaded),
+      .payload_encoding = TEXT_LIT("json")};
   struct create_prep prep;
   TRY(run_prepare(ORIGIN_FAILURE_HANDLER, &args, &prep, arena));
   prep.delay_lasts = true;
@@ -211,15 +215,18 @@ static enum ff_rc update_input(struct tx *tx, const struct execution *x,
   return bytes_equal(stored, input) ? FF_OK : execution_replace_input(tx, handler, input);
 }
 
-enum ff_rc after_failure_settle(struct tx *tx, const struct execution *x, int64_t until) {
+enum ff_rc after_failure_settle(struct tx *tx, const struct execution *x, uint64_t epoch,
+                                int64_t until) {
   const struct execution *read = NULL;
-  if (!x->settles_at && x->ownership_state != FF_ownership_state_leased) return FF_OK;
+  bool is_latest = epoch == x->current_lease_epoch;
+  bool is_held = is_latest && x->ownership_state == FF_ownership_state_leased;
+  if (!is_held && !lease_settles_at(x, epoch)) return FF_OK;
   TRY(after_failure_find(tx, x, &read));
-  tx_edit_execution(tx, x)->settles_at = until;
+  lease_set_settles_at(tx, tx_edit_execution(tx, x), epoch, until);
   if (!read || read->total_attempt_count || read->lifecycle_phase == FF_lifecycle_phase_terminal)
     return FF_OK;
   struct execution *handler = tx_edit_execution(tx, read);
-  if (!until) execution_wake(tx, handler);
-  else if (handler->delay_until) handler->delay_until = until;
+  if (is_latest && !until) execution_wake(tx, handler);
+  else if (is_latest && handler->delay_until) handler->delay_until = until;
   return update_input(tx, x, handler);
 }

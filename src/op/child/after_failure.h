@@ -4,11 +4,11 @@
  * The commit that ends the run creates a run of the task NAME.after_failure in the same partition, so no worker has to
  * be alive then. execution.after_failure_id names that handler until the run is retried.
  *
- * If a run loses a live lease, its worker may still be calling steps until execution.settles_at. The handler is delayed
+ * If a run loses a live lease, its worker may still be calling steps until lease_settles_at. The handler is delayed
  * until then. The worker's command `settle` moves that time. A finished run keeps it only if its worker sends that
  * command, and if a handler, which may be that of an ancestor, can wait for it.
  *
- * A worker also sends that command before it fails a run whose calls are still running, for example after a step's
+ * A worker also sends that command before it ends a lease whose calls are still running, for example after a step's
  * timeout. Such a call may hang, so it delays only the handler's undos and not an alert.
  */
 #ifndef OP_CHILD_AFTER_FAILURE_H
@@ -38,7 +38,8 @@ enum ff_rc after_failure_stored_until(struct tx *, const struct execution *, int
  * is not a handler. The error names `field`. */
 enum ff_rc after_failure_find_run(struct tx *, const struct execution *handler, const char *field,
                                   const struct execution **, struct ff_error *) MUST_USE;
-/* Sets settles_at, where 0 means that no step is running, and updates a handler that has not started. */
-enum ff_rc after_failure_settle(struct tx *, const struct execution *, int64_t until) MUST_USE;
+/* Sets a lease's time, where 0 means that no step is running, and updates a handler that has not started. */
+enum ff_rc after_failure_settle(struct tx *, const struct execution *, uint64_t epoch,
+                                int64_t until) MUST_USE;
 
 #endif

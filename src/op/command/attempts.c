@@ -284,9 +284,10 @@ static enum ff_rc settle_run(struct command_call *c) {
   const struct handle_body *lease = &c->prep->handle;
   const struct execution *x = NULL;
   TRY(execution_load(c->tx, lease->execution, &x, c->e));
-  if (!uuid_equal(x->lease_id, lease->lease_id)) return FF_OK;
+  bool is_earlier = lease->lease_epoch < x->current_lease_epoch;
+  if (!is_earlier && !uuid_equal(x->lease_id, lease->lease_id)) return FF_OK;
   int64_t until = c->args->final ? 0 : command_time_after(c->tx, lease->lease_ttl_ms);
-  return after_failure_settle(c->tx, x, until);
+  return after_failure_settle(c->tx, x, lease->lease_epoch, until);
 }
 
 const struct command_code command_settle = {NULL, settle_run};

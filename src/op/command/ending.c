@@ -5,6 +5,7 @@
 #include "op/child/child_cancel.h"
 #include "op/command/command.h"
 #include "op/command/mailbox.h"
+#include "op/execution/settle.h"
 #include "op/message/requests.h"
 #include "op/reclaim/reclaim.h"
 #include "op/retry/replay_steps.h"
@@ -223,7 +224,8 @@ static enum ff_rc finish_run(struct command_call *c) {
   TRY(execution_load(c->tx, c->prep->handle.execution, &x, c->e));
   bool is_first = x->lifecycle_phase == FF_lifecycle_phase_active && fence_holds(x, &fence);
   /* A cancel overtook this command. The worker must learn that, because a handler waits for its `settle`. */
-  if (x->terminal_outcome == FF_terminal_outcome_cancelled && x->lease_was_lost && x->settles_at)
+  if (x->terminal_outcome == FF_terminal_outcome_cancelled && x->lease_was_lost &&
+      lease_settles_at(x, x->current_lease_epoch))
     return error_set(c->e, FF_CODE_execution_not_active, NULL);
   if (is_failure(a)) {
     TRY(finish_with_error(c, x, is_first));
@@ -258,8 +260,10 @@ static enum ff_rc continue_run(struct command_call *c) {
   TRY(child_count_restart(c->tx, read, &may_restart));
   if (!may_restart) {
     TRY(command_begin(c));
+    bool has_running_calls = lease_settles_at(c->x, c->x->current_lease_epoch) != 0;
     TRY(child_enforce_request(c->tx, c->x));
-    return after_failure_settle(c->tx, c->x, 0); /* the task function has returned */
+    if (has_running_calls) return FF_OK;
+    return after_failure_settle(c->tx, c->x, c->x->current_lease_epoch, 0);
   }
   struct fence fence = fence_of_handle(&c->prep->handle);
   if (read->lifecycle_phase == FF_lifecycle_phase_active && fence_holds(read, &fence))

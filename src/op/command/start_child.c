@@ -96,7 +96,7 @@ static enum ff_rc start_run(struct tx *tx, const void *args, const void *prep, v
   /* The caller sees `waiting` even if resuming ends the step at once. Otherwise the siblings that it
    * starts next would count as having begun after this step, and from_step would repeat them. */
   step_view(s, &r->step);
-  return earlier ? child_resume(tx, c.x, c.step, earlier) : FF_OK;
+  return earlier ? child_resume(tx, c.x, c.step, earlier, a) : FF_OK;
 }
 
 const struct op_code op_code_start_child = {sizeof(struct start_prep), start_prepare,

@@ -7,6 +7,7 @@
  * an idle execution stays empty.
  */
 #include "op/execution/execution.h"
+#include "op/execution/settle.h"
 #include "op/hooks.h"
 
 static const struct ff_str absent;
@@ -164,7 +165,6 @@ void lease_acquire(struct tx *tx, struct execution *x, const struct lease_grant 
   receipt_set_aside(x);
   x->current_lease_epoch++;
   x->lease_id = grant->lease_id;
-  x->settles_at = 0;
   x->worker_id = grant->worker_id;
   x->worker_instance_id = grant->worker_instance_id;
   x->claim_request_id = grant->request_id.len ? grant->request_id : absent;
@@ -228,7 +228,7 @@ struct event *lease_release(struct tx *tx, struct execution *x, struct ff_str re
   struct event *event = execution_lease_event(tx, x, FF_lease_event_released, reason, revoked_by);
   x->lease_was_lost = revoked_by != FF_revoked_by_backend;
   bool may_be_running = x->lease_was_lost && x->ownership_state == FF_ownership_state_leased;
-  if (may_be_running) x->settles_at = x->lease_expires_at;
+  if (may_be_running) lease_set_settles_at(tx, x, x->current_lease_epoch, x->lease_expires_at);
   x->claim_request_id = absent;
   x->lease_acquired_at = 0;
   x->lease_last_renewed_at = 0;

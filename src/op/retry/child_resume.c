@@ -9,6 +9,7 @@
 #include "op/retry/child_resume.h"
 #include "op/child/child.h"
 #include "op/encrypted.h"
+#include "op/execution/rewrite.h"
 #include "op/retry/replay_steps.h"
 
 enum { PROBES_PER_LOAD = 2048, ANCESTORS_MAX = 16 };
@@ -67,7 +68,7 @@ static enum ff_rc find_earlier(struct tx *tx, const struct execution *parent,
   *out = child;
   if (!(child->parent_generation & CHILD_CLEARED)) return FF_OK;
   struct ff_bytes stored = child->payload;
-  if (child->payload_external) TRY(view_payload(tx, child, &stored));
+  if (child->payload_external || !child->generation) TRY(view_payload(tx, child, &stored));
   *input = stored.len ? text_of(stored.ptr, stored.len) : TEXT_LIT("");
   return FF_OK;
 }
@@ -102,8 +103,20 @@ static void fail_unresumable(struct tx *tx, struct execution *parent, struct ste
                            id.text, why->detail);
 }
 
+/* The stored input may contain the result of an undone step, such as the ID of a refunded charge. A child that has
+ * continued as new has chosen its own input. */
+static enum ff_rc renew_input(struct tx *tx, const struct execution *parent,
+                              const struct execution *read, const struct ff_start_child_args *a) {
+  bool may_be_stale = parent->undone_count || parent->phase_flags & RUN_HAS_NEW_INPUT;
+  if (!may_be_stale || read->generation) return FF_OK;
+  struct execution *child = tx_edit_execution(tx, read);
+  child->phase_flags |= RUN_HAS_NEW_INPUT;
+  child->payload_encoding = a->payload_encoding;
+  return execution_replace_input(tx, child, a->input_payload);
+}
+
 enum ff_rc child_resume(struct tx *tx, struct execution *parent, struct step *s,
-                        const struct execution *child) {
+                        const struct execution *child, const struct ff_start_child_args *a) {
   struct retry_request request = retry_request_of_parent(parent->phase_flags);
   struct retry_plan plan;
   struct ff_error why = {0};
@@ -119,7 +132,7 @@ enum ff_rc child_resume(struct tx *tx, struct execution *parent, struct step *s,
   if (rc == FF_OK) rc = execution_replay(tx, child, &plan, &why);
   if (rc == FF_MISS || rc == FF_UNREADABLE) return rc;
   if (rc != FF_OK) fail_unresumable(tx, parent, s, child, &why);
-  return FF_OK;
+  return renew_input(tx, parent, child, a);
 }
 
 /* A child stays undone after its parent's retry, even before the parent has started its replacement. */

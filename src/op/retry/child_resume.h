@@ -21,7 +21,7 @@ enum ff_rc child_find_incomparable_input(struct tx *, const struct execution *pa
                                          struct ff_bytes *) MUST_USE;
 /* Attaches that child to a new, waiting step, and retries it if it has finished unsuccessfully. */
 enum ff_rc child_resume(struct tx *, struct execution *parent, struct step *,
-                        const struct execution *child) MUST_USE;
+                        const struct execution *child, const struct ff_start_child_args *) MUST_USE;
 /* replay_not_allowed if another child has taken over the work of this unsuccessful one. */
 enum ff_rc child_reject_replaced(struct tx *, const struct execution *, struct ff_error *) MUST_USE;
 

@@ -57,7 +57,7 @@ static void forget_outcome(struct tx *tx, struct execution *x) {
   x->cancellation_reason = absent;
   x->cancelled_by = absent;
   x->replaced = 0;
-  x->settles_at = x->unreached_start_at = 0;
+  x->unreached_start_at = 0;
   x->history_epoch = x->current_lease_epoch;
   x->children_grace_until = 0;
   x->children_asked = x->lease_was_lost = 0;

@@ -19,6 +19,7 @@ enum {
   RUN_WAS_FORCED = 2,     /* its latest retry ignored the limit on manual retries */
   RUN_WAS_REVOKED = 4,    /* a retry has dropped its cancellation request */
   RUN_HAD_LOST_LEASE = 8, /* before a retry reset lease_reclaim_count */
+  RUN_HAS_NEW_INPUT = 16, /* its parent resumed it after an ancestor's step was undone */
 };
 
 enum cancel_phase {

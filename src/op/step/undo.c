@@ -5,12 +5,15 @@
 
 #include "base/lines.h"
 #include "op/digest.h"
+#include "op/execution/settle.h"
 
 #include <stdlib.h>
 
 enum {
   DEPTH_MAX = 16
 }; /* of the descendants that an undo waits for; each level is a round of loading */
+/* How many runs and steps an undo reads below completed children, which can be a very large family. */
+enum { COMPLETED_RECORDS_MAX = 1000 };
 
 /* ---- the records ---- */
 
@@ -113,32 +116,36 @@ enum ff_rc undo_check_names(struct ff_strs names, struct ff_error *e) {
 
 /* Clears *is_idle if the step's child, or one of its descendants, may still be calling a step. */
 static enum ff_rc check_child_is_idle(struct tx *tx, const struct step *s, int depth,
-                                      bool *is_idle) {
+                                      int64_t *budget, bool *is_idle) {
   struct execution key = {.partition = s->partition, .id = s->child_id};
   const struct execution *child = NULL;
   struct step_list steps = {0};
   enum ff_rc worst = FF_OK;
-  if (uuid_is_nil(key.id) || s->state == FF_step_state_done) return FF_OK;
+  bool is_completed = s->state == FF_step_state_done;
+  if (uuid_is_nil(key.id) || (is_completed && depth > 1 && --*budget < 0)) return FF_OK;
   TRY(tx_get_execution(tx, &key, &child));
-  if (!child) return FF_OK;
+  if (!child || uuid_is_nil(child->parent_id)) return FF_OK;
   *is_idle &=
-      child->lifecycle_phase == FF_lifecycle_phase_terminal && child->settles_at <= tx_now(tx);
-  if (*is_idle && child->child_count && depth < DEPTH_MAX) TRY(steps_load_all(tx, child, &steps));
+      child->lifecycle_phase == FF_lifecycle_phase_terminal && execution_is_settled(tx, child);
+  if (!*is_idle || !child->child_count || depth >= DEPTH_MAX) return FF_OK;
+  if (is_completed) *budget -= child->step_count;
+  TRY(steps_load_all(tx, child, &steps));
   for (uint32_t i = 0; i < steps.count && *is_idle; i++)
-    tx_note(check_child_is_idle(tx, steps.items[i], depth + 1, is_idle), &worst);
+    tx_note(check_child_is_idle(tx, steps.items[i], depth + 1, budget, is_idle), &worst);
   return worst;
 }
 
 enum ff_rc undo_is_ready(struct tx *tx, const struct execution *failed, struct ff_strs names,
                          struct ff_str key, uint64_t seen, bool *is_ready) {
   enum ff_rc worst = FF_OK;
-  *is_ready = failed->settles_at <= tx_now(tx);
+  *is_ready = execution_is_settled(tx, failed);
+  int64_t budget = COMPLETED_RECORDS_MAX;
   for (size_t i = 0; i < names.count; i++) {
     struct step at = step_key_of(failed, names.items[i], key);
     const struct step *s = NULL;
     tx_note(tx_get_step(tx, &at, &s), &worst);
     if (s && s->state == FF_step_state_done && s->saved > seen) *is_ready = false;
-    if (s) tx_note(check_child_is_idle(tx, s, 1, is_ready), &worst);
+    if (s) tx_note(check_child_is_idle(tx, s, 1, &budget, is_ready), &worst);
   }
   return worst;
 }

@@ -53,7 +53,7 @@ class Replayer:
     def _ignore(self, *_arguments: object) -> None:
         pass
 
-    send = send_event = watch = forget = lend_slot = may_linger = set_staying = _ignore
+    send = send_event = watch = forget = lend_slot = may_linger = set_staying = delay_undos = _ignore
 
     def prepare(self, stored: Fields) -> Replay:
         return Replay(stored, cast(Host, self))

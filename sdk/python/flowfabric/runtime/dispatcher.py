@@ -514,11 +514,11 @@ class Dispatcher(BaseHost):
 
     def delay_undos(self, invocation: Invocation) -> None:
         if held := self._held.get(invocation.lease):
-            self._lost.add_failing(*held)
+            self._lost.add_ending(*held)
 
     def continue_delaying_undos(self, invocation: Invocation) -> None:
         if held := self._held.get(invocation.lease):
-            self._lost.continue_failing(*held)
+            self._lost.continue_ending(*held)
 
     def extend_timeout(self, invocation: Invocation, seconds: float) -> None:
         with self._lock:

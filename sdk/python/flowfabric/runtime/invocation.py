@@ -347,7 +347,7 @@ class Invocation:
         self.is_ended = True
         if (self.executing or self._abandoned_attempts) and self.has_lifecycle:
             fields = {**(fields or {}), "running": self.note_unsaved(self.running_entries())}
-        if kind == "finish" and fields and not self.has_returned and self.has_compensation:
+        if self.has_compensation:
             self.host.delay_undos(self)
         if self.emitted and kind in ("finish", "continue_as_new") and self.has_feature("failover_checks"):
             fields = {**(fields or {}), "emitted": self.emitted}

@@ -71,14 +71,14 @@ class LostLeases:
         if run.has_compensation:
             self._start_settlement(run, job, delays_stop=bool(job and job.definition.failure_handler))
 
-    def add_failing(self, run: Invocation, job: Job | None) -> None:
-        """Call this before `finish` is sent, so that no undo overtakes a call that is still running."""
+    def add_ending(self, run: Invocation, job: Job | None) -> None:
+        """Call this before the lease ends, so that no undo overtakes a call that is still running."""
         if has_running_calls(run, job):
             run.send_command("settle", None, lambda _result: None)
-            self.continue_failing(run, job)
+            self.continue_ending(run, job)
 
-    def continue_failing(self, run: Invocation, job: Job | None) -> None:
-        """Sends the reports that follow the first `settle` of a failing run."""
+    def continue_ending(self, run: Invocation, job: Job | None) -> None:
+        """Sends the reports that follow the first `settle` of an invocation that is ending."""
         self._start_settlement(run, job, delays_stop=False)  # a call that timed out may never return
 
     def _start_settlement(self, run: Invocation, job: Job | None, *, delays_stop: bool) -> None:

@@ -39,7 +39,7 @@ export async function endSuccessfully(run: Invocation, type: string, fields: obj
     run.host.hooks.warn(`${problem}, so that step or wait was abandoned. Add await.`);
   }
   run.withdrawSignalWaits();
-  run.stop(type === "finish" ? "completed" : "continued");
+  run.prepareEnding(type === "finish" ? "completed" : "continued");
   const { error } = await run.post(type, { ...fields, running: run.running() }, json);
   const failure = error && new FlowFabricError(error.message, error);
   if (failure) await fail(run, failure, "finish", failureFields(failure, [], true));

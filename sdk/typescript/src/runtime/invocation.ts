@@ -376,15 +376,20 @@ export class Invocation {
 
   /** Sends the command that ends the lease. If the server rejects it, the run must not stay leased. */
   async end(outcome: Outcome, type: string, fields: object): Promise<CommandResult> {
-    this.stop(outcome);
-    const hasRunningCalls = this.#interrupted ?? this.#abandonedCalls?.size;
-    if (type === "finish" && hasRunningCalls && this.hasCompensation) this.host.delayUndos?.(this);
+    this.prepareEnding(outcome);
     let result = await this.post(type, { ...fields, running: this.running() });
     const isOlderServer = result.error?.field === "known_steps" || result.error?.field === "running";
     if (isOlderServer) result = await this.post(type, { ...fields, known_steps: undefined });
     if (!result.error || type === "release") return result;
     this.host.hooks.warn(`run ${this.claim.run} will run again, because ${type} failed: ${result.error.message}`);
     return this.post("release", { delay_ms: RELEASE_DELAY_MS });
+  }
+
+  /** Stops the invocation, and keeps undos from overtaking the calls that will outlive its lease. */
+  prepareEnding(outcome: Outcome): void {
+    this.stop(outcome);
+    const hasRunningCalls = this.#interrupted ?? this.#abandonedCalls?.size;
+    if (hasRunningCalls && this.hasCompensation) this.host.delayUndos?.(this);
   }
 
   stop(outcome: Outcome): void {

@@ -23,7 +23,7 @@ export async function handleLostLease(run: Invocation, leaseMs: number, event?: 
   return settled;
 }
 
-/** Call this before `finish` is sent, so that no undo overtakes a call that is still running. */
+/** Call this before the lease ends, so that no undo overtakes a call that is still running. */
 export function delayUndos(run: Invocation, leaseMs: number): void {
   void run.send("settle", {});
   void settle(run, leaseMs);
