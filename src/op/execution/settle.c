@@ -5,7 +5,7 @@
 
 #include "base/lines.h"
 
-enum { LEASES_MAX = 64 }; /* further leases share one line, whose epoch is 0 */
+enum { LEASES_MAX = 64 }; /* further leases use SHARED_EPOCH */
 
 struct unsettled_lease {
   uint64_t epoch;
@@ -39,10 +39,11 @@ void lease_set_settles_at(struct tx *tx, struct execution *x, uint64_t epoch, in
   x->unsettled = (struct ff_str){0};
   for (struct unsettled_lease lease; next_lease(&rest, &lease);) {
     if (lease.epoch == epoch) continue;
-    if (lease.epoch && ++count < LEASES_MAX) add_lease(tx, x, lease.epoch, lease.at);
+    if (lease.epoch != SHARED_EPOCH && ++count < LEASES_MAX)
+      add_lease(tx, x, lease.epoch, lease.at);
     else if (lease.at > shared_at) shared_at = lease.at;
   }
-  add_lease(tx, x, 0, shared_at);
+  add_lease(tx, x, SHARED_EPOCH, shared_at);
   add_lease(tx, x, epoch, at);
 }
 

@@ -108,7 +108,7 @@ static void fail_unresumable(struct tx *tx, struct execution *parent, struct ste
 static enum ff_rc renew_input(struct tx *tx, const struct execution *parent,
                               const struct execution *read, const struct ff_start_child_args *a) {
   bool may_be_stale = parent->undone_count || parent->phase_flags & RUN_HAS_NEW_INPUT;
-  if (!may_be_stale || read->generation) return FF_OK;
+  if (!may_be_stale || (read->generation && read->payload_replaced)) return FF_OK;
   struct execution *child = tx_edit_execution(tx, read);
   child->phase_flags |= RUN_HAS_NEW_INPUT;
   child->payload_encoding = a->payload_encoding;
@@ -151,6 +151,31 @@ static enum ff_rc child_is_undone(struct tx *tx, const struct execution *child,
   return FF_OK;
 }
 
+/* Only the parent can pass a new input to a child that may have received the result of an undone step. */
+static enum ff_rc reject_stale_input(struct tx *tx, const struct execution *child,
+                                     const struct execution *parent, struct ff_error *e) {
+  struct step at = step_key_of(parent, child->parent_step, child->parent_key);
+  const struct step *own = NULL, *stale = NULL;
+  struct undone_steps undone;
+  struct ff_id id;
+  enum ff_rc worst = FF_OK;
+  TRY(undone_steps_load_pending(tx, parent, &undone));
+  if (undone.count) TRY(tx_get_step(tx, &at, &own));
+  for (uint32_t i = 0; own && i < undone.count && !stale; i++) {
+    const struct step *s = NULL;
+    at = step_key_of(parent, undone.items[i]->name, undone.items[i]->step_key);
+    tx_note(tx_get_step(tx, &at, &s), &worst);
+    if (s && s->state == FF_step_state_done && step_started_after(own, s)) stale = s;
+  }
+  TRY(worst);
+  if (!stale) return FF_OK;
+  exec_id_format_plain(execution_id_of(parent), &id);
+  return error_set(
+      e, FF_CODE_replay_not_allowed,
+      "retry run %s instead, because this child may depend on its undone step \"" TEXT_FMT "\"",
+      id.text, TEXT_ARG(stale->name));
+}
+
 /* Undoing a child also undoes its descendants. */
 static enum ff_rc reject_undone(struct tx *tx, const struct execution *child,
                                 const struct execution *parent, struct ff_error *e) {
@@ -164,6 +189,7 @@ static enum ff_rc reject_undone(struct tx *tx, const struct execution *child,
                        "the after_failure handler of run %s has undone this child; a retry of that "
                        "run replaces it",
                        id.text);
+    TRY(reject_stale_input(tx, child, parent, e));
     child = parent;
     TRY(child_reader(tx, child, &parent));
   }

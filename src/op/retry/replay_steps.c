@@ -3,6 +3,7 @@
  */
 #include "op/retry/replay_steps.h"
 #include "op/child/child.h"
+#include "op/execution/settle.h"
 #include "op/message/requests.h"
 #include "op/retry/child_resume.h"
 #include "op/retry/retry_plan.h"
@@ -64,6 +65,13 @@ static enum ff_rc renew_deadline(struct tx *tx, struct execution *x, struct ff_e
   return FF_OK;
 }
 
+/* An ancestor's undo finds children through their steps, which a restart deletes. */
+static void adopt_leases(struct tx *tx, struct execution *x, struct children open) {
+  for (uint32_t i = 0; i < open.count && !uuid_is_nil(x->parent_id); i++)
+    if (open.items[i]->lease_expires_at > lease_settles_at(x, SHARED_EPOCH))
+      lease_set_settles_at(tx, x, SHARED_EPOCH, open.items[i]->lease_expires_at);
+}
+
 enum ff_rc steps_begin_anew(struct tx *tx, struct execution *x, struct ff_error *e) {
   struct tx_scan scan;
   struct children open;
@@ -74,6 +82,7 @@ enum ff_rc steps_begin_anew(struct tx *tx, struct execution *x, struct ff_error 
                      "for them first",
                      x->open_children, OPEN_CHILDREN_MAX);
   TRY(children_find(tx, x, x->open_children, &open));
+  adopt_leases(tx, x, open);
   if (x->step_count) {
     TRY(open_steps(tx, x, &scan));
     for (;;) {
