@@ -614,6 +614,7 @@ struct settle_quota_result {
 };
 
 DUE_HEAD(list_limits_due)
+DUE_HEAD(find_exchange_due) /* returns no items; `count` is 1 if a limit or notice is due */
 struct settle_limit_args {
   uint32_t size;
   struct ff_str name;

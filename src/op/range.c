@@ -155,7 +155,7 @@ bool index_is_queue(enum index_id index) {
          index == INDEX_submission_refused || index == INDEX_schedule_due ||
          index == INDEX_listener_open || index == INDEX_listener_due ||
          index == INDEX_subject_run_by_topic || index == INDEX_published_by_position ||
-         index == INDEX_walk_event_delivery ||
+         index == INDEX_walk_event_delivery || index == INDEX_notice_due ||
          index == INDEX_execution_queued || index == INDEX_queue_inside ||
          index == INDEX_queue_closed || index == INDEX_limit_due || index == INDEX_step_throttled ||
          index == INDEX_requirement_set_expiry || index == INDEX_execution_ready;

@@ -343,6 +343,8 @@ static void take_slot(struct tx *tx, struct slot *s) {
     o->watch->falls_due(o->watch->user, ((const struct flow *)after)->purge_at);
   if (s->kind == RECORD_KIND_named_limit && o->watch && after)
     o->watch->falls_due(o->watch->user, ((const struct named_limit *)after)->next_due_at);
+  if (s->kind == RECORD_KIND_shard_notice && o->watch && after)
+    o->watch->falls_due(o->watch->user, ((const struct shard_notice *)after)->next_due_at);
   if (s->kind == RECORD_KIND_task_backlog && o->watch && after)
     o->watch->falls_due(o->watch->user, ((const struct task_backlog *)after)->check_at);
   if (s->kind == RECORD_KIND_queue && o->watch && before && after) queue_changed(o, before, after);

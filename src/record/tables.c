@@ -123,6 +123,7 @@
 #define F_tag_row(type, name, flags, words) POSITION(tag_row, name),
 #define F_submission(type, name, flags, words) POSITION(submission, name),
 #define F_named_limit(type, name, flags, words) POSITION(named_limit, name),
+#define F_shard_notice(type, name, flags, words) POSITION(shard_notice, name),
 #define F_queue(type, name, flags, words) POSITION(queue, name),
 #define F_lane_share(type, name, flags, words) POSITION(lane_share, name),
 #define F_registered_task(type, name, flags, words) POSITION(registered_task, name),
@@ -198,6 +199,7 @@ RECORD_KINDS(X)
 #define R_tag_row(...) ROW(tag_row, __VA_ARGS__)
 #define R_submission(...) ROW(submission, __VA_ARGS__)
 #define R_named_limit(...) ROW(named_limit, __VA_ARGS__)
+#define R_shard_notice(...) ROW(shard_notice, __VA_ARGS__)
 #define R_queue(...) ROW(queue, __VA_ARGS__)
 #define R_lane_share(...) ROW(lane_share, __VA_ARGS__)
 #define R_registered_task(...) ROW(registered_task, __VA_ARGS__)

@@ -8,7 +8,6 @@
 #include "op/limit/permit.h"
 #include "op/limit/queue.h"
 #include "op/permit/loans.h"
-#include "op/permit/notices.h"
 #include "test/sim/shard_world.h"
 
 struct runs {
@@ -86,7 +85,7 @@ void oracle_check_permits(struct world *w) {
     struct record_scan rows = world_rows(w, shard, RECORD_KIND_named_limit);
     for (uint32_t i = 0; i < rows.count; i++) {
       const struct named_limit *l = rows.records[i];
-      if (l->permits.len && !is_protocol_record(l) && !limit_is_notice(l->name))
+      if (l->permits.len && !is_protocol_record(l))
         check_holding(w, shard, l, find_limit(&home, l->name));
     }
   }
@@ -123,6 +122,8 @@ static void check_rates(struct world *w) {
 static void check_limits_are_idle(struct world *w, uint32_t member) {
   struct record_scan home = world_rows(w, w->shards, RECORD_KIND_named_limit);
   struct record_scan rows = world_rows(w, member, RECORD_KIND_named_limit);
+  world_require(w, !world_rows(w, member, RECORD_KIND_shard_notice).count,
+                "member %u still has a notice", member);
   for (uint32_t i = 0; i < rows.count; i++) {
     const struct named_limit *l = rows.records[i], *original = find_limit(&home, l->name);
     int length = (int)l->name.len;

@@ -4,7 +4,6 @@
 #include "test/sim/shard_world.h"
 
 #include "op/limit/holding.h"
-#include "op/permit/notices.h"
 #include "store/calls.h"
 
 #include <stdarg.h>
@@ -73,6 +72,7 @@ void world_require(struct world *w, bool holds, const char *format, ...) {
   print_limits(w);
   print_records(w, RECORD_KIND_execution);
   print_records(w, RECORD_KIND_quota);
+  print_records(w, RECORD_KIND_shard_notice);
   print_records(w, RECORD_KIND_queue);
   exit(1);
 }
@@ -122,9 +122,8 @@ static void forget_permits(struct world *w) {
   if (w->traces) printf("member %u forgets its permits\n", member);
   for (uint32_t i = 0; i < rows.count; i++) {
     struct named_limit *l = record_clone(RECORD_KIND_named_limit, rows.records[i], &w->arena);
-    /* Notices and the needs of blocked runs are lost only together with their causes. */
-    if (limit_is_notice(l->name) || (member < w->shards && holding_of(l, l).standing_needs))
-      continue;
+    /* The needs of blocked runs are lost only together with their causes. */
+    if (member < w->shards && holding_of(l, l).standing_needs) continue;
     struct record_write write = {RECORD_UPDATE, RECORD_KIND_named_limit, l, l->head.version, false};
     struct store_group group = {
         .changes = {.writes = &write, .write_count = 1, .valid_until = INT64_MAX}};

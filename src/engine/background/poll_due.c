@@ -20,6 +20,7 @@ static const struct due_index {
     {INDEX_budget_due, SCANNER_BIT(SCANNER_BUDGET_RESET), false},
     {INDEX_quota_due, SCANNER_BIT(SCANNER_QUOTAS), false},
     {INDEX_limit_due, SCANNER_BIT(SCANNER_QUOTAS), false},
+    {INDEX_notice_due, SCANNER_BIT(SCANNER_QUOTAS), false},
     {INDEX_task_backlog_due, SCANNER_BIT(SCANNER_QUOTAS), false},
     {INDEX_submission_due, SCANNER_BIT(SCANNER_SUBMISSIONS), true},
     {INDEX_schedule_due, SCANNER_BIT(SCANNER_SCHEDULES), true},
@@ -60,6 +61,7 @@ void poll_due_times(struct engine *e, int64_t now) {
   for (const struct due_index *d = due_indexes; d < due_indexes + ARRAY_LEN(due_indexes); d++) {
     unsigned ranges = d->index == INDEX_execution_due ? FF_lifecycle_phase_COUNT : 1;
     if (!(d->scanners & e->duties.scanning)) continue;
+    if (d->index == INDEX_notice_due && !e->shard) continue;
     scanners |= d->scanners & e->duties.scanning;
     for (unsigned i = 0; i < ranges; i++) {
       phases[i].lifecycle_phase = (uint8_t)i;

@@ -69,11 +69,13 @@ static uint32_t settle_page(struct engine *e, const struct source *source, uint3
   struct ff_error error;
   struct arena arena;
   uint32_t done = 0;
+  bool needs_exchange = e->shard && source->list == OP_list_limits_due;
+  enum op_id list = needs_exchange ? OP_find_exchange_due : source->list;
   arena_init(&arena);
-  if (read_step(e, source->list, &args, &due, &arena, &error) != FF_OK) {
+  if (read_step(e, list, &args, &due, &arena, &error) != FF_OK) {
     ++*failed;
     log_failure(e, &error);
-  } else if (e->shard && source->list == OP_list_limits_due && due.count) {
+  } else if (needs_exchange && due.count) {
     permits_wake(e->shard); /* an exchange of permits settles them */
   } else {
     *count += due.count;

@@ -71,25 +71,30 @@ void permits_wake(struct shard *shard) {
   shard_duty_due(shard, &shard->exchange_at, engine_now(shard->shards->front));
 }
 
-static void note_limit(struct shard *shard, const struct named_limit *l) {
-  if (!l || !l->next_due_at) return;
+static void note_due_time(struct shard *shard, struct ff_str name, int64_t due_at) {
+  if (!due_at) return;
   if (shard->engine->clock && shard != shard->shards->home)
     shard_duty_due(shard, &shard->reservations_end_at,
                    engine_now(shard->engine) + TEST_RESERVATION_MS);
-  if (l->next_due_at > store_now(shard->engine)) return;
+  if (due_at > store_now(shard->engine)) return;
   permits_wake(shard);
-  if (shard == shard->shards->home && limit_is_notice(l->name)) shard->shards->budget_notices++;
+  if (shard == shard->shards->home && is_notice_name(name)) shard->shards->budget_notices++;
+}
+
+static void note_record(struct shard *shard, enum record_kind kind, const void *record) {
+  const struct named_limit *limit = kind == RECORD_KIND_named_limit ? record : NULL;
+  const struct shard_notice *notice = kind == RECORD_KIND_shard_notice ? record : NULL;
+  if (limit) note_due_time(shard, limit->name, limit->next_due_at);
+  if (notice) note_due_time(shard, notice->name, notice->next_due_at);
 }
 
 void permits_committed(struct shard *shard, const struct record_changes *changes) {
   for (uint32_t i = 0; i < changes->write_count; i++) {
     const struct record_write *w = &changes->writes[i];
-    if (w->record_kind == RECORD_KIND_named_limit && w->kind != RECORD_DELETE)
-      note_limit(shard, w->record);
+    if (w->kind != RECORD_DELETE) note_record(shard, w->record_kind, w->record);
   }
   for (uint32_t i = 0; i < changes->merge_count; i++)
-    if (changes->merges[i].kind == RECORD_KIND_named_limit)
-      note_limit(shard, changes->merges[i].record);
+    note_record(shard, changes->merges[i].kind, changes->merges[i].record);
 }
 
 /* With a test clock, reservations end in real time. */

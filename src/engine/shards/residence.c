@@ -84,6 +84,7 @@ static const struct residence residences[RECORD_KIND_COUNT] = {
     [RECORD_KIND_quota] = {RESIDES_EVERYWHERE, .combine = combine_quotas},
     [RECORD_KIND_lane] = {RESIDES_EVERYWHERE, .combine = combine_lanes},
     [RECORD_KIND_named_limit] = {RESIDES_EVERYWHERE, .combine = combine_limits},
+    [RECORD_KIND_shard_notice] = {RESIDES_EVERYWHERE},
     [RECORD_KIND_lane_share] = {RESIDES_EVERYWHERE},
     [RECORD_KIND_idempotency] = {RESIDES_IN_SHARDS, .combine = combine_keys},
     [RECORD_KIND_queue] = {RESIDES_IN_SHARDS},

@@ -247,6 +247,7 @@ const void *reshard_convert(struct reshard *r, uint32_t member, enum record_kind
                             const void *record, struct arena *arena) {
   struct target t = {r, member, arena};
   if (kind == RECORD_KIND_event_relay) return NULL; /* the union also returns it as a delivery */
+  if (kind == RECORD_KIND_shard_notice) return NULL; /* it refers to the shards of the source */
   if (r->shards && !(residence_holders(kind, record, r->shards) >> member & 1)) return NULL;
   if (!converters[kind]) return record;
   void *row = record_clone(kind, record, arena);

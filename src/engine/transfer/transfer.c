@@ -182,14 +182,16 @@ enum ff_rc transfer_mark_members(struct transfer_side *source, const struct mark
 
 /* What an engine makes by itself in a store that is new. Without work a secret has signed nothing. */
 static const enum record_kind opening[] = {RECORD_KIND_setting, RECORD_KIND_token_key,
-                                           RECORD_KIND_lane, RECORD_KIND_named_limit};
+                                           RECORD_KIND_lane, RECORD_KIND_named_limit,
+                                           RECORD_KIND_shard_notice};
 
 static bool is_of_opening(enum record_kind kind, const void *record) {
   if (kind == RECORD_KIND_lane)
     return ((const struct lane *)record)->lane_state == FF_lane_state_active;
   if (kind == RECORD_KIND_named_limit)
     return limit_is_internal(((const struct named_limit *)record)->name);
-  return kind == RECORD_KIND_setting || kind == RECORD_KIND_token_key;
+  return kind == RECORD_KIND_setting || kind == RECORD_KIND_token_key ||
+         kind == RECORD_KIND_shard_notice;
 }
 
 static enum ff_rc check_member_empty(struct transfer_side *s, struct ff_error *e) {

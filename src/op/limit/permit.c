@@ -64,39 +64,3 @@ enum ff_rc permit_edit_limit(struct tx *tx, struct ff_str name, struct named_lim
   *out = read ? tx_edit_named_limit(tx, read) : tx_insert_named_limit(tx, &key);
   return FF_OK;
 }
-
-static void page_add(struct limit_page *page, struct ff_str name) {
-  for (uint32_t i = 0; i < page->count; i++)
-    if (text_equal(page->names[i], name)) return;
-  page->names[page->count++] = name;
-}
-
-enum ff_rc limit_page_add_due(struct tx *tx, struct limit_page *page, int64_t *next_due_at) {
-  struct tx_scan scan;
-  TRY(tx_scan_open(tx, INDEX_limit_due, &(struct named_limit){0}, false, 8, &scan));
-  for (uint32_t added = 0;; added++) {
-    const void *record = NULL;
-    enum ff_rc rc = tx_scan_next(&scan, &record);
-    if (rc == FF_MISS) tx_scan_want(&scan, PERMIT_PAGE);
-    TRY(rc);
-    const struct named_limit *l = record;
-    *next_due_at = l ? l->next_due_at : INT64_MAX;
-    if (!l || l->next_due_at > tx_now(tx) || added == PERMIT_PAGE) return FF_OK;
-    page_add(page, l->name);
-  }
-}
-
-enum ff_rc limit_page_add_next(struct tx *tx, struct limit_page *page, struct ff_str *cursor) {
-  struct named_limit from = {.name = cursor->len ? *cursor : TEXT_LIT("")};
-  struct tx_scan scan;
-  TRY(tx_scan_open(tx, INDEX_limit_by_name, &from, true, PERMIT_PAGE, &scan));
-  for (uint32_t added = 0; added < PERMIT_PAGE; added++) {
-    const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
-    const struct named_limit *l = record;
-    *cursor = l ? l->name : (struct ff_str){NULL, 0};
-    if (!l) break;
-    page_add(page, l->name);
-  }
-  return FF_OK;
-}

@@ -34,15 +34,6 @@ void permit_state_encode(struct tx *, struct named_limit *, const void *state, s
 /* Stages the record of that name, and creates it if necessary. */
 enum ff_rc permit_edit_limit(struct tx *, struct ff_str name, struct named_limit **) MUST_USE;
 
-/* The names of some limits, without duplicates. */
-enum { PERMIT_PAGE = 64 };
-struct limit_page {
-  struct ff_str names[2 * PERMIT_PAGE];
-  uint32_t count;
-};
-/* Adds up to PERMIT_PAGE limits that are due. *next_due_at is the time of the first other one, or INT64_MAX. */
-enum ff_rc limit_page_add_due(struct tx *, struct limit_page *, int64_t *next_due_at) MUST_USE;
-/* Adds up to PERMIT_PAGE limits after *cursor, and advances the cursor. It is absent after the last limit. */
-enum ff_rc limit_page_add_next(struct tx *, struct limit_page *, struct ff_str *cursor) MUST_USE;
+enum { PERMIT_PAGE = 64 }; /* the rows that one step reads from an index */
 
 #endif

@@ -10,6 +10,7 @@
 #include "op/op.h"
 #include "op/permit/loans.h"
 #include "op/permit/notices.h"
+#include "op/permit/pages.h"
 
 enum {
   AUDIT_WAIT_MS = 10000
@@ -56,7 +57,7 @@ static void lend_declare(struct declare *d, const void *args, const void *prep) 
   declare_get(d, RECORD_KIND_named_limit, &channel);
   declare_get(d, RECORD_KIND_named_limit, &(struct named_limit){.name = TEXT_LIT(PERMIT_AUDIT)});
   for (uint32_t i = 0; i < report->count; i++)
-    declare_get(d, RECORD_KIND_named_limit, &(struct named_limit){.name = report->items[i].name});
+    permit_declare_item(d, report->items[i].name);
 }
 
 static enum ff_rc update_audit(struct tx *tx, bool lost_commits, struct audit *audit,
@@ -100,7 +101,7 @@ static enum ff_rc lend_run(struct tx *tx, const void *args, const void *prep, vo
   for (uint32_t i = 0; i < report->count; i++) {
     struct permit_item *item = &reply->items[i];
     *item = report->items[i];
-    if (limit_is_notice(item->name)) tx_note(notice_reply(tx, report, item), &worst);
+    if (is_notice_name(item->name)) tx_note(notice_reply(tx, report, item), &worst);
     else tx_note(loans_apply_report(tx, report->shard, may_lend(tx, &audit), item), &worst);
   }
   return worst;
@@ -119,17 +120,17 @@ static bool is_protocol_record(struct ff_str name) {
 static enum ff_rc review_run(struct tx *tx, const void *args, const void *prep, void *result,
                              struct ff_error *e) {
   struct permit_message *prompts = result;
-  struct limit_page page = {.count = 0};
+  struct permit_page page = {.count = 0};
   const struct named_limit *row = NULL;
   struct audit audit = {0};
   (void)args, (void)prep, (void)e;
   enum ff_rc worst = load_audit(tx, &row, &audit);
-  TRY(limit_page_add_due(tx, &page, &prompts->next_due_at));
+  TRY(permit_page_add_due(tx, &page, &prompts->next_due_at));
   TRY(worst);
   bool lends = may_lend(tx, &audit), checks_loans = lends && audit.checks_loans;
   if (row && row->next_due_at && row->next_due_at <= tx_now(tx)) {
     struct ff_str cursor = row->settled_to;
-    if (checks_loans) TRY(limit_page_add_next(tx, &page, &cursor));
+    if (checks_loans) TRY(permit_page_add_next(tx, &page, &cursor));
     if (checks_loans) audit.checks_loans = cursor.len > 0;
     prompts->audit_mask = (uint32_t)audit.pending;
     TRY(store_audit(tx, &audit, cursor));
@@ -139,7 +140,7 @@ static enum ff_rc review_run(struct tx *tx, const void *args, const void *prep, 
     if (is_protocol_record(page.names[i])) continue;
     struct permit_item *item = &prompts->items[prompts->count++];
     *item = (struct permit_item){.name = page.names[i]};
-    if (limit_is_notice(item->name)) tx_note(notice_review(tx, checks_loans, item), &worst);
+    if (is_notice_name(item->name)) tx_note(notice_review(tx, checks_loans, item), &worst);
     else tx_note(loans_review(tx, lends, checks_loans, item), &worst);
   }
   return worst;

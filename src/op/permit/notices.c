@@ -9,8 +9,7 @@
 #include "op/flow/cancel.h"
 #include "op/limit/admission.h"
 #include "op/limit/limit.h"
-#include "op/limit/permit.h"
-#include "op/permit/loans.h"
+#include "op/permit/notice_state.h"
 
 /* ---- names: PREFIX BUDGET/SUBJECT/PARTITION ---- */
 
@@ -43,7 +42,7 @@ static struct notice parse_name(struct ff_str name) {
   return n;
 }
 
-bool limit_is_notice(struct ff_str name) { return parse_name(name).kind != NOTICE_KINDS; }
+bool is_notice_name(struct ff_str name) { return parse_name(name).kind != NOTICE_KINDS; }
 
 static bool is_exhausted(struct tx *tx, const struct budget *b) {
   struct budget_dimensions d;
@@ -55,19 +54,15 @@ static enum ff_rc ignore_unreadable(enum ff_rc rc) { return rc == FF_UNREADABLE 
 
 /* ---- at home ---- */
 
-struct delivery {
-  int64_t pending;            /* the shards that have not acknowledged the notice */
-  int64_t sent_in[LOANS_MAX]; /* for each shard, the first exchange that carried it */
-};
-
 enum ff_rc notice_post(struct tx *tx, struct notice n) {
   uint32_t shards = tx_config(tx)->shard_count;
-  struct delivery d = {.pending = n.kind == NOTICE_BUDGET ? (1u << shards) - 1
-                                                          : 1u << n.subject.partition % shards};
-  struct named_limit *row = NULL;
-  TRY(permit_edit_limit(tx, format_name(tx_arena(tx), n), &row));
-  permit_state_encode(tx, row, &d, sizeof d);
-  limit_due_by(row, tx_now(tx));
+  uint32_t recipients =
+      n.kind == NOTICE_BUDGET ? (1u << shards) - 1 : 1u << n.subject.partition % shards;
+  struct notice_state state;
+  TRY(notice_state_load(tx, format_name(tx_arena(tx), n), &state));
+  state.delivery = (struct notice_delivery){.pending = recipients};
+  notice_state_due_by(&state, tx_now(tx));
+  notice_state_save(tx, &state);
   return FF_OK;
 }
 
@@ -106,55 +101,55 @@ enum ff_rc notice_reply(struct tx *tx, const struct permit_message *report,
   struct notice n = parse_name(item->name);
   struct budget key = budget_key(tx_config(tx), n.budget_id);
   const struct budget *b = NULL;
-  struct named_limit *row = NULL;
-  struct delivery d;
+  struct notice_state state;
+  struct notice_delivery *d = &state.delivery;
   TRY(ignore_unreadable(tx_get_budget(tx, &key, &b)));
-  TRY(permit_edit_limit(tx, item->name, &row));
-  permit_state_decode(row, &d, sizeof d);
-  int64_t recipient = INT64_C(1) << report->shard, *sent_in = &d.sent_in[report->shard];
-  if (d.pending & recipient) {
+  TRY(notice_state_load(tx, item->name, &state));
+  int64_t recipient = INT64_C(1) << report->shard, *sent_in = &d->sent_in[report->shard];
+  if (d->pending & recipient) {
     if (n.kind == NOTICE_LEDGER && !item->run_exists) TRY(delete_ledger(tx, n));
     if (n.kind == NOTICE_BREACH) TRY(post_cancel(tx, n, b, item->flow_id));
     if (!*sent_in) *sent_in = report->sequence;
     bool is_question = n.kind == NOTICE_LEDGER || n.kind == NOTICE_BREACH;
-    if (is_question || item->acknowledged >= *sent_in) d.pending &= ~recipient;
+    if (is_question || item->acknowledged >= *sent_in) d->pending &= ~recipient;
   }
   if (n.kind == NOTICE_BUDGET && is_exhausted(tx, b)) item->budget = b;
-  item->has_loan = (d.pending & recipient) != 0;
-  permit_state_encode(tx, row, &d, d.pending || item->budget ? sizeof d : 0);
-  if (!d.pending) row->next_due_at = 0;
-  limit_drop_if_unused(tx, row);
+  item->has_loan = (d->pending & recipient) != 0;
+  if (!d->pending) state.next_due_at = 0;
+  if (d->pending || item->budget) notice_state_save(tx, &state);
+  else notice_state_delete(tx, &state);
   return FF_OK;
 }
 
 enum ff_rc notice_review(struct tx *tx, bool resends, struct permit_item *item) {
-  struct named_limit *row = NULL;
-  struct delivery d;
+  struct notice_state state;
+  struct notice_delivery *d = &state.delivery;
   if (resends) TRY(notice_post(tx, parse_name(item->name)));
-  TRY(permit_edit_limit(tx, item->name, &row));
-  permit_state_decode(row, &d, sizeof d);
-  item->prompt_mask = (uint32_t)d.pending;
-  row->next_due_at = d.pending ? tx_now(tx) + PROMPT_AGAIN_MS : 0;
+  TRY(notice_state_load(tx, item->name, &state));
+  item->prompt_mask = (uint32_t)d->pending;
+  state.next_due_at = d->pending ? tx_now(tx) + PROMPT_AGAIN_MS : 0;
+  notice_state_save(tx, &state);
   return FF_OK;
 }
 
-/* ---- on a shard, where the state is the sequence number of the last reply ---- */
+/* ---- on a shard ---- */
 
 enum ff_rc notice_prompt(struct tx *tx, struct ff_str name) {
-  struct named_limit *row = NULL;
-  TRY(permit_edit_limit(tx, name, &row));
-  limit_due_by(row, tx_now(tx));
+  struct notice_state state;
+  TRY(notice_state_load(tx, name, &state));
+  notice_state_due_by(&state, tx_now(tx));
+  notice_state_save(tx, &state);
   return FF_OK;
 }
 
 enum ff_rc notice_report(struct tx *tx, struct ff_str name, int64_t retry_at,
                          struct permit_message *report) {
   struct notice n = parse_name(name);
-  struct named_limit *row = NULL;
-  TRY(permit_edit_limit(tx, name, &row));
-  struct permit_item item = {.name = row->name};
-  permit_state_decode(row, &item.acknowledged, sizeof item.acknowledged);
-  row->next_due_at = retry_at;
+  struct notice_state state;
+  TRY(notice_state_load(tx, name, &state));
+  struct permit_item item = {.name = state.name, .acknowledged = state.acknowledged};
+  state.next_due_at = retry_at;
+  notice_state_save(tx, &state);
   if (n.kind == NOTICE_LEDGER || n.kind == NOTICE_BREACH) {
     struct execution key = {.partition = n.subject.partition, .id = n.subject.uuid};
     const struct execution *x = NULL;
@@ -200,13 +195,14 @@ static enum ff_rc cancel_flow(struct tx *tx, struct notice n) {
 
 enum ff_rc notice_accept(struct tx *tx, const struct permit_item *reply, int64_t sequence) {
   struct notice n = parse_name(reply->name);
-  struct named_limit *row = NULL;
-  TRY(permit_edit_limit(tx, reply->name, &row));
+  struct notice_state state;
+  TRY(notice_state_load(tx, reply->name, &state));
   if (n.kind == NOTICE_BUDGET) TRY(ignore_unreadable(copy_budget(tx, n.budget_id, reply->budget)));
   if (n.kind == NOTICE_CANCEL && reply->has_loan) TRY(ignore_unreadable(cancel_flow(tx, n)));
-  bool reports_again = reply->has_loan || row->next_due_at <= tx_now(tx);
-  row->next_due_at = reports_again ? tx_now(tx) : 0;
-  permit_state_encode(tx, row, &sequence, reports_again || reply->budget ? sizeof sequence : 0);
-  limit_drop_if_unused(tx, row);
+  bool reports_again = reply->has_loan || state.next_due_at <= tx_now(tx);
+  state.next_due_at = reports_again ? tx_now(tx) : 0;
+  state.acknowledged = sequence;
+  if (reports_again || reply->budget) notice_state_save(tx, &state);
+  else notice_state_delete(tx, &state);
   return FF_OK;
 }

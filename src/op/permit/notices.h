@@ -1,7 +1,7 @@
 /*
  * Budgets on a sharded store. They live at home, which tells the shards about them in *notices*.
  *
- * A notice is an internal limit that home stores in the same commit as its cause. It travels in exchanges of permits,
+ * Home stores a notice (notice_state.h) in the same commit as its cause. It travels in exchanges of permits,
  * which deliver it in order, and home repeats it until each recipient has acknowledged it.
  */
 #ifndef OP_PERMIT_NOTICES_H
@@ -23,7 +23,7 @@ struct notice {
   struct exec_id subject; /* the run or flow, whose shard is the recipient */
 };
 
-bool limit_is_notice(struct ff_str name);
+bool is_notice_name(struct ff_str name);
 
 /* ---- at home ---- */
 

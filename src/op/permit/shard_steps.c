@@ -8,6 +8,7 @@
 #include "op/limit/permit.h"
 #include "op/op.h"
 #include "op/permit/notices.h"
+#include "op/permit/pages.h"
 
 enum { EXCHANGE_MS = 1000, BACKOFF_DOUBLINGS = 3, SEQUENCES_PER_MS = 1000 };
 
@@ -37,29 +38,23 @@ static void report_declare(struct declare *d, const void *args, const void *prep
   const struct report_permits_args *a = args;
   (void)prep;
   declare_channel(d);
-  declare_scan(d, INDEX_limit_due, &(struct named_limit){0}, false, 8);
+  permit_declare_due(d);
   for (size_t i = 0; i < a->prompted.count; i++)
-    declare_get(d, RECORD_KIND_named_limit, &(struct named_limit){.name = a->prompted.items[i]});
-}
-
-static bool page_has(const struct limit_page *page, struct ff_str name) {
-  for (uint32_t i = 0; i < page->count; i++)
-    if (text_equal(page->names[i], name)) return true;
-  return false;
+    permit_declare_item(d, a->prompted.items[i]);
 }
 
 static enum ff_rc prompt_limit(struct tx *tx, struct ff_str name) {
-  return limit_is_notice(name) ? notice_prompt(tx, name) : holding_prompt(tx, name);
+  return is_notice_name(name) ? notice_prompt(tx, name) : holding_prompt(tx, name);
 }
 
 static enum ff_rc report_limit(struct tx *tx, struct ff_str name, const struct channel *c,
                                struct permit_message *report) {
   if (text_equal_c(name, PERMIT_CHANNEL)) return FF_OK;
-  if (limit_is_notice(name)) return notice_report(tx, name, c->busy_until, report);
+  if (is_notice_name(name)) return notice_report(tx, name, c->busy_until, report);
   return holding_report(tx, name, c->auditing, c->busy_until, report);
 }
 
-static enum ff_rc report_limits(struct tx *tx, const struct limit_page *page,
+static enum ff_rc report_limits(struct tx *tx, const struct permit_page *page,
                                 struct ff_strs prompted, const struct channel *c,
                                 struct permit_message *report) {
   enum ff_rc worst = FF_OK;
@@ -67,7 +62,7 @@ static enum ff_rc report_limits(struct tx *tx, const struct limit_page *page,
   for (uint32_t i = 0; i < page->count; i++)
     tx_note(report_limit(tx, page->names[i], c, report), &worst);
   for (size_t i = 0; i < prompted.count; i++)
-    if (!page_has(page, prompted.items[i]))
+    if (!permit_page_has(page, prompted.items[i]))
       tx_note(report_limit(tx, prompted.items[i], c, report), &worst);
   return worst;
 }
@@ -94,7 +89,7 @@ static enum ff_rc report_run(struct tx *tx, const void *args, const void *prep, 
                              struct ff_error *e) {
   const struct report_permits_args *a = args;
   struct permit_message *report = result;
-  struct limit_page page = {.count = 0};
+  struct permit_page page = {.count = 0};
   const struct named_limit *row = NULL;
   struct channel c;
   enum ff_rc worst = FF_OK;
@@ -102,10 +97,10 @@ static enum ff_rc report_run(struct tx *tx, const void *args, const void *prep, 
   TRY(load_channel(tx, &row, &c));
   report->busy = c.busy_until > tx_now(tx);
   report->next_due_at = c.busy_until;
-  if (!report->busy) TRY(limit_page_add_due(tx, &page, &report->next_due_at));
+  if (!report->busy) TRY(permit_page_add_due(tx, &page, &report->next_due_at));
   if (!report->busy && c.auditing) {
     report->audit_cursor = row->settled_to;
-    TRY(limit_page_add_next(tx, &page, &report->audit_cursor));
+    TRY(permit_page_add_next(tx, &page, &report->audit_cursor));
   }
   for (size_t i = 0; i < a->prompted.count; i++)
     tx_note(prompt_limit(tx, a->prompted.items[i]), &worst);
@@ -126,7 +121,7 @@ static void accept_declare(struct declare *d, const void *args, const void *prep
   (void)prep;
   declare_channel(d);
   for (uint32_t i = 0; i < reply->count; i++)
-    declare_get(d, RECORD_KIND_named_limit, &(struct named_limit){.name = reply->items[i].name});
+    permit_declare_item(d, reply->items[i].name);
 }
 
 static void advance_audit(struct tx *tx, struct named_limit *row, struct channel *c,
@@ -158,7 +153,7 @@ static enum ff_rc accept_run(struct tx *tx, const void *args, const void *prep, 
   permit_state_encode(tx, row, &c, sizeof c);
   for (uint32_t i = 0; i < reply->count; i++) {
     const struct permit_item *item = &reply->items[i];
-    if (limit_is_notice(item->name)) tx_note(notice_accept(tx, item, reply->sequence), &worst);
+    if (is_notice_name(item->name)) tx_note(notice_accept(tx, item, reply->sequence), &worst);
     else tx_note(holding_accept(tx, item, reply->sequence), &worst);
   }
   return worst;

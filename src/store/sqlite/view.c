@@ -41,6 +41,7 @@ bool sqlite_has_view(enum record_kind kind) {
     case RECORD_KIND_event_listener:
     case RECORD_KIND_subject_run:
     case RECORD_KIND_event_subscription:
+    case RECORD_KIND_shard_notice:
     case RECORD_KIND_quota_window:
     case RECORD_KIND_quota_admission: return false;
     default: return true;
