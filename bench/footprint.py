@@ -1,4 +1,4 @@
-"""Counts the bytes and round trips that one run costs a database, through the Python SDK.
+"""Measures what one run costs in bytes and round trips, or with --cpu in CPU time, through the Python SDK.
 
 A plain run has a 100-byte input and a small result. A typical run also has a key, two tags, a trace context and three
 steps that return 100 bytes each. Stored bytes are the growth of the live data after compaction. Log bytes are measured
@@ -18,6 +18,7 @@ import statistics
 import subprocess
 import sys
 import threading
+import time
 import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -26,7 +27,7 @@ from unittest import mock
 from urllib.parse import urlsplit
 
 import result_file
-from figures import BLOCKS
+from figures import BLOCKS, RUN_COSTS
 from flowfabric import App, AsyncTask, FlowFabricError, Run
 from peers import report, servers
 
@@ -35,6 +36,7 @@ PAYLOAD = "x" * 100
 SHAPES = ("typical", "plain", "no history")
 # The stored bytes and round trips of a typical run that --check allows, plus TOLERANCE. Lower them after a saving.
 BUDGETS = {"SQLite": (2400, 0), "PostgreSQL": (3540, 10), "Valkey": (4650, 11)}
+SERVERS: dict[str, servers.Server] = {"PostgreSQL": servers.postgres, "Valkey": servers.valkey}
 TOLERANCE = 0.1
 CHECKED_RUNS = 384
 IN_FLIGHT = 64
@@ -89,13 +91,13 @@ async def echo(value: str) -> str:
 class Workload:
     def __init__(self, url: str, shape: str) -> None:
         self.app, self._shape = App(url), shape
-        self._returned = asyncio.Event()
+        self._on_return: Callable[[], None] = lambda: None
 
         @self.app.task(history=shape != "no history")
         async def order(task: AsyncTask, number: int, payload: str) -> int:
             for name in STEPS if shape == "typical" else ():
                 await task.step(name, echo, payload)
-            self._returned.set()
+            self._on_return()
             return number
 
         self._order = order
@@ -105,30 +107,45 @@ class Workload:
 
         async def execute_one() -> None:
             async with slots:
-                await self._verify(*await self._submit())
+                await self.verify(*await self._submit())
 
         await asyncio.gather(*(execute_one() for _ in range(runs)))
 
+    async def execute_unverified(self, runs: int, in_flight: int) -> list[tuple[Run[int], int]]:
+        """Reads only the last results, so that reading them doesn't count as a cost of the runs."""
+        slots = asyncio.Semaphore(in_flight)
+        self._on_return = slots.release
+
+        async def submit_one() -> tuple[Run[int], int]:
+            await slots.acquire()
+            return await self._submit()
+
+        submitted = await asyncio.gather(*(submit_one() for _ in range(runs)))
+        await asyncio.gather(*(run.aresult() for run, _ in submitted[-in_flight:]))
+        return submitted
+
     async def count_round_trips(self, total: Callable[[], int]) -> int:
-        self._returned.clear()
+        returned = asyncio.Event()
+        self._on_return = returned.set
         before, after = total(), -1
         submitted = await self._submit()
-        await self._returned.wait()
+        await returned.wait()
         while after != (after := total()):
             await asyncio.sleep(QUIET_S)
-        await self._verify(*submitted)
+        await self.verify(*submitted)
         return after - before
 
     async def _submit(self) -> tuple[Run[int], int]:
         number = next(NUMBERS)
-        call = self._order.call(number, PAYLOAD)
         if self._shape == "typical":
             tags = {"customer": f"c{number % 100}", "region": "eu-west"}
             call = self._order.options(key=f"order-{number}", tags=tags).call(number, PAYLOAD)
             call = dataclasses.replace(call, trace=f"00-{uuid.uuid4().hex}-{1:016x}-01")
+        else:
+            call = self._order.call(number, PAYLOAD)
         return (await self._order.asubmit_many([call]))[0], number
 
-    async def _verify(self, run: Run[int], number: int) -> None:
+    async def verify(self, run: Run[int], number: int) -> None:
         try:
             result: object = await run.aresult()
         except FlowFabricError as error:
@@ -192,11 +209,49 @@ async def measure(store: str, url: str, folder: Path, shape: str, runs: int) -> 
 
 
 def measure_store(store: str, runs: int, shapes: tuple[str, ...]) -> Iterator[report.Row]:
-    serve = {"PostgreSQL": servers.postgres, "Valkey": servers.valkey}.get(store)
+    serve = SERVERS.get(store)
     for shape in shapes:
         with servers.scratch_folder() as folder, serve(folder) if serve else contextlib.nullcontext() as database:
             url = database.url if database else f"sqlite:{folder}/store.db"
             yield asyncio.run(measure(store, url, folder, shape, runs))
+
+
+async def measure_cpu(store: str, runs: int, in_flight: int) -> report.Row:
+    """Uses the default lease, because renewals are part of the cost."""
+    with (
+        servers.scratch_folder() as folder,
+        SERVERS[store](folder) as database,
+        servers.flowfabric_server(folder, database.url) as server,
+    ):
+
+        def cpu_seconds() -> dict[str, float]:
+            return {
+                "python_cpu": time.process_time(),
+                "database_cpu": servers.cpu_seconds(*database.pids),
+                "server_cpu": servers.cpu_seconds(*server.pids),
+            }
+
+        workload = Workload(server.url, "typical")
+        with workload.app.worker(concurrency=in_flight + 100, loop=asyncio.get_running_loop()):
+            await workload.execute_unverified(max(2, runs // 10), in_flight)  # warms up
+            before = cpu_seconds()
+            submitted = await workload.execute_unverified(runs, in_flight)
+            after = cpu_seconds()
+            for run, number in submitted:
+                await workload.verify(run, number)
+    costs = {name: (after[name] - before[name]) * 1e6 / runs for name in RUN_COSTS}
+    return {"store": store, "in_flight": in_flight, **costs}
+
+
+def report_cpu(scale: float) -> report.Rows:
+    rows = [
+        asyncio.run(measure_cpu(store, max(10, round(runs * scale)), in_flight))
+        for store in SERVERS
+        for in_flight, runs in ((1, 300), (IN_FLIGHT, 3000))
+    ]
+    print(f"{report.describe_machine()}.\n\n### Measured cost of one run\n\n{BLOCKS['capacity.cost'](rows)}")
+    print(f"### Estimated hardware\n\n{BLOCKS['capacity.estimate'](rows)}")
+    return rows
 
 
 def find_excesses(row: report.Row) -> Iterator[str]:
@@ -212,12 +267,23 @@ def main() -> None:
     size = parser.add_mutually_exclusive_group()
     size.add_argument("--runs", type=int, default=1600, help="runs for each row (default: 1600)")
     size.add_argument("--check", action="store_true", help="use few runs, and fail if a budget is exceeded by 10%%")
+    size.add_argument("--cpu", action="store_true", help="measure CPU time, as `./dev bench capacity` does")
+    parser.add_argument("--scale", type=float, default=1, help="with --cpu, multiplies the number of runs (default: 1)")
     result_file.add_record_option(parser)
     options = parser.parse_args()
     if options.runs < 1:
         parser.error(f"--runs must be greater than 0, got {options.runs}")
     if options.record and (options.store or options.check):
         parser.error("--record replaces the whole published table, so omit --store and --check")
+    if options.cpu and options.store:
+        parser.error("--cpu always measures PostgreSQL and Valkey, so omit --store")
+    if options.scale != 1 and not options.cpu:
+        parser.error("--scale needs --cpu; use --runs instead")
+    if options.cpu:
+        rows = report_cpu(options.scale)
+        if options.record:
+            result_file.record("capacity", rows, program=parser.prog)
+        return
     runs, shapes = (CHECKED_RUNS, SHAPES[:1]) if options.check else (options.runs, SHAPES)
     stores = [store for store in BUDGETS if options.store in (None, store.lower())]
     rows = [row for store in stores for row in measure_store(store, runs, shapes)]
