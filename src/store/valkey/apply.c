@@ -388,13 +388,7 @@ static bool put_absences(struct apply *a) {
 
 static void put_wait(struct valkey_session *c, uint32_t *replies) {
   const struct valkey_target *t = &c->store->target;
-  char replicas[12], timeout[24];
-  if (!t->wait_aof && !t->wait_replicas) return;
-  snprintf(replicas, sizeof replicas, "%u", t->wait_replicas);
-  snprintf(timeout, sizeof timeout, "%lld", (long long)valkey_patience_ms(t));
-  if (t->wait_aof) valkey_command(&c->request, "WAITAOF", "1", "0", timeout, NULL);
-  else valkey_command(&c->request, "WAIT", replicas, timeout, NULL);
-  (*replies)++;
+  *replies += valkey_append_wait(&c->request, t, valkey_patience_ms(t));
 }
 
 /* ---- outcomes ---- */

@@ -65,14 +65,10 @@ static bool completes_write(struct valkey_store *s, struct valkey_wire *w) {
   struct buffer request;
   struct arena arena;
   struct ff_error ignored;
-  char replicas[12];
-  snprintf(replicas, sizeof replicas, "%u", t->wait_replicas);
   buffer_init(&request);
   arena_init(&arena);
   valkey_command(&request, "SET", s->names.fixed[VALKEY_WAITS].ptr, "", "PX", "1000", NULL);
-  if (t->wait_aof) valkey_command(&request, "WAITAOF", "1", "0", "0", NULL);
-  else if (t->wait_replicas) valkey_command(&request, "WAIT", replicas, "0", NULL);
-  uint32_t count = t->wait_aof || t->wait_replicas ? 2 : 1;
+  uint32_t count = valkey_append_wait(&request, t, 0) ? 2 : 1;
   enum ff_rc rc = valkey_ask(s, w, &request, &arena, replies, count, "probe", &ignored);
   buffer_fini(&request);
   arena_fini(&arena);

@@ -46,6 +46,8 @@ enum ff_rc valkey_check_reserve(struct valkey_store *s, struct valkey_wire *w,
                                 struct ff_error *e) MUST_USE;
 
 /* ---- replicas.c ---- */
+/* Appends the command for the URL's `wait`, or returns false if there is none. A timeout of 0 means no limit. */
+bool valkey_append_wait(struct buffer *request, const struct valkey_target *t, int64_t timeout_ms);
 /* Returns why writes cannot be confirmed, or NULL if the primary has the replicas for `wait`. */
 const char *valkey_missing_replicas(const struct valkey_store *s, struct ff_str info);
 /* Reports missing replicas, which later writes then check for, or the lack of a spare. */

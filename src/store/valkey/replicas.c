@@ -122,3 +122,13 @@ enum ff_rc valkey_check_wait_command(struct valkey_store *s, struct valkey_wire 
   arena_fini(&arena);
   return rc;
 }
+
+bool valkey_append_wait(struct buffer *request, const struct valkey_target *t, int64_t timeout_ms) {
+  char replicas[12], timeout[24];
+  if (!t->wait_aof && !t->wait_replicas) return false;
+  snprintf(replicas, sizeof replicas, "%u", t->wait_replicas);
+  snprintf(timeout, sizeof timeout, "%lld", (long long)timeout_ms);
+  if (t->wait_aof) valkey_command(request, "WAITAOF", "1", "0", timeout, NULL);
+  else valkey_command(request, "WAIT", replicas, timeout, NULL);
+  return true;
+}
