@@ -286,6 +286,8 @@ void call_drop_kept(struct call *);
 /* ---- executor.c ---- */
 /* Runs a call of the engine's own to its end, also in a manual engine. */
 enum ff_rc internal_run(struct engine *, struct call *, struct ff_error *) MUST_USE;
+/* Also fails with the error of the first request that failed. The call may have no requests. */
+enum ff_rc internal_run_all(struct engine *, struct call *, struct ff_error *) MUST_USE;
 /* For internal_run, which divides a call among as many commits as op/commit_budget.h requires. */
 enum ff_rc executor_run_internal(struct engine *, struct call *, struct ff_error *) MUST_USE;
 /* Queues a prepared call and returns at once. */

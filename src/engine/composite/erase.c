@@ -103,13 +103,9 @@ static enum ff_rc apply_step(struct engine *e, enum op_id op, struct erasures pa
   arena_init(&call.arena);
   call_reserve(&call, page.count);
   for (uint32_t i = 0; i < page.count; i++) call_request(e, &call, op, &page.items[i]);
-  enum ff_rc rc = internal_run(e, &call, error);
+  enum ff_rc rc = internal_run_all(e, &call, error);
   *wrote = false;
-  for (uint32_t i = 0; i < page.count && rc == FF_OK; i++) {
-    *wrote |= call.requests[i].wrote;
-    rc = call.requests[i].rc;
-    if (rc != FF_OK && error) *error = call.requests[i].error;
-  }
+  for (uint32_t i = 0; i < page.count && rc == FF_OK; i++) *wrote |= call.requests[i].wrote;
   arena_fini(&call.arena);
   return rc;
 }

@@ -13,13 +13,7 @@ static enum ff_rc requeue_page(struct engine *e, struct call *call,
     *args = (struct requeue_stranded_run_args){sizeof *args, page->items[i]};
     call_request(e, call, OP_requeue_stranded_run, args);
   }
-  TRY(internal_run(e, call, error));
-  for (uint32_t i = 0; i < page->count; i++) {
-    const struct request *request = &call->requests[i];
-    if (request->rc != FF_OK && error) *error = request->error;
-    TRY(request->rc);
-  }
-  return FF_OK;
+  return internal_run_all(e, call, error);
 }
 
 enum ff_rc stranded_runs_repair(struct engine *e, struct ff_error *error) {

@@ -75,3 +75,13 @@ enum ff_rc internal_run(struct engine *e, struct call *call, struct ff_error *er
     internal_pace(e);
   }
 }
+
+enum ff_rc internal_run_all(struct engine *e, struct call *call, struct ff_error *error) {
+  if (call->request_count) TRY(internal_run(e, call, error));
+  for (uint32_t i = 0; i < call->request_count; i++) {
+    const struct request *request = &call->requests[i];
+    if (request->rc != FF_OK && error) *error = request->error;
+    TRY(request->rc);
+  }
+  return FF_OK;
+}

@@ -23,11 +23,7 @@ static enum ff_rc submit_in(struct shard *shard, const struct ff_submit_args *ar
   ((struct submit_prep *)request->prep)->moved = moved;
   if (shard == shard_of_submission(shard->shards, args)) audit_mark_requests(shard->engine, &call);
   error_none(error);
-  enum ff_rc rc = internal_run(shard->engine, &call, error);
-  if (rc == FF_OK && request->rc != FF_OK) {
-    rc = request->rc;
-    *error = request->error;
-  }
+  enum ff_rc rc = internal_run_all(shard->engine, &call, error);
   arena_fini(&call.arena);
   return rc;
 }

@@ -174,12 +174,8 @@ static enum ff_rc attempt_step(struct permit_exchange *x, struct shard *member, 
   call.acknowledges = op == OP_lend_permits;
   arena_init(&call.arena);
   call_reserve(&call, 1);
-  const struct request *request = call_request(member->engine, &call, op, args);
-  enum ff_rc rc = internal_run(member->engine, &call, error);
-  if (rc == FF_OK && request->rc != FF_OK) {
-    rc = request->rc;
-    *error = request->error;
-  }
+  call_request(member->engine, &call, op, args);
+  enum ff_rc rc = internal_run_all(member->engine, &call, error);
   arena_fini(&call.arena);
   if (rc == FF_OK) x->message = result;
   else shard_note_error(member, error);
