@@ -72,6 +72,8 @@ enum ff_rc command_begin_step(struct command_call *, struct ff_str name,
                               enum ff_step_kind) MUST_USE;
 /* The `behind` of the command's step. */
 uint64_t command_started_after(const struct command_call *);
+/* Stages the command's step as a wait for `signal`, with the command's timeout. */
+struct step *command_begin_wait(struct command_call *, struct ff_str signal);
 /* Stores the command's cleanup mark, and puts the step's current state into the result. */
 enum ff_rc command_report_step(struct command_call *, struct ff_str name) MUST_USE;
 

@@ -21,14 +21,8 @@ static enum ff_rc open_wait(struct command_call *c) {
   const struct ff_command *a = c->args;
   struct awaited_event event = {c->options->event, c->options->subject};
   if (!text_present(event.subject)) event.subject = subject_of_run(tx_arena(c->tx), c->x);
-  step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
-  struct step *wait = c->step.step;
-  wait->state = FF_step_state_waiting;
-  wait->signal = awaited_event_signal(tx_arena(c->tx), event);
+  struct step *wait = command_begin_wait(c, awaited_event_signal(tx_arena(c->tx), event));
   wait->listens = c->x->has_listened = 1;
-  wait->asked_at = tx_now(c->tx);
-  if (a->has_duration_ms)
-    wait->due_at = command_time_after(c->tx, a->duration_ms > 0 ? (uint64_t)a->duration_ms : 0);
 
   /* The mailbox has the events that withdrawn waits have returned, which are the oldest. */
   TRY(step_take_buffered(c->tx, c->x, wait));

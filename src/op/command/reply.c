@@ -15,14 +15,8 @@ static enum ff_rc take_check(struct command_check *k) {
 
 static enum ff_rc open_wait(struct command_call *c) {
   const struct ff_command *a = c->args;
-  step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
-  struct step *wait = c->step.step;
-  wait->state = FF_step_state_waiting;
-  wait->signal = a->signal;
+  struct step *wait = command_begin_wait(c, a->signal);
   wait->takes_request = true;
-  wait->asked_at = tx_now(c->tx);
-  if (a->has_duration_ms)
-    wait->due_at = command_time_after(c->tx, a->duration_ms > 0 ? (uint64_t)a->duration_ms : 0);
   TRY(request_take_unread(c->tx, c->x, wait));
   if (!wait->saved && a->has_duration_ms && a->duration_ms <= 0)
     return step_time_is_over(c->tx, c->x, wait);

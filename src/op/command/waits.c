@@ -17,6 +17,18 @@ enum { DIGEST_MAX_BYTES = 80, STAY_MIN_GROUP_SIZE = 200 };
 
 /* ---- wait ---- */
 
+struct step *command_begin_wait(struct command_call *c, struct ff_str signal) {
+  const struct ff_command *a = c->args;
+  step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
+  struct step *wait = c->step.step;
+  wait->state = FF_step_state_waiting;
+  wait->signal = signal;
+  wait->asked_at = tx_now(c->tx);
+  if (a->has_duration_ms)
+    wait->due_at = command_time_after(c->tx, a->duration_ms > 0 ? (uint64_t)a->duration_ms : 0);
+  return wait;
+}
+
 static enum ff_rc wait_check(struct command_check *k) {
   if (k->options->approvers.count && !k->args->signal.len)
     return error_field(k->e, FF_CODE_invalid_input, "approvers", "needs a signal and a question");
