@@ -22,6 +22,10 @@ int text_compare(struct ff_str a, struct ff_str b) {
   return a.len < b.len ? -1 : a.len > b.len;
 }
 
+int text_compare_items(const void *a, const void *b) {
+  return text_compare(*(const struct ff_str *)a, *(const struct ff_str *)b);
+}
+
 /* Names that are looked up differ within a few letters: no call for the length, none to compare. */
 bool text_equal_c(struct ff_str a, const char *b) {
   size_t i = 0;

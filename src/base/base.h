@@ -34,6 +34,12 @@ static inline bool text_equal(struct ff_str a, struct ff_str b) {
 }
 /* Byte order, shorter first on a common prefix; absent sorts as empty. */
 int text_compare(struct ff_str a, struct ff_str b);
+/* The same for qsort and bsearch on an array of ff_str. */
+int text_compare_items(const void *a, const void *b);
+static inline bool text_starts_with(struct ff_str text, const char *prefix) {
+  size_t len = strlen(prefix);
+  return text.len >= len && text_equal(text_of(text.ptr, len), text_of(prefix, len));
+}
 /* Whether an answer approves. Accepts the same words as the SDKs, in any case and also as a JSON string. */
 bool text_is_yes(struct ff_str answer);
 bool text_equal_c(struct ff_str a, const char *b);

@@ -54,13 +54,9 @@ struct ff_pair line_pair(struct ff_str line) {
   return (struct ff_pair){text_of(line.ptr, len), text_of(tab + 1, line.len - len - 1)};
 }
 
-static int compare_names(const void *a, const void *b) {
-  return text_compare(*(const struct ff_str *)a, *(const struct ff_str *)b);
-}
-
 struct ff_strs names_sort_unique(struct ff_str *items, size_t count) {
   size_t kept = 0;
-  if (count > 1) qsort(items, count, sizeof *items, compare_names);
+  if (count > 1) qsort(items, count, sizeof *items, text_compare_items);
   for (size_t i = 0; i < count; i++)
     if (!kept || !text_equal(items[kept - 1], items[i])) items[kept++] = items[i];
   return (struct ff_strs){items, kept};

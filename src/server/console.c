@@ -38,13 +38,9 @@ bool console_find(struct connection *c, struct ff_str path) {
   return true;
 }
 
-static bool begins_with(struct ff_str text, const char *beginning) {
-  return text.len >= strlen(beginning) && memcmp(text.ptr, beginning, strlen(beginning)) == 0;
-}
-
 struct ff_str console_strip_base(const struct server_options *o, struct ff_str target,
                                  struct arena *arena) {
-  if (!o->base_path || !begins_with(target, o->base_path)) return target;
+  if (!o->base_path || !text_starts_with(target, o->base_path)) return target;
   size_t len = strlen(o->base_path);
   struct ff_str rest = text_of(target.ptr + len, target.len - len);
   if (!rest.len || rest.ptr[0] == '?') return arena_printf(arena, "/" TEXT_FMT, TEXT_ARG(rest));
@@ -54,8 +50,8 @@ struct ff_str console_strip_base(const struct server_options *o, struct ff_str t
 void console_take_stray(struct connection *c, const struct http_head *h) {
   const struct server_options *o = &c->loop->server->options;
   if (!o->console || o->metrics_only || !text_equal_c(h->method, "GET")) return;
-  if (begins_with(h->target, "/v1/")) return;
-  if (!begins_with(http_header(h, "accept", NULL), "text/html")) return;
+  if (text_starts_with(h->target, "/v1/")) return;
+  if (!text_starts_with(http_header(h, "accept", NULL), "text/html")) return;
   c->request.route = ROUTE_CONSOLE;
   c->request.path = "/";
   buffer_clear(&c->target);
@@ -78,7 +74,7 @@ static void redirect(struct connection *c) {
 static struct ff_str with_base_path(struct ff_str page, const char *base, struct buffer *out) {
   buffer_clear(out);
   for (size_t at = 0; at < page.len; at++) {
-    bool is_link = begins_with(text_of(page.ptr + at, page.len - at), "./console/");
+    bool is_link = text_starts_with(text_of(page.ptr + at, page.len - at), "./console/");
     if (is_link) buffer_append_c(out, base);
     else buffer_append_char(out, page.ptr[at]);
   }

@@ -525,7 +525,7 @@ void runs_failed(struct connection *c, const struct ff_error *e) {
 
 void runs_begin(struct connection *c, struct ff_str body) {
   struct run_call *run = c->run = heap_zalloc(sizeof *run);
-  struct ff_str path = text_of(c->target.ptr, c->request.path_len), query = {NULL, 0};
+  struct ff_str path = text_of(c->target.ptr, c->request.path_len), query = request_query(c);
   struct ff_error e = {.retry_after_ms = -1};
   struct exec_id id;
   struct ff_id usual;
@@ -533,8 +533,6 @@ void runs_begin(struct connection *c, struct ff_str body) {
   int status;
   arena_init(&run->arena);
   buffer_init(&run->body);
-  if (c->target.len > path.len)
-    query = text_of(c->target.ptr + path.len + 1, c->target.len - path.len - 1);
   const struct op_config *config = backend_config(&c->loop->server->options.backend);
   bool is_valid =
       run_request_read(config, c->request.run, path, query, arena_text(&run->arena, body),

@@ -51,6 +51,8 @@ bool json_double(const struct json *value, double *out) MUST_USE;
 void json_write_text(struct buffer *out, struct ff_str text);
 /* Appends the compact form of a parsed value. */
 void json_write(struct buffer *out, const struct json *value);
+/* Appends a parsed field to the object that `out` starts with, after a comma if necessary. */
+void json_append_field(struct buffer *out, const struct json *field);
 /* For qsort on pointers to fields: by key, and then in the order in which they were written. */
 int json_compare_fields(const void *a, const void *b);
 

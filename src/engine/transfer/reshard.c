@@ -67,10 +67,6 @@ static struct ff_str window_name(const struct target *t, struct uuid quota,
   return pair_name(t, ff_text(id), dimension);
 }
 
-static bool has_prefix(struct ff_str text, const char *prefix) {
-  return text.len >= strlen(prefix) && memcmp(text.ptr, prefix, strlen(prefix)) == 0;
-}
-
 /* ---- observing ---- */
 
 static void observe_slots(const struct target *t, struct ff_str place, bool runs, bool is_open) {
@@ -134,7 +130,7 @@ void reshard_observe(struct reshard *r, enum record_kind kind, const void *recor
 static bool convert_setting(const struct target *t, void *row) {
   const struct setting *setting = row;
   (void)t;
-  return !has_prefix(setting->name, "shards.");
+  return !text_starts_with(setting->name, "shards.");
 }
 
 static bool convert_event(const struct target *t, void *row) {
@@ -246,7 +242,7 @@ static bool (*const converters[RECORD_KIND_COUNT])(const struct target *t, void 
 const void *reshard_convert(struct reshard *r, uint32_t member, enum record_kind kind,
                             const void *record, struct arena *arena) {
   struct target t = {r, member, arena};
-  if (kind == RECORD_KIND_event_relay) return NULL; /* the union also returns it as a delivery */
+  if (kind == RECORD_KIND_event_relay) return NULL;  /* the union also returns it as a delivery */
   if (kind == RECORD_KIND_shard_notice) return NULL; /* it refers to the shards of the source */
   if (r->shards && !(residence_holders(kind, record, r->shards) >> member & 1)) return NULL;
   if (!converters[kind]) return record;

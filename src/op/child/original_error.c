@@ -9,10 +9,6 @@
 
 static struct ff_str from(struct ff_str t, size_t at) { return text_of(t.ptr + at, t.len - at); }
 
-static bool starts_with(struct ff_str t, const char *start) {
-  return t.len >= strlen(start) && memcmp(t.ptr, start, strlen(start)) == 0;
-}
-
 /* If the text starts with a qualified class name, returns its last part and sets *rest to the message after it. */
 static struct ff_str leading_class(struct ff_str t, struct ff_str *rest) {
   size_t start = 0, end = 0;
@@ -23,7 +19,7 @@ static struct ff_str leading_class(struct ff_str t, struct ff_str *rest) {
   }
   if (!end || isdigit((unsigned char)t.ptr[0])) return TEXT_LIT("");
   *rest = from(t, end);
-  if (starts_with(*rest, ": ")) *rest = from(*rest, 2);
+  if (text_starts_with(*rest, ": ")) *rest = from(*rest, 2);
   else if (rest->len && rest->ptr[0] != '\n') return TEXT_LIT("");
   return text_of(t.ptr + start, end - start);
 }
@@ -32,7 +28,7 @@ static struct ff_str leading_class(struct ff_str t, struct ff_str *rest) {
 static bool unwrap(struct ff_str *type, struct ff_str *message) {
   struct ff_str rest;
   for (size_t at = 0; at < message->len && message->ptr[at] != '\n'; at++) {
-    if (!starts_with(from(*message, at), ": ")) continue;
+    if (!text_starts_with(from(*message, at), ": ")) continue;
     struct ff_str inner = leading_class(from(*message, at + 2), &rest);
     if (!inner.len) continue;
     *type = inner;
@@ -47,7 +43,7 @@ static struct ff_str without_stack(struct ff_str t) {
                                        "\ncaused by: ", "\nwhile handling: ", "\nalso: "};
   for (size_t at = 0; at < t.len; at++)
     for (size_t i = 0; t.ptr[at] == '\n' && i < ARRAY_LEN(starts); i++)
-      if (starts_with(from(t, at), starts[i])) return text_of(t.ptr, at);
+      if (text_starts_with(from(t, at), starts[i])) return text_of(t.ptr, at);
   return t;
 }
 

@@ -23,10 +23,8 @@ struct finder {
 
 static bool is_sdk_worker(const struct worker *worker) {
   static const char *const prefixes[] = {"python/", "typescript/", "go/"};
-  for (size_t i = 0; worker && i < ARRAY_LEN(prefixes); i++) {
-    size_t len = strlen(prefixes[i]);
-    if (worker->sdk.len >= len && memcmp(worker->sdk.ptr, prefixes[i], len) == 0) return true;
-  }
+  for (size_t i = 0; worker && i < ARRAY_LEN(prefixes); i++)
+    if (text_starts_with(worker->sdk, prefixes[i])) return true;
   return false;
 }
 

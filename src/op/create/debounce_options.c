@@ -69,13 +69,6 @@ static enum ff_rc read_run_options(struct tx *tx, const struct execution *run,
   return FF_OK;
 }
 
-static void append_field(struct buffer *out, const struct json *field) {
-  if (out->len > 1) buffer_append_char(out, ',');
-  json_write_text(out, field->key);
-  buffer_append_char(out, ':');
-  json_write(out, field);
-}
-
 static struct ff_str merge_policies(struct arena *arena, const struct options *earlier,
                                     const struct options *later, unsigned kept) {
   unsigned defaults = (earlier->defaults & kept) | (later->defaults & ~kept);
@@ -85,9 +78,9 @@ static struct ff_str merge_policies(struct arena *arena, const struct options *e
   if (defaults) buffer_printf(&json, "\"" POLICY_TASK_DEFAULTS "\":%u", defaults);
   for (const struct json *field = later->policy_fields; field; field = field->next)
     if (!(option_of_field(field->key) & kept) && !text_equal_c(field->key, POLICY_TASK_DEFAULTS))
-      append_field(&json, field);
+      json_append_field(&json, field);
   for (const struct json *field = earlier->policy_fields; field; field = field->next)
-    if (option_of_field(field->key) & kept) append_field(&json, field);
+    if (option_of_field(field->key) & kept) json_append_field(&json, field);
   buffer_append_char(&json, '}');
   struct ff_str text = arena_text(arena, buffer_text(&json));
   buffer_fini(&json);

@@ -20,8 +20,7 @@ struct recent_request {
 /* Absent unless the request ID carries one. ff_submit_args is an array element, so it cannot gain a field. */
 static struct ff_str signal_key_of(const struct ff_submit_args *a) {
   struct ff_str prefix = TEXT_LIT(FF_SIGNAL_KEY_PREFIX), id = a->request_id;
-  bool has_key = text_present(a->signal_name) && id.len >= prefix.len &&
-                 text_equal(text_of(id.ptr, prefix.len), prefix);
+  bool has_key = text_present(a->signal_name) && text_starts_with(id, FF_SIGNAL_KEY_PREFIX);
   return has_key ? text_of(id.ptr + prefix.len, id.len - prefix.len) : text_of(NULL, 0);
 }
 

@@ -56,8 +56,7 @@ static void lend_declare(struct declare *d, const void *args, const void *prep) 
   (void)prep;
   declare_get(d, RECORD_KIND_named_limit, &channel);
   declare_get(d, RECORD_KIND_named_limit, &(struct named_limit){.name = TEXT_LIT(PERMIT_AUDIT)});
-  for (uint32_t i = 0; i < report->count; i++)
-    permit_declare_item(d, report->items[i].name);
+  for (uint32_t i = 0; i < report->count; i++) permit_declare_item(d, report->items[i].name);
 }
 
 static enum ff_rc update_audit(struct tx *tx, bool lost_commits, struct audit *audit,
@@ -112,9 +111,7 @@ const struct op_code op_code_lend_permits = {0, NULL, lend_declare, lend_run};
 /* ---- review_loans ---- */
 
 static bool is_protocol_record(struct ff_str name) {
-  size_t length = sizeof PERMIT_CHANNEL - 1;
-  return text_equal_c(name, PERMIT_AUDIT) ||
-         (name.len > length && !memcmp(name.ptr, PERMIT_CHANNEL, length));
+  return text_equal_c(name, PERMIT_AUDIT) || text_starts_with(name, PERMIT_CHANNEL "/");
 }
 
 static enum ff_rc review_run(struct tx *tx, const void *args, const void *prep, void *result,

@@ -39,8 +39,7 @@ static void report_declare(struct declare *d, const void *args, const void *prep
   (void)prep;
   declare_channel(d);
   permit_declare_due(d);
-  for (size_t i = 0; i < a->prompted.count; i++)
-    permit_declare_item(d, a->prompted.items[i]);
+  for (size_t i = 0; i < a->prompted.count; i++) permit_declare_item(d, a->prompted.items[i]);
 }
 
 static enum ff_rc prompt_limit(struct tx *tx, struct ff_str name) {
@@ -120,8 +119,7 @@ static void accept_declare(struct declare *d, const void *args, const void *prep
   const struct permit_message *reply = args;
   (void)prep;
   declare_channel(d);
-  for (uint32_t i = 0; i < reply->count; i++)
-    permit_declare_item(d, reply->items[i].name);
+  for (uint32_t i = 0; i < reply->count; i++) permit_declare_item(d, reply->items[i].name);
 }
 
 static void advance_audit(struct tx *tx, struct named_limit *row, struct channel *c,

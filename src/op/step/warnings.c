@@ -101,22 +101,18 @@ static void replace(struct arena *arena, struct execution *x, struct ff_str code
                     const struct ff_run_warning *added) {
   struct buffer out;
   buffer_init(&out);
-  for (const struct json *field = first_stored(arena, x); field; field = field->next) {
-    if (text_equal(field->key, code)) continue;
-    buffer_append_char(&out, out.len ? ',' : '{');
-    json_write_text(&out, field->key);
-    buffer_append_char(&out, ':');
-    json_write(&out, field);
-  }
+  buffer_append_char(&out, '{');
+  for (const struct json *field = first_stored(arena, x); field; field = field->next)
+    if (!text_equal(field->key, code)) json_append_field(&out, field);
   if (added) {
-    buffer_printf(&out, "%c\"" TEXT_FMT "\":[", out.len ? ',' : '{', TEXT_ARG(code));
+    buffer_printf(&out, "%s\"" TEXT_FMT "\":[", out.len > 1 ? "," : "", TEXT_ARG(code));
     json_write_text(&out, added->step);
     buffer_append_char(&out, ',');
     json_write_text(&out, added->key);
     buffer_append_char(&out, ']');
   }
   buffer_append_char(&out, '}');
-  x->warnings = out.len > 1 ? arena_text(arena, buffer_text(&out)) : (struct ff_str){0};
+  x->warnings = out.len > 2 ? arena_text(arena, buffer_text(&out)) : (struct ff_str){0};
   buffer_fini(&out);
 }
 

@@ -73,13 +73,8 @@ static enum ff_rc remove_copies(struct tx *tx, struct execution *x, const struct
   if (!stored.ptr || !json_parse(stored, arena, &policy, &(struct json_error){0})) return FF_OK;
   buffer_init(&kept);
   buffer_append_char(&kept, '{');
-  for (const struct json *field = policy->first; field; field = field->next) {
-    if (inherit_field(arena, x, field->key, own, d)) continue;
-    if (kept.len > 1) buffer_append_char(&kept, ',');
-    json_write_text(&kept, field->key);
-    buffer_append_char(&kept, ':');
-    json_write(&kept, field);
-  }
+  for (const struct json *field = policy->first; field; field = field->next)
+    if (!inherit_field(arena, x, field->key, own, d)) json_append_field(&kept, field);
   buffer_append_char(&kept, '}');
   struct ff_str json = arena_text(arena, buffer_text(&kept));
   buffer_fini(&kept);

@@ -140,10 +140,6 @@ static void add_row_checks(struct postgres_session *c, const struct record_chang
   }
 }
 
-static int compare_lanes(const void *a, const void *b) {
-  return text_compare(*(const struct ff_str *)a, *(const struct ff_str *)b);
-}
-
 static void add_lines_check(struct postgres_session *c, struct postgres_guard *guard) {
   const struct record_scan *scans = (const void *)c->empty_ranges.ptr;
   struct buffer *lanes = &c->out[1];
@@ -157,7 +153,7 @@ static void add_lines_check(struct postgres_session *c, struct postgres_guard *g
   }
   if (!listings) return;
   struct ff_strs all = {(const void *)lanes->ptr, lanes->len / sizeof(struct ff_str)};
-  if (listings > 1) qsort(lanes->ptr, all.count, sizeof *all.items, compare_lanes);
+  if (listings > 1) qsort(lanes->ptr, all.count, sizeof *all.items, text_compare_items);
   struct postgres_param param = postgres_lanes_param(c, all);
   *postgres_guard_add(c, guard, POSTGRES_ST_FIXED(POSTGRES_PROVE_NO_LINES)) = param;
 }
