@@ -56,7 +56,7 @@ groups:
         expr: min by (instance) (ff_store_free_bytes / ff_store_capacity_bytes) < 0.05
         for: 5m
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.instance }}: less than 5% of the store's disk or memory is free. A full store rejects writes."}
+        annotations: {summary: "{{ $labels.instance }}: less than 5% of the store's disk or memory is free. A full store rejects new runs and events first, and can then stop running work."}
       - alert: FlowFabricShardUnhealthy
         expr: max by (shard, cause) (ff_shard_unhealthy) > 0
         for: 1m

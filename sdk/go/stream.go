@@ -69,7 +69,7 @@ func decodeStreamEvent[T any](c codec, message map[string]string) (StreamEvent[T
 	case message["event"] == "failure":
 		err = data.toError(http.StatusBadRequest)
 	case data.Truncated:
-		err = &Error{Code: "retention_limit_exceeded", Message: "events are missing, because the stream or a late result reached its size limit"}
+		err = &Error{Code: "retention_limit_exceeded", Message: "events are missing, because a failover lost them, or the stream or a late result reached its size limit"}
 	case message["event"] == "end":
 		err = io.EOF
 	default:

@@ -329,6 +329,34 @@ static void a_moved_key_holds_until_its_run_has_finished(void **state) {
   run(first, SUBMIT_MOVED "-> created");
 }
 
+static enum ff_rc fail_after_batch(void *user, struct ff_error *error) {
+  const struct op_config *config = engine_config(script_engine(first));
+  uint32_t of_run = partition_of_lane(TEXT_LIT("q"), config->flow_partitions) % SHARDS;
+  return count_batches(of_run) > ((uint64_t *)user)[of_run] ? fail_to_connect(NULL, error) : FF_OK;
+}
+
+static void an_interrupted_replacement_asks_for_a_repeat(void **state) {
+  uint32_t of_key = key_partition(TEXT_LIT("moved"), engine_config(script_engine(first))) % SHARDS;
+  struct memory_store *store = (void *)engine_of(of_key)->store;
+  (void)state;
+  create_moved_run("");
+  uint64_t batches[SHARDS] = {count_batches(0), count_batches(1), count_batches(2)};
+  store->faults.user = batches;
+  store->faults.before_apply = fail_after_batch;
+  run(first, SUBMIT_MOVED "on_conflict=replace -> !transport ~ cancelled without a replacement");
+  set_reachable(first, of_key, true);
+  store->faults.user = NULL;
+  run(first, "describe_execution execution_id=$moved -> execution.public_state=cancelled");
+  run(second, SUBMIT_MOVED "on_conflict=replace -> created");
+}
+
+static void a_recovered_shard_reports_the_failure(void **state) {
+  struct ff_error error;
+  (void)state;
+  assert_int_equal(shard_error(engine_of(0)->shard, &error), FF_TRANSPORT);
+  assert_non_null(strstr(error.detail, "was unavailable"));
+}
+
 static void a_moved_key_with_its_own_window_expires(void **state) {
   (void)state;
   create_moved_run("policy={\"dedup_window_ms\":1000}");
@@ -538,6 +566,8 @@ int main(void) {
       WITH_ENGINES(shards_drop_a_change_that_home_has_lost),
       WITH_ENGINES(shards_drop_a_lost_change_that_was_newer_than_the_stamps),
       WITH_ENGINES(a_moved_key_holds_until_its_run_has_finished),
+      WITH_ENGINES(an_interrupted_replacement_asks_for_a_repeat),
+      WITH_ENGINES(a_recovered_shard_reports_the_failure),
       WITH_ENGINES(a_moved_key_with_its_own_window_expires),
       cmocka_unit_test(the_task_hash_of_format_8_is_still_read),
       WITH_ENGINES(an_exchange_survives_repeated_conflicts_at_home),

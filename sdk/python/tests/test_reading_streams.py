@@ -122,7 +122,7 @@ def test_a_server_without_verify(writer: Writer, next_event: Callable[[], Stream
 def test_missing_events_are_an_error(writer: Writer) -> None:
     with pytest.raises(FlowFabricError, match="stream_diverged"):
         next(writer.run.stream(after=1))
-    with pytest.raises(FlowFabricError, match="reached its size limit"):
+    with pytest.raises(FlowFabricError, match=r"a failover lost them, or .* reached its size limit"):
         list(StreamCursor("1.2", 0).parse(b'event: end\ndata: {"status":"completed","truncated":true}\n\n'))
 
 

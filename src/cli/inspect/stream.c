@@ -71,7 +71,9 @@ static int print_events(struct reader *r) {
     if (page.digests.count)
       (void)cli_line(page.digests.items[page.digests.count - 1], r->digest, sizeof r->digest);
     if (page.truncated)
-      cli_note(r->cli, "ff: note: events are missing, because the stream reached its size limit");
+      cli_note(r->cli,
+               "ff: note: events are missing, because a failover lost them or the stream reached "
+               "its size limit");
     bool ended = page.ended, empty = !page.events.count;
     bool completed = page.status == FF_run_status_completed;
     ff_clear(&page);

@@ -60,7 +60,10 @@ bool shard_is_skipped(const struct shard *shard) {
 
 enum ff_rc shard_error(const struct shard *shard, struct ff_error *error) {
   enum shard_state state = shard->health.state;
-  (void)error_set(error, FF_CODE_transport, "shard %s %s", shard->name, states[state].description);
+  /* The shard may have recovered since the caller checked it. */
+  (void)error_set(error, FF_CODE_transport, "shard %s %s", shard->name,
+                  state == SHARD_HEALTHY ? "was unavailable during the call (retry the call)"
+                                         : states[state].description);
   error_context(error, "shard", "%s", shard->name);
   error_context(error, "cause", "%s", states[state].cause);
   return FF_TRANSPORT;

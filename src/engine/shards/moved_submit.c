@@ -28,6 +28,13 @@ static enum ff_rc submit_in(struct shard *shard, const struct ff_submit_args *ar
   return rc;
 }
 
+static void mention_replaced_run(struct ff_error *error) {
+  struct ff_error cause = *error;
+  snprintf(error->detail, sizeof error->detail,
+           "the key's run may have been cancelled without a replacement, so repeat the call: %.170s",
+           cause.detail);
+}
+
 /* Repeats the first step, because an earlier item of the same call may have taken the key. */
 static enum ff_rc follow_redirect(struct shards *shards, const struct ff_submit_args *args,
                                   struct ff_submit_result *result, struct ff_error *error) {
@@ -41,7 +48,9 @@ static enum ff_rc follow_redirect(struct shards *shards, const struct ff_submit_
   moved.outcome = applied.outcome;
   TRY(exec_id_parse(ff_text(applied.execution_id.text), "execution_id",
                     shards->front->config.flow_partitions, &moved.run, error));
-  TRY(submit_in(of_key, args, moved, result, error));
+  rc = submit_in(of_key, args, moved, result, error);
+  if (rc != FF_OK && args->on_conflict == FF_on_conflict_replace) mention_replaced_run(error);
+  TRY(rc);
   if (applied.outcome == FF_outcome_duplicate) *result = applied; /* which has the run's status */
   return FF_OK;
 }

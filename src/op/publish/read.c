@@ -189,7 +189,7 @@ static enum ff_rc describe_run(struct tx *tx, const void *args, const void *prep
   if (tx_has_feature(tx, FEATURE_events)) TRY(event_find(tx, p->id, &event));
   if (!event || !caller_allows_event(tx_caller(tx), event->name))
     return error_field(e, FF_CODE_event_not_found, "event",
-                       "no event has this ID; events are deleted after 7 days");
+                       "no event has this ID; it may have expired or been erased");
   r->value = event->value;
   r->value_encoding = event->encoding;
   /* This is read first, so that the receivers of a delivered event are complete. */

@@ -58,10 +58,10 @@ class StreamCursor:
                 self.has_ended = True
                 if json.loads(data).get("truncated"):
                     raise FlowFabricError(
-                        f"events are missing, because the stream of run {self._run_id} or a late result reached its "
-                        "size limit",
+                        f"events are missing, because a failover lost them, or the stream of run {self._run_id} or a "
+                        "late result reached its size limit",
                         code="retention_limit_exceeded",
-                        advice="emit less, or split the work into several runs",
+                        advice="use the run's result; if the stream is large, emit less or split the work into runs",
                     )
             elif kind == b"failure":
                 raise error_of(json.loads(data), 400)

@@ -261,7 +261,8 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
       });
       for await (const { id, type, data } of serverSentEvents(chunks)) {
         if (type === "end" && "truncated" in data) {
-          const problem = "events are missing, because the stream or a late result reached its size limit";
+          const problem =
+            "events are missing, because a failover lost them, or the stream or a late result reached its size limit";
           throw new FlowFabricError(problem, { code: "retention_limit_exceeded" });
         }
         if (type === "end") return;
