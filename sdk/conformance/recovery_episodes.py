@@ -109,12 +109,11 @@ class Operator:
         """Returns options that the server accepts. If it rejects the episode's choice, this follows its advice."""
         choices: dict[str, dict[str, object]] = {"plain": {}, "from": {"from_step": episode.from_step}}
         kind, options = episode.retry, choices.get(episode.retry, {episode.retry: True})
-        if (
-            self._unsuccessful_handler()
-            and kind != "fresh"
-            and await self._try(self._id, "retry", {"dry_run": True}) is None
-        ):
-            await self._repair_handler()
+        if self._unsuccessful_handler() and await self._try(self._id, "retry", {"dry_run": True}) is None:
+            if kind == "fresh":
+                options["force"] = True
+            else:
+                await self._repair_handler()
         preview = await self._try(self._id, "retry", options | {"dry_run": True})
         if preview is None:  # the run never reached from_step
             kind, options = "plain", {}

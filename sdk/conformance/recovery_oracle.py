@@ -49,7 +49,7 @@ class Audit:
             elif event == "episode":
                 self._episode.clear()
                 self._has_lost_lease = False
-            elif event == "abandon":  # Exception: "`--fresh` after an undo that didn't complete"
+            elif event == "abandon":  # Exception: "`--fresh` after a handler that didn't complete"
                 self.counts["exempt fresh retries"] += 1
                 self._exempt.update(effect["id"] for effect in self._standing.values())
             elif event == "await" and (entry["id"] != "deploy" or self._program.time_limit == "timeout"):

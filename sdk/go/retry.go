@@ -7,7 +7,7 @@ type RetryOptions struct {
 	FromStep, FromKey string // repeats this step and the steps that started after it
 	Fresh             bool   // repeats all steps
 	Keep              bool   // also keeps failed steps, so that the task function handles the same errors again
-	Force             bool   // overrides the limit of ten manual retries
+	Force             bool   // overrides the limit of ten manual retries; with Fresh, also skips a failed undo
 }
 
 func (o RetryOptions) fields() map[string]any {

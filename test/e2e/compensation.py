@@ -136,7 +136,9 @@ def every_retry_redoes_undone_steps(server):  # WP-21
     again = shop.resume(raised("ship"))
     assert (again["redone"], names(again)) == (claimed["redone"], ["charge1", "charge2"])
     shop.handle(undo("charge", key="2"), ERROR)
-    assert warnings(retry(server, run, fresh=True)) == []
+    for flag in "--fresh", "--force":
+        assert "use fresh with force" in server.ff("retry", run, flag).stderr
+    assert warnings(retry(server, run, fresh=True, force=True)) == []
     assert "redone" not in shop.resume(DONE)
 
 

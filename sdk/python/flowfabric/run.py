@@ -333,6 +333,7 @@ class Run(Generic[R]):
             from_key: The key of that step. If you omit it for steps with keys, all failed steps of that name run again.
             fresh: Discard all saved steps. The steps get new idempotency keys.
             force: Retry even if the run or one of its children has reached the limit of ten manual retries.
+                With `fresh`, also skip an undo that didn't complete.
 
         Raises:
             DuplicateRun: Another unfinished run now has this run's key.

@@ -32,7 +32,7 @@ static const struct cli_option retry_options[] = {
     TARGET_ROWS,
     [DRY_RUN] = {"dry-run", 0, NULL, "show which results would be kept and which steps repeat"},
     REPLAY_ROWS,
-    {"force", 0, NULL, "ignore the limit on manual retries, also for children"},
+    {"force", 0, NULL, "ignore the retry limit; with --fresh, a failed undo too"},
     {"now", 0, NULL, "end the backoff of runs that are retrying"},
     {NULL, 0, NULL, NULL},
 };

@@ -255,12 +255,13 @@ static enum ff_rc check_handler(const struct execution *x, const struct retry_pl
     rc = error_set(e, FF_CODE_replay_not_allowed,
                    "the run's after_failure handler has not finished; wait for run %s or cancel it",
                    id.text);
-  if (p->phase.handler == HANDLER_PHASE_UNDO_INCOMPLETE && !p->request.args.fresh)
+  bool skips_undo = p->request.args.fresh && p->request.args.force;
+  if (p->phase.handler == HANDLER_PHASE_UNDO_INCOMPLETE && !skips_undo)
     rc = error_set(e, FF_CODE_replay_not_allowed,
-                   "the undo of step \"" TEXT_FMT
-                   "\" did not complete; first retry the "
-                   "after_failure handler, run %s (or undo it yourself and use fresh)",
-                   TEXT_ARG(p->phase.incomplete->name), id.text);
+                   "first retry the after_failure handler, run %s (or undo the step yourself and "
+                   "use fresh with force), because the undo of step \"" TEXT_FMT
+                   "\" did not complete",
+                   id.text, TEXT_ARG(p->phase.incomplete->name));
   if (rc != FF_OK) error_context(e, "handler", "%s", id.text);
   return rc;
 }

@@ -214,10 +214,10 @@ export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
           Discard all saved results and start over
         </label>
       )}
-      {(force || preview.error.includes('max_replay_count')) && (
+      {(force || preview.error.includes('max_replay_count') || (fresh && preview.error.includes('with force'))) && (
         <label class="checkbox">
           <input type="checkbox" checked={force} onChange={() => setForce(force ? undefined : true)} />
-          Ignore the limit on manual retries
+          Ignore the limit on manual retries{fresh && ' and any failed undo'}
         </label>
       )}
       {plan && <Command args={['retry', run.id, ...flagsOf(options)]} />}

@@ -52,7 +52,7 @@ export interface RunRetryOptions {
   fresh?: boolean;
   /** Keeps failed steps too, so the handler receives their failures again. */
   keep?: boolean;
-  /** Overrides the limit of ten retries, also for the children that the retry resumes. */
+  /** Overrides the limit of ten retries, also for resumed children. With `fresh`, it also skips a failed undo. */
   force?: boolean;
 }
 
