@@ -212,6 +212,23 @@ static void an_erasure_is_decided_by_its_first_commit(void **state) {
   assert_int_equal(count_rows(INDEX_walk_execution) + count_rows(INDEX_walk_erasure), 0);
 }
 
+static void an_erasure_blocks_retries_at_any_depth(void **state) {
+  struct ff_str root = submit("deep", (struct ff_bytes){0}), deep = {0};
+  (void)state;
+  for (int i = 0; i < 17; i++) deep = start_children("deep", "deep", 1);
+  (void)start_children("deep", "leaf", 501);
+  cancel(root);
+  CALL(replay_execution, NULL, .execution_id = deep);
+  cancel(deep);
+  world.commits_left = 1;
+  assert_int_equal(TRY_CALL(erase_run, NULL, .execution_id = root), FF_CODE_transport);
+  engine_close(world.engine);
+  world.commits_left = -1;
+  world.engine = open_engine();
+  assert_int_equal(TRY_CALL(replay_execution, NULL, .execution_id = deep),
+                   FF_CODE_replay_not_allowed);
+}
+
 static void retention_hides_a_long_run_and_deletes_it_in_pages(void **state) {
   struct ff_str id = submit("long", (struct ff_bytes){0});
   struct ff_handle handle = claim("long");
@@ -312,6 +329,7 @@ static void runs_ahead_are_counted_without_loading_them(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {TEST(a_tree_is_cancelled_and_erased_in_bounded_commits),
                                      TEST(an_erasure_is_decided_by_its_first_commit),
+                                     TEST(an_erasure_blocks_retries_at_any_depth),
                                      TEST(retention_hides_a_long_run_and_deletes_it_in_pages),
                                      TEST(commits_and_their_loads_are_bounded_by_bytes),
                                      TEST(runs_ahead_are_counted_without_loading_them),

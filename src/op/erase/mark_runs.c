@@ -146,6 +146,18 @@ static bool is_paged(const struct marking *m) {
   return tx_has_feature(m->tx, FEATURE_paged_deletion);
 }
 
+static enum ff_rc reject_descendant(const struct marking *m, const struct execution *x,
+                                    struct ff_error *e) {
+  struct ff_id id;
+  exec_id_format_plain(execution_id_of(x), &id);
+  if (!m->result->root_erasure.has_descendants)
+    return reject_unfinished("its descendant", id.text, e);
+  return error_set(e, FF_CODE_execution_not_terminal,
+                   "the erasure has begun, and continues after the retried descendant %s has "
+                   "finished; wait for it or cancel it",
+                   id.text);
+}
+
 static enum ff_rc check_page(struct marking *m, struct ff_error *e) {
   const struct descendant *seen = m->args->descendants;
   enum ff_rc worst = FF_OK;
@@ -159,7 +171,7 @@ static enum ff_rc check_page(struct marking *m, struct ff_error *e) {
   TRY(worst);
   for (uint32_t i = 0; i < m->page_size; i++) {
     const struct execution *x = m->page[i];
-    TRY(require_finished(x, "its descendant", e));
+    if (x && x->lifecycle_phase != FF_lifecycle_phase_terminal) return reject_descendant(m, x, e);
     m->result->needs_search |=
         seen[i].is_unfinished || (x && x->replay_count != seen[i].replay_count);
   }
