@@ -428,6 +428,18 @@ def a_timeout_does_not_overtake_the_request(server):
     assert statuses(server, run) == {"paid": "withdrawn", RECORD: "failed", "other": "timed_out"}
 
 
+def a_child_that_outlasts_the_wait_warns(server):
+    for ending, expected in (CANCELLED, []), (PAID, [("child_outlasted_wait", None)]):
+        shop, bank = Shop(server), Shop(server)
+        run = shop.begin(child("pay", bank))
+        bank.resume()
+        ask(server, run)
+        deliver(shop, shop.lease, {"name": "pay"})
+        bank.do(ending)
+        advance(server, MINUTE_MS)
+        assert warnings(get(server, run)) == expected
+
+
 def children_that_clean_up_are_spared(server):
     shop, (queued, cleaning, idle) = Shop(server), (banks := [Shop(server) for _ in range(3)])
     run = shop.begin(*(child(bank.name, bank) for bank in banks))
@@ -713,6 +725,7 @@ CASES = [
     the_backoff_of_cleanup_extends_the_timeout,
     changed_inputs_warn_once,
     retries_warn,
+    a_child_that_outlasts_the_wait_warns,
     an_undecryptable_value_names_its_wait,
     the_suggested_retry_keeps_handled_failures,
     the_suggested_retry_resumes_all_failed_children,

@@ -8,6 +8,7 @@
 #include "op/step/approvers.h"
 #include "op/step/open_steps.h"
 #include "op/step/phase.h"
+#include "op/step/warnings.h"
 
 enum { SIGNAL_MAX_BYTES = 128, QUESTION_MAX_BYTES = 4096 };
 
@@ -118,12 +119,19 @@ void step_wake_any(struct tx *tx, struct execution *x) {
 
 static bool is_sleep(const struct step *s) { return !text_nonempty(s->signal); }
 
+static void stop_waiting_for_children(struct tx *tx, struct execution *x, struct step *record) {
+  struct ff_run_warnings added = {0};
+  warning_append(tx_arena(tx), x, WARNING_child_outlasted_wait, NULL, &added);
+  warning_store(tx_arena(tx), x, added.items);
+  cancel_record_end(tx, x, record);
+}
+
 enum ff_rc step_time_is_over(struct tx *tx, struct execution *x, struct step *s) {
   if (s->listens) {
     TRY(listener_take_at_timeout(tx, x, s));
     if (s->saved) return FF_OK;
   }
-  if (s->asked_children) cancel_record_end(tx, x, s);
+  if (s->asked_children) stop_waiting_for_children(tx, x, s);
   else step_end(tx, x, s, is_sleep(s) ? FF_step_state_done : FF_step_state_timed_out);
   return step_note_lapse(tx, x, s);
 }

@@ -53,6 +53,11 @@ static const struct {
             "If the worker's key is wrong, correct it and retry. If the sender's key was wrong, "
             "send the value again after a retry with",
             true),
+    WARNING(child_outlasted_wait,
+            "A child run was still unfinished 30 seconds after the cancellation request, so "
+            "cleanup in the task did not wait for it.",
+            "", "Check the child's effects. Name the child in an after_failure handler's `undoes`.",
+            false),
 };
 
 static struct ff_run_warning describe(struct arena *arena, const struct execution *x,
