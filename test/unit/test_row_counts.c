@@ -281,7 +281,7 @@ static void approvals_are_listed_without_reading_other_waits(void **state) {
   assert_int_equal(world.rows_read, 4); /* the step and its run, for each call */
 }
 
-/* The run belongs to a queue that its task has left. */
+/* The finished run belongs to a queue that its task has left. */
 static void a_queue_is_listed_without_scanning_default(void **state) {
   struct ff_task_definition task = {.name = TEXT_LIT("mail"), .lane_id = TEXT_LIT("old")};
   struct ff_query_executions_result page;
@@ -289,7 +289,10 @@ static void a_queue_is_listed_without_scanning_default(void **state) {
   for (int i = 0; i < 2; i++, task.lane_id = TEXT_LIT("new")) {
     CALL(register_tasks, NULL, .worker_instance_id = TEXT_LIT("w"), .liveness_ttl_ms = 60000,
          .tasks = {&task, 1});
-    CALL(submit, NULL, .execution_kind = task.name, .offer_by_kind = true);
+    struct ff_submit_result run;
+    CALL(submit, &run, .execution_kind = task.name, .offer_by_kind = true);
+    cancel(ff_text(run.execution_id.text));
+    ff_clear(&run);
     world.now++;
   }
   for (int i = 0; i < 1500; i++) (void)submit("default", (struct ff_bytes){0});

@@ -3,8 +3,10 @@
  */
 #include "op/limit/run_status.h"
 
+#include "op/execution/task_and_queue.h"
 #include "op/limit/queue.h"
 #include "op/step/step.h"
+#include "op/task/inherit.h"
 #include "op/task/hold.h"
 
 enum ff_rc run_status(struct tx *tx, const struct execution *x, uint8_t *status) {
@@ -17,6 +19,16 @@ enum ff_rc run_status(struct tx *tx, const struct execution *x, uint8_t *status)
   if (state == FF_public_state_rate_limited) *status = FF_run_status_throttled;
   if (paused) *status = FF_run_status_paused;
   return worst;
+}
+
+enum ff_rc run_queue(struct tx *tx, const struct execution *x, struct ff_str *queue) {
+  const struct registered_task *task = NULL;
+  *queue = execution_queue(x);
+  if (!x->kind_offer || x->lifecycle_phase == FF_lifecycle_phase_terminal) return FF_OK;
+  if (x->inherited & INHERITS_FAILED_QUEUE) return FF_OK;
+  if (task_find(tx, x->execution_kind, &task) == FF_MISS) return FF_MISS;
+  if (task) *queue = task->lane_id;
+  return FF_OK;
 }
 
 enum ff_rc run_throttled_by(struct tx *tx, const struct execution *x, struct ff_str *limit) {

@@ -9,6 +9,10 @@
 /* The status that users see. With FF_MISS, *status is the best guess so far. */
 enum ff_rc run_status(struct tx *, const struct execution *, uint8_t *status) MUST_USE;
 
+/* The queue that users see. As in a claim, an unfinished run without a queue follows its task, even if
+ * that was registered or moved later. With FF_MISS, *queue is the stored queue. */
+enum ff_rc run_queue(struct tx *, const struct execution *, struct ff_str *queue) MUST_USE;
+
 /* The limit that holds the run back; absent if none does. */
 enum ff_rc run_throttled_by(struct tx *, const struct execution *, struct ff_str *limit) MUST_USE;
 

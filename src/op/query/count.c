@@ -222,8 +222,9 @@ static int compare_sizes(const void *left, const void *right) {
 }
 
 static enum ff_rc group_of(struct tx *tx, const struct execution *x, struct ff_run_group *g) {
-  *g = (struct ff_run_group){.task = x->execution_kind, .queue = execution_queue(x)};
+  *g = (struct ff_run_group){.task = x->execution_kind};
   enum ff_rc worst = run_status(tx, x, &g->status);
+  tx_note(run_queue(tx, x, &g->queue), &worst);
   uint32_t errors = STATUS_BIT(failed) | STATUS_BIT(timed_out) | STATUS_BIT(retrying);
   if (g->status == FF_run_status_throttled)
     tx_note(run_throttled_by(tx, x, &g->throttled_by), &worst);

@@ -54,7 +54,6 @@ static void view_error(const struct execution *x, struct ff_run_details *out) {
 enum ff_rc run_view_details(struct tx *tx, const struct execution *x, struct ff_run_details *out) {
   struct exec_id parent = {x->partition, run_parent(x)};
   *out = (struct ff_run_details){.key = x->idempotency_key,
-                                 .queue = execution_queue(x),
                                  .definition = x->definition,
                                  .trace = x->trace};
   if (!uuid_is_nil(parent.uuid)) exec_id_format(parent, &out->parent);
@@ -70,6 +69,7 @@ enum ff_rc run_view_details(struct tx *tx, const struct execution *x, struct ff_
     out->retained_until = at < STEP_FOREVER ? at : 0;
   }
   enum ff_rc worst = run_status(tx, x, &out->status);
+  tx_note(run_queue(tx, x, &out->queue), &worst);
   if (out->status == FF_run_status_throttled)
     tx_note(run_throttled_by(tx, x, &out->throttled_by), &worst);
   if (x->retry_count || x->failure_category.len)

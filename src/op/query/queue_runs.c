@@ -4,8 +4,8 @@
  * New runs and renewed leases enter these indexes at the end. The pages go backwards, so that a
  * sweep of a busy store ends and counts no lease twice.
  */
-#include "op/execution/task_and_queue.h"
 #include "op/limit/queue.h"
+#include "op/limit/run_status.h"
 #include "op/op.h"
 #include "op/task/task.h"
 
@@ -13,14 +13,6 @@ static const enum index_id indexes[QUEUE_RUN_RANGES] = {
     [QUEUE_RUNS_READY] = INDEX_execution_eligible_all,
     [QUEUE_RUNS_LIMITED] = INDEX_execution_queued_all,
     [QUEUE_RUNS_RUNNING] = INDEX_execution_due};
-
-/* As in a claim, a run without a queue follows its task, even if that was registered or moved later. */
-static enum ff_rc find_queue(struct tx *tx, const struct execution *x, struct ff_str *queue) {
-  const struct registered_task *task = NULL;
-  if (x->kind_offer && task_find(tx, x->execution_kind, &task) == FF_MISS) return FF_MISS;
-  *queue = task ? task->lane_id : execution_queue(x);
-  return FF_OK;
-}
 
 static enum ff_rc list_queue_runs(struct tx *tx, const void *args, const void *prep, void *result,
                                   struct ff_error *error) {
@@ -39,7 +31,7 @@ static enum ff_rc list_queue_runs(struct tx *tx, const void *args, const void *p
     if (!record) break;
     struct queue_run *run = &out->items[out->count++];
     out->last = record;
-    tx_note(find_queue(tx, record, &run->queue), &worst);
+    tx_note(run_queue(tx, record, &run->queue), &worst);
     tx_note(queue_shown_state(tx, record, &run->public_state), &worst);
   }
   return worst;

@@ -1,8 +1,8 @@
 /*
  * Finds the tasks whose runs can belong to a queue although they are stored in `default`.
  *
- * Such a run has the queue of the definition that was applied to it, which need not be the current one. A failure
- * handler can have any queue.
+ * Once finished, such a run has the queue of the definition that was applied to it, which may be an earlier one.
+ * A failure handler can have any queue.
  */
 #include "base/lines.h"
 #include "op/execution/task_and_queue.h"

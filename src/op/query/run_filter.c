@@ -81,12 +81,17 @@ enum ff_rc run_filter_matches(struct tx *tx, const struct ff_query_executions_ar
                               const struct run_filter *f, const struct execution *x, bool *match) {
   *match = (!f->by_parent || has_parent(f, x)) &&
            (!a->idempotency_key.len || text_equal(a->idempotency_key, x->idempotency_key)) &&
-           (!a->queue.len || text_equal(a->queue, execution_queue(x))) &&
            (!a->error_type.len || text_equal(a->error_type, run_error_type(x))) &&
            (!a->tags.count || has_tags(tx_arena(tx), x, a->tags));
-  if (!*match || !f->statuses) return FF_OK;
+  enum ff_rc rc = FF_OK;
+  if (*match && a->queue.len) {
+    struct ff_str queue;
+    rc = run_queue(tx, x, &queue);
+    *match = text_equal(a->queue, queue);
+  }
+  if (!*match || !f->statuses) return rc;
   uint8_t status = (uint8_t)run_stored_status(x);
-  enum ff_rc rc = f->statuses & STATUSES_READY ? run_status(tx, x, &status) : FF_OK;
+  if (f->statuses & STATUSES_READY) tx_note(run_status(tx, x, &status), &rc);
   *match = f->statuses >> status & 1;
   if (!a->throttled_by.len) return rc;
   struct ff_str limit;

@@ -11,6 +11,7 @@
 #include "op/execution/status.h"
 #include "op/execution/task_and_queue.h"
 #include "op/flow/edge.h"
+#include "op/limit/run_status.h"
 #include "op/publish/wait_name.h"
 #include "op/query/runs_ahead.h"
 #include "op/signal/suspension.h"
@@ -272,12 +273,13 @@ static enum ff_rc why_eligible(struct inquiry *q) {
     say_refused(q, &v);
     return FF_OK;
   }
-  struct ff_str needs = x->required_capabilities;
-  if (!text_equal(execution_queue(x), x->lane_id)) /* `ahead` also counts runs of other queues */
+  struct ff_str needs = x->required_capabilities, queue;
+  TRY(run_queue(q->tx, x, &queue));
+  if (!text_equal(queue, x->lane_id)) /* `ahead` also counts runs of other queues */
     say(q, r->ahead ? FF_why_reason_behind_others : FF_why_reason_claimable, 0,
         arena_printf(tx_arena(q->tx),
                      "in queue %.*s, waiting for a worker of task \"%.*s\"%s%.*s%.*s",
-                     TEXT(x->task_lane), TEXT(x->execution_kind), needs.len ? " with " : "",
+                     TEXT(queue), TEXT(x->execution_kind), needs.len ? " with " : "",
                      TEXT(needs), TEXT(who)));
   else if (r->ahead)
     SAY(q, behind_others, 0,
@@ -296,7 +298,7 @@ static enum ff_rc why_eligible(struct inquiry *q) {
 /* Its limits have room. */
 static enum ff_rc why_behind_others(struct inquiry *q) {
   const struct execution *x = q->x;
-  struct ff_str who, unknown;
+  struct ff_str who, unknown, queue;
   struct verdict v;
   TRY(ask_admission(q, &v));
   if (!v.admitted) {
@@ -305,8 +307,9 @@ static enum ff_rc why_behind_others(struct inquiry *q) {
   }
   TRY(list_capabilities(q, &who));
   TRY(queue_undefined(q->tx, x, &unknown));
+  TRY(run_queue(q->tx, x, &queue));
   SAY(q, behind_others, 0, "waiting for its turn and for a worker in queue %.*s%.*s%s%.*s%s",
-      TEXT(execution_queue(x)), TEXT(who), unknown.len ? "; limit " : "",
+      TEXT(queue), TEXT(who), unknown.len ? "; limit " : "",
       TEXT(unknown), unknown.len ? " is not defined and has no effect" : "");
   return FF_OK;
 }

@@ -45,8 +45,8 @@ static const struct stuck_cause overdue = {
 
 /* ---- workers ---- */
 
-static bool serves_run(const struct roster_entry *entry, const struct execution *x) {
-  bool polls = worker_serves(entry->worker, execution_queue(x));
+static bool serves_run(const struct roster_entry *entry, const struct execution *x, struct ff_str queue) {
+  bool polls = worker_serves(entry->worker, queue);
   if (!entry->tasks.count) return polls;
   /* Workers claim a run by its task if it was submitted without a queue. */
   return (polls || text_equal_c(execution_queue(x), "default")) &&
@@ -85,13 +85,13 @@ static enum ff_rc find_recent_finish(struct tx *tx, struct ff_str task, bool *fo
 }
 
 static enum ff_rc check_workers(const struct stuck_sample *s, const struct execution *x,
-                                const struct stuck_cause **cause) {
+                                struct ff_str queue, const struct stuck_cause **cause) {
   struct ff_str required = x->required_capabilities;
   bool is_polled = false, is_served = false, progresses = false;
   for (size_t i = 0; i < s->workers.count && !progresses; i++) {
     const struct roster_entry *entry = &s->workers.items[i];
-    is_polled |= worker_serves(entry->worker, execution_queue(x));
-    if (!serves_run(entry, x) || !capabilities_cover(entry->worker->capabilities, required))
+    is_polled |= worker_serves(entry->worker, queue);
+    if (!serves_run(entry, x, queue) || !capabilities_cover(entry->worker->capabilities, required))
       continue;
     is_served = true;
     progresses = has_recent_start(s, entry->worker);
@@ -121,7 +121,7 @@ static enum ff_rc classify_queued(struct stuck_classifier *c, const struct execu
   const struct registered_task *task = NULL;
   if (!c->route || stuck_compare_routes(c->route, x)) {
     c->route = x;
-    TRY(check_workers(c->sample, x, &c->route_cause));
+    TRY(check_workers(c->sample, x, out->queue, &c->route_cause));
   }
   bool is_unrouted = x->eligibility_state == FF_eligibility_state_blocked_by_route;
   out->cause = is_unrouted && c->route_cause != &no_worker ? &no_capability : c->route_cause;
@@ -159,12 +159,14 @@ enum ff_rc stuck_classify(struct stuck_classifier *c, const struct execution *x,
   int64_t due_at = is_delayed && x->timers_held_until ? x->delay_until : x->next_due_at;
   uint8_t status;
   *out = (struct stuck_finding){.since = x->last_transition_at};
+  enum ff_rc worst = run_queue(tx, x, &out->queue);
   if (due_at && due_at <= tx_now(tx) - overdue.after_ms) {
-    *out = (struct stuck_finding){.cause = &overdue, .since = due_at};
-    return FF_OK;
+    *out = (struct stuck_finding){.cause = &overdue, .queue = out->queue, .since = due_at};
+    return worst;
   }
-  if (is_delayed || x->grant_expires_at > tx_now(tx)) return FF_OK;
-  TRY(run_status(tx, x, &status));
+  if (is_delayed || x->grant_expires_at > tx_now(tx)) return worst;
+  tx_note(run_status(tx, x, &status), &worst);
+  TRY(worst);
   if (status == FF_run_status_queued) return classify_queued(c, x, out);
   if (status == FF_run_status_throttled) return classify_throttled(c, x, out);
   if (status == FF_run_status_running) classify_running(tx, x, out);

@@ -16,6 +16,7 @@ struct stuck_cause {
 struct stuck_finding {
   const struct stuck_cause *cause; /* NULL if the wait is expected */
   struct ff_str needs;             /* completes the cause's `problem` */
+  struct ff_str queue;
   int64_t since;
 };
 

@@ -2,7 +2,6 @@
  * count_stuck_runs: the one source of the alarms in the overview, `ff doctor` and ff_stuck_runs.
  */
 #include "op/access/access.h"
-#include "op/execution/task_and_queue.h"
 #include "op/stuck/cause.h"
 #include "op/task/task.h"
 
@@ -19,7 +18,7 @@ struct stuck_run {
 
 static int compare_groups(const struct stuck_run *a, const struct stuck_run *b) {
   int order = strcmp(a->finding.cause->name, b->finding.cause->name);
-  if (!order) order = text_compare(execution_queue(a->run), execution_queue(b->run));
+  if (!order) order = text_compare(a->finding.queue, b->finding.queue);
   if (!order) order = text_compare(a->run->execution_kind, b->run->execution_kind);
   return order ? order : text_compare(a->finding.needs, b->finding.needs);
 }
@@ -36,7 +35,7 @@ static struct ff_stuck_group describe_group(struct arena *arena, const struct st
   const struct stuck_finding *f = &oldest->finding;
   struct ff_stuck_group group = {.cause = ff_text(f->cause->name),
                                  .task = oldest->run->execution_kind,
-                                 .queue = execution_queue(oldest->run),
+                                 .queue = f->queue,
                                  .needs = f->needs,
                                  .count = count,
                                  .oldest_at = f->since};

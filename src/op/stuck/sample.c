@@ -109,6 +109,7 @@ static enum ff_rc load_workers(struct stuck_sample *s) {
 int stuck_compare_routes(const struct execution *a, const struct execution *b) {
   int order = text_compare(a->execution_kind, b->execution_kind);
   if (!order) order = text_compare(execution_queue(a), execution_queue(b));
+  if (!order) order = !a->kind_offer - !b->kind_offer;
   return order ? order : text_compare(a->required_capabilities, b->required_capabilities);
 }
 
