@@ -81,12 +81,16 @@ static int64_t party_of(const struct queue_walk *w) {
   return party_of_queue(w->queue.len ? w->queue : w->lane_id);
 }
 
+static bool yields(const struct queue_walk *w) {
+  return w->yields_turns || config_is_shard(tx_config(w->tx));
+}
+
 static struct limit_want wants_now(struct queue_walk *w, const struct queue *q) {
   struct limit_want want = queue_wants(q);
   struct ff_str name = part_name(queue_name(q));
   const struct let_in *l = let_in_of(w, name, false);
   want.party = party_of(w);
-  want.yields = w->yields_turns || config_is_shard(tx_config(w->tx));
+  want.yields = yields(w);
   if (l) {
     want.running = l->taken.running;
     want.open = l->taken.open;
@@ -531,6 +535,7 @@ enum ff_rc queue_walk_take(struct queue_walk *w) {
     taken->open += want.opens;
     taken->started += want.starts;
     want.party = party_of(w);
+    want.yields = yields(w);
     TRY(turns_note_start(w->tx, part_name(part), &want));
   }
   /* On a store that merges, a rival's run may only be hidden because another claim has reserved it. */

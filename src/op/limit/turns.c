@@ -14,6 +14,9 @@ enum {
   KEPT_UNUSED_MS = 10000
 };
 
+/* Added to waiter.kinds when a claim that doesn't yield overtakes the party again. */
+enum { WAS_BYPASSED = 1 << 8 };
+
 struct waiter {
   int64_t party;      /* PARTY_NONE ends the line */
   int64_t kinds;      /* the set of bounds that it waits for (enum permit_kind) */
@@ -161,6 +164,19 @@ enum ff_rc turns_wait(struct tx *tx, struct named_limit *l, const struct limit_w
   return FF_OK;
 }
 
+static void mark_bypassed(struct turns *turns, int64_t by) {
+  for (size_t i = 0; i < WAITERS_MAX && turns->line[i].party && turns->line[i].party != by; i++)
+    if (!turns->line[i].overdue_at) turns->line[i].kinds |= WAS_BYPASSED;
+}
+
+bool turns_was_bypassed(const struct tx *tx, const struct named_limit *l, int64_t party) {
+  struct turns turns;
+  if (!has_line(l)) return false;
+  load_turns(tx, l, &turns);
+  const struct waiter *waiter = find_waiter(&turns, party);
+  return waiter && waiter->kinds & WAS_BYPASSED;
+}
+
 enum ff_rc turns_note_start(struct tx *tx, struct ff_str name, const struct limit_want *want) {
   const struct named_limit *own = NULL, *bounds = NULL;
   struct turns turns;
@@ -170,6 +186,7 @@ enum ff_rc turns_note_start(struct tx *tx, struct ff_str name, const struct limi
   load_turns(tx, l, &turns);
   if (!l->turns.len || find_waiter(&turns, want->party)) turns.served = want->party;
   else if (turns.served != want->party) turns.served = PARTY_NONE;
+  if (!want->yields && want->party != PARTY_STEPS) mark_bypassed(&turns, want->party);
   for (size_t i = 0; i < WAITERS_MAX && turns.line[i].party; i++)
     if (turns.line[i].overdue_at <= tx_now(tx)) turns.line[i].overdue_at = 0;
   turns.kept_until = 0;

@@ -23,6 +23,8 @@ int64_t turns_held_until(const struct tx *, const struct named_limit *own,
 enum ff_rc turns_wait(struct tx *, struct named_limit *staged, const struct limit_want *) MUST_USE;
 /* The party takes a slot or a start in this transaction. */
 enum ff_rc turns_note_start(struct tx *, struct ff_str name, const struct limit_want *) MUST_USE;
+/* Whether a low-level claim has taken a slot in this waiting party's turn. The limit may be NULL. */
+bool turns_was_bypassed(const struct tx *, const struct named_limit *, int64_t party);
 /* The party has nothing that could use a slot. */
 enum ff_rc turns_leave(struct tx *, struct ff_str name, int64_t party) MUST_USE;
 

@@ -14,6 +14,7 @@
 #include "op/limit/run_status.h"
 #include "op/publish/wait_name.h"
 #include "op/query/runs_ahead.h"
+#include "op/query/unfair_wait.h"
 #include "op/signal/suspension.h"
 #include "op/step/cause.h"
 #include "op/step/open_steps.h"
@@ -311,7 +312,7 @@ static enum ff_rc why_behind_others(struct inquiry *q) {
   SAY(q, behind_others, 0, "waiting for its turn and for a worker in queue %.*s%.*s%s%.*s%s",
       TEXT(queue), TEXT(who), unknown.len ? "; limit " : "",
       TEXT(unknown), unknown.len ? " is not defined and has no effect" : "");
-  return FF_OK;
+  return mention_unfair_wait(q->tx, x, &q->r->sentence);
 }
 
 /* It names limits or a share. */
@@ -331,7 +332,7 @@ static enum ff_rc why_in_turn(struct inquiry *q) {
   b->until = until;
   SAY(q, limit, until, "throttled by limit %.*s (%.*s); capacity is available%.*s",
       TEXT(refusal.name), TEXT(refusal.words), TEXT(when));
-  return FF_OK;
+  return mention_unfair_wait(q->tx, x, &q->r->sentence);
 }
 
 /* The run's next timer can belong to another step than the wait that the run shows, such as a sleep in a race. */
