@@ -111,6 +111,7 @@ class Audit:
     def _check_effect(self, node: Node, parents: tuple[Node, ...]) -> Iterator[Violation]:
         name, calls = node["id"], self._calls[node["id"]]
         status, last = self._seen.steps.get(name, "not listed"), calls[-1]
+        # Exception: "A running step loses a race, or outlasts `grace`"
         is_excused = "patience_ms" in node or self._saga.is_hasty
         may_stop = is_excused or any(parent.get("join") == "group" for parent in parents)
         completed = [call for call in calls if call.outcome == "end"]
@@ -165,6 +166,7 @@ class Audit:
 
     def _is_cut_off(self, parents: tuple[Node, ...]) -> bool:
         """A run that fails cancels its children outright, which is like a kill."""
+        # Exception: "A parent fails while its child is running"
         *ancestors, _ = self._runs_of(parents)
         return bool(ancestors) and (self._seen.retried_at > 0 or any(map(self._has_error, ancestors)))
 
