@@ -56,6 +56,7 @@ func (inv *invocation) beginSettling() {
 	if inv.worker.hasFeature(featureCompensation) {
 		inv.settleBy = time.Now().Add(inv.worker.config.Grace)
 		inv.delayShutdown(1)
+		inv.worker.unsettled.Store(inv, nil)
 		inv.settle()
 	}
 }
@@ -85,6 +86,7 @@ func (inv *invocation) settle() {
 	inv.post(cmd, func(*commandResult) {})
 	if cmd.Final {
 		inv.settleBy = time.Time{}
+		inv.worker.unsettled.Delete(inv)
 		inv.delayShutdown(-1)
 	} else {
 		time.AfterFunc(min(left, inv.worker.config.Lease/3), func() { inv.update(inv.settle) })

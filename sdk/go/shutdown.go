@@ -55,6 +55,10 @@ func (w *Worker) shutDown() {
 	releaseAll()
 	pollUntil(w.grace, returnPatience, func() bool { return !slices.ContainsFunc(runs, (*invocation).hasRunningCode) })
 	pollUntil(w.alive, shutdownPatience, releaseAll)
+	for inv := range w.unsettled.Range {
+		inv.(*invocation).logger().Warn("the worker is stopping without the result of a step, so a retry can repeat the step; " +
+			"use the step's idempotency key")
+	}
 	w.finish()
 	w.loops.Wait()
 	w.leave()

@@ -73,6 +73,29 @@ func TestHandlerWaitsForARunningStepAndReadsItsLateResult(t *testing.T) {
 	equal(t, j.String(), "start, refund ch_1[]")
 }
 
+func TestStoppingWorkerWarnsAboutAStepThatItAbandons(t *testing.T) {
+	var j journal
+	task := job("order", nil, func(ctx context.Context) error {
+		return ff.Do(ctx, "charge", func(ctx context.Context) error {
+			j.add("start")
+			<-ctx.Done()
+			j.add("lost")
+			<-t.Context().Done()
+			return nil
+		})
+	})
+	env, log := newLoggedEnv(t)
+	config := workerFor(task)
+	config.Grace = time.Hour
+	worker := env.StartWorker(config)
+	run := must(task.Submit(t.Context(), env.Client, none{}, nil))
+	j.await(t, "start")
+	check(run.Cancel(t.Context(), ""))
+	j.await(t, "lost")
+	check(worker.Stop(t.Context()))
+	log.await(t, "without the result of a step")
+}
+
 func TestRunningCleanupStepOutlivesItsRun(t *testing.T) {
 	var j journal
 	_, run := start(t, nil, func(ctx context.Context) error {

@@ -89,6 +89,7 @@ type Worker struct {
 	rewatch      chan struct{}
 	activeHooks  atomic.Int64
 	stayingRuns  atomic.Int64
+	unsettled    sync.Map                  // the set of invocations whose final settle command is pending
 	sparedCalls  atomic.Int64              // step functions that continue after their invocations have ended
 	graceEndsAt  atomic.Pointer[time.Time] // set once the worker is stopping
 	misusedTasks sync.Map                  // the tasks whose use of CurrentStep was logged

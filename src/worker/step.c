@@ -145,6 +145,12 @@ void ff_step_save(struct ff_step_run *step, struct ff_bytes result) {
   struct ff_save_step_args args = FF_ARGS(save_step);
   struct ff_save_step_result saved;
   struct ff_error error;
+  if (!run->ended && atomic_load(&run->job->runtime->given_up))
+    runtime_log(run->job->runtime, FF_LOG_WARN,
+                "%s: step \"" TEXT_FMT
+                "\" outlasted the shutdown and can run again; use its "
+                "effect_key, or a longer drain_ms",
+                run->job->task->execution_id.text, TEXT_ARG(run->name));
   if (run->ended || job_is_over(run->job)) return;
   args.handle = run->job->task->handle;
   args.name = run->name;

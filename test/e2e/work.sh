@@ -154,6 +154,7 @@ kill -TERM $pid
 sleep 0.1 # two that come at once are one
 kill -TERM $pid
 wait $pid || fail "ff work ended with $?"
+has log "the shutdown interrupted run $id"
 expect 0 get "$id" -o json
 equal "$(json out '["lifecycle_phase"]')" runnable
 equal "$(json out '["retry_count"]')" 0

@@ -132,6 +132,26 @@ def test_a_stopping_worker_saves_the_step_that_a_handler_waits_for(tmp_path):
     assert [step.status for step in run.steps()] == ["completed"]
 
 
+def test_a_stopping_worker_warns_about_a_step_that_it_abandons(tmp_path, caplog):
+    app = App(tmp_path / "runs.db")
+    has_started, is_lost, may_return = threading.Event(), threading.Event(), threading.Event()
+
+    @app.task
+    async def order(task):
+        try:
+            await task.step("charge", lambda: has_started.set() or may_return.wait(120))
+        finally:
+            is_lost.set()
+
+    with app.worker(lease="1h", grace="1h"):
+        run = order.submit()
+        assert has_started.wait(120)
+        run.cancel()
+        assert is_lost.wait(120)
+    may_return.set()
+    assert f"without the result of a step of run {run.id}" in caplog.text
+
+
 @pytest.mark.parametrize("kind", ["thread", "cleanup coroutine", "coroutine"])
 def test_a_handler_waits_for_the_running_step(tmp_path, kind):
     app, seen = App(tmp_path / "runs.db"), []

@@ -82,6 +82,22 @@ test("the handler of a cancelled run waits for its running steps, and cleanup is
   assert.deepEqual(seen, ["receipt", false, ["watch"]]);
 });
 
+test("a stopping worker warns about a step that it abandons", async (context) => {
+  const { app, clock, warnings } = await setUp(context);
+  const [hasBegun, isAborted] = [gate(), gate()];
+  const charge = ({ signal }: Step) => {
+    signal.addEventListener("abort", isAborted.open);
+    hasBegun.open();
+    return gate().opened;
+  };
+  const run = await app.task("order", (task) => task.step("charge", charge)).submit();
+  await hasBegun.opened;
+  await run.cancel();
+  await isAborted.opened;
+  await clock.close();
+  assert.match(warnings.join(), /without the result of a step/);
+});
+
 test("a run stays for the backoff of its cleanup, and a retry after cleanup has a warning", async (context) => {
   const { app, clock, warnedSteps } = await setUp(context);
   const calls: string[] = [];

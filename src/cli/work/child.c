@@ -74,7 +74,9 @@ static int start(struct command *c) {
       child_pipe(&c->errors, &theirs[2], true) && child_pipe(&c->reports.fd, &theirs[3], true)) {
     char **command = c->work->command;
     set_environment(&environment, c);
-    struct child_program program = {command[0], command, environment.all,
+    struct child_program program = {command[0],
+                                    command,
+                                    environment.all,
                                     {theirs[0], theirs[1], theirs[2], theirs[3]},
                                     ff_job_task(c->job)->attempt_index > 0};
     failed = child_start(&c->child, &c->work->guard, &program);
@@ -107,7 +109,8 @@ static bool take(struct stream *s) {
     s->text = cli_grow(s->text, s->capacity);
   }
   ssize_t n;
-  while ((n = read(s->fd, s->text + s->len, READ_SIZE)) < 0 && errno == EINTR) {}
+  while ((n = read(s->fd, s->text + s->len, READ_SIZE)) < 0 && errno == EINTR) {
+  }
   if (n > 0) s->len += (size_t)n;
   else if (n == 0 || errno != EAGAIN) child_close(&s->fd);
   return n > 0;
@@ -211,6 +214,11 @@ static void say_end(struct command *c, int status) {
     ff_job_fail(c->job, FF_failure_class_permanent, "budget_hard_breach", "%s", c->told.breach);
   } else if (c->child.ending) {
     ff_job_delay(c->job, 1); /* we have ended it: others go on with the same attempt */
+    if (atomic_load(&c->work->runner.ending))
+      cli_note(c->work->cli,
+               "ff: warning: the shutdown interrupted run %s, so its unsaved work runs again; use "
+               "an idempotency key for its effects",
+               ff_job_task(c->job)->execution_id.text);
   } else if (ff_job_cancel_asked(c->job)) {
     ff_job_cancel(c->job, ff_job_cancel_asked(c->job));
   } else {

@@ -5,6 +5,7 @@ was a timeout, it also reports the failed attempt to the log and the hooks.
 """
 
 import contextlib
+import logging
 import threading
 import time
 
@@ -14,6 +15,8 @@ from .invocation import Invocation
 from .job import Job
 from .link import Link
 from .session import Session
+
+log = logging.getLogger("flowfabric")
 
 POLL_S = 0.02
 REASON_WAIT_MS = 5000  # a local timer can expire before the server's
@@ -41,6 +44,17 @@ class Settlement:
                 self._due = now + self._interval_s
                 fields = {"running": [*run.unsaved.values()], "final": self.is_final}
                 run.send_command("settle", fields, lambda _result: None)
+
+    def warn_if_abandoned(self) -> None:
+        run = self._run
+        with run.lock:
+            is_abandoned = not self.undoable_task and has_running_calls(run, self._job)
+        if is_abandoned:
+            log.warning(
+                "the worker is stopping without the result of a step of run %s, so a retry can repeat the step; "
+                "use the step's idempotency key",
+                run.claim["run"],
+            )
 
     def _has_running_steps(self) -> bool:
         run, job = self._run, self._job
@@ -98,6 +112,8 @@ class LostLeases:
     def stop(self) -> None:
         """The handlers of runs whose steps are still running start when those leases expire."""
         self._is_stopped = True
+        for settlement in list(self._settlements):
+            settlement.warn_if_abandoned()
         self._report()
 
     def _report_until_settled(self) -> None:

@@ -10,7 +10,7 @@ import { type Pulse, SlotHealth } from "./health.js";
 import { HistoryCache } from "./history.js";
 import { type Host, Invocation, RELEASE_DELAY_MS, type Runs } from "./invocation.js";
 import { invoke } from "./invoke.js";
-import { delayUndos, handleLostLease } from "./lost-lease.js";
+import { delayUndos, handleLostLease, warnAboutUnsavedSteps } from "./lost-lease.js";
 import { type Call, type ClaimedRun, type LostEvent, WAIT_MS } from "./protocol.js";
 import { QueueOrder } from "./queue-order.js";
 import type { Retirement } from "./recycling.js";
@@ -62,7 +62,7 @@ export class Dispatcher implements Host {
   readonly #reserved = new Map<string, number>();
   /** Removes the note from which the heartbeat thread knows the timeout of a run. */
   readonly #timeoutNotes = new Map<Invocation, () => void>();
-  /** Runs without a lease whose handlers need the results of their running steps. A shutdown waits for them. */
+  /** Runs without a lease whose steps are still running. A shutdown waits for those with a failure handler. */
   readonly #unsettled = new Set<Invocation>();
   readonly #slotHealth: SlotHealth;
   readonly #ticker = setInterval(() => this.#tick(), TICK_MS);
@@ -104,12 +104,14 @@ export class Dispatcher implements Host {
     this.restartClaim();
     const drained = new AbortController();
     void announceShutdown(this.call, this.held, graceMs, drained.signal);
-    await until(() => this.held.size + this.#unsettled.size === 0, graceMs);
+    const hasHandler = (run: Invocation) => run.definition?.fields.after_failure;
+    await until(() => this.held.size === 0 && ![...this.#unsettled].some(hasHandler), graceMs);
     drained.abort();
     for (const run of this.held.values()) run.release();
     const isSending = () => [this.sender, this.#secondSender].some((one) => one.isBusy || one.retries.isBusy);
     const isIdle = () => this.held.size + this.#reserved.size + this.hooks.active === 0 && !isSending();
     await until(isIdle, RELEASE_WAIT_MS);
+    for (const run of this.#unsettled) warnAboutUnsavedSteps(run);
     await this.processes?.stop(RELEASE_WAIT_MS);
     clearInterval(this.#ticker);
     this.watcher.request?.abort();
@@ -135,7 +137,7 @@ export class Dispatcher implements Host {
   }
 
   onLeaseLost(run: Invocation, event?: LostEvent): void {
-    if (run.definition?.fields.after_failure) this.#unsettled.add(run);
+    this.#unsettled.add(run);
     const settled = this.context.runInAsyncScope(() => handleLostLease(run, this.settings.leaseMs, event));
     void settled.finally(() => this.#unsettled.delete(run));
   }

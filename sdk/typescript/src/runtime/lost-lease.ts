@@ -29,6 +29,14 @@ export function delayUndos(run: Invocation, leaseMs: number): void {
   void settle(run, leaseMs);
 }
 
+export function warnAboutUnsavedSteps(run: Invocation): void {
+  if (!run.unsavedSteps()?.length) return;
+  run.host.hooks.warn(
+    `the worker is stopping without the result of a step of run ${run.claim.run}, so a retry can repeat the step; ` +
+      "use the step's idempotency key",
+  );
+}
+
 async function askForReason({ claim, host }: Invocation): Promise<LostEvent | undefined> {
   if (claim.timeout_ms === undefined) return undefined;
   const runs = [{ lease: claim.lease, after: AFTER_ALL_STEPS, cancel_seen: true }];
