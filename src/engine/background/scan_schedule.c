@@ -70,18 +70,20 @@ static bool was_skipped(struct ff_schedule_skips skips, int64_t at) {
 
 static void warn_about_fired_times(struct engine *e, const struct schedule *s,
                                    const struct fire_schedule_args *a, struct arena *arena) {
-  struct ff_get_schedule_args get =
-      {.size = sizeof get, .namespace_ = s->namespace_, .name = s->name};
+  struct ff_get_schedule_args get = {
+      .size = sizeof get, .namespace_ = s->namespace_, .name = s->name};
   struct ff_get_schedule_result found = {0};
   struct ff_error ignored;
   uint32_t fired = 0;
-  if (!s->run_count || read_step(e, OP_get_schedule, &get, &found, arena, &ignored) != FF_OK) return;
+  if (!s->run_count || read_step(e, OP_get_schedule, &get, &found, arena, &ignored) != FF_OK)
+    return;
   for (uint32_t i = 0; i < a->span_count; i++)
     fired += a->span[i] > s->created_at && a->span[i] < s->next_at &&
              !was_skipped(found.skips, a->span[i] - store_clock_ahead(e));
   if (fired)
     engine_log(e, FF_LOG_WARN,
-               "schedule " TEXT_FMT ": the backfill covers times that have already fired (%u), and "
+               "schedule " TEXT_FMT
+               ": the backfill covers times that have already fired (%u), and "
                "repeats those whose runs were deleted; pause the schedule to suspend it, and "
                "backfill only missing ranges",
                TEXT_ARG(s->name), fired);

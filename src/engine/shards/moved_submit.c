@@ -30,9 +30,10 @@ static enum ff_rc submit_in(struct shard *shard, const struct ff_submit_args *ar
 
 static void mention_replaced_run(struct ff_error *error) {
   struct ff_error cause = *error;
-  snprintf(error->detail, sizeof error->detail,
-           "the key's run may have been cancelled without a replacement, so repeat the call: %.170s",
-           cause.detail);
+  snprintf(
+      error->detail, sizeof error->detail,
+      "the key's run may have been cancelled without a replacement, so repeat the call: %.170s",
+      cause.detail);
 }
 
 /* Repeats the first step, because an earlier item of the same call may have taken the key. */

@@ -53,9 +53,8 @@ static void view_error(const struct execution *x, struct ff_run_details *out) {
 
 enum ff_rc run_view_details(struct tx *tx, const struct execution *x, struct ff_run_details *out) {
   struct exec_id parent = {x->partition, run_parent(x)};
-  *out = (struct ff_run_details){.key = x->idempotency_key,
-                                 .definition = x->definition,
-                                 .trace = x->trace};
+  *out = (struct ff_run_details){
+      .key = x->idempotency_key, .definition = x->definition, .trace = x->trace};
   if (!uuid_is_nil(parent.uuid)) exec_id_format(parent, &out->parent);
   view_error(x, out);
   /* Earlier releases counted only unfinished children. */

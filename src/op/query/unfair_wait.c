@@ -21,7 +21,8 @@ static enum ff_rc mention_bypassed_queue(struct tx *tx, const struct execution *
         !turns_was_bypassed(tx, l, party_of_queue(x->lane_id)))
       continue;
     *sentence = arena_printf(tx_arena(tx),
-                             TEXT_FMT "; `ff work` or a low-level claim of another queue has taken "
+                             TEXT_FMT
+                             "; `ff work` or a low-level claim of another queue has taken "
                              "this queue's turn at limit " TEXT_FMT
                              ", so put the limit's runs in one queue or use SDK workers",
                              TEXT_ARG(*sentence), TEXT_ARG(part_name(part)));
@@ -38,10 +39,11 @@ static enum ff_rc mention_shared_turns(struct tx *tx, const struct execution *x,
   if (x->kind_offer && key.name.len && tx_now(tx) - x->last_transition_at >= LONG_WAIT_MS)
     TRY(tx_get_lane_share(tx, &key, &share));
   if (share && share->queues > 1)
-    *sentence = arena_printf(tx_arena(tx),
-                             TEXT_FMT "; other tasks may be using the turns of share " TEXT_FMT
-                             ", so name a queue when you submit to keep their turns separate",
-                             TEXT_ARG(*sentence), TEXT_ARG(key.name));
+    *sentence =
+        arena_printf(tx_arena(tx),
+                     TEXT_FMT "; other tasks may be using the turns of share " TEXT_FMT
+                              ", so name a queue when you submit to keep their turns separate",
+                     TEXT_ARG(*sentence), TEXT_ARG(key.name));
   return FF_OK;
 }
 

@@ -133,8 +133,8 @@ static enum ff_rc why_ended(struct inquiry *q) {
                           ? arena_printf(tx_arena(q->tx), " (workers lost while running it: %u)",
                                          q->x->lease_reclaim_count + 1)
                           : TEXT_LIT("");
-  SAY(q, ended, 0, "the run %s%s%.*s%.*s", past_tense(q->r->public_state),
-      why.len ? ": " : "", TEXT(why), TEXT(how));
+  SAY(q, ended, 0, "the run %s%s%.*s%.*s", past_tense(q->r->public_state), why.len ? ": " : "",
+      TEXT(why), TEXT(how));
   return FF_OK;
 }
 
@@ -279,9 +279,8 @@ static enum ff_rc why_eligible(struct inquiry *q) {
   if (!text_equal(queue, x->lane_id)) /* `ahead` also counts runs of other queues */
     say(q, r->ahead ? FF_why_reason_behind_others : FF_why_reason_claimable, 0,
         arena_printf(tx_arena(q->tx),
-                     "in queue %.*s, waiting for a worker of task \"%.*s\"%s%.*s%.*s",
-                     TEXT(queue), TEXT(x->execution_kind), needs.len ? " with " : "",
-                     TEXT(needs), TEXT(who)));
+                     "in queue %.*s, waiting for a worker of task \"%.*s\"%s%.*s%.*s", TEXT(queue),
+                     TEXT(x->execution_kind), needs.len ? " with " : "", TEXT(needs), TEXT(who)));
   else if (r->ahead)
     SAY(q, behind_others, 0,
         "queued behind %u%s run%s in queue %.*s, waiting for a worker%s%.*s%.*s", r->ahead,
@@ -310,8 +309,8 @@ static enum ff_rc why_behind_others(struct inquiry *q) {
   TRY(queue_undefined(q->tx, x, &unknown));
   TRY(run_queue(q->tx, x, &queue));
   SAY(q, behind_others, 0, "waiting for its turn and for a worker in queue %.*s%.*s%s%.*s%s",
-      TEXT(queue), TEXT(who), unknown.len ? "; limit " : "",
-      TEXT(unknown), unknown.len ? " is not defined and has no effect" : "");
+      TEXT(queue), TEXT(who), unknown.len ? "; limit " : "", TEXT(unknown),
+      unknown.len ? " is not defined and has no effect" : "");
   return mention_unfair_wait(q->tx, x, &q->r->sentence);
 }
 
@@ -432,16 +431,15 @@ static enum ff_rc describe_upstream(struct inquiry *q, const struct edge *edge,
   const char *state = rc == FF_UNREADABLE ? "unreadable" : "purged";
   if (up) state = ff_word(FF_WORD_public_state, execution_public_state(up));
   if (up && !access_sees_run(q->tx, up)) state = "hidden";
-  b->detail = arena_printf(tx_arena(q->tx), "%s%s", state,
-                           edge->applied_at ? "" : ", edge not applied");
+  b->detail =
+      arena_printf(tx_arena(q->tx), "%s%s", state, edge->applied_at ? "" : ", edge not applied");
   return FF_OK;
 }
 
 /* A blocker for each edge that is not resolved, as far as they go. */
 static enum ff_rc list_open_edges(struct inquiry *q, uint32_t edges) {
-  struct edge from = {.partition = q->x->partition,
-                      .flow_id = q->x->flow_id,
-                      .downstream_execution_id = q->x->id};
+  struct edge from = {
+      .partition = q->x->partition, .flow_id = q->x->flow_id, .downstream_execution_id = q->x->id};
   uint32_t most = edges < EDGES_EXAMINED_MAX ? edges : EDGES_EXAMINED_MAX;
   enum ff_rc worst = FF_OK;
   struct tx_scan scan;
@@ -474,8 +472,8 @@ static enum ff_rc why_dependent(struct inquiry *q) {
     open = arena_printf(tx_arena(q->tx), " (%.*s %.*s%s)", TEXT(first->id), TEXT(first->detail),
                         q->r->blockers.count > 1 ? ", …" : "");
   SAY(q, dependencies, 0,
-      "waiting for dependencies: %u of %u required have completed, %u pending%.*s",
-      g->succeeded, needed, g->n - edge_group_resolved(g), TEXT(open));
+      "waiting for dependencies: %u of %u required have completed, %u pending%.*s", g->succeeded,
+      needed, g->n - edge_group_resolved(g), TEXT(open));
   return FF_OK;
 }
 
@@ -486,13 +484,10 @@ static enum ff_rc why_not_admitted(struct inquiry *q) {
   struct ff_str detail = q->x->blocking_detail;
   struct verdict v;
   TRY(ask_admission(q, &v));
-  if (!v.admitted)
-    say_refused(q, &v);
+  if (!v.admitted) say_refused(q, &v);
   else if (q->x->eligibility_state == FF_eligibility_state_blocked_by_quota)
     SAY(q, quota, 0, "throttled by a quota%s%.*s", detail.len ? ": " : "", TEXT(detail));
-  else
-    SAY(q, budget, 0, "over budget%s%.*s", detail.len ? ": " : "",
-        TEXT(detail));
+  else SAY(q, budget, 0, "over budget%s%.*s", detail.len ? ": " : "", TEXT(detail));
   return FF_OK;
 }
 
@@ -627,7 +622,7 @@ static enum ff_rc mention_unread_signal(struct inquiry *q) {
     TRY(tx_scan_next(&scan, &record));
     const struct mail *signal = record;
     if (!signal) break;
-    if (!signal->seq) continue; /* only marks a question that is over */
+    if (!signal->seq) continue;                            /* only marks a question that is over */
     if (awaited_event_of(signal->name).name.len) continue; /* a withdrawn listen returned it */
     struct ff_blocker *b = blocker(q, "unread_signal");
     b->id = signal->name;

@@ -45,7 +45,8 @@ static const struct stuck_cause overdue = {
 
 /* ---- workers ---- */
 
-static bool serves_run(const struct roster_entry *entry, const struct execution *x, struct ff_str queue) {
+static bool serves_run(const struct roster_entry *entry, const struct execution *x,
+                       struct ff_str queue) {
   bool polls = worker_serves(entry->worker, queue);
   if (!entry->tasks.count) return polls;
   /* Workers claim a run by its task if it was submitted without a queue. */
