@@ -3,6 +3,8 @@ package flowfabric
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -33,13 +35,10 @@ func (c codec) decodeStored(field string, stored json.RawMessage, target any) er
 }
 
 func (c codec) encode(field string, value any, maxBytes int) (json.RawMessage, error) {
-	var buffer bytes.Buffer
-	encoder := json.NewEncoder(&buffer)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(value); err != nil {
+	data, err := encodeJSON(value)
+	if err != nil {
 		return nil, invalid(field, "cannot encode a %T as JSON: %v", value, err)
 	}
-	data := bytes.TrimSuffix(buffer.Bytes(), []byte("\n"))
 	size, unit := len(data), "bytes"
 	if c.encrypts {
 		size, unit = c.overhead+base64URL.EncodedLen(size), "bytes when encrypted"
@@ -48,10 +47,26 @@ func (c codec) encode(field string, value any, maxBytes int) (json.RawMessage, e
 		return nil, invalid(field, "has %d %s, and the limit is %d; store large data elsewhere and pass its location",
 			size, unit, maxBytes)
 	}
-	if !utf8.Valid(data) {
-		return nil, invalid(field, "the JSON of a %T is not valid UTF-8", value)
-	}
 	return data, nil
+}
+
+// encodeJSON returns the panic of a MarshalJSON method as an error, so that it can't repeat a function that has succeeded.
+func encodeJSON(value any) (data json.RawMessage, err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("panic: %v", reason)
+		}
+	}()
+	var buffer bytes.Buffer
+	encoder := json.NewEncoder(&buffer)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(value); err != nil {
+		return nil, err
+	}
+	if !utf8.Valid(buffer.Bytes()) {
+		return nil, errors.New("the JSON is not valid UTF-8")
+	}
+	return bytes.TrimSuffix(buffer.Bytes(), []byte("\n")), nil
 }
 
 // decode leaves the target unchanged if there is no value.
@@ -60,11 +75,6 @@ func (codec) decode(field string, data json.RawMessage, target any) error {
 		return nil
 	}
 	if err := json.Unmarshal(data, target); err != nil {
-		if _, rest, ok := bytes.Cut(data, []byte(unstorablePrefix)); ok {
-			reason, _, _ := bytes.Cut(rest, []byte(`"`))
-			return invalid(field, "the step has completed, but its result could not be stored (%s); "+
-				"change the result's type or use Do, and retry the run", reason)
-		}
 		return invalid(field, "cannot decode the stored value: %v", err)
 	}
 	return nil

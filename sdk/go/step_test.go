@@ -122,11 +122,25 @@ func TestMistakesAreRejectedBeforeTheEffect(t *testing.T) {
 }
 
 func TestUnstorableResultIsNotRetried(t *testing.T) {
-	_, run := start(t, &ff.TaskOptions{Retries: 3}, func(ctx context.Context) error {
-		return errorOf(ff.Step(ctx, "ratio", func(context.Context) (float64, error) { return math.NaN(), nil }))
-	})
-	matches(t, errorOf(run.Result(t.Context())), ff.ErrInvalid, "NaN")
-	equal(t, stepStatuses(t, run)["ratio"], "completed")
+	type outcome struct {
+		Err   error
+		Retry func()
+	}
+	t.Run("NaN", failsOnReading(math.NaN(), "NaN"))
+	t.Run("NaN in any", failsOnReading(map[string]any{"ratio": math.NaN()}, "NaN"))
+	t.Run("error", failsOnReading(outcome{Err: errDeclined}, "an error value"))
+	t.Run("panic", failsOnReading(struct{ *time.Time }{}, "panic"))
+}
+
+func failsOnReading[T any](result T, reason string) func(*testing.T) {
+	return func(t *testing.T) {
+		_, run := start(t, &ff.TaskOptions{Retries: 3}, func(ctx context.Context) error {
+			return errorOf(ff.Step(ctx, "read", func(context.Context) (T, error) { return result, nil }))
+		})
+		reaches(t, run, ff.StatusFailed)
+		matches(t, errorOf(run.Result(t.Context())), ff.ErrInvalid, reason)
+		equal(t, stepStatuses(t, run)["read"], "completed")
+	}
 }
 
 func TestStorablePartsOfAResultAreSaved(t *testing.T) {

@@ -3,6 +3,7 @@ package flowfabric
 // This file saves as much as possible of a step's result that JSON can't hold, because the step's effect has happened.
 
 import (
+	"bytes"
 	"cmp"
 	"encoding"
 	"encoding/json"
@@ -14,10 +15,33 @@ import (
 )
 
 const (
-	// A string with this prefix replaces data such as NaN, so that decoding fails instead of returning a zero.
-	unstorablePrefix = "$unstorable: "
+	// An object with this field replaces data such as NaN, so that reading it fails instead of returning a zero.
+	unstorableField  = "$flowfabric.unstorable"
 	maxReportedPaths = 10
 )
+
+// The array and its mixed elements keep a struct, or a slice of structs, from ignoring the object.
+var unstorableMarker = []byte(`[0,{"` + unstorableField + `":"`)
+
+// decodeSalvaged fails if the target has a place for a replaced part.
+func decodeSalvaged(step string, data json.RawMessage, target any) error {
+	if (codec{}).isReadable(data, target) {
+		return nil
+	}
+	_, rest, _ := bytes.Cut(data, unstorableMarker)
+	reason, _, _ := bytes.Cut(rest, []byte(`"`))
+	return invalid(step, "the step has completed, but its result could not be stored (%s); "+
+		"change the result's type or use Do, and retry the run", reason)
+}
+
+func (c codec) isReadable(data json.RawMessage, target any) bool {
+	defer func() { _ = recover() }() // A type that panics in MarshalJSON often panics in UnmarshalJSON too.
+	if c.decode("result", data, target) != nil {
+		return false
+	}
+	decoded, _ := encodeJSON(target) // Types such as any accept the marker.
+	return !bytes.Contains(decoded, unstorableMarker)
+}
 
 type salvager struct {
 	lost    []string        // paths
@@ -53,6 +77,8 @@ func (s *salvager) salvage(v reflect.Value, path string) (saved any) {
 	switch {
 	case kind == reflect.Interface && v.IsNil():
 		return nil
+	case v.Type() == errorType: // A nil error would report a success.
+		return s.replace(path, "it has an error value")
 	case kind == reflect.Func || kind == reflect.Chan || kind == reflect.UnsafePointer,
 		kind == reflect.Interface && v.NumMethod() > 0,
 		v.Type() == reflect.TypeFor[http.Request](): // Its headers often have credentials.
@@ -83,12 +109,16 @@ func (s *salvager) encodeWhole(v reflect.Value, path string) any {
 	if v.CanAddr() {
 		v = v.Addr()
 	}
-	data, err := json.Marshal(v.Interface())
+	data, err := encodeJSON(v.Interface())
 	if err != nil {
-		s.noteLoss(path)
-		return unstorablePrefix + err.Error()
+		return s.replace(path, err.Error())
 	}
-	return json.RawMessage(data)
+	return data
+}
+
+func (s *salvager) replace(path, reason string) any {
+	s.noteLoss(path)
+	return []any{0, map[string]string{unstorableField: reason}}
 }
 
 func (s *salvager) salvageFields(v reflect.Value, path string) map[string]any {
