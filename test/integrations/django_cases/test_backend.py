@@ -131,10 +131,11 @@ def test_a_timeout() -> None:
     assert (result.status, result.errors[-1].exception_class) == ("FAILED", flowfabric.RunExpired)
 
 
-def test_tasks_that_misbehave() -> None:
-    for how, error in ("exit", SystemExit), ("return an object", TypeError):
+def test_tasks_that_misbehave(sent: Sent) -> None:
+    for how, error in ("exit", SystemExit), ("return an object", TypeError), ("return NaN", flowfabric.BadValue):
         result = finish(tasks.misbehave.enqueue(how))
         assert (result.status, [one.exception_class for one in result.errors]) == ("FAILED", [error])
+        assert all(status != "SUCCESSFUL" for _, status, _, _ in sent(result))
 
 
 def test_a_failing_receiver_does_not_fail_the_task() -> None:
@@ -154,6 +155,26 @@ def test_a_cancelled_task() -> None:
     result = tasks.echo.using(queue_name="idle").enqueue()
     backend.app.find(result.id).cancel("obsolete")
     assert (finish(result).status, result.errors[0].exception_class) == ("FAILED", flowfabric.RunCancelled)
+
+
+def test_a_cancellation_request_reaches_the_cleanup_in_a_later_attempt() -> None:
+    result = tasks.book.enqueue("suite", is_refundable=True)
+    run = backend.app.find(result.id)
+    wait_until(lambda: run.status == "retrying")
+    run.cancel(ask=True)
+    assert (finish(result).status, tasks.calls.count("refund suite")) == ("FAILED", 1)
+
+
+def test_a_retry_resumes_a_cancelled_task() -> None:
+    result = tasks.book.enqueue("attic", is_refundable=False)
+    run = backend.app.find(result.id)
+    wait_until(lambda: run.status not in ("queued", "running"))
+    run.cancel(ask=True)
+    finish(result)
+    run.retry()
+    run.signal("confirm")
+    assert (finish(result).status, tasks.calls.count("book attic")) == ("SUCCESSFUL", 1)
+    assert not run.describe().warnings
 
 
 def test_the_stored_traceback_omits_the_backend() -> None:

@@ -9,6 +9,8 @@ from typing import Any
 from django.utils import timezone
 
 from .. import StepFailed, Task, annotate_failure
+from .._codec.values import dump_json
+from .records import save_record
 from .results import FAILED_STEP, STARTED_STEP, Enqueued, Record, build_result, class_path, import_task, update_result
 
 TRACEBACK_MAX = 60_000  # characters, from the end
@@ -16,21 +18,21 @@ TRACEBACK_MAX = 60_000  # characters, from the end
 
 def earlier_records(task: Task, step: str) -> list[Record]:
     """An attempt whose worker crashed has no record, and gets None."""
-    records: list[Any] = [task.options(key=attempt).step(step, lambda: None) for attempt in range(task.attempt)]
+    records = [save_record(task, step, attempt, None) for attempt in range(task.attempt)]
     return [record for record in records if record is not None]
 
 
 def record_start(task: Task) -> tuple[Record, bool]:
     """Also returns whether the attempt starts now. It resumes instead if the function has waited durably."""
     start = {"worker": f"{socket.gethostname()[:48]}:{os.getpid()}", "at": time.time()}
-    saved = task.options(key=task.attempt).step(STARTED_STEP, lambda: start)
+    saved = save_record(task, STARTED_STEP, task.attempt, start)
     return saved, saved == start
 
 
 def record_failure(task: Task, error: BaseException) -> None:
     text = "".join(traceback.format_exception(error))[-TRACEBACK_MAX:].encode(errors="backslashreplace").decode()
     failure = {"exception_class_path": class_path(error), "traceback": text}
-    task.options(key=task.attempt).step(FAILED_STEP, lambda: failure)
+    save_record(task, FAILED_STEP, task.attempt, failure)
 
 
 def execute(task: Task, enqueued: Enqueued, alias: str) -> Any:
@@ -46,15 +48,18 @@ def execute(task: Task, enqueued: Enqueued, alias: str) -> Any:
         returned = result.task.call(*context, *result.args, **result.kwargs)
         try:
             value = framework.normalize_json(returned)
+            dump_json(value, f"result of {enqueued.path}")  # Django accepts values such as NaN
         except Exception as error:
             annotate_failure(error, retryable=False)  # the work is done, and a retry would only repeat it
             raise
     except StepFailed:
-        raise  # a step after the failed one would keep `ff retry` from resuming the run
+        raise  # `read_result` reports it as a RunFailed
     except (Exception, SystemExit) as error:
-        record_failure(task, error)
-        raise
-    successful = framework.base.TaskResultStatus.SUCCESSFUL
-    update_result(result, status=successful, finished_at=timezone.now(), _return_value=value)
-    framework.signals.task_finished.send_robust(sender, task_result=result)
-    return value
+        failure = error
+    else:
+        successful = framework.base.TaskResultStatus.SUCCESSFUL
+        update_result(result, status=successful, finished_at=timezone.now(), _return_value=value)
+        framework.signals.task_finished.send_robust(sender, task_result=result)
+        return value
+    record_failure(task, failure)  # in the `except` block, it would count as the cleanup of a cancellation
+    raise failure

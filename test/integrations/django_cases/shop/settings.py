@@ -22,6 +22,7 @@ TASKS = {
             "TASK_DEFAULTS": {"backoff": ["1ms"]},
             "TASK_OPTIONS": {
                 "shop.tasks.fail": {"retries": 2},
+                "shop.tasks.book": {"retries": 1},
                 "shop.tasks.hang": {"timeout": "200ms"},
                 "shop.tasks.process_id": {"isolation": "process"},
                 "shop.elsewhere.listed": {"retention": "30d"},

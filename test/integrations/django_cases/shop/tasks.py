@@ -5,7 +5,7 @@ import sys
 import threading
 
 from django.db import connection
-from flowfabric import NonRetryable, current_task
+from flowfabric import CancelAsked, NonRetryable, RetryAfter, current_task
 
 from . import framework
 
@@ -47,6 +47,8 @@ def hang():
 
 @framework.task()
 def misbehave(how):
+    if how == "return NaN":
+        return float("nan")
     return sys.exit(3) if how == "exit" else object()
 
 
@@ -67,6 +69,20 @@ def charge_and_ship(context):
     current_task().step("charge", calls.append, "charge")
     current_task().sleep("pause", "10ms")
     return current_task().step("ship", lambda: 1 // (context.attempt - 1))
+
+
+@framework.task()
+def book(room: str, is_refundable: bool) -> None:
+    task = current_task()
+    task.step("book", calls.append, f"book {room}")
+    if is_refundable and task.attempt == 0:
+        raise RetryAfter("1h")
+    try:
+        task.signal("confirm")
+    except CancelAsked:
+        if is_refundable:
+            task.step("refund", calls.append, f"refund {room}")
+        raise
 
 
 @framework.task()
