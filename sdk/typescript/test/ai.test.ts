@@ -257,6 +257,24 @@ for (const [name, version] of Object.entries({ ai6: "v3", ai: "v4" })) {
     });
   }
 
+  for (const wasDenied of [true, false]) {
+    test(`a call keeps its decision if a deploy ${wasDenied ? "removes" : "adds"} a rule`, async (context) => {
+      const model = scriptedModel(version, [[calls("refund", { order: 7 })], []]);
+      const tools = { refund: ai.tool({ inputSchema, execute: () => "sent" }) };
+      let hasRule = wasDenied;
+      const { run, store } = await submit(context, async (task) => {
+        const agent = durable(task, { model, tools, toolApproval: hasRule ? { refund: "denied" } : undefined });
+        const { steps } = await ai.generateText({ ...agent, prompt, stopWhen });
+        await task.sleep("deploy", "1m");
+        return steps[0]!.toolResults.length;
+      });
+      await reaches(run, "sleeping");
+      hasRule = !hasRule;
+      await store.advance("1m");
+      assert.equal(await run.result(), wasDenied ? 0 : 1);
+    });
+  }
+
   for (const needsApproval of [true, false]) {
     test(`a tool outside durable warns only if it ends the conversation: ${needsApproval}`, async (context) => {
       const model = scriptedModel(version, [[calls("refund", { order: 1 })], says("Done.")]);

@@ -246,6 +246,26 @@ def test_a_tool_can_ask_for_approval_and_for_a_retry_by_the_model(flowfabric_app
     assert calls == {"model": 2, "pay": 2}
 
 
+@pytest.mark.parametrize("was_required", [True, False])
+def test_a_call_keeps_its_decision_if_a_deploy_changes_the_rule(flowfabric_app: TestApp, was_required: bool) -> None:
+    is_required = was_required
+
+    async def converse() -> str:
+        tool = Tool(refund, requires_approval=is_required)
+        result = await durable(scripted(("refund", {"order": 1})), tool, approval_timeout="1m").run("go")
+        return str(result.all_messages()[2].parts[0].content)
+
+    run = submit(converse)
+    if was_required:
+        wait_for(run, flowfabric_app, "awaiting_approval")
+        run.reject("bot.refund:1.1.call_0")
+    wait_for(run, flowfabric_app, "sleeping")
+    is_required = not was_required
+    flowfabric_app.advance("1d")
+    assert run.result(TIMEOUT_S) == ("The tool call was denied." if was_required else "refunded 1")
+    assert calls["refund 1"] == (0 if was_required else 1)
+
+
 def test_an_approval_that_times_out_denies_the_call(flowfabric_app: TestApp) -> None:
     agent = durable(scripted(("refund", {"order": 1})), Tool(refund, requires_approval=True), approval_timeout="30m")
     assert finish(ask(agent), flowfabric_app) == "The tool call was not approved in time."

@@ -8,6 +8,7 @@ from typing import Any
 from pydantic_ai import (
     AgentRunResult,
     AgentStreamEvent,
+    ApprovalRequired,
     DeferredToolRequests,
     DeferredToolResults,
     ModelResponse,
@@ -37,6 +38,7 @@ from .. import Duration, current_task, milliseconds
 from ..context import running_task
 from ..failure_annotations import blame_saved_result
 from .backend import StepBackend, StepOptions, async_task, check_options, is_in_step, is_in_task, step_tokens
+from .past_calls import PastCall
 from .step_keys import MAX_NAME_BYTES, calling_tool, keys_of, shorten
 
 DEFAULT_MODEL_RETRIES = 3
@@ -137,6 +139,9 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
     ) -> Any:
         caller = calling_tool.get()
         if self.in_durable_context:
+            is_unapproved_step = tool_def.durable is not False and not ctx.tool_call_approved
+            if is_unapproved_step and PastCall(self.name, ctx, call).was_stopped_by_approval():
+                raise ApprovalRequired
             caller = f"{self.name}:{keys_of(async_task()).position(self.name, ctx, call.tool_call_id)}/"
         token = calling_tool.set(caller)
         try:
@@ -156,6 +161,8 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
     async def _ask(
         self, ctx: RunContext[AgentDepsT], call: ToolCallPart, arguments: dict[str, Any] | None
     ) -> bool | ToolDenied:
+        if PastCall(self.name, ctx, call).finished_without_approval():
+            return True
         task, tool = async_task(), f"{self.name}.{call.tool_name}"
         # An answer is addressed by name alone, so the key is part of the name.
         key = keys_of(task).take(tool, keys_of(task).position(self.name, ctx, call.tool_call_id))

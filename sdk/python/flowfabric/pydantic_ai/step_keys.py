@@ -44,6 +44,9 @@ class StepKeys:
         turn = f"{self.agent_run(agent, ctx)}.{ctx.run_step}"
         return f"{turn}.{tool_call_id}" if tool_call_id else turn
 
+    def is_taken(self, name: str, position: str) -> bool:
+        return (name, position) in self._step_counts
+
     def take(self, name: str, position: str) -> str:
         """Numbers the repetitions of a step at one position, such as a second request to a fallback model."""
         self._step_counts[name, position] += 1

@@ -4,7 +4,7 @@ import { BadValue, StepFailed, TimeoutError } from "../client/errors.js";
 import { checkOptions, checkText, type Duration, optionalMs } from "../client/values.js";
 import type { StepOptions } from "../options.js";
 import { HiddenProblems } from "../runtime/hidden-problems.js";
-import { sha256 } from "../runtime/history.js";
+import { sha256, stepId } from "../runtime/history.js";
 import { scopes } from "../runtime/scope.js";
 import type { Task } from "../task.js";
 import { type ApprovalRule, Approvals, DENIED, type ToolApproval, truncateQuestion } from "./approvals.js";
@@ -212,12 +212,14 @@ class Conversation {
     const id = shorten(occurrence > 1 ? `${call.toolCallId}#${occurrence}` : call.toolCallId, 64);
     const key = `${this.#key}.${this.#turn}.${id}`;
     const stepOptions = { ...this.options.toolOptions, key, signal: call.abortSignal };
+    const stepName = (kind: string) => shorten(`${this.#name}.${kind}.${name}`, 128);
+    const saved = (kind: string) => scopes.getStore()?.run.history.steps.get(stepId({ name: stepName(kind), key }));
     const step = <T>(kind: string, work: (signal: AbortSignal) => Promise<T>, options: StepOptions) => {
       const attempt = ({ signal }: { signal: AbortSignal }) =>
         work(signal).catch((error: unknown) => {
           throw explainNesting(name, error);
         });
-      return this.task.step(shorten(`${this.#name}.${kind}.${name}`, 128), attempt, options);
+      return this.task.step(stepName(kind), attempt, options);
     };
 
     // As in the AI SDK, an error of `toolApproval` ends the conversation.
@@ -225,8 +227,10 @@ class Conversation {
       if (this.options.toolApproval) this.#failRun(error, call);
       throw error;
     };
-    // The rule may read data that changes, so its decision is saved.
-    const rule = this.approvals.ruleFor(name, input, call);
+    // The rule may read data that changes, so its decision is saved. Adding or removing a rule changes no past call.
+    let rule = this.approvals.ruleFor(name, input, call);
+    if (saved("check")) rule ??= () => Promise.resolve(false);
+    else if (saved("tool")?.seq) rule = undefined;
     const decision = rule && (await step("check", rule, { ...stepOptions, limits: [] }).catch(failCheck));
     if (decision && typeof decision === "object") throw new Denied(decision.denial);
     if (decision)
