@@ -1,14 +1,16 @@
 """Steps that are in flight when their task fails, returns or loses its lease, and what is saved of their outcomes."""
 
 import asyncio
+import subprocess
 import sys
 import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 import pytest
-from flowfabric import App, AsyncTask, BadValue, NonRetryable, Run, RunFailed, StepFailed, Task, TestApp
+from flowfabric import App, AsyncTask, BadValue, NonRetryable, Run, RunFailed, StepFailed, Task, TestApp, current_task
 from flowfabric.runtime.ending import end_after_steps
 from helpers import until
 
@@ -426,6 +428,46 @@ def test_a_result_whose_conversion_raises_is_omitted(test_app: TestApp, caplog: 
 
     assert insert.run() == 7
     assert "the result of step insert['cursor'] was not saved" in caplog.text
+
+
+def test_a_cause_can_be_printed_without_its_omitted_attributes(test_app: TestApp) -> None:
+    def convert() -> None:
+        raise subprocess.CalledProcessError(1, ["convert"])
+
+    @test_app.task
+    def thumbnail(task: Task) -> str:
+        with pytest.raises(StepFailed) as failure:
+            task.step("convert", convert)
+        task.sleep("resume", "1m")
+        cause: Any = failure.value.__cause__
+        with pytest.raises(BadValue, match="cmd: this value was not saved"):
+            isinstance(cause.cmd, list)
+        return str(cause)
+
+    run = thumbnail.submit()
+    test_app.advance("1m")
+    assert run.result(timeout=120) == "Command '<not saved>' returned non-zero exit status 1."
+
+
+def test_a_step_in_a_thread_pool_finds_its_task(test_app: TestApp) -> None:
+    @test_app.task
+    def pooled(task: Task) -> bool:
+        with ThreadPoolExecutor() as pool:
+            return pool.submit(task.step, "find", lambda: current_task() is task).result()
+
+    assert pooled.run()
+
+
+def test_an_unawaited_coroutine_fails_its_step_in_any_container(test_app: TestApp) -> None:
+    coroutine = asyncio.sleep(0)
+
+    @test_app.task
+    def fan_out(task: Task) -> None:
+        task.step("send", lambda: {7: {coroutine}})
+
+    with pytest.raises(RunFailed, match="not awaited"):
+        fan_out.run()
+    coroutine.close()
 
 
 def test_a_generator_is_not_a_result(test_app: TestApp) -> None:

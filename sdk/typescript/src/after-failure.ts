@@ -49,9 +49,9 @@ export class DefinedTask<
       throw new BadValue("handler", "expected a function", "use a value such as async (task, failure) => {}");
     }
     const { name, queue, options } = this.#definition;
-    const { retries, backoff, noRetry, retention, values, version } = options;
+    const { retries, backoff, noRetry, retention, values, version, captureLogs } = options;
     const call = (task: unknown, input: unknown) => handler(task as never, readFailure(input as WireFailure));
-    const inherited = { queue, retries, backoff, noRetry, retention, values, version };
+    const inherited = { queue, retries, backoff, noRetry, retention, values, version, captureLogs };
     this.#install({ ...define(`${name}.after_failure`, inherited, call, false, this.#keys), isFailureHandler: true });
     const definition = withAfterFailure(this.#definition);
     Object.assign(this.spec, { hash: definition.hash });

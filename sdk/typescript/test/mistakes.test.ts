@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 import { after, before, test } from "node:test";
-import { App, Client, TestApp } from "flowfabric";
+import { App, captureLog, Client, TestApp } from "flowfabric";
 import { Pulse } from "../src/runtime/health.js";
 import { startHeartbeat } from "../src/runtime/heartbeat.js";
 import { reaches, until } from "./helpers.js";
@@ -30,6 +30,28 @@ test("a wait that is not awaited logs a warning, unlike the loser of a race", as
   });
   await hasty.run();
   assert.match(warnings.filter((warning) => warning.includes("hasty")).join(), /without awaiting "forgotten"/);
+});
+
+test("a generator function is rejected as a step, because its body would never run", async () => {
+  const lazy = app.task("lazy", async (task) => {
+    await task.step("send", function* () {
+      yield 1;
+    });
+  });
+  await assert.rejects(lazy.run(), /a generator function/);
+});
+
+test("a failure handler captures logs if its task does", async (context) => {
+  const logged = app.task("logged", { captureLogs: true }, () => assert.fail("broken"));
+  let lines: unknown[] | undefined;
+  logged.afterFailure((task) => {
+    const log = context.mock.method(task, "log");
+    captureLog("refunded");
+    lines = log.mock.calls.flatMap((call) => call.arguments);
+  });
+  await logged.submit();
+  await until(() => lines);
+  assert.deepEqual(lines, ["refunded"]);
 });
 
 test("the stack of a StepFailed has the handler's frame", async () => {

@@ -3,10 +3,13 @@
 The step's effect has happened, so the step is saved with a marker in place of each such part. Only using one fails.
 """
 
+import contextlib
+import dataclasses
 import functools
+import inspect
 import logging
 import types
-from collections.abc import Mapping
+from collections.abc import Coroutine, Mapping
 from typing import Any, NoReturn
 
 from ..errors import BadValue, WouldChange
@@ -30,6 +33,7 @@ class Unsaved:
     """Stands for a part of a step's result that was not saved. Any use of it raises `BadValue`."""
 
     __slots__ = ("_problem", "_where")
+    _advice = ADVICE
 
     def __init__(self, where: str, problem: str) -> None:
         self._where, self._problem = where, problem
@@ -43,7 +47,7 @@ class Unsaved:
 
 
 def reject(unsaved: Unsaved, *_arguments: object, **_keywords: object) -> NoReturn:
-    raise BadValue(unsaved._where, f"this value was not saved, because {unsaved._problem}", ADVICE)
+    raise BadValue(unsaved._where, f"this value was not saved, because {unsaved._problem}", unsaved._advice)
 
 
 for use in USES.split():
@@ -59,10 +63,33 @@ def dump_result(value: Any, where: str, annotation: Any) -> str:
     except Exception as error:
         omitted: list[tuple[str, type]] = []
         written = mark_unsavable(value, where, omitted)
-        if not omitted or any(kind in LAZY_TYPES for _, kind in omitted):
+        if not omitted or any(kind in LAZY_TYPES for _, kind in omitted) or has_unawaited_coroutine(value):
             raise
         warn_of_omission(omitted[0][0], str(error))
         return json_text(written, where)
+
+
+def has_unawaited_coroutine(value: Any) -> bool:
+    """Also searches the containers that are omitted as a whole, such as a dataclass or a dict with integer keys."""
+    parts: list[Any] = [value]
+    seen: dict[int, object] = {}
+    while parts:
+        part = parts.pop()
+        kind: type = type(part)
+        if id(part) in seen:
+            continue
+        seen[id(part)] = part
+        has_started = kind is types.CoroutineType and inspect.getcoroutinestate(part) != inspect.CORO_CREATED
+        if issubclass(kind, Coroutine) and not has_started:  # libraries such as aiohttp have their own classes
+            return True
+        with contextlib.suppress(Exception):  # a subclass may fail to iterate
+            if issubclass(kind, dict):
+                parts.extend(part.values())
+            elif issubclass(kind, list | tuple | set | frozenset):
+                parts.extend(part)
+            elif dataclasses.is_dataclass(kind):
+                parts.extend(getattr(part, field.name) for field in dataclasses.fields(part) if field.init)
+    return False
 
 
 def mark_unsavable(part: Any, path: str, omitted: list[tuple[str, type]], depth: int = 0) -> Json:
@@ -92,7 +119,8 @@ def describe_problem(error: Exception) -> str:
 
 @functools.lru_cache(maxsize=1024)  # a step that always returns a response would otherwise flood the log
 def warn_of_omission(path: str, problem: str) -> None:
-    log.warning("the result of %s was not saved, and using it raises BadValue (%s)", path, problem)
+    advice = "If it is lazy, such as a map or a future, consume it inside the step."
+    log.warning("the result of %s was not saved, and using it raises BadValue (%s). %s", path, problem, advice)
 
 
 def load_partly(written: Json, annotation: Any, where: str) -> Any:

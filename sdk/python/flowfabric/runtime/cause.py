@@ -12,6 +12,7 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
+from .._codec.unsaved import Unsaved
 from ..errors import original_error
 from ..retries import NonRetryable
 from .history import Fields
@@ -83,7 +84,36 @@ def restore_cause(step: str, error: Fields) -> BaseException | None:
                 setattr(cause, name, value)
     except Exception:  # for example, an exception group needs its members
         return None
+    make_printable(cause, omitted or [])
     return cause
+
+
+class OmittedAttribute(Unsaved):
+    """Can be printed. Any other use raises `BadValue`, so that a handler cannot silently take another branch."""
+
+    __slots__ = ()
+    _advice = "pass it as details with annotate_failure"
+
+    def __repr__(self) -> str:
+        return "<not saved>"
+
+    def __str__(self) -> str:
+        return repr(self)
+
+    def __format__(self, _specification: str) -> str:
+        return repr(self)
+
+
+def make_printable(cause: Exception, omitted: list[str]) -> None:
+    """Adds the omitted attributes that the exception's message needs, such as the `cmd` of a CalledProcessError."""
+    with contextlib.suppress(Exception):  # the class needs more than a placeholder
+        for _ in omitted:
+            try:
+                str(cause)
+                return
+            except AttributeError as missing:
+                if (name := missing.name) and name in omitted:
+                    setattr(cause, name, OmittedAttribute(name, "it is not a plain attribute of the exception"))
 
 
 def find_class(path: str) -> type[Exception] | None:

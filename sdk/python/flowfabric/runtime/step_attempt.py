@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 from .._codec.unsaved import dump_result
-from ..context import StepInfo, running_step
+from ..context import StepInfo, running_step, running_task
 from ..errors import BadValue
 from ..retries import RetryOptions
 from .backoff_wait import MAX_BACKOFF_S, BackoffWait, backoff_s
@@ -70,6 +70,7 @@ class StepAttempt:
         if (supervise_step := session.services.supervise_step) and (call.timeout_ms or call.operation.is_marked):
             supervise_step(entry, call.operation.is_marked, self._timeout_fields())
         self._token = running_step.set(info)
+        self._task_token = running_task.set(session)  # a thread that the task has started inherits no context
         if is_observed(self._session):
             self._observation = Observation(self._session, self.info)
 
@@ -81,6 +82,7 @@ class StepAttempt:
                 failure = self._timeout or problem
                 self._observation.end("completed" if failure is None else "failed", failure)
         running_step.reset(self._token)
+        running_task.reset(self._task_token)
         self._remove_entry()
         self._session.running.discard(self)
 

@@ -1,4 +1,5 @@
 import { AsyncResource } from "node:async_hooks";
+import { isGeneratorFunction } from "node:util/types";
 import { BadValue, needsNewerServer } from "../client/errors.js";
 import type { Activity } from "../client/activity.js";
 import { type Packed, pack } from "../client/stored-values.js";
@@ -24,6 +25,13 @@ export function planStep<T>(
   options: StepOptions & { schema?: Schema },
 ): Plan<T> {
   if (typeof work !== "function") throw new BadValue("work", "a step needs a function", "pass () => work()");
+  if (isGeneratorFunction(work)) {
+    throw new BadValue(
+      "work",
+      "a step would never run the body of a generator function",
+      "iterate over it in the step",
+    );
+  }
   const { hooks, stragglers, runningSteps, settings } = run.host;
   const { noRetry = run.definition.options.noRetry, limits = [], atMostOnce = false, schema, undoes } = options;
   const timeoutMs = optionalMs(options.timeout, "timeout");
@@ -170,7 +178,9 @@ export function planStep<T>(
     });
     if (omitted.length === 0) return packed;
     const parts = omitted.length > 1 ? `${omitted.length} parts` : "a part";
-    hooks.warn(`a step of run ${task.id} is saved without ${parts} of its result. ${omitted[0]!.message}`);
+    const { message } = omitted[0]!;
+    const advice = /instance of (Promise|\w*Generator)/.test(message) ? " Await or consume it inside the step." : "";
+    hooks.warn(`a step of run ${task.id} is saved without ${parts} of its result. ${message}${advice}`);
     return packed;
   }
 

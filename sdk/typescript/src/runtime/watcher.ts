@@ -50,7 +50,8 @@ export class Watcher {
         ...fieldsOf(this.#listed.get(run.claim.lease)!),
       }));
       if (runs.length === 0) return;
-      const fields = { wait_ms: WAIT_MS, runs: runs.slice(0, MAX_LEASES), idle_runs: idle.length || undefined };
+      const idle_runs = Math.min(idle.length, MAX_LEASES) || undefined;
+      const fields = { wait_ms: WAIT_MS, runs: runs.slice(0, MAX_LEASES), idle_runs };
       const request = this.host.call<{ events?: RunEvent[] }>("events", fields, signal);
       for (const event of (await request.catch(() => pause(1000, signal)))?.events ?? []) this.#dispatch(event);
     }
