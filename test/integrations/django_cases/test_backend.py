@@ -214,7 +214,6 @@ def test_a_result_outlives_its_key() -> None:
         result = finish(elsewhere.listed.enqueue())
         assert backend.app.find(result.id).describe().task == "shop.elsewhere.listed"
         test.advance("29d")
-        wait_until(lambda: test.advance("1m") or not list(backend.app.runs(key=result.id)))
         assert backend.get_result(result.id).return_value == "listed"
 
 

@@ -22,7 +22,7 @@ class SaveRecord(Request):
 
 def save_record(task: Task, name: str, attempt: int, record: Record | None) -> Any:
     """Returns the record that was saved first."""
-    if name == STARTED_STEP and not has_own_steps(task):  # nothing needs cleanup, so a cancellation can end the run here
+    if name == STARTED_STEP and not has_own_steps(task):  # nothing needs cleanup, so a cancellation can stop here
         return task.options(key=attempt).step(name, lambda: record)
     operation = SaveRecord(name, attempt, record)
     return task._wait(Pending(operation, lambda: operation.step.value(Any, name)))
