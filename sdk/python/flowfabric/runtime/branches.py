@@ -27,7 +27,7 @@ from .signal_branch import SignalBranch
 from .step_attempt import StepCall
 from .step_execution import StepExecution
 from .task_calls import undecodable_signal
-from .task_groups import CancelAskedInGroup, TaskGroups, awaiting_frames, is_in_group_exit
+from .task_groups import ANYIO_MODULE, CancelAskedInGroup, TaskGroups, awaiting_frames, is_in_group_exit, shield_from_anyio
 
 log = logging.getLogger("flowfabric")
 
@@ -106,7 +106,8 @@ class Branches:
             self._waiting[outcome] = operation
             self._check_soon()
             try:
-                await outcome
+                with shield_from_anyio(operation.branch in self._spared):
+                    await outcome
                 break
             except asyncio.CancelledError:
                 if execution and self._is_beside_invalid_value(execution):
@@ -201,7 +202,8 @@ class Branches:
         with invocation.lock:
             invocation.interrupt(operation, keeps_running=True, is_final=False)
         try:
-            await execution.wait(self._session.services.grace_s)
+            with shield_from_anyio():
+                await execution.wait(self._session.services.grace_s)
         finally:
             with invocation.lock:
                 if is_unfinished := operation in invocation.executing:
@@ -352,8 +354,10 @@ class Branches:
         module = function = ""
         for frame in awaiting_frames(branch.get_coro()):
             module, function = frame.f_globals.get("__name__", ""), frame.f_code.co_name
-            if module == "anyio._backends._asyncio" and function in ("receive", "send"):
+            if module == ANYIO_MODULE and function in ("receive", "send"):
                 return True  # its sockets wait for an asyncio.Event
+        if (module, function) == (ANYIO_MODULE, "__aexit__"):
+            return False
         return module not in COORDINATING_MODULES or function == "sleep"
 
     # ---- ending ----

@@ -18,7 +18,7 @@ from ..context import running_step
 from ..errors import FlowFabricError
 from .loop import at_work
 from .signal_branch import SignalBranch, is_signal_wait
-from .task_groups import GROUP_MODULE
+from .task_groups import spawning_group
 
 HOOKED = ("call_soon", "call_later", "call_at", "create_task", "run_in_executor")
 TIMEOUT_CALLBACKS = {"_release_waiter", "_on_timeout", "_timeout"}  # of wait_for, asyncio.timeout and AnyIO
@@ -90,9 +90,9 @@ def observe_branches(loop: asyncio.AbstractEventLoop) -> Callable[..., "asyncio.
     def observed(coro: Any, **options: Any) -> "asyncio.Task[Any]":
         owner, token = observer.get(), None
         if owner and running_step.get() is None:
-            if (caller := sys._getframe(1)).f_globals.get("__name__") == GROUP_MODULE:
-                owner.note_task_group(caller.f_locals.get("self"))
-            if handled := owner.handled_error():
+            if (group := spawning_group(sys._getframe(1))) is not None:
+                owner.note_task_group(group)
+            if (handled := owner.handled_error()) is not None:
                 token = inherited_error.set(handled)
         try:
             return SignalBranch(coro, loop=loop, **options) if is_signal_wait(coro) else create_task(coro, **options)
