@@ -174,6 +174,22 @@ def test_async_sqlalchemy(url: str, shops: dict[str, Shop], test: str, driver: s
     assert shops[store].submitted(test) == ["committed"]
 
 
+@pytest.mark.filterwarnings("ignore:nested transaction already deassociated")
+@pytest.mark.parametrize("begin", ["begin", "begin_twophase"])
+def test_rolling_back_an_outer_savepoint(url: str, shops: dict[str, Shop], test: str, begin: str) -> None:
+    with contextlib.ExitStack() as stack:
+        handle, _, _ = open_library("connection", url, stack)
+        mail = shops["file"].mail.options(transaction=handle, tags={"test": test})
+        with getattr(handle, begin)():
+            run = mail.submit("committed")
+            outer = handle.begin_nested()
+            mail.submit("rolled back")
+            handle.begin_nested()
+            outer.rollback()
+    assert run.result(timeout=120) == "committed"
+    assert shops["file"].submitted(test) == ["committed"]
+
+
 def test_a_failing_django_callback_does_not_skip_submissions(url: str, shops: dict[str, Shop], test: str) -> None:
     with contextlib.ExitStack() as stack:
         connection, transaction, savepoint = open_library("django", url, stack)

@@ -148,7 +148,7 @@ class SqlAlchemy(Transaction):
             return
         if connection not in commit_hooks:
             commit_hooks[connection] = CommitHooks(connection)
-        commit_hooks[connection].pending.append(submit)
+        commit_hooks[connection].pending[submit] = open_savepoints(connection)
 
     async def _acall(self, method: Callable[..., Any], *args: Any) -> Any:
         def call(_sync_handle: object) -> Any:
@@ -192,6 +192,15 @@ def commits_each_statement(connection: Any) -> bool:
     return bool(is_autocommit and not has_begun)
 
 
+def open_savepoints(connection: Any) -> set[str]:
+    names: set[str] = set()
+    nested = connection.get_nested_transaction()
+    while nested is not None:
+        names.add(nested._savepoint)
+        nested = nested._previous_nested
+    return names
+
+
 class CommitHooks:
     """Callbacks for after the commit of one SQLAlchemy connection.
 
@@ -200,44 +209,37 @@ class CommitHooks:
     """
 
     def __init__(self, connection: Any) -> None:
-        self.pending: list[Callback] = []
-        self._marks: list[int] = []  # the length of `pending` at each savepoint
-        listen = importlib.import_module("sqlalchemy.event").listen
-        listen(connection, "savepoint", self._on_savepoint)
-        listen(connection, "release_savepoint", self._on_release)
+        self.pending: dict[Callback, set[str]] = {}  # with the savepoints around each submission
+        listen, dialect = importlib.import_module("sqlalchemy.event").listen, connection.dialect
         listen(connection, "rollback_savepoint", self._on_rollback_to_savepoint)
-        listen(connection, "rollback", self._on_end)
-        listen(connection, "commit", self._on_commit)
-        if not hasattr(connection.dialect, "_flowfabric_hooks"):
-            connection.dialect._flowfabric_hooks = True
-            connection.dialect.do_commit = with_callbacks(connection.dialect.do_commit)
+        for suffix in "", "_twophase":
+            listen(connection, f"rollback{suffix}", self._on_end)
+            listen(connection, f"commit{suffix}", self._on_commit)
+        if not hasattr(dialect, "_flowfabric_hooks"):
+            dialect._flowfabric_hooks = True
+            dialect.do_commit = with_callbacks(dialect.do_commit)
+            dialect.do_commit_twophase = with_callbacks(dialect.do_commit_twophase)
 
-    def _on_savepoint(self, *_: object) -> None:
-        self._marks.append(len(self.pending))
-
-    def _on_release(self, *_: object) -> None:
-        del self._marks[-1:]
-
-    def _on_rollback_to_savepoint(self, *_: object) -> None:
-        del self.pending[self._marks.pop() if self._marks else 0 :]  # no mark: it is older than these hooks
+    def _on_rollback_to_savepoint(self, _connection: object, name: str, _context: object) -> None:
+        self.pending = {submit: names for submit, names in self.pending.items() if name not in names}
 
     def _on_end(self, *_: object) -> None:
-        self.pending, self._marks = [], []
+        self.pending = {}
 
-    def _on_commit(self, connection: Any) -> None:
+    def _on_commit(self, connection: Any, *_: object) -> None:
         if self.pending and not connection.invalidated:
-            connection.info[COMMITTING] = self.pending
+            connection.info[COMMITTING] = list(self.pending)
         self._on_end()
 
 
 commit_hooks: "weakref.WeakKeyDictionary[Any, CommitHooks]" = weakref.WeakKeyDictionary()
 
 
-def with_callbacks(do_commit: Callable[[Any], None]) -> Callable[[Any], None]:
-    def commit(pooled: Any) -> None:
+def with_callbacks(do_commit: Callable[..., None]) -> Callable[..., None]:
+    def commit(pooled: Any, *args: Any, **options: Any) -> None:
         info: dict[str, list[Callback]] = getattr(pooled, "info", {})
         callbacks = info.pop(COMMITTING, []) if type(info) is dict else []
-        do_commit(pooled)
+        do_commit(pooled, *args, **options)
         for callback in callbacks:
             callback()
 
