@@ -132,7 +132,8 @@ def test_a_timeout() -> None:
 
 
 def test_tasks_that_misbehave(sent: Sent) -> None:
-    for how, error in ("exit", SystemExit), ("return an object", TypeError), ("return NaN", flowfabric.BadValue):
+    unstorable = [(how, flowfabric.BadValue) for how in ("return NaN", "return too much")]
+    for how, error in ("exit", SystemExit), ("return an object", TypeError), *unstorable:
         result = finish(tasks.misbehave.enqueue(how))
         assert (result.status, [one.exception_class for one in result.errors]) == ("FAILED", [error])
         assert all(status != "SUCCESSFUL" for _, status, _, _ in sent(result))

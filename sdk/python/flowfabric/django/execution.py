@@ -8,12 +8,13 @@ from typing import Any
 
 from django.utils import timezone
 
-from .. import StepFailed, Task, annotate_failure
+from .. import BadValue, StepFailed, Task, annotate_failure
 from .._codec.values import dump_json
 from .records import save_record
 from .results import FAILED_STEP, STARTED_STEP, Enqueued, Record, build_result, class_path, import_task, update_result
 
 TRACEBACK_MAX = 60_000  # characters, from the end
+MAX_RESULT_BYTES = 16 << 20
 
 
 def earlier_records(task: Task, step: str) -> list[Record]:
@@ -35,6 +36,13 @@ def record_failure(task: Task, error: BaseException) -> None:
     save_record(task, FAILED_STEP, task.attempt, failure)
 
 
+def check_storable(value: Any, where: str) -> None:
+    """Django accepts results of any size, and values such as NaN."""
+    if (size := len(dump_json(value, where).encode())) > MAX_RESULT_BYTES:
+        problem = f"the result is {size} bytes of JSON, and the limit is {MAX_RESULT_BYTES}"
+        raise BadValue(where, problem, "store the data elsewhere, and return its location")
+
+
 def execute(task: Task, enqueued: Enqueued, alias: str) -> Any:
     starts, failures = earlier_records(task, STARTED_STEP), earlier_records(task, FAILED_STEP)
     start, is_new = record_start(task)
@@ -48,7 +56,7 @@ def execute(task: Task, enqueued: Enqueued, alias: str) -> Any:
         returned = result.task.call(*context, *result.args, **result.kwargs)
         try:
             value = framework.normalize_json(returned)
-            dump_json(value, f"result of {enqueued.path}")  # Django accepts values such as NaN
+            check_storable(value, f"result of {enqueued.path}")
         except Exception as error:
             annotate_failure(error, retryable=False)  # the work is done, and a retry would only repeat it
             raise

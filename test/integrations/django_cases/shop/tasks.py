@@ -47,6 +47,8 @@ def hang():
 
 @framework.task()
 def misbehave(how):
+    if how == "return too much":
+        return "x" * (16 << 20)
     if how == "return NaN":
         return float("nan")
     return sys.exit(3) if how == "exit" else object()
