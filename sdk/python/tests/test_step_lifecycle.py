@@ -1,6 +1,8 @@
 """Steps that are in flight when their task fails, returns or loses its lease, and what is saved of their outcomes."""
 
 import asyncio
+import dataclasses
+import http
 import subprocess
 import sys
 import threading
@@ -363,10 +365,15 @@ class Bank:
     class Closed(Exception): ...
 
 
+@dataclasses.dataclass(frozen=True, slots=True)
+class Frozen(ValueError, OSError):
+    status: http.HTTPStatus
+
+
 ERRORS = [Declined("expired", object()), Bank.Closed(), NonRetryable("no", details={"id": 7})]
 
 
-@pytest.mark.parametrize("error", [*ERRORS, KeyError("card"), OSError(5, "I/O"), ValueError("x")])
+@pytest.mark.parametrize("error", [*ERRORS, Frozen(http.HTTPStatus.GONE), KeyError("card"), OSError(5, "I/O"), ValueError("x")])
 def test_the_cause_of_a_failure_is_the_same_after_resuming(
     test_app: TestApp, error: Exception, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -381,7 +388,7 @@ def test_the_cause_of_a_failure_is_the_same_after_resuming(
             task.step("charge", charge)
         except StepFailed as failure:
             cause: Any = failure.__cause__
-            fields = [getattr(cause, name, None) for name in ("code", "errno", "details")]
+            fields = [repr(getattr(cause, name, None)) for name in ("code", "status", "errno", "details")]
             seen.append((type(cause), cause.args, str(cause), fields, failure.message))
         task.sleep("resume", "1m")
 
@@ -391,6 +398,22 @@ def test_the_cause_of_a_failure_is_the_same_after_resuming(
     assert seen == [seen[0]] * 2
     assert seen[0][:2] == (type(error), error.args)
     assert ("lacks these attributes" in caplog.text) == isinstance(error, Declined)
+
+
+def test_a_falsy_exception_fails_its_step(test_app: TestApp) -> None:
+    class ProblemsError(Exception):
+        def __len__(self) -> int:
+            return 0
+
+    def send() -> None:
+        raise ProblemsError
+
+    @test_app.task
+    async def falsy(task: AsyncTask) -> None:
+        await task.step("send", send)
+
+    with pytest.raises(RunFailed, match="ProblemsError"):
+        falsy.run()
 
 
 def test_only_using_an_unsaved_part_of_a_result_fails(test_app: TestApp) -> None:

@@ -5,17 +5,21 @@ message. Its class is looked up among those that are loaded, so stored data caus
 """
 
 import contextlib
+import enum
 import json
 import logging
 import math
 import sys
+import types
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, TypeVar
 
 from .._codec.unsaved import Unsaved
 from ..errors import original_error
 from ..retries import NonRetryable
 from .history import Fields
+
+T = TypeVar("T")
 
 log = logging.getLogger("flowfabric")
 
@@ -33,22 +37,40 @@ def saved_fields_line(problem: BaseException) -> str:
         kind = type(problem)
         if kind.__module__ == "builtins" and kind is not KeyError and is_plain_message(problem):
             return ""
-        slots = {name: value for name in SLOTS if (value := getattr(problem, name, None)) is not None}
-        public = {name: value for name, value in (slots | vars(problem)).items() if not name.startswith("_")}
-        if isinstance(problem, NonRetryable):
-            public.pop("details", None)  # the failure has a field for them
-        fields = {name: value for name, value in public.items() if is_plain(value)}
-        saved: Fields = {"class": f"{kind.__module__}.{kind.__qualname__}", "omitted": sorted(public.keys() - fields)}
+        attributes = attributes_of(problem)
+        fields = {name: value for name, value in attributes.items() if is_plain(value) and not name.startswith("_")}
         arguments = {"args": problem.args} if all(map(is_plain, problem.args)) else {}
-        choices: list[Fields] = [{**saved, **arguments, "fields": fields}, {**saved, "omitted": sorted(public)}, {}]
+        omitted = attributes.keys() - fields
+        if not arguments and not has_only_message(problem):
+            omitted.add("args")
+        values: list[tuple[int | str, object]] = [*fields.items(), *enumerate(arguments.get("args", ()))]
+        enums = {name: class_path(type(value)) for name, value in values if isinstance(value, enum.Enum)}
+        saved: Fields = {"class": class_path(kind), "omitted": sorted(omitted)}
+        whole: Fields = {**saved, **arguments, "fields": fields, "enums": enums}
+        choices: list[Fields] = [whole, {**saved, "omitted": sorted(attributes)}, {}]
         texts = (json.dumps({name: value for name, value in one.items() if value or name == "args"}) for one in choices)
         return SAVED_FIELDS + next(text for text in texts if len(text) <= MAX_BYTES)
     except Exception:  # a property has raised, and the failure must still be reported
         return ""
 
 
+def attributes_of(problem: BaseException) -> dict[str, Any]:
+    classes = [base for base in type(problem).__mro__ if base.__module__ != "builtins"]
+    slots = [name for base in classes for name, one in vars(base).items() if type(one) is types.MemberDescriptorType]
+    found = {name: value for name in (*SLOTS, "__cause__") if (value := getattr(problem, name, None)) is not None}
+    found |= {name: getattr(problem, name) for name in slots if hasattr(problem, name)} | vars(problem)
+    if isinstance(problem, NonRetryable):
+        found.pop("details", None)  # the failure has a field for them
+    return {name: value for name, value in found.items() if "flowfabric" not in name and name != "__notes__"}
+
+
+def has_only_message(problem: BaseException) -> bool:
+    return [type(argument) for argument in problem.args] == [str]
+
+
 def is_plain_message(problem: BaseException) -> bool:
-    return not vars(problem) and [type(argument) for argument in problem.args] == [str]
+    is_bare = not vars(problem) and problem.__cause__ is None
+    return is_bare and has_only_message(problem) and problem.args[0] == problem.args[0].strip()
 
 
 def is_plain(value: object) -> bool:
@@ -66,7 +88,7 @@ def restore_cause(step: str, error: Fields) -> BaseException | None:
         saved = json.loads(reason.rpartition(SAVED_FIELDS)[2]) if SAVED_FIELDS in reason else None
     saved = saved if isinstance(saved, dict) else {}
     path = saved.get("class", f"builtins.{category}")
-    kind = find_class(path)
+    kind = find_class(path, Exception)
     about = f"the __cause__ of the failed step {step!r}"
     if kind is None:
         if "class" in saved:
@@ -75,16 +97,31 @@ def restore_cause(step: str, error: Fields) -> BaseException | None:
     if omitted := saved.get("omitted"):
         warn_once(f"after the run resumes, {about} lacks these attributes: {', '.join(omitted)}")
     try:
-        cause = builtin_base(kind).__new__(kind)
-        cause.args = tuple(saved.get("args", [original_error(error)[1]]))
-        if isinstance(cause, NonRetryable):
-            cause.details = error.get("details")
-        for name, value in saved.get("fields", {}).items():
-            with contextlib.suppress(AttributeError):  # a read-only property
-                setattr(cause, name, value)
+        cause = rebuild(kind, saved, error)
     except Exception:  # for example, an exception group needs its members
+        warn_once(f"{about} is None after the run resumes, because a {path} cannot be copied")
         return None
     make_printable(cause, omitted or [])
+    return cause
+
+
+def rebuild(kind: type[Exception], saved: Fields, error: Fields) -> Exception:
+    def restore(name: int | str, value: Any) -> Any:
+        if path := saved.get("enums", {}).get(str(name)):
+            for member in find_class(path, enum.Enum) or ():
+                if member == value:
+                    return member
+            warn_once(f"after the run resumes, a {kind.__name__} has a plain value instead of a member of {path}")
+        return value
+
+    cause = allocate(kind)
+    arguments = saved.get("args", [original_error(error)[1]])
+    fields = {name: restore(name, value) for name, value in saved.get("fields", {}).items()}
+    if isinstance(cause, NonRetryable):
+        fields["details"] = error.get("details")
+    for name, value in {"args": tuple(restore(*item) for item in enumerate(arguments)), **fields}.items():
+        with contextlib.suppress(AttributeError):  # a read-only property
+            BaseException.__setattr__(cause, name, value)  # a frozen dataclass rejects `setattr`
     return cause
 
 
@@ -116,19 +153,28 @@ def make_printable(cause: Exception, omitted: list[str]) -> None:
                     setattr(cause, name, OmittedAttribute(name, "it is not a plain attribute of the exception"))
 
 
-def find_class(path: str) -> type[Exception] | None:
+def class_path(kind: type) -> str:
+    return f"{kind.__module__}.{kind.__qualname__}"
+
+
+def find_class(path: str, base: type[T]) -> type[T] | None:
     module, _, name = path.rpartition(".")
     found = getattr(sys.modules.get(module), "__dict__", {}).get(name)
-    if isinstance(found, type) and issubclass(found, Exception):
+    if isinstance(found, type) and issubclass(found, base):
         return found
-    return next((one for one in subclasses(Exception) if f"{one.__module__}.{one.__qualname__}" == path), None)
+    return next((one for one in subclasses(base) if class_path(one) == path), None)
 
 
-def builtin_base(kind: type[Exception]) -> type[Exception]:
-    return next(base for base in kind.__mro__ if base.__module__ == "builtins")
+def allocate(kind: type[Exception]) -> Exception:
+    """If a class has several built-in bases, only the one that determines its layout can create it."""
+    base: Any = kind
+    while base.__module__ != "builtins":
+        base = base.__base__
+    cause: Exception = base.__new__(kind)
+    return cause
 
 
-def subclasses(base: type[Exception]) -> Iterator[type[Exception]]:
+def subclasses(base: type[T]) -> Iterator[type[T]]:
     """The most recently defined class comes first, because it replaces an earlier one of the same name."""
     yield base
     for subclass in reversed(base.__subclasses__()):

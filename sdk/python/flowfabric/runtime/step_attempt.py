@@ -127,7 +127,10 @@ class StepAttempt:
         if inspect.iscoroutine(value):
             value.close()
             advice = "define the task with `async def` and annotate its first parameter as AsyncTask"
-            self.fail(BadValue(where, "the step function is async, but the task is not", advice), is_final=True)
+            mistake = "the step function is async, but the task is not"
+            if self._session.definition.is_async:
+                mistake, advice = "the step function returned a coroutine", "await it inside the step"
+            self.fail(BadValue(where, mistake, advice), is_final=True)
             return
         try:
             text = dump_result(value, where, self._call.returns)

@@ -105,7 +105,7 @@ class StepExecution:
         task, self._cancellable = self._cancellable, None
         self._session.services.pool.run(work)
         value, problem = await returned
-        if problem:
+        if problem is not None:
             raise problem
         if not inspect.isawaitable(value) or attempt.is_unwanted():
             return value
