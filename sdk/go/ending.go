@@ -24,7 +24,21 @@ func (inv *invocation) finish(result json.RawMessage, err error) {
 	if slices.ContainsFunc(inv.branches, func(b *branch) bool { return !b.isAwaited }) {
 		inv.warnOnce("the task function returned without waiting for a branch, so the branch was abandoned")
 	}
+	isDropped := func(op *operation) bool { return op.branch == nil && op.kind != "signal" && op.ctx.Err() == nil }
+	if slices.ContainsFunc(inv.pending, isDropped) {
+		inv.warnOnce(abandonedGoroutine)
+	}
 	inv.endSuccessfully(OutcomeCompleted, &command{Type: "finish", value: result, Unused: inv.unusedIDs()})
+}
+
+const abandonedGoroutine = "the task function returned without waiting for a goroutine, so its step or wait was abandoned"
+
+func (inv *invocation) warnOfLateOperation() {
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	if inv.outcome == OutcomeCompleted {
+		inv.warnOnce(abandonedGoroutine)
+	}
 }
 
 func (inv *invocation) unusedIDs() (ids []stepID) {

@@ -54,6 +54,7 @@ func (op *operation) perform(ctx context.Context) error {
 	inv := scope.inv
 	defer inv.advanceWhenDone(ctx)()
 	if err := inv.enter(caller); err != nil {
+		inv.warnOfLateOperation()
 		return err
 	}
 	op.ctx, op.isCleanup, op.isMarked = ctx, op.isCleanup || scope.isCleanup, scope.isCleanup

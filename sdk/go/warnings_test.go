@@ -161,3 +161,24 @@ func TestBlockedBranchIsExplained(t *testing.T) {
 	j.await(t, "continued")
 	eventually(t, "the end of the block", func() bool { return !isBlocked() })
 }
+
+func TestForgottenGoroutineIsReported(t *testing.T) {
+	for _, startsLate := range []bool{false, true} {
+		started, finished := make(chan none), make(chan none)
+		task := job("hasty", nil, func(ctx context.Context) error {
+			go func() {
+				if startsLate {
+					close(started)
+					<-finished
+				}
+				_ = ff.Do(ctx, "mail", func(context.Context) error { close(started); <-finished; return nil })
+			}()
+			<-started
+			return nil
+		})
+		env, log := newLoggedEnv(t, task)
+		must(must(task.Submit(t.Context(), env.Client, none{}, nil)).Result(t.Context()))
+		close(finished)
+		log.await(t, "without waiting for a goroutine")
+	}
+}

@@ -32,6 +32,32 @@ test("a wait that is not awaited logs a warning, unlike the loser of a race", as
   assert.match(warnings.filter((warning) => warning.includes("hasty")).join(), /without awaiting "forgotten"/);
 });
 
+test("a step of a branch that is not awaited logs a warning", async () => {
+  await app.task("each", (task) => void task.step("mail", () => 1).then(String)).run();
+  assert.match(warnings.join(), /without awaiting "mail".*Promise\.all/);
+});
+
+test("an error that cannot be printed fails only its run", async () => {
+  const error = Object.assign(new Error(), { message: { toString: 1 }, constructor: null });
+  await assert.rejects(app.task("unprintable", () => Promise.reject(error)).run(), /cannot be converted/);
+});
+
+test("reading a getter of a step's error after resuming logs a warning", async () => {
+  class HttpError extends Error {
+    get status() {
+      return Number(this.message);
+    }
+  }
+  const fetching = app.task("fetching", async (task) => {
+    const failure = await task.step("get", () => Promise.reject(new HttpError("404"))).catch((error: Error) => error);
+    await task.sleep("resume", "1m");
+    return (failure.cause as HttpError).status;
+  });
+  await fetching.submit();
+  await clock.advance("1m");
+  assert.match(warnings.join(), /the field "status" .* was not saved/);
+});
+
 test("a generator function is rejected as a step, because its body would never run", async () => {
   const lazy = app.task("lazy", async (task) => {
     await task.step("send", function* () {

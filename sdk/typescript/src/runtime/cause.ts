@@ -31,8 +31,13 @@ export const isError = (value: unknown): value is Error =>
 /** A subclass that doesn't set `name` inherits it, so its class name is more specific. */
 export function typeOf(error: unknown): string {
   if (!isError(error)) return "Error";
-  const base = Object.getPrototypeOf(error.constructor) as { name?: string };
-  return String(error.name === "Error" || error.name === base.name ? error.constructor.name || error.name : error.name);
+  try {
+    const base = Object.getPrototypeOf(error.constructor) as { name?: string };
+    const isInherited = error.name === "Error" || error.name === base.name;
+    return String(isInherited ? error.constructor.name || error.name : error.name);
+  } catch {
+    return "Error"; // for example, Object.assign has replaced these fields
+  }
 }
 
 /** Reads `cause` without the warning that a handler gets. */
@@ -73,10 +78,23 @@ function save(error: unknown, causes: number): Saved {
   const present = all.filter(([name, value]) => value !== undefined && !isSavedElsewhere(name));
   const plain = present.filter(([, value]) => isPlain(value));
   const omitted = present.filter(([, value]) => !isPlain(value)).map(([name]) => name);
+  const known = ["name", "message", "stack", "cause", ...all.map(([name]) => name)];
+  omitted.push(...hiddenFields(error).filter((name) => !known.includes(name)));
   const saved: Saved = { fields: plain[0] && Object.fromEntries(plain), omitted: omitted[0] ? omitted : undefined };
   if (!isError(error)) return { ...saved, value: {} };
   const cause = causes > 0 && causeOf(error) !== undefined ? save(causeOf(error), causes - 1) : undefined;
   return { type: typeOf(error), message: String(error.message).slice(0, 2 * MAX_FIELD_LENGTH), ...saved, cause };
+}
+
+/** The names of inherited getters and of own fields that aren't enumerable. */
+function hiddenFields(error: object): string[] {
+  const names = new Set<string>();
+  for (let owner: object | null = error; owner; owner = Reflect.getPrototypeOf(owner)) {
+    for (const [name, field] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
+      if (!(name in Object.prototype) && (owner === error ? !field.enumerable : "get" in field)) names.add(name);
+    }
+  }
+  return [...names];
 }
 
 const isPlain = (value: unknown) =>

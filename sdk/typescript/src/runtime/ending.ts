@@ -7,6 +7,7 @@ import { pack } from "../client/stored-values.js";
 import { describeError, failureFields, reportFailure } from "./failure.js";
 import { failedSteps } from "./history.js";
 import { type Invocation, RELEASE_DELAY_MS } from "./invocation.js";
+import type { Operation } from "./operation.js";
 import type { WireStep } from "./protocol.js";
 
 const unusedSteps = (run: Invocation) => (run.claim.history && !run.definition.isBatch ? run.unusedSteps() : undefined);
@@ -31,12 +32,18 @@ export function reportHiddenProblems({ hiddenProblems, host, claim }: Invocation
   hiddenProblems?.report((text) => host.hooks.warn(`task ${claim.task} returned in run ${claim.run}, but ${text}`));
 }
 
+/** Work that only a forgotten branch awaits, as in `forEach(async …)`. Work that has lost to a timer doesn't count. */
+const isDroppedWork = ({ plan, turn }: Operation) => (!!plan.isFunction || plan.kind === "child") && !turn.hasSlept;
+
 /** If the server rejects the value, for example for its size, the run fails permanently. */
 export async function endSuccessfully(run: Invocation, type: string, fields: object, json?: string): Promise<void> {
-  const forgotten = [...run.pending].find(({ isAwaited }) => !isAwaited)?.steps[0].name;
+  const pending = [...run.pending];
+  const forgotten = pending.find(({ isAwaited }) => !isAwaited) ?? pending.find(isDroppedWork);
   if (forgotten) {
-    const problem = `task ${run.claim.task} returned without awaiting "${forgotten}" in run ${run.claim.run}`;
-    run.host.hooks.warn(`${problem}, so that step or wait was abandoned. Add await.`);
+    const { name } = forgotten.steps[0];
+    const problem = `task ${run.claim.task} returned without awaiting "${name}" in run ${run.claim.run}`;
+    const advice = forgotten.isAwaited ? "Await its branch with Promise.all, or cancel it." : "Add await.";
+    run.host.hooks.warn(`${problem}, so that step or wait was abandoned. ${advice}`);
   }
   run.withdrawSignalWaits();
   run.prepareEnding(type === "finish" ? "completed" : "continued");

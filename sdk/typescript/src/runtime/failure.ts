@@ -30,6 +30,14 @@ export function stepTimeoutError(name: string, timeoutMs: number): TimeoutError 
 
 /** The error's type, message and stack, followed by those of its reasons and causes. Anything can be thrown. */
 export function describeError(error: unknown, depth = 4): string {
+  try {
+    return formatError(error, depth);
+  } catch {
+    return storable(`${typeOf(error)}: the error cannot be converted to a string`, 60_000);
+  }
+}
+
+function formatError(error: unknown, depth: number): string {
   if (!isError(error)) return storable(typeof error === "string" ? error : inspect(error), 60_000);
   const frames = /\n {4}at .*/s.exec(error.stack ?? "")?.[0] ?? "";
   const origin = error instanceof StepFailed ? `${error.field}: ${error.errorType || "Error"}: ` : "";
