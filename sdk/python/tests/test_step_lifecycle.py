@@ -371,9 +371,10 @@ class Frozen(ValueError, OSError):
 
 
 ERRORS = [Declined("expired", object()), Bank.Closed(), NonRetryable("no", details={"id": 7})]
+ERRORS += [Frozen(http.HTTPStatus.GONE)]
 
 
-@pytest.mark.parametrize("error", [*ERRORS, Frozen(http.HTTPStatus.GONE), KeyError("card"), OSError(5, "I/O"), ValueError("x")])
+@pytest.mark.parametrize("error", [*ERRORS, KeyError("card"), OSError(5, "I/O"), ValueError("x")])
 def test_the_cause_of_a_failure_is_the_same_after_resuming(
     test_app: TestApp, error: Exception, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -27,7 +27,14 @@ from .signal_branch import SignalBranch
 from .step_attempt import StepCall
 from .step_execution import StepExecution
 from .task_calls import undecodable_signal
-from .task_groups import ANYIO_MODULE, CancelAskedInGroup, TaskGroups, awaiting_frames, is_in_group_exit, shield_from_anyio
+from .task_groups import (
+    ANYIO_MODULE,
+    CancelAskedInGroup,
+    TaskGroups,
+    awaiting_frames,
+    is_in_group_exit,
+    shield_from_anyio,
+)
 
 log = logging.getLogger("flowfabric")
 
