@@ -192,7 +192,8 @@ def check_creation(case):
 
 
 def check_views(case):
-    assert case.run_id[-36:] in ff_output("--url", case.server.origin, "-q", "list", "--queue", case.queue), case.name
+    listed = ff_output("--url", case.server.origin, "-q", "list", "--queue", case.queue, "--include-task-queue")
+    assert case.run_id[-36:] in listed, case.name
     series = f'ff_queue_runs{{queue="{case.queue}",state="waiting"}} 1'
     until(lambda: series in case.ask("GET", "/metrics")[1], series)
     assert len(case.waiting_runs(token="own")) == 1, case.name

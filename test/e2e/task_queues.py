@@ -75,16 +75,19 @@ def case_shards(work: pathlib.Path) -> None:
 
 
 def case_commands(work: pathlib.Path) -> None:
-    """A list includes the runs without a queue, but a change needs a flag."""
+    """A table for people includes the runs without a queue, but a script or a change needs a flag."""
     with serving(f"sqlite:{work}/runs.db", work) as server:
         url = ("--url", server.origin)
 
         def count_queued(queue: str) -> int:
-            return len(json.loads(ff(*url, "list", "--queue", queue, "--state", "waiting", "-o", "json").stdout))
+            return ff(*url, "list", "--queue", queue, "-o", "wide").stdout.count(" queued ")
 
         register(server, idle_tasks=1)
         post(server, "runs/batch", runs=[{"task": "encode"}, {"task": "encode", "queue": "video"}, {"task": "idle0"}])
         assert (count_queued("video"), count_queued("default")) == (2, 2)
+        listing = (*url, "list", "--queue", "video")
+        assert ff(*listing).stdout.count(" waiting ") == len(json.loads(ff(*listing, "--json").stdout)) == 1
+        assert len(json.loads(ff(*listing, "--json", "--include-task-queue").stdout)) == 2
         assert "1 skipped because only their task" in ff(*url, "cancel", "--queue", "video", "--yes").stderr
         assert (count_queued("video"), count_queued("default")) == (1, 2)
         assert "requires --queue" in ff(*url, "cancel", "--task", "encode", "--include-task-queue", "--yes").stderr

@@ -17,24 +17,25 @@
 
 enum { PATIENCE_MS = 2000 }; /* of who asked neither for all, nor for so many, nor for JSON */
 enum { DAY_MS = 86400000 };
-enum { ALL = CLI_SELECT_OPTIONS, LIMIT, OLDEST_FIRST, CURSOR };
+enum { ALL = CLI_SELECT_OPTIONS, LIMIT, OLDEST_FIRST, CURSOR, TASK_QUEUE };
 static const struct cli_option options[] = {
     CLI_SELECT_ROWS,
     [ALL] = {"all", 'a', NULL, "list all matching runs, not only the first 50"},
     [LIMIT] = {"limit", 'n', "N", "list at most N runs (default: 50)"},
     [OLDEST_FIRST] = {"oldest-first", 0, NULL, "list the oldest runs first"},
     [CURSOR] = {"cursor", 0, "CURSOR", "continue from the cursor that the previous page printed"},
+    [TASK_QUEUE] = {"include-task-queue", 0, NULL, "let --queue match runs by their task's queue"},
     {NULL, 0, NULL, NULL},
 };
 
 struct listing {
   struct cli *cli;
   const struct cli_selection *selection; /* NULL in a search */
-  bool shows_status; /* in place of the state */
-  bool keys_first;   /* the table of run_view.h */
-  bool lines; /* of a job file: each is named */
-  bool any;   /* something was shown */
-  struct ff_id failed; /* the first of these to end, "" = none */
+  bool shows_status;                     /* in place of the state */
+  bool keys_first;                       /* the table of run_view.h */
+  bool lines;                            /* of a job file: each is named */
+  bool any;                              /* something was shown */
+  struct ff_id failed;                   /* the first of these to end, "" = none */
   int64_t failed_at;
   struct cli_table table;
   struct cli_list list;
@@ -130,8 +131,8 @@ static const char *quote_cursor(const char *cursor, char *out, size_t out_size) 
 static int list_executions(struct cli *cli, struct cli_selection *selection, int64_t limit,
                            bool oldest_first) {
   struct listing listing = {.cli = cli, .selection = selection, .lines = selection->run[0] != '\0'};
-  const char *headings[] = {"RUN", "STATE",   "QUEUE",   "TASK",
-                            "ATTEMPTS",  "CREATED", "DETAIL", "DETAIL"};
+  const char *headings[] = {"RUN",      "STATE",   "QUEUE",  "TASK",
+                            "ATTEMPTS", "CREATED", "DETAIL", "DETAIL"};
   size_t columns = CLI_COUNT(headings) - !listing.lines;
   char *next = NULL;
   /* Scripts read the STATE column of a pipe. */
@@ -183,13 +184,14 @@ static int run_list(struct cli *cli, int argc, char **argv) {
   struct cli_selection selection = {.args = FF_ARGS(query_executions)};
   struct cli_args args;
   int64_t limit = CLI_LIMIT;
-  bool oldest_first = false, first_page = true;
+  bool oldest_first = false, first_page = true, includes_task_queue = false;
   cli_args_init(&args, cli, argc, argv);
   int option, code = CLI_OK;
   while (code == CLI_OK && (option = cli_args_next(&args)) >= 0) {
     first_page = first_page && option != ALL && option != LIMIT;
     if (option == ALL) limit = INT64_MAX;
     else if (option == OLDEST_FIRST) oldest_first = true;
+    else if (option == TASK_QUEUE) includes_task_queue = true;
     else if (option == CURSOR) selection.args.cursor = ff_text(args.value);
     else if (option != LIMIT) code = cli_select_option(cli, &selection, option, args.value);
     else if (!cli_parse_number(args.value, 0, INT64_MAX, &limit))
@@ -198,6 +200,13 @@ static int run_list(struct cli *cli, int argc, char **argv) {
   if (code == CLI_OK && option != CLI_ARGS_END) return cli_args_stop(option);
   if (code == CLI_OK && args.word_count)
     code = cli_usage(cli, "list takes only options, got '%s'", args.words[0]);
+  if (code == CLI_OK && includes_task_queue && !(selection.given & 1U << CLI_SELECT_LANE))
+    code = cli_usage(cli, "--include-task-queue requires --queue");
+  /* Scripts pipe the list into `ff cancel`, so they get the runs that `ff cancel --queue` changes. */
+  if (selection.args.queue.len && !includes_task_queue && !cli_for_people()) {
+    selection.args.lane_id = selection.args.queue;
+    selection.args.queue = (struct ff_str){0};
+  }
   bool has_order = selection.run[0] || selection.args.flow_id.len;
   selection.args.newest_first = !oldest_first && !has_order;
   if (first_page && cli->format == CLI_TABLE) selection.patience_ms = PATIENCE_MS;
@@ -215,29 +224,33 @@ const struct cli_verb cli_verb_list = {
     .name = "list",
     .summary = "list runs",
     .usage = "list [--queue QUEUE] [--status STATUSES] [--task TASK] [OPTIONS]",
-    .examples = "ff list --status failed,timed_out\n"
-                "ff list --status awaiting_approval --parent none\n"
-                "ff list --run jobs.txt      the lines that `ff run jobs.txt` submitted\n"
-                "ff list --queue images --state waiting,delayed --all -o jsonl | wc -l",
-    .notes = "The statuses are scheduled, queued, throttled, paused, running, sleeping,\n"
-             "retrying, awaiting_signal, awaiting_approval, awaiting_children, completed,\n"
-             "failed, cancelled, timed_out and skipped.\n"
-             "\n"
-             "On a terminal, the table shows keys and statuses, and is cut to fit. -o wide\n"
-             "shows every column in full. A pipe gets the state in place of the status, unless\n"
-             "you filter by status, parent, key, error type, limit or search text.\n"
-             "\n"
-             "The states are waiting, delayed, rate_limited, waiting_children, active,\n"
-             "suspended, resumable, completed, failed, cancelled, expired and skipped.\n"
-             "\n"
-             "The newest runs come first. With --run or --flow, runs are listed in the order\n"
-             "of the job file or flow.\n"
-             "\n"
-             "A single filter uses an index, but a combination of filters can need a long\n"
-             "scan. The scan stops after 2 seconds and reports how far it got. With --all,\n"
-             "--limit or JSON output, it has no time limit.\n"
-             "\n"
-             "A run that names no queue is listed under its task's queue and under default.",
+    .examples =
+        "ff list --status failed,timed_out\n"
+        "ff list --status awaiting_approval --parent none\n"
+        "ff list --run jobs.txt      the lines that `ff run jobs.txt` submitted\n"
+        "ff list --queue images --state waiting,delayed --all -o jsonl | wc -l",
+    .notes =
+        "The statuses are scheduled, queued, throttled, paused, running, sleeping,\n"
+        "retrying, awaiting_signal, awaiting_approval, awaiting_children, completed,\n"
+        "failed, cancelled, timed_out and skipped.\n"
+        "\n"
+        "On a terminal, the table shows keys and statuses, and is cut to fit. -o wide\n"
+        "shows every column in full. A pipe gets the state in place of the status, unless\n"
+        "you filter by status, parent, key, error type, limit or search text.\n"
+        "\n"
+        "The states are waiting, delayed, rate_limited, waiting_children, active,\n"
+        "suspended, resumable, completed, failed, cancelled, expired and skipped.\n"
+        "\n"
+        "The newest runs come first. With --run or --flow, runs are listed in the order\n"
+        "of the job file or flow.\n"
+        "\n"
+        "A single filter uses an index, but a combination of filters can need a long\n"
+        "scan. The scan stops after 2 seconds and reports how far it got. With --all,\n"
+        "--limit or JSON output, it has no time limit.\n"
+        "\n"
+        "A run that names no queue is listed under default. A table on a terminal and\n"
+        "-o wide also list it under its task's queue. For that in a pipe or in JSON, add\n"
+        "--include-task-queue.",
     .options = options,
     .run = run_list,
     .watches = true,
@@ -257,8 +270,8 @@ static const struct cli_option search_options[] = {
 };
 
 static int show_found(struct cli *cli, const struct ff_search_result *found) {
-  static const char *const headings[] = {"RUN", "STATE",    "QUEUE",    "TASK",
-                                         "ATTEMPTS",  "CREATED", "DETAIL"};
+  static const char *const headings[] = {"RUN",      "STATE",   "QUEUE", "TASK",
+                                         "ATTEMPTS", "CREATED", "DETAIL"};
   struct listing listing = {.cli = cli, .keys_first = cli_for_people()};
   char behind[32], next[64];
   if (listing.keys_first) cli_run_table_init(cli, &listing.table);
@@ -322,14 +335,16 @@ const struct cli_verb cli_verb_search = {
     .name = "search",
     .summary = "search runs by words in their task, key, tags and errors",
     .usage = "search WORD... [--state STATES] [--task TASK] [--queue QUEUE]",
-    .examples = "ff search refund 4711\n"
-                "ff search card declined --state failed",
-    .notes = "A run matches if it contains every WORD as a whole word. To search by ID, give\n"
-             "at least the first 8 hex digits of its UUID, or the last 16. To find the start\n"
-             "of a key, use `ff list --search`.\n"
-             "\n"
-             "Inputs and results are searched only if the server was started with --search\n"
-             "payloads.",
+    .examples =
+        "ff search refund 4711\n"
+        "ff search card declined --state failed",
+    .notes =
+        "A run matches if it contains every WORD as a whole word. To search by ID, give\n"
+        "at least the first 8 hex digits of its UUID, or the last 16. To find the start\n"
+        "of a key, use `ff list --search`.\n"
+        "\n"
+        "Inputs and results are searched only if the server was started with --search\n"
+        "payloads.",
     .options = search_options,
     .run = run_search,
     .watches = true,
@@ -434,15 +449,16 @@ const struct cli_verb cli_verb_lanes = {
     .summary = "list queues, or pause, resume, drain or disable a queue",
     .usage = "queues [pause|resume|drain|disable QUEUE]",
     .examples = "ff queues\nff queues pause images",
-    .notes = "  pause     Workers claim no runs from the queue. You can still submit.\n"
-             "  drain     New runs are rejected. Workers finish the existing runs.\n"
-             "  disable   Workers claim no runs, and new runs are rejected.\n"
-             "  resume    The queue returns to normal.\n"
-             "\n"
-             "You can pause a queue before any run has been submitted to it.\n"
-             "\n"
-             "On a terminal and with -o wide, the table counts unfinished runs. WAITING are\n"
-             "those that wait for a time, a signal or children. A + marks a lower bound.",
+    .notes =
+        "  pause     Workers claim no runs from the queue. You can still submit.\n"
+        "  drain     New runs are rejected. Workers finish the existing runs.\n"
+        "  disable   Workers claim no runs, and new runs are rejected.\n"
+        "  resume    The queue returns to normal.\n"
+        "\n"
+        "You can pause a queue before any run has been submitted to it.\n"
+        "\n"
+        "On a terminal and with -o wide, the table counts unfinished runs. WAITING are\n"
+        "those that wait for a time, a signal or children. A + marks a lower bound.",
     .words = "pause resume drain disable",
     .run = run_lanes,
     .watches = true,
