@@ -140,6 +140,19 @@ def scopes_of_one_group_do_not_apply_to_the_tasks_of_another(server: Server) -> 
         assert as_user(server, groups, f"GET /v1/runs/{run}").json["status"] == "queued"
 
 
+def token_of_the_new_queue_claims_the_runs_of_a_moved_task(server: Server) -> None:
+    def register(queue: str, token: str) -> int:
+        body = {"worker_instance_id": "m", "liveness_ttl_ms": 600_000, "tasks": [{"name": "moved", "lane_id": queue}]}
+        return server.request("POST", "/v1/ops/register_tasks", body, token).status
+
+    assert register("earlier", "everything") == 200
+    run = server.submit("moved")
+    assert (register("mail", "mail"), register("mail", "everything")) == (403, 200)
+    claim = {"worker": "mailer", "request_id": "1", "lease_ms": 600_000, "queues": ["mail"]}
+    assert len(server.request("POST", "/v1/worker/claim", claim, "mail").json["runs"]) == 1
+    assert server.request("GET", f"/v1/runs/{run}", None, "mail").status == 200
+
+
 def doctor_reports_a_bad_reload_until_the_file_is_fixed(server: Server) -> None:
     invalid = {"tokens": [entry("new", scopes="root")]}
     for policy, status, exit_code in ((invalid, "fail", 1), (None, "fail", 1), (POLICY, "ok", 0)):
@@ -204,6 +217,7 @@ if __name__ == "__main__":
                 changes_by_users_need_the_origin,
                 denial_names_the_least_scope,
                 scopes_of_one_group_do_not_apply_to_the_tasks_of_another,
+                token_of_the_new_queue_claims_the_runs_of_a_moved_task,
                 doctor_reports_a_bad_reload_until_the_file_is_fixed,
                 bad_reload_keeps_the_last_good_file,
                 rotation_keeps_leases,

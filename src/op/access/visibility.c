@@ -3,6 +3,7 @@
  */
 #include "base/lines.h"
 #include "op/access/access.h"
+#include "op/execution/inherited.h"
 #include "op/execution/task_and_queue.h"
 #include "op/overlay_impl.h"
 
@@ -44,11 +45,12 @@ enum ff_rc access_sees_schedule(struct tx *tx, const struct schedule *schedule, 
   return FF_OK;
 }
 
-/* A run that was submitted before its task was registered moves to the task's queue when it is claimed. */
+/* A run that was submitted before its task was registered or moved joins the task's queue when it is claimed. */
 enum ff_rc access_may_claim(struct tx *tx, const struct execution *run, bool *allowed) {
-  if (run->kind_offer && !run->task_lane.len && task_is_unapplied(run))
-    return access_sees_task_name(tx, run->execution_kind, allowed);
+  bool follows_task = run->kind_offer && !(run->inherited & INHERITS_FAILED_QUEUE);
   *allowed = access_sees_run(tx, run);
+  if (follows_task && (!*allowed || task_is_unapplied(run)))
+    return access_sees_task_name(tx, run->execution_kind, allowed);
   return FF_OK;
 }
 

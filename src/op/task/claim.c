@@ -4,6 +4,8 @@
 #include "op/task/claim.h"
 
 #include "base/lines.h"
+#include "op/access/access.h"
+#include "op/execution/inherited.h"
 #include "op/execution/policy_record.h"
 #include "op/execution/task_and_queue.h"
 #include "op/hooks.h"
@@ -127,12 +129,21 @@ static enum ff_rc judge_definition(struct task_claim *c, const struct registered
   return leaves ? FF_OK : hold_park(c->tx, x);
 }
 
+/* access_may_claim allowed the run because of its task's new queue. The worker's later calls need access too. */
+static void follow_moved_task(struct tx *tx, const struct execution *x,
+                              const struct registered_task *task) {
+  if (!x->kind_offer || x->inherited & INHERITS_FAILED_QUEUE || access_sees_run(tx, x)) return;
+  bool has_other_queue = !text_equal(task->lane_id, x->lane_id);
+  tx_edit_execution(tx, x)->task_lane = has_other_queue ? task->lane_id : (struct ff_str){0};
+}
+
 static enum ff_rc judge_holds(struct task_claim *c, const struct registered_task *task,
                               const struct execution *x, enum task_verdict *verdict) {
   enum task_pause pause;
   bool moved = false;
   TRY(hold_find_pause(c->tx, task, x, &pause));
   if (task_is_unapplied(x)) TRY(task_apply_to_queued(c->tx, x, task, &moved));
+  else follow_moved_task(c->tx, x, task);
   if (pause || moved) *verdict = TASK_CHANGED;
   if (pause) return hold_park(c->tx, x);
   c->moved |= moved;

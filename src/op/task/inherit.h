@@ -9,19 +9,7 @@
 #define OP_TASK_INHERIT_H
 
 #include "op/execution/execution.h"
-
-/* The bits of execution.inherited, which are stored. */
-enum {
-  INHERITS_QUEUE = 1,
-  INHERITS_DEADLINE = 2,
-  INHERITS_LIMITS = 4, /* apart from execution.extra_limits, which has one name on each line */
-  INHERITS_SHARE = 8,
-  /* A debounced submission replaced the input after a fresh retry, so `definition` is still a submitter's. */
-  INHERITS_RESUBMITTED = 16,
-  /* A failure handler whose task_lane is the failed run's queue. Tokens need access to that queue, and its workers
-   * can claim the handler in addition to the task's workers. */
-  INHERITS_FAILED_QUEUE = 32
-};
+#include "op/execution/inherited.h"
 
 /* Call it after the new generation has begun and has its input. *run is staged, and may be replaced. `before` is its
  * record from before the operation. */
