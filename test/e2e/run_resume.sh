@@ -11,6 +11,24 @@ expect 0 submit deploy --key deploy --url "$store"
 worker=$!
 ids=$worker
 
+# A line fails if its run is erased while it waits.
+cat >erased.txt <<'JOBS'
+{"command": "ff cancel --tag run.line=2 --yes && ff erase --tag run.line=2 --yes", "priority": 1}
+true
+JOBS
+export FF_URL="sqlite:$work/erased.db"
+expect 1 run erased.txt -j 1 -o json
+unset FF_URL
+has out 'its run was deleted'
+
+# A script that exits during a background step gets a warning, unless it waits for the step.
+echo 'ff step a -- sh -c "touch busy; sleep 600" & until test -e busy; do sleep 0.1; done' >killed.txt
+expect 0 run killed.txt --url "sqlite:$work/killed.db"
+has err 'a running step was killed'
+echo 'trap wait EXIT; ff step a -- ./missing; ff step b -- false; ff step c -- sleep 0.2 & exit 64' >waited.txt
+expect 1 run waited.txt --url "sqlite:$work/killed.db"
+hasnt err 'a running step was killed'
+
 # The summary has the outcome of a line that was retried while the file was running.
 cat >retry.txt <<'JOBS'
 {"command": "test -e fixed", "priority": 2}

@@ -36,7 +36,8 @@ static void write_texts(FILE *out, struct ff_strs texts) {
  * line would count as timed out. The runner itself ends a command in time. */
 static void write_policy(FILE *out, const struct run *run, const struct run_job *job) {
   fprintf(out,
-          "{\"retry_policy\":{\"max_retries\":%" PRId32 ",\"backoff\":{\"type\":\"exponential\","
+          "{\"retry_policy\":{\"max_retries\":%" PRId32
+          ",\"backoff\":{\"type\":\"exponential\","
           "\"initial_delay_ms\":1000,\"max_delay_ms\":60000,\"multiplier\":2.0}},"
           "\"dedup_window_ms\":%lld,"
           "\"stream_policy\":{\"retention_ttl_ms\":%lld,\"retention_maxlen\":%d},"
@@ -63,8 +64,7 @@ static void write_policy(FILE *out, const struct run *run, const struct run_job 
   fputc('}', out);
 }
 
-struct ff_str run_policy(const struct run *run, const struct run_job *job,
-                         struct arena *arena) {
+struct ff_str run_policy(const struct run *run, const struct run_job *job, struct arena *arena) {
   char *text = NULL;
   size_t size = 0;
   FILE *out = open_memstream(&text, &size);
@@ -286,14 +286,14 @@ static enum ff_rc do_todo(struct run *run, const struct todo *todo, struct ff_er
   struct ff_str id = ff_text(todo->id.text);
   enum ff_rc rc;
   switch (todo->action) {
-  case REVOKE:
-    rc = do_revoke(engine, id, error);
-    return rc == FF_OK ? do_reclaim(engine, id, error) : rc;
-  case RECLAIM: return do_reclaim(engine, id, error);
-  case RELEASE: return do_release(engine, id, error);
-  case REPLAY: return do_replay(engine, id, error);
-  case HOLD: return do_hold(engine, id, error);
-  case RENUMBER: return do_renumber(engine, run_find(run, todo->id.text), error);
+    case REVOKE:
+      rc = do_revoke(engine, id, error);
+      return rc == FF_OK ? do_reclaim(engine, id, error) : rc;
+    case RECLAIM: return do_reclaim(engine, id, error);
+    case RELEASE: return do_release(engine, id, error);
+    case REPLAY: return do_replay(engine, id, error);
+    case HOLD: return do_hold(engine, id, error);
+    case RENUMBER: return do_renumber(engine, run_find(run, todo->id.text), error);
   }
   return FF_OK;
 }
@@ -431,7 +431,8 @@ static void each_found(void *user, const struct ff_execution *e, struct ff_str k
 int run_resume(struct run *run) {
   struct todos todos = {.run = run};
   struct ff_query_executions_args args = FF_ARGS(query_executions);
-  args.created_to = run->since_ms + 1; /* the very ms before counts: those of this run are known by their ids */
+  args.created_to =
+      run->since_ms + 1; /* the very ms before counts: those of this run are known by their ids */
   /* A concurrent `ff run` may have created a duplicate's run after that time. */
   for (size_t i = 0; i < run->file.job_count; i++)
     if (run->lines[i].duplicate) args.created_to = 0;
@@ -461,9 +462,37 @@ static void each_ended(void *user, const struct ff_execution *e, struct ff_str k
   pthread_mutex_unlock(&todos->run->lock);
 }
 
+static bool is_deleted(const struct run *run, const struct run_line *line) {
+  struct ff_describe_execution_args args = FF_ARGS(describe_execution);
+  struct ff_describe_execution_result found;
+  args.execution_id = ff_text(line->id.text);
+  enum ff_rc rc = ff_describe_execution(run->cli->engine, &args, &found, NULL);
+  if (rc != FF_OK) return rc == FF_NOT_FOUND;
+  bool is_missing = found.outcome == FF_outcome_none;
+  ff_clear(&found);
+  return is_missing;
+}
+
+/* No list has an erased run. The first run that still exists ends the search, because we must wait for it anyway. */
+static void fail_deleted_lines(struct run *run) {
+  bool was_deleted = true;
+  pthread_mutex_lock(&run->lock);
+  for (size_t i = 0; i < run->file.job_count && was_deleted; i++) {
+    struct run_line *line = &run->lines[i];
+    if (line->state != RUN_WAITING || line->unmatched) continue;
+    pthread_mutex_unlock(&run->lock);
+    was_deleted = is_deleted(run, line);
+    pthread_mutex_lock(&run->lock);
+    if (was_deleted && line->state == RUN_WAITING)
+      run_settle(run, line, RUN_FAILED, "its run was deleted", "");
+  }
+  pthread_mutex_unlock(&run->lock);
+}
+
 void run_reconcile(struct run *run) {
   struct todos todos = {.run = run};
   struct ff_query_executions_args args = FF_ARGS(query_executions);
   args.public_state = ff_text("completed,failed,cancelled,expired,skipped");
   run_walk(run, &args, each_ended, &todos);
+  if (!run->plan) fail_deleted_lines(run);
 }

@@ -170,6 +170,11 @@ static int run_try(struct step *step) {
 /* Nothing has run, so there is nothing to keep. */
 static int not_started(const struct step *step) {
   int failed = errno;
+  struct task_message report = {0}, answer = {0};
+  task_message_add(&report, "ask", "not_started");
+  (void)task_client_ask(&step->runner, &report, &answer);
+  task_message_fini(&report);
+  task_message_fini(&answer);
   (void)cli_error(0, "step '%s': %s: %s", step->name, step->command[0], strerror(failed));
   return child_may_start_later(failed) ? 75 : failed == ENOENT ? 127 : 126;
 }

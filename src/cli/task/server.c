@@ -72,6 +72,12 @@ bool task_has_failed(const struct task *task, int code) {
   return code > 0 && code < 256 && task->failed[code];
 }
 
+const char *task_lost_step_warning(const struct task *task) {
+  if (!task->lost_step || task->child->ending) return NULL;
+  return "warning: a running step was killed, so its result wasn't saved and a retry repeats it. "
+         "To let background steps finish, start the script with `trap wait EXIT`";
+}
+
 /* ---- calls ---- */
 
 static bool find_task(struct task_call *call, uint64_t number) {
@@ -84,6 +90,12 @@ static bool find_task(struct task_call *call, uint64_t number) {
   return task != NULL;
 }
 
+static void drop_unstarted_step(struct task_call *call) {
+  pthread_mutex_lock(&call->server->lock);
+  call->runs = false;
+  pthread_mutex_unlock(&call->server->lock);
+}
+
 static void take_message(struct task_call *call, const struct task_message *asked,
                          struct task_message *answer) {
   const char *what = task_message_text(asked, "ask");
@@ -91,6 +103,7 @@ static void take_message(struct task_call *call, const struct task_message *aske
     task_message_add(answer, "state", "gone");
   else if (strcmp(what, "step") == 0) task_step_begin(call, asked, answer);
   else if (strcmp(what, "end") == 0) task_step_end(call, asked, answer);
+  else if (strcmp(what, "not_started") == 0) drop_unstarted_step(call);
   else if (strcmp(what, "wait") == 0) task_wait(call, asked, answer);
   else {
     task_message_add(answer, "state", "refused");
@@ -115,6 +128,7 @@ static void *serve(void *user) {
   struct task_call **at = &server->calls;
   while (*at != call) at = &(*at)->next;
   *at = call->next;
+  if (call->runs) call->task->lost_step = true;
   close(call->fd);
   free(call);
   pthread_cond_broadcast(&server->idle);

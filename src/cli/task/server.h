@@ -46,6 +46,7 @@ struct task {
   uint64_t saved;   /* so many steps of the execution were kept with the last one that is over */
   int64_t longest_step_ms; /* of the steps that this invocation has executed */
   bool failed[256]; /* exit codes of steps that have failed for good */
+  bool lost_step;   /* the process of a step ended before its result was saved */
   bool ended;       /* the command */
   bool waits;       /* the engine is being asked whether the task has to wait */
   char *question;   /* that people are asked meanwhile; NULL = none. Free it */
@@ -69,6 +70,8 @@ void task_set_environment(const struct task *task, struct child_environment *env
 void task_end(struct task *task);
 /* Whether one of its steps has failed for good with this exit code, so that there is no use in running it again. */
 bool task_has_failed(const struct task *task, int code);
+/* After task_end: a warning if the command exited by itself and a step was killed, or NULL. */
+const char *task_lost_step_warning(const struct task *task);
 
 /* ---- step.c ---- */
 

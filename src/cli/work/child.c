@@ -199,6 +199,8 @@ static void say_end(struct command *c, int status) {
       cli_note(c->work->cli, "%s %s", ff_job_task(c->job)->execution_id.text, c->task.question);
     return;
   }
+  const char *warning = task_lost_step_warning(&c->task);
+  if (warning) cli_note(c->work->cli, "%s %s", ff_job_task(c->job)->execution_id.text, warning);
   char category[32], last[512] = "";
   bool signalled = WIFSIGNALED(status);
   int number = signalled ? WTERMSIG(status) : WEXITSTATUS(status);
