@@ -3,6 +3,7 @@
  */
 #include "op/query/unfair_wait.h"
 
+#include "op/limit/queue.h"
 #include "op/limit/run_status.h"
 #include "op/limit/turns.h"
 #include "op/place.h"
@@ -47,7 +48,23 @@ static enum ff_rc mention_shared_turns(struct tx *tx, const struct execution *x,
   return FF_OK;
 }
 
+/* A free slot is not held while another limit of the run is full. */
+static enum ff_rc mention_several_limits(struct tx *tx, const struct execution *x,
+                                         struct ff_str *sentence) {
+  struct queue_refusal refusal;
+  if (tx_now(tx) - x->last_transition_at < LONG_WAIT_MS) return FF_OK;
+  TRY(queue_refusal(tx, x, &refusal));
+  if (refusal.name.len && place_limits(x->place, tx_arena(tx)).count > 1)
+    *sentence = arena_printf(tx_arena(tx),
+                             TEXT_FMT
+                             "; runs with fewer limits can overtake this run, so give "
+                             "competing runs the same limits or raise a limit",
+                             TEXT_ARG(*sentence));
+  return FF_OK;
+}
+
 enum ff_rc mention_unfair_wait(struct tx *tx, const struct execution *x, struct ff_str *sentence) {
   TRY(mention_bypassed_queue(tx, x, sentence));
+  TRY(mention_several_limits(tx, x, sentence));
   return mention_shared_turns(tx, x, sentence);
 }
