@@ -13,6 +13,12 @@ static inline bool record_is_of_admission(enum record_kind kind) {
          kind == RECORD_KIND_lane_share;
 }
 
+/* The time that orders runs of equal priority. The indexes of runs are sorted by created_at, so a requeued run waits
+ * in a separate node for its time. */
+static inline int64_t execution_rank_time(const struct execution *run) {
+  return run->requeued_at ? run->requeued_at : run->created_at;
+}
+
 struct record_root {
   struct uuid id;
   struct ff_str only; /* the places of the children to descend into, concatenated; empty means all */

@@ -122,7 +122,7 @@ static bool budget_will_open(struct oracle *o, const struct world *w, struct ff_
 static bool is_found(struct oracle *o, const struct world *w, const struct execution *x) {
   struct uuid root = queue_root(&o->arena, x->lane_id, x->required_capabilities);
   const struct model *m = model_find(o, execution_id_of(x));
-  struct queue_rank rank = {turn_of(w, x), x->priority, x->created_at};
+  struct queue_rank rank = {turn_of(w, x), x->priority, execution_rank_time(x)};
   bool refused =
       !uuid_is_nil(x->flow_id); /* perhaps: of a cancelled flow, whom claims do not see */
   for (struct uuid at = x->queue_id; !uuid_equal(at, root);) {

@@ -347,7 +347,7 @@ static enum ff_rc look_at_work(struct queue_walk *w, struct branch *b) {
   const struct execution *x = b->work.next;
   if (!x) return FF_OK;
   b->best = b;
-  b->rank = (struct queue_rank){b->share->turn, x->priority, x->created_at};
+  b->rank = (struct queue_rank){b->share->turn, x->priority, execution_rank_time(x)};
   return FF_OK;
 }
 
@@ -508,12 +508,12 @@ void queue_walk_pass_task(struct queue_walk *w) {
 
 void queue_walk_close(struct queue_walk *w, struct ff_str by) { close_by(w, go_down(w), by); }
 
-/* Deletes a key's node together with its last run. Otherwise, every concurrent claim would load the empty node and try
+/* Deletes a node below a share with its last run. Otherwise, every concurrent claim would load the empty node and try
  * to delete it. A shard leaves the node, because a claim that finds it empty returns the key's unused permits. */
 static enum ff_rc remove_if_emptied(struct queue_walk *w, struct branch *b) {
-  bool is_key = b->one_share && part_is_limit(queue_name(b->row));
+  bool is_below_share = b->one_share && !part_is_share(queue_name(b->row));
   bool has_children = !b->all_seen || b->seen || b->keeps;
-  if (!is_key || has_children || config_is_shard(tx_config(w->tx))) return FF_OK;
+  if (!is_below_share || has_children || config_is_shard(tx_config(w->tx))) return FF_OK;
   enum ff_rc rc = candidate_head_fill(w->tx, &b->work);
   if (rc == FF_MISS && (tx_merges(w->tx) || tx_hurried(w->tx))) return FF_OK;
   TRY(rc);

@@ -59,7 +59,7 @@ static enum ff_rc read_first(struct worker_walk *w, struct source *s) {
   s->hint.is_empty = !s->run;
   if (!s->run) return FF_OK;
   s->rank.priority = s->hint.line.priority = s->run->priority;
-  s->rank.created_at = s->hint.line.created_at = s->run->created_at;
+  s->rank.created_at = s->hint.line.created_at = execution_rank_time(s->run);
   return read_turn(w, s);
 }
 

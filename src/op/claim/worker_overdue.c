@@ -99,7 +99,7 @@ enum ff_rc worker_walk_prefer_overdue(struct worker_walk *w, uint32_t from, uint
   struct source *s = w->sources.items + from;
   while (head->tree ? s->tree != head->tree : s->run != head->run) s++;
   s->run = head->run;
-  s->rank = (struct queue_rank){leader->rank.turn, s->run->priority, s->run->created_at};
+  s->rank = (struct queue_rank){leader->rank.turn, s->run->priority, execution_rank_time(s->run)};
   w->choice = (struct worker_choice){.turns[CONTEST_LANES] = w->choice.turns[CONTEST_LANES],
                                      .ends_wait = wait_key(s->hint.queue, s->run)};
   *chosen = s;

@@ -46,6 +46,7 @@ static enum ff_rc first_record(struct tx *tx, enum index_id index, const void *f
 }
 
 static enum ff_rc remove_node_if_empty(struct tx *tx, const struct queue *key) {
+  enum { LEAVES_MAX = 4 }; /* each is a round of loading */
   const struct queue *node = NULL;
   const void *run = NULL;
   const void *inner_node = NULL;
@@ -55,6 +56,15 @@ static enum ff_rc remove_node_if_empty(struct tx *tx, const struct queue *key) {
   struct queue nodes = {.around = node->id};
   enum ff_rc worst = first_record(tx, INDEX_execution_queued, &runs, false, &run);
   tx_note(first_record(tx, INDEX_queue_inside, &nodes, false, &inner_node), &worst);
+  /* A run doesn't record the nodes in which it waited after it continued as new. */
+  for (int n = 0; worst == FF_OK && !run && inner_node && n < LEAVES_MAX; n++) {
+    const struct queue *leaf = inner_node;
+    if (!part_is_budgets(queue_name(leaf))) break;
+    runs.queue_id = leaf->id;
+    TRY(first_record(tx, INDEX_execution_queued, &runs, false, &run));
+    if (!run) TRY(queue_remove(tx, leaf));
+    TRY(first_record(tx, INDEX_queue_inside, &nodes, false, &inner_node));
+  }
   return worst != FF_OK || run || inner_node ? worst : queue_remove(tx, node);
 }
 

@@ -126,7 +126,10 @@ static struct ff_str queue_place(struct arena *arena, const struct execution *x,
   if (x->kind_offer) task = part_of_kind(x->execution_kind, arena);
   else if (x->execution_kind.len && variant != format8_variant(x))
     task = part_of_task_in_queue(x->execution_kind, arena);
-  return place_of_queue(x->place, task, variant, x->budget_ids, arena);
+  struct ff_str leaf = x->budget_ids;
+  if (x->requeued_at)
+    leaf = arena_printf(arena, TEXT_FMT "~%lld", TEXT_ARG(leaf), (long long)x->requeued_at);
+  return place_of_queue(x->place, task, variant, leaf, arena);
 }
 
 uint32_t queue_path(struct arena *arena, const struct execution *x, unsigned variant,
@@ -213,7 +216,7 @@ enum ff_rc queue_open(struct tx *tx, const struct queue *read) {
 
 static enum ff_rc arrive(struct tx *tx, const struct execution *x, struct ff_str place) {
   struct line l = {x->lane_id, x->required_capabilities, queue_stage_of(x)};
-  struct queue_rank rank = {0, x->priority, x->created_at};
+  struct queue_rank rank = {0, x->priority, execution_rank_time(x)};
   enum ff_rc worst = share_joins(tx, x->lane_id, place_share(place));
   tx_note(share_turn(tx, x->lane_id, place_share(place), &rank.turn), &worst);
   tx_note(announce(tx, &l, x->queue_id, place, rank), &worst);
@@ -342,24 +345,43 @@ static enum ff_rc readmit_if_key_is_full(struct tx *tx, const struct execution *
   return FF_OK;
 }
 
-/* A child shares open slots only while one of its ancestors is open. */
+static enum ff_rc bounds_open_runs(struct tx *tx, struct ff_str name, bool *is_bounded) {
+  const struct named_limit *own = NULL, *key = NULL, *base = NULL;
+  enum ff_rc worst = limit_find(tx, name, &own, &key);
+  tx_note(limit_find(tx, limit_base(name), &own, &base), &worst);
+  *is_bounded = (key && key->max_open >= 0) || (base && base->max_open >= 0);
+  return worst;
+}
+
+/* Steps and children rely on the open slots of all ancestors, so the run must take those that an ancestor lacks. */
+static enum ff_rc adopt_open_limits(struct tx *tx, struct execution *x,
+                                    const struct execution *ancestor) {
+  struct arena *arena = tx_arena(tx);
+  struct ff_strs own = place_limits(x->place, arena), theirs = place_limits(ancestor->place, arena);
+  struct ff_str names[PLACE_PARTS_MAX];
+  memcpy(names, own.items, own.count * sizeof *names);
+  own.items = names;
+  for (size_t i = 0; i < theirs.count && own.count < LIMITS_MAX; i++) {
+    bool is_needed = false;
+    if (!has_limit(x, theirs.items[i])) TRY(bounds_open_runs(tx, theirs.items[i], &is_needed));
+    if (is_needed) names[own.count++] = theirs.items[i];
+  }
+  return place_override(own, TEXT_LIT(""), arena, &x->place, NULL);
+}
+
+/* A child shares the slots of its nearest open ancestor, and needs its own for the ancestors in between. */
 static enum ff_rc update_shared_slots(struct tx *tx, struct execution *x) {
   enum { ANCESTORS_MAX = 16 }; /* as in child_share_open_slots */
-  const struct execution *run = x, *parent = NULL;
+  struct arena *arena = tx_arena(tx);
+  const struct execution *run = x;
+  struct ff_strs unshared = place_limits(x->place, arena);
+  TRY(place_override(unshared, TEXT_LIT(""), arena, &x->place, NULL));
   for (int n = 0; run && !uuid_is_nil(run->parent_id) && n < ANCESTORS_MAX; n++) {
     struct execution above = {.partition = run->partition, .id = run->parent_id};
     TRY(tx_get_execution(tx, &above, &run));
-    if (!parent) parent = run;
-    if (execution_is_open(run)) return child_share_open_slots(tx, x, parent);
+    if (execution_is_open(run)) return child_share_open_slots(tx, x, run);
+    if (run) TRY(adopt_open_limits(tx, x, run));
   }
-  struct arena *arena = tx_arena(tx);
-  struct ff_str place = TEXT_LIT("");
-  for (struct ff_str rest = x->place, part; place_next(&rest, &part);) {
-    if (part_is_parents(part)) part = part_name(part);
-    place = place.len ? arena_printf(arena, TEXT_FMT " " TEXT_FMT, TEXT_ARG(place), TEXT_ARG(part))
-                      : part;
-  }
-  x->place = place;
   return FF_OK;
 }
 
@@ -367,10 +389,17 @@ static enum ff_rc update_shared_slots(struct tx *tx, struct execution *x) {
  * still queued then shares the parent's slots again. */
 static bool may_change_shared_slots(const struct tx *tx, const struct execution *before,
                                     const struct execution *after) {
-  if (!before || !after || !after->replay_count || !after->place.len) return false;
+  if (!before || !after || !after->replay_count || uuid_is_nil(after->parent_id)) return false;
   if (after->lifecycle_phase != FF_lifecycle_phase_runnable) return false;
   return (!execution_is_open(after) || after->generation != before->generation) &&
          tx_has_feature(tx, FEATURE_open_slot_changes);
+}
+
+static bool regains_its_age(const struct execution *before, const struct execution *after) {
+  if (after->lifecycle_phase == FF_lifecycle_phase_terminal) return true;
+  return before->lifecycle_phase == FF_lifecycle_phase_active &&
+         after->lifecycle_phase != FF_lifecycle_phase_active &&
+         after->generation == before->generation;
 }
 
 enum ff_rc queue_follow(struct tx *tx, const struct execution *before, struct execution *after) {
@@ -381,7 +410,8 @@ enum ff_rc queue_follow(struct tx *tx, const struct execution *before, struct ex
   if (moves && readmit_if_key_is_full(tx, before, after) == FF_MISS) return FF_MISS;
   enum ff_rc counted = count(tx, moves ? NULL : before, after);
   if (moves) tx_note(count(tx, before, NULL), &counted);
-  if (!after || !after->place.len || !execution_is_ready(after)) {
+  if (before && after && regains_its_age(before, after)) after->requeued_at = 0;
+  if (!execution_uses_tree(after) || !execution_is_ready(after)) {
     if (after) after->queue_id = (struct uuid){{0}};
     return counted;
   }

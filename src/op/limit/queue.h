@@ -16,6 +16,7 @@
 
 #include "op/execution/execution.h"
 #include "op/limit/limit.h"
+#include "record/admission.h"
 
 /* The next claim of an execution begins its first attempt, another one, or the rest of one. That decides which places
  * and starts it takes, so executions of different stages wait in queues of their own. */
@@ -54,6 +55,11 @@ static inline struct limit_want queue_wants(const struct queue *q) {
   return limit_wants((enum queue_stage)q->stage, queue_name(q));
 }
 enum queue_stage queue_stage_of(const struct execution *);
+
+/* Whether the run waits in the admission tree when it is ready. */
+static inline bool execution_uses_tree(const struct execution *x) {
+  return x && (x->place.len || x->requeued_at);
+}
 
 /* The first limit in the way of work that waits its turn; `name` absent: there is none. */
 struct queue_refusal {

@@ -44,7 +44,7 @@ struct walk {
   struct read_page page;
   uint32_t rows; /* looked at */
   const struct execution *looked_at;
-  bool over, more; /* more: behind looked_at */
+  bool over, more;    /* more: behind looked_at */
   enum ff_rc guessed; /* FF_MISS: the status of a row is not known yet */
 };
 
@@ -59,9 +59,9 @@ static bool tag_matches(const struct ff_query_executions_args *a, const struct f
 static enum ff_rc state_matches(struct tx *tx, uint32_t states, const struct execution *x,
                                 bool *match) {
   uint8_t state = (uint8_t)execution_public_state(x);
-  uint32_t either =
-      UINT32_C(1) << FF_public_state_waiting | UINT32_C(1) << FF_public_state_rate_limited;
-  if (x->place.len && (states & either) && (states & either) != either)
+  uint32_t either = UINT32_C(1) << FF_public_state_waiting | UINT32_C(1)
+                                                                 << FF_public_state_rate_limited;
+  if (execution_uses_tree(x) && (states & either) && (states & either) != either)
     TRY(queue_shown_state(tx, x, &state));
   *match = states >> state & 1;
   return FF_OK;
@@ -146,8 +146,8 @@ static bool comes_first(const struct query_prep *p, const struct execution *a,
 /* Ranges that together hold all that a filter lets pass, and perhaps more. */
 struct way {
   uint32_t count;
-  uint32_t expect; /* rows of each */
-  bool lists;      /* what runs or waits, too */
+  uint32_t expect;        /* rows of each */
+  bool lists;             /* what runs or waits, too */
   bool of_key, of_parent; /* the runs that these filters name, too */
   struct ff_pair tag;
   struct ff_str lane;

@@ -578,7 +578,7 @@ static enum ff_rc why_task(struct inquiry *q) {
 /* A run waits for a signal or for children either in a step, or through the low-level API. */
 static enum ff_rc why_waiting(struct inquiry *q, enum ff_run_status status) {
   if (q->x->lifecycle_phase == FF_lifecycle_phase_suspended) return why_suspended(q);
-  if (execution_is_ready(q->x)) return q->x->place.len ? why_in_turn(q) : why_eligible(q);
+  if (execution_is_ready(q->x)) return execution_uses_tree(q->x) ? why_in_turn(q) : why_eligible(q);
   if (q->x->eligibility_state != FF_eligibility_state_not_eligible_until_time)
     return why_blocked(q);
   if (q->x->timers_held_until && q->x->delay_until <= tx_now(q->tx)) {

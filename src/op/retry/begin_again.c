@@ -21,6 +21,14 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   return handle_decode(&a->handle, config->backend, config->flow_partitions, prep, e);
 }
 
+/* A requeued run waits in the admission tree. Custom schedulers don't see the tree, and neither do the workers that
+ * take a failure handler from another queue. */
+static bool may_requeue(const struct tx *tx, const struct execution *x) {
+  if (!tx_has_feature(tx, FEATURE_requeueing)) return false;
+  bool has_ordinary_worker = x->claim_request_id.len || x->requeued_at;
+  return x->place.len || (has_ordinary_worker && !(x->inherited & INHERITS_FAILED_QUEUE));
+}
+
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
                       struct ff_error *e) {
   static const struct execution_vector again = {
@@ -38,6 +46,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   TRY(steps_begin_anew(tx, x, e));
   if (!a->keep_input) TRY(execution_replace_input(tx, x, a->input_payload));
   TRY(task_inherit_current(tx, read, &x, e));
+  x->requeued_at = may_requeue(tx, x) ? tx_now(tx) : 0;
   attempt_pause(tx, x, TEXT_LIT("begin_again"));
   lease_release(tx, x, TEXT_LIT("begin_again"), FF_revoked_by_backend);
   x->retry_count = x->lease_reclaim_count = 0;

@@ -208,7 +208,7 @@ bool merge_node(const struct queue *base, const struct queue *ours, const struct
   /* The runs of one share all have the same turn. */
   bool in_share = has_one_share(merged->place);
   int64_t run_turn = in_share || !merged->turn ? merged->turn : contents->default_turn;
-  if (run) cover_rank(merged, run_turn, run->priority, run->created_at);
+  if (run) cover_rank(merged, run_turn, run->priority, execution_rank_time(run));
   if (child && !child->shut)
     cover_rank(merged, in_share ? merged->turn : child->turn, child->priority, child->created_at);
   merged->shut = merged->idle || merged->closed_by.len;

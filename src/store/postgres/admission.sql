@@ -132,6 +132,7 @@ BEGIN
     IF seen.run_priority IS NOT NULL THEN
       node.idle := 0;
       run_turn := node.turn;
+      IF part LIKE '$%~%' THEN seen.run_created_at := split_part(part, '~', 2)::int8; END IF; -- requeued runs
       IF NOT in_share AND node.turn > 0 THEN
         run_turn := coalesce((SELECT turn FROM lane_share WHERE lane_id = node.lane_id AND name = ''), 0);
       END IF;

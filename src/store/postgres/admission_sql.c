@@ -76,7 +76,9 @@ static void subtrees_sql(const char *schema, bool reserves, struct buffer *out) 
   expand(schema, subtrees_columns, out);
   if (reserves)
     buffer_append_c(out,
-                    ",run.priority AS run_priority,run.created_at AS run_created_at,"
+                    ",run.priority AS run_priority,"
+                    "CASE WHEN part LIKE '$%~%' THEN split_part(part,'~',2)::int8 "
+                    "ELSE run.created_at END AS run_created_at,"
                     "run.partition AS run_partition,run.id AS run_id,run.version AS run_version");
   expand(schema, subtrees_from, out);
   if (!reserves) return;

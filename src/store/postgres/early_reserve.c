@@ -49,7 +49,8 @@ static bool was_reached(const struct postgres_early *early, const struct executi
   for (const struct postgres_early_run *entry = early->runs; entry; entry = entry->next) {
     const struct execution *other = entry->run;
     if (!entry->is_locked || other->priority > run->priority) continue;
-    if (other->priority < run->priority || other->created_at >= run->created_at) return true;
+    if (other->priority < run->priority || execution_rank_time(other) >= execution_rank_time(run))
+      return true;
   }
   return false;
 }

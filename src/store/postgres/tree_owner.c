@@ -101,7 +101,7 @@ static bool changes_queued_run(struct postgres_session *c, const struct record_w
   if (index_matches(INDEX_execution_queued, run)) return true;
   if (w->kind == RECORD_INSERT) return false;
   const void *before = postgres_seen(c, run, w->base_version);
-  return before ? index_matches(INDEX_execution_queued, before) : run->place.len > 0;
+  return before ? index_matches(INDEX_execution_queued, before) : run->place.len || run->generation;
 }
 
 static bool changes_tree(struct postgres_session *c, const struct record_changes *changes) {

@@ -223,6 +223,7 @@ end
 -- Keeps the node's rank from being later than a run or child, whose index member has its priority at `at`.
 local function cover(node, turn, member, at)
   local priority, created_at = 2 ^ 31 - 1 - struct.unpack('>I4', member, at), read_sorted_i8(member, at + 4)
+  created_at = tonumber(string.match(node.place, ' %$[^ ]*~(%d+)$') or created_at) -- a node of requeued runs
   local earlier = created_at < node.created_at
   if priority ~= node.priority then earlier = priority > node.priority end
   if turn ~= node.turn then earlier = turn < node.turn end
