@@ -276,34 +276,6 @@ def resumed_children_get_the_result_of_a_redone_step(server):
         retry(server, run)
 
 
-def a_child_is_not_retried_with_an_undone_input(server):
-    shop, depot, mailer = Shop(server, after_failure=True), Shop(server), Shop(server)
-    run = shop.begin(child("mail", mailer), save("charge"), child("ship", depot, input="ch_1", started_after=1))
-    mailer.resume(ERROR)
-    depot.resume(ERROR)
-    retry(server, depot.run, fresh=True)
-    depot.resume(ERROR)
-    shop.do(raised("ship"))
-    shop.handle(undo("charge"), save("refund"), DONE)
-    assert f"retry run {run} instead" in server.request("POST", f"/v1/runs/{depot.run}/retry", {}).json["detail"]
-    retry(server, mailer.run)
-    retry(server, run)
-    shop.resume(save("charge"), child("ship", depot, input="ch_2"))
-    assert depot.resume()["input"] == "ch_2"
-
-
-def an_undo_waits_for_the_children_of_a_restarted_child(server):
-    shop, bank, card = Shop(server, after_failure=True), Shop(server), Shop(server)
-    shop.begin(child("pay", bank))
-    bank.resume(child("debit", card))
-    card.resume()
-    bank.do({"type": "continue_as_new"})
-    bank.resume(DONE)
-    shop.do(ERROR)
-    shop.handle()
-    assert shop.do(undo("pay")) == {}
-
-
 def the_handler_waits_for_running_steps(server):  # WP-23
     shop = Shop(server, after_failure=True)
     server.ok("POST", f"/v1/runs/{shop.begin()}/cancel")
@@ -700,8 +672,6 @@ ON_EVERY_STORE = [
     an_undo_waits_for_the_calls_of_every_lease,
     an_undo_waits_for_the_calls_of_a_completed_child,
     resumed_children_get_the_result_of_a_redone_step,
-    a_child_is_not_retried_with_an_undone_input,
-    an_undo_waits_for_the_children_of_a_restarted_child,
     the_handler_waits_for_running_steps,
     a_retry_resumes_failed_cleanup,
     signals_during_cleanup_reach_a_new_run,

@@ -7,6 +7,7 @@
  */
 #include "op/child/child.h"
 #include "op/child/child_cancel.h"
+#include "op/step/descendants.h"
 #include "op/commit_budget.h"
 #include "op/execution/read.h"
 #include "op/step/open_steps.h"
@@ -18,6 +19,7 @@ void child_end_step(struct tx *tx, struct execution *parent, struct step *s,
   bool fine = outcome == FF_terminal_outcome_success;
   bool failed = outcome == FF_terminal_outcome_failed;
   step_end(tx, parent, s, fine ? FF_step_state_done : FF_step_state_failed);
+  descendants_note_end(tx, parent, x, outcome);
   if (fine) return;
   s->category = failed ? x->failure_category : ff_text(ff_word(FF_WORD_terminal_outcome, outcome));
   s->reason = failed && text_nonempty(x->failure_reason) ? x->failure_reason : s->category;

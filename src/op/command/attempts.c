@@ -86,7 +86,8 @@ static enum ff_rc start_undo(struct command_call *c) {
   TRY(command_begin_step(c, a->name, FF_step_kind_step));
   if (c->step.stored && c->step.stored->saved) return command_report_step(c, a->name);
   TRY(after_failure_find_run(c->tx, c->x, "undoes", &failed, c->e));
-  TRY(undo_is_ready(c->tx, failed, c->extras->undoes, a->key, a->after, &is_ready));
+  TRY(undo_is_ready(c->tx, tx_edit_execution(c->tx, c->x), failed, c->extras->undoes, a->key,
+                    a->after, &is_ready));
   if (!is_ready) return FF_OK;
   step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
   step_track(c->x, c->step.step);

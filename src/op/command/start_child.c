@@ -47,7 +47,7 @@ static enum ff_rc add_child(struct tx *tx, struct step_call *c, const struct sta
   x->parent_step = c->step->name;
   x->parent_key = c->step->step_key;
   c->x->open_children++;
-  return FF_OK;
+  return child_set_branch(tx, x, c->x);
 }
 
 static enum ff_rc start_run(struct tx *tx, const void *args, const void *prep, void *result,

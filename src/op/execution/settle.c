@@ -5,6 +5,8 @@
 
 #include "base/lines.h"
 
+/* One line stands for all leases that have no line of their own. No worker can move its time. */
+enum { SHARED_EPOCH = 0 };
 enum { LEASES_MAX = 64 }; /* further leases use SHARED_EPOCH */
 
 struct unsettled_lease {

@@ -9,9 +9,6 @@
 
 #include "op/execution/execution.h"
 
-/* One line stands for all leases that have no line of their own. No worker can move its time. */
-enum { SHARED_EPOCH = 0 };
-
 /* 0 if the lease has settled. */
 int64_t lease_settles_at(const struct execution *, uint64_t epoch);
 /* Replaces the time of one lease, and drops all times that have passed. */

@@ -5,6 +5,7 @@
  * as short as one turn.
  */
 #include "op/execution/rewrite.h"
+#include "op/retry/child_resume.h"
 #include "op/retry/replay_steps.h"
 #include "op/task/inherit.h"
 
@@ -44,6 +45,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   TRY(fence_check(tx, read, &fence, FENCE_FULL, e));
   struct execution *x = tx_edit_execution(tx, read);
   TRY(steps_begin_anew(tx, x, e));
+  if (!a->keep_input) TRY(child_remember_input(tx, x));
   if (!a->keep_input) TRY(execution_replace_input(tx, x, a->input_payload));
   TRY(task_inherit_current(tx, read, &x, e));
   x->requeued_at = may_requeue(tx, x) ? tx_now(tx) : 0;

@@ -7,12 +7,59 @@
  * and a child never runs before its parent holds the limits that they share.
  */
 #include "op/retry/child_resume.h"
+#include "base/lines.h"
 #include "op/child/child.h"
+#include "op/digest.h"
 #include "op/encrypted.h"
 #include "op/execution/rewrite.h"
 #include "op/retry/replay_steps.h"
+#include "op/execution/task_and_queue.h"
 
-enum { PROBES_PER_LOAD = 2048, ANCESTORS_MAX = 16 };
+enum { PROBES_PER_LOAD = 2048, ANCESTORS_MAX = 16, BRANCHES_MAX = 8 };
+
+enum ff_rc child_set_branch(struct tx *tx, struct execution *child,
+                            const struct execution *parent) {
+  const struct registered_task *task = NULL;
+  if (uuid_is_nil(parent->parent_id) || !tx_has_feature(tx, FEATURE_compensation)) return FF_OK;
+  TRY(task_find(tx, parent->execution_kind, &task));
+  if (task && task->after_failure) return FF_OK;
+  child->branch_id = uuid_is_nil(parent->branch_id) ? parent->id : parent->branch_id;
+  return FF_OK;
+}
+
+static struct ff_str digest_input(struct arena *arena, struct ff_bytes input) {
+  struct ff_strs identities =
+      value_identities(arena, input.len ? text_of(input.ptr, input.len) : TEXT_LIT(""));
+  struct ff_str digests = {0};
+  for (size_t i = 0; i < identities.count; i++)
+    digests = lines_prepend(arena, digests, sha256_hex(arena, identities.items[i]));
+  return digests;
+}
+
+/* A child that first continued as new before format 9 has no parent_input. */
+static bool has_own_input(const struct execution *child) {
+  return child->parent_input.len || (child->generation && child->payload_replaced &&
+                                     !(child->phase_flags & RUN_HAS_NEW_INPUT));
+}
+
+enum ff_rc child_remember_input(struct tx *tx, struct execution *x) {
+  struct ff_bytes input = {0};
+  if (uuid_is_nil(x->parent_id) || has_own_input(x) || !tx_has_feature(tx, FEATURE_compensation))
+    return FF_OK;
+  TRY(view_payload(tx, x, &input));
+  x->parent_input = digest_input(tx_arena(tx), input);
+  return FF_OK;
+}
+
+/* Whether a child that has its own input was started with this one. */
+static bool was_started_with(struct arena *arena, const struct execution *child,
+                             struct ff_bytes input) {
+  struct ff_str known =
+      child->parent_input.len ? child->parent_input : digest_input(arena, child->payload);
+  for (struct ff_str rest = digest_input(arena, input), digest; lines_next(&rest, &digest);)
+    if (lines_contain(known, digest)) return true;
+  return false;
+}
 
 enum ff_rc child_mark_cleared(struct tx *tx, const struct step *s) {
   struct execution key = {.partition = s->partition, .id = s->child_id};
@@ -67,8 +114,10 @@ static enum ff_rc find_earlier(struct tx *tx, const struct execution *parent,
   if (!text_equal(child->execution_kind, a->execution_kind)) return FF_OK;
   *out = child;
   if (!(child->parent_generation & CHILD_CLEARED)) return FF_OK;
+  if (child->parent_input.len && was_started_with(tx_arena(tx), child, a->input_payload))
+    return FF_OK;
   struct ff_bytes stored = child->payload;
-  if (child->payload_external || !child->generation) TRY(view_payload(tx, child, &stored));
+  if (child->payload_external || !has_own_input(child)) TRY(view_payload(tx, child, &stored));
   *input = stored.len ? text_of(stored.ptr, stored.len) : TEXT_LIT("");
   return FF_OK;
 }
@@ -103,12 +152,27 @@ static void fail_unresumable(struct tx *tx, struct execution *parent, struct ste
                            id.text, why->detail);
 }
 
-/* The stored input may contain the result of an undone step, such as the ID of a refunded charge. A child that has
- * continued as new has chosen its own input. */
+/* A child's input may contain the result of an undone step, such as the ID of a refunded charge. */
+static bool may_have_passed_stale_input(const struct execution *parent) {
+  return parent->undone_count || parent->phase_flags & RUN_HAS_NEW_INPUT;
+}
+
+/* The child has derived its own input from the old one, and a new child would repeat its earlier work. */
+static void fail_unrenewable(struct tx *tx, struct execution *parent, struct step *s,
+                             const struct execution *child) {
+  struct ff_id id;
+  exec_id_format_plain(execution_id_of(child), &id);
+  child_end_step(tx, parent, s, child, child->terminal_outcome);
+  s->reason = arena_printf(tx_arena(tx),
+                           "child run %s was not resumed, because it has continued as new and its "
+                           "input changed after an undo; "
+                           "to start a new child, name it in undoes or retry the parent with fresh",
+                           id.text);
+}
+
 static enum ff_rc renew_input(struct tx *tx, const struct execution *parent,
                               const struct execution *read, const struct ff_start_child_args *a) {
-  bool may_be_stale = parent->undone_count || parent->phase_flags & RUN_HAS_NEW_INPUT;
-  if (!may_be_stale || (read->generation && read->payload_replaced)) return FF_OK;
+  if (!may_have_passed_stale_input(parent) || has_own_input(read)) return FF_OK;
   struct execution *child = tx_edit_execution(tx, read);
   child->phase_flags |= RUN_HAS_NEW_INPUT;
   child->payload_encoding = a->payload_encoding;
@@ -128,6 +192,11 @@ enum ff_rc child_resume(struct tx *tx, struct execution *parent, struct step *s,
     return FF_OK;
   }
   if (child->lifecycle_phase != FF_lifecycle_phase_terminal) return FF_OK;
+  if (may_have_passed_stale_input(parent) && has_own_input(child) &&
+      !was_started_with(tx_arena(tx), child, a->input_payload)) {
+    fail_unrenewable(tx, parent, s, child);
+    return FF_OK;
+  }
   enum ff_rc rc = retry_plan_make(tx, child, &request, &plan, &why);
   if (rc == FF_OK) rc = execution_replay(tx, child, &plan, &why);
   if (rc == FF_MISS || rc == FF_UNREADABLE) return rc;
@@ -159,9 +228,16 @@ static enum ff_rc reject_stale_input(struct tx *tx, const struct execution *chil
   struct undone_steps undone;
   struct ff_id id;
   enum ff_rc worst = FF_OK;
+  if (!may_have_passed_stale_input(parent)) return FF_OK;
+  TRY(tx_get_step(tx, &at, &own));
+  exec_id_format_plain(execution_id_of(parent), &id);
+  if (!own || own->has_stale_input)
+    return error_set(e, FF_CODE_replay_not_allowed,
+                     "wait for run %s or retry it instead, because this child's input may contain "
+                     "the result of an undone step",
+                     id.text);
   TRY(undone_steps_load_pending(tx, parent, &undone));
-  if (undone.count) TRY(tx_get_step(tx, &at, &own));
-  for (uint32_t i = 0; own && i < undone.count && !stale; i++) {
+  for (uint32_t i = 0; i < undone.count && !stale; i++) {
     const struct step *s = NULL;
     at = step_key_of(parent, undone.items[i]->name, undone.items[i]->step_key);
     tx_note(tx_get_step(tx, &at, &s), &worst);
@@ -169,7 +245,6 @@ static enum ff_rc reject_stale_input(struct tx *tx, const struct execution *chil
   }
   TRY(worst);
   if (!stale) return FF_OK;
-  exec_id_format_plain(execution_id_of(parent), &id);
   return error_set(
       e, FF_CODE_replay_not_allowed,
       "retry run %s instead, because this child may depend on its undone step \"" TEXT_FMT "\"",
@@ -179,7 +254,7 @@ static enum ff_rc reject_stale_input(struct tx *tx, const struct execution *chil
 /* Undoing a child also undoes its descendants. */
 static enum ff_rc reject_undone(struct tx *tx, const struct execution *child,
                                 const struct execution *parent, struct ff_error *e) {
-  for (int depth = 0; parent && depth < ANCESTORS_MAX; depth++) {
+  for (int depth = 0; parent && depth < ANCESTORS_MAX + BRANCHES_MAX; depth++) {
     bool is_undone = false;
     struct ff_id id;
     TRY(child_is_undone(tx, child, parent, &is_undone));
@@ -191,6 +266,10 @@ static enum ff_rc reject_undone(struct tx *tx, const struct execution *child,
                        id.text);
     TRY(reject_stale_input(tx, child, parent, e));
     child = parent;
+    struct execution branch = {.partition = child->partition, .id = child->branch_id};
+    if (depth >= ANCESTORS_MAX && !uuid_is_nil(branch.id))
+      TRY(tx_get_execution(tx, &branch, &child));
+    if (!child) break;
     TRY(child_reader(tx, child, &parent));
   }
   return FF_OK;

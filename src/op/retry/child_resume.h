@@ -6,6 +6,12 @@
 
 #include "op/child/child.h"
 
+/* Sets branch_id, with which a search for undone steps skips the ancestors that have no failure handler. It names the
+ * nearest ancestor whose parent has a handler or is the root. It is nil if that is true of the new child itself. */
+enum ff_rc child_set_branch(struct tx *, struct execution *child,
+                            const struct execution *parent) MUST_USE;
+/* Before a run continues as new, saves digests of the input that its parent passed in parent_input. */
+enum ff_rc child_remember_input(struct tx *, struct execution *) MUST_USE;
 /* For a step that from_step deletes: its child, if any, is resumed only if it has not completed and
  * is started again with the same input. */
 enum ff_rc child_mark_cleared(struct tx *, const struct step *) MUST_USE;

@@ -3,7 +3,7 @@
  */
 #include "op/retry/replay_steps.h"
 #include "op/child/child.h"
-#include "op/execution/settle.h"
+#include "op/step/descendants.h"
 #include "op/message/requests.h"
 #include "op/retry/child_resume.h"
 #include "op/retry/retry_plan.h"
@@ -11,23 +11,6 @@
 #include "op/stream/run_stream.h"
 
 enum { OPEN_CHILDREN_MAX = 1000 }; /* that one commit cancels */
-
-static enum ff_rc open_steps(struct tx *tx, const struct execution *x, struct tx_scan *scan) {
-  struct step from = {.partition = x->partition,
-                      .execution_id = x->id,
-                      .generation = x->generation,
-                      .name = TEXT_LIT(""),
-                      .step_key = TEXT_LIT("")};
-  return tx_scan_open(tx, INDEX_step_by_execution, &from, false, x->step_count + 1, scan);
-}
-
-static enum ff_rc next_step(struct tx_scan *scan, uint32_t generation, const struct step **out) {
-  const void *record = NULL;
-  TRY(tx_scan_next(scan, &record));
-  const struct step *s = record;
-  *out = s && s->generation == generation ? s : NULL;
-  return FF_OK;
-}
 
 enum ff_rc step_delete(struct tx *tx, struct execution *x, const struct step *s) {
   struct step_result key = {.partition = s->partition,
@@ -65,32 +48,21 @@ static enum ff_rc renew_deadline(struct tx *tx, struct execution *x, struct ff_e
   return FF_OK;
 }
 
-/* An ancestor's undo finds children through their steps, which a restart deletes. */
-static void adopt_leases(struct tx *tx, struct execution *x, struct children open) {
-  for (uint32_t i = 0; i < open.count && !uuid_is_nil(x->parent_id); i++)
-    if (open.items[i]->lease_expires_at > lease_settles_at(x, SHARED_EPOCH))
-      lease_set_settles_at(tx, x, SHARED_EPOCH, open.items[i]->lease_expires_at);
-}
-
 enum ff_rc steps_begin_anew(struct tx *tx, struct execution *x, struct ff_error *e) {
-  struct tx_scan scan;
+  struct step_list steps;
   struct children open;
-  const struct step *s = NULL;
   if (x->open_children > OPEN_CHILDREN_MAX)
     return error_set(e, FF_CODE_children_not_ended,
                      "%u child runs are unfinished, but at most %d can be cancelled at once; wait "
                      "for them first",
                      x->open_children, OPEN_CHILDREN_MAX);
   TRY(children_find(tx, x, x->open_children, &open));
-  adopt_leases(tx, x, open);
-  if (x->step_count) {
-    TRY(open_steps(tx, x, &scan));
-    for (;;) {
-      TRY(next_step(&scan, x->generation, &s));
-      if (!s) break;
-      TRY(step_delete(tx, x, s));
-    }
-  }
+  TRY(steps_load_all(tx, x, &steps));
+  TRY(descendants_remember(tx, x, steps));
+  x->phase_flags &= (uint8_t)~RUN_HAD_BUSY_CHILD;
+  enum ff_rc worst = FF_OK;
+  for (uint32_t i = 0; i < steps.count; i++) tx_note(step_delete(tx, x, steps.items[i]), &worst);
+  TRY(worst);
   TRY(renew_deadline(tx, x, e));
   if (x->lifecycle_phase !=
       FF_lifecycle_phase_terminal) { /* continue as new must not accumulate anything */
@@ -114,12 +86,38 @@ enum ff_rc steps_begin_anew(struct tx *tx, struct execution *x, struct ff_error 
 
 /* ---- a replay ---- */
 
+/* The undone steps are about to be deleted, so the children that stay record that they followed one. */
+static void mark_stale_inputs(struct tx *tx, const struct retry_plan *plan) {
+  const struct step *first = NULL;
+  for (uint32_t i = 0; i < plan->steps.count; i++) {
+    const struct step *s = plan->steps.items[i];
+    if (plan->fates[i] != STEP_REDONE || s->state != FF_step_state_done) continue;
+    if (!first || s->saved < first->saved) first = s;
+  }
+  for (uint32_t i = 0; first && i < plan->steps.count; i++) {
+    const struct step *s = plan->steps.items[i];
+    if (plan->fates[i] != STEP_STAYS || uuid_is_nil(s->child_id)) continue;
+    if (s->state != FF_step_state_done && step_started_after(s, first))
+      tx_edit_step(tx, s)->has_stale_input = 1;
+  }
+}
+
+static struct step_list list_cleared_steps(struct arena *arena, const struct retry_plan *plan) {
+  struct step_list cleared = {.items =
+                                  ARENA_ARRAY(arena, const struct step *, plan->steps.count + 1)};
+  for (uint32_t i = 0; i < plan->steps.count; i++)
+    if (plan->fates[i] != STEP_STAYS) cleared.items[cleared.count++] = plan->steps.items[i];
+  return cleared;
+}
+
 /* A child that the end of its parent has not reached yet would run concurrently with the one that replaces it. */
 static enum ff_rc carry_out(struct tx *tx, struct execution *x, const struct retry_plan *plan) {
   struct children open = {
       ARENA_ARRAY(tx_arena(tx), const struct execution *, plan->steps.count + 1), 0};
   enum ff_rc worst = FF_OK;
   uint64_t last_kept = 0;
+  TRY(descendants_remember(tx, x, list_cleared_steps(tx_arena(tx), plan)));
+  mark_stale_inputs(tx, plan);
   for (uint32_t i = 0; i < plan->steps.count; i++) {
     const struct step *s = plan->steps.items[i];
     if (plan->fates[i] == STEP_STAYS && s->saved > last_kept) last_kept = s->saved;

@@ -20,6 +20,7 @@ enum {
   RUN_WAS_REVOKED = 4,    /* a retry has dropped its cancellation request */
   RUN_HAD_LOST_LEASE = 8, /* before a retry reset lease_reclaim_count */
   RUN_HAS_NEW_INPUT = 16, /* its parent resumed it after an ancestor's step was undone */
+  RUN_HAD_BUSY_CHILD = 32, /* a finished child or its descendants may still call steps */
 };
 
 enum cancel_phase {

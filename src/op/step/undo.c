@@ -4,16 +4,12 @@
 #include "op/step/undo.h"
 
 #include "base/lines.h"
+#include "op/step/descendants.h"
 #include "op/digest.h"
 #include "op/execution/settle.h"
+#include "op/vec.h"
 
 #include <stdlib.h>
-
-enum {
-  DEPTH_MAX = 16
-}; /* of the descendants that an undo waits for; each level is a round of loading */
-/* How many runs and steps an undo reads below completed children, which can be a very large family. */
-enum { COMPLETED_RECORDS_MAX = 1000 };
 
 /* ---- the records ---- */
 
@@ -114,40 +110,44 @@ enum ff_rc undo_check_names(struct ff_strs names, struct ff_error *e) {
   return FF_OK;
 }
 
-/* Clears *is_idle if the step's child, or one of its descendants, may still be calling a step. */
-static enum ff_rc check_child_is_idle(struct tx *tx, const struct step *s, int depth,
-                                      int64_t *budget, bool *is_idle) {
-  struct execution key = {.partition = s->partition, .id = s->child_id};
-  const struct execution *child = NULL;
-  struct step_list steps = {0};
-  enum ff_rc worst = FF_OK;
-  bool is_completed = s->state == FF_step_state_done;
-  if (uuid_is_nil(key.id) || (is_completed && depth > 1 && --*budget < 0)) return FF_OK;
-  TRY(tx_get_execution(tx, &key, &child));
-  if (!child || uuid_is_nil(child->parent_id)) return FF_OK;
-  *is_idle &=
-      child->lifecycle_phase == FF_lifecycle_phase_terminal && execution_is_settled(tx, child);
-  if (!*is_idle || !child->child_count || depth >= DEPTH_MAX) return FF_OK;
-  if (is_completed) *budget -= child->step_count;
-  TRY(steps_load_all(tx, child, &steps));
-  for (uint32_t i = 0; i < steps.count && *is_idle; i++)
-    tx_note(check_child_is_idle(tx, steps.items[i], depth + 1, budget, is_idle), &worst);
-  return worst;
+/* Each line of undo_waits has a digest of the named children, a tab, and an ID that remains of their search. */
+static enum ff_rc check_children_are_idle(struct tx *tx, struct execution *handler,
+                                          struct ff_str ids, bool *are_idle) {
+  struct arena *arena = tx_arena(tx);
+  struct ff_str digest = text_cut(sha256_hex(arena, ids), 16);
+  VEC(struct ff_str) own = {0}, kept = {0};
+  for (struct ff_str rest = handler->undo_waits, line; lines_next(&rest, &line);) {
+    if (text_equal(line_pair(line).key, digest)) VEC_PUSH(arena, own, line_pair(line).value);
+    else VEC_PUSH(arena, kept, line);
+  }
+  if (own.count) ids = lines_join(arena, (struct ff_strs){own.items, own.count});
+  bool has_busy = false;
+  TRY(descendants_drop_idle(tx, handler->partition, &ids, &has_busy));
+  *are_idle = !ids.len;
+  /* After a wait the search restarts, because an idle run may have been retried in the meantime. */
+  for (struct ff_str id; !has_busy && lines_next(&ids, &id);)
+    VEC_PUSH(arena, kept,
+             arena_printf(arena, TEXT_FMT "\t" TEXT_FMT, TEXT_ARG(digest), TEXT_ARG(id)));
+  handler->undo_waits = lines_join(arena, (struct ff_strs){kept.items, kept.count});
+  return FF_OK;
 }
 
-enum ff_rc undo_is_ready(struct tx *tx, const struct execution *failed, struct ff_strs names,
-                         struct ff_str key, uint64_t seen, bool *is_ready) {
+enum ff_rc undo_is_ready(struct tx *tx, struct execution *handler, const struct execution *failed,
+                         struct ff_strs names, struct ff_str key, uint64_t seen, bool *is_ready) {
+  struct step_list named = {.items = ARENA_ARRAY(tx_arena(tx), const struct step *, names.count)};
   enum ff_rc worst = FF_OK;
   *is_ready = execution_is_settled(tx, failed);
-  int64_t budget = COMPLETED_RECORDS_MAX;
   for (size_t i = 0; i < names.count; i++) {
     struct step at = step_key_of(failed, names.items[i], key);
     const struct step *s = NULL;
     tx_note(tx_get_step(tx, &at, &s), &worst);
     if (s && s->state == FF_step_state_done && s->saved > seen) *is_ready = false;
-    if (s) tx_note(check_child_is_idle(tx, s, 1, &budget, is_ready), &worst);
+    if (s) named.items[named.count++] = s;
   }
-  return worst;
+  TRY(worst);
+  struct ff_str children = descendants_of_steps(tx_arena(tx), named);
+  if (!*is_ready || !children.len) return FF_OK;
+  return check_children_are_idle(tx, handler, children, is_ready);
 }
 
 static enum ff_rc open_record(struct tx *tx, struct execution *x, const struct step *undo,

@@ -17,9 +17,11 @@ struct undone_steps {
 };
 
 enum ff_rc undo_check_names(struct ff_strs names, struct ff_error *) MUST_USE;
-/* Whether the named steps can no longer take effect, and their results have a seq of at most `seen`. */
-enum ff_rc undo_is_ready(struct tx *, const struct execution *failed, struct ff_strs names,
-                         struct ff_str key, uint64_t seen, bool *is_ready) MUST_USE;
+/* Whether the named steps can no longer take effect, and their results have a seq of at most `seen`.
+ * The handler's undo_waits lists the descendants that are still unchecked, so the next call continues the search. */
+enum ff_rc undo_is_ready(struct tx *, struct execution *handler, const struct execution *failed,
+                         struct ff_strs names, struct ff_str key, uint64_t seen,
+                         bool *is_ready) MUST_USE;
 /* The function of this step of the handler is about to be called. */
 enum ff_rc undo_start(struct tx *, const struct execution *failed, struct step *undo,
                       struct ff_strs names, struct ff_error *) MUST_USE;
