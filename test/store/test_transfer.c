@@ -307,6 +307,9 @@ static void a_move_is_taken_back(void **state) {
   assert_refused(move(from.url, to.url, &stops, NULL), FF_CODE_unavailable, "interrupted");
   assert_refused(move(from.url, other.url, NULL, NULL), FF_CODE_config, "is being moved to");
   assert_refused(move(to.url, other.url, NULL, NULL), FF_CODE_config, "is incomplete");
+  char backup[1024];
+  snprintf(backup, sizeof backup, "%.900s.backup", strchr(to.url, ':') + 1);
+  assert_refused(ff_backup(to.url, backup, NULL, NULL, &error), FF_CODE_config, "is incomplete");
   assert_int_not_equal(ff_restore(strchr(to.url, ':') + 1, other.url, NULL, NULL, &error), FF_OK);
   assert_fine(ff_move(from.url, to.url, &options, NULL, &error));
   assert_fine(try_engine(from.url, &engine));

@@ -31,13 +31,26 @@ static bool pages_progress(void *user, uint64_t done, uint64_t total) {
   return !o->progress || o->progress(o->progress_user, &now);
 }
 
+/* Other errors are ignored, because the pages of a file can be copied even if its records are unreadable. */
+static enum ff_rc reject_unfinished_copy(struct transfer_side *side, struct ff_error *e) {
+  struct ff_error why;
+  enum ff_rc rc = transfer_begin_sessions(side, false, &why);
+  if (!rc) rc = transfer_check_complete(side, &why);
+  transfer_end_sessions(side);
+  if (!rc || why.code != FF_CODE_config) return FF_OK;
+  if (e) *e = why;
+  return rc;
+}
+
 static enum ff_rc save_pages(const char *url, struct save_file *file,
                              const struct ff_transfer_options *o, struct ff_error *e) {
   struct store_options options = {.dev_mode = o->dev_mode, .visitor = true};
-  struct store *store;
-  TRY(store_open(ff_text(url), &options, &store, e));
-  enum ff_rc rc = store_sqlite_backup(store, file, pages_progress, (void *)(uintptr_t)o, e);
-  store_close(store);
+  struct transfer_side side = {.store = NULL};
+  transfer_shown(url, side.shown, sizeof side.shown);
+  TRY(store_open(ff_text(url), &options, &side.store, e));
+  enum ff_rc rc = reject_unfinished_copy(&side, e);
+  if (!rc) rc = store_sqlite_backup(side.store, file, pages_progress, (void *)(uintptr_t)o, e);
+  transfer_close(&side);
   return rc;
 }
 
