@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import json
 import os
+import pathlib
 import subprocess
 import urllib.parse
 
@@ -210,6 +211,22 @@ def a_restored_cluster_is_accepted(work):
                 assert server.call("capabilities")["database_id"].endswith(system)
 
 
+def subscribers_continue_after_lost_events(work: pathlib.Path) -> None:
+    with running(Postgres(work)) as postgres, serving(postgres.url, work) as server:
+        for _ in range(3):
+            server.ask("POST", f"/v1/runs/{submit(server)}/cancel", "{}")
+        cursor = server.call("subscribe_completion")["next_cursor"]
+        postgres.sql("DELETE FROM flowfabric.event; SELECT setval('flowfabric.event_id', 1)")
+        postgres.disconnect_clients()
+        page = server.call("subscribe_completion", cursor=cursor)
+        assert page["dropped"], page
+        until(lambda: accepts_writes(server))
+        run = submit(server)
+        server.ask("POST", f"/v1/runs/{run}/cancel", "{}")
+        page = server.call("subscribe_completion", cursor=page["next_cursor"], max_wait_ms=20_000)
+        assert ([event["execution_id"] for event in page["events"]], page["dropped"]) == ([run], False), page
+
+
 def doctor_reports_what_blocks_vacuum(work):
     """The engine's role cannot see when another role's transaction began."""
     postgres = Postgres(work)
@@ -273,6 +290,7 @@ if __name__ == "__main__":
             a_write_follows_a_valkey_failover,
             a_restored_cluster_is_accepted,
             doctor_reports_what_blocks_vacuum,
+            subscribers_continue_after_lost_events,
             pasted_urls,
         ]
     )

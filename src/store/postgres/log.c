@@ -8,13 +8,14 @@
 #include "store/event_rows.h"
 #include "store/postgres/postgres.h"
 
+#include <stdlib.h>
 #include <unistd.h>
 
 #define HELD_LOOKS 3
+#define SKIPPED_IDS_MAX 1000000 /* bounds the delay of a new connection */
 
 /* What went wrong in the pipe that was run. */
-static enum ff_rc failure(const struct postgres_session *c, const char *doing,
-                          struct ff_error *e) {
+static enum ff_rc failure(const struct postgres_session *c, const char *doing, struct ff_error *e) {
   const struct postgres_pipe *p = &c->pipe;
   return postgres_error(c->store, c->conn,
                         p->failed < p->count ? postgres_pipe_result(c, p->failed) : NULL, doing, e);
@@ -23,14 +24,50 @@ static enum ff_rc failure(const struct postgres_session *c, const char *doing,
 static enum ff_rc no_mark(const struct postgres_store *s, struct ff_error *e) {
   return error_set(e, FF_CODE_corruption,
                    "%s: the store is corrupt, because the table event_mark does not have exactly "
-                   "one row; restore it from a backup", s->target.shown);
+                   "one row; restore it from a backup",
+                   s->target.shown);
+}
+
+/* setval would need another privilege, and could move the sequence back under concurrent writers.
+ * One more ID is skipped, so that a cursor can leave the lost range before the next event. */
+void postgres_skip_lost_event_ids(struct postgres_session *c) {
+  struct postgres_store *s = c->store;
+  unsigned long long read_to = s->log_read_to;
+  struct buffer sql;
+  struct ff_error ignored;
+  PGresult *row = NULL;
+  if (!read_to || s->target.read_only) return;
+  buffer_init(&sql);
+  buffer_append_c(&sql, "SET LOCAL synchronous_commit=local;SELECT n,(SELECT count(nextval(");
+  postgres_event_sequence(s->target.schema, &sql);
+  buffer_printf(&sql, ")) FROM generate_series(n,%llu)) FROM coalesce(pg_sequence_last_value(",
+                read_to);
+  postgres_event_sequence(s->target.schema, &sql);
+  buffer_printf(&sql, "),0) n WHERE %llu-n BETWEEN 1 AND %d", read_to, SKIPPED_IDS_MAX);
+  enum ff_rc rc = postgres_query(s, c->conn, sql.ptr, NULL, "skip lost event IDs", &row, &ignored);
+  if (!rc && PQntuples(row)) {
+    uint64_t last = strtoull(PQgetvalue(row, 0, 0), NULL, 10);
+    if (s->log_lost_to != read_to || last < s->log_lost_after) s->log_lost_after = last;
+    s->log_lost_to = read_to;
+  }
+  PQclear(row);
+  buffer_fini(&sql);
+}
+
+static void note_read_position(struct postgres_store *s, uint64_t id) {
+  uint64_t known = s->log_read_to;
+  while (known < id)
+    if (atomic_compare_exchange_weak(&s->log_read_to, &known, id)) break;
 }
 
 static enum ff_rc take(struct log_read *r, const PGresult *rows, uint64_t horizon,
                        const struct postgres_store *s, struct ff_error *e) {
   if (!PQntuples(rows)) return no_mark(s, e);
   uint64_t trimmed = (uint64_t)postgres_get_i64(PQgetvalue(rows, 0, 0));
-  r->dropped = !r->from_start && r->after < trimmed;
+  uint64_t lost_to = s->log_lost_to;
+  /* Other engines may have reused some lost IDs before this one skipped the rest. */
+  bool is_lost = r->after > s->log_lost_after && r->after <= lost_to;
+  r->dropped = !r->from_start && (r->after < trimmed || is_lost);
   if (r->from_start && r->after < trimmed) r->after = trimmed;
   event_rows_begin_page(r, (size_t)PQntuples(rows));
   for (int i = 0; i < PQntuples(rows) && !PQgetisnull(rows, i, 1) && r->count < r->limit; i++) {
@@ -43,6 +80,7 @@ static enum ff_rc take(struct log_read *r, const PGresult *rows, uint64_t horizo
     }
     if (rc) return rc;
   }
+  if (is_lost && !r->count && !r->held && horizon > lost_to) r->after = lost_to + 1;
   return FF_OK;
 }
 
@@ -122,6 +160,7 @@ enum ff_rc postgres_read_log(struct store_session *session, struct arena *arena,
   if (cursor.len) rc = log_cursor_read(cursor, FF_backend_postgres, &r.after, &r.from_start, e);
   if (!rc) rc = read_patiently(c, &r, e);
   if (rc) return rc;
+  if (r.count || r.from_end) note_read_position(c->store, r.after);
   *next = log_cursor_mint(arena, FF_backend_postgres, r.after);
   *events = r.events;
   *count = r.count;
