@@ -128,8 +128,8 @@ static enum ff_rc list_unread(struct tx *tx, const struct execution *x, struct u
     TRY(tx_scan_next(&scan, &record));
     if (!record) break;
     const struct mail *m = record;
-    if (m->starts_run && (has_completed(x) || m->seq > x->cancel_mail_seq))
-      out->items[out->count++] = m;
+    bool follows_request = x->cancel_mail_seq && m->seq >= x->cancel_mail_seq;
+    if (m->starts_run && (has_completed(x) || follows_request)) out->items[out->count++] = m;
   }
   qsort(out->items, out->count, sizeof *out->items, by_arrival);
   return FF_OK;

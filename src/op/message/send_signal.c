@@ -107,6 +107,7 @@ enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_si
                       .sent_at = tx_now(tx)};
   x->predates_signals |= starts_run && !x->start_signals;
   x->start_signals += starts_run;
+  if (starts_run && x->cancel_asked.len && !x->cancel_mail_seq) x->cancel_mail_seq = mail.seq;
   remember(tx, x, a->idempotency_key);
   r->outcome = waits ? FF_outcome_resumed : FF_outcome_accepted;
   if (waits) {

@@ -47,7 +47,7 @@ static enum ff_rc ask_to_end(struct tx *tx, const struct execution *read, struct
   struct execution *x = tx_edit_execution(tx, read);
   if (!text_nonempty(x->cancel_asked)) {
     x->cancel_asked_epoch = x->current_lease_epoch;
-    x->cancel_mail_seq = x->mail_seq;
+    x->cancel_mail_seq = 0;
   }
   x->cancel_asked = text_nonempty(reason) ? reason : TEXT_LIT("cancelled");
   if (awaited) step_forget_wait(tx, x, awaited);
