@@ -440,6 +440,7 @@ if(TARGET ff)
   endforeach()
   ff_test(released/backlog_upgrade "released;long" 1800 ${CMAKE_CURRENT_SOURCE_DIR}/released/backlog_upgrade.py)
   ff_test(released/sharded_store "released;long" 1800 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/sharded_store.py)
+  ff_test(released/mid_upgrade released 1800 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/mid_upgrade.py)
   ff_test(released/shard_notices released 1800 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/shard_notices.py)
   ff_test(released/random_programs_find_bugs released 1200
     python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/random_programs_find_bugs.py)

@@ -128,18 +128,34 @@ static enum ff_rc list_after_other_builds(struct postgres_store *s, PGconn *conn
   }
 }
 
+static bool needs_change(const struct postgres_store *s, unsigned index, enum index_state state) {
+  if (state != MISSING && !store_maintains_index(&s->base, index)) return true;
+  return is_kept(index) && state != VALID;
+}
+
+/* Another upgrade has created the same index, or the two builds have deadlocked. */
+static bool has_lost_race(const struct ff_error *e) {
+  const char *state = ff_error_context_get(e, "sqlstate");
+  return state && (strcmp(state, "42P07") == 0 || strcmp(state, "40P01") == 0);
+}
+
+/* The list is read again after each change, because upgrades can run concurrently. */
 enum ff_rc postgres_build_indexes(struct postgres_store *s, PGconn *conn, bool *applied,
                                   struct ff_error *e) {
-  PGresult *indexes;
-  enum ff_rc rc = FF_OK;
-  TRY(list_after_other_builds(s, conn, &indexes, e));
-  for (unsigned index = 0; index < POSTGRES_INDEXES && !rc; index++) {
-    enum index_state state = state_of(indexes, index);
-    bool is_obsolete = state != MISSING && !store_maintains_index(&s->base, index);
-    if (!is_obsolete && (!is_kept(index) || state == VALID)) continue;
-    rc = replace_index(s, index, state, e);
+  enum { RACES_MAX = 50 };
+  for (unsigned races = 0;;) {
+    PGresult *indexes;
+    struct ff_error why;
+    unsigned index = 0;
+    TRY(list_after_other_builds(s, conn, &indexes, e));
+    while (index < POSTGRES_INDEXES && !needs_change(s, index, state_of(indexes, index))) index++;
+    bool is_done = index == POSTGRES_INDEXES;
+    enum ff_rc rc = is_done ? FF_OK : replace_index(s, index, state_of(indexes, index), &why);
+    PQclear(indexes);
+    if (is_done) return FF_OK;
     *applied |= !rc;
+    if (!rc || (has_lost_race(&why) && ++races < RACES_MAX)) continue;
+    if (e) *e = why;
+    return rc;
   }
-  PQclear(indexes);
-  return rc;
 }

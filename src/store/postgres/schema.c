@@ -179,8 +179,9 @@ static void schema_ddl(const char *schema, const PGresult *there, struct buffer 
   if (!there) {
     buffer_append_c(tables, "ALTER TABLE ");
     postgres_table(tables, schema, "meta", "");
-    buffer_append_c(tables, " ADD COLUMN IF NOT EXISTS changes int8 NOT NULL DEFAULT 0,"
-                            "ADD COLUMN IF NOT EXISTS oldest int8;\n");
+    buffer_append_c(tables,
+                    " ADD COLUMN IF NOT EXISTS changes int8 NOT NULL DEFAULT 0,"
+                    "ADD COLUMN IF NOT EXISTS oldest int8;\n");
   }
   buffer_append_c(tables, "CREATE TABLE IF NOT EXISTS ");
   postgres_table(tables, schema, "event_mark", "");
@@ -265,8 +266,8 @@ static enum ff_rc schema_read(struct postgres_store *s, PGconn *conn, struct sto
       !parse_i64(ff_text(PQgetvalue(r, 0, 3)), &out->meta_oid))
     rc = error_set(e, FF_CODE_corruption,
                    "%s: the store is corrupt, because the table meta in schema %s does not have "
-                   "exactly one valid row; restore it from a backup", s->target.shown,
-                   s->target.schema);
+                   "exactly one valid row; restore it from a backup",
+                   s->target.shown, s->target.schema);
   out->fingerprint = (uint64_t)print;
   PQclear(r);
   TRY(check_complete(s, conn, out, e)); /* an unfinished restore also explains an empty table */
@@ -331,7 +332,7 @@ static bool type_is(const char *name, unsigned *kind, unsigned *shape) {
     if (strncmp(name, record_infos[*kind].name, n) != 0) continue;
     for (*shape = 0; *shape < POSTGRES_TYPES; ++*shape) {
       char own_name[POSTGRES_NAME_MAX + 1];
-      postgres_type_name((enum record_kind)*kind, *shape, own_name);
+      postgres_type_name((enum record_kind) * kind, *shape, own_name);
       if (strcmp(name, own_name) == 0) return true;
     }
   }
@@ -356,8 +357,8 @@ enum ff_rc postgres_types_load(struct postgres_session *c, struct ff_error *e) {
     if (!c->types[kind][POSTGRES_ROW])
       rc = error_set(e, FF_CODE_corruption,
                      "%s: the store is corrupt, because schema %s lacks the type %s_row; restore "
-                     "it from a backup", c->store->target.shown, c->store->target.schema,
-                     record_infos[kind].name);
+                     "it from a backup",
+                     c->store->target.shown, c->store->target.schema, record_infos[kind].name);
   return rc;
 }
 
@@ -519,8 +520,8 @@ static enum ff_rc refuse_strangers(struct postgres_store *s, PGconn *conn, struc
 
 static enum ff_rc create_schema(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
   PGresult *r;
-  enum ff_rc rc = query(s, conn, "SELECT 1 FROM pg_namespace WHERE nspname=$1", s->target.schema,
-                        &r, e);
+  enum ff_rc rc =
+      query(s, conn, "SELECT 1 FROM pg_namespace WHERE nspname=$1", s->target.schema, &r, e);
   if (rc) return rc;
   bool exists = PQntuples(r) == 1;
   PQclear(r);
@@ -708,7 +709,8 @@ static enum ff_rc migrate_once(struct postgres_store *s, PGconn *conn, bool rais
                                struct ff_error *e) {
   char begin[256];
   snprintf(begin, sizeof begin,
-           "BEGIN;" WITHOUT_STANDBY "SET LOCAL statement_timeout=0;"
+           "BEGIN;" WITHOUT_STANDBY
+           "SET LOCAL statement_timeout=0;"
            "SELECT pg_advisory_xact_lock(%lld);SET LOCAL lock_timeout=%lld",
            (long long)postgres_lock_key(s->target.schema, "migrate"),
            (long long)s->target.statement_timeout_ms / 2);
@@ -737,6 +739,25 @@ static enum ff_rc migrate_fully(struct postgres_store *s, PGconn *conn, bool rai
   }
 }
 
+static bool has_older_engine(struct postgres_store *s) {
+  int64_t oldest = 0;
+  struct ff_error ignored;
+  return store_oldest_engine(&s->base, &oldest, &ignored) == FF_OK && oldest >= own.oldest &&
+         oldest < own.format;
+}
+
+/* The caller has decided about the engines that are connected now. A build can take hours, and a
+ * rollback may begin during that time. */
+static enum ff_rc prepare_raise(struct postgres_store *s, PGconn *conn, bool *applied,
+                                struct ff_error *e) {
+  bool checks_again = !store_is_raised(&s->base) && !has_older_engine(s);
+  TRY(postgres_build_indexes(s, conn, applied, e));
+  if (!checks_again || !has_older_engine(s)) return FF_OK;
+  return error_set(e, FF_CODE_unavailable,
+                   "the format was not raised, because an older engine connected during the index "
+                   "build; check `ff schema status`, then run `ff schema upgrade` again");
+}
+
 enum ff_rc postgres_schema_migrate(struct postgres_store *s, PGconn *conn, bool *applied,
                                    struct ff_error *e) {
   *applied = false;
@@ -745,7 +766,7 @@ enum ff_rc postgres_schema_migrate(struct postgres_store *s, PGconn *conn, bool 
   identify_rows(s, conn);
   *applied |= postgres_submit_upgrade(s, conn);
   if (!s->upgrades || s->base.traits.schema_generation != own.format) return FF_OK;
-  TRY(postgres_build_indexes(s, conn, applied, e));
+  TRY(prepare_raise(s, conn, applied, e));
   TRY(migrate_fully(s, conn, true, applied, e));
   return postgres_build_indexes(s, conn, applied, e); /* drops the retired indexes */
 }
