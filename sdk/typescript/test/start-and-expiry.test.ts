@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { App, type SubmitOptions, TestApp } from "flowfabric";
+import { z } from "zod";
 import { collect } from "./helpers.js";
 
 const hour = (count: number) => new Date(Date.UTC(2031, 4, 6, count));
@@ -32,4 +34,17 @@ test("a run starts at startAt, keeps its task's retries, and expires only before
   await served.result();
   assert.deepEqual([(await served.describe()).finishedAt, (await unserved.describe()).finishedAt], [hour(6), hour(3)]);
   await assert.rejects(unserved.result(), { code: "run_expired" });
+});
+
+test("submitMany debounces to the last input even if an earlier input takes longer to validate", async (context) => {
+  const app = new App("unused.db");
+  const input = z.number().refine((value) => value > 1 || setImmediate(true));
+  const index = app.task("index", { input }, (_, value) => value);
+  const store = await TestApp.start(app);
+  context.after(() => store.close());
+  const [run] = await index.submitMany(
+    [1, 2].map((input) => ({ input, options: { key: "k", debounce: "1s" as const } })),
+  );
+  await store.advance("1h");
+  assert.equal(await run!.result(), 2);
 });

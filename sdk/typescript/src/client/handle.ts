@@ -57,7 +57,11 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
   /** Submits any number of runs in batches, and returns them in order. If one is rejected, others may still exist. */
   async submitMany(runs: Iterable<Submission<Input>>, options: Pick<SubmitOptions, "transaction" | "signal"> = {}) {
     checkOptions(options, ["transaction", "signal"]);
-    const submit = (run: Submission<Input>) => this.#submit(run.input, { ...run.options, ...options });
+    // Some inputs take longer to validate, and the order decides which submission of a key wins.
+    let latest: Promise<unknown> | undefined;
+    const inOrder = (check: Promise<unknown>) => (latest = Promise.allSettled([latest, check]).then(() => check));
+    const submit = (run: Submission<Input>) =>
+      this.#submit(run.input, { ...run.options, ...options }, undefined, inOrder);
     if (!options.transaction) return Promise.all(Array.from(runs, submit));
     const submitted: Run<Result, Signals, Event>[] = [];
     for (const run of runs) submitted.push(await submit(run)); // a pg client takes one query at a time
@@ -91,14 +95,20 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     return findRun(this.#connection, keyOrId, this.spec);
   }
 
-  #submit(value: Input, ownOptions: SubmitOptions, startSignal?: string): Promise<Run<Result, Signals, Event>> {
+  #submit(
+    value: Input,
+    ownOptions: SubmitOptions,
+    startSignal?: string,
+    inOrder?: (check: Promise<unknown>) => Promise<unknown>,
+  ): Promise<Run<Result, Signals, Event>> {
     const { spec } = this;
     const activity: Activity = { kind: "submit", task: this.name, attempt: 0, tags: {} };
     return this.#connection.hooks.observe(activity, async () => {
       const { transaction, signal } = ownOptions;
       const packed = packFor(spec, value, "input", transaction && MAX_SQL_INPUT_BYTES);
       const requestId = newRequestId();
-      if (spec.input) await validate(spec.input, restore(packed, "input"), "input");
+      const check = spec.input && validate(spec.input, restore(packed, "input"), "input");
+      if (check) await (inOrder?.(check) ?? check);
       const { keys } = this.#connection;
       const stored = keys.encrypts ? keys.encrypt(packed, limitPointers(spec)) : packed;
       const { json: input, types } = "then" in stored ? await stored : stored; // an await slows a bulk submission
