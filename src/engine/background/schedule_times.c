@@ -6,12 +6,22 @@
  */
 #include "engine/background/schedule_times.h"
 
+#include "base/lines.h"
+
 enum { STEPS_MAX = 4 * SCHEDULE_TIMES_MAX, SPAN_MAX = 500 };
+
+/* A replaced expression, and the period in which it applied. */
+struct period {
+  struct calendar calendar;
+  int64_t after, until;
+};
 
 /* The last times of a walk, in a ring. */
 struct walk {
   const struct calendar *calendar;
   const struct schedule *schedule;
+  struct period *earlier;
+  size_t earlier_count;
   int64_t now;
   int64_t last[SCHEDULE_TIMES_MAX];
   uint64_t count;
@@ -25,6 +35,33 @@ int64_t calendar_next(const struct calendar *c, int64_t after) {
   return cron_next(&c->cron, &c->zone, after, &next) ? next : 0;
 }
 
+/* An unreadable expression is left out, because replacing it must repair the schedule. */
+static void read_earlier_times(struct walk *w, struct arena *arena) {
+  struct ff_strs lines = lines_split(arena, w->schedule->earlier_times);
+  if (lines.count) w->earlier = ARENA_ARRAY(arena, struct period, lines.count);
+  for (size_t i = 0; i < lines.count; i++) {
+    struct period *p = &w->earlier[w->earlier_count];
+    struct ff_pair after = line_pair(lines.items[i]);
+    struct ff_pair until = line_pair(after.value);
+    struct ff_pair zone = line_pair(until.value);
+    struct ff_error ignored;
+    w->earlier_count += parse_i64(after.key, &p->after) && parse_i64(until.key, &p->until) &&
+                        cron_parse(zone.value, &p->calendar.cron, &ignored) == FF_OK &&
+                        zone_load(zone.key, arena, &p->calendar.zone, &ignored) == FF_OK;
+  }
+}
+
+static int64_t next_time(const struct walk *w, int64_t after) {
+  for (size_t i = 0; i < w->earlier_count; i++) {
+    const struct period *p = &w->earlier[i];
+    if (after >= p->until) continue;
+    int64_t next = calendar_next(&p->calendar, after > p->after ? after : p->after);
+    if (next && next <= p->until) return next;
+  }
+  int64_t changed_at = w->schedule->starts_after;
+  return calendar_next(w->calendar, after > changed_at ? after : changed_at);
+}
+
 /* Answers whether it has come to the end within so many steps. */
 static bool go(struct walk *w, int64_t from, uint64_t steps) {
   w->count = 0;
@@ -35,8 +72,7 @@ static bool go(struct walk *w, int64_t from, uint64_t steps) {
     if (w->count >= SCHEDULE_TIMES_MAX) w->older_until = *place;
     *place = w->at;
     w->count++;
-    int64_t changed_at = w->schedule->starts_after;
-    w->at = calendar_next(w->calendar, w->at > changed_at ? w->at : changed_at);
+    w->at = next_time(w, w->at);
   }
   return true;
 }
@@ -48,7 +84,7 @@ static void go_all(struct walk *w, int64_t from) {
   do {
     length *= 2;
     bool whole = length >= w->now - from;
-    int64_t begin = whole ? from : calendar_next(w->calendar, w->now - length);
+    int64_t begin = whole ? from : next_time(w, w->now - length);
     (void)go(w, begin, UINT64_MAX);
     if (whole) return;
   } while (w->count <= SCHEDULE_TIMES_MAX);
@@ -58,7 +94,8 @@ void calendar_come(const struct calendar *c, const struct schedule *s, int64_t n
                    struct arena *arena, struct fire_schedule_args *out) {
   struct walk *w = ARENA_NEW(arena, struct walk);
   *w = (struct walk){.calendar = c, .schedule = s, .now = now};
-  int64_t first = s->starts_after && !s->next_at ? calendar_next(c, s->starts_after) : s->next_at;
+  read_earlier_times(w, arena);
+  int64_t first = s->starts_after && !s->next_at ? next_time(w, 0) : s->next_at;
   if (first) go_all(w, first);
   bool more = w->count > SCHEDULE_TIMES_MAX;
   uint32_t count = more ? SCHEDULE_TIMES_MAX : (uint32_t)w->count;

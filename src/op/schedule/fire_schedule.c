@@ -109,7 +109,7 @@ static enum ff_rc come(struct fire *f, int64_t at, bool last) {
 static bool is_late(const struct fire *f, int64_t at) {
   /* A change that shortens the jitter must not make the waiting time late. */
   return f->now - schedule_due_at(f->s, at) > SCHEDULE_LATE_MS &&
-         f->now - f->s->starts_after > SCHEDULE_LATE_MS;
+         (f->s->earlier_times.len || f->now - f->s->starts_after > SCHEDULE_LATE_MS);
 }
 
 /* Runs for these times, one behind the other: for the last ones, as far as there is room. */
@@ -200,6 +200,7 @@ static void settle(struct fire *f) {
     schedule_await(s, tx_edit_execution(f->tx, f->going));
   s->next_at = f->args->following;
   if (!s->next_at || s->next_at > s->starts_after) s->starts_after = 0;
+  if (!s->starts_after) s->earlier_times = (struct ff_str){0};
   schedule_settle(s, is_busy(f), f->now);
 }
 

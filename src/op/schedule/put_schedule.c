@@ -150,7 +150,7 @@ static enum ff_rc store_run(struct tx *tx, const void *args, const void *prep, v
   define(s, a->put, p);
   schedule_settle(s, run != NULL, now);
   r->outcome = stored ? FF_outcome_updated : FF_outcome_created;
-  r->next_at = schedule_shown(tx, s->next_at);
+  r->next_at = schedule_shown(tx, s->earlier_times.len ? a->next_at : s->next_at);
   return FF_OK;
 }
 

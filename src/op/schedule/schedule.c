@@ -109,11 +109,28 @@ enum ff_rc schedule_start(struct tx *tx, struct schedule *s, struct uuid id, int
   return FF_OK;
 }
 
-void schedule_change_times(const struct tx *tx, struct schedule *s, int64_t first_at,
+static void save_earlier_times(struct arena *arena, struct schedule *s, int64_t until) {
+  enum { CHANGES_MAX = 100 };
+  struct ff_str lines = s->earlier_times, oldest;
+  if (lines_split(arena, lines).count >= CHANGES_MAX) (void)lines_next(&lines, &oldest);
+  s->earlier_times =
+      arena_printf(arena, TEXT_FMT "%s%lld\t%lld\t" TEXT_FMT "\t" TEXT_FMT, TEXT_ARG(lines),
+                   lines.len ? "\n" : "", (long long)s->starts_after, (long long)until,
+                   TEXT_ARG(s->zone), TEXT_ARG(s->expression));
+  s->starts_after = until;
+}
+
+void schedule_change_times(struct tx *tx, struct schedule *s, int64_t first_at,
                            int64_t changed_at) {
   bool fires = !s->paused_at && !s->resumed_at && !config_is_home(tx_config(tx));
   bool is_in_jitter = fires && s->jitter_ms && s->next_at && s->next_at <= changed_at &&
                       changed_at - schedule_due_at(s, s->next_at) <= SCHEDULE_LATE_MS;
+  int64_t unhandled = s->next_at ? s->next_at : s->starts_after;
+  bool is_behind = s->earlier_times.len || (!is_in_jitter && unhandled && unhandled <= changed_at);
+  if (is_behind && !config_is_home(tx_config(tx)) && tx_has_feature(tx, FEATURE_earlier_times)) {
+    save_earlier_times(tx_arena(tx), s, changed_at);
+    return;
+  }
   if (!is_in_jitter) s->next_at = first_at;
   s->starts_after = is_in_jitter || !first_at ? changed_at : 0;
 }

@@ -57,8 +57,9 @@ void schedule_await(struct schedule *, struct execution *run);
 enum ff_rc schedule_start(struct tx *, struct schedule *, struct uuid id, int64_t at,
                           struct execution **run, struct ff_error *) MUST_USE;
 /* Call before a new expression or zone is assigned. first_at is its first time, or 0 if that is unknown. If a time
- * is waiting for its jitter, it stays in next_at, and the new times follow from starts_after. */
-void schedule_change_times(const struct tx *, struct schedule *, int64_t first_at,
+ * has not been handled yet, it stays in next_at, and the new times follow from starts_after. The times in between are
+ * in earlier_times, which has a line "after, until, zone, expression" for each change, with tabs as separators. */
+void schedule_change_times(struct tx *, struct schedule *, int64_t first_at,
                            int64_t changed_at);
 /* When it is looked at next, by next_at, its pause and what waits. */
 void schedule_settle(struct schedule *, bool running, int64_t now);
