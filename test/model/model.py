@@ -93,6 +93,7 @@ class Response(NamedTuple):
 class Message(NamedTuple):
     value: int
     start: Request | None = None  # of a signal with start
+    events_before: int = 0
 
 
 class Event(NamedTuple):
@@ -329,7 +330,7 @@ class Model:
                 self.finish(run, "cancelled")
             run = self.create(request, response.run_id)
         if action.signal:
-            run.unread.append(Message(request.label, request))
+            run.unread.append(Message(request.label, request, len(self.events)))
             self.deliveries[request.key, action.signal_key] = run, self.now + SIGNAL_KEY_WINDOW
         used = {"unique_until": action.unique_until, "debounce": action.debounce, "delay": action.delay}
         used |= {"signal_with_start": action.signal, "submit_many": len(action.programs) > 1, action.route: True}
@@ -645,7 +646,11 @@ class Model:
             run.unread = [message for message in run.unread if not message.start]
             holder = self.holder(latest)
             successor = holder or self.create(latest)
-            successor.unread += messages
+            if holder:
+                holder.unread += [message._replace(events_before=len(self.events)) for message in messages]
+            else:
+                successor.unread += messages
+                successor.news = [event for event in run.news if event in self.events[messages[0].events_before :]]
             successor.next_start = successor.next_start or latest
             if not holder and messages[-1] in stopped and latest.action.subject == run.request.action.subject:
                 self.finish(successor, "cancelled")

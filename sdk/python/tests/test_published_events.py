@@ -276,3 +276,22 @@ def test_invalid_arguments_are_rejected(app: App, field: str, call: Callable[[Ap
     with pytest.raises(BadValue) as raised:
         call(app)
     assert raised.value.field == field
+
+
+@pytest.mark.parametrize("calls", ["m1 m2 m3 e1 e2 e3", "m1 e1 e0 m2 e2 e0 m3 e3"])
+def test_a_run_for_unread_signals_gets_the_untaken_events_since_its_signal(app: App, calls: str) -> None:
+    pairs: list[tuple[int, int]] = []
+
+    @app.task
+    def checkout(task: Task) -> None:
+        task.sleep("busy", "1s")
+        task.step("pair", pairs.append, (task.signal("order", int), task.listen("paid", int)))
+
+    with TestApp(app) as test:
+        for call in calls.split():
+            if call[0] == "m":
+                checkout.options(key="ann", subject="ann").signal_with_start("order", int(call[1]))
+            else:
+                app.publish("paid", int(call[1]), subject="ann")
+        test.advance("1m")
+    assert pairs == [(1, 1), (2, 2), (3, 3)]

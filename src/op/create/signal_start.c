@@ -9,6 +9,7 @@
 #include "op/create/submit.h"
 #include "op/message/send_signal.h"
 #include "op/publish/cancel_on.h"
+#include "op/publish/listener.h"
 #include "op/step/phase.h"
 #include "op/step/step.h"
 #include "op/values.h"
@@ -26,6 +27,7 @@ static void add_to_new_run(struct tx *tx, struct execution *x, const struct mail
   m->sender = signal->sender;
   m->actor = signal->actor;
   m->sent_at = signal->sent_at;
+  m->event_position = signal->event_position;
   m->starts_run = 1;
   x->mail_count++;
   x->start_signals++;
@@ -157,6 +159,14 @@ static enum ff_rc decode_submit(struct tx *tx, const struct restart *restart, st
   return FF_OK;
 }
 
+/* The next run gets the events that followed its first signal. A signal that a wait has returned has only a time. */
+static enum ff_rc position_next_run(struct tx *tx, const struct execution *x,
+                                    const struct mail *first, struct execution *next) {
+  if (!tx_has_feature(tx, FEATURE_signal_positions)) return FF_OK;
+  next->event_position = later_position(first->event_position, event_position_at(first->sent_at));
+  return listeners_inherit(tx, x, next);
+}
+
 /* The signals were acknowledged, so the next run is created even if its queue is draining. Another run holds the key
  * only if this one failed and was retried. */
 static enum ff_rc move_to_next_run(struct tx *tx, struct execution *x,
@@ -172,6 +182,7 @@ static enum ff_rc move_to_next_run(struct tx *tx, struct execution *x,
     /* This operation can only cancel a new run whose ID it has read. */
     if (x->has_subject_run) TRY(tx_get_execution(tx, &key, &absent));
     TRY(submit_create(&s, key.id, &next));
+    TRY(position_next_run(tx, x, unread.items[0], next));
   } else {
     const struct execution *read = NULL;
     TRY(execution_load(tx, holder, &read, NULL));

@@ -8,6 +8,7 @@
 #include "op/access/access.h"
 #include "op/audit/audit.h"
 #include "op/publish/cancel_on.h"
+#include "op/publish/subject.h"
 #include "op/step/approvers.h"
 #include "op/step/open_steps.h"
 #include "op/value_types.h"
@@ -54,6 +55,7 @@ void step_buffer_signal(struct tx *tx, struct execution *x, const struct mail *m
   kept->actor = m->actor;
   kept->comment = m->comment;
   kept->sent_at = m->sent_at;
+  kept->event_position = m->event_position;
   kept->starts_run = m->starts_run;
   x->mail_count++;
 }
@@ -115,6 +117,8 @@ enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_si
     TRY(step_take(tx, x, tx_edit_step(tx, awaited), &mail));
     if (starts_run && !origin.moved && awaited->question.len) TRY(audit_answer(tx, id, a->name));
   } else {
+    if (starts_run && tx_has_feature(tx, FEATURE_signal_positions))
+      TRY(subject_current_position(tx, x, &mail.event_position));
     step_buffer_signal(tx, x, &mail);
     if (!x->awaits_open_steps) step_wake_any(tx, x);
     execution_touch(tx, x);

@@ -66,6 +66,25 @@ enum ff_rc listener_follow(struct tx *tx, const struct step *before, const struc
   return FF_OK;
 }
 
+enum ff_rc listeners_inherit(struct tx *tx, const struct execution *x, struct execution *next) {
+  struct event_listener from = {.partition = x->partition, .execution_id = x->id};
+  struct tx_scan scan;
+  if (!x->has_listened) return FF_OK;
+  TRY(tx_scan_open(tx, INDEX_listener_by_execution, &from, false, LISTENERS_EXPECTED, &scan));
+  for (const void *record = NULL;;) {
+    TRY(tx_scan_next(&scan, &record));
+    const struct event_listener *old = record;
+    if (!old) return FF_OK;
+    if (old->position <= next->event_position) continue;
+    struct event_listener key = {
+        .partition = next->partition, .execution_id = next->id, .channel = old->channel};
+    struct event_listener *copy = tx_insert_new_event_listener(tx, &key);
+    copy->position = old->position;
+    copy->check_at = add_saturating(tx_now(tx), IDLE_MS);
+    copy->has_taken = next->has_listened = 1;
+  }
+}
+
 enum ff_rc listeners_delete(struct tx *tx, const struct execution *x) {
   struct event_listener from = {.partition = x->partition, .execution_id = x->id};
   struct tx_scan scan;

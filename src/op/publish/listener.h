@@ -21,6 +21,9 @@ enum ff_rc listener_deliver(struct tx *tx, const struct event_listener *listener
 /* Updates the listener of a step that an operation has changed. NULL stands for an absent step. */
 enum ff_rc listener_follow(struct tx *tx, const struct step *before,
                            const struct step *after) MUST_USE;
+/* Keeps the new run `next` from taking the events that `x` has taken. */
+enum ff_rc listeners_inherit(struct tx *tx, const struct execution *x,
+                             struct execution *next) MUST_USE;
 enum ff_rc listeners_delete(struct tx *tx, const struct execution *x) MUST_USE;
 
 #endif

@@ -36,7 +36,7 @@ int64_t run_position_in(const struct execution *x, struct uuid topic) {
 
 /* The creation time orders a run, unless events were published in the same millisecond. */
 static enum ff_rc position_new_run(struct tx *tx, struct execution *x, struct uuid topic) {
-  if (x->event_position) return FF_OK; /* it comes from an event or from SQL */
+  if (x->event_position) return FF_OK; /* it comes from an event, a signal or SQL */
   if (tx_newest_event(tx) > event_position_at(x->created_at))
     x->event_position = tx_newest_event(tx);
   if (uuid_is_nil(topic)) return FF_OK;
@@ -58,13 +58,15 @@ static enum ff_rc delete_topic_if_empty(struct tx *tx, struct uuid topic) {
   return FF_OK;
 }
 
-/* Earlier events must not cancel a run that is requested again, even if their delivery is late. */
-static enum ff_rc record_new_request(struct tx *tx, struct subject_run *entry) {
-  struct event_topic key = event_topic_key(tx_config(tx), entry->topic);
+enum ff_rc subject_current_position(struct tx *tx, const struct execution *x, int64_t *position) {
+  struct ff_str subject = subject_of_run(tx_arena(tx), x);
+  *position = later_position(event_position_at(tx_now(tx)), tx_newest_event(tx));
+  if (!subject.len) return FF_OK;
+  struct event_topic key =
+      event_topic_key(tx_config(tx), event_topic_id(tx_arena(tx), TEXT_LIT(""), subject));
   const struct event_topic *stored = NULL;
   TRY(tx_get_event_topic(tx, &key, &stored));
-  int64_t now = later_position(event_position_at(tx_now(tx)), tx_newest_event(tx));
-  entry->requested_again = later_position(now, stored ? stored->position : 0);
+  if (stored) *position = later_position(*position, stored->position);
   return FF_OK;
 }
 
@@ -86,7 +88,8 @@ static enum ff_rc index_run(struct tx *tx, struct execution *x, struct uuid topi
   entry->topic = topic;
   entry->position = run_position_in(x, topic);
   entry->task = x->execution_kind;
-  return is_requested_again ? record_new_request(tx, entry) : FF_OK;
+  /* Earlier events must not cancel a run that is requested again, even if their delivery is late. */
+  return is_requested_again ? subject_current_position(tx, x, &entry->requested_again) : FF_OK;
 }
 
 enum ff_rc subject_guard_topic(struct tx *tx, struct execution *x, struct uuid topic) {
@@ -116,7 +119,8 @@ static bool is_submitted_again(const struct execution *before, const struct exec
 
 enum ff_rc subject_follow(struct tx *tx, const struct execution *before, struct execution *after) {
   struct uuid topic = {{0}};
-  bool is_submitted = before && is_submitted_again(before, after);
+  /* A run for unread signals has the position of the first signal, but also serves the later ones. */
+  bool is_submitted = before ? is_submitted_again(before, after) : after->has_restart;
   bool is_unchanged = before && !is_submitted && before->tags.ptr == after->tags.ptr &&
                       is_finished(before) == is_finished(after);
   /* A run that got its tag before the format was raised is indexed with its next change. */

@@ -18,6 +18,9 @@ struct ff_str subject_of_tags(struct ff_pairs tags);
 struct ff_str subject_of_run(struct arena *arena, const struct execution *x);
 /* The events of the topic up to this position were published before the run was created. */
 int64_t run_position_in(const struct execution *x, struct uuid topic);
+/* The position that follows all events so far. It is exact for the subject of the run. */
+enum ff_rc subject_current_position(struct tx *tx, const struct execution *x,
+                                    int64_t *position) MUST_USE;
 /* Makes the commit that creates the run conflict with a concurrent publish to its subject. */
 enum ff_rc subject_guard_topic(struct tx *tx, struct execution *x, struct uuid topic) MUST_USE;
 /* Updates the records of a run that an operation has created (`before` is NULL) or changed. */
