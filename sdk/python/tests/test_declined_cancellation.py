@@ -309,3 +309,26 @@ def test_a_started_child_cleans_up_before_a_failure_handler_or_a_restart(app: Te
         flight.after_failure(notify)
     ask(app, flight.submit(), "2s")
     assert effects == ["child", ending]
+
+
+@pytest.mark.parametrize(("then", "code"), [("ask", "ignored"), ("publish", "ignored"), ("continue", "repeated")])
+def test_a_run_that_has_declined_warns_about_further_requests(app: TestApp, then: str, code: str) -> None:
+    @app.task(name=f"declines_{then}", cancel_on="stop")
+    def declines(task: Task, is_restarted: bool = False) -> None:
+        if is_restarted:
+            return
+        with contextlib.suppress(CancelAsked):
+            task.signal("first")
+        task.signal("second")
+        task.continue_as_new(True)
+
+    run = ask(app, declines.options(subject=then).submit())
+    assert not run.describe().warnings
+    if then == "ask":
+        run.cancel(ask=True)
+    elif then == "publish":
+        app.publish("stop", subject=then)
+    else:
+        run.signal("second")
+    app.advance()
+    assert [warning.code for warning in run.describe().warnings] == [f"cancellation_{code}"]

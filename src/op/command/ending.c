@@ -268,11 +268,14 @@ static enum ff_rc continue_run(struct command_call *c) {
   struct fence fence = fence_of_handle(&c->prep->handle);
   if (read->lifecycle_phase == FF_lifecycle_phase_active && fence_holds(read, &fence))
     TRY(run_stream_expect_task_events(c->tx, read, c->extras->emitted));
+  const struct step *caught = NULL;
+  if (read->cancel_asked.len) TRY(cancel_record_find(c->tx, read, &caught));
   TRY(command_run_delegate(c, NULL, &restarted));
   TRY(execution_load(c->tx, c->prep->handle.execution, &read, c->e));
   struct execution *x = tx_edit_execution(c->tx, read);
   x->payload_encoding = c->prep->encoding;
   task_resubmit(x, c->args->definition);
+  if (caught) command_warn(c, x, WARNING_cancellation_repeated, &(struct step){0});
   return FF_OK;
 }
 

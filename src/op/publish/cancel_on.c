@@ -17,6 +17,19 @@ static enum ff_rc cancel_for_event(struct tx *tx, const struct execution *x, str
   return execution_ask_to_cancel(tx, x, name, TEXT_LIT("event"), FF_revoked_by_operator);
 }
 
+/* An event reaches a run twice if a later call has applied the event before its delivery. */
+static enum ff_rc warn_if_ignored(struct tx *tx, const struct execution *x,
+                                  const struct published_event *event) {
+  struct event_receipt key = {.partition = event->partition,
+                              .event = event->id,
+                              .effect = EFFECT_CANCELLED,
+                              .run_partition = x->partition,
+                              .run_id = x->id};
+  const struct event_receipt *applied = NULL;
+  TRY(tx_get_event_receipt(tx, &key, &applied));
+  return applied ? FF_OK : cancel_request_warn_if_ignored(tx, x);
+}
+
 enum ff_rc cancel_on_apply(struct tx *tx, const struct execution *x,
                            const struct published_event *event) {
   const struct registered_task *task = NULL;
@@ -24,7 +37,7 @@ enum ff_rc cancel_on_apply(struct tx *tx, const struct execution *x,
   enum ff_rc worst = task_find(tx, x->execution_kind, &task);
   if (lines_contain(subscribed_events(tx, task, "on"), event->name))
     tx_edit_execution(tx, x)->replaced = 1;
-  if (x->cancel_asked.len) return worst;
+  if (x->cancel_asked.len) return worst == FF_OK ? warn_if_ignored(tx, x, event) : worst;
   tx_edit_execution(tx, x)->timers_held_until = 0;
   tx_note(event_record_receipt(tx, event, EFFECT_CANCELLED, execution_id_of(x), x->execution_kind),
           &worst);

@@ -1,7 +1,9 @@
 /*
  * cancel_execution: cancels a run at once, or interrupts its wait and asks it to clean up first.
  */
+#include "op/execution/task_and_queue.h"
 #include "op/step/phase.h"
+#include "op/step/warnings.h"
 
 #define SOURCE_MAX_BYTES 256
 
@@ -41,9 +43,23 @@ static bool can_be_asked(const struct execution *x) {
                                     x->lifecycle_phase == FF_lifecycle_phase_runnable);
 }
 
+enum ff_rc cancel_request_warn_if_ignored(struct tx *tx, const struct execution *x) {
+  const struct step *record = NULL;
+  const struct registered_task *task = NULL;
+  struct ff_run_warnings added = {0};
+  if (x->cancel_asked.len) TRY(cancel_record_find(tx, x, &record));
+  if (!record) return FF_OK;
+  TRY(task_find(tx, x->execution_kind, &task));
+  if (!record->position && !(task && task->cancels_once)) return FF_OK;
+  warning_append(tx_arena(tx), x, WARNING_cancellation_ignored, NULL, &added);
+  (void)warning_store(tx_arena(tx), tx_edit_execution(tx, x), added.items);
+  return FF_OK;
+}
+
 static enum ff_rc ask_to_end(struct tx *tx, const struct execution *read, struct ff_str reason) {
   const struct step *awaited = NULL;
   TRY(step_awaited(tx, read, &awaited));
+  TRY(cancel_request_warn_if_ignored(tx, read));
   struct execution *x = tx_edit_execution(tx, read);
   if (!text_nonempty(x->cancel_asked)) {
     x->cancel_asked_epoch = x->current_lease_epoch;

@@ -77,4 +77,7 @@ enum ff_rc execution_ask_to_cancel(struct tx *, const struct execution *read, st
 enum ff_rc after_failure_find(struct tx *, const struct execution *,
                               const struct execution **handler) MUST_USE;
 
+/* Call for a further cancellation request. Warns if the run may have declined the first one. */
+enum ff_rc cancel_request_warn_if_ignored(struct tx *, const struct execution *) MUST_USE;
+
 #endif

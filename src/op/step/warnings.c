@@ -46,6 +46,18 @@ static const struct {
     WARNING(steps_not_reached, "The run was cancelled before it reached the completed step ",
             ", so any cleanup for that step in the task was skipped.",
             "Check whether the step needs to be undone. " USE_UNDOES, true),
+    WARNING(
+        cancellation_ignored,
+        "The run had already received a cancellation request, so a later request was ignored.", "",
+        "Use a plain cancel to end the run. Send a signal for a request that the task may decline.",
+        true),
+    WARNING(
+        cancellation_repeated,
+        "The run caught a cancellation request and continued as new, so it gets the request again.",
+        "",
+        "Use a plain cancel if the run loops. Send a signal for a request that the task may "
+        "decline.",
+        true),
     WARNING(child_inputs_changed, "The list of inputs changed after the child ",
             " started. Children are matched by index, so inputs may be repeated or skipped.",
             "Sort the inputs, or compute them in a step.", false),

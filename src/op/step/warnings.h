@@ -21,6 +21,8 @@ enum warning_code {
   WARNING_cleanup_not_reached,
   WARNING_set_aside_after_cleanup,
   WARNING_steps_not_reached,
+  WARNING_cancellation_ignored,
+  WARNING_cancellation_repeated,
   WARNING_child_inputs_changed,
   WARNING_undecryptable_value,
   WARNING_child_outlasted_wait,
