@@ -29,9 +29,11 @@ const (
 // later one.
 //
 // [errors.Is] and [errors.As] find the first 16 errors that the original wrapped. Is compares their types and
-// messages. As needs a concrete type, and restores its exported fields of the types error, bool, string, any number
-// type or a slice of the last three. Fields with the tag `json:"-"` are not saved. If a match lacks other fields of
-// the original, As logs a warning. Implement [SavedError] to save those.
+// messages, and calls the Is method of an error that has the target's type.
+//
+// As needs a concrete type or [net.Error], and restores its exported fields of the types error, bool, string, any
+// number type or a slice of the last three. Fields with the tag `json:"-"` are not saved. If a match lacks other fields
+// of the original, As logs a warning. Implement [SavedError] to save those.
 type Failure struct {
 	Type    string          // the name of the original error's type, or "Error" for errors.New and fmt.Errorf
 	Message string          // the original error's message
@@ -73,6 +75,12 @@ type savedCause struct {
 	Value   json.RawMessage `json:"value,omitempty"`
 	OwnForm []byte          `json:"own_form,omitempty"` // of a SavedError
 	Lost    []string        `json:"lost,omitempty"`     // the fields that had a value and are not saved
+	Wraps   int             `json:"wraps,omitempty"`    // how many of the following causes it wraps
+	HasIs   bool            `json:"has_is,omitempty"`   // unset by older SDKs, whose runs must keep the branch that they took
+	Net     *netTraits      `json:"net,omitempty"`
+
+	// ErrorFields has the error in each field, followed by its implied causes. The entry of a nil field is empty.
+	ErrorFields map[string][]savedCause `json:"error_fields,omitempty"`
 }
 
 type savedCauses struct {
@@ -97,10 +105,13 @@ func (f *Failure) Is(target error) bool {
 	if f.Type == "TimeoutError" && (target == ErrTimeout || target == context.DeadlineExceeded) {
 		return true
 	}
-	name := qualifiedName(reflect.TypeOf(target))
-	return slices.ContainsFunc(f.causes(), func(cause savedCause) bool {
-		return cause.Type == name && cause.Message == storable(target.Error(), maxCauseBytes)
-	})
+	name, causes := qualifiedName(reflect.TypeOf(target)), f.causes()
+	for i, cause := range causes {
+		if cause.Type == name && (cause.Message == messageOf(target) || matchesByMethod(causes[i:], target)) {
+			return true
+		}
+	}
+	return false
 }
 
 // As supports [errors.As].
@@ -109,24 +120,30 @@ func (f *Failure) As(target any) bool {
 	name := qualifiedName(destination.Type())
 	index := slices.IndexFunc(causes, func(cause savedCause) bool { return cause.Type == name })
 	if index < 0 {
-		return false
-	}
-	if destination.Kind() == reflect.Pointer {
-		destination.Set(reflect.New(destination.Type().Elem()))
-		destination = destination.Elem()
-	}
-	if own, ok := destination.Addr().Interface().(SavedError); ok && causes[index].OwnForm != nil {
-		return own.UnmarshalFailure(causes[index].OwnForm) == nil
+		return restoreNetError(target, causes)
 	}
 	if causes[index].Lost != nil {
 		f.warnOfLostFields(causes[index])
 	}
-	restoreFields(destination, causes[index].Value, errors.New(causes[min(index+1, len(causes)-1)].Message))
+	return restoreCause(destination, causes[index:])
+}
+
+// restoreCause sets the destination to a copy of the first cause.
+func restoreCause(destination reflect.Value, causes []savedCause) bool {
+	if destination.Kind() == reflect.Pointer {
+		destination.Set(reflect.New(destination.Type().Elem()))
+		destination = destination.Elem()
+	}
+	if own, ok := destination.Addr().Interface().(SavedError); ok && causes[0].OwnForm != nil {
+		return own.UnmarshalFailure(causes[0].OwnForm) == nil
+	}
+	restoreFields(destination, causes)
 	return true
 }
 
 // restoreFields leaves a field unset if its type has changed since it was saved.
-func restoreFields(destination reflect.Value, saved json.RawMessage, wrapped error) {
+func restoreFields(destination reflect.Value, causes []savedCause) {
+	saved := causes[0].Value
 	if destination.Kind() != reflect.Struct {
 		_ = json.Unmarshal(saved, destination.Addr().Interface())
 		return
@@ -137,7 +154,7 @@ func restoreFields(destination reflect.Value, saved json.RawMessage, wrapped err
 		switch field := destination.Field(i); {
 		case !field.CanSet():
 		case field.Type() == errorType:
-			field.Set(reflect.ValueOf(wrapped))
+			field.Set(reflect.ValueOf(pointer(restoreErrorField(causes, destination.Type().Field(i).Name))).Elem())
 		default:
 			_ = json.Unmarshal(fields[destination.Type().Field(i).Name], field.Addr().Interface())
 		}
@@ -146,6 +163,8 @@ func restoreFields(destination reflect.Value, saved json.RawMessage, wrapped err
 
 func saveCause(err error) savedCause {
 	cause := savedCause{Type: qualifiedName(reflect.TypeOf(err)), Message: storable(err.Error(), maxCauseBytes)}
+	_, cause.HasIs = err.(matcher)
+	cause.Net = netTraitsOf(err)
 	if own, ok := err.(interface{ MarshalFailure() ([]byte, error) }); ok {
 		if data, err := own.MarshalFailure(); err == nil && len(data) <= maxOwnFormBytes {
 			cause.OwnForm = data
@@ -157,6 +176,7 @@ func saveCause(err error) savedCause {
 	if _, isOurs := err.(*Error); isOurs || value.Kind() != reflect.Struct || isAnonymousError(cause.Type) {
 		return cause
 	}
+	cause.ErrorFields = saveErrorFields(value)
 	for i := range value.NumField() {
 		field := value.Type().Field(i)
 		isSaved := field.IsExported() && (field.Type == errorType || (isPlain(field.Type) && cause.Value != nil))
@@ -209,19 +229,23 @@ func appendCauses(causes []savedCause, err error) []savedCause {
 	if err == nil || len(causes) >= maxCauses {
 		return causes
 	}
+	index := -1
 	switch err := err.(type) {
 	case interface{ causes() []savedCause }:
 		return append(causes, err.causes()...)
 	case *retryAdvice, ItemErrors:
 	default:
-		causes = append(causes, saveCause(err))
+		index, causes = len(causes), append(causes, saveCause(err))
 	}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, inner := range joined.Unwrap() {
 			causes = appendCauses(causes, inner)
 		}
 	}
-	return appendCauses(causes, errors.Unwrap(err))
+	if causes = appendCauses(causes, errors.Unwrap(err)); index >= 0 {
+		causes[index].Wraps = len(causes) - index - 1
+	}
+	return causes
 }
 
 // displayType picks the name by which the console groups failures.

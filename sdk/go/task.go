@@ -154,6 +154,11 @@ func NewBatchTask[In, Out any](name string, options BatchOptions, fn func(contex
 		if len(errs) != len(items) || (len(results) != 0 && len(results) != len(items)) {
 			return nil, nil, invalid("result", "the batch has %d items; return one result or error for each", len(items))
 		}
+		if err != nil {
+			if errs = splitBatchError(ctx, err, len(items)); errs == nil {
+				return nil, nil, err
+			}
+		}
 		for i, result := range results {
 			if errs[i] == nil {
 				stored[i], errs[i] = encodeResult(ctx, "result", result)
