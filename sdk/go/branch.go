@@ -37,7 +37,7 @@ func (inv *invocation) spawn(fn func() error, onReturn func(error)) *branch {
 				if inv.outcome == "" {
 					inv.finishBranch(b)
 					onReturn(err)
-				} else if panicked, ok := err.(*PanicError); ok {
+				} else if panicked, ok := err.(*PanicError); ok && !isGoexitInOnce(panicked) {
 					inv.logger().Error("panic after the invocation ended", "error", err, "stack", panicked.Stack)
 				}
 			})
@@ -46,6 +46,11 @@ func (inv *invocation) spawn(fn func() error, onReturn func(error)) *branch {
 	inv.branches = append(inv.branches, b)
 	inv.runnable = append(inv.runnable, b)
 	return b
+}
+
+// isGoexitInOnce recognizes the panic into which sync.OnceFunc and its variants turn a suspension.
+func isGoexitInOnce(panicked *PanicError) bool {
+	return panicked.Value == new(runtime.PanicNilError).Error()
 }
 
 func (inv *invocation) finishBranch(b *branch) {

@@ -4,6 +4,7 @@ package flowfabric
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -24,6 +25,9 @@ func (inv *invocation) finish(result json.RawMessage, err error) {
 	if slices.ContainsFunc(inv.branches, func(b *branch) bool { return !b.isAwaited }) {
 		inv.warnOnce("the task function returned without waiting for a branch, so the branch was abandoned")
 	}
+	if slices.ContainsFunc(inv.failedBranches, func(b *branch) bool { return !b.isAwaited }) {
+		inv.warnOnce("the task function returned without waiting for a branch that had failed; call Wait on its future")
+	}
 	isDropped := func(op *operation) bool { return op.branch == nil && op.kind != "signal" && op.ctx.Err() == nil }
 	if slices.ContainsFunc(inv.pending, isDropped) {
 		inv.warnOnce(abandonedGoroutine)
@@ -33,10 +37,23 @@ func (inv *invocation) finish(result json.RawMessage, err error) {
 
 const abandonedGoroutine = "the task function returned without waiting for a goroutine, so its step or wait was abandoned"
 
-func (inv *invocation) warnOfLateOperation() {
+// warnOfDroppedWork ignores branches that only wait, because the continued run can start them again.
+func (inv *invocation) warnOfDroppedWork() {
+	isUnstarted := func(b *branch) bool { return b.main != nil && !b.isAwaited }
+	isDropped := func(op *operation) bool {
+		return op.function != nil && op.ctx.Err() == nil && (op.branch == nil || !op.branch.isAwaited)
+	}
+	if slices.ContainsFunc(inv.branches, isUnstarted) || slices.ContainsFunc(inv.pending, isDropped) {
+		inv.warnOnce("ContinueAsNew abandoned the work of another branch or goroutine; wait for that work first")
+	}
+}
+
+// warnOfLateOperation ignores an operation that the task has cancelled. It takes the lock.
+func (inv *invocation) warnOfLateOperation(ctx context.Context, op *operation) {
+	isCancelled := ctx.Err() != nil && context.Cause(ctx) != ErrInterrupted
 	inv.mu.Lock()
 	defer inv.mu.Unlock()
-	if inv.outcome == OutcomeCompleted {
+	if inv.outcome == OutcomeCompleted && op.kind != "signal" && !isCancelled {
 		inv.warnOnce(abandonedGoroutine)
 	}
 }

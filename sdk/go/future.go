@@ -58,6 +58,9 @@ func Go[T any](ctx context.Context, fn func(context.Context) (T, error)) *Future
 	f.state.inv = inv
 	f.state.branch = inv.spawn(call, func(err error) {
 		settle(err)
+		if b := f.state.branch; !b.isAwaited && ctx.Err() == nil && errors.As(err, new(*StepError)) {
+			inv.failedBranches = append(inv.failedBranches, b)
+		}
 		if _, isPanic := err.(*PanicError); isPanic {
 			inv.beginFailure(err)
 		}
@@ -117,6 +120,9 @@ func Parallel(ctx context.Context, fns ...func(context.Context) error) error {
 	futures := make([]*Future[struct{}], len(fns))
 	for i, fn := range fns {
 		futures[i] = Go(ctx, withoutResult(fn))
+		if b := futures[i].state.branch; b != nil {
+			b.isAwaited = true // Only the executing branch uses this field.
+		}
 	}
 	errs := make([]error, len(fns))
 	for i, f := range futures {

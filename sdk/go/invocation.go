@@ -47,6 +47,7 @@ type invocation struct {
 	withdrawals      []*command   // not sent yet, so that a failing attempt leaves its waits open for the next one
 	cancellation     *cancellation
 	branches         []*branch // unfinished, oldest first
+	failedBranches   []*branch // that failed before any other branch waited for them
 	runnable         []*branch
 	current          *branch // the branch that is executing
 	joins            []*join

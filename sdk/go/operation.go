@@ -54,7 +54,7 @@ func (op *operation) perform(ctx context.Context) error {
 	inv := scope.inv
 	defer inv.advanceWhenDone(ctx)()
 	if err := inv.enter(caller); err != nil {
-		inv.warnOfLateOperation()
+		inv.warnOfLateOperation(ctx, op)
 		return err
 	}
 	op.ctx, op.isCleanup, op.isMarked = ctx, op.isCleanup || scope.isCleanup, scope.isCleanup

@@ -1,6 +1,7 @@
 package flowfabric
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -44,6 +45,10 @@ func Step[T any](ctx context.Context, name string, fn func(context.Context) (T, 
 func encodeStepResult[T any](ctx context.Context, name string, result T) (json.RawMessage, error) {
 	data, err := encodeResult(ctx, name, result)
 	if err == nil {
+		if (string(data) == "{}" || bytes.HasPrefix(data, []byte("[{}"))) && hasOnlyHiddenData(reflect.ValueOf(result)) {
+			Logger(ctx).Warn("the step's result has no exported fields, so it is saved empty; export its fields, or use Do",
+				"type", fmt.Sprintf("%T", result))
+		}
 		return data, nil
 	}
 	s := salvager{visited: map[pointee]any{}}
@@ -142,6 +147,7 @@ func ContinueAsNew(ctx context.Context, input any) error {
 	}
 	cmd := &command{Type: "continue_as_new", runFields: runFields{Definition: inv.task.hash}, input: data}
 	cmd.limitBy = inv.task.options.LimitBy
+	inv.warnOfDroppedWork()
 	inv.endSuccessfully(OutcomeContinued, cmd)
 	inv.mu.Unlock()
 	return inv.enter(caller)

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -181,4 +182,45 @@ func TestForgottenGoroutineIsReported(t *testing.T) {
 		close(finished)
 		log.await(t, "without waiting for a goroutine")
 	}
+}
+
+func TestDroppedWorkAndDataAreReported(t *testing.T) {
+	task := ff.NewJob("hasty", nil, func(ctx context.Context, hasContinued bool) error {
+		ff.Go(ctx, func(ctx context.Context) (int, error) {
+			return 0, ff.Do(ctx, "mail", func(context.Context) error { return errDeclined })
+		})
+		if !hasContinued {
+			return ff.ContinueAsNew(ctx, true)
+		}
+		type quote struct{ cents int }
+		must(ff.Step(ctx, "quote", func(context.Context) (quote, error) { return quote{cents: 1}, nil }))
+		return ff.Sleep(ctx, "nap", time.Minute)
+	})
+	env, log := newLoggedEnv(t, task)
+	must(task.Submit(t.Context(), env.Client, false, nil))
+	env.Advance(time.Hour)
+	for _, warning := range []string{"ContinueAsNew abandoned", "a branch that had failed", "no exported fields"} {
+		log.await(t, warning)
+	}
+}
+
+func TestLosersAndCancelledGoroutinesAreNotReported(t *testing.T) {
+	nap := func(d time.Duration) func(context.Context) error {
+		return func(ctx context.Context) error { return ff.Sleep(ctx, d.String(), d) }
+	}
+	late := make(chan error, 1)
+	task := job("race", nil, func(ctx context.Context) error {
+		check(sync.OnceValue(func() error { return nap(time.Second)(ctx) })())
+		loser := ff.Go(ctx, func(ctx context.Context) (int, error) { return 0, ff.Parallel(ctx, nap(day), nap(2*day)) })
+		must(ff.Select(ctx, loser, ff.Go(ctx, func(ctx context.Context) (int, error) { return 0, nap(time.Minute)(ctx) })))
+		cancelled, cancel := context.WithCancel(ctx)
+		defer cancel()
+		context.AfterFunc(ctx, func() { late <- nap(3 * day)(cancelled) })
+		return nil
+	})
+	env, log := newLoggedEnv(t, task)
+	must(task.Submit(t.Context(), env.Client, none{}, nil))
+	env.Advance(time.Hour)
+	<-late
+	equal(t, log.String(), "")
 }

@@ -1,6 +1,7 @@
 """The exceptions of the SDK."""
 
-from typing import Any
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
 
 UPGRADE_ADVICE = "upgrade every server, and then run `ff schema upgrade` if the store is PostgreSQL or Valkey"
 
@@ -167,6 +168,7 @@ class StepFailed(FlowFabricError):
     """
 
     _step_id: tuple[str, str] | None = None  # the stored name and key
+    _on_cause_read: Callable[[], None] | None = None  # warns about an incomplete copy
 
     def __init__(
         self, step: str, reason: str, category: str, details: Any = None, *, original: tuple[str, str] | None = None
@@ -177,6 +179,13 @@ class StepFailed(FlowFabricError):
         self.category = category
         self.error_type, self.message = original or (category, reason)
         self.details = details
+
+    if not TYPE_CHECKING:  # type checkers would accept any attribute
+
+        def __getattribute__(self, name: str) -> Any:
+            if name == "__cause__" and self._on_cause_read:
+                self._on_cause_read()
+            return super().__getattribute__(name)
 
 
 class BudgetExceeded(FlowFabricError):

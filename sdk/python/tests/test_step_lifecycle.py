@@ -388,6 +388,7 @@ def test_the_cause_of_a_failure_is_the_same_after_resuming(
         try:
             task.step("charge", charge)
         except StepFailed as failure:
+            assert "lacks these attributes" not in caplog.text
             cause: Any = failure.__cause__
             fields = [repr(getattr(cause, name, None)) for name in ("code", "status", "errno", "details")]
             seen.append((type(cause), cause.args, str(cause), fields, failure.message))

@@ -37,6 +37,14 @@ test("a step of a branch that is not awaited logs a warning", async () => {
   assert.match(warnings.join(), /without awaiting "mail".*Promise\.all/);
 });
 
+test("a step that loses a race logs no warning", async () => {
+  const hedged = app.task("hedged", (task) =>
+    Promise.race([task.step("slow", () => once(task.abortSignal, "abort").then(String)), task.step("fast", () => "")]),
+  );
+  await hedged.run();
+  assert.doesNotMatch(warnings.join(), /hedged/);
+});
+
 test("an error that cannot be printed fails only its run", async () => {
   const error = Object.assign(new Error(), { message: { toString: 1 }, constructor: null });
   await assert.rejects(app.task("unprintable", () => Promise.reject(error)).run(), /cannot be converted/);

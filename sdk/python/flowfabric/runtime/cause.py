@@ -6,6 +6,7 @@ message. Its class is looked up among those that are loaded, so stored data caus
 
 import contextlib
 import enum
+import functools
 import json
 import logging
 import math
@@ -15,7 +16,7 @@ from collections.abc import Iterator
 from typing import Any, TypeVar
 
 from .._codec.unsaved import Unsaved
-from ..errors import original_error
+from ..errors import StepFailed, original_error
 from ..retries import NonRetryable
 from .history import Fields
 
@@ -80,8 +81,16 @@ def is_plain(value: object) -> bool:
     return value is None or isinstance(value, int) or (isinstance(value, float) and math.isfinite(value))
 
 
-def restore_cause(step: str, error: Fields) -> BaseException | None:
+def restore_cause(failure: StepFailed, error: Fields) -> BaseException | None:
     """Returns None if the step failed without an exception of this program."""
+    losses: list[str] = []
+    cause = copy_cause(failure.step, error, losses)
+    if losses:
+        failure._on_cause_read = functools.partial(warn_once, losses)
+    return cause
+
+
+def copy_cause(step: str, error: Fields, losses: list[str]) -> BaseException | None:
     reason, category = error.get("message", ""), error.get("type", "")
     saved: Any = None
     with contextlib.suppress(ValueError):
@@ -92,26 +101,26 @@ def restore_cause(step: str, error: Fields) -> BaseException | None:
     about = f"the __cause__ of the failed step {step!r}"
     if kind is None:
         if "class" in saved:
-            warn_once(f"{about} is None after the run resumes, because the class {path} is not loaded")
+            losses.append(f"{about} is None after the run resumes, because the class {path} is not loaded")
         return None
     if omitted := saved.get("omitted"):
-        warn_once(f"after the run resumes, {about} lacks these attributes: {', '.join(omitted)}")
+        losses.append(f"after the run resumes, {about} lacks these attributes: {', '.join(omitted)}")
     try:
-        cause = rebuild(kind, saved, error)
+        cause = rebuild(kind, saved, error, losses)
     except Exception:  # for example, an exception group needs its members
-        warn_once(f"{about} is None after the run resumes, because a {path} cannot be copied")
+        losses.append(f"{about} is None after the run resumes, because a {path} cannot be copied")
         return None
     make_printable(cause, omitted or [])
     return cause
 
 
-def rebuild(kind: type[Exception], saved: Fields, error: Fields) -> Exception:
+def rebuild(kind: type[Exception], saved: Fields, error: Fields, losses: list[str]) -> Exception:
     def restore(name: int | str, value: Any) -> Any:
         if path := saved.get("enums", {}).get(str(name)):
             for member in find_class(path, enum.Enum) or ():
                 if member == value:
                     return member
-            warn_once(f"after the run resumes, a {kind.__name__} has a plain value instead of a member of {path}")
+            losses.append(f"after the run resumes, a {kind.__name__} has a plain value instead of a member of {path}")
         return value
 
     cause = allocate(kind)
@@ -181,7 +190,7 @@ def subclasses(base: type[T]) -> Iterator[type[T]]:
         yield from subclasses(subclass)
 
 
-def warn_once(message: str) -> None:
-    if message not in warnings:
+def warn_once(messages: list[str]) -> None:
+    for message in sorted(set(messages) - warnings):
         warnings.add(message)
         log.warning("%s. If a handler depends on that, pass it as details with annotate_failure.", message)

@@ -113,8 +113,7 @@ class Calls:
 
         def read() -> Any:
             if operation.step.state == "failed":
-                cause = operation.problem or restore_cause(name, operation.step.error or {})
-                raise failure_of(name, operation.step) from cause
+                raise failure_with_cause(name, operation.step, operation.problem)
             return finished(operation.step).step_result(returns, f"step {name}")
 
         call = StepCall(operation, function, args, kwargs, returns, options.retry, options.timeout_ms)
@@ -435,6 +434,12 @@ def failure_of(name: str, step: Step) -> StepFailed:
     details = to_json(error.get("details"), name)
     failure = StepFailed(name, reason, error.get("type", ""), details, original=original_error(error))
     failure._step_id = step.id
+    return failure
+
+
+def failure_with_cause(name: str, step: Step, problem: BaseException | None) -> StepFailed:
+    failure = failure_of(name, step)
+    failure.__cause__ = restore_cause(failure, step.error or {}) if problem is None else problem
     return failure
 
 

@@ -32,8 +32,8 @@ export function reportHiddenProblems({ hiddenProblems, host, claim }: Invocation
   hiddenProblems?.report((text) => host.hooks.warn(`task ${claim.task} returned in run ${claim.run}, but ${text}`));
 }
 
-/** Work that only a forgotten branch awaits, as in `forEach(async …)`. Work that has lost to a timer doesn't count. */
-const isDroppedWork = ({ plan, turn }: Operation) => (!!plan.isFunction || plan.kind === "child") && !turn.hasSlept;
+/** Work that only a forgotten branch awaits, as in `forEach(async …)`. Work of an earlier turn may have lost a race. */
+const isDroppedWork = ({ plan, turn }: Operation) => (!!plan.isFunction || plan.kind === "child") && !turn.isOver;
 
 /** If the server rejects the value, for example for its size, the run fails permanently. */
 export async function endSuccessfully(run: Invocation, type: string, fields: object, json?: string): Promise<void> {

@@ -561,6 +561,7 @@ export class Invocation {
     const isCancel = operation.failure?.error instanceof CancelRequested;
     operation.turn.hasContinued = true;
     if (operation.plan.kind === "sleep") operation.turn.hasSlept = true;
+    this.#turn.isOver = true;
     this.#turn = { previous: operation.turn, followsCancel: isCancel || operation.turn.followsCancel };
     this.#settle(operation);
     if (isCancel) this.hiddenProblems?.forgetCancellation();

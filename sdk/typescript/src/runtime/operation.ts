@@ -42,6 +42,8 @@ export interface Turn {
   hasContinued?: boolean;
   /** One of those was a sleep. */
   hasSlept?: boolean;
+  /** Any branch has received an outcome since this turn began. */
+  isOver?: boolean;
   /** The branch has continued from here until the handler threw. */
   hasLedToThrow?: boolean;
 }
