@@ -1,4 +1,4 @@
-"""The manifest in the capacity guide. The tests in keda_cases run in a virtualenv that has the schemas."""
+"""The manifest in the autoscaling guide. The tests in keda_cases run in a virtualenv that has the schemas."""
 
 import os
 import shutil
