@@ -269,7 +269,7 @@ const struct index_info index_infos[INDEX_COUNT] = {
                           .parts = {WALK_PART(kind_, 0), WALK_PART(kind_, 1), WALK_PART(kind_, 2),     \
                                     WALK_PART(kind_, 3), WALK_PART(kind_, 4), WALK_PART(kind_, 5),     \
                                     WALK_PART(kind_, 6)}},
-        RECORD_KINDS(X)
+    RECORD_KINDS(X)
 #undef X
 };
 

@@ -452,8 +452,7 @@ static void every_format(void **state) {
       assert_int_equal(saved.bytes, st.st_size);
       assert_refused(save(from.url, portable, false, NULL), FF_CODE_config, "already exists");
       assert_fine(save(from.url, portable, true, NULL));
-      bool same_file =
-          !portable && !saved.by_pages; /* as the portable one, which goes everywhere */
+      bool same_file = !portable && !saved.by_pages; /* as the portable one, which goes everywhere */
       for (size_t j = same_file ? i : 0; j < (same_file ? i + 1 : store_count); j++) {
         struct place to;
         place_make(&to, stores[j], "backup_to");
@@ -537,7 +536,8 @@ static void parts_go_everywhere(void **state) {
       export_of(to.url, ids[k].text, &after);
       assert_same(&before, &after);
     }
-    assert_refused(ff_import(file_name, to.url, &options, NULL, &error), FF_CODE_config, "already");
+    assert_refused(ff_import(file_name, to.url, &options, NULL, &error), FF_CODE_config,
+                   "already");
     place_remove(&from);
     place_remove(&to);
   }

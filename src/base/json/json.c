@@ -265,13 +265,13 @@ static void write_children(struct buffer *out, const struct json *value) {
 /* Recurses no deeper than json_parse did. */
 void json_write(struct buffer *out, const struct json *value) {
   switch (value->type) {
-    case JSON_NULL: buffer_append_c(out, "null"); break;
-    case JSON_FALSE: buffer_append_c(out, "false"); break;
-    case JSON_TRUE: buffer_append_c(out, "true"); break;
-    case JSON_NUMBER: buffer_append_text(out, value->text); break;
-    case JSON_STRING: json_write_text(out, value->text); break;
-    case JSON_ARRAY:
-    case JSON_OBJECT: write_children(out, value); break;
+  case JSON_NULL: buffer_append_c(out, "null"); break;
+  case JSON_FALSE: buffer_append_c(out, "false"); break;
+  case JSON_TRUE: buffer_append_c(out, "true"); break;
+  case JSON_NUMBER: buffer_append_text(out, value->text); break;
+  case JSON_STRING: json_write_text(out, value->text); break;
+  case JSON_ARRAY:
+  case JSON_OBJECT: write_children(out, value); break;
   }
 }
 

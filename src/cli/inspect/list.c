@@ -31,11 +31,11 @@ static const struct cli_option options[] = {
 struct listing {
   struct cli *cli;
   const struct cli_selection *selection; /* NULL in a search */
-  bool shows_status;                     /* in place of the state */
-  bool keys_first;                       /* the table of run_view.h */
-  bool lines;                            /* of a job file: each is named */
-  bool any;                              /* something was shown */
-  struct ff_id failed;                   /* the first of these to end, "" = none */
+  bool shows_status; /* in place of the state */
+  bool keys_first;   /* the table of run_view.h */
+  bool lines; /* of a job file: each is named */
+  bool any;   /* something was shown */
+  struct ff_id failed; /* the first of these to end, "" = none */
   int64_t failed_at;
   struct cli_table table;
   struct cli_list list;
@@ -131,8 +131,8 @@ static const char *quote_cursor(const char *cursor, char *out, size_t out_size) 
 static int list_executions(struct cli *cli, struct cli_selection *selection, int64_t limit,
                            bool oldest_first) {
   struct listing listing = {.cli = cli, .selection = selection, .lines = selection->run[0] != '\0'};
-  const char *headings[] = {"RUN",      "STATE",   "QUEUE",  "TASK",
-                            "ATTEMPTS", "CREATED", "DETAIL", "DETAIL"};
+  const char *headings[] = {"RUN", "STATE",   "QUEUE",   "TASK",
+                            "ATTEMPTS",  "CREATED", "DETAIL", "DETAIL"};
   size_t columns = CLI_COUNT(headings) - !listing.lines;
   char *next = NULL;
   /* Scripts read the STATE column of a pipe. */
@@ -270,8 +270,8 @@ static const struct cli_option search_options[] = {
 };
 
 static int show_found(struct cli *cli, const struct ff_search_result *found) {
-  static const char *const headings[] = {"RUN",      "STATE",   "QUEUE", "TASK",
-                                         "ATTEMPTS", "CREATED", "DETAIL"};
+  static const char *const headings[] = {"RUN", "STATE",    "QUEUE",    "TASK",
+                                         "ATTEMPTS",  "CREATED", "DETAIL"};
   struct listing listing = {.cli = cli, .keys_first = cli_for_people()};
   char behind[32], next[64];
   if (listing.keys_first) cli_run_table_init(cli, &listing.table);
@@ -335,16 +335,14 @@ const struct cli_verb cli_verb_search = {
     .name = "search",
     .summary = "search runs by words in their task, key, tags and errors",
     .usage = "search WORD... [--state STATES] [--task TASK] [--queue QUEUE]",
-    .examples =
-        "ff search refund 4711\n"
-        "ff search card declined --state failed",
-    .notes =
-        "A run matches if it contains every WORD as a whole word. To search by ID, give\n"
-        "at least the first 8 hex digits of its UUID, or the last 16. To find the start\n"
-        "of a key, use `ff list --search`.\n"
-        "\n"
-        "Inputs and results are searched only if the server was started with --search\n"
-        "payloads.",
+    .examples = "ff search refund 4711\n"
+                "ff search card declined --state failed",
+    .notes = "A run matches if it contains every WORD as a whole word. To search by ID, give\n"
+             "at least the first 8 hex digits of its UUID, or the last 16. To find the start\n"
+             "of a key, use `ff list --search`.\n"
+             "\n"
+             "Inputs and results are searched only if the server was started with --search\n"
+             "payloads.",
     .options = search_options,
     .run = run_search,
     .watches = true,
@@ -449,16 +447,15 @@ const struct cli_verb cli_verb_lanes = {
     .summary = "list queues, or pause, resume, drain or disable a queue",
     .usage = "queues [pause|resume|drain|disable QUEUE]",
     .examples = "ff queues\nff queues pause images",
-    .notes =
-        "  pause     Workers claim no runs from the queue. You can still submit.\n"
-        "  drain     New runs are rejected. Workers finish the existing runs.\n"
-        "  disable   Workers claim no runs, and new runs are rejected.\n"
-        "  resume    The queue returns to normal.\n"
-        "\n"
-        "You can pause a queue before any run has been submitted to it.\n"
-        "\n"
-        "On a terminal and with -o wide, the table counts unfinished runs. WAITING are\n"
-        "those that wait for a time, a signal or children. A + marks a lower bound.",
+    .notes = "  pause     Workers claim no runs from the queue. You can still submit.\n"
+             "  drain     New runs are rejected. Workers finish the existing runs.\n"
+             "  disable   Workers claim no runs, and new runs are rejected.\n"
+             "  resume    The queue returns to normal.\n"
+             "\n"
+             "You can pause a queue before any run has been submitted to it.\n"
+             "\n"
+             "On a terminal and with -o wide, the table counts unfinished runs. WAITING are\n"
+             "those that wait for a time, a signal or children. A + marks a lower bound.",
     .words = "pause resume drain disable",
     .run = run_lanes,
     .watches = true,

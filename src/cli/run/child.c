@@ -21,8 +21,8 @@ struct command {
   struct run_attempt *attempt;
   struct child child;
   struct task task;
-  int out, err;   /* -1 = ended; err also when it is one with out */
-  bool err_apart; /* a step: its standard output alone is its result */
+  int out, err;    /* -1 = ended; err also when it is one with out */
+  bool err_apart;  /* a step: its standard output alone is its result */
   enum run_end end;
   int64_t timeout_at; /* monotonic ms, INT64_MAX = never */
 };
@@ -234,8 +234,8 @@ struct run_outcome run_command(struct run_attempt *a, const char *results) {
     a->line->is_log_truncated = true;
   child_close(&c.out);
   child_close(&c.err);
-  bool final =
-      c.end == RUN_EXITED && WIFEXITED(status) && task_has_failed(&c.task, WEXITSTATUS(status));
+  bool final = c.end == RUN_EXITED && WIFEXITED(status) &&
+               task_has_failed(&c.task, WEXITSTATUS(status));
   return (struct run_outcome){c.end, status, final};
 }
 

@@ -36,8 +36,7 @@ static void write_texts(FILE *out, struct ff_strs texts) {
  * line would count as timed out. The runner itself ends a command in time. */
 static void write_policy(FILE *out, const struct run *run, const struct run_job *job) {
   fprintf(out,
-          "{\"retry_policy\":{\"max_retries\":%" PRId32
-          ",\"backoff\":{\"type\":\"exponential\","
+          "{\"retry_policy\":{\"max_retries\":%" PRId32 ",\"backoff\":{\"type\":\"exponential\","
           "\"initial_delay_ms\":1000,\"max_delay_ms\":60000,\"multiplier\":2.0}},"
           "\"dedup_window_ms\":%lld,"
           "\"stream_policy\":{\"retention_ttl_ms\":%lld,\"retention_maxlen\":%d},"
@@ -64,7 +63,8 @@ static void write_policy(FILE *out, const struct run *run, const struct run_job 
   fputc('}', out);
 }
 
-struct ff_str run_policy(const struct run *run, const struct run_job *job, struct arena *arena) {
+struct ff_str run_policy(const struct run *run, const struct run_job *job,
+                         struct arena *arena) {
   char *text = NULL;
   size_t size = 0;
   FILE *out = open_memstream(&text, &size);
@@ -286,14 +286,14 @@ static enum ff_rc do_todo(struct run *run, const struct todo *todo, struct ff_er
   struct ff_str id = ff_text(todo->id.text);
   enum ff_rc rc;
   switch (todo->action) {
-    case REVOKE:
-      rc = do_revoke(engine, id, error);
-      return rc == FF_OK ? do_reclaim(engine, id, error) : rc;
-    case RECLAIM: return do_reclaim(engine, id, error);
-    case RELEASE: return do_release(engine, id, error);
-    case REPLAY: return do_replay(engine, id, error);
-    case HOLD: return do_hold(engine, id, error);
-    case RENUMBER: return do_renumber(engine, run_find(run, todo->id.text), error);
+  case REVOKE:
+    rc = do_revoke(engine, id, error);
+    return rc == FF_OK ? do_reclaim(engine, id, error) : rc;
+  case RECLAIM: return do_reclaim(engine, id, error);
+  case RELEASE: return do_release(engine, id, error);
+  case REPLAY: return do_replay(engine, id, error);
+  case HOLD: return do_hold(engine, id, error);
+  case RENUMBER: return do_renumber(engine, run_find(run, todo->id.text), error);
   }
   return FF_OK;
 }
@@ -431,8 +431,7 @@ static void each_found(void *user, const struct ff_execution *e, struct ff_str k
 int run_resume(struct run *run) {
   struct todos todos = {.run = run};
   struct ff_query_executions_args args = FF_ARGS(query_executions);
-  args.created_to =
-      run->since_ms + 1; /* the very ms before counts: those of this run are known by their ids */
+  args.created_to = run->since_ms + 1; /* the very ms before counts: those of this run are known by their ids */
   /* A concurrent `ff run` may have created a duplicate's run after that time. */
   for (size_t i = 0; i < run->file.job_count; i++)
     if (run->lines[i].duplicate) args.created_to = 0;

@@ -74,9 +74,7 @@ static int start(struct command *c) {
       child_pipe(&c->errors, &theirs[2], true) && child_pipe(&c->reports.fd, &theirs[3], true)) {
     char **command = c->work->command;
     set_environment(&environment, c);
-    struct child_program program = {command[0],
-                                    command,
-                                    environment.all,
+    struct child_program program = {command[0], command, environment.all,
                                     {theirs[0], theirs[1], theirs[2], theirs[3]},
                                     ff_job_task(c->job)->attempt_index > 0};
     failed = child_start(&c->child, &c->work->guard, &program);
@@ -109,8 +107,7 @@ static bool take(struct stream *s) {
     s->text = cli_grow(s->text, s->capacity);
   }
   ssize_t n;
-  while ((n = read(s->fd, s->text + s->len, READ_SIZE)) < 0 && errno == EINTR) {
-  }
+  while ((n = read(s->fd, s->text + s->len, READ_SIZE)) < 0 && errno == EINTR) {}
   if (n > 0) s->len += (size_t)n;
   else if (n == 0 || errno != EAGAIN) child_close(&s->fd);
   return n > 0;

@@ -88,8 +88,8 @@ static enum ff_rc save_records(struct transfer_side *side, struct save_file *fil
   TRY(copy_log_end(side->reader, &end, e));
   transfer_report_counts(report, counts);
   phase = (struct transfer_phase){o, "copy", 0, report->records};
-  enum ff_rc rc =
-      dump_begin(&w, file->file, file->path, made_by, side->shown, clock_wall_ms(), end, e);
+  enum ff_rc rc = dump_begin(&w, file->file, file->path, made_by, side->shown, clock_wall_ms(),
+                             end, e);
   if (!rc) rc = write_all(side, &w, &phase, e);
   if (!rc) rc = copy_log_end(side->reader, &after, e);
   if (!rc && (after != end || memcmp(w.counts, counts, sizeof counts) != 0))
@@ -188,7 +188,8 @@ static enum ff_rc fill(struct transfer_side *to, struct dump_reader *r,
   TRY(copy_count(to->reader, counts, e));
   transfer_report_counts(report, counts);
   if (memcmp(counts, r->counts, sizeof counts) == 0) return FF_OK;
-  return error_set(e, FF_CODE_corruption, "the record counts in %s do not match those in %s",
+  return error_set(e, FF_CODE_corruption,
+                   "the record counts in %s do not match those in %s",
                    to->shown, r->path);
 }
 

@@ -157,8 +157,8 @@ enum ff_rc transfer_alone(struct transfer_side *s, struct ff_error *e) {
   bool any;
   TRY(store_others(s->store, &any, e));
   if (!any) return FF_OK;
-  return error_set(e, FF_CODE_store_busy, "a server or worker is using %s; stop it first",
-                   s->shown);
+  return error_set(e, FF_CODE_store_busy,
+                   "a server or worker is using %s; stop it first", s->shown);
 }
 
 enum ff_rc transfer_check_complete(struct transfer_side *s, struct ff_error *e) {

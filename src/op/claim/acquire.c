@@ -25,7 +25,7 @@ enum {
   OF_WORKER_MAX = 10000, /* lanes, and kinds, of a claim through the worker protocol */
   KIND_MAX_BYTES = 256,
   TASKS_MAX = 1000,
-  HIDDEN_MAX = 1000,    /* runs of other tasks that a limited caller skips in a queue */
+  HIDDEN_MAX = 1000, /* runs of other tasks that a limited caller skips in a queue */
   BYTES_MAX = 16 << 20, /* of large payloads and of signals; one more than that ends a claim */
   BATCH_BYTES_MAX = 64 << 20, /* of all claims of a batch; over it each gets one */
   PAYLOAD_UNKNOWN = 1 << 20,  /* so large each is taken to be before any was loaded; */
@@ -146,7 +146,8 @@ static enum ff_rc choose_claimed(struct tx *tx, const struct acquire_args *a, st
     if (x->ownership_state == FF_ownership_state_leased && !lease_is_over(tx, x) &&
         text_equal(x->worker_instance_id, a->worker_instance_id) && access_sees_run(tx, x))
       insert_claimed(a, out, x);
-    else passed++;
+    else
+      passed++;
   }
   return FF_OK;
 }
@@ -188,8 +189,10 @@ static enum ff_rc open_walks(struct tx *tx, const struct acquire_args *a, struct
     walk->apart = a->apart;
     out->in_queues |= walk->queues != NULL;
     if (rc == FF_UNREADABLE && a->lane_ids.count > 1) continue; /* the other lanes give work */
-    if (rc == FF_MISS) missing = true;
-    else if (rc != FF_OK) return rc;
+    if (rc == FF_MISS)
+      missing = true;
+    else if (rc != FF_OK)
+      return rc;
   }
   struct ff_strs kinds = {0};
   if (out->plan.by_task || !asks_for_default(a))
@@ -398,7 +401,8 @@ static enum ff_rc claim_one(struct tx *tx, const struct acquire_args *a,
       .worker_instance_id = a->worker_instance_id,
       .request_id = text_nonempty(a->request_id) ? a->request_id : (struct ff_str){0},
       .ttl_ms = a->lease_ttl_ms};
-  if (execution_resumes(x)) lease_claim_resumed(tx, x, &(struct resumed_claim){.lease = lease});
+  if (execution_resumes(x))
+    lease_claim_resumed(tx, x, &(struct resumed_claim){.lease = lease});
   else
     lease_claim_fresh(tx, x, &(struct fresh_claim){.lease = lease, .attempt_id = tx_mint_uuid(tx)});
   /* Without a request ID, nothing else shows that the run has an ordinary worker (begin_again.c). */
@@ -435,8 +439,10 @@ static enum ff_rc acquire_run(struct tx *tx, const void *args, const void *prep,
   if (text_nonempty(a->request_id)) TRY(choose_claimed(tx, a, &chosen));
   bool repeated = chosen.count > 0;
   if (!repeated && a->only_repeats) return FF_OK;
-  if (!repeated) TRY(choose_eligible(tx, a, &chosen, e));
-  else if (chosen.count == 1) TRY(trial_is_on(tx, chosen.items[0], &chosen.alone));
+  if (!repeated)
+    TRY(choose_eligible(tx, a, &chosen, e));
+  else if (chosen.count == 1)
+    TRY(trial_is_on(tx, chosen.items[0], &chosen.alone));
   r->more = chosen.cut;
   if (chosen.worker) {
     r->notes = worker_walk_finish(chosen.worker);

@@ -24,12 +24,11 @@
 #include "op/step/step.h"
 
 enum {
-  PREFETCH_MAX = 256,  /* candidates per head */
-  PREFETCH_LARGE = 16, /* of these, with a payload in a record of its own */
-  CANCELLING_MAX =
-      256, /* members of cancelled flows skipped per head and call: they are about to end */
-  HELD_BACK_MAX = 256, /* blocked by a walk: bounds what one transaction writes (S-46) */
-  WAITING_MAX = 256    /* of what dead workers had: more are not held up */
+  PREFETCH_MAX = 256,   /* candidates per head */
+  PREFETCH_LARGE = 16,  /* of these, with a payload in a record of its own */
+  CANCELLING_MAX = 256, /* members of cancelled flows skipped per head and call: they are about to end */
+  HELD_BACK_MAX = 256,  /* blocked by a walk: bounds what one transaction writes (S-46) */
+  WAITING_MAX = 256     /* of what dead workers had: more are not held up */
 };
 
 /* ---- heads ---- */
@@ -99,7 +98,8 @@ void candidates_declare_kinds(struct declare *d, struct ff_strs kinds,
 static struct candidate_head *head_new(struct candidates *c) {
   if (c->count == c->capacity) {
     uint32_t capacity = c->capacity ? c->capacity * 2 : 8;
-    struct candidate_head *grown = ARENA_ARRAY(tx_arena(c->tx), struct candidate_head, capacity);
+    struct candidate_head *grown =
+        ARENA_ARRAY(tx_arena(c->tx), struct candidate_head, capacity);
     if (c->count) memcpy(grown, c->heads, c->count * sizeof *grown);
     c->heads = grown;
     c->capacity = capacity;
@@ -228,9 +228,12 @@ enum ff_rc candidate_head_fill(struct tx *tx, struct candidate_head *head) {
     const struct execution *x = NULL;
     TRY(candidate_head_read(tx, head, &x));
     bool granted = x && x->grant_expires_at > now;
-    if (!x) head->ended = true;
-    else if (!granted && !refused(tx, x)) head->next = x;
-    else if (!granted) head->ended = ++head->cancelling >= CANCELLING_MAX;
+    if (!x)
+      head->ended = true;
+    else if (!granted && !refused(tx, x))
+      head->next = x;
+    else if (!granted)
+      head->ended = ++head->cancelling >= CANCELLING_MAX;
     head->passed += x && !head->next;
   }
   return FF_OK;
@@ -359,7 +362,8 @@ static enum ff_rc hold_back(struct candidates *c, const struct execution *x,
   if (v->ends_flow) TRY(flow_cancel_deserted(c->tx, x, &cancelled));
   if (cancelled) return FF_OK;
   struct quota quota = quota_key(tx_config(c->tx), v->on);
-  if (v->reason == FF_blocking_reason_waiting_for_quota) TRY(quota_waits(c->tx, &quota, v->until));
+  if (v->reason == FF_blocking_reason_waiting_for_quota)
+    TRY(quota_waits(c->tx, &quota, v->until));
   return execution_block(c->tx, x, v->reason, v->on, v->detail);
 }
 
@@ -447,8 +451,8 @@ static enum ff_rc next_of_lane(struct candidates *c, const struct execution **ou
   TRY(rc);
   if (c->cut) return FF_OK; /* what comes first is not known */
   if (head) {
-    rank =
-        (struct queue_rank){.priority = head->next->priority, .created_at = head->next->created_at};
+    rank = (struct queue_rank){.priority = head->next->priority,
+                               .created_at = head->next->created_at};
     TRY(share_turn(c->tx, head->next->lane_id, TEXT_LIT(""), &rank.turn));
   }
   if (!x || (head && queue_rank_before(rank, first))) return candidates_next(c, out);
@@ -517,11 +521,13 @@ static enum ff_rc next_admitted(struct candidates *c, const struct execution **o
     c->alone = trial == TRIAL_ALONE;
     if (c->alone && c->in_company) *out = NULL;
     if (!*out) return FF_OK;
-    if (good && trial != TRIAL_WAITS) TRY(admit(c, *out, in, &admitted, e));
+    if (good && trial != TRIAL_WAITS)
+      TRY(admit(c, *out, in, &admitted, e));
     else if (in && !c->by_task->slots &&
              !task_claim_fills_batch(c->by_task, (*out)->execution_kind))
       queue_walk_pass_task(in);
-    else if (in) queue_walk_pass(in);
+    else if (in)
+      queue_walk_pass(in);
     if (admitted) return serve(c, *out, in);
   }
 }

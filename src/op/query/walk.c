@@ -44,7 +44,7 @@ struct walk {
   struct read_page page;
   uint32_t rows; /* looked at */
   const struct execution *looked_at;
-  bool over, more;    /* more: behind looked_at */
+  bool over, more; /* more: behind looked_at */
   enum ff_rc guessed; /* FF_MISS: the status of a row is not known yet */
 };
 
@@ -146,8 +146,8 @@ static bool comes_first(const struct query_prep *p, const struct execution *a,
 /* Ranges that together hold all that a filter lets pass, and perhaps more. */
 struct way {
   uint32_t count;
-  uint32_t expect;        /* rows of each */
-  bool lists;             /* what runs or waits, too */
+  uint32_t expect; /* rows of each */
+  bool lists;      /* what runs or waits, too */
   bool of_key, of_parent; /* the runs that these filters name, too */
   struct ff_pair tag;
   struct ff_str lane;

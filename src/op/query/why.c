@@ -133,8 +133,8 @@ static enum ff_rc why_ended(struct inquiry *q) {
                           ? arena_printf(tx_arena(q->tx), " (workers lost while running it: %u)",
                                          q->x->lease_reclaim_count + 1)
                           : TEXT_LIT("");
-  SAY(q, ended, 0, "the run %s%s%.*s%.*s", past_tense(q->r->public_state), why.len ? ": " : "",
-      TEXT(why), TEXT(how));
+  SAY(q, ended, 0, "the run %s%s%.*s%.*s", past_tense(q->r->public_state),
+      why.len ? ": " : "", TEXT(why), TEXT(how));
   return FF_OK;
 }
 
@@ -431,15 +431,16 @@ static enum ff_rc describe_upstream(struct inquiry *q, const struct edge *edge,
   const char *state = rc == FF_UNREADABLE ? "unreadable" : "purged";
   if (up) state = ff_word(FF_WORD_public_state, execution_public_state(up));
   if (up && !access_sees_run(q->tx, up)) state = "hidden";
-  b->detail =
-      arena_printf(tx_arena(q->tx), "%s%s", state, edge->applied_at ? "" : ", edge not applied");
+  b->detail = arena_printf(tx_arena(q->tx), "%s%s", state,
+                           edge->applied_at ? "" : ", edge not applied");
   return FF_OK;
 }
 
 /* A blocker for each edge that is not resolved, as far as they go. */
 static enum ff_rc list_open_edges(struct inquiry *q, uint32_t edges) {
-  struct edge from = {
-      .partition = q->x->partition, .flow_id = q->x->flow_id, .downstream_execution_id = q->x->id};
+  struct edge from = {.partition = q->x->partition,
+                      .flow_id = q->x->flow_id,
+                      .downstream_execution_id = q->x->id};
   uint32_t most = edges < EDGES_EXAMINED_MAX ? edges : EDGES_EXAMINED_MAX;
   enum ff_rc worst = FF_OK;
   struct tx_scan scan;
@@ -472,8 +473,8 @@ static enum ff_rc why_dependent(struct inquiry *q) {
     open = arena_printf(tx_arena(q->tx), " (%.*s %.*s%s)", TEXT(first->id), TEXT(first->detail),
                         q->r->blockers.count > 1 ? ", …" : "");
   SAY(q, dependencies, 0,
-      "waiting for dependencies: %u of %u required have completed, %u pending%.*s", g->succeeded,
-      needed, g->n - edge_group_resolved(g), TEXT(open));
+      "waiting for dependencies: %u of %u required have completed, %u pending%.*s",
+      g->succeeded, needed, g->n - edge_group_resolved(g), TEXT(open));
   return FF_OK;
 }
 
@@ -484,10 +485,13 @@ static enum ff_rc why_not_admitted(struct inquiry *q) {
   struct ff_str detail = q->x->blocking_detail;
   struct verdict v;
   TRY(ask_admission(q, &v));
-  if (!v.admitted) say_refused(q, &v);
+  if (!v.admitted)
+    say_refused(q, &v);
   else if (q->x->eligibility_state == FF_eligibility_state_blocked_by_quota)
     SAY(q, quota, 0, "throttled by a quota%s%.*s", detail.len ? ": " : "", TEXT(detail));
-  else SAY(q, budget, 0, "over budget%s%.*s", detail.len ? ": " : "", TEXT(detail));
+  else
+    SAY(q, budget, 0, "over budget%s%.*s", detail.len ? ": " : "",
+        TEXT(detail));
   return FF_OK;
 }
 
@@ -622,7 +626,7 @@ static enum ff_rc mention_unread_signal(struct inquiry *q) {
     TRY(tx_scan_next(&scan, &record));
     const struct mail *signal = record;
     if (!signal) break;
-    if (!signal->seq) continue;                            /* only marks a question that is over */
+    if (!signal->seq) continue; /* only marks a question that is over */
     if (awaited_event_of(signal->name).name.len) continue; /* a withdrawn listen returned it */
     struct ff_blocker *b = blocker(q, "unread_signal");
     b->id = signal->name;

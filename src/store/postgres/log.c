@@ -15,7 +15,8 @@
 #define SKIPPED_IDS_MAX 1000000 /* bounds the delay of a new connection */
 
 /* What went wrong in the pipe that was run. */
-static enum ff_rc failure(const struct postgres_session *c, const char *doing, struct ff_error *e) {
+static enum ff_rc failure(const struct postgres_session *c, const char *doing,
+                          struct ff_error *e) {
   const struct postgres_pipe *p = &c->pipe;
   return postgres_error(c->store, c->conn,
                         p->failed < p->count ? postgres_pipe_result(c, p->failed) : NULL, doing, e);
@@ -24,8 +25,7 @@ static enum ff_rc failure(const struct postgres_session *c, const char *doing, s
 static enum ff_rc no_mark(const struct postgres_store *s, struct ff_error *e) {
   return error_set(e, FF_CODE_corruption,
                    "%s: the store is corrupt, because the table event_mark does not have exactly "
-                   "one row; restore it from a backup",
-                   s->target.shown);
+                   "one row; restore it from a backup", s->target.shown);
 }
 
 /* setval would need another privilege, and could move the sequence back under concurrent writers.

@@ -179,9 +179,8 @@ static void schema_ddl(const char *schema, const PGresult *there, struct buffer 
   if (!there) {
     buffer_append_c(tables, "ALTER TABLE ");
     postgres_table(tables, schema, "meta", "");
-    buffer_append_c(tables,
-                    " ADD COLUMN IF NOT EXISTS changes int8 NOT NULL DEFAULT 0,"
-                    "ADD COLUMN IF NOT EXISTS oldest int8;\n");
+    buffer_append_c(tables, " ADD COLUMN IF NOT EXISTS changes int8 NOT NULL DEFAULT 0,"
+                            "ADD COLUMN IF NOT EXISTS oldest int8;\n");
   }
   buffer_append_c(tables, "CREATE TABLE IF NOT EXISTS ");
   postgres_table(tables, schema, "event_mark", "");
@@ -266,8 +265,8 @@ static enum ff_rc schema_read(struct postgres_store *s, PGconn *conn, struct sto
       !parse_i64(ff_text(PQgetvalue(r, 0, 3)), &out->meta_oid))
     rc = error_set(e, FF_CODE_corruption,
                    "%s: the store is corrupt, because the table meta in schema %s does not have "
-                   "exactly one valid row; restore it from a backup",
-                   s->target.shown, s->target.schema);
+                   "exactly one valid row; restore it from a backup", s->target.shown,
+                   s->target.schema);
   out->fingerprint = (uint64_t)print;
   PQclear(r);
   TRY(check_complete(s, conn, out, e)); /* an unfinished restore also explains an empty table */
@@ -332,7 +331,7 @@ static bool type_is(const char *name, unsigned *kind, unsigned *shape) {
     if (strncmp(name, record_infos[*kind].name, n) != 0) continue;
     for (*shape = 0; *shape < POSTGRES_TYPES; ++*shape) {
       char own_name[POSTGRES_NAME_MAX + 1];
-      postgres_type_name((enum record_kind) * kind, *shape, own_name);
+      postgres_type_name((enum record_kind)*kind, *shape, own_name);
       if (strcmp(name, own_name) == 0) return true;
     }
   }
@@ -357,8 +356,8 @@ enum ff_rc postgres_types_load(struct postgres_session *c, struct ff_error *e) {
     if (!c->types[kind][POSTGRES_ROW])
       rc = error_set(e, FF_CODE_corruption,
                      "%s: the store is corrupt, because schema %s lacks the type %s_row; restore "
-                     "it from a backup",
-                     c->store->target.shown, c->store->target.schema, record_infos[kind].name);
+                     "it from a backup", c->store->target.shown, c->store->target.schema,
+                     record_infos[kind].name);
   return rc;
 }
 
@@ -520,8 +519,8 @@ static enum ff_rc refuse_strangers(struct postgres_store *s, PGconn *conn, struc
 
 static enum ff_rc create_schema(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
   PGresult *r;
-  enum ff_rc rc =
-      query(s, conn, "SELECT 1 FROM pg_namespace WHERE nspname=$1", s->target.schema, &r, e);
+  enum ff_rc rc = query(s, conn, "SELECT 1 FROM pg_namespace WHERE nspname=$1", s->target.schema,
+                        &r, e);
   if (rc) return rc;
   bool exists = PQntuples(r) == 1;
   PQclear(r);
@@ -709,8 +708,7 @@ static enum ff_rc migrate_once(struct postgres_store *s, PGconn *conn, bool rais
                                struct ff_error *e) {
   char begin[256];
   snprintf(begin, sizeof begin,
-           "BEGIN;" WITHOUT_STANDBY
-           "SET LOCAL statement_timeout=0;"
+           "BEGIN;" WITHOUT_STANDBY "SET LOCAL statement_timeout=0;"
            "SELECT pg_advisory_xact_lock(%lld);SET LOCAL lock_timeout=%lld",
            (long long)postgres_lock_key(s->target.schema, "migrate"),
            (long long)s->target.statement_timeout_ms / 2);

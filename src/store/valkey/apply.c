@@ -22,13 +22,13 @@ struct apply {
   struct valkey_row *touched, **last;
   uint32_t count;
   bool conflict;
-  bool learned; /* what the schema is by now */
-  bool plain;   /* commands for a transaction, not words for the function */
-  bool merges;  /* it goes to apply_merged */
-  bool is_full; /* the server has rejected it for lack of memory, and it may exceed maxmemory */
-  bool ahead;   /* that one is sent before the answer of the one before it */
-  uint32_t commands;                    /* of that transaction, so far */
-  uint32_t before;                      /* replies to what stands in front of it */
+  bool learned;      /* what the schema is by now */
+  bool plain;        /* commands for a transaction, not words for the function */
+  bool merges;       /* it goes to apply_merged */
+  bool is_full;      /* the server has rejected it for lack of memory, and it may exceed maxmemory */
+  bool ahead;        /* that one is sent before the answer of the one before it */
+  uint32_t commands; /* of that transaction, so far */
+  uint32_t before;   /* replies to what stands in front of it */
   uint64_t moved[INDEX_COUNT / 64 + 1]; /* a bit for each index whose entries change: most do not */
 };
 
@@ -58,7 +58,8 @@ static void touch(struct apply *a, struct valkey_row *row, const struct record_w
 
 static void add_write(struct apply *a, const struct record_write *w) {
   struct valkey_session *c = a->c;
-  struct ff_str key = valkey_row_key(&c->store->names, w->record_kind, w->record, &c->scratch);
+  struct ff_str key =
+      valkey_row_key(&c->store->names, w->record_kind, w->record, &c->scratch);
   struct valkey_row *row = valkey_rows_at(&c->rows, w->record_kind, key);
   if (row->group != c->group) {
     touch(a, row, w);
@@ -320,8 +321,10 @@ static void put_call(struct apply *a) {
   for (uint32_t i = 0; i < indexes; i++)
     valkey_word(w, c->store->names.indexes[i].ptr, c->store->names.indexes[i].len);
   valkey_word_c(w, valkey_schema(c->store)->mark);
-  if (g->changes.valid_until == INT64_MAX || c->store->clock_ms) valkey_word(w, "", 0);
-  else valkey_word_number(w, g->changes.valid_until);
+  if (g->changes.valid_until == INT64_MAX || c->store->clock_ms)
+    valkey_word(w, "", 0);
+  else
+    valkey_word_number(w, g->changes.valid_until);
   valkey_word_number(w, g->changes.event_count);
   valkey_word_number(w, rows);
   for (struct valkey_row *row = a->touched; row; row = row->next_touched)
@@ -600,10 +603,9 @@ static enum ff_rc look_again(struct apply *a, struct ff_error *e) {
   valkey_watch_read(c, r, watches);
   r += watches;
   for (struct valkey_row *row = a->touched; row; row = row->next_touched, r++) {
-    struct ff_str was =
-        text_of(row->value.ptr ? row->value.ptr : "", row->value.ptr ? VALKEY_HEADER : 0);
-    if (!valkey_is(*r, VALKEY_STRING, 0))
-      c->link.alone.watching = false; /* the function will say why */
+    struct ff_str was = text_of(row->value.ptr ? row->value.ptr : "",
+                                row->value.ptr ? VALKEY_HEADER : 0);
+    if (!valkey_is(*r, VALKEY_STRING, 0)) c->link.alone.watching = false; /* the function will say why */
     else a->conflict |= !text_equal((*r)->text, was);
     row->unseen = false;
   }
@@ -684,7 +686,8 @@ static enum ff_rc apply_nothing(struct valkey_session *c, struct store_group *g,
   return g->acknowledges && g->outcome == STORE_APPLIED ? await_earlier(c, g, e) : FF_OK;
 }
 
-static enum ff_rc apply_group(struct valkey_session *c, struct store_group *g, struct ff_error *e) {
+static enum ff_rc apply_group(struct valkey_session *c, struct store_group *g,
+                              struct ff_error *e) {
   struct valkey_store *s = c->store;
   struct apply a = {.c = c, .group = g};
   a.last = &a.touched;
