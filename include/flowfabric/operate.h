@@ -115,6 +115,7 @@ struct ff_preview_retry_args {
   struct ff_str execution_id;
   struct ff_str from_step, from_key;
   bool fresh, keep;
+  size_t reserved; /* leave it 0 */
   bool force;
 };
 struct ff_preview_retry_result {

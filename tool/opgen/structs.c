@@ -170,6 +170,10 @@ struct structure *use_struct(struct model *model, const char *name, const struct
   const struct token *cursor = s->name->next->next;
   skip_first_field(model, s, &cursor);
   for (struct field **end = &s->fields; !token_accept(&cursor, "}");) {
+    /* This field only moves the next one out of the padding of a released struct. */
+    if (token_is(cursor, "size_t") && token_is(cursor->next, "reserved") &&
+        accept_sequence(model, &cursor, "size_t reserved ;"))
+      continue;
     struct field type = read_type(model, &cursor);
     do {
       *end = read_field(model, &cursor, type);

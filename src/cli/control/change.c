@@ -110,7 +110,7 @@ static enum ff_rc refuse(struct ff_error *error, struct ff_str code) {
 static enum ff_rc preview(struct change *change, size_t index,
                           const struct ff_replay_execution_args *retry, struct ff_error *error) {
   struct ff_preview_retry_args args = {FF_SIZES(preview_retry), retry->execution_id,
-      retry->from_step, retry->from_key, retry->fresh, retry->keep, retry->force};
+      retry->from_step, retry->from_key, retry->fresh, retry->keep, .force = retry->force};
   struct ff_preview_retry_result plan;
   enum ff_rc rc = ff_preview_retry(change->cli->engine, &args, &plan, error);
   if (rc != FF_OK) return rc;
