@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from ._client.run_messages import read_value, send_request
 from ._client.run_stream import StreamCursor, aread_stream, read_stream
-from ._codec.decode import from_json
+from ._codec.decode import from_foreign_json
 from ._codec.values import dump_json, load_json
 from ._encryption.responses import decrypt_description, decrypt_input, decrypt_step
 from ._transport.client import Client
@@ -551,7 +551,7 @@ class Run(Generic[R]):
 
     def _decode_result(self, payload: str | None, field: str) -> R:
         result = self._client.keys.decrypt(load_json(base64.b64decode(payload or "")), "result")
-        return cast(R, from_json(result, self._returns(), field))
+        return cast(R, from_foreign_json(result, self._returns(), field))
 
     def _result_of(self, ended: dict[str, Any], payload: str | None) -> Exchange[R]:
         """The low-level operation returns the stored bytes, so text from a shell command is decoded like an input."""

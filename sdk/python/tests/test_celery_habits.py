@@ -30,3 +30,15 @@ def test_a_missing_task_parameter_is_explained_although_the_arguments_fit():
     add = app.task(name="add")(lambda x, y=2: x + y)
     with TestApp(app), pytest.raises(RunFailed, match=r"unsupported operand.*def add\(task, x, y\)"):
         add.run(1)
+
+
+def test_the_programs_own_message_is_unchanged():
+    app = App("never-opened.db")
+
+    @app.task
+    def close(context):
+        raise TypeError("Task 7 is closed")
+
+    with TestApp(app), pytest.raises(RunFailed) as failure:
+        close.run()
+    assert "not meant" not in str(failure.value)

@@ -27,6 +27,21 @@ def test_null_is_an_empty_collection(app):
         price.submit(None, {}, (), None)
 
 
+def test_null_is_not_an_empty_signal_or_step_result(app):
+    def forgets_to_return() -> list[int]: ...
+
+    @app.task
+    def collect(task):
+        with pytest.raises(BadValue):
+            task.step("load", forgets_to_return)
+        return task.signal("ids", list[int])
+
+    run = collect.submit()
+    run.signal("ids")
+    run.signal("ids", [1])
+    assert run.result() == [1]
+
+
 def test_only_an_event_may_have_unknown_fields(app):
     @app.task(on="user.created")
     def welcome(task, user: User):

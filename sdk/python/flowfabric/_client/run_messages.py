@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 from urllib.parse import quote
 
-from .._codec.decode import from_json
+from .._codec.decode import from_foreign_json
 from .._codec.message import check_text, dump_message
 from .._definition.step_limits import MAX_KEY_BYTES
 from .._encryption.keyring import Keyring
@@ -34,7 +34,7 @@ def read_value(
         path = f"/v1/runs/{run_id}/values/{quote(name, safe='')}?wait={wait_ms}ms"
         found = yield Request("GET", path, waiting_ms=wait_ms)
         if "value" in found:
-            return from_json(keys.decrypt(found["value"], f"value {name}"), kind, f"value {name}")
+            return from_foreign_json(keys.decrypt(found["value"], f"value {name}"), kind, f"value {name}")
         if timeout is None or found.get("finished"):
             return None
     raise TimeoutError(f"run {run_id} has not exposed {name!r} yet: {(yield from explain(run_id))}")
@@ -61,7 +61,7 @@ def send_request(
         path = f"/v1/runs/{run_id}/requests/{quote(name, safe='')}?key={quote(key, safe='')}&wait={wait_ms}ms"
         reply = yield Request("POST", path, body, wait_ms)
         if reply["status"] == "replied":
-            return from_json(keys.decrypt(reply.get("value"), "reply"), kind, f"reply to {name}")
+            return from_foreign_json(keys.decrypt(reply.get("value"), "reply"), kind, f"reply to {name}")
         if reply["status"] == "rejected":
             raise RequestRejected(name, keys.decrypt_text(reply.get("reason", ""), "reply"))
         if reply["status"] == "unanswered":

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from ..errors import BadValue
-from .decode import LISTS, UNIONS, from_json
+from .decode import LISTS, UNIONS, from_foreign_json, from_json
 from .encode import Json, to_json
 from .signature import Signature, return_type
 from .values import json_text
@@ -51,12 +51,12 @@ class BatchSignature(Signature):
 
     def unpack(self, packed: Json) -> tuple[tuple[Any, ...], dict[str, Any]]:
         try:
-            return (from_json(packed, self.item_type, self.name),), {}
+            return (from_foreign_json(packed, self.item_type, self.name),), {}
         except BadValue:
             # A run that was submitted before the task became a batch task has its item under the parameter's name.
             if isinstance(packed, dict) and len(packed) == 1:
                 with contextlib.suppress(BadValue):
-                    return (from_json(next(iter(packed.values())), self.item_type, self.name),), {}
+                    return (from_foreign_json(next(iter(packed.values())), self.item_type, self.name),), {}
             raise
 
 

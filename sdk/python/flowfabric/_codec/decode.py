@@ -29,6 +29,7 @@ UNKNOWN: Any = object()  # what was sent
 # By default, a pydantic model follows its own configuration, and all other types reject unknown fields.
 UnknownFields = typing.Literal["default", "ignore", "reject"]
 unknown_fields: contextvars.ContextVar[UnknownFields] = contextvars.ContextVar("flowfabric.fields", default="default")
+is_null_empty = contextvars.ContextVar("flowfabric.null", default=False)
 
 # What is kept as text, and how it is read again.
 TEXTS: dict[type, collections.abc.Callable[[str], Any]] = {
@@ -85,7 +86,7 @@ def from_json(value: Json, annotation: Any, where: str, sent: Any = UNKNOWN) -> 
     kind = origin or annotation
     if type(kind).__name__ == "TypeAliasType":  # type Pair[T] = tuple[T, T]
         return from_json(value, kind.__value__[arguments] if arguments else kind.__value__, where, sent)
-    if value is None and sent is UNKNOWN:
+    if value is None and is_null_empty.get():
         value = empty_json(kind, arguments)
     if kind in (None, types.NoneType):
         if value is None:
@@ -109,8 +110,24 @@ def from_json(value: Json, annotation: Any, where: str, sent: Any = UNKNOWN) -> 
     raise misfit(value, annotation, where)
 
 
+@contextlib.contextmanager
+def null_as_empty() -> collections.abc.Iterator[None]:
+    """Accepts Go's nil slices and maps. Don't use it for messages, because tasks rely on invalid ones being skipped."""
+    token = is_null_empty.set(True)
+    try:
+        yield
+    finally:
+        is_null_empty.reset(token)
+
+
+def from_foreign_json(value: Json, annotation: Any, where: str) -> Any:
+    """Decodes the input or the result of a run, which another SDK may have written."""
+    with null_as_empty():
+        return from_json(value, annotation, where)
+
+
 def empty_json(kind: Any, arguments: tuple[Any, ...]) -> Json:
-    """Go writes a nil slice or map as null. Returns None if `kind` is not a collection."""
+    """Returns None if `kind` is not a collection."""
     if kind in LISTS or (kind is tuple and (not arguments or arguments[-1] is Ellipsis)):
         return []
     return {} if kind in MAPPINGS else "" if kind is bytes else None

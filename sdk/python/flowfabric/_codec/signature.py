@@ -16,9 +16,11 @@ from typing import Any
 
 from .._util.celery_habits import OPTION_ADVICE
 from ..errors import BadValue
-from .decode import TEXTS, from_json, unknown_fields
+from .decode import TEXTS, from_foreign_json, from_json, unknown_fields
 from .encode import PLAIN, Json, to_json
 from .values import json_text
+
+TASK_AS_TYPE = r"""(['"]|not |type )(GuardedAsync)?Task\b"""  # as in Python's own messages
 
 # Functions of the standard library that have no annotations, by module and name.
 GIVES: dict[tuple[str, str], type] = {
@@ -180,7 +182,7 @@ class Signature:
     def explain_misused_task(self, problem: BaseException) -> None:
         """Extends Python's message if the function seems to have used the Task as its first input."""
         message = problem.args[0] if type(problem) in (TypeError, AttributeError) and problem.args else None
-        if isinstance(message, str) and re.search(r"\b(GuardedAsync)?Task\b", message):
+        if isinstance(message, str) and re.search(TASK_AS_TYPE, message):
             first = parameters_of(self.function)[0]
             if "task" not in f"{first.name} {first.annotation}".lower():
                 problem.args = (f"{message}. {self._missing_task_advice(first.name)}", *problem.args[1:])
@@ -204,7 +206,7 @@ class Signature:
                 known = ", ".join(self.hints) or "none"
                 raise BadValue(f"{self.name}.{name}", f"unknown parameter (known parameters: {known})")
             is_plain = type(value) is hints[name] and hints[name] in PLAIN
-            values[name] = value if is_plain else from_json(value, hints[name], f"{self.name}.{name}")
+            values[name] = value if is_plain else from_foreign_json(value, hints[name], f"{self.name}.{name}")
         if self._names is not None and len(values) == len(self._names):
             return tuple(map(values.__getitem__, self._names)), {}
         for name, parameter in self.inner.parameters.items():

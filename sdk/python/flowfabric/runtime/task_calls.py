@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from .._client.observed_submission import traced_child_fields
-from .._codec.decode import from_json
+from .._codec.decode import from_json, null_as_empty
 from .._codec.encode import to_json
 from .._codec.message import check_size
 from .._codec.signature import return_type
@@ -227,7 +227,7 @@ class Calls:
             if failures and not return_exceptions:
                 raise next(iter(failures.values()))
             results = {
-                key: failures.get(key) or step.value(given[key].returns(), f"{name}[{key!r}]")
+                key: failures.get(key) or child_result(step, given[key].returns(), f"{name}[{key!r}]")
                 for key, step in steps.items()
             }
             return results if isinstance(calls, Mapping) else list(results.values())
@@ -242,7 +242,7 @@ class Calls:
         def read() -> Any:
             if has_failed(child.finished[key]):
                 raise failure_of(name, child.finished[key])
-            return child.finished[key].value(call.returns(), name)
+            return child_result(child.finished[key], call.returns(), name)
 
         return Pending(child, read, is_repeatable=is_started)
 
@@ -414,6 +414,11 @@ def finished(step: Step) -> Step:
     if step.state == "withdrawn":
         raise Withdrawn(f"{step.id[0]!r} was cancelled by an earlier invocation, and is not started again")
     return step
+
+
+def child_result(step: Step, kind: Any, field: str) -> Any:
+    with null_as_empty():
+        return step.value(kind, field)
 
 
 def signal_value(step: Step, kind: Any, field: str = "") -> Any:
