@@ -3,11 +3,11 @@
 # shellcheck disable=SC2016
 . "$(dirname "$0")/lib.inc"
 
-# After a step that takes most of the grace period, a stopping worker doesn't start the next one.
+# A script gets the whole grace period, even after a step that takes most of it.
 store="sqlite:$work/work.db"
 expect 0 submit deploy --key deploy --url "$store"
 "$FF" work deploy --url "$store" -- sh -c \
-  'trap "exit 0" TERM; kill $PPID; ff step long -- sleep 18; ff step next -- touch started' &
+  'trap "exit 0" TERM; kill $PPID; ff step long -- sleep 14; ff step next -- touch started' &
 worker=$!
 ids=$worker
 
@@ -122,6 +122,6 @@ PYTHON
 
 unset FF_TEST_CLOCK FF_API_TOKEN
 wait $worker
-test ! -e started || fail 'the stopping worker started a step that might not fit'
+test -e started || fail 'the stopping worker ended the script early'
 expect 0 state deploy --url "$store"
-hasnt out completed
+has out completed

@@ -208,12 +208,6 @@ void task_server_start(struct task_server *server) {
   if (!server->serves && !server->failed) server->failed = errno;
 }
 
-void task_server_stop_at(struct task_server *server, int64_t stops_at) {
-  pthread_mutex_lock(&server->lock);
-  server->stops_at = stops_at;
-  pthread_mutex_unlock(&server->lock);
-}
-
 void task_server_fini(struct task_server *server) {
   if (server->serves) {
     os_wakeup_signal(server->stop_fd);

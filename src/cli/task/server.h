@@ -21,7 +21,6 @@ struct task_server {
   pthread_mutex_t lock; /* guards what follows, and the tasks and calls themselves where they say so */
   pthread_cond_t idle;  /* a call is over */
   uint64_t last;        /* number of a task */
-  int64_t stops_at;     /* end of the grace period, in monotonic ms; 0 = not stopping */
   struct task *tasks;
   struct task_call *calls;
 };
@@ -44,22 +43,18 @@ struct task {
   /* Under the server's lock: */
   struct task_step *steps;
   uint64_t saved;   /* so many steps of the execution were kept with the last one that is over */
-  int64_t longest_step_ms; /* of the steps that this invocation has executed */
   bool failed[256]; /* exit codes of steps that have failed for good */
   bool lost_step;   /* the process of a step ended before its result was saved */
   bool ended;       /* the command */
   bool waits;       /* the engine is being asked whether the task has to wait */
   char *question;   /* that people are asked meanwhile; NULL = none. Free it */
   atomic_bool given_back; /* it has: nothing more is begun, and the command is to end */
-  atomic_bool is_released; /* the next step is left to another worker, so the command must stop */
 };
 
 /* Makes the folder. Before there are threads. */
 void task_server_init(struct task_server *server);
 /* Begins to listen. When that fails commands run all the same, and are told why when they ask. */
 void task_server_start(struct task_server *server);
-/* From now on, a step starts only if it is likely to finish before this time, in monotonic ms. */
-void task_server_stop_at(struct task_server *server, int64_t stops_at);
 void task_server_fini(struct task_server *server);
 
 void task_begin(struct task *task, struct task_server *server, struct ff_job *job,
@@ -107,9 +102,6 @@ void task_step_end(struct task_call *call, const struct task_message *asked,
                    struct task_message *answer);
 
 /* ---- wait.c ---- */
-
-/* Whether another step of the task is running. Call with the server's lock held. */
-bool task_has_running_step(const struct task_call *call);
 
 /* Waits until no other step of the task is running, and holds new ones back until task_end_wait.
  * False if the task is already over. `over`: the command may continue. */

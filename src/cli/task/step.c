@@ -3,7 +3,6 @@
  *
  * What has happened is kept whatever becomes of who did it. A failure of somebody who was told to end is none.
  */
-#include "base/os/wakeup.h"
 #include "cli/args.h"
 #include "cli/output/out.h"
 #include "server.h"
@@ -12,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PAUSE_MAX_MS = 1000, STOP_MARGIN_MS = 1000 };
+enum { PAUSE_MAX_MS = 1000 };
 enum { NOTHING_CAME = 1, NOBODY_ANSWERED = 124 /* not a no; as timeout(1) says it */ };
 enum { BETWEEN_TRIES_MAX_MS = 10000 }; /* with a longer pause the engine gives the task back */
 
@@ -193,23 +192,13 @@ bool task_step_may_begin(const struct task_call *call, const struct task_message
   return false;
 }
 
-/* Whether the end of the grace period would probably cut the step off. Call with the lock held. */
-static bool should_release(const struct task_call *call) {
-  const struct task *task = call->task;
-  int64_t stops_at = task->server->stops_at;
-  if (!stops_at || task_has_running_step(call)) return false;
-  return cli_monotonic_ms() + task->longest_step_ms * 5 / 4 + STOP_MARGIN_MS >= stops_at;
-}
-
 /* Not beside a wait that may give the task back. */
 static bool may_run(struct task_call *call) {
   struct task *task = call->task;
   pthread_mutex_lock(&task->server->lock);
   while (task->waits) pthread_cond_wait(&task->server->idle, &task->server->lock);
-  if (!task->child->ending && should_release(call)) task->is_released = true;
-  call->runs = !task->given_back && !task->is_released;
+  call->runs = !task->given_back;
   pthread_mutex_unlock(&task->server->lock);
-  if (task->is_released) os_wakeup_signal(ff_job_cancel_fd(task->job));
   return call->runs;
 }
 
@@ -329,10 +318,6 @@ void task_step_end(struct task_call *call, const struct task_message *asked,
     say_gone(answer);
     return;
   }
-  int64_t duration_ms = (int64_t)took_ms(call);
-  pthread_mutex_lock(&call->server->lock);
-  if (duration_ms > call->task->longest_step_ms) call->task->longest_step_ms = duration_ms;
-  pthread_mutex_unlock(&call->server->lock);
   snprintf(failure.category, sizeof failure.category, "exit_%d", code ? code : 1);
   snprintf(failure.reason, sizeof failure.reason, "exit %d", code);
   if (cut) {

@@ -17,7 +17,8 @@ static void refuse(struct task_message *answer, const char *why) {
   task_message_add(answer, "why", why);
 }
 
-bool task_has_running_step(const struct task_call *call) {
+/* Call with the lock held. */
+static bool task_has_running_step(const struct task_call *call) {
   const struct task_call *other = call->server->calls;
   while (other && (other->task != call->task || !other->runs)) other = other->next;
   return other != NULL;

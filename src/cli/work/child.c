@@ -169,7 +169,7 @@ static void take_errors(void *user) {
 static int64_t look(void *user) {
   struct command *c = user;
   (void)runner_look(&c->work->runner, &c->task, &c->child);
-  if (c->told.breach[0] || c->task.is_released) child_end(&c->child, CHILD_GRACE_MS);
+  if (c->told.breach[0]) child_end(&c->child, CHILD_GRACE_MS);
   return INT64_MAX;
 }
 
@@ -201,9 +201,7 @@ static void say_end(struct command *c, int status) {
   char category[32], last[512] = "";
   bool signalled = WIFSIGNALED(status);
   int number = signalled ? WTERMSIG(status) : WEXITSTATUS(status);
-  if (c->task.is_released && !c->told.breach[0]) {
-    ff_job_delay(c->job, 1); /* a step was skipped, so even the status 0 is not a success */
-  } else if (!signalled && number == 0 && c->out.len <= RESULT_MAX) {
+  if (!signalled && number == 0 && c->out.len <= RESULT_MAX) {
     ff_job_result(c->job, (struct ff_bytes){c->out.text ? c->out.text : "", c->out.len});
   } else if (!signalled && number == 0) {
     ff_job_fail(c->job, FF_failure_class_permanent, "result_too_large",
