@@ -153,6 +153,10 @@ static int erase_runs(struct cli *cli, struct id_list ids, const char *tag, bool
   if (tag && ff_finish_erasures(cli->engine, &finish, NULL, &error) != FF_OK)
     return cli_fail(cli, &error);
   print_erased(cli, counts.erased, "run");
+  if (tag)
+    cli_note(cli,
+             "ff: note: if retention had already deleted a run with this tag, its untagged "
+             "children remain. To include such children, give them the tag too");
   return code;
 }
 
