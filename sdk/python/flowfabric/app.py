@@ -3,6 +3,7 @@
 import contextlib
 import os
 import sys
+import threading
 import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Concatenate, Literal, ParamSpec, Protocol, TypeVar, cast, overload
@@ -656,12 +657,33 @@ class Lifespan:
         from ._util.in_thread import in_thread
 
         self._worker = self._create_worker(asyncio.get_running_loop())
-        await in_thread(self._worker.__enter__)
+        self._is_started = False
+        self._lock = threading.Lock()  # held until the start has finished, even if this call is cancelled
+        self._lock.acquire()
+        try:
+            await in_thread(self._start)
+        except asyncio.CancelledError:
+            await self.__aexit__()
+            raise
 
     async def __aexit__(self, *_: object) -> None:
         from ._util.in_thread import in_thread
+        from .runtime.task_groups import shield_from_anyio
 
-        await in_thread(self._worker.stop)
+        with shield_from_anyio():
+            await in_thread(self._stop)
+
+    def _start(self) -> None:
+        try:
+            self._worker.__enter__()
+            self._is_started = True
+        finally:
+            self._lock.release()
+
+    def _stop(self) -> None:
+        with self._lock:
+            if self._is_started:
+                self._worker.stop()
 
 
 def worker_options(

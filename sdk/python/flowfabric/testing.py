@@ -25,6 +25,8 @@ KEEP_MS = 100 * 366 * 86_400_000  # what has ended stays there to be looked at
 ADVANCE_MS = 3_600_000  # the longest that the server takes to move the clock
 HANDLER_MS = 30_000  # of real time, until it goes on without waiting for a handler
 
+open_tests: list["TestApp"] = []
+
 
 def moment(text: datetime.datetime | str) -> datetime.datetime:
     if isinstance(text, datetime.datetime):
@@ -83,12 +85,10 @@ class TestApp(App):
     def __enter__(self) -> "TestApp":
         with contextlib.ExitStack() as opened:
             self.client = self._serve(opened)
-            if self._stands_for:
-                self._stands_for.stand_in = self
-                opened.callback(delattr, self._stands_for, "stand_in")
-            else:
-                App.stand_in = self
-                opened.callback(setattr, App, "stand_in", None)
+            open_tests.append(self)
+            opened.callback(self._redirect_to_newest_test)
+            opened.callback(open_tests.remove, self)
+            self._redirect_to_newest_test()
             self._workers = []
             self._open = opened.pop_all()
         try:
@@ -182,6 +182,15 @@ class TestApp(App):
         from ._util.in_thread import in_thread  # imports asyncio, which is slow
 
         await in_thread(lambda: self.advance(length, days=days, hours=hours, minutes=minutes, seconds=seconds))
+
+    def _redirect_to_newest_test(self) -> None:
+        newest = next((test for test in reversed(open_tests) if test._stands_for is self._stands_for), None)
+        if not self._stands_for:
+            App.stand_in = newest
+        elif newest:
+            self._stands_for.stand_in = newest
+        else:
+            del self._stands_for.stand_in
 
     def _now_ms(self) -> int:
         return int(self.client.call("server_time_ms").body["now_ms"])

@@ -139,6 +139,16 @@ def test_tasks_that_misbehave(sent: Sent) -> None:
         assert all(status != "SUCCESSFUL" for _, status, _, _ in sent(result))
 
 
+def test_the_size_of_a_result_includes_its_encryption(sent: Sent, monkeypatch: pytest.MonkeyPatch) -> None:
+    def pad_result(_keys: object, text: str, **_options: object) -> str:
+        return text + " " * (16 << 20) if text == "[1,0]" else text
+
+    monkeypatch.setattr("flowfabric._encryption.keyring.Keyring.encrypt", pad_result)
+    result = finish(tasks.fail.enqueue(0))
+    assert result.status == "FAILED"
+    assert all(status != "SUCCESSFUL" for _, status, _, _ in sent(result))
+
+
 def test_a_failing_receiver_does_not_fail_the_task() -> None:
     def receive(**_: object) -> None:
         raise RuntimeError

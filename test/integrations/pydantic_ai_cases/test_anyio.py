@@ -1,13 +1,10 @@
 """AnyIO's task groups behave like asyncio's. Pydantic AI depends on AnyIO, so this environment has it."""
 
 import asyncio
-import sys
+from pathlib import Path
 
 import anyio
-import pytest
 from flowfabric import App, AsyncTask, CancelAsked, TestApp
-
-pytestmark = pytest.mark.skipif(sys.version_info < (3, 11), reason="has no Task.cancelling")
 
 
 def test_every_branch_cleans_up_after_a_cancellation_request() -> None:
@@ -53,3 +50,18 @@ def test_a_retry_reopens_the_waits_of_a_failed_group() -> None:
         run = order.submit()
         test.advance("1h")
         assert run.status == "completed"
+
+
+def test_a_cancelled_scope_waits_for_the_worker_of_its_lifespan(tmp_path: Path) -> None:
+    app = App(str(tmp_path / "app.db"))
+
+    @app.task
+    async def send(task: AsyncTask) -> None: ...
+
+    async def serve() -> None:
+        with anyio.CancelScope() as scope:
+            async with app.lifespan():
+                scope.cancel()
+        assert not scope.cancelled_caught
+
+    asyncio.run(serve())

@@ -36,9 +36,10 @@ def record_failure(task: Task, error: BaseException) -> None:
     save_record(task, FAILED_STEP, task.attempt, failure)
 
 
-def check_storable(value: Any, where: str) -> None:
+def check_storable(task: Task, value: Any, where: str) -> None:
     """Django accepts results of any size, and values such as NaN."""
-    if (size := len(dump_json(value, where).encode())) > MAX_RESULT_BYTES:
+    stored = task._calls.session.invocation.keys.encrypt(dump_json(value, where))
+    if (size := len(stored.encode())) > MAX_RESULT_BYTES:
         problem = f"the result is {size} bytes of JSON, and the limit is {MAX_RESULT_BYTES}"
         raise BadValue(where, problem, "store the data elsewhere, and return its location")
 
@@ -56,7 +57,7 @@ def execute(task: Task, enqueued: Enqueued, alias: str) -> Any:
         returned = result.task.call(*context, *result.args, **result.kwargs)
         try:
             value = framework.normalize_json(returned)
-            check_storable(value, f"result of {enqueued.path}")
+            check_storable(task, value, f"result of {enqueued.path}")
         except Exception as error:
             annotate_failure(error, retryable=False)  # the work is done, and a retry would only repeat it
             raise

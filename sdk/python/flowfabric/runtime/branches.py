@@ -18,6 +18,7 @@ from typing import Any
 from .._telemetry.log_context import log_fields
 from ..errors import CancelAsked
 from .cancellation import is_caused_by_request
+from .ending import release
 from .event_loop import EventLoop, inherited_error, observer
 from .failure import is_final, members_of
 from .operations import FunctionStep, Listen, Operation
@@ -32,6 +33,7 @@ from .task_groups import (
     CancelAskedInGroup,
     TaskGroups,
     awaiting_frames,
+    is_cancelling,
     is_in_group_exit,
     shield_from_anyio,
 )
@@ -237,7 +239,7 @@ class Branches:
         branch: Any = operation.branch
         if branch not in self._spared or operation.is_cleanup:
             return
-        if not branch.cancelling():  # it has left the `async with` block of the group
+        if not is_cancelling(branch):  # it has left the `async with` block of the group
             del self._spared[branch]
         elif not (self._spared[branch] or operation.has_cancel_record):
             del self._spared[branch]
@@ -252,7 +254,7 @@ class Branches:
         idle = [branch for branch in self._spared if branch.done() or not self._is_busy(branch)]
         for branch in idle:
             del self._spared[branch]
-        return any([branch.cancelling() and not is_in_group_exit(branch) and branch.cancel() for branch in idle])
+        return any([is_cancelling(branch) and not is_in_group_exit(branch) and branch.cancel() for branch in idle])
 
     def note_signal(self, wait: Operation | None) -> None:
         branch = asyncio.current_task()
@@ -288,6 +290,8 @@ class Branches:
                 self._unaware.add(branch)
             if self._callbacks > 1:  # the first callback starts the root, which `note_return` discards
                 branch.add_done_callback(self._branches.discard, context=contextvars.Context())
+        if not self._loop.loop.is_running():
+            self._release_if_cancelled(branch)
         if not self._is_starting or self._invocation.is_ended:  # `perform` requests the first check
             self._check_soon()
 
@@ -368,6 +372,13 @@ class Branches:
         return module not in COORDINATING_MODULES or function == "sleep"
 
     # ---- ending ----
+
+    def _release_if_cancelled(self, branch: object) -> None:
+        """`asyncio.run` cancels every asyncio task after its loop has stopped, which is not a failure of the run."""
+        awaited = getattr(branch, "_fut_waiter", None)
+        if awaited is not None and awaited.cancelled() and not self._invocation.is_ended:
+            release(self._session.runs)
+            self._invocation.lose()
 
     def _unwind(self) -> None:
         """Cancels the function and the branches that wait for operations, once."""

@@ -50,9 +50,20 @@ def spawning_group(caller: FrameType) -> object | None:
 
 def is_group_frame(frame: FrameType, anyio_method: str) -> bool:
     module = frame.f_globals.get("__name__")
-    if module == ANYIO_MODULE:  # Python 3.10 has neither `co_qualname` nor the `Task.cancelling` that groups need
-        return getattr(frame.f_code, "co_qualname", "") == f"TaskGroup.{anyio_method}"
+    if module == ANYIO_MODULE:
+        return frame.f_code.co_name == anyio_method and type(frame.f_locals.get("self")).__name__ == "TaskGroup"
     return module == GROUP_MODULE
+
+
+def is_cancelling(branch: Any) -> bool:
+    """Python 3.10 has no `Task.cancelling`, and its only groups are those of AnyIO."""
+    if hasattr(branch, "cancelling"):
+        return bool(branch.cancelling())
+    state = getattr(sys.modules.get(ANYIO_MODULE), "_task_states", {}).get(branch)
+    scope: Any = getattr(state, "cancel_scope", None)
+    while scope and not scope.cancel_called:
+        scope = getattr(scope, "_parent_scope", None)
+    return scope is not None
 
 
 def shield_from_anyio(is_needed: bool = True) -> contextlib.AbstractContextManager[object]:
