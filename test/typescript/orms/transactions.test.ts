@@ -12,6 +12,7 @@ import { App, type Run, type SubmitOptions, TestApp } from "flowfabric";
 import { CamelCasePlugin, Kysely, PostgresDialect } from "kysely";
 import pg from "pg";
 import postgres from "postgres";
+import postgres4 from "postgres4";
 import { PrismaClient } from "./generated/index.js";
 
 const serve = `${process.env.SOURCE_DIR}/test/servers/serve`;
@@ -20,6 +21,7 @@ const [url] = (await once(createInterface(database.stdout), "line")) as [string]
 
 const pool = new pg.Pool({ connectionString: url });
 const [sql, drizzleSql] = [postgres(url), postgres(url)];
+const sql4 = postgres4(url);
 const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString: url }) });
 const kysely = new Kysely({ dialect: new PostgresDialect({ pool }), plugins: [new CamelCasePlugin()] });
 
@@ -28,7 +30,7 @@ const echo = app.task("echo", (task, input: { text: string }) => [input.text, ta
 await app.worker({ handleSignals: false });
 
 after(async () => {
-  await Promise.all([app.close(), pool.end(), sql.end(), drizzleSql.end(), prisma.$disconnect()]);
+  await Promise.all([app.close(), pool.end(), sql.end(), sql4.end(), drizzleSql.end(), prisma.$disconnect()]);
   database.kill();
   await once(database, "close");
 });
@@ -56,6 +58,7 @@ const LIBRARIES: Record<string, (work: Work) => Promise<Run>> = {
   Kysely: (work) => kysely.transaction().execute(work),
   Prisma: (work) => prisma.$transaction(work, { maxWait: 600_000, timeout: 600_000 }),
   "postgres.js": (work) => sql.begin(work),
+  "postgres.js 4": (work) => sql4.begin(work),
   "Drizzle on postgres.js": (work) => drizzleOnPostgresJs(drizzleSql).transaction(work),
   "an adapter": (work) => withPg((client) => work({ query: (text, values) => client.query(text, values) })),
 };
@@ -82,6 +85,36 @@ for (const name of Object.keys(LIBRARIES)) {
   test(`${name} submits in its transaction`, () => commitAndRollBack(name));
 }
 
+const submitFive = (transaction: SubmitOptions["transaction"]) =>
+  echo.submitMany(Array(5).fill({ input: { text: "" } }), { transaction });
+
+for (const name of Object.keys(LIBRARIES).filter((name) => name !== "an adapter")) {
+  test(`${name} rejects the submissions that a rollback overtakes`, async () => {
+    let submitting: Promise<unknown> | undefined;
+    const undone = LIBRARIES[name]((transaction) => {
+      submitting = assert.rejects(submitFive(transaction));
+      return Promise.reject(new Error("undo"));
+    });
+    await assert.rejects(undone, /undo/);
+    await submitting;
+  });
+}
+
+test("with another store, COMMIT can follow a comment or a statement", async (context) => {
+  const testApp = await TestApp.start(app);
+  context.after(() => testApp.close());
+  const warn = context.mock.method(console, "warn", () => {});
+  const commits = { "/* shop */ COMMIT": true, "SELECT 1; COMMIT": true, "SELECT '; COMMIT'": false, "END; SELECT 1 / 0": false };
+  for (const [text, isSubmitted] of Object.entries(commits)) {
+    await withPg(async (transaction) => {
+      const run = await echo.submit({ text }, { transaction });
+      await Promise.allSettled([transaction.query(text)]);
+      assert.equal(run.id !== "", isSubmitted, text);
+    });
+  }
+  assert.match(warn.mock.calls.map((call) => String(call.arguments)).join(), /outcome of a transaction is unknown/);
+});
+
 test("a run from a transaction has its start time and expiry", async () => {
   const options = { startAt: new Date("2100-01-01"), expires: "1d" } as const;
   const run = await withPg((transaction) => echo.submit({ text: "" }, { transaction, ...options }));
@@ -103,6 +136,7 @@ test("pools and other objects are rejected", async () => {
   // @ts-expect-error
   await assert.rejects(submit(sql), isPool);
   await assert.rejects(submit(prisma.$extends({}) as never), isPool);
+  await assert.rejects(submit({ query: async () => [] } as never), /returned an array/);
   await assert.rejects(submit("tx" as never), { field: "transaction" });
 });
 
@@ -168,7 +202,25 @@ const WRAPPED: Record<string, Begin> = {
   "postgres.js": (work) => sql.begin((tx) => work(postgresJsScope(tx))),
 };
 
+test("Kysely rejects the submissions that a savepoint's rollback overtakes", async () => {
+  const inner = await (await kysely.startTransaction().execute()).savepoint("a").execute();
+  const submitting = assert.rejects(submitFive(inner), /rolled back/);
+  await Promise.all([submitting, inner.rollbackToSavepoint("a").execute()]).finally(() => inner.commit().execute());
+});
+
 for (const [name, begin] of Object.entries(WRAPPED)) {
+  test(`${name} rejects the submissions that a savepoint's rollback overtakes`, async () => {
+    await begin(async (outer) => {
+      let submitting: Promise<unknown> | undefined;
+      const undone = outer.nest(({ transaction }) => {
+        submitting = assert.rejects(submitFive(transaction), /rolled back/);
+        return Promise.reject(new Error("undo"));
+      });
+      await assert.rejects(undone, /undo/);
+      await submitting;
+    });
+  });
+
   test(`with another store, ${name} submits only what concurrent transactions commit`, async (context) => {
     const testApp = await TestApp.start(app);
     context.after(() => testApp.close());

@@ -1,67 +1,92 @@
 // The database libraries have no hook for commits, so the SDK wraps the method through which each one commits. The
 // caller's commit then resolves only after its runs are submitted.
 
-import { type Pending, type Query, readPendingIds, type Rows, submitPending } from "./after-commit.js";
+import { type Pending, type Query, readPendingIds, type Rows, settlePending, submitPending } from "./after-commit.js";
 import type { WatchCommit } from "./after-commit.js";
-
-const COMMIT = /^\s*(commit|end)\b(?!\s+prepared)/i;
-const ROLLBACK = /^\s*(rollback|abort)\b(?!(\s+(work|transaction))?\s+to\b)/i;
+import { type Ending, findEnding, TransactionScope } from "./transaction-statements.js";
 
 // ---- pg and Kysely ----
 
 type Send = (...args: unknown[]) => Promise<{ rows: Rows }>;
 
-const pendingByConnection = new WeakMap<object, Pending>();
+type Wrapper = { pending?: Pending; scopes: Set<TransactionScope>; removeIfUnused(): void };
+
+const wrappers = new WeakMap<object, Wrapper>();
+
+export function watchStatements(...args: Parameters<typeof wrapConnection>): Pending {
+  return (wrapConnection(...args).pending ??= new Map() as Pending);
+}
+
+export function followStatements(scope: TransactionScope, ...args: Parameters<typeof wrapConnection>): () => void {
+  const wrapper = wrapConnection(...args);
+  wrapper.scopes.add(scope);
+  return () => {
+    wrapper.scopes.delete(scope);
+    wrapper.removeIfUnused();
+  };
+}
 
 /** The library sends every statement through `method`, whose arguments `toArguments` builds. */
-export function watchStatements(
+function wrapConnection(
   connection: object,
   method: "query" | "executeQuery",
   toArguments: (text: string, values: unknown[]) => unknown[],
-): Pending {
-  const known = pendingByConnection.get(connection);
+): Wrapper {
+  const known = wrappers.get(connection);
   if (known) return known;
-  const pending: Pending = new Map();
+  const wrapper: Wrapper = { scopes: new Set(), removeIfUnused };
   const ownMethod = Object.getOwnPropertyDescriptor(connection, method);
   const send = (Reflect.get(connection, method) as Send).bind(connection);
   const query: Query = async (text, values) => (await send(...toArguments(text, values))).rows;
 
-  function stopWatching(): void {
-    pendingByConnection.delete(connection);
+  function removeIfUnused(): void {
+    if (wrapper.pending || wrapper.scopes.size > 0) return;
+    wrappers.delete(connection);
     if (ownMethod) Object.defineProperty(connection, method, ownMethod);
     else Reflect.deleteProperty(connection, method);
   }
 
-  async function commit(args: unknown[]) {
-    const [ids, result] = await Promise.all([readPendingIds(query), send(...args)]);
-    await submitPending(pending, ids);
+  async function commit(pending: Pending, ending: Ending, args: unknown[]) {
+    const [ids, result] = await Promise.all([readPendingIds(query), send(...args)]).catch(async (error: unknown) => {
+      await settlePending(pending, [], ending, true);
+      throw error;
+    });
+    await settlePending(pending, ids, ending, false);
     return result;
   }
 
   Reflect.set(connection, method, (...args: unknown[]) => {
-    const statement = args[0] as string | { text?: string; sql?: string };
+    const statement = args[0] as string | { text?: string; sql?: string; scope?: unknown };
+    // Kysely queues statements, so a rollback can be ahead of a submission's query without having been sent.
+    if (typeof statement === "object" && statement.scope instanceof TransactionScope)
+      statement.scope.throwIfRolledBack();
     const text = typeof statement === "string" ? statement : (statement.text ?? statement.sql ?? "");
-    const isCommit = COMMIT.test(text);
-    if (isCommit || ROLLBACK.test(text)) stopWatching();
-    if (!isCommit) return send(...args);
-    if (typeof args.at(-1) !== "function") return commit(args);
+    for (const scope of wrapper.scopes) scope.noteQuery(text);
+    const { pending } = wrapper;
+    const ending = pending && findEnding(text);
+    if (!ending) return send(...args);
+    wrapper.pending = undefined;
+    removeIfUnused();
+    if (ending.isRollback) return send(...args);
+    if (typeof args.at(-1) !== "function") return commit(pending, ending, args);
     const callback = args.pop() as (error: unknown, result?: unknown) => void;
-    return void commit(args).then((result) => callback(null, result), callback);
+    return void commit(pending, ending, args).then((result) => callback(null, result), callback);
   });
-  pendingByConnection.set(connection, pending);
-  return pending;
+  wrappers.set(connection, wrapper);
+  return wrapper;
 }
 
 // ---- Prisma ----
 
 type PrismaEngine = { transaction(action: string, headers: unknown, info: { id: string }): Promise<unknown> };
-type PrismaScope = { txId?: string; scopeState?: { stack?: unknown[] } };
+type PrismaScope = { txId?: string; scopeId?: unknown; scopeState?: { stack?: unknown[] } };
 
 /** `scopes` has an item for the transaction, and one for each nested transaction that is open. */
 type PrismaTransactions = Map<string, { pending: Pending; query: Query; scopes: unknown[] }>;
 
 const PRISMA_SCOPE = Symbol.for("prisma.client.transaction.scope_context");
 const transactionsByEngine = new WeakMap<PrismaEngine, PrismaTransactions>();
+const nestedPrismaScopes = new Map<TransactionScope, PrismaScope>();
 
 /** Returns undefined if this version of Prisma has other internals. */
 export function prismaWatcher(transaction: object, query: Query): WatchCommit | undefined {
@@ -76,10 +101,23 @@ export function prismaWatcher(transaction: object, query: Query): WatchCommit | 
   };
 }
 
+/** Prisma itself rejects queries after the outermost transaction has ended. */
+export function followNestedPrisma(transaction: object, scope: TransactionScope): (() => void) | undefined {
+  const engine = Reflect.get(transaction, "_engine") as PrismaEngine | undefined;
+  const nested = (Reflect.get(transaction, PRISMA_SCOPE) ?? {}) as PrismaScope;
+  if (typeof engine?.transaction !== "function" || (nested.scopeState?.stack?.length ?? 0) < 2) return undefined;
+  if (!transactionsByEngine.has(engine)) watchEngine(engine);
+  nestedPrismaScopes.set(scope, nested);
+  return () => void nestedPrismaScopes.delete(scope);
+}
+
 function watchEngine(engine: PrismaEngine): PrismaTransactions {
   const transactions: PrismaTransactions = new Map();
   const perform = engine.transaction.bind(engine);
   engine.transaction = async (action, headers, info) => {
+    for (const [scope, { txId, scopeId, scopeState }] of action === "rollback" ? nestedPrismaScopes : []) {
+      if (txId === info.id && scopeState?.stack?.at(-1) === scopeId) scope.state = "rolledBack";
+    }
     const watched = action === "start" ? undefined : transactions.get(info.id);
     if (!watched || watched.scopes.length > 1) return perform(action, headers, info);
     transactions.delete(info.id);
@@ -108,14 +146,33 @@ type StatementClass = new (strings: string[], values: unknown[], handler: unknow
 
 const pendingByState = new Map<object, Pending>();
 const watchedPrototypes = new WeakSet<object>();
+/** Each transaction and savepoint sends its statements through a handler of its own. */
+const scopesByHandler = new Map<unknown, Set<TransactionScope>>();
+
+/** The statement isn't sent until it is awaited. Returns undefined if it has other internals. */
+function createProbe(query: Query): Statement | undefined {
+  const probe = query("SELECT 1", []) as Statement;
+  return typeof probe.handle === "function" && Array.isArray(probe.strings) && "state" in probe ? probe : undefined;
+}
+
+export function followPostgresJs(query: Query, scope: TransactionScope): (() => void) | undefined {
+  const probe = createProbe(query);
+  if (!probe) return undefined;
+  watchPrototype(Object.getPrototypeOf(probe) as Statement);
+  const scopes = scopesByHandler.get(probe.handler) ?? new Set<TransactionScope>();
+  scopesByHandler.set(probe.handler, scopes.add(scope));
+  return () => {
+    scopes.delete(scope);
+    if (scopes.size === 0) scopesByHandler.delete(probe.handler);
+  };
+}
 
 /** The connection is private, so the statements' class is wrapped. Returns undefined if it has other internals. */
 export function postgresJsWatcher(query: Query): WatchCommit | undefined {
-  const probe = query("SELECT 1", []) as Statement;
-  if (typeof probe.handle !== "function" || !Array.isArray(probe.strings) || !("state" in probe)) return undefined;
+  const probe = createProbe(query);
+  if (!probe) return undefined;
   return async () => {
     await probe;
-    watchPrototype(Object.getPrototypeOf(probe) as Statement);
     if (!pendingByState.has(probe.state)) pendingByState.set(probe.state, new Map());
     return pendingByState.get(probe.state)!;
   };
@@ -126,23 +183,28 @@ function watchPrototype(prototype: Statement): void {
   watchedPrototypes.add(prototype);
   const { handle } = prototype;
   prototype.handle = function () {
-    const text = pendingByState.size > 0 && !this.executed ? String(this.strings[0]) : "";
-    if (COMMIT.test(text) || ROLLBACK.test(text)) watchLastStatement(this, COMMIT.test(text));
+    const isWatched = pendingByState.size + scopesByHandler.size > 0 && !this.executed;
+    if (!isWatched) return handle.call(this);
+    const text = this.strings.join(" ");
+    for (const scope of scopesByHandler.get(this.handler) ?? []) scope.noteQuery(text);
+    const ending = pendingByState.size > 0 && findEnding(text);
+    if (ending) watchLastStatement(this, ending);
     return handle.call(this);
   };
 }
 
-function watchLastStatement(statement: Statement, isCommit: boolean): void {
+function watchLastStatement(statement: Statement, ending: Ending): void {
   const { resolve, reject, handler } = statement;
   const query: Query = (text, values) => new (statement.constructor as StatementClass)([text], values, handler);
-  const reading = isCommit ? readPendingIds(query) : Promise.resolve([]);
-  statement.resolve = (result) => {
+  const reading = ending.isClear ? readPendingIds(query) : Promise.resolve([]);
+  const settle = async (hasFailed: boolean) => {
     const pending = pendingByState.get(statement.state);
     pendingByState.delete(statement.state);
-    void reading.then((ids) => submitPending(pending, ids)).then(() => resolve(result));
+    await settlePending(pending, hasFailed ? [] : await reading, ending, hasFailed);
   };
+  statement.resolve = (result) => void settle(false).then(() => resolve.call(statement, result));
   statement.reject = (error) => {
-    pendingByState.delete(statement.state);
-    reject(error);
+    void settle(true);
+    reject.call(statement, error);
   };
 }

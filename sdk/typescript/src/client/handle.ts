@@ -11,7 +11,7 @@ import { BadValue, FlowFabricError } from "./errors.js";
 import { startPolicy } from "./start-window.js";
 import { restore } from "./stored-values.js";
 import { currentTraceparent } from "./tracing.js";
-import { submitInTransaction } from "./transaction.js";
+import { followTransaction, type ScopedDriver, submitInTransaction } from "./transaction.js";
 import { checkOptions, checkText, durationText, encode, validate, withField } from "./values.js";
 import type { Duration, Schema } from "./values.js";
 
@@ -60,12 +60,14 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     // Some inputs take longer to validate, and the order decides which submission of a key wins.
     let latest: Promise<unknown> | undefined;
     const inOrder = (check: Promise<unknown>) => (latest = Promise.allSettled([latest, check]).then(() => check));
-    const submit = (run: Submission<Input>) =>
-      this.#submit(run.input, { ...run.options, ...options }, undefined, inOrder);
-    if (!options.transaction) return Promise.all(Array.from(runs, submit));
-    const submitted: Run<Result, Signals, Event>[] = [];
-    for (const run of runs) submitted.push(await submit(run)); // a pg client takes one query at a time
-    return submitted;
+    const submit = (run: Submission<Input>, driver?: ScopedDriver) =>
+      this.#submit(run.input, { ...run.options, ...options }, undefined, inOrder, driver);
+    if (!options.transaction) return Promise.all(Array.from(runs, (run) => submit(run)));
+    return followTransaction(this.#connection, options.transaction, async (driver) => {
+      const submitted: Run<Result, Signals, Event>[] = [];
+      for (const run of runs) submitted.push(await submit(run, driver)); // a pg client takes one query at a time
+      return submitted;
+    });
   }
 
   /**
@@ -100,7 +102,12 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     ownOptions: SubmitOptions,
     startSignal?: string,
     inOrder?: (check: Promise<unknown>) => Promise<unknown>,
+    driver?: ScopedDriver,
   ): Promise<Run<Result, Signals, Event>> {
+    if (ownOptions?.transaction && !driver) {
+      const submit = (driver: ScopedDriver) => this.#submit(value, ownOptions, startSignal, inOrder, driver);
+      return followTransaction(this.#connection, ownOptions.transaction, submit);
+    }
     const { spec } = this;
     const activity: Activity = { kind: "submit", task: this.name, attempt: 0, tags: {} };
     return this.#connection.hooks.observe(activity, async () => {
@@ -132,7 +139,7 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
       });
       signal?.throwIfAborted();
       const body = withField(withField(JSON.stringify(fields), "signal", startSignal), "input", input);
-      if (transaction) return submitInTransaction(this.#connection, transaction, { spec, fields, input, body });
+      if (driver) return submitInTransaction(this.#connection, driver, { spec, fields, input, body });
       const send = (json: string) => this.#connection.submit(json, options.key, signal);
       const id = await (options.subject ? sendWithSubject(send, body, options.subject) : send(body));
       return new Run<Result, Signals, Event>(this.#connection, id, { spec });

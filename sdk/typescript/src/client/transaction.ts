@@ -1,12 +1,13 @@
 // Submits a run as part of the caller's PostgreSQL transaction.
 
-import { submitAfterCommit } from "./after-commit.js";
+import { type Query, submitAfterCommit } from "./after-commit.js";
 import type { Connection, Transport } from "./connection.js";
 import type { TaskSpec } from "./contract.js";
 import { BadValue } from "./errors.js";
 import { type Driver, driverOf } from "./orms.js";
 import { Run } from "./run.js";
 import { hasExpiry, type StartPolicy, unsupportedExpiry } from "./start-window.js";
+import { TransactionScope } from "./transaction-statements.js";
 import { checkCount, checkText } from "./values.js";
 
 /** The fields of a submission that the SQL function takes. */
@@ -41,13 +42,38 @@ const EXPIRY_FORMAT = 8;
 const checked = new WeakMap<object, { store: Transport; schema?: string }>();
 const storesWithExpiry = new WeakSet<Transport>();
 
-export async function submitInTransaction<R, S, E>(
+export type ScopedDriver = Driver & { scope: TransactionScope };
+
+/** A rollback can overtake a submission, as in a failing `Promise.all`. A later query would then commit on its own. */
+export async function followTransaction<T>(
   connection: Connection,
   transaction: unknown,
+  submit: (driver: ScopedDriver) => Promise<T>,
+): Promise<T> {
+  const scope = new TransactionScope();
+  const driver = driverOf(transaction, scope);
+  let isLate = false;
+  const query: Query = (text, values) => {
+    scope.throwIfRolledBack();
+    isLate = scope.state === "committed";
+    return driver.query(text, values).then((rows) => rows); // postgres.js sends nothing until `then` is called
+  };
+  const stopFollowing = driver.follow?.();
+  try {
+    const result = await submit({ ...driver, query, scope });
+    if (isLate) connection.hooks.warn("a run was submitted after its transaction's COMMIT. Await submit before it.");
+    return result;
+  } finally {
+    stopFollowing?.();
+  }
+}
+
+export async function submitInTransaction<R, S, E>(
+  connection: Connection,
+  driver: ScopedDriver,
   submission: Submission,
 ): Promise<Run<R, S, E>> {
   const { spec, fields, input = "null" } = submission;
-  const driver = driverOf(transaction);
   const values = sqlArguments(fields, input);
   if (hasExpiry(fields.policy)) await checkExpirySupport(connection);
   const known = checked.get(driver.handle);
@@ -71,7 +97,11 @@ async function checkExpirySupport(connection: Connection): Promise<void> {
 }
 
 /** The run gets its ID when the transaction commits. */
-async function deferSubmission<R, S, E>(connection: Connection, driver: Driver, { spec, fields, body }: Submission) {
+async function deferSubmission<R, S, E>(
+  connection: Connection,
+  driver: ScopedDriver,
+  { spec, fields, body }: Submission,
+) {
   const watchCommit = driver.watcher();
   if (!watchCommit) {
     const problem = "it is not on the store's PostgreSQL database, and the SDK cannot observe this library's commit";
@@ -80,14 +110,20 @@ async function deferSubmission<R, S, E>(connection: Connection, driver: Driver, 
   checkNames(fields);
   const origin: { spec: TaskSpec; uncommitted?: object } = { spec, uncommitted: {} };
   const run = new Run<R, S, E>(connection, "", origin);
-  await submitAfterCommit(driver.query, watchCommit, async () => {
-    try {
-      [run.id, origin.uncommitted] = [await connection.submit(body, fields.key), undefined];
-    } catch (error) {
-      const lost = `its run of "${fields.task}"${fields.key === undefined ? "" : ` with the key "${fields.key}"`}`;
-      const advice = "The run may be lost, so submit it again.";
-      connection.hooks.warn(`the transaction committed, but ${lost} failed to submit: ${String(error)}\n${advice}`);
-    }
+  const lost = `its run of "${fields.task}"${fields.key === undefined ? "" : ` with the key "${fields.key}"`}`;
+  await submitAfterCommit(driver.query, watchCommit, driver.scope, {
+    async submit() {
+      try {
+        [run.id, origin.uncommitted] = [await connection.submit(body, fields.key), undefined];
+      } catch (error) {
+        const advice = "The run may be lost, so submit it again.";
+        connection.hooks.warn(`the transaction committed, but ${lost} failed to submit: ${String(error)}\n${advice}`);
+      }
+    },
+    reportUnknownOutcome() {
+      const advice = "Submit the run again if its data was committed, and send COMMIT as a query of its own.";
+      connection.hooks.warn(`the outcome of a transaction is unknown, so ${lost} was not submitted. ${advice}`);
+    },
   });
   return run;
 }
