@@ -21,8 +21,10 @@ export function createLifespan(
 ): Lifespan {
   workerSettings(options);
   let running: Promise<Worker> | undefined;
+  let stopped: Promise<unknown> | undefined;
 
   async function run(): Promise<Worker> {
+    if (stopped) await stopped.catch(() => undefined);
     const worker = await startWorker({ ...options, handleSignals: false });
     if (options.handleSignals !== false) void worker.stopped.then(stopFirstOnSignal(() => worker.stop()));
     return worker;
@@ -30,16 +32,17 @@ export function createLifespan(
 
   async function start(): Promise<void> {
     if (process.env.NEXT_PHASE === "phase-production-build") return;
-    await (running ??= run()).catch((error: unknown) => {
-      running = undefined;
+    const starting = (running ??= run());
+    await starting.catch((error: unknown) => {
+      if (running === starting) running = undefined;
       throw error;
     });
   }
 
   async function stop(): Promise<void> {
-    const stopping = running;
-    await (await stopping?.catch(() => undefined))?.stop();
-    if (running === stopping) running = undefined;
+    if (running) stopped = running.catch(() => undefined).then((worker) => worker?.stop());
+    running = undefined;
+    await stopped;
   }
 
   return { start, stop, onApplicationBootstrap: start, onModuleDestroy: stop };

@@ -44,6 +44,7 @@ class SharedWatch {
   readonly #subscribers = new Set<Subscriber>();
   #controller?: AbortController;
   #options!: Subscriber["options"];
+  #lastEventId = 0;
 
   constructor(
     private readonly key: string,
@@ -75,7 +76,8 @@ class SharedWatch {
       const retryCheckMs = (optionalMs(interval, "interval") ?? 1000) * INTERVALS_PER_RETRY_CHECK;
       do {
         for await (const snapshot of run.watch({ interval, signal })) {
-          if (snapshot.status || !this.state.isFinished) this.#publish(snapshot);
+          const hasNewStatus = snapshot.status && snapshot.status !== this.state.status;
+          if (hasNewStatus || snapshot.isFinished || !this.state.isFinished) this.#publish(snapshot);
         }
       } while (await this.#waitForRetry(run, retryCheckMs, signal));
     } catch (error) {
@@ -85,12 +87,23 @@ class SharedWatch {
   }
 
   /** Returns whether the finished run has started again. Its state is complete, so errors don't replace that state. */
-  async #waitForRetry(run: Pick<Run, "describe">, intervalMs: number, signal: AbortSignal): Promise<boolean> {
+  async #waitForRetry(
+    run: Pick<Run, "describe" | "stream">,
+    intervalMs: number,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const after = (this.#lastEventId = Math.max(this.#lastEventId, this.state.events.at(-1)?.id ?? 0));
+    let reading: Promise<unknown> | undefined;
+    const readNewEvents = async () => {
+      for await (const { id } of run.stream({ after, signal })) this.#lastEventId = id;
+    };
     while (this.state.status !== "completed") {
       await pause(intervalMs, signal);
       if (signal.aborted) break;
       try {
-        if ((await run.describe()).status !== this.state.status) return true;
+        if ((await run.describe()).status !== this.state.status || this.#lastEventId > after) return true;
+        // A retry that fails between two checks changes only the stream. Reading blocks if a retry has just begun.
+        reading ??= Promise.allSettled([readNewEvents()]).then(() => (reading = undefined));
       } catch (error) {
         if (!PERMANENT_ERRORS.some((code) => hasCode(error, code))) continue;
         this.#controller = undefined; // a subscriber with a new token tries again

@@ -8,6 +8,8 @@ import { NO_ISOLATION, type Worker, type WorkerOptions } from "./worker.js";
 const RETENTION_MS = String(100 * 366 * 86_400_000);
 const HANDLER_WAIT_MS = 30_000;
 
+const openTests = new Set<TestApp>();
+
 /** Options of `TestApp.start`. */
 export interface TestAppOptions extends WorkerOptions {
   /** The initial time of the test clock. */
@@ -34,6 +36,7 @@ export class TestApp {
     const originals = new Map([app, ...clients].map((client) => [client, client.connection.transport]));
     const test = new TestApp(app, new Server("memory:", undefined, settings), originals);
     for (const client of originals.keys()) client.connection.transport = test.server;
+    openTests.add(test);
     const fail = (error: unknown) => test.close().then(() => Promise.reject(error));
     test.#worker = await app.worker({ handleSignals: false, ...workerOptions, [NO_ISOLATION]: true }).catch(fail);
     return test;
@@ -57,7 +60,10 @@ export class TestApp {
   async close(): Promise<void> {
     await this.#worker?.stop({ grace: 0 });
     this.server.close();
-    for (const [{ connection }, original] of this.originals) {
+    openTests.delete(this);
+    for (const [client, original] of this.originals) {
+      const { connection } = client;
+      for (const { originals } of openTests) if (originals.get(client) === this.server) originals.set(client, original);
       if (connection.transport === this.server) connection.transport = original;
     }
   }

@@ -397,6 +397,16 @@ for (const [name, version] of Object.entries({ ai6: "v3", ai: "v4" })) {
     await assert.rejects(run.result(), { code: "run_cancelled" });
   });
 
+  test("an approval rule that returns an object fails the run", async (context) => {
+    const model = scriptedModel(version, [[calls("refund", { order: 7 })]]);
+    const tools = { refund: ai.tool({ inputSchema, execute: () => "sent" }) };
+    const approvals = { refund: () => ({ question: "Refund?" }) as never };
+    const { run } = await submit(context, async (task) => {
+      await ai.generateText({ ...durable(task, { model, tools, approvals }), prompt });
+    });
+    await assert.rejects(run.result(), /approvals.refund returned a value of type object/);
+  });
+
   test("mistakes are rejected with the name of the option", async (context) => {
     const { run } = await submit(context, async (task) => {
       const model = scriptedModel(version, [says("one"), apiError(400)]);
@@ -409,6 +419,8 @@ for (const [name, version] of Object.entries({ ai6: "v3", ai: "v4" })) {
       assert.throws(() => durable(task, { model, tools, approvals: { refnd: () => "?" } }), {
         field: "approvals.refnd",
       });
+      // @ts-expect-error A rule is a function.
+      assert.throws(() => durable(task, { model, tools, approvals: { refund: "?" } }), { field: "approvals.refund" });
       const code = ai.experimental_toolCaller(tools.refund, { type: "local", bind: () => tools.refund });
       const coder = { ...durable(task, { model, tools: { ...tools, code } }), prompt };
       await assert.rejects(ai.generateText({ ...coder, experimental_toolCallers: { refund: ["code"] } }), /code mode/);

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { App } from "flowfabric";
+import { App, TestApp } from "flowfabric";
 import { until } from "./helpers.js";
 import { Project } from "./project.js";
 
@@ -50,4 +50,16 @@ test("a lifespan checks its options at once, and starts no worker during next bu
   process.env.NEXT_PHASE = "phase-production-build";
   context.after(() => delete process.env.NEXT_PHASE);
   await app.lifespan().start();
+});
+
+test("a start during a stop leaves a worker running, also after overlapping TestApps", async (context) => {
+  const app = new App("memory:");
+  context.after(() => app.close());
+  const run = await app.task("one", () => 1).submit();
+  for (const testApp of [await TestApp.start(app), await TestApp.start(app)]) await testApp.close();
+  const lifespan = app.lifespan({ handleSignals: false });
+  await lifespan.start();
+  assert.equal(await run.result(), 1);
+  await Promise.all([lifespan.stop(), lifespan.start()]);
+  assert.equal(await app.task("two", () => 2).run(), 2);
 });

@@ -165,7 +165,10 @@ test("useRun follows a failed run through its retry", async (context) => {
   const app = new App(join(temporaryFolder(context), "app.db"), { logger: { warn() {} } });
   context.after(() => app.close());
   let attempts = 0;
-  const answer = app.task(Answer, (task) => (attempts++ === 0 ? assert.fail("broken") : task.emit("fixed")));
+  const answer = app.task(Answer, (task) => {
+    task.emit(["broken", "still broken", "fixed"][attempts++]!);
+    assert.equal(attempts, 3);
+  });
   await app.worker();
   const [url, run] = [new URL(await app.consoleUrl()).origin, await answer.submit()];
   const window = new Window({ url });
@@ -175,6 +178,8 @@ test("useRun follows a failed run through its retry", async (context) => {
   const root = createRoot(window.document.createElement("div") as never);
   root.render(createElement(() => ((state = useRun(Answer, run.id, options)), null)));
   await until(() => state?.isFinished && state.status === "failed");
+  await run.retry();
+  await until(() => state?.isFinished && textOf(state) === "still broken");
   await run.retry();
   await until(() => state?.isFinished && state.status === "completed");
   assert.equal(textOf(state), "fixed");

@@ -65,9 +65,10 @@ export class Approvals {
   /** Returns undefined if no call of the tool needs approval. */
   ruleFor(name: string, input: unknown, call: ToolCall): (() => Promise<Decision>) | undefined {
     const rule = own(this.options.approvals, name);
+    const applyRule = async () => toQuestion(await rule?.(input), name, input);
     const policy = this.#policyFor(name, input, call);
-    if (policy) return async () => decide(await policy(), name, input) || ((await rule?.(input)) ?? false);
-    if (rule) return async () => rule(input);
+    if (policy) return async () => decide(await policy(), name, input) || applyRule();
+    if (rule) return applyRule;
     const needsApproval = own(this.options.tools, name)?.needsApproval;
     if (!needsApproval) return undefined;
     return async () => (needsApproval === true || (await needsApproval(input, call))) && defaultQuestion(name, input);
@@ -88,6 +89,13 @@ export class Approvals {
 
 const own = <T>(record: Record<string, T> | undefined, name: string) =>
   record && Object.hasOwn(record, name) ? record[name] : undefined;
+
+function toQuestion(result: unknown, tool: string, input: unknown): Decision {
+  if (!result) return false;
+  if (result === true) return defaultQuestion(tool, input);
+  if (typeof result === "string") return result;
+  throw misuse(`approvals.${tool} returned a value of type ${typeof result}. Return a question as a string, or false.`);
+}
 
 function decide(status: Status, tool: string, input: unknown): Decision {
   const { type, reason } = status && typeof status === "object" ? status : { type: status, reason: undefined };

@@ -276,6 +276,10 @@ function checkDurableOptions(options: Options): void {
       throw new BadValue(`${option}.${tool}`, "there is no such tool with an execute function", "correct the name");
     }
   }
+  for (const [tool, rule] of Object.entries<unknown>(options.approvals ?? {})) {
+    if (!rule || typeof rule === "function") continue;
+    throw new BadValue(`approvals.${tool}`, `expected a function, got ${JSON.stringify(rule)}`, 'use () => "Proceed?"');
+  }
 }
 
 const shorten = (text: string, maxBytes: number) => (Buffer.byteLength(text) > maxBytes ? sha256(text) : text);
