@@ -131,6 +131,12 @@ static void assert_doctor_knows(const char *url) {
   ff_close(engine);
 }
 
+/* Unlike a repeated submission, a repetition of this call locks no row. */
+static enum ff_rc set_limit(struct ff_engine *engine) {
+  return ff_set_limit(engine, FF_WITH(set_limit, .limit = TEXT_LIT("one"), .running = 1), NULL,
+                      &error);
+}
+
 /* What the server has committed alone is not acknowledged, by whatever call and engine. */
 static void a_repeated_call_waits_for_the_standby(void **state) {
   (void)state;
@@ -141,6 +147,7 @@ static void a_repeated_call_waits_for_the_standby(void **state) {
   assert_true(server_start_standby(&standby, &server));
   struct ff_engine *engine = open_engine(url), *other = open_engine(url);
   assert_fine(submit(other, NULL));
+  assert_fine(set_limit(other));
   ask(&server, "ALTER SYSTEM SET synchronous_standby_names='*'");
   ask(&server, "SELECT pg_reload_conf()");
   await(&server, "SELECT sync_state FROM pg_stat_replication", "sync");
@@ -157,6 +164,7 @@ static void a_repeated_call_waits_for_the_standby(void **state) {
   assert_int_equal(run_ff(new_store, "--timeout 3s submit third", 25), 5);
   ask(&server, "SELECT pg_cancel_backend(pid) " WAITING); /* committed, here alone */
   await(&server, "SELECT count(*) FROM together.idempotency", "2");
+  assert_int_not_equal(set_limit(other), FF_OK);
   assert_int_not_equal(submit(engine, "second"), FF_OK);
   assert_int_not_equal(submit(other, "second"), FF_OK);
   assert_true(server_restart(&standby, 0));

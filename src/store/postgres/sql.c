@@ -526,14 +526,20 @@ static void log_sql(const char *schema, struct buffer *out) {
                        "ON true ORDER BY t.event_id");
 }
 
+/* COMMIT waits for standbys only if the transaction wrote to the WAL, which a row lock does. This lock
+ * blocks neither other sessions that take it nor updates of the row. */
+static void await_standbys_sql(const char *schema, struct buffer *out) {
+  buffer_append_c(out, "SELECT 1 FROM ");
+  postgres_table(out, schema, "event_mark", "");
+  buffer_append_c(out, " WHERE current_setting('synchronous_standby_names')<>'' AND "
+                       "current_setting('synchronous_commit') NOT IN ('off','local') FOR KEY SHARE");
+}
+
 static void fixed_sql(const char *schema, unsigned which, struct buffer *out) {
   static const char *const texts[POSTGRES_FIXED_STATEMENTS] = {
       [POSTGRES_BEGIN] = "BEGIN ISOLATION LEVEL READ COMMITTED",
       [POSTGRES_BEGIN_READ] = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY",
       [POSTGRES_COMMIT] = "COMMIT",
-      [POSTGRES_REPLICATED] = "SELECT CASE WHEN current_setting('synchronous_standby_names')<>'' "
-                              "AND current_setting('synchronous_commit') NOT IN ('off','local') "
-                              "THEN pg_current_xact_id()::text END",
       [POSTGRES_ROLLBACK] = "ROLLBACK",
       [POSTGRES_SAVEPOINT] = "SAVEPOINT g",
       [POSTGRES_ROLLBACK_TO] = "ROLLBACK TO SAVEPOINT g",
@@ -545,6 +551,8 @@ static void fixed_sql(const char *schema, unsigned which, struct buffer *out) {
     buffer_printf(out, "SELECT pg_%sadvisory_xact_lock(%lld)",
                   which == POSTGRES_TRY_QUEUES ? "try_" : "",
                   (long long)postgres_lock_key(schema, "queues"));
+  } else if (which == POSTGRES_REPLICATED) {
+    await_standbys_sql(schema, out);
   } else if (which == POSTGRES_VALID_UNTIL) {
     buffer_append_c(out, "SELECT ");
     postgres_deadline_sql(schema, 1, out);
