@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timezone
 from unittest import mock
 
-from flowfabric import App
+from flowfabric import App, ServerAway
 from flowfabric._transport import client
 from flowfabric._transport.placement import with_offered_ids
 from published_events import claim, get, post, read_metric
@@ -82,6 +82,16 @@ def check_batch(server, node):
     await_recovery(server)
 
 
+def check_find_advice(origin: str, run_id: str) -> None:
+    """See "Python's `find` gets a run ID" in the table of exceptions."""
+    try:
+        App(origin, outage_timeout=0).find(run_id)
+    except ServerAway as outage:
+        assert "the run's key" in outage.advice, outage
+    else:
+        raise AssertionError("find ignored the keys of the failed shard")
+
+
 def check_worker(server, node):
     """A worker holds runs of the failed shard. Its lease is too long to hide a blocked sender."""
     app, started, may_finish = App(server.origin), [], threading.Event()
@@ -99,6 +109,8 @@ def check_worker(server, node):
         may_finish.set()
         await_cause(server, "unreachable", "shard 1 is unreachable")
         await_completion(server, in_shard(held, 0))
+        check_find_advice(server.origin, in_shard(held, 0)[0])
+        assert job.find(f"key{held.index(in_shard(held, 0)[0])}").id == in_shard(held, 0)[0]
         # On a slow machine, a request could take longer than the shard has been down.
         with mock.patch.object(client, "with_offered_ids", lambda sent, reply, _: with_offered_ids(sent, reply, 0)):
             later = [job.submit(n).id for n in range(8, 24)]

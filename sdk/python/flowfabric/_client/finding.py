@@ -12,7 +12,7 @@ from .._encryption.responses import decrypt_description
 from .._transport.connection import Request
 from .._transport.exchange import Exchange, call_operation
 from ..call import is_list_of_strings
-from ..errors import BadValue, FlowFabricError, RunNotFound
+from ..errors import BadValue, FlowFabricError, RunNotFound, ServerAway
 
 if TYPE_CHECKING:
     from ..descriptions import RunDescription
@@ -25,7 +25,13 @@ def find_run_id(key: object, task: str | None) -> Exchange[str]:
     """`key` is a key or an ID. A `task` of None matches every task."""
     if not isinstance(key, str):
         raise BadValue("key", f"expected a string, got {key!r}", "pass the key of the run, or run.id")
-    answer = yield from call_operation("find_executions", idempotency_key=key, execution_kind=task)
+    try:
+        answer = yield from call_operation("find_executions", idempotency_key=key, execution_kind=task)
+    except ServerAway as outage:
+        if not IS_ID.fullmatch(key):
+            raise
+        advice = f"{outage.advice}; if a shard is down, pass the run's key to the task's find instead of its ID"
+        raise ServerAway(str(outage).removesuffix(f": {outage.advice}"), advice=advice) from None
     found = answer.body["execution_ids"]
     if not found and IS_ID.fullmatch(key):
         run = (yield from call_operation("describe_execution", execution_id=key)).body.get("execution")
