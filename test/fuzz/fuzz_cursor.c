@@ -293,7 +293,8 @@ static bool check_log(size_t which, struct ff_bytes cursor, uint32_t limit) {
     INVARIANT(cursor.len == 0 || tag[0] == engine_traits(engines[which])->backend);
     INVARIANT(cursor.len <= 1 || cursor.len == next.len); /* empty, the beginning, or one of ours */
     INVARIANT(cursor.len || count == 0);
-    INVARIANT(count <= limit && next.len && !dropped);
+    INVARIANT(count <= limit && next.len);
+    INVARIANT(!dropped || (!accepted && !count)); /* only a cursor that is ahead of the log */
     accepted = true;
     all += count;
     cursor = next;

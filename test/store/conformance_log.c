@@ -102,11 +102,13 @@ static void foreign_cursors(struct world *w) {
   for (size_t len = 2; len < 9; len++) refuse_cursor(w, beyond, len);
   refuse_cursor(w, huge, 9);
   refuse_cursor(w, long_one, 10);
-  struct log_page page =
-      read_log(w, (struct ff_bytes){beyond, 9}, 4); /* beyond the end: accepted, waits */
+  struct log_page page = read_log(w, (struct ff_bytes){beyond, 9}, 4);
   assert_int_equal(page.count, 0);
+  assert_true(page.dropped);
+  append_many(w, 1, CLOCK_START);
+  page = read_log(w, page.next, 4);
+  assert_int_equal(page.count, 1);
   assert_false(page.dropped);
-  assert_true(same_cursor(page.next, (struct ff_bytes){beyond, 9}));
   assert_int_equal(read_log(w, (struct ff_bytes){highest, 9}, 4).count, 0);
 }
 

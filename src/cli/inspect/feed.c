@@ -182,8 +182,8 @@ static void move_on(struct cli_feed *feed, struct page *page) {
 
 static void show_page(struct show *s, struct page *page) {
   if (page->dropped)
-    cli_note(s->cli, "ff: note: some events before this point were deleted by retention; reload "
-                     "the current state");
+    cli_note(s->cli, "ff: note: some events before this point were deleted by retention, or lost "
+                     "in a failover or restore; reload the current state");
   for (size_t i = 0; i < page->count && s->feed->left > 0; i++, s->feed->left--)
     show_item(s, (const char *)page->items + i * s->item->size);
   if (s->feed->follow) fflush(stdout);

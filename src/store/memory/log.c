@@ -319,7 +319,8 @@ enum ff_rc memory_read_log(struct store_session *session, struct arena *arena,
     if (rc) return rc;
   }
   pthread_rwlock_rdlock(&d->lock);
-  if (end) position = d->event_next - 1;
+  *dropped = position >= d->event_next; /* SU-14 */
+  if (end || *dropped) position = d->event_next - 1;
   if (position < d->event_first - 1) {
     *dropped = !beginning;
     position = d->event_first - 1;

@@ -94,6 +94,27 @@ static enum ff_rc read_end(struct postgres_session *c, struct log_read *r, struc
   return FF_OK;
 }
 
+/* SU-14. The horizon can move back briefly, so only the sequence proves that IDs were lost. */
+static enum ff_rc rewind_lost_cursor(struct postgres_session *c, struct log_read *r,
+                                     uint64_t horizon, struct ff_error *e) {
+  struct buffer sql;
+  PGresult *row = NULL;
+  if (r->after <= horizon || c->store->target.read_only) return FF_OK;
+  buffer_init(&sql);
+  buffer_append_c(&sql, "SELECT coalesce(pg_sequence_last_value(");
+  postgres_event_sequence(c->store->target.schema, &sql);
+  buffer_append_c(&sql, "),0)");
+  enum ff_rc rc = postgres_query(c->store, c->conn, sql.ptr, NULL, "read the event log", &row, e);
+  if (!rc && r->after > strtoull(PQgetvalue(row, 0, 0), NULL, 10)) {
+    r->after = horizon;
+    r->dropped = true;
+    r->held = false;
+  }
+  PQclear(row);
+  buffer_fini(&sql);
+  return rc;
+}
+
 /* Each statement has a snapshot of its own: that of the events is newer than the horizon. */
 static enum ff_rc read_page(struct postgres_session *c, struct log_read *r, struct ff_error *e) {
   struct buffer *b = &c->out[0];
@@ -106,7 +127,8 @@ static enum ff_rc read_page(struct postgres_session *c, struct log_read *r, stru
            events = postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_LOG_READ), params, 2);
   if (!postgres_pipe_run(c)) return failure(c, "read the event log", e);
   int64_t id = postgres_get_i64(PQgetvalue(postgres_pipe_result(c, horizon), 0, 0));
-  return take(r, postgres_pipe_result(c, events), (uint64_t)id, c->store, e);
+  TRY(take(r, postgres_pipe_result(c, events), (uint64_t)id, c->store, e));
+  return rewind_lost_cursor(c, r, (uint64_t)id, e);
 }
 
 /* A read is repeated once when the connection had gone. */

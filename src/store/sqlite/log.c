@@ -48,7 +48,9 @@ out:
 /* Behind what the tables had come the events that only the memory has. */
 static void read_recent(struct memory_data *rows, struct log_read *r) {
   pthread_rwlock_rdlock(&rows->lock);
-  if (r->from_end) r->after = rows->event_next - 1;
+  bool is_lost = r->after >= rows->event_next; /* SU-14 */
+  r->dropped |= is_lost;
+  if (r->from_end || is_lost) r->after = rows->event_next - 1;
   else memory_log_read(rows, r->arena, &r->after, r->limit, r->events, &r->count);
   pthread_rwlock_unlock(&rows->lock);
 }

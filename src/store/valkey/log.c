@@ -17,7 +17,9 @@ static enum ff_rc take(struct valkey_session *c, struct log_read *r,
   if (!valkey_is(last, VALKEY_INTEGER, 0) || !valkey_is(trimmed, VALKEY_INTEGER, 0))
     return valkey_strange(c->store, "read the event log", e);
   if (!c->store->target.read_only) valkey_saw(c->store, (uint64_t)last->integer);
-  if (r->from_end) {
+  /* SU-14. A read-only store may be a replica that is only behind. */
+  r->dropped = !c->store->target.read_only && r->after > (uint64_t)last->integer;
+  if (r->from_end || r->dropped) {
     r->after = (uint64_t)last->integer;
     return FF_OK;
   }
