@@ -37,22 +37,28 @@ static enum ff_rc check_holder(struct tx *tx, const struct ff_cancel_execution_a
   return fence_check(tx, x, &fence, FENCE_FULL, e);
 }
 
-/* A run that has started may have something to undo. */
+/* A run that has started may have something to undo.
+ * A batch function can't receive a request, so it isn't invoked for one. */
 static bool can_be_asked(const struct execution *x) {
+  if (x->batch_size && !x->step_count) return x->lifecycle_phase == FF_lifecycle_phase_active;
   return x->total_attempt_count && (x->lifecycle_phase == FF_lifecycle_phase_active ||
                                     x->lifecycle_phase == FF_lifecycle_phase_runnable);
+}
+
+static void add_warning(struct tx *tx, const struct execution *x, enum warning_code code) {
+  struct ff_run_warnings added = {0};
+  warning_append(tx_arena(tx), x, code, NULL, &added);
+  (void)warning_store(tx_arena(tx), tx_edit_execution(tx, x), added.items);
 }
 
 enum ff_rc cancel_request_warn_if_ignored(struct tx *tx, const struct execution *x) {
   const struct step *record = NULL;
   const struct registered_task *task = NULL;
-  struct ff_run_warnings added = {0};
   if (x->cancel_asked.len) TRY(cancel_record_find(tx, x, &record));
   if (!record) return FF_OK;
   TRY(task_find(tx, x->execution_kind, &task));
   if (!record->position && !(task && task->cancels_once)) return FF_OK;
-  warning_append(tx_arena(tx), x, WARNING_cancellation_ignored, NULL, &added);
-  (void)warning_store(tx_arena(tx), tx_edit_execution(tx, x), added.items);
+  add_warning(tx, x, WARNING_cancellation_ignored);
   return FF_OK;
 }
 
@@ -60,6 +66,7 @@ static enum ff_rc ask_to_end(struct tx *tx, const struct execution *read, struct
   const struct step *awaited = NULL;
   TRY(step_awaited(tx, read, &awaited));
   TRY(cancel_request_warn_if_ignored(tx, read));
+  if (run_has_nothing_to_undo(read)) add_warning(tx, read, WARNING_invoked_for_request);
   struct execution *x = tx_edit_execution(tx, read);
   if (!text_nonempty(x->cancel_asked)) {
     x->cancel_asked_epoch = x->current_lease_epoch;

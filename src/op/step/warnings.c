@@ -58,6 +58,10 @@ static const struct {
         "Use a plain cancel if the run loops. Send a signal for a request that the task may "
         "decline.",
         true),
+    WARNING(invoked_for_request,
+            "A cancellation request starts the run's next attempt, and a task without steps "
+            "runs to its end.",
+            "", "Use a plain cancel for a task without steps.", true),
     WARNING(child_inputs_changed, "The list of inputs changed after the child ",
             " started. Children are matched by index, so inputs may be repeated or skipped.",
             "Sort the inputs, or compute them in a step.", false),
