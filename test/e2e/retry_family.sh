@@ -38,3 +38,13 @@ expect 0 cancel "$first"
 # With --fresh the parent starts a new child, so the old one must not run as well.
 expect 0 replay --state failed,cancelled --fresh --yes
 equal "$(state parent) $(state child)" 'waiting cancelled'
+
+# The same applies to a grandchild, even if the run between them isn't selected.
+claim parent
+as parent start_child '"name":"pay","lane_id":"child"'
+claim child
+as child start_child '"name":"send","lane_id":"leaf"'
+claim leaf
+for run in leaf child parent; do expect 0 cancel "$(cat $run.id)"; done
+expect 0 replay "$(cat leaf.id)" "$(cat parent.id)" --fresh --yes
+equal "$(state parent) $(state leaf)" 'waiting cancelled'

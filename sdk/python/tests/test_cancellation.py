@@ -92,6 +92,36 @@ def test_a_run_between_attempts_is_invoked_once_and_not_retried(app: TestApp, ef
     run.cancel(ask=True)
     app.advance()
     assert (run.status, effects) == ("cancelled", ["call", "call"])
+    assert [warning.code for warning in run.describe().warnings] == ["invoked_for_request"]
+
+
+def test_a_batch_item_between_attempts_is_cancelled_at_once(app: TestApp, effects: list[str]) -> None:
+    @app.task(batch=2, retries=5, backoff=["1h"])
+    def flush(task: Task, items: list[str]) -> None:
+        effects.extend(items)
+        raise ConnectionError
+
+    run = flush.submit("item")
+    app.advance("1m")
+    run.cancel(ask=True)
+    assert (run.status, effects) == ("cancelled", ["item"])
+
+
+def test_a_retry_resets_a_step_that_was_cancelled_between_attempts(app: TestApp, effects: list[str]) -> None:
+    def send() -> None:
+        effects.append("call")
+        raise ConnectionError
+
+    @app.task(retries=1, backoff=["1h"])
+    def notify_once_more(task: Task) -> None:
+        task.step("send", send)
+
+    run = notify_once_more.submit()
+    app.advance()
+    run.cancel()
+    run.retry()
+    app.advance()
+    assert (run.status, effects) == ("retrying", ["call", "call"])
 
 
 @pytest.mark.parametrize(("rule", "expected"), [("once", ["handler", "later", "marked"]), ("all", ["marked"])])

@@ -21,29 +21,43 @@ void cli_family_init(struct cli_family *family, const void *ids, size_t count) {
 
 void cli_family_fini(struct cli_family *family) { free(family->ids); }
 
-enum ff_rc cli_family_covers(const struct cli_family *family, struct ff_engine *engine,
-                             const char *id, bool fresh, bool *covered, struct ff_error *error) {
+/* Replaces the ID of a run with its parent's ID, or with an empty string. */
+static enum ff_rc read_parent(struct ff_engine *engine, char id[FF_ID_MAX], bool *has_completed,
+                              struct ff_error *error) {
   const struct ff_str names[] = {ff_text("parent_execution_id"), ff_text("public_state")};
   struct ff_read_exec_core_fields_args args = FF_ARGS(read_exec_core_fields);
   struct ff_read_exec_core_fields_result read;
-  char parent[FF_ID_MAX], state[32];
-  char partition[32];
+  char partition[32], state[32];
   bool braces = strncmp(id, "{fp:", 4) == 0;
-  *covered = false;
-  if (family->count < 2) return FF_OK;
   snprintf(partition, sizeof partition, "{fp:%lu}", strtoul(id + (braces ? 4 : 0), NULL, 10));
   args.partition = ff_text(partition);
   args.execution_id = ff_text(id);
   args.names = (struct ff_strs){names, 2};
   enum ff_rc rc = ff_read_exec_core_fields(engine, &args, &read, error);
+  *id = '\0';
   if (rc == FF_VALIDATION) return FF_OK; /* the retry itself reports a malformed id */
   if (rc != FF_OK) return rc;
   if (read.fields.count == 2) { /* sorted by name */
-    cli_str(read.fields.items[0].value, parent, sizeof parent);
+    cli_str(read.fields.items[0].value, id, FF_ID_MAX);
     cli_str(read.fields.items[1].value, state, sizeof state);
-    *covered = (fresh || strcmp(state, "completed") != 0) &&
-               bsearch(cli_plain_ids(parent), family->ids, family->count, FF_ID_MAX, compare_ids);
+    *has_completed = strcmp(state, "completed") == 0;
   }
   ff_clear(&read);
+  return FF_OK;
+}
+
+enum ff_rc cli_family_covers(const struct cli_family *family, struct ff_engine *engine,
+                             const char *id, bool fresh, bool *covered, struct ff_error *error) {
+  char ancestor[FF_ID_MAX];
+  bool has_completed = false;
+  *covered = false;
+  if (family->count < 2) return FF_OK;
+  snprintf(ancestor, sizeof ancestor, "%s", id);
+  do {
+    enum ff_rc rc = read_parent(engine, ancestor, &has_completed, error);
+    if (rc != FF_OK || !*ancestor) return rc;
+    *covered = (fresh || !has_completed) &&
+               bsearch(cli_plain_ids(ancestor), family->ids, family->count, FF_ID_MAX, compare_ids);
+  } while (fresh && !*covered);
   return FF_OK;
 }

@@ -15,7 +15,8 @@ struct cli_family {
 void cli_family_init(struct cli_family *, const void *ids, size_t count);
 void cli_family_fini(struct cli_family *);
 /* Sets *covered if the run's parent is selected too, so that retrying the parent takes care of the
- * run. A completed child is covered only by a fresh retry. Safe to call from several threads. */
+ * run. A fresh retry also covers completed children and all deeper descendants.
+ * Safe to call from several threads. */
 enum ff_rc cli_family_covers(const struct cli_family *, struct ff_engine *, const char *id,
                              bool fresh, bool *covered, struct ff_error *);
 

@@ -292,3 +292,19 @@ enum ff_rc child_reject_replaced(struct tx *tx, const struct execution *x, struc
                    "or fresh",
                    successor.text);
 }
+
+enum ff_rc run_is_replaced(struct tx *tx, const struct execution *x, bool *is_replaced) {
+  for (int depth = 0; x && depth < ANCESTORS_MAX + BRANCHES_MAX; depth++) {
+    /* A submission that takes the key of a completed ancestor doesn't revoke that ancestor's work. */
+    bool has_lost_key =
+        x->replaced && !(depth && x->terminal_outcome == FF_terminal_outcome_success);
+    *is_replaced = has_lost_key || text_equal_c(x->cancelled_by, "replace") ||
+                   x->parent_generation & CHILD_CLEARED;
+    if (*is_replaced || uuid_is_nil(x->parent_id)) break;
+    bool skips_levels = depth > ANCESTORS_MAX && !uuid_is_nil(x->branch_id);
+    struct execution ancestor = {.partition = x->partition,
+                                 .id = skips_levels ? x->branch_id : x->parent_id};
+    TRY(tx_get_execution(tx, &ancestor, &x));
+  }
+  return FF_OK;
+}

@@ -12,7 +12,7 @@ enum ff_rc child_set_branch(struct tx *, struct execution *child,
                             const struct execution *parent) MUST_USE;
 /* Before a run continues as new, saves digests of the input that its parent passed in parent_input. */
 enum ff_rc child_remember_input(struct tx *, struct execution *) MUST_USE;
-/* For a step that from_step deletes: its child, if any, is resumed only if it has not completed and
+/* For a step that a retry repeats: its child, if any, is resumed only if it has not completed and
  * is started again with the same input. */
 enum ff_rc child_mark_cleared(struct tx *, const struct step *) MUST_USE;
 /* Whether starting it again creates a new run. step_is_repeated: child_mark_cleared is still to be applied. */
@@ -30,5 +30,7 @@ enum ff_rc child_resume(struct tx *, struct execution *parent, struct step *,
                         const struct execution *child, const struct ff_start_child_args *) MUST_USE;
 /* replay_not_allowed if another child has taken over the work of this unsuccessful one. */
 enum ff_rc child_reject_replaced(struct tx *, const struct execution *, struct ff_error *) MUST_USE;
+/* Whether a later submission, or the retry of an ancestor, has replaced this run or an ancestor. */
+enum ff_rc run_is_replaced(struct tx *, const struct execution *, bool *is_replaced) MUST_USE;
 
 #endif

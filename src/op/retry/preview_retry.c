@@ -7,7 +7,6 @@
 #include "op/flow/cancel.h"
 #include "op/retry/child_resume.h"
 #include "op/retry/replay_steps.h"
-#include "op/retry/retry_key.h"
 #include "op/retry/retry_plan.h"
 
 enum {
@@ -174,7 +173,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
     r->repeated += p.run->repeated;
   }
   r->warnings = (struct ff_run_warnings){p.warnings, p.warning_count};
-  r->replaced = run_is_replaced(p.visits[0].x);
+  tx_note(run_is_replaced(tx, p.visits[0].x, &r->replaced), &worst);
   r->more = p.truncated || p.count > RUNS_LISTED;
   r->runs = (struct ff_planned_runs){runs, p.count < RUNS_LISTED ? p.count : RUNS_LISTED};
   return worst;

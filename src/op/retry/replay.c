@@ -29,8 +29,11 @@ static enum ff_rc replay_prepare(const struct op_config *config, const void *arg
 enum ff_rc execution_check_retry(struct tx *tx, const struct execution *x,
                                  const struct ff_replay_execution_args *a, struct ff_error *e) {
   TRY(retry_check_limit(tx, x, a->force, e));
-  if (a->skip_replaced && run_is_replaced(x))
-    return error_set(e, FF_CODE_replay_not_allowed, "a later submission has replaced this run");
+  bool is_replaced = false;
+  if (a->skip_replaced) TRY(run_is_replaced(tx, x, &is_replaced));
+  if (is_replaced)
+    return error_set(e, FF_CODE_replay_not_allowed,
+                     "a later submission or an ancestor's retry has replaced this run");
   TRY(retry_check_key(tx, x, e));
   return a->fresh || text_nonempty(a->from_step) ? FF_OK : child_reject_replaced(tx, x, e);
 }

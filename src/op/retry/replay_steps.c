@@ -122,7 +122,6 @@ static enum ff_rc carry_out(struct tx *tx, struct execution *x, const struct ret
     const struct step *s = plan->steps.items[i];
     if (plan->fates[i] == STEP_STAYS && s->saved > last_kept) last_kept = s->saved;
     if (plan->fates[i] == STEP_STAYS) continue;
-    if (plan->fates[i] == STEP_REPEATED) tx_note(child_mark_cleared(tx, s), &worst);
     if (child_goes_on(s) && x->open_children) x->open_children--;
     tx_note(children_add(tx, s, &open), &worst);
     tx_note(request_close_for_retry(tx, x, s), &worst);
@@ -133,10 +132,26 @@ static enum ff_rc carry_out(struct tx *tx, struct execution *x, const struct ret
   return children_cancel(tx, open, TEXT_LIT("the parent run was retried"));
 }
 
+/* A step that was between attempts when its run finished gets all of its retries, as a failed step does. */
+static void reset_attempts(struct tx *tx, const struct step *read) {
+  if (read->state != FF_step_state_trying || !read->tries) return;
+  struct step *s = tx_edit_step(tx, read);
+  s->tries = 0;
+  s->next_try_at = 0;
+  s->reason = s->category = s->details = (struct ff_str){0};
+}
+
 enum ff_rc replay_steps(struct tx *tx, struct execution *x, const struct retry_plan *plan,
                         struct ff_error *e) {
-  for (uint32_t i = 0; i < plan->steps.count; i++)
-    if (plan->fates[i] != STEP_STAYS) step_log_superseded(tx, x, plan->steps.items[i]);
+  enum ff_rc worst = FF_OK;
+  for (uint32_t i = 0; i < plan->steps.count; i++) {
+    const struct step *s = plan->steps.items[i];
+    if (plan->fates[i] == STEP_STAYS) reset_attempts(tx, s);
+    else step_log_superseded(tx, x, s);
+    if (plan->fates[i] == STEP_REPEATED || plan->fates[i] == STEP_REDONE)
+      tx_note(child_mark_cleared(tx, s), &worst);
+  }
+  TRY(worst);
   if (!plan->request.args.fresh) {
     bool has_duration = !(x->dates & DATE_DEADLINE);
     if (has_duration && x->execution_deadline_at > tx_now(tx)) TRY(renew_deadline(tx, x, e));

@@ -6,10 +6,6 @@
 
 #include "op/execution/execution.h"
 
-static inline bool run_is_replaced(const struct execution *x) {
-  return x->replaced || text_equal_c(x->cancelled_by, "replace");
-}
-
 /* Fails with duplicate_run if another unfinished run has the key. */
 enum ff_rc retry_check_key(struct tx *, const struct execution *, struct ff_error *) MUST_USE;
 /* Gives the key back to the run, so that the next submission finds the run instead of starting another. */
