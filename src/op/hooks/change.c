@@ -59,7 +59,7 @@ static enum ff_rc follow_executions(struct tx *tx) {
     if (after && (after->tags.len || after->has_subject_run || (!before && tx->newest_event)))
       if (subject_follow(tx, before, after) == FF_MISS) worst = FF_MISS;
     if (release_quota_slot(tx, before, after) == FF_MISS) worst = FF_MISS;
-    if (execution_uses_tree(before) || execution_uses_tree(after) || (after && after->replay_count))
+    if (execution_uses_tree(before) || execution_uses_tree(after))
       if (queue_follow(tx, before, after) == FF_MISS) worst = FF_MISS;
     if (before && before->step_slots.len)
       if (step_slots_follow(tx, before, after) == FF_MISS) worst = FF_MISS;

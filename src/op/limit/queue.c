@@ -6,10 +6,10 @@
 #include "base/hash/hmac.h"
 #include "op/contention.h"
 #include "op/limit/capacity.h"
+#include "op/limit/open_slots.h"
 #include "op/limit/permit.h"
 #include "op/limit/queue_budget.h"
 #include "op/limit/share.h"
-#include "op/task/inherit.h"
 
 /* The attempt_suspension_id of a run that has continued as new, and is admitted like a new run. */
 #define SUSPENDED_FOR_OPEN_SLOT "open_slot"
@@ -345,48 +345,7 @@ static enum ff_rc readmit_if_key_is_full(struct tx *tx, const struct execution *
   return FF_OK;
 }
 
-static enum ff_rc bounds_open_runs(struct tx *tx, struct ff_str name, bool *is_bounded) {
-  const struct named_limit *own = NULL, *key = NULL, *base = NULL;
-  enum ff_rc worst = limit_find(tx, name, &own, &key);
-  tx_note(limit_find(tx, limit_base(name), &own, &base), &worst);
-  *is_bounded = (key && key->max_open >= 0) || (base && base->max_open >= 0);
-  return worst;
-}
-
-/* Steps and children rely on the open slots of all ancestors, so the run must take those that an ancestor lacks. */
-static enum ff_rc adopt_open_limits(struct tx *tx, struct execution *x,
-                                    const struct execution *ancestor) {
-  struct arena *arena = tx_arena(tx);
-  struct ff_strs own = place_limits(x->place, arena), theirs = place_limits(ancestor->place, arena);
-  struct ff_str names[PLACE_PARTS_MAX];
-  memcpy(names, own.items, own.count * sizeof *names);
-  own.items = names;
-  for (size_t i = 0; i < theirs.count && own.count < LIMITS_MAX; i++) {
-    bool is_needed = false;
-    if (!has_limit(x, theirs.items[i])) TRY(bounds_open_runs(tx, theirs.items[i], &is_needed));
-    if (is_needed) names[own.count++] = theirs.items[i];
-  }
-  return place_override(own, TEXT_LIT(""), arena, &x->place, NULL);
-}
-
-/* A child shares the slots of its nearest open ancestor, and needs its own for the ancestors in between. */
-static enum ff_rc update_shared_slots(struct tx *tx, struct execution *x) {
-  enum { ANCESTORS_MAX = 16 }; /* as in child_share_open_slots */
-  struct arena *arena = tx_arena(tx);
-  const struct execution *run = x;
-  struct ff_strs unshared = place_limits(x->place, arena);
-  TRY(place_override(unshared, TEXT_LIT(""), arena, &x->place, NULL));
-  for (int n = 0; run && !uuid_is_nil(run->parent_id) && n < ANCESTORS_MAX; n++) {
-    struct execution above = {.partition = run->partition, .id = run->parent_id};
-    TRY(tx_get_execution(tx, &above, &run));
-    if (execution_is_open(run)) return child_share_open_slots(tx, x, run);
-    if (run) TRY(adopt_open_limits(tx, x, run));
-  }
-  return FF_OK;
-}
-
-/* A retried child can outlive its ancestors. A retried parent writes the child when it resumes it, so a child that is
- * still queued then shares the parent's slots again. */
+/* A retried child can outlive its ancestors (open_slots.h). */
 static bool may_change_shared_slots(const struct tx *tx, const struct execution *before,
                                     const struct execution *after) {
   if (!before || !after || !after->replay_count || uuid_is_nil(after->parent_id)) return false;
@@ -403,7 +362,7 @@ static bool regains_its_age(const struct execution *before, const struct executi
 }
 
 enum ff_rc queue_follow(struct tx *tx, const struct execution *before, struct execution *after) {
-  if (may_change_shared_slots(tx, before, after) && update_shared_slots(tx, after) == FF_MISS)
+  if (may_change_shared_slots(tx, before, after) && open_slots_update(tx, after) == FF_MISS)
     return FF_MISS;
   /* A run that continues as new can get other limits. */
   bool moves = after && execution_is_open(before) && !queue_same_limits(before, after);

@@ -11,6 +11,7 @@
 #include "op/limit/turns.h"
 #include "op/step/open_steps.h"
 #include "op/task/hold.h"
+#include "op/task/inherit.h"
 #include "op/vec.h"
 
 enum {
@@ -55,7 +56,10 @@ static enum ff_rc find_open_slot(struct tx *tx, const struct execution *x, struc
   const struct named_limit *own = NULL, *bounds = NULL;
   TRY(limit_find(tx, name, &own, &bounds));
   if (!bounds || bounds->max_open < 0) x = NULL;
-  for (int depth = 0; x && !run_holds(x, name); depth++) {
+  bool is_above_retry = false;
+  for (int depth = 0; x; depth++) {
+    if (run_holds(x, name) && open_slots_are_shared(tx, x, is_above_retry)) break;
+    is_above_retry |= x->replay_count > 0;
     struct execution parent = {.partition = x->partition, .id = x->parent_id};
     x = NULL;
     if (depth == ANCESTORS_MAX || uuid_is_nil(parent.id)) break;
@@ -142,6 +146,15 @@ enum ff_rc step_slots_leave_line(struct tx *tx, struct step *s) {
   s->throttled_by = absent;
   s->invited_at = 0;
   return FF_OK;
+}
+
+enum ff_rc step_slots_rejoin(struct tx *tx, const struct execution *x, const struct step *s) {
+  bool has_open_slot;
+  TRY(find_open_slot(tx, x, s->throttled_by, &has_open_slot));
+  if (!has_open_slot) return FF_OK;
+  (void)tx_edit_execution(tx, x);
+  move_to_front(tx, tx_edit_step(tx, s));
+  return reconsider_line(tx, s->throttled_by, NULL);
 }
 
 /* ---- acquiring and releasing ---- */

@@ -23,6 +23,8 @@ enum ff_rc step_slots_release(struct tx *, struct execution *, struct step *) MU
 /* Runs after each operation that changed a run whose steps held slots. `after` is NULL if the run was deleted. */
 enum ff_rc step_slots_follow(struct tx *, const struct execution *before,
                              struct execution *after) MUST_USE;
+/* Lets a throttled step use an open slot that an ancestor has taken since. */
+enum ff_rc step_slots_rejoin(struct tx *, const struct execution *, const struct step *) MUST_USE;
 enum ff_rc step_slots_invite(struct tx *, struct named_limit *staged) MUST_USE;
 
 /* The steps at the front of the line that have a valid invitation. */

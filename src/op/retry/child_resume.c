@@ -12,6 +12,7 @@
 #include "op/digest.h"
 #include "op/encrypted.h"
 #include "op/execution/rewrite.h"
+#include "op/limit/open_slots.h"
 #include "op/retry/replay_steps.h"
 #include "op/execution/task_and_queue.h"
 
@@ -191,7 +192,8 @@ enum ff_rc child_resume(struct tx *tx, struct execution *parent, struct step *s,
     child_end_step(tx, parent, s, child, FF_terminal_outcome_success);
     return FF_OK;
   }
-  if (child->lifecycle_phase != FF_lifecycle_phase_terminal) return FF_OK;
+  if (child->lifecycle_phase != FF_lifecycle_phase_terminal)
+    return open_slots_rejoin(tx, parent, child);
   if (may_have_passed_stale_input(parent) && has_own_input(child) &&
       !was_started_with(tx_arena(tx), child, a->input_payload)) {
     fail_unrenewable(tx, parent, s, child);
