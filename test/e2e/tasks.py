@@ -149,6 +149,24 @@ def copies(server: Server) -> None:
         other.stop()
 
 
+def continued_runs(server: Server) -> None:
+    """Each continued run waits in its own node, which an import restores."""
+    register(server, "looper", [{"name": "loop"}])
+    server.submit("loop")
+    request = {"worker": "looper", "queues": ["loop"], "tasks": ["loop"], "max": 1, "lease_ms": DAY_MS}
+    (run,) = server.ok("POST", "/v1/worker/claim", request | {"request_id": "first"})["runs"]
+    command = {"type": "continue_as_new", "lease": run["lease"]}
+    server.ok("POST", "/v1/worker/commands", {"worker": "looper", "commands": [command]})
+    for store, *words in ("test.db", "export", run["run"]), ("loop.db", "import"):
+        arguments = [os.environ["FF"], "--url", f"sqlite:{store}", *words, "loop.ffdump"]
+        subprocess.run(arguments, cwd=server.folder, check=True)
+    other = Server(server.folder, "sqlite:loop.db")
+    try:
+        assert len(claim(other, "elsewhere", ["default"])) == 1
+    finally:
+        other.stop()
+
+
 def many_queues(server: Server) -> None:
     names = [f"t{n}" for n in range(1100)]
     register(server, "wide", [{"name": name} for name in names])
@@ -163,4 +181,4 @@ def many_queues(server: Server) -> None:
 
 if __name__ == "__main__":
     with serving() as started:
-        run_cases(started, [routes, command_line, exited_processes, copies, many_queues])
+        run_cases(started, [routes, command_line, exited_processes, copies, continued_runs, many_queues])

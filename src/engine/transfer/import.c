@@ -121,7 +121,7 @@ static enum ff_rc choose_shard(struct import *m, enum record_kind kind, const vo
 
 /* Its places are taken when all is there: a file that is refused must leave none. */
 static enum ff_rc note_limits(struct import *m, const struct execution *x, struct ff_error *e) {
-  if (!x->place.len && !x->step_slots.len) return FF_OK;
+  if (!x->place.len && !x->step_slots.len && uuid_is_nil(x->queue_id)) return FF_OK;
   struct limited *one = ARENA_NEW(&m->limited_arena, struct limited);
   struct execution *copy = arena_copy(&m->limited_arena, x, sizeof *x);
   copy->place = arena_text(&m->limited_arena, x->place);
