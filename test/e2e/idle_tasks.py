@@ -51,6 +51,14 @@ def cost_follows_the_work(work):
             few, many = (statements_of_a_job(app, log, names_queue) for app in (small, large))
             assert 0 < few == many, (names_queue, few, many)
 
+        # Claims stop loading the admission tree after the only run that used it has finished.
+        before = statements_of_a_job(small, log, names_queue=False)
+        small.submit(small.tasks[-1], names_queue=False)
+        for command in "continue_as_new", "finish":
+            (run,) = small.claim(5)
+            small.call("commands", commands=[{"type": command, "lease": run["lease"]}])
+        assert any(statements_of_a_job(small, log, names_queue=False) <= before for _ in range(5))
+
         busy = App(server.port, 8)
         for task in busy.tasks * 2:
             busy.submit(task, names_queue=True)

@@ -23,6 +23,7 @@ struct source_hint {
   struct ff_str queue; /* under which the claim serves the line */
   enum source_type type;
   bool is_empty;
+  uint8_t misses; /* of a root: consecutive claims that got runs while it had no nodes */
 };
 
 struct claim_hints {

@@ -318,7 +318,8 @@ static bool may_come_first(const struct queue_walk *w, const struct queue *q,
 static enum ff_rc look_at_unseen(struct queue_walk *w, struct branch *b) {
   while (b->unseen && may_come_first(w, b->unseen, b)) {
     struct branch *in;
-    if (w->looked >= LOOKED_MAX + (w->requirements + w->taken_by_others) * PLACE_PARTS_MAX) {
+    uint32_t ways = w->requirements + w->taken_by_others;
+    if (w->looked >= LOOKED_MAX + w->requeued + ways * PLACE_PARTS_MAX) {
       w->cut = b->later = true;
       break;
     }
@@ -527,6 +528,7 @@ enum ff_rc queue_walk_take(struct queue_walk *w) {
   const struct execution *x = b->work.next;
   struct ff_str place = x->place;
   b->work.next = NULL;
+  w->requeued += x->requeued_at != 0;
   for (struct ff_str part; place_next(&place, &part);) {
     if (part_is_share(part)) continue;
     struct limit_want want = limit_wants(queue_stage_of(x), part);

@@ -33,6 +33,7 @@ struct queue_walk {
   uint32_t taken_by_others; /* runs that it has left to other claims; each lets it look further */
   bool loaded_only;         /* it skips whatever is not loaded */
   bool stored_only;         /* it stops at nodes that its batch has created, which no prefetch covers */
+  uint32_t requeued; /* continued runs that it took, each of which can have its own node */
   bool cut;        /* as many as it may: what it has found is written down, and the next claim goes on */
   struct share_place *shares;
   struct queue_walk *peer; /* an earlier walk in the same lane, whose `shares` it uses; or NULL */

@@ -12,9 +12,10 @@
 #include <stdlib.h>
 
 enum {
-  SPARE_QUEUES = 4,    /* with runs, listed beyond those that should fill the claim */
-  EMPTY_HINTS_MAX = 4, /* lines that are read because they recently had runs */
-  LATE_ROUND = 16,     /* from here on, a claim reads every source rather than run out of rounds */
+  SPARE_QUEUES = 4,     /* with runs, listed beyond those that should fill the claim */
+  EMPTY_HINTS_MAX = 4,  /* lines that are read because they recently had runs */
+  ROOT_MISSES_MAX = 16, /* then claims stop loading an admission tree that has become empty */
+  LATE_ROUND = 16,      /* from here on, a claim reads every source rather than run out of rounds */
   LATE_PAGE = 64
 };
 
@@ -271,6 +272,8 @@ const struct claim_notes *worker_walk_finish(struct worker_walk *w) {
     struct source_hint hint = old->sources.items[i];
     if (is_listed(w->scope, hint.line.lane_id)) {
       if (empty >= EMPTY_HINTS_MAX || hint.type == SOURCE_TASK || has_hint(hints, &hint)) continue;
+      hint.misses += hint.type == SOURCE_ROOT && w->candidates->by_task->taken;
+      if (hint.misses == ROOT_MISSES_MAX) continue;
       hint.is_empty = true;
       empty++;
     } else if (hint.is_empty) {
