@@ -53,7 +53,12 @@ func (inv *invocation) load() (input any, ok bool) {
 	inv.warnOfHiddenLimitKeys()
 	decode := func() (err error) {
 		data = storedJSON(data, inv.claim.InputText, inv.claim.InputBase64)
-		if input, err = inv.task.decodeInput(inv.worker.client.codec, data); err != nil {
+		input, err = inv.task.decodeInput(inv.worker.client.codec, data)
+		if err != nil && inv.claim.ScheduledFor != 0 && len(inv.task.options.Schedules) > 0 && string(data) == "{}" {
+			// A declared schedule sends an empty object, whatever the type of the input is.
+			input, err = inv.task.decodeInput(inv.worker.client.codec, nil)
+		}
+		if err != nil {
 			return err
 		}
 		if run, ok := input.(*FailedRun); ok && inv.isFailureHandler() {

@@ -36,6 +36,16 @@ func TestSchedulesAtRunTime(t *testing.T) {
 	equal(t, j.String(), "ann+pro")
 }
 
+func TestDeclaredScheduleGetsZeroValue(t *testing.T) {
+	var j journal
+	options := &ff.TaskOptions{Schedules: []ff.Schedule{{Cron: "@daily"}}}
+	flowfabrictest.New(t, ff.NewJob("digest", options, func(_ context.Context, user string) error {
+		j.add("user=", user)
+		return nil
+	})).Advance(day)
+	equal(t, j.String(), "user=")
+}
+
 func TestStartTimeAndExpiry(t *testing.T) {
 	env := flowfabrictest.New(t)
 	submit := func(delay time.Duration, options ff.RunOptions) (*ff.Run[int], error) {
