@@ -142,7 +142,7 @@ static enum ff_rc delete_run(struct tx *tx, const void *args, const void *prep, 
   const struct ff_delete_schedule_args *a = args;
   TRY(tx_get_schedule(tx, prep, &read));
   if (a->keep_declared) TRY(schedule_check_undeclared(read, e));
-  r->outcome = read ? FF_outcome_deleted : FF_outcome_already_satisfied;
+  r->outcome = read && !read->withdrawn_at ? FF_outcome_deleted : FF_outcome_already_satisfied;
   if (read) tx_delete_schedule(tx, read);
   return FF_OK;
 }

@@ -192,7 +192,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
     }
     last = s;
     if (a->task.len && !text_equal(s->execution_kind, a->task)) continue;
-    if (a->omit.len && s->is_dynamic) continue;
+    if (s->withdrawn_at || (a->omit.len && s->is_dynamic)) continue;
     items[count++] = view(tx, s);
     if (s->orphaned) orphaned[r->orphaned.count++] = s->name;
   }

@@ -130,7 +130,7 @@ static enum ff_rc store_run(struct tx *tx, const void *args, const void *prep, v
   TRY(tx_get_schedule(tx, &p->key, &stored));
   if (a->put->dynamic) TRY(schedule_check_undeclared(stored, e));
   TRY(check_encrypted_input(tx, a->put, p, e));
-  if (stored && same(stored, a->put, p)) {
+  if (stored && !stored->withdrawn_at && same(stored, a->put, p)) {
     r->outcome = FF_outcome_already_set;
     r->next_at = schedule_shown(tx, stored->next_at);
     return FF_OK;
@@ -142,14 +142,17 @@ static enum ff_rc store_run(struct tx *tx, const void *args, const void *prep, v
     s->name = a->put->name;
     s->created_at = now;
   }
-  if (!stored || !same_times(stored, a->put)) schedule_change_times(tx, s, a->next_at, now);
+  r->outcome = stored && !stored->withdrawn_at ? FF_outcome_updated : FF_outcome_created;
+  if (s->withdrawn_at)
+    schedule_reinstate(s, same_times(s, a->put) && text_equal(s->source, a->put->source),
+                       a->next_at, now);
+  else if (!stored || !same_times(stored, a->put)) schedule_change_times(tx, s, a->next_at, now);
   else if (a->put->missed == FF_schedule_missed_none && p->jitter_ms < s->jitter_ms)
     schedule_change_times(tx, s, s->next_at, now); /* a waiting time must not become late */
   s->orphaned = 0;
   s->updated_at = now;
   define(s, a->put, p);
   schedule_settle(s, run != NULL, now);
-  r->outcome = stored ? FF_outcome_updated : FF_outcome_created;
   r->next_at = schedule_shown(tx, s->earlier_times.len ? a->next_at : s->next_at);
   return FF_OK;
 }

@@ -41,11 +41,12 @@ void schedule_declare(struct declare *d, const void *args, const void *prep) {
 enum ff_rc schedule_load(struct tx *tx, const void *prep, const struct schedule **out,
                          struct ff_error *e) {
   TRY(tx_get_schedule(tx, prep, out));
+  if (*out && (*out)->withdrawn_at) *out = NULL;
   return *out ? FF_OK : error_set(e, FF_CODE_schedule_not_found, "no schedule has this name");
 }
 
 enum ff_rc schedule_check_undeclared(const struct schedule *s, struct ff_error *e) {
-  if (!s || !schedule_belongs_to_task(s)) return FF_OK;
+  if (!s || s->withdrawn_at || !schedule_belongs_to_task(s)) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, "name",
                      "the schedule \"" TEXT_FMT
                      "\" is declared in the code of its task; change it "
@@ -135,11 +136,29 @@ void schedule_change_times(struct tx *tx, struct schedule *s, int64_t first_at,
   s->starts_after = is_in_jitter || !first_at ? changed_at : 0;
 }
 
+void schedule_reinstate(struct schedule *s, bool is_same, int64_t first_at, int64_t now) {
+  bool continues = is_same && schedule_can_return(s, now);
+  if (!continues)
+    *s = (struct schedule){.head = s->head,
+                           .partition = s->partition,
+                           .schedule_id = s->schedule_id,
+                           .namespace_ = s->namespace_,
+                           .name = s->name,
+                           .created_at = s->created_at,
+                           .revision = s->revision};
+  if (!continues || (s->had_substitute && s->next_at > s->withdrawn_at)) {
+    s->next_at = first_at;
+    s->starts_after = first_at ? 0 : now;
+  }
+  s->withdrawn_at = 0;
+  s->had_substitute = 0;
+}
+
 void schedule_settle(struct schedule *s, bool running, int64_t now) {
   s->due_at = s->next_at ? schedule_due_at(s, s->next_at) : 0;
   if (schedule_has_more(s) && !running) s->due_at = now;
   if (s->resumed_at || (s->starts_after && !s->next_at)) s->due_at = now;
-  if (s->paused_at) s->due_at = 0;
+  if (s->paused_at || s->withdrawn_at) s->due_at = 0;
 }
 
 enum ff_rc schedule_run_ended(struct tx *tx, struct execution *x) {

@@ -61,6 +61,13 @@ enum ff_rc schedule_start(struct tx *, struct schedule *, struct uuid id, int64_
  * in earlier_times, which has a line "after, until, zone, expression" for each change, with tabs as separators. */
 void schedule_change_times(struct tx *, struct schedule *, int64_t first_at,
                            int64_t changed_at);
+/* Whether a withdrawn schedule can still continue where it stopped. */
+static inline bool schedule_can_return(const struct schedule *s, int64_t now) {
+  enum { RESTART_MS = 600000 };
+  return now - s->withdrawn_at < RESTART_MS;
+}
+/* Call before a withdrawn schedule is defined again. It keeps its state only if it is the same and can return. */
+void schedule_reinstate(struct schedule *, bool is_same, int64_t first_at, int64_t now);
 /* When it is looked at next, by next_at, its pause and what waits. */
 void schedule_settle(struct schedule *, bool running, int64_t now);
 

@@ -121,6 +121,8 @@ static struct schedule with_definition(struct schedule s, const struct schedule 
   s.is_dynamic = from->is_dynamic;
   s.extra_limits = from->extra_limits;
   s.orphaned = from->orphaned;
+  s.withdrawn_at = from->withdrawn_at;
+  s.had_substitute = from->had_substitute;
   return s;
 }
 
@@ -142,7 +144,11 @@ static enum ff_rc apply_schedule(struct tx *tx, const void *copy, const void *or
   struct schedule *s = tx_edit_schedule(tx, copy);
   s->orphaned = wanted->orphaned;
   if (schedules_equal(s, wanted)) return FF_OK;
-  if (!text_equal(s->expression, wanted->expression) || !text_equal(s->zone, wanted->zone)) {
+  bool has_same_times =
+      text_equal(s->expression, wanted->expression) && text_equal(s->zone, wanted->zone);
+  if (s->withdrawn_at && !wanted->withdrawn_at) {
+    schedule_reinstate(s, has_same_times, 0, wanted->updated_at);
+  } else if (!has_same_times) {
     int64_t changed_at = wanted->starts_after ? wanted->starts_after : wanted->updated_at;
     schedule_change_times(tx, s, wanted->next_at, changed_at);
   }

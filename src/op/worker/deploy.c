@@ -80,6 +80,50 @@ static struct ff_str elect(const struct roster *roster, const struct registered_
   return task->definition;
 }
 
+/* A definition names the app that registered it last, although another app may still run it. */
+static enum ff_rc transfer_definition(struct deploy *d, const struct task_definition **definition) {
+  struct current_app other = {0};
+  for (size_t i = 0; i < d->roster.count; i++) {
+    const struct roster_entry *entry = &d->roster.items[i];
+    struct ff_str hash = roster_entry_definition(entry, (*definition)->name);
+    if (!text_equal(hash, (*definition)->definition)) continue;
+    if (entry->worker->app.len) TRY(find_current_app(d, entry->worker->app, &other));
+    if (entry->worker->app.len && other.worker != entry) continue;
+    struct task_definition *moved = tx_edit_task_definition(d->tx, *definition);
+    moved->app = entry->worker->app;
+    *definition = moved;
+    break;
+  }
+  return FF_OK;
+}
+
+static void rank_before(struct arena *arena, struct registered_task *task, struct ff_str definition,
+                        struct ff_str successor) {
+  struct ff_strs all = lines_split(arena, task->definitions);
+  task->definitions = (struct ff_str){0};
+  for (size_t i = all.count; i-- > 0;) {
+    if (!text_equal(all.items[i], definition))
+      task->definitions = lines_prepend(arena, task->definitions, all.items[i]);
+    if (text_equal(all.items[i], successor))
+      task->definitions = lines_prepend(arena, task->definitions, definition);
+  }
+}
+
+/* The tasks of a named app change together, even if its new version reverts one of them to an earlier definition. */
+static enum ff_rc elect_with_app(struct deploy *d, struct registered_task *task,
+                                 struct current_app *app, const struct task_definition **out) {
+  struct task_definition key = {.name = task->name, .definition = elect(&d->roster, task)};
+  TRY(tx_get_task_definition(d->tx, &key, out));
+  if (!*out || !(*out)->app.len) return FF_OK;
+  TRY(find_current_app(d, (*out)->app, app));
+  if (!app->worker || (*out)->keeps_schedules) return FF_OK;
+  key.definition = roster_entry_definition(app->worker, task->name);
+  if (!key.definition.len) return transfer_definition(d, out);
+  if (text_equal(key.definition, (*out)->definition)) return FF_OK;
+  rank_before(tx_arena(d->tx), task, key.definition, (*out)->definition);
+  return tx_get_task_definition(d->tx, &key, out);
+}
+
 static bool is_older_than_current(const struct registered_task *task, struct ff_str definition) {
   for (struct ff_str rest = task->definitions, hash; lines_next(&rest, &hash);)
     if (text_equal(hash, task->definition)) return lines_contain(rest, definition);
@@ -164,13 +208,14 @@ static enum ff_rc settle_task(struct deploy *d, struct ff_str name, struct curre
   TRY(task_find(d->tx, name, &read));
   if (!read) return worst;
   struct registered_task *task = tx_edit_registered_task(d->tx, read);
-  struct task_definition key = {.name = name, .definition = elect(&d->roster, task)};
-  TRY(tx_get_task_definition(d->tx, &key, &current));
+  TRY(elect_with_app(d, task, app, &current));
   if (!current) return worst;
   bool is_fallback = is_older_than_current(task, current->definition);
+  bool stays_in_app = task->app.len && text_equal(task->app, current->app);
   make_current(d->tx, task, current, moves);
   tx_note(forget_old_definitions(d, task), &worst);
   if (task->app.len) TRY(find_current_app(d, task->app, app));
+  if (stays_in_app && !app->has_newer_version) is_fallback = false;
   if (!task->app.len) task->dropped = 0;
   else if (app->worker) task->dropped = !roster_entry_definition(app->worker, name).len;
   bool is_defined = roster_count(&d->roster, name, (struct ff_str){0}) > 0;
@@ -188,7 +233,9 @@ static enum ff_rc settle_task(struct deploy *d, struct ff_str name, struct curre
                            subscriptions_with_option(arena, task->subscriptions, "on").len)
     d->unsubscribed = lines_prepend(arena, d->unsubscribed, name);
   tx_note(subscriptions_follow(d->tx, task, events, is_fallback, &d->gained_events), &worst);
-  tx_note(schedules_follow(d->tx, task, wanted, starts_of(d->starts, name), d->error), &worst);
+  tx_note(schedules_follow(d->tx, task, wanted, starts_of(d->starts, name), is_fallback,
+                           &d->schedule_changes, d->error),
+          &worst);
   return worst;
 }
 
@@ -285,6 +332,7 @@ enum ff_rc deploy_settle(struct deploy *d) {
     tx_note(settle_task(d, tasks.items[i], &app, &moves), &worst);
   tx_note(apply_moves(d->tx, moves), &worst);
   TRY(worst);
+  TRY(schedules_mark_substitutes(d->tx, &d->schedule_changes));
   return subscriptions_settle(d->tx, d->gained_events, tasks);
 }
 

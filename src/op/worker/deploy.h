@@ -22,6 +22,7 @@ struct deploy {
   bool keeps_schedules;          /* the worker may not change schedules, so its app version is not recorded */
   struct ff_error *error;
   /* Set by deploy_settle. */
+  struct schedule_changes schedule_changes;
   struct ff_str gained_events; /* see subscriptions_follow */
   struct ff_str unsubscribed; /* the tasks that have lost `on` because their app omits them, one on each line */
 };

@@ -241,7 +241,7 @@ static enum ff_rc report_if_orphan(struct registration *r, const struct roster *
   const struct registered_task *task;
   const struct schedule *s;
   TRY(tx_get_schedule(r->tx, listed, &s));
-  if (!s || !schedule_belongs_to_task(s)) return FF_OK;
+  if (!s || s->withdrawn_at || !schedule_belongs_to_task(s)) return FF_OK;
   if (roster_count(roster, s->execution_kind, (struct ff_str){0})) return FF_OK;
   TRY(task_find(r->tx, s->execution_kind, &task));
   if (task && task->app.len) return FF_OK;

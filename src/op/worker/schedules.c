@@ -46,6 +46,10 @@ static bool has_times(const struct schedule *s, struct ff_str line) {
   return s && text_equal(s->expression, times.key) && text_equal(s->zone, times.value);
 }
 
+static bool is_occupied(const struct slot *slot) {
+  return slot->stored && !slot->stored->withdrawn_at;
+}
+
 enum slot_choice { SAME_TIMES, ANY_STORED, ANY_SLOT, SLOT_CHOICES };
 
 static bool assign(struct slot *slots, uint32_t count, struct ff_str line,
@@ -53,7 +57,7 @@ static bool assign(struct slot *slots, uint32_t count, struct ff_str line,
   for (struct slot *slot = slots; slot < slots + count; slot++) {
     if (!slot->usable || slot->line.len) continue;
     if (choice == SAME_TIMES && !has_times(slot->stored, line)) continue;
-    if (choice == ANY_STORED && !slot->stored) continue;
+    if (choice == ANY_STORED && !is_occupied(slot)) continue;
     slot->line = line;
     return true;
   }
@@ -95,8 +99,32 @@ static enum ff_rc store_slot(struct tx *tx, const struct registered_task *task,
   return FF_OK;
 }
 
+/* Returns whether the schedule stays in its slot as withdrawn. */
+static bool withdraw_schedule(struct tx *tx, const struct schedule *stored, bool is_fallback,
+                              struct schedule_changes *changes) {
+  int64_t now = tx_clock(tx, tx_now(tx));
+  if (stored->withdrawn_at) return schedule_can_return(stored, now);
+  if (!is_fallback || !tx_has_feature(tx, FEATURE_ending_subscriptions)) return false;
+  struct schedule *s = tx_edit_schedule(tx, stored);
+  s->withdrawn_at = now;
+  schedule_settle(s, false, now);
+  changes->withdrawn = lines_prepend(tx_arena(tx), changes->withdrawn, s->name);
+  return true;
+}
+
+enum ff_rc schedules_mark_substitutes(struct tx *tx, const struct schedule_changes *changes) {
+  if (!changes->has_added) return FF_OK;
+  for (struct ff_str rest = changes->withdrawn, name; lines_next(&rest, &name);) {
+    struct slot slot;
+    TRY(load_slot(tx, name, 0, &slot));
+    if (slot.stored) tx_edit_schedule(tx, slot.stored)->had_substitute = 1;
+  }
+  return FF_OK;
+}
+
 enum ff_rc schedules_follow(struct tx *tx, struct registered_task *task, struct ff_str wanted,
-                            struct schedule_starts starts, struct ff_error *e) {
+                            struct schedule_starts starts, bool is_fallback,
+                            struct schedule_changes *changes, struct ff_error *e) {
   struct ff_strs lines = lines_split(tx_arena(tx), wanted);
   struct slot slots[SLOTS_MAX];
   bool placed[TASK_SCHEDULES_MAX] = {false};
@@ -114,10 +142,13 @@ enum ff_rc schedules_follow(struct tx *tx, struct registered_task *task, struct 
   task->schedule_slots = 0;
   for (uint32_t i = 0; i < count; i++) {
     if (slots[i].line.len) {
+      changes->has_added |= !is_occupied(&slots[i]);
       tx_note(store_slot(tx, task, &slots[i], starts, e), &worst);
       task->schedule_slots = i + 1;
     } else if (slots[i].usable && slots[i].stored) {
-      tx_delete_schedule(tx, slots[i].stored);
+      if (withdraw_schedule(tx, slots[i].stored, is_fallback, changes))
+        task->schedule_slots = i + 1;
+      else tx_delete_schedule(tx, slots[i].stored);
     }
   }
   return worst;
