@@ -175,7 +175,8 @@ test("retry takes keep and force, and logs the warnings of its preview", async (
   for (let count = 0; count < 10; count++) await run.retry({ keep: true }).then(() => clock.advance());
   assert.ok(warnings.some((line) => line.includes(warning!.remedy)));
   await assert.rejects(run.retry());
-  await run.retry({ force: true });
+  await run.retry({ force: true, from: "charge" } as { force: boolean });
+  assert.ok(warnings.some((line) => line.includes('unknown option "from"')));
   await clock.advance();
   assert.equal(calls, 2);
 });
