@@ -44,6 +44,21 @@ func TestSavedErrorBehavesLikeTheOriginal(t *testing.T) {
 	}
 }
 
+type hiddenCodeError struct {
+	Code int `json:"-"`
+}
+
+func (e hiddenCodeError) Error() string { return fmt.Sprint("code ", e.Code) }
+
+func (e hiddenCodeError) Is(target error) bool { return target == e }
+
+func TestOmittedErrorFieldDoesNotMatchZero(t *testing.T) {
+	_, run := start(t, nil, func(context.Context) error { return hiddenCodeError{2} })
+	err := errorOf(run.Result(t.Context()))
+	equal(t, errors.Is(err, hiddenCodeError{2}), true)
+	equal(t, errors.Is(err, hiddenCodeError{0}), false)
+}
+
 func TestWrappedItemErrors(t *testing.T) {
 	env, log := newLoggedEnv(t)
 	first, second := ff.ItemErrors{errDeclined, nil}, ff.ItemErrors{nil, errDeclined}

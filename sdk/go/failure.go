@@ -29,7 +29,7 @@ const (
 // later one.
 //
 // [errors.Is] and [errors.As] find the first 16 errors that the original wrapped. Is compares their types and
-// messages, and calls the Is method of an error that has the target's type.
+// messages, and calls the Is method of an error that has the target's type, if all its fields were saved.
 //
 // As needs a concrete type or [net.Error], and restores its exported fields of the types error, bool, string, any
 // number type or a slice of the last three. Fields with the tag `json:"-"` are not saved. If a match lacks other fields
@@ -180,7 +180,11 @@ func saveCause(err error) savedCause {
 	for i := range value.NumField() {
 		field := value.Type().Field(i)
 		isSaved := field.IsExported() && (field.Type == errorType || (isPlain(field.Type) && cause.Value != nil))
-		if !isSaved && field.Tag.Get("json") != "-" && !value.Field(i).IsZero() {
+		switch {
+		case value.Field(i).IsZero():
+		case field.Tag.Get("json") == "-":
+			cause.HasIs = false // The method would compare a zero instead of this field.
+		case !isSaved:
 			cause.Lost = append(cause.Lost, field.Name)
 		}
 	}
