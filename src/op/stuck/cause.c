@@ -54,6 +54,16 @@ static bool serves_run(const struct roster_entry *entry, const struct execution 
          roster_entry_definition(entry, x->execution_kind).len;
 }
 
+static bool has_taker_in_queue(const struct roster *workers, const struct registered_task *task,
+                               const struct execution *x, struct ff_str queue) {
+  for (size_t i = 0; i < workers->count; i++) {
+    struct roster_entry *entry = &workers->items[i];
+    if (serves_run(entry, x, queue) && hold_has_taker(&(struct roster){entry, 1}, task, x))
+      return true;
+  }
+  return false;
+}
+
 static bool is_recent(const struct stuck_sample *s, int64_t at) {
   return at > tx_now(s->tx) - STALL_MS;
 }
@@ -129,7 +139,7 @@ static enum ff_rc classify_queued(struct stuck_classifier *c, const struct execu
   if (out->cause == &no_capability) out->needs = x->required_capabilities;
   if (out->cause == &no_worker || !hold_needs_definition(x)) return FF_OK;
   TRY(task_find(c->sample->tx, x->execution_kind, &task));
-  if (!task || hold_has_taker(&c->sample->workers, task, x)) return FF_OK;
+  if (!task || has_taker_in_queue(&c->sample->workers, task, x, out->queue)) return FF_OK;
   out->needs = hold_missing_key(x);
   if (out->needs.len) out->cause = &no_key;
   else out->cause = x->rejected_by.len || x->needs_current ? &no_definition : &no_undoes;
