@@ -153,6 +153,24 @@ def token_of_the_new_queue_claims_the_runs_of_a_moved_task(server: Server) -> No
     assert server.request("GET", f"/v1/runs/{run}", None, "mail").status == 200
 
 
+def handler_of_a_moved_task_reads_its_failed_run(server: Server) -> None:
+    def register(queue: str) -> None:
+        tasks = [{"name": name, "lane_id": queue} for name in ("saga", "saga.after_failure")]
+        options = [{"after_failure": True}, {}]
+        body = {"worker_instance_id": "s", "liveness_ttl_ms": 600_000, "tasks": tasks, "options": options}
+        assert server.request("POST", "/v1/ops/register_tasks", body, "everything").status == 200
+
+    register("earlier")
+    run = server.submit("saga")
+    register("mail")
+    assert server.request("POST", f"/v1/runs/{run}/cancel", {}, "everything").status == 200
+    claim = {"worker": "mailer", "request_id": "2", "lease_ms": 600_000, "queues": ["mail"]}
+    [handler] = server.request("POST", "/v1/worker/claim", claim, "mail").json["runs"]
+    read = {"lease": handler["lease"], "failed_run": True}
+    assert server.request("POST", "/v1/worker/steps", read, "mail").status == 200
+    assert server.request("GET", f"/v1/runs/{run}", None, "mail").status == 404
+
+
 def doctor_reports_a_bad_reload_until_the_file_is_fixed(server: Server) -> None:
     invalid = {"tokens": [entry("new", scopes="root")]}
     for policy, status, exit_code in ((invalid, "fail", 1), (None, "fail", 1), (POLICY, "ok", 0)):
@@ -218,6 +236,7 @@ if __name__ == "__main__":
                 denial_names_the_least_scope,
                 scopes_of_one_group_do_not_apply_to_the_tasks_of_another,
                 token_of_the_new_queue_claims_the_runs_of_a_moved_task,
+                handler_of_a_moved_task_reads_its_failed_run,
                 doctor_reports_a_bad_reload_until_the_file_is_fixed,
                 bad_reload_keeps_the_last_good_file,
                 rotation_keeps_leases,

@@ -9,7 +9,9 @@
 #include "op/access/access.h"
 #include "op/child/after_failure.h"
 #include "op/execution/read.h"
+#include "op/execution/task_and_queue.h"
 #include "op/step/running.h"
+#include "op/task/inherit.h"
 
 enum {
   PAGE_STEPS = 1000,
@@ -180,6 +182,19 @@ enum ff_rc history_read_page(struct history_reader *reader, const struct executi
   return FF_OK;
 }
 
+/* A handler follows its task to a new queue, unless the submitter chose the failed run's queue. */
+static enum ff_rc check_failed_run_access(struct tx *tx, const struct execution *failed,
+                                          struct ff_error *e) {
+  const struct registered_task *task;
+  bool is_overridden = true;
+  if (access_sees_run(tx, failed)) return FF_OK;
+  TRY(task_find(tx, failed->execution_kind, &task));
+  if (access_sees_task(tx, task)) TRY(task_queue_is_overridden(tx, failed, task, &is_overridden));
+  if (!is_overridden) return FF_OK;
+  return error_field(e, FF_CODE_invalid_input, "failed_run",
+                     "this token cannot read the failed run");
+}
+
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
                       struct ff_error *e) {
   const struct ff_read_history_args *a = args;
@@ -191,9 +206,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   TRY(execution_load(tx, handle->execution, &x, e));
   if (has_handle(a)) TRY(fence_check(tx, x, &fence, FENCE_LIGHT, e));
   if (a->failed_run) TRY(after_failure_find_run(tx, x, "failed_run", &x, e));
-  if (a->failed_run && !access_sees_run(tx, x))
-    return error_field(e, FF_CODE_invalid_input, "failed_run",
-                       "this token cannot read the failed run");
+  if (a->failed_run) TRY(check_failed_run_access(tx, x, e));
   return history_read_page(&reader, x, a->after, out);
 }
 
