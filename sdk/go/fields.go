@@ -54,16 +54,13 @@ func (m *fieldMismatch) visit(value, schema any, path string) {
 // checkInputFields returns an error if a worker with the current definition should get an input with unknown fields.
 func (inv *invocation) checkInputFields(data json.RawMessage) error {
 	c := inv.claim
-	intended := c.Definition
-	if c.FromEvent {
-		intended = c.CurrentDefinition
-	}
+	intended := cmp.Or(c.Definition, c.CurrentDefinition) // An event has no definition of its own.
 	if intended == "" || intended == inv.worker.client.codec.definitionHash(inv.task.hash) {
 		return nil
 	}
 	switch field := compareFields(data, inv.task.inputSchema).unknown; {
 	case field == "":
-	case intended == c.CurrentDefinition:
+	case c.FromEvent || c.Definition == c.CurrentDefinition:
 		return invalid("input", "has the field %q, which this worker's version of the task doesn't know", field)
 	default:
 		inv.logger().Warn("the input has a field that this version of the task ignores; "+

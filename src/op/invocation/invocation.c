@@ -4,6 +4,7 @@
  * A claim returns all of a small history and none of a large one. The worker may have a large one cached, so resuming
  * costs only what is new.
  */
+#include "base/lines.h"
 #include "base/time/zone.h"
 #include "op/execution/task_and_queue.h"
 #include "op/invocation/history.h"
@@ -11,7 +12,9 @@
 #include "op/publish/subject.h"
 #include "op/step/running.h"
 #include "op/stream/run_stream.h"
+#include "op/task/roster.h"
 #include "op/task/task.h"
+#include "op/worker/worker.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -158,9 +161,25 @@ enum ff_rc invocations_view_timeouts(struct tx *tx, const struct execution *cons
   return FF_OK;
 }
 
+/* Whether a worker with the current definition serves the queue of a run that has just been claimed. */
+static enum ff_rc find_current_worker(struct tx *tx, const struct registered_task *task,
+                                      const struct execution *x, struct roster *roster,
+                                      bool *found) {
+  struct ff_str own = {0}, queue = x->kind_offer ? task->lane_id : x->lane_id;
+  if (lines_split(tx_arena(tx), task->definitions).count > 1)
+    TRY(roster_definition_of(tx, x->worker_instance_id, task->name, &own));
+  *found = !own.len || text_equal(own, task->definition);
+  if (!*found && !roster->items) TRY(roster_load(tx, (struct ff_str){0}, roster));
+  for (size_t i = 0; i < roster->count && !*found; i++)
+    *found = worker_serves(roster->items[i].worker, queue) &&
+             text_equal(roster_entry_definition(&roster->items[i], task->name), task->definition);
+  return FF_OK;
+}
+
 enum ff_rc invocations_view_origins(struct tx *tx, const struct execution *const *read,
                                     size_t count, struct ff_input_origins *out) {
   struct ff_input_origin *items = NULL;
+  struct roster roster = {0};
   for (size_t i = 0; i < count; i++) {
     const struct execution *x = read[i];
     const struct registered_task *task = NULL;
@@ -169,6 +188,7 @@ enum ff_rc invocations_view_origins(struct tx *tx, const struct execution *const
     TRY(tx_get_execution(tx, x, &x));
     if (text_present(x->task_retry)) TRY(task_find(tx, x->execution_kind, &task));
     if (!task) continue;
+    if (from_event) TRY(find_current_worker(tx, task, x, &roster, &from_event));
     if (!items) out->items = items = arena_alloc(tx_arena(tx), count * sizeof *items);
     items[out->count++] =
         (struct ff_input_origin){(uint32_t)i, from_event, x->definition, task->definition};
