@@ -1,6 +1,6 @@
 """Undos and retries in families of runs that are deep or have restarted."""
 
-from compensation import DONE, ERROR, SETTLED, Shop, child, raised, retry, save, undo
+from compensation import DONE, ERROR, HOURLY, SETTLED, Shop, child, fail, raised, retry, save, undo, warnings
 from http_api import Server, run_cases, serving
 from stores import empty_store
 
@@ -65,6 +65,41 @@ def an_undo_covers_deep_descendants(server: Server) -> None:
     assert "has undone" in retry_error(server, bank.run)
 
 
+def an_undo_blocks_retries_below_many_handlers(server: Server) -> None:
+    shop, bank = Shop(server, after_failure=True), Shop(server, after_failure=True)
+    shop.begin(save("charge"), child("pay", bank, started_after=1))
+    leases = [bank.resume(child("pay", bank))["lease"] for _ in range(26)]
+    leaf = bank.resume(ERROR)["run"]
+    bank.handle(DONE)
+    assert warnings(retry(server, leaf, dry_run=True)) == [("child_discarded", None)]
+    for lease in reversed(leases):
+        bank.apply(lease, DONE)
+    shop.do(ERROR)
+    shop.handle(undo("charge"), save("refund"), DONE)
+    assert "undone step" in retry_error(server, leaf)
+
+
+def a_child_is_replaced_only_by_a_child_that_does_its_work(server: Server) -> None:
+    for fresh, item, is_replaced in (True, "a", True), (True, "b", False), (False, "a", True):
+        shop, depot = Shop(server), Shop(server)
+        run = shop.begin(child("ship", depot, input="a"))
+        depot.resume(ERROR)
+        shop.do(raised("ship"))
+        retry(server, run, fresh=fresh)
+        shop.resume(child("ship", depot if fresh else Shop(server), input=item))
+        plan = retry(server, depot.run, fresh=True, dry_run=True)
+        assert plan.get("replaced", False) == is_replaced
+        assert warnings(plan) == [("child_discarded", None)]
+
+
+def a_retry_with_keep_keeps_the_attempts_of_a_step(server: Server) -> None:
+    shop = Shop(server, **HOURLY)
+    run = shop.begin(fail("charge", final=False))
+    server.ok("POST", f"/v1/runs/{run}/cancel", {})
+    retry(server, run, keep=True)
+    assert shop.resume()["history"]["steps"][0]["attempts"] == 1
+
+
 def a_continued_child_resumes_only_with_the_same_input(server: Server) -> None:
     shop, depot = Shop(server, after_failure=True), Shop(server)
     ship = child("ship", depot, input="ch_1" * 1000, started_after=1)
@@ -91,6 +126,9 @@ CASES = [
     a_child_is_not_retried_with_an_undone_input,
     an_undo_waits_for_the_children_of_a_restarted_child,
     an_undo_covers_deep_descendants,
+    an_undo_blocks_retries_below_many_handlers,
+    a_child_is_replaced_only_by_a_child_that_does_its_work,
+    a_retry_with_keep_keeps_the_attempts_of_a_step,
     a_continued_child_resumes_only_with_the_same_input,
     a_run_with_many_large_results_continues_as_new,
 ]

@@ -75,6 +75,7 @@ static enum ff_rc start_run(struct tx *tx, const void *args, const void *prep, v
       TRY(tx_get_execution(tx, &child, &there));
     }
     if (earlier) id = earlier->id;
+    else TRY(child_replace_earlier(tx, c.read, a));
   }
   step_call_write(&c, a->name, a->key, a->behind, 0);
   if (!c.stored) {

@@ -11,6 +11,7 @@
 #include "op/child/child.h"
 #include "op/digest.h"
 #include "op/encrypted.h"
+#include "op/execution/erasing.h"
 #include "op/execution/rewrite.h"
 #include "op/limit/open_slots.h"
 #include "op/retry/replay_steps.h"
@@ -62,13 +63,18 @@ static bool was_started_with(struct arena *arena, const struct execution *child,
   return false;
 }
 
-enum ff_rc child_mark_cleared(struct tx *tx, const struct step *s) {
+static void mark_replaced(struct tx *tx, const struct execution *child) {
+  if (tx_has_feature(tx, FEATURE_compensation)) tx_edit_execution(tx, child)->replaced = 1;
+}
+
+enum ff_rc child_mark_cleared(struct tx *tx, const struct step *s, bool is_undone) {
   struct execution key = {.partition = s->partition, .id = s->child_id};
   const struct execution *child = NULL;
   if (uuid_is_nil(s->child_id)) return FF_OK;
   TRY(tx_get_execution(tx, &key, &child));
-  if (child && !uuid_is_nil(child->parent_id))
-    tx_edit_execution(tx, child)->parent_generation |= CHILD_CLEARED;
+  if (!child || uuid_is_nil(child->parent_id)) return FF_OK;
+  tx_edit_execution(tx, child)->parent_generation |= CHILD_CLEARED;
+  if (is_undone) mark_replaced(tx, child);
   return FF_OK;
 }
 
@@ -140,6 +146,37 @@ enum ff_rc child_find_incomparable_input(struct tx *tx, const struct execution *
   if (stored.ptr && value_is_encrypted(stored) != value_is_encrypted(given))
     *out = (struct ff_bytes){stored.ptr, stored.len};
   return FF_OK;
+}
+
+/* After a fresh retry, the same step name can stand for other work, so the task and the input must match too. */
+static enum ff_rc replace_before_restart(struct tx *tx, const struct execution *parent,
+                                         const struct ff_start_child_args *a) {
+  struct step at = step_key_of(parent, a->name, a->key);
+  const struct execution *child = NULL;
+  struct ff_bytes stored = {0};
+  at.generation--;
+  TRY(find_latest(tx, &at, parent, &child));
+  if (!child || child->erasing || !(child->parent_generation & CHILD_CLEARED)) return FF_OK;
+  if (!text_equal(child->execution_kind, a->execution_kind)) return FF_OK;
+  if (!has_own_input(child)) TRY(view_payload(tx, child, &stored));
+  bool has_same_input = has_own_input(child)
+                            ? was_started_with(tx_arena(tx), child, a->input_payload)
+                            : values_are_equal(tx_arena(tx), text_of(stored.ptr, stored.len),
+                                               text_of(a->input_payload.ptr, a->input_payload.len));
+  if (has_same_input) mark_replaced(tx, child);
+  return FF_OK;
+}
+
+enum ff_rc child_replace_earlier(struct tx *tx, const struct execution *parent,
+                                 const struct ff_start_child_args *a) {
+  struct step at = step_key_of(parent, a->name, a->key);
+  const struct execution *child = NULL;
+  if (!parent->replay_count || a->detached) return FF_OK;
+  TRY(find_latest(tx, &at, parent, &child));
+  if (child && !child->erasing && !uuid_is_nil(child->parent_id)) mark_replaced(tx, child);
+  if (child || !parent->generation) return FF_OK;
+  enum ff_rc rc = replace_before_restart(tx, parent, a);
+  return rc == FF_UNREADABLE ? FF_OK : rc;
 }
 
 /* The operator has to decide, for example because the child compensated for its failed step. */
@@ -253,6 +290,29 @@ static enum ff_rc reject_stale_input(struct tx *tx, const struct execution *chil
       id.text, TEXT_ARG(stale->name));
 }
 
+/* For the ancestors that are too distant to load, any undone step in the family counts. */
+static enum ff_rc reject_undone_in_family(struct tx *tx, const struct execution *x,
+                                          struct ff_error *e) {
+  struct undone_step from = {
+      .partition = x->partition, .name = TEXT_LIT(""), .step_key = TEXT_LIT("")};
+  struct tx_scan scan;
+  const void *record = NULL;
+  struct ff_id id;
+  if (!tx_has_feature(tx, FEATURE_compensation)) return FF_OK;
+  memcpy(from.execution_id.b, x->id.b, FAMILY_PREFIX_BYTES);
+  TRY(tx_scan_open(tx, INDEX_walk_undone_step, &from, true, 1, &scan));
+  TRY(tx_scan_next(&scan, &record));
+  const struct undone_step *next = record;
+  if (!next || next->partition != x->partition ||
+      !family_has_same_prefix(next->execution_id, x->id))
+    return FF_OK;
+  exec_id_format_plain((struct exec_id){next->partition, next->execution_id}, &id);
+  return error_set(
+      e, FF_CODE_replay_not_allowed,
+      "retry the root run instead, because this child may depend on an undone step of run %s",
+      id.text);
+}
+
 /* Undoing a child also undoes its descendants. */
 static enum ff_rc reject_undone(struct tx *tx, const struct execution *child,
                                 const struct execution *parent, struct ff_error *e) {
@@ -271,10 +331,10 @@ static enum ff_rc reject_undone(struct tx *tx, const struct execution *child,
     struct execution branch = {.partition = child->partition, .id = child->branch_id};
     if (depth >= ANCESTORS_MAX && !uuid_is_nil(branch.id))
       TRY(tx_get_execution(tx, &branch, &child));
-    if (!child) break;
+    if (!child) return FF_OK;
     TRY(child_reader(tx, child, &parent));
   }
-  return FF_OK;
+  return parent ? reject_undone_in_family(tx, parent, e) : FF_OK;
 }
 
 enum ff_rc child_reject_replaced(struct tx *tx, const struct execution *x, struct ff_error *e) {
@@ -298,15 +358,30 @@ enum ff_rc child_reject_replaced(struct tx *tx, const struct execution *x, struc
 enum ff_rc run_is_replaced(struct tx *tx, const struct execution *x, bool *is_replaced) {
   for (int depth = 0; x && depth < ANCESTORS_MAX + BRANCHES_MAX; depth++) {
     /* A submission that takes the key of a completed ancestor doesn't revoke that ancestor's work. */
-    bool has_lost_key =
-        x->replaced && !(depth && x->terminal_outcome == FF_terminal_outcome_success);
-    *is_replaced = has_lost_key || text_equal_c(x->cancelled_by, "replace") ||
-                   x->parent_generation & CHILD_CLEARED;
+    bool is_completed_root =
+        depth && uuid_is_nil(x->parent_id) && x->terminal_outcome == FF_terminal_outcome_success;
+    *is_replaced = (x->replaced && !is_completed_root) || text_equal_c(x->cancelled_by, "replace");
     if (*is_replaced || uuid_is_nil(x->parent_id)) break;
     bool skips_levels = depth > ANCESTORS_MAX && !uuid_is_nil(x->branch_id);
     struct execution ancestor = {.partition = x->partition,
                                  .id = skips_levels ? x->branch_id : x->parent_id};
     TRY(tx_get_execution(tx, &ancestor, &x));
+  }
+  return FF_OK;
+}
+
+enum ff_rc child_may_be_discarded(struct tx *tx, const struct execution *x,
+                                  bool *may_be_discarded) {
+  for (int depth = 0; x && !uuid_is_nil(x->parent_id) && !*may_be_discarded; depth++) {
+    struct execution key = {.partition = x->partition, .id = x->parent_id};
+    const struct execution *parent = NULL;
+    enum ff_rc rc = tx_get_execution(tx, &key, &parent);
+    if (rc != FF_OK) return rc == FF_UNREADABLE ? FF_OK : rc;
+    /* A fresh retry by 0.3.0 left no mark, so it looks like continuing as new. */
+    bool has_restarted = parent && parent->replay_count && !child_is_of_generation(x, parent);
+    *may_be_discarded = has_restarted || x->replaced || x->parent_generation & CHILD_CLEARED ||
+                        depth == ANCESTORS_MAX;
+    x = parent;
   }
   return FF_OK;
 }

@@ -146,10 +146,11 @@ enum ff_rc replay_steps(struct tx *tx, struct execution *x, const struct retry_p
   enum ff_rc worst = FF_OK;
   for (uint32_t i = 0; i < plan->steps.count; i++) {
     const struct step *s = plan->steps.items[i];
-    if (plan->fates[i] == STEP_STAYS) reset_attempts(tx, s);
-    else step_log_superseded(tx, x, s);
+    bool is_undone = plan->fates[i] == STEP_REDONE || (plan->request.args.fresh && x->undone_count);
+    if (plan->fates[i] != STEP_STAYS) step_log_superseded(tx, x, s);
+    else if (!plan->request.args.keep) reset_attempts(tx, s);
     if (plan->fates[i] == STEP_REPEATED || plan->fates[i] == STEP_REDONE)
-      tx_note(child_mark_cleared(tx, s), &worst);
+      tx_note(child_mark_cleared(tx, s, is_undone), &worst);
   }
   TRY(worst);
   if (!plan->request.args.fresh) {

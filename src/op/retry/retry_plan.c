@@ -3,8 +3,10 @@
  */
 #include "op/retry/retry_plan.h"
 
+#include "op/retry/child_resume.h"
 #include "op/step/cause.h"
 #include "op/step/running.h"
+#include "op/step/warnings.h"
 
 enum { REPLAYS_DEFAULT = 10 }; /* PO-1, also without a policy */
 
@@ -297,6 +299,9 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   TRY(check_options(a, e));
   enum ff_rc worst = steps_load_all(tx, x, &p->steps);
   tx_note(run_phase_of(tx, x, &p->phase), &worst);
+  bool may_be_discarded = false;
+  if (is_retried && !request->by_parent)
+    tx_note(child_may_be_discarded(tx, x, &may_be_discarded), &worst);
   TRY(worst);
   if (is_retried) TRY(check_handler(x, p, e));
   p->fates = arena_zalloc(tx_arena(tx), p->steps.count + 1);
@@ -309,5 +314,7 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   clear_cancelled_waits(p);
   p->phase_flags = flags_after_retry(x, p);
   if (is_retried) retry_plan_add_warnings(tx, x, p);
+  if (may_be_discarded)
+    warning_append(tx_arena(tx), x, WARNING_child_discarded, NULL, &p->warnings);
   return FF_OK;
 }

@@ -62,6 +62,10 @@ static const struct {
             "A cancellation request starts the run's next attempt, and a task without steps "
             "runs to its end.",
             "", "Use a plain cancel for a task without steps.", true),
+    WARNING(child_discarded,
+            "The retry of an ancestor may have discarded this child run, so a newer child may do "
+            "the same work.",
+            "", "Retry the root run instead. In a bulk retry, add `--parent none`.", false),
     WARNING(child_inputs_changed, "The list of inputs changed after the child ",
             " started. Children are matched by index, so inputs may be repeated or skipped.",
             "Sort the inputs, or compute them in a step.", false),

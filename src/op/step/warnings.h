@@ -24,6 +24,7 @@ enum warning_code {
   WARNING_cancellation_ignored,
   WARNING_cancellation_repeated,
   WARNING_invoked_for_request,
+  WARNING_child_discarded,
   WARNING_child_inputs_changed,
   WARNING_undecryptable_value,
   WARNING_child_outlasted_wait,
