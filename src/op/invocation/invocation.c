@@ -14,7 +14,6 @@
 #include "op/stream/run_stream.h"
 #include "op/task/roster.h"
 #include "op/task/task.h"
-#include "op/worker/worker.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -171,7 +170,7 @@ static enum ff_rc find_current_worker(struct tx *tx, const struct registered_tas
   *found = !own.len || text_equal(own, task->definition);
   if (!*found && !roster->items) TRY(roster_load(tx, (struct ff_str){0}, roster));
   for (size_t i = 0; i < roster->count && !*found; i++)
-    *found = worker_serves(roster->items[i].worker, queue) &&
+    *found = lines_contain(roster->items[i].worker->lanes, queue) &&
              text_equal(roster_entry_definition(&roster->items[i], task->name), task->definition);
   return FF_OK;
 }
