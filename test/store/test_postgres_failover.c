@@ -137,6 +137,18 @@ static enum ff_rc set_limit(struct ff_engine *engine) {
                       &error);
 }
 
+static enum ff_rc claim_nothing(struct ff_engine *engine) {
+  struct ff_str lane = TEXT_LIT("empty");
+  struct ff_claim_task_args args = FF_ARGS(claim_task);
+  struct ff_claim_task_result result;
+  args.lane_ids = (struct ff_strs){&lane, 1};
+  args.worker_id = args.worker_instance_id = TEXT_LIT("w");
+  args.lease_ttl_ms = 60000;
+  enum ff_rc rc = ff_claim_task(engine, &args, &result, &error);
+  if (rc == FF_OK) ff_clear(&result);
+  return rc;
+}
+
 /* What the server has committed alone is not acknowledged, by whatever call and engine. */
 static void a_repeated_call_waits_for_the_standby(void **state) {
   (void)state;
@@ -153,6 +165,7 @@ static void a_repeated_call_waits_for_the_standby(void **state) {
   await(&server, "SELECT sync_state FROM pg_stat_replication", "sync");
   assert_fine(submit(engine, "first"));
   server_signal(&standby, 0, SIGKILL);
+  assert_fine(claim_nothing(engine));
   assert_refused(submit(engine, "second"), FF_CODE_transport, "unknown");
   await(&server, "SELECT count(*)>0 " WAITING " AND clock_timestamp()-state_change>interval '2 s'",
         "t");

@@ -521,9 +521,17 @@ static void sent(void *user) {
   if (b->calls.count == 2 && last->blocking && last != b->own) park_wake_early(&last->park);
 }
 
-static bool answers_somebody(const struct batch *b) {
+static bool is_empty_claim(const struct call *c) {
+  const struct request *r = c->requests;
+  if (c->request_count != 1 || r->op != OP_acquire || !r->done || r->rc != FF_OK) return false;
+  const struct acquire_result *found = r->result;
+  return !found->tasks.count;
+}
+
+/* Whether a result may confirm an earlier write, which must then have reached the replicas. */
+static bool may_confirm_write(const struct batch *b) {
   for (const struct call *c = b->calls.first; c; c = c->next)
-    if (c->acknowledges || (!c->internal && !c->waits)) return true;
+    if (c->acknowledges || (!c->internal && !is_empty_claim(c))) return true;
   return false;
 }
 
@@ -534,7 +542,7 @@ void batch_end(struct batch *b) {
   bool wrote = group_make(b, &group);
   /* Answers that write nothing may rest on guesses (store.h, STORE_RECALLER). */
   bool sends = wrote || e->store->traits.recalls;
-  group.acknowledges = !wrote && answers_somebody(b);
+  group.acknowledges = !wrote && may_confirm_write(b);
   group.purpose = purpose_of_calls(&b->calls);
   group.sent = sent;
   group.sent_user = b;
