@@ -9,7 +9,7 @@ import pathlib
 import subprocess
 from typing import Any
 
-from servers import FfServer, Postgres, dev_server, ff_output, program, run_cases, running, serving, until
+from servers import FfServer, Postgres, Valkey, dev_server, ff, ff_output, program, run_cases, running, serving, until
 
 TOOL = pathlib.Path(__file__).resolve().parents[2] / "tool/previous-release"
 OLD = pathlib.Path(subprocess.check_output([TOOL, "de5a5557"], text=True).strip(), "build/release")
@@ -75,4 +75,19 @@ def rollback_during_build(work: pathlib.Path) -> None:
         assert [upgrade.wait(120) for upgrade in upgrades] == [0, 0, 0]
 
 
-run_cases([cancelled_signals, rollback_during_build])
+def import_before_upgrade(work: pathlib.Path) -> None:
+    source, file = f"sqlite:{work}/source.db", f"{work}/run.jsonl"
+    with serving(source, work) as server:
+        send(server, "hello")
+        (run,) = post(server, "worker/claim", worker="w", lease_ms=3_600_000, queues=["chat"], request_id="1")["runs"]
+        apply(server, run, type="continue_as_new")
+    ff_output("--url", source, "export", run["run"], file)
+    with running(Valkey(work)) as valkey:
+        with running(dev_server(valkey.url, work / "old.log", OLD)) as old:
+            send(old, "hello")
+        until(lambda: "ff schema upgrade" in ff("--url", valkey.url, "import", file).stderr)
+        ff_output("--url", valkey.url, "schema", "upgrade")
+        until(lambda: ff("--url", valkey.url, "import", file).returncode == 0)
+
+
+run_cases([cancelled_signals, rollback_during_build, import_before_upgrade])

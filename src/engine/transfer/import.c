@@ -12,6 +12,7 @@
 #include "engine/shards/residence.h"
 #include "op/values.h"
 #include "store/calls.h"
+#include "store/format.h"
 #include "store/mark.h"
 
 #include <stdio.h>
@@ -119,6 +120,16 @@ static enum ff_rc choose_shard(struct import *m, enum record_kind kind, const vo
   return FF_OK;
 }
 
+/* Older engines ignore most new fields safely, but not these. */
+static enum ff_rc check_format(const struct import *m, const struct execution *x,
+                               struct ff_error *e) {
+  if (store_is_raised(m->to->store) || (!x->requeued_at && !x->undone_count)) return FF_OK;
+  return error_set(e, FF_CODE_schema_upgrade_required,
+                   "%s still accepts older engines, which would misread the run in %s; run `ff "
+                   "schema upgrade` on the store first",
+                   m->to->shown, m->path);
+}
+
 /* Its places are taken when all is there: a file that is refused must leave none. */
 static enum ff_rc note_limits(struct import *m, const struct execution *x, struct ff_error *e) {
   if (!x->place.len && !x->step_slots.len && uuid_is_nil(x->queue_id)) return FF_OK;
@@ -153,6 +164,7 @@ static enum ff_rc take_record(struct import *m, enum record_kind kind, const voi
   struct record_write write = {RECORD_INSERT, kind, record, 0, false};
   m->report->records++;
   TRY(choose_shard(m, kind, record, e));
+  if (kind == RECORD_KIND_execution) TRY(check_format(m, record, e));
   if (kind == RECORD_KIND_execution) TRY(note_limits(m, record, e));
   if (kind == RECORD_KIND_execution) TRY(recheck_parked(m, record, e));
   if (kind == RECORD_KIND_step) TRY(import_throttled_step(m->to, &m->arena, record, e));
