@@ -144,12 +144,24 @@ struct ff_str part_of_task_in_queue(struct ff_str task, struct arena *arena) {
   return arena_printf(arena, "==%016llx", (unsigned long long)hash_fnv1a64(task.ptr, task.len));
 }
 
-uint64_t part_task_hash(struct ff_str part) {
+struct ff_str part_of_handler(struct ff_str task, struct ff_str queue, struct arena *arena) {
+  return arena_printf(arena, "=%016llx%016llx",
+                      (unsigned long long)hash_fnv1a64(task.ptr, task.len),
+                      (unsigned long long)hash_fnv1a64(queue.ptr, queue.len));
+}
+
+static uint64_t parse_hash(struct ff_str part, size_t index) {
+  enum { DIGITS = 16 };
+  size_t start = 1 + part_is_task_in_queue(part) + index * DIGITS;
   uint64_t hash = 0;
-  for (size_t i = 1 + part_is_task_in_queue(part); i < part.len; i++)
+  for (size_t i = start; i < part.len && i < start + DIGITS; i++)
     hash = hash << 4 | (uint8_t)(part.ptr[i] <= '9' ? part.ptr[i] - '0' : part.ptr[i] - 'a' + 10);
   return hash;
 }
+
+uint64_t part_task_hash(struct ff_str part) { return parse_hash(part, 0); }
+
+uint64_t part_queue_hash(struct ff_str part) { return parse_hash(part, 1); }
 
 struct ff_str part_of_budgets(struct ff_str budget_ids, struct arena *arena) {
   return arena_printf(arena, "$" TEXT_FMT, TEXT_ARG(budget_ids));

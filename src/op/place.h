@@ -5,7 +5,8 @@
  * key, among them those over all keys of a name, then `/share`, then limits with a key. A `^` before a limit: the
  * execution is open on the account of a parent, which names the same. The places of queues for work that was submitted
  * without a lane begin with `=` and the hash of its kind, and in queues a bare `/` stands before keys and budgets
- * without a share; those of work that draws on budgets end with `$` and their ids.
+ * without a share; those of work that draws on budgets end with `$` and their ids. A requeued run adds `$~` and its
+ * time.
  */
 #ifndef OP_PLACE_H
 #define OP_PLACE_H
@@ -14,7 +15,7 @@
 #include "base/submit_limits.h"
 #include "flowfabric/error.h"
 
-enum { PLACE_PARTS_MAX = 2 * LIMITS_MAX + 3 };
+enum { PLACE_PARTS_MAX = 2 * LIMITS_MAX + 4 };
 
 /* `name` or `name:key`; with `all` also `name:*`, which stands for each key. */
 enum ff_rc limit_name_check(struct ff_str name, const char *field, bool all,
@@ -36,6 +37,7 @@ static inline bool part_is_task_in_queue(struct ff_str part) {
   return part.len > 1 && part.ptr[0] == '=' && part.ptr[1] == '=';
 }
 static inline bool part_is_budgets(struct ff_str part) { return part.ptr[0] == '$'; }
+static inline bool part_is_time(struct ff_str part) { return text_starts_with(part, "$~"); }
 static inline bool part_is_limit(struct ff_str part) {
   return !part_is_share(part) && !part_is_kind(part) && !part_is_budgets(part);
 }
@@ -46,8 +48,12 @@ static inline struct ff_str part_name(struct ff_str part) {
 }
 struct ff_str part_of_kind(struct ff_str kind, struct arena *);
 struct ff_str part_of_task_in_queue(struct ff_str task, struct arena *);
-/* The hash_fnv1a64 of the task's name, from either form of its part. */
+/* For a failure handler that the workers of its failed run's queue can also take. */
+struct ff_str part_of_handler(struct ff_str task, struct ff_str queue, struct arena *);
+/* The hash_fnv1a64 of the task's name, from any form of its part. */
 uint64_t part_task_hash(struct ff_str part);
+/* The hash_fnv1a64 of the queue in a handler's part, or 0. */
+uint64_t part_queue_hash(struct ff_str part);
 struct ff_str part_of_budgets(struct ff_str budget_ids, struct arena *);
 /* The limits with a key that follow a run's share. Empty if the run has no share. */
 struct ff_str place_after_share(struct ff_str place);

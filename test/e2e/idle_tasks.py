@@ -54,7 +54,7 @@ def cost_follows_the_work(work):
         # Claims stop loading the admission tree after the only run that used it has finished.
         before = statements_of_a_job(small, log, names_queue=False)
         small.submit(small.tasks[-1], names_queue=False)
-        for command in "continue_as_new", "finish":
+        for command in ["continue_as_new"] * 8 + ["finish"]:
             (run,) = small.claim(5)
             small.call("commands", commands=[{"type": command, "lease": run["lease"]}])
         assert any(statements_of_a_job(small, log, names_queue=False) <= before for _ in range(5))

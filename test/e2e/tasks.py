@@ -150,14 +150,15 @@ def copies(server: Server) -> None:
 
 
 def continued_runs(server: Server) -> None:
-    """Each continued run waits in its own node, which an import restores."""
+    """After it has continued eight times, a run waits in its own node, which an import restores."""
     register(server, "looper", [{"name": "loop"}])
-    server.submit("loop")
+    run_id = server.submit("loop")
     request = {"worker": "looper", "queues": ["loop"], "tasks": ["loop"], "max": 1, "lease_ms": DAY_MS}
-    (run,) = server.ok("POST", "/v1/worker/claim", request | {"request_id": "first"})["runs"]
-    command = {"type": "continue_as_new", "lease": run["lease"]}
-    server.ok("POST", "/v1/worker/commands", {"worker": "looper", "commands": [command]})
-    for store, *words in ("test.db", "export", run["run"]), ("loop.db", "import"):
+    for generation in range(8):
+        (run,) = server.ok("POST", "/v1/worker/claim", request | {"request_id": str(generation)})["runs"]
+        command = {"type": "continue_as_new", "lease": run["lease"]}
+        server.ok("POST", "/v1/worker/commands", {"worker": "looper", "commands": [command]})
+    for store, *words in ("test.db", "export", run_id), ("loop.db", "import"):
         arguments = [os.environ["FF"], "--url", f"sqlite:{store}", *words, "loop.ffdump"]
         subprocess.run(arguments, cwd=server.folder, check=True)
     other = Server(server.folder, "sqlite:loop.db")

@@ -13,6 +13,7 @@
 #include "op/claim/view_task.h"
 #include "op/claim/worker_walk.h"
 #include "op/contention.h"
+#include "op/execution/inherited.h"
 #include "op/invocation/history.h"
 #include "op/message/message.h"
 #include "op/signal/suspension.h"
@@ -407,7 +408,7 @@ static enum ff_rc claim_one(struct tx *tx, const struct acquire_args *a,
     lease_claim_fresh(tx, x, &(struct fresh_claim){.lease = lease, .attempt_id = tx_mint_uuid(tx)});
   /* Without a request ID, nothing else shows that the run has an ordinary worker (begin_again.c). */
   if (x->generation && !lease.request_id.len && tx_has_feature(tx, FEATURE_requeueing))
-    x->requeued_at = tx_now(tx);
+    x->inherited |= INHERITS_CLAIM_ORDER;
   x->batch_number = batch ? batch->number : 0;
   x->batch_size = batch ? batch->size : 0;
   return view_task(tx, x, a->lease_ttl_ms, task, next_signal, e);

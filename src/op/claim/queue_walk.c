@@ -258,8 +258,10 @@ static bool is_for(const struct queue_walk *w, const struct queue *q) {
   if (w->tasks)
     return !part_is_kind(q->place) ||
            name_table_find(*w->tasks, part_task_hash(q->place)) != NAME_ABSENT;
-  for (size_t i = 0; i < w->kinds->count && part_is_kind(q->place); i++)
-    if (text_equal(q->place, w->kinds->items[i])) return true;
+  for (size_t i = 0; i < w->kinds->count && part_is_kind(q->place); i++) {
+    struct ff_str task = w->kinds->items[i]; /* a handler's part continues with its queue */
+    if (q->place.len >= task.len && text_equal(text_of(q->place.ptr, task.len), task)) return true;
+  }
   return false;
 }
 
@@ -507,7 +509,11 @@ void queue_walk_pass_task(struct queue_walk *w) {
   if (part_is_kind(top->row->place)) top->closed = top->later = true;
 }
 
-void queue_walk_close(struct queue_walk *w, struct ff_str by) { close_by(w, go_down(w), by); }
+void queue_walk_close(struct queue_walk *w, struct ff_str by) {
+  struct branch *leaf = go_down(w), *b = w->root;
+  while (b != leaf && !(b->row && part_is_budgets(queue_name(b->row)))) b = b->best;
+  close_by(w, b, by);
+}
 
 /* Deletes a node below a share with its last run. Otherwise, every concurrent claim would load the empty node and try
  * to delete it. A shard leaves the node, because a claim that finds it empty returns the key's unused permits. */

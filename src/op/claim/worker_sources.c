@@ -124,6 +124,8 @@ static enum ff_rc place_node(struct finder *f, const struct queue *node, struct 
     if (named != NAME_ABSENT) return place_by_task(f, s->hint.line.task, &s->position);
     TRY(load_queue_tasks(f));
     uint32_t own = name_table_find(f->queue_tasks, task);
+    uint64_t inherited = part_queue_hash(node->place);
+    if (own == NAME_ABSENT && inherited) own = name_table_find(f->scope->queues, inherited);
     if (own != NAME_ABSENT) s->position = own;
   }
   return drop_if_unregistered(f, task, &s->position);

@@ -59,7 +59,7 @@ static enum ff_rc remove_node_if_empty(struct tx *tx, const struct queue *key) {
   /* A run doesn't record the nodes in which it waited after it continued as new. */
   for (int n = 0; worst == FF_OK && !run && inner_node && n < LEAVES_MAX; n++) {
     const struct queue *leaf = inner_node;
-    if (!part_is_budgets(queue_name(leaf))) break;
+    if (!part_is_time(queue_name(leaf))) break;
     runs.queue_id = leaf->id;
     TRY(first_record(tx, INDEX_execution_queued, &runs, false, &run));
     if (!run) TRY(queue_remove(tx, leaf));

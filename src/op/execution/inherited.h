@@ -13,7 +13,10 @@ enum {
   INHERITS_RESUBMITTED = 16,
   /* A failure handler whose task_lane is the failed run's queue. Tokens need access to that queue, and its workers
    * can claim the handler in addition to the task's workers. */
-  INHERITS_FAILED_QUEUE = 32
+  INHERITS_FAILED_QUEUE = 32,
+  /* A claim without a request ID, or claim_for_worker, chose the run in this generation. The run can
+   * be requeued, because such claims see the admission tree. */
+  INHERITS_CLAIM_ORDER = 64
 };
 
 #endif

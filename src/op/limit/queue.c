@@ -5,6 +5,7 @@
 
 #include "base/hash/hmac.h"
 #include "op/contention.h"
+#include "op/execution/inherited.h"
 #include "op/limit/capacity.h"
 #include "op/limit/open_slots.h"
 #include "op/limit/permit.h"
@@ -123,12 +124,15 @@ static enum ff_rc choose_variant(struct tx *tx, const struct execution *x, unsig
 /* The path begins with the task, so that a claim can leave out the tasks that it doesn't take. */
 static struct ff_str queue_place(struct arena *arena, const struct execution *x, unsigned variant) {
   struct ff_str task = {NULL, 0};
-  if (x->kind_offer) task = part_of_kind(x->execution_kind, arena);
+  if (x->kind_offer && x->inherited & INHERITS_FAILED_QUEUE && !x->place.len)
+    task = part_of_handler(x->execution_kind, x->task_lane, arena);
+  else if (x->kind_offer) task = part_of_kind(x->execution_kind, arena);
   else if (x->execution_kind.len && variant != format8_variant(x))
     task = part_of_task_in_queue(x->execution_kind, arena);
   struct ff_str leaf = x->budget_ids;
-  if (x->requeued_at)
-    leaf = arena_printf(arena, TEXT_FMT "~%lld", TEXT_ARG(leaf), (long long)x->requeued_at);
+  if (x->requeued_at) /* below the budgets, so that an exhausted budget closes one node */
+    leaf = arena_printf(arena, TEXT_FMT "%s~%lld", TEXT_ARG(leaf), leaf.len ? " $" : "",
+                        (long long)x->requeued_at);
   return place_of_queue(x->place, task, variant, leaf, arena);
 }
 

@@ -6,6 +6,7 @@
 #include "flowfabric/schedule.h"
 #include "op/claim/candidates.h"
 #include "op/compat/grants/grant.h"
+#include "op/execution/inherited.h"
 #include "op/limit/queue.h"
 
 enum {
@@ -168,6 +169,7 @@ static enum ff_rc next_grant_run(struct tx *tx, const void *args, const void *pr
   if (rc == FF_MISS) candidates_prefetch(&walk, false);
   TRY(rc);
   struct execution *x = tx_edit_execution(tx, read);
+  if (x->generation && tx_has_feature(tx, FEATURE_requeueing)) x->inherited |= INHERITS_CLAIM_ORDER;
   TRY(store_grant(tx, x, p, FF_grant_kind_claim));
   REPORT_GRANT(r, tx, x, "claim_grant");
   return FF_OK;
