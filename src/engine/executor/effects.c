@@ -63,7 +63,8 @@ static void changed(void *user, const struct execution *before, const struct exe
   falls_due(b, after->next_due_at);
   b->effects.blocked |= after->eligibility_state == FF_eligibility_state_blocked_by_route ||
                         !uuid_is_nil(after->blocked_on);
-  if ((before && execution_is_ready(before)) || !execution_is_ready(after)) return;
+  if (!execution_is_ready(after)) return;
+  if (before && execution_is_ready(before) && text_equal(before->lane_id, after->lane_id)) return;
   offer(b, after, false);
 }
 

@@ -109,7 +109,51 @@ static void rank_before(struct arena *arena, struct registered_task *task, struc
   }
 }
 
-/* The tasks of a named app change together, even if its new version reverts one of them to an earlier definition. */
+/* The lines of a task's schedules and `on` subscriptions in one worker's code. */
+static enum ff_rc find_triggers(struct tx *tx, const struct roster_entry *worker,
+                                struct ff_str task, struct ff_str *out) {
+  struct task_definition key = {.name = task, .definition = roster_entry_definition(worker, task)};
+  const struct task_definition *found = NULL;
+  *out = (struct ff_str){0};
+  if (key.definition.len) TRY(tx_get_task_definition(tx, &key, &found));
+  if (!found) return FF_OK;
+  *out = subscriptions_with_option(tx_arena(tx), found->subscriptions, "on");
+  for (struct ff_str rest = found->schedules, line; lines_next(&rest, &line);)
+    *out = lines_prepend(tx_arena(tx), *out, line);
+  return FF_OK;
+}
+
+/* The triggers that a task has in the code of `with`, but not in the code of `without`. */
+static enum ff_rc find_extra_triggers(struct tx *tx, const struct roster_entry *with,
+                                      const struct roster_entry *without, struct ff_str task,
+                                      struct ff_str *out) {
+  struct ff_str own, other;
+  *out = (struct ff_str){0};
+  if (text_equal(roster_entry_definition(with, task), roster_entry_definition(without, task)))
+    return FF_OK;
+  enum ff_rc worst = find_triggers(tx, with, task, &own);
+  tx_note(find_triggers(tx, without, task, &other), &worst);
+  TRY(worst);
+  for (struct ff_str line; lines_next(&own, &line);)
+    if (!lines_contain(other, line)) *out = lines_prepend(tx_arena(tx), *out, line);
+  return FF_OK;
+}
+
+/* Sets *moves if a trigger that the task has in the code of `from` belongs to another task in the code of `to`. */
+static enum ff_rc detect_moved_trigger(struct tx *tx, const struct roster_entry *from,
+                                       const struct roster_entry *to, struct ff_str task,
+                                       bool *moves) {
+  struct ff_str lost, gained;
+  enum ff_rc worst = find_extra_triggers(tx, from, to, task, &lost);
+  for (size_t i = 0; lost.len && i < to->tasks.count; i++) {
+    tx_note(find_extra_triggers(tx, to, from, line_pair(to->tasks.items[i]).key, &gained), &worst);
+    for (struct ff_str line; lines_next(&gained, &line);) *moves |= lines_contain(lost, line);
+  }
+  return worst;
+}
+
+/* A new version of a named app can revert a task to an earlier definition. That definition is elected at once only if
+ * a trigger would otherwise start two tasks or none, because a hotfix beside a canary looks like a revert. */
 static enum ff_rc elect_with_app(struct deploy *d, struct registered_task *task,
                                  struct current_app *app, const struct task_definition **out) {
   struct task_definition key = {.name = task->name, .definition = elect(&d->roster, task)};
@@ -120,6 +164,17 @@ static enum ff_rc elect_with_app(struct deploy *d, struct registered_task *task,
   key.definition = roster_entry_definition(app->worker, task->name);
   if (!key.definition.len) return transfer_definition(d, out);
   if (text_equal(key.definition, (*out)->definition)) return FF_OK;
+  bool moves = false;
+  struct roster_entry leaving = {.worker = d->before}; /* its triggers can move back */
+  if (d->before) leaving.tasks = lines_split(tx_arena(d->tx), d->before->tasks);
+  for (size_t i = 0; i <= d->roster.count && !moves; i++) {
+    const struct roster_entry *other = i < d->roster.count ? &d->roster.items[i] : &leaving;
+    if (!other->worker || !text_equal(other->worker->app, app->name)) continue;
+    if (!text_equal(roster_entry_definition(other, task->name), (*out)->definition)) continue;
+    TRY(detect_moved_trigger(d->tx, other, app->worker, task->name, &moves));
+    TRY(detect_moved_trigger(d->tx, app->worker, other, task->name, &moves));
+  }
+  if (!moves) return FF_OK;
   rank_before(tx_arena(d->tx), task, key.definition, (*out)->definition);
   return tx_get_task_definition(d->tx, &key, out);
 }
@@ -233,6 +288,7 @@ static enum ff_rc settle_task(struct deploy *d, struct ff_str name, struct curre
                            subscriptions_with_option(arena, task->subscriptions, "on").len)
     d->unsubscribed = lines_prepend(arena, d->unsubscribed, name);
   tx_note(subscriptions_follow(d->tx, task, events, is_fallback, &d->gained_events), &worst);
+  tx_note(schedules_move_runs(d->tx, &d->roster, task), &worst);
   tx_note(schedules_follow(d->tx, task, wanted, starts_of(d->starts, name), is_fallback,
                            &d->schedule_changes, d->error),
           &worst);
