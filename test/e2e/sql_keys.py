@@ -255,4 +255,25 @@ def released_store(work: pathlib.Path) -> None:
         assert sql("SELECT fingerprint FROM flowfabric.meta") == fingerprint
 
 
-run_cases([both_orders, released_keys, waiting_row, races, released_store])
+def start_order(work: pathlib.Path) -> None:
+    """The runs of one transaction start in order, with or without keys, even if they fill several pages."""
+    postgres = Postgres(work)
+    with running(postgres), serving(postgres.url, work) as server:
+        app = App(f"http://127.0.0.1:{server.port}")
+        started: list[int] = []
+
+        @app.task()
+        def charge(task: Task, order: int) -> None:
+            started.append(order)
+
+        postgres.sql(
+            "SELECT flowfabric.submit('charge', json_build_object('order', n)::text,"
+            " key => CASE WHEN n % 3 = 0 THEN n::text END) FROM generate_series(0, 79) n"
+        )
+        assert count_runs(postgres) == 80
+        with app.worker(threads=1):
+            until(lambda: len(started) >= 80)
+        assert started == list(range(80)), started
+
+
+run_cases([both_orders, start_order, released_keys, waiting_row, races, released_store])

@@ -7,9 +7,12 @@
  * now waits.
  */
 #include "engine/impl.h"
+#include "op/create/sql_order.h"
 #include "op/create/submission.h"
 
-#define PAGE 64 /* a row may have a payload of 1 MiB */
+#include <stdlib.h>
+
+#define PAGE SQL_SUBMISSIONS_PAGE
 #define ROUNDS 20
 #define PAUSE_MS 1000 /* before what failed is tried again */
 #define WAIT_MS 10000 /* before a lane is asked again */
@@ -19,6 +22,8 @@ struct taken {
   const struct submission *row;
   const struct request *create; /* NULL: `error` has kept it from being tried */
   struct ff_error error;
+  uint16_t microsecond;
+  bool is_valid;
 };
 
 static struct exec_id id_of(const struct submission *s) {
@@ -35,13 +40,33 @@ static struct request *settle(struct engine *e, struct call *call, const struct 
 }
 
 /* Its lane is registered first; the engine remembers those that are. */
-static void take(struct engine *e, struct call *call, const struct submission *row,
+static void prepare_row(struct engine *e, struct call *call, const struct submission *row,
                  struct taken *out) {
   struct parsed_submission parsed;
   *out = (struct taken){.row = row};
   if (submission_parse(&e->config, row, &call->arena, &parsed, &out->error) != FF_OK) return;
   if (lane_assure(e, parsed.prep.lane, parsed.args.policy, &out->error) != FF_OK) return;
-  out->create = settle(e, call, row, (struct settle_submission_args){.state = SUBMISSION_TAKEN});
+  out->microsecond = parsed.microsecond;
+  out->is_valid = true;
+}
+
+static int compare_submission_times(const void *a, const void *b) {
+  const struct taken *x = a, *y = b;
+  if (x->row->submitted_at != y->row->submitted_at)
+    return x->row->submitted_at < y->row->submitted_at ? -1 : 1;
+  return x->microsecond - y->microsecond;
+}
+
+/* The index doesn't order the rows of one millisecond, so a full page leaves its last millisecond to the next page. */
+static uint32_t count_ordered_rows(const struct list_submissions_result *found) {
+  uint32_t count = found->count;
+  if (count < PAGE) return count;
+  const struct submission *last = found->items[PAGE - 1];
+  for (; count; count--) {
+    const struct submission *row = found->items[count - 1];
+    if (row->due_at != last->due_at) return count;
+  }
+  return PAGE;
 }
 
 /* Why it is none, now or ever; NULL: it is an execution, has gone, or is tried again. */
@@ -93,7 +118,11 @@ static uint32_t take_all(struct engine *e, const struct list_submissions_result 
   struct taken *taken = ARENA_ARRAY(&call.arena, struct taken, found->count);
   call_reserve(&call, found->count + 1);
   call_reserve(&refusals, found->count + 1);
-  for (uint32_t i = 0; i < found->count; i++) take(e, &call, found->items[i], &taken[i]);
+  for (uint32_t i = 0; i < found->count; i++) prepare_row(e, &call, found->items[i], &taken[i]);
+  qsort(taken, found->count, sizeof *taken, compare_submission_times);
+  struct settle_submission_args create = {.state = SUBMISSION_TAKEN};
+  for (uint32_t i = 0; i < found->count; i++)
+    if (taken[i].is_valid) taken[i].create = settle(e, &call, taken[i].row, create);
   bool ran = run(e, &call);
   for (uint32_t i = 0; i < found->count && ran; i++) {
     const struct ff_error *why = refusal(&taken[i]);
@@ -121,7 +150,9 @@ uint32_t scan_submissions(struct engine *e, int64_t now, uint32_t *errors) {
       failed++;
       scan_log_failure(e, SCANNER_SUBMISSIONS, &error);
     } else if (found.count) {
-      processed += take_all(e, &found, now, &failed);
+      struct list_submissions_result page = found;
+      page.count = count_ordered_rows(&found);
+      processed += take_all(e, &page, now, &failed);
     }
     count = found.count;
     if (found.next_due_at != INT64_MAX) scan_hint(e, found.next_due_at);

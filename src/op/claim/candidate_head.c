@@ -3,22 +3,24 @@
  */
 #include "op/claim/candidate_head.h"
 
+#include "op/create/sql_order.h"
+
 #include <stdlib.h>
 
 enum { TIED_MAX = 2048 }; /* two full calls of submit_many */
 
-static int compare_ids(const void *a, const void *b) {
-  return uuid_compare((*(const struct execution *const *)a)->id,
-                      (*(const struct execution *const *)b)->id);
+static int compare_tied(const void *a, const void *b) {
+  return tied_runs_compare(*(const struct execution *const *)a,
+                           *(const struct execution *const *)b);
 }
 
 /* `scan` is a copy, so a miss leaves the head as it was. */
 static enum ff_rc count_tied(struct tx_scan scan, const struct execution *first, uint32_t *count) {
+  uint32_t expected = run_is_tied_by_sql(first) ? SQL_SUBMISSIONS_PAGE : first->tied_runs;
   for (*count = 0; *count < TIED_MAX; ++*count) {
     const void *record = NULL;
     enum ff_rc rc = tx_scan_next(&scan, &record);
-    if (rc == FF_MISS && *count < first->tied_runs)
-      tx_scan_want(&scan, first->tied_runs - *count + 1);
+    if (rc == FF_MISS && *count < expected) tx_scan_want(&scan, expected - *count + 1);
     const struct execution *x = record;
     if (!x || x->created_at != first->created_at || x->priority != first->priority) return rc;
   }
@@ -32,7 +34,7 @@ static enum ff_rc sort_tied(struct tx *tx, struct candidate_head *head,
   head->tied = ARENA_ARRAY(tx_arena(tx), const struct execution *, count);
   head->tied_count = count;
   for (uint32_t i = 0; i < count; i++) head->tied[i] = tx_scan_next_loaded(&head->scan);
-  qsort(head->tied, count, sizeof *head->tied, compare_ids);
+  qsort(head->tied, count, sizeof *head->tied, compare_tied);
   return FF_OK;
 }
 

@@ -11,6 +11,7 @@
 #include "op/hooks.h"
 #include "op/invocation/history.h"
 
+#include "op/create/sql_order.h"
 #include "op/claim/sets.h"
 #include "op/claim/trial.h"
 #include "op/claim/worker_walk.h"
@@ -264,7 +265,7 @@ bool candidate_runs_before(const struct execution *a, const struct execution *b)
   if (a->created_at != b->created_at) return a->created_at < b->created_at;
   if (a->partition != b->partition && !a->tied_runs && !b->tied_runs)
     return a->partition < b->partition;
-  return uuid_compare(a->id, b->id) < 0;
+  return tied_runs_compare(a, b) < 0;
 }
 
 static enum ff_rc find_first(struct candidates *c, struct candidate_head **out) {

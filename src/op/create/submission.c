@@ -8,6 +8,7 @@
 #include "op/create/submission.h"
 
 #include "op/create/run_create.h"
+#include "op/create/sql_order.h"
 #include "op/publish/cancel_on.h"
 #include "op/task/task.h"
 #include "op/value_types.h"
@@ -81,6 +82,8 @@ enum ff_rc submission_parse(const struct op_config *config, const struct submiss
   bool has_key = a->execution_id.len > skip && memcmp(a->execution_id.ptr, KEY_PREFIX, skip) == 0;
   a->idempotency_key =
       has_key ? text_of(a->execution_id.ptr + skip, a->execution_id.len - skip) : text_of(NULL, 0);
+  const uint8_t *micro = a->input_payload.ptr;
+  if (a->input_payload.len == 2) out->microsecond = (uint16_t)(micro[0] << 8 | micro[1]);
   a->input_payload = row->payload;
   if (options) options = take_field(options, "input_types", arena, &types);
   if (types) set_input_types(config, types, a, arena);
@@ -161,6 +164,9 @@ static enum ff_rc create_run(struct tx *tx, const struct parsed_submission *s, s
                               .prep = &s->prep,
                               .submitted_at = tx_from_clock(tx, s->submitted_at)};
   TRY(run_create(tx, &submitted, &x, e));
+  /* The claims of earlier engines would take the mark for the size of the tie. */
+  if (tx_has_feature(tx, FEATURE_ready_lines))
+    x->tied_runs = (uint16_t)(TIED_BY_SQL | s->microsecond);
   for (uint32_t i = 0; i < count; i++)
     if (names[i].of_kind)
       create_remember_key(tx, x, &names[i], &entries[i], s->prep.policy.dedup_window_ms);

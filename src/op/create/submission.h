@@ -12,6 +12,7 @@ struct parsed_submission {
   struct ff_create_execution_args args; /* delay_until is a time of the clock */
   struct create_prep prep;
   int64_t submitted_at; /* a time of the clock too */
+  uint16_t microsecond; /* within submitted_at */
 };
 enum ff_rc submission_parse(const struct op_config *, const struct submission *, struct arena *,
                             struct parsed_submission *out, struct ff_error *) MUST_USE;

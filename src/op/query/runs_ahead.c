@@ -5,6 +5,7 @@
  */
 #include "op/query/runs_ahead.h"
 
+#include "op/create/sql_order.h"
 #include "op/access/access.h"
 #include "op/claim/candidates.h"
 #include "op/claim/sets.h"
@@ -67,6 +68,8 @@ static enum ff_rc count_range(struct key_count *c, struct key_range *range, uint
     bool is_ahead = candidate_runs_before(key, c->run);
     bool is_tied = key->priority == c->run->priority && key->created_at == c->run->created_at;
     if (!is_ahead && !is_tied) break;
+    if (is_tied && run_is_tied_by_sql(c->run) && !uuid_equal(key->id, c->run->id))
+      c->needs_rows = true;
     if (is_tied && is_ahead != (uuid_compare(key->id, c->run->id) < 0)) {
       if (!misplaced) misplaced = key;
       is_ahead = !is_ahead;

@@ -15,7 +15,7 @@
 #include "store/postgres/submit_checks.h"
 #include "store/postgres/submit_format5.h"
 
-#define REVISION "8" /* count it up with every change of the text */
+#define REVISION "9" /* count it up with every change of the text */
 
 #define RAISE(text, code) "RAISE EXCEPTION " text " USING ERRCODE='" code "';\n"
 #define REJECT(text) RAISE(text, "invalid_parameter_value")
@@ -31,7 +31,8 @@ static const char declarations[] =
     "-- revision " REVISION
     "\n"
     "DECLARE\n"
-    "  at int8:=floor(extract(epoch FROM clock_timestamp())*1000);\n"
+    "  at_us int8:=floor(extract(epoch FROM clock_timestamp())*1000000);\n"
+    "  at int8:=at_us/1000;\n"
     "  namespaces text[]:=CASE WHEN coalesce(namespace,'') IN ('','default') "
     "THEN ARRAY['default',''] ELSE ARRAY[namespace] END;\n"
     "  partitions int4;\n  place int4;\n  id uuid;\n  key_id uuid;\n  places int4[];\n"
@@ -62,7 +63,8 @@ static const char admit[] =
 /* Without a key the id is a UUIDv7, like those of an engine. With a key it is first the id that format 5 was released
  * with, so that a run stored under that id is still a duplicate.
  *
- * Further options travel inside the policy, because a function with more arguments would not inherit the grants. */
+ * Further options travel inside the policy, because a function with more arguments would not inherit the grants.
+ * The microsecond of the call (op/create/sql_order.h) travels as `input_payload`, which every engine overwrites. */
 static const char choose_id[] =
     "  IF key IS NULL THEN\n"
     "    id:=gen_random_uuid();\n"
@@ -77,6 +79,7 @@ static const char choose_id[] =
     "  arguments:=jsonb_strip_nulls(jsonb_build_object('namespace',namespace,'lane_id',lane,"
     "'execution_kind',kind,'priority',priority,'tags',tags,"
     "'policy',(policy-'submit_options')::text,'submit_options',policy->'submit_options',"
+    "'input_payload',encode(int2send((at_us%1000)::int2),'base64'),"
     "'delay_until',at+floor(extract(epoch FROM delay)*1000)::int8));\n";
 
 /* Returns the run that holds the key, by the rule of key_holds. The partitions of the key and of the
