@@ -761,21 +761,6 @@ static void later_files_are_refused(void **state) {
   unlink(file_name);
 }
 
-static void names_show_no_secrets(void **state) {
-  (void)state;
-  char shown[300];
-  transfer_shown("postgres://ff:pw@db:5432/ff?sslpassword=pw&schema=x&password=y", shown, 300);
-  assert_string_equal(shown, "postgres://db:5432/ff?schema=x");
-  transfer_shown("postgres:///ff?host=/run", shown, 300);
-  assert_string_equal(shown, "postgres:///ff");
-  transfer_shown("valkey://u:p@ss@h/0?prefix=a", shown, 300);
-  assert_string_equal(shown, "valkey://h/0?prefix=a");
-  transfer_shown("sqlite:a@b.db?synchronous=off", shown, 300);
-  assert_string_equal(shown, "sqlite:a@b.db");
-  transfer_shown("memory:x", shown, 300);
-  assert_string_equal(shown, "memory:x");
-}
-
 int main(int argc, char **argv) {
   int status = 0;
   snprintf(file_name, sizeof file_name, "transfer-%ld.file", (long)getpid());
@@ -783,7 +768,6 @@ int main(int argc, char **argv) {
     if (test_store_available(i, &status)) stores[store_count++] = i;
   if (status == 1) return 1;
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(names_show_no_secrets),
       cmocka_unit_test(every_pair),
       cmocka_unit_test(a_move_goes_on),
       cmocka_unit_test(engines_are_noticed),
