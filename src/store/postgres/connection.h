@@ -75,6 +75,8 @@ bool postgres_is_left(const struct postgres_session *c);
 void postgres_wrote(struct postgres_session *c, const struct store_group *g);
 void postgres_writes_no_more(struct postgres_session *c);
 void postgres_look_for_losses(struct postgres_session *c);
+
+/* ---- lost_ids.c ---- */
 /* Keeps new events from reusing lost IDs that this engine's subscribers have already passed. */
 void postgres_skip_lost_event_ids(struct postgres_session *c);
 

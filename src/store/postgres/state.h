@@ -153,7 +153,7 @@ struct postgres_store {
   _Atomic uint32_t lost_before; /* the history before which losses were last told of */
   _Atomic int64_t hosts_looked_us; /* when every host was last asked for its timeline, monotonic */
   _Atomic uint64_t log_read_to; /* the highest event ID that this engine has put in a cursor */
-  _Atomic uint64_t log_lost_after, log_lost_to; /* the IDs that it last skipped (log.c) */
+  _Atomic uint64_t log_lost_after, log_lost_to; /* the IDs that it last skipped (lost_ids.c) */
   pthread_mutex_t wrote_lock;
   struct postgres_wrote wrote[POSTGRES_WROTE_MAX];
   void (*warn)(void *user, const char *text);
