@@ -101,7 +101,7 @@ export function prismaWatcher(transaction: object, query: Query): WatchCommit | 
   };
 }
 
-/** Prisma itself rejects queries after the outermost transaction has ended. */
+/** Prisma itself rejects queries after the outermost transaction has finished. */
 export function followNestedPrisma(transaction: object, scope: TransactionScope): (() => void) | undefined {
   const engine = Reflect.get(transaction, "_engine") as PrismaEngine | undefined;
   const nested = (Reflect.get(transaction, PRISMA_SCOPE) ?? {}) as PrismaScope;
