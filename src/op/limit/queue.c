@@ -7,13 +7,10 @@
 #include "op/contention.h"
 #include "op/execution/inherited.h"
 #include "op/limit/capacity.h"
+#include "op/limit/key_change.h"
 #include "op/limit/open_slots.h"
-#include "op/limit/permit.h"
 #include "op/limit/queue_budget.h"
 #include "op/limit/share.h"
-
-/* The attempt_suspension_id of a run that has continued as new, and is admitted like a new run. */
-#define SUSPENDED_FOR_OPEN_SLOT "open_slot"
 
 /* ---- names and ranks ---- */
 
@@ -56,8 +53,7 @@ static struct uuid around_of(struct arena *arena, const struct line *l, struct f
 enum queue_stage queue_stage_of(const struct execution *x) {
   switch (x->attempt_state) {
     case FF_attempt_state_attempt_interrupted:
-      if (text_equal(x->attempt_suspension_id, TEXT_LIT(SUSPENDED_FOR_OPEN_SLOT)))
-        return QUEUE_FIRST;
+      if (key_change_needs_slot(x)) return QUEUE_FIRST;
       return execution_retries_a_step(x) ? QUEUE_RETRY : QUEUE_RESUMED;
     case FF_attempt_state_pending_retry_attempt: return QUEUE_RETRY;
     default: return QUEUE_FIRST;
@@ -319,36 +315,6 @@ static bool waits(const struct execution *x) {
   return x && execution_is_ready(x) && !x->grant_expires_at;
 }
 
-static bool has_own_slot(const struct execution *x, struct ff_str name) {
-  for (struct ff_str rest = x->place, part; place_next(&rest, &part);)
-    if (text_equal(part, name)) return true;
-  return false;
-}
-
-static bool has_limit(const struct execution *x, struct ff_str name) {
-  for (struct ff_str rest = x->place, part; place_next(&rest, &part);)
-    if (part_is_limit(part) && text_equal(part_name(part), name)) return true;
-  return false;
-}
-
-/* A run that changes to another key of a limit needs an open slot of that key. A limit that a deploy has added doesn't
- * stop a run that is already open. */
-static enum ff_rc readmit_if_key_is_full(struct tx *tx, const struct execution *before,
-                                         struct execution *after) {
-  static const struct limit_want want = {.opens = true};
-  if (after->generation == before->generation || !tx_has_feature(tx, FEATURE_open_slot_changes))
-    return FF_OK;
-  for (struct ff_str rest = after->place, part; place_next(&rest, &part);) {
-    const struct named_limit *own = NULL, *bounds = NULL;
-    if (!part_is_limit(part) || part_is_parents(part)) continue;
-    if (has_own_slot(before, part) || !has_limit(before, limit_base(part))) continue;
-    TRY(limit_find(tx, part, &own, &bounds));
-    if (bounds && limit_lacks(tx, own, bounds, &want) >> PERMIT_OPEN & 1)
-      after->attempt_suspension_id = TEXT_LIT(SUSPENDED_FOR_OPEN_SLOT);
-  }
-  return FF_OK;
-}
-
 /* A retried child can outlive its ancestors (open_slots.h). */
 static bool may_change_shared_slots(const struct tx *tx, const struct execution *before,
                                     const struct execution *after) {
@@ -370,7 +336,7 @@ enum ff_rc queue_follow(struct tx *tx, const struct execution *before, struct ex
     return FF_MISS;
   /* A run that continues as new can get other limits. */
   bool moves = after && execution_is_open(before) && !queue_same_limits(before, after);
-  if (moves && readmit_if_key_is_full(tx, before, after) == FF_MISS) return FF_MISS;
+  if (moves && key_change_readmit(tx, before, after) == FF_MISS) return FF_MISS;
   enum ff_rc counted = count(tx, moves ? NULL : before, after);
   if (moves) tx_note(count(tx, before, NULL), &counted);
   if (before && after && regains_its_age(before, after)) after->requeued_at = 0;
