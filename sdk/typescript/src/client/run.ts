@@ -374,9 +374,9 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   }
 }
 
-/** Older servers reject `force`, even if it is false. */
 const RETRY_OPTIONS = ["fromStep", "fromKey", "fresh", "keep", "force"];
 
+/** Older servers reject `force`, even if it is false. */
 function retryFields({ fromStep, fromKey, fresh, keep, force }: RunRetryOptions): object {
   return { from_step: fromStep, from_key: fromKey, fresh, keep, force: force || undefined };
 }

@@ -3,22 +3,61 @@
 import { BadValue } from "./errors.js";
 
 const KEYWORD = /\b(commit|end|rollback|abort|savepoint|prepare)\b/i;
-const COMMENT_OR_STRING = /("[^"]*")|--[^\n]*|\/\*.*?\*\/|\be'[^'\\]*(?:\\.[^'\\]*)*'|'[^']*'|(\$\w*\$).*?\2/gis;
 const COMMIT = /^(commit|end)\b(?!\s+prepared)/;
 const ROLLBACK = /^(rollback|abort)\b(?!(\s+(work|transaction))?\s+to\b)/;
 const ROLLBACK_TO = /^rollback(?:\s+(?:work|transaction))?\s+to\b(?:\s+savepoint\b)?\s*(.*)/;
 const SAVEPOINT = /^savepoint\b\s*(.*)/;
 const PREPARE = /^prepare\s+transaction\b/;
+const OPEN_BODY = /^create\b.*\bbegin\s+atomic\b(?!\s+end$)/s;
+const OPENER_OR_WORD = /(--|\/\*|"|[eE]?'|\$(?!\d)[\w\x80-\uffff]*\$)|[\w$\x80-\uffff]+/g;
+/** The group matches a closing delimiter. Any other opener is its own closing delimiter. */
+const DELIMITERS: Record<string, RegExp> = { "--": /([\r\n])/g, "/*": /\/\*|(\*\/)/g, "e'": /\\.|'\s*'|(')/gs };
 
 /** `isClear` is true if the success of the query commits every pending submission. */
 export type Ending = { isRollback: boolean; isClear: boolean; isLastStatement: boolean };
 
-/** Returns the statements in lower case, without comments and strings. */
+/** Returns the position after the comment, string or quoted name whose content begins at `start`. */
+function findClose(text: string, opener: string, start: number): number {
+  const delimiters = DELIMITERS[opener.toLowerCase()];
+  if (!delimiters) {
+    const close = text.indexOf(opener, start);
+    return close < 0 ? text.length : close + opener.length;
+  }
+  delimiters.lastIndex = start;
+  for (let depth = 1, match; (match = delimiters.exec(text));) {
+    if (match[0] === "/*") depth++;
+    else if (match[1] && --depth === 0) return delimiters.lastIndex;
+  }
+  return text.length;
+}
+
+/** A quoted name becomes one word. */
+function removeCommentsAndStrings(text: string): string {
+  let code = "";
+  let copied = 0;
+  OPENER_OR_WORD.lastIndex = 0;
+  for (let match; (match = OPENER_OR_WORD.exec(text));) {
+    const opener = match[1];
+    if (!opener) continue;
+    const end = findClose(text, opener, OPENER_OR_WORD.lastIndex);
+    const name = opener === '"' ? text.slice(match.index + 1, end - 1).replace(/[\s;]/g, encodeURIComponent) : "";
+    code += `${text.slice(copied, match.index)} ${name} `;
+    copied = OPENER_OR_WORD.lastIndex = end;
+  }
+  return code + text.slice(copied);
+}
+
+/** Returns the statements in lower case, apart from those in a function's body. */
 function splitStatements(text: string): string[] {
   if (!KEYWORD.test(text)) return [];
-  const code = text.replace(COMMENT_OR_STRING, (_, name?: string) => name?.replace(/[";]/g, "") ?? " ").toLowerCase();
-  if (/\bbegin\s+atomic\b/.test(code)) return []; // its END closes a function's body
-  return code.split(";").flatMap((statement) => statement.trim() || []);
+  const statements: string[] = [];
+  let isInBody = false;
+  for (const part of removeCommentsAndStrings(text).toLowerCase().split(";")) {
+    const statement = part.trim();
+    if (statement && !isInBody) statements.push(statement);
+    isInBody = isInBody ? statement !== "end" : OPEN_BODY.test(statement);
+  }
+  return statements;
 }
 
 export function findEnding(text: string): Ending | undefined {
