@@ -143,6 +143,13 @@ static void fields_are_sound(void **state) {
   }
 }
 
+/* The tables omit `reserved`, which keeps a new field out of a released struct's padding. */
+static bool follows_reserved_field(const struct ff_struct *s, const struct ff_field *f) {
+  bool has_reserved = strcmp(s->name, "ff_replay_execution_args") == 0 ||
+                      strcmp(s->name, "ff_preview_retry_args") == 0;
+  return has_reserved && strcmp(f->name, "force") == 0;
+}
+
 /* Fields stand in the order of the struct and leave no hole but what the next one's alignment
  * explains. */
 static void no_holes(void **state) {
@@ -154,6 +161,7 @@ static void no_holes(void **state) {
     if (ends_with(s->name, "_result")) end = sizeof(struct ff_memory *), align = alignof(void *);
     for (uint32_t k = 0; k < s->field_count; k++) {
       const struct ff_field *f = &s->fields[k];
+      if (follows_reserved_field(s, f)) end = align_up(end, alignof(size_t)) + sizeof(size_t);
       if (align_up(end, type_align(f)) != f->offset)
         fail_msg("%s: a hole before %s", s->name, f->name);
       end = f->offset + type_size(f);
