@@ -172,7 +172,7 @@ function BatchPreview({ batch }: { batch: Batch }) {
       {resumedByParent ? (
         <p>Skips {plural(resumedByParent, 'child run')}, because a parent resumes its children.</p>
       ) : null}
-      {replaced ? <p>Skips {plural(replaced, 'run')} that a later submission has replaced.</p> : null}
+      {replaced ? <p>Skips {plural(replaced, 'run')} that a submission or retry has replaced.</p> : null}
       {needDecision ? (
         <p class="warning">
           Skips {plural(needDecision, 'run')} that can't be retried automatically, for example because a later step
