@@ -115,10 +115,22 @@ static bool stop(void *kills, const struct ff_transfer_progress *p) {
   return false;
 }
 
+static off_t measure_empty_store(void) {
+  struct fixture store;
+  struct stat st;
+  fixture_init(&store);
+  assert_int_equal(fixture_open(&store, ""), FF_OK);
+  fixture_close(&store);
+  assert_int_equal(stat(store.path, &st), 0);
+  fixture_fini(&store);
+  return st.st_size;
+}
+
 /* Killed or stopped there, the target is as empty as it was, and engines refuse it. */
 static void half_of_the_pages_is_no_store(void **state) {
   struct world *w = *state;
   save(w, w->pages, false);
+  off_t empty_size = measure_empty_store();
   for (int kills = 0; kills < 2; kills++) {
     struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
     struct ff_engine *engine;
@@ -131,7 +143,7 @@ static void half_of_the_pages_is_no_store(void **state) {
     assert_int_equal(ff_open(w->url, &options, &engine, &w->to.error), FF_UNAVAILABLE);
     assert_non_null(strstr(w->to.error.detail, "empty the store and restore again"));
     assert_int_equal(stat(w->to.path, &st), 0);
-    assert_true(st.st_size < 1 << 20);
+    assert_int_equal(st.st_size, empty_size);
     empty(w);
   }
 }
