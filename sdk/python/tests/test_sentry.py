@@ -79,7 +79,8 @@ def test_one_exception_that_fails_a_batch_is_an_event_for_each_run(events: list[
     with TestApp(app) as test:
         runs = flush.submit_many(flush.call(number) for number in range(3))
         test.advance("1h")
-    assert sorted(event["tags"]["flowfabric.run_id"] for event in events) == sorted(run.id for run in runs)
+    failures = [event for event in events if "has no retries" not in event.get("logentry", {}).get("formatted", "")]
+    assert sorted(event["tags"]["flowfabric.run_id"] for event in failures) == sorted(run.id for run in runs)
 
 
 def test_an_exception_that_the_task_has_captured_is_not_sent_again(events: list[Any]) -> None:

@@ -94,7 +94,7 @@ def test_the_query_counts_the_runs_that_need_a_worker(tmp_path: Path) -> None:
             except OSError:  # it is still starting
                 return None
 
-        until(lambda: evaluate("count(max by (instance) (ff_queue_runs))"), [2])
+        until(lambda: evaluate("count(max by (job) (ff_queue_runs))"), [2])
         until(evaluate, [0])  # the queue has never had a run
 
         app = App(f"http://{address}")
