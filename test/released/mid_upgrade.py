@@ -79,8 +79,10 @@ def import_before_upgrade(work: pathlib.Path) -> None:
     source, file = f"sqlite:{work}/source.db", f"{work}/run.jsonl"
     with serving(source, work) as server:
         send(server, "hello")
-        (run,) = post(server, "worker/claim", worker="w", lease_ms=3_600_000, queues=["chat"], request_id="1")["runs"]
-        apply(server, run, type="continue_as_new")
+        for generation in range(8):  # the eighth one requeues the run
+            options = {"lease_ms": 3_600_000, "queues": ["chat"], "request_id": str(generation)}
+            (run,) = post(server, "worker/claim", worker="w", **options)["runs"]
+            apply(server, run, type="continue_as_new")
     ff_output("--url", source, "export", run["run"], file)
     with running(Valkey(work)) as valkey:
         with running(dev_server(valkey.url, work / "old.log", OLD)) as old:
