@@ -127,6 +127,9 @@ def create_runs(deployment, sdk):
     deployment.run_ids[sdk, "child"] = child["id"]
     deployment.await_status(sdk, "child", "sleeping")
     deployment.machine.wait_until(lambda: deployment.count_effects()[f"{sdk}-running work"], "the step that hangs")
+    if LISTS_RUNNING_STEPS:  # a worker reports the step after a delay
+        step = ("work", "running", None)
+        deployment.machine.wait_until(lambda: step in deployment.describe(sdk, "running")["steps"], "its report")
 
 
 def finish_runs(deployment, sdk):
@@ -213,6 +216,6 @@ def shards(folder: Path) -> None:
 
 RELEASE = sys.argv.pop(1)
 PREVIOUS, CURRENT = previous_release(RELEASE), current_release(uses_pooler=False)
-HAS_GO_AND_SHARDS = RELEASE != "fbc84f8a"
+HAS_GO_AND_SHARDS = LISTS_RUNNING_STEPS = RELEASE != "fbc84f8a"
 SDKS = ("python", "node", *(["go"] if HAS_GO_AND_SHARDS else []))
 run_cases([sqlite, postgres, valkey, *([shards] if HAS_GO_AND_SHARDS else [])])
