@@ -593,7 +593,7 @@ struct ff_replay_execution_args {
   bool keep;  /* clears none: a failed one fails again, at once */
   struct ff_str request_id; /* up to 128 bytes; repeating the run's latest replay with it changes nothing */
   struct ff_str source_identity; /* the name to record in the event, up to 512 bytes; not verified */
-  bool skip_replaced; /* for bulk retries: fail with replay_not_allowed if on_conflict `replace` has replaced the run */
+  bool skip_replaced; /* for bulk retries: fail with replay_not_allowed if another run has replaced this one */
   size_t reserved;    /* leave it 0 */
   bool force;         /* ignore max_replay_count, also in the children that the retry resumes */
 };

@@ -99,6 +99,7 @@ struct acquire_result {
   bool more; /* it has blocked as many as it may in one go: who found nothing tries again */
   const struct claim_notes *notes; /* for the engine's history, or NULL */
   struct ff_str only_tasks;        /* the worker's registered tasks, if they made the claim skip a run */
+  const struct execution *declined; /* a run that it left for a worker with another definition, or NULL */
 };
 struct purge_execution_args {
   uint32_t size;

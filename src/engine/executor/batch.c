@@ -142,8 +142,11 @@ static const struct request *broken_link(const struct call *call, const struct r
   return before && before->done && before->rc != FF_OK ? before : NULL;
 }
 
-/* A worker may have been woken for a task that it hasn't registered. Another waiting claim must then get the run. */
+/* A worker may have been woken for a task that it hasn't registered, or for a run that needs another definition.
+ * Another waiting claim must then get the run. */
 static void learn_from_claim(struct batch *b, struct call *call, const struct acquire_result *r) {
+  call->has_declined = r->declined != NULL;
+  if (r->declined) effects_add_declined(b, r->declined);
   if (!r->notes) return;
   claim_history_save(b->engine->claim_history, r->notes);
   b->effects.retry_all |= call->may_decline && text_present(r->only_tasks);
@@ -575,6 +578,7 @@ void batch_end(struct batch *b) {
   if (e->shard && wrote && rc == FF_OK &&
       (group.outcome == STORE_APPLIED || group.outcome == STORE_UNKNOWN))
     shard_committed(e->shard, &group.changes, &b->effects);
+  if (e->shard && b->effects.declined) shard_runs_declined(e->shard, &b->effects);
   effects_on_watches(e, &group, rc == FF_OK && group.outcome == STORE_APPLIED ? sent_us : 0);
   uint32_t calls = b->calls.count;
   reply(b);

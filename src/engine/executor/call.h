@@ -77,6 +77,7 @@ struct call {
   struct acquire_args acquire; /* of the claim forms */
   struct ff_str only_tasks;    /* of a claim: see acquire_result */
   bool may_decline;            /* it was woken for a run whose task it doesn't name */
+  bool has_declined;           /* its last attempt left a run for another definition */
   bool only_repeats;           /* for `acquire` */
   void (*work)(void *user);    /* runs instead of a direct composite */
   bool blocking;               /* a thread sleeps in `park` */

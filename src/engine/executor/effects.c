@@ -4,6 +4,7 @@
 #include "engine/impl.h"
 #include "op/create/order.h"
 #include "op/query/feed.h"
+#include "op/task/hold.h"
 #include "store/calls.h"
 
 /* ---- while the batch runs ---- */
@@ -30,11 +31,22 @@ static void falls_due(void *user, int64_t at) {
   if (at && at < b->effects.next_due_at) b->effects.next_due_at = at;
 }
 
+static void add_work(struct batch *b, struct ready_work **list, const struct execution *x) {
+  struct ready_work *work = ARENA_NEW(&b->arena, struct ready_work);
+  *work = (struct ready_work){*list, x};
+  *list = work;
+}
+
+void effects_add_declined(struct batch *b, const struct execution *x) {
+  add_work(b, &b->effects.declined, x);
+}
+
 /* A claim that waits for such work gets it with this commit. more: there may be some for others, too. */
 static void offer(struct batch *b, const struct execution *work, bool more) {
   struct engine *e = b->engine;
   bool waits = e->waiters.claims.count > 0, room = b->pending_count < b->pending_room;
   room &= !b->calls.first->alone; /* or a rejected write would split the batch again and again */
+  room &= !hold_needs_definition(work); /* only the store knows which worker may take it */
   if (waits && !room)
     b->effects.retry_all = true; /* more have come to wait since the batch began */
   struct call *claim = waits && room ? claims_take_for(e, work) : NULL;
@@ -43,9 +55,7 @@ static void offer(struct batch *b, const struct execution *work, bool more) {
     batch_add(b, claim);
     return;
   }
-  struct ready_work *ready = ARENA_NEW(&b->arena, struct ready_work);
-  *ready = (struct ready_work){b->effects.ready, work};
-  b->effects.ready = ready;
+  add_work(b, &b->effects.ready, work);
 }
 
 static void note_created(struct engine *e, const struct execution *x) {
@@ -187,6 +197,8 @@ void effects_on_claims(struct batch *b) {
     w->ready_lanes[w->ready_count % READY_LANES] = lane_hash(r->execution->lane_id);
     w->ready_count++;
   }
+  for (const struct ready_work *r = b->effects.declined; r; r = r->next)
+    claims_retry_for_declined(e, r->execution);
   if (b->effects.retry_all) claims_retry_all(e);
   /* A claim that lost a run assumed that the winner took the slot, but this batch may have released another one. */
   else if (b->effects.wrote && overlay_lost_runs(b->overlay)) claims_poll(e);

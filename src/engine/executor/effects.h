@@ -36,11 +36,13 @@ struct effects {
   /* for claims */
   bool retry_all; /* any of them may find work now */
   struct ready_work *ready;
+  struct ready_work *declined; /* runs that claims left for workers with another definition */
   uint64_t ready_before; /* waiters.ready_count when the batch began */
 };
 
 /* Follows from now on what the operations of the batch change. */
 void effects_follow(struct batch *);
+void effects_add_declined(struct batch *, const struct execution *);
 /* Nothing of the batch takes effect. */
 void effects_clear(struct effects *);
 /* `sent_us` is when a successful commit to a network store began, and otherwise 0. */

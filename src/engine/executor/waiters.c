@@ -149,6 +149,13 @@ void claims_retry_all(struct engine *e) {
   while (e->waiters.claims.first) claim_retry(e, e->waiters.claims.first);
 }
 
+void claims_retry_for_declined(struct engine *e, const struct execution *x) {
+  for (struct call *c = e->waiters.claims.first, *next; c; c = next) {
+    next = c->next;
+    if (!c->has_declined && claim_suits(c, x)) claim_retry(e, c);
+  }
+}
+
 static const struct acquire_args *claim_args(const struct call *call) {
   return call->requests[0].args;
 }

@@ -21,6 +21,7 @@ struct supply {
   uint64_t changes;
   uint32_t woken;       /* claims that are trying the shard after a wait */
   uint32_t extra_wakes; /* how many may do so besides the first */
+  int64_t wake_all_at;  /* engine time from which a declined run may wake all claims again */
 };
 
 struct claim_group {
@@ -225,9 +226,9 @@ void claim_wait(struct claim *claim) {
 
 /* ---- changes ---- */
 
-static uint64_t names_with_work(const struct effects *effects) {
-  uint64_t names = effects->retry_all ? UINT64_MAX : 0;
-  for (const struct ready_work *ready = effects->ready; ready; ready = ready->next) {
+static uint64_t names_with_work(const struct ready_work *ready) {
+  uint64_t names = 0;
+  for (; ready; ready = ready->next) {
     const struct execution *x = ready->execution;
     names |= name_bit(x->lane_id);
     if (x->task_lane.len) names |= name_bit(x->task_lane);
@@ -244,12 +245,31 @@ static void note_change(struct supply *supply) {
 void claim_waits_committed(struct shard *shard, const struct effects *effects) {
   struct shards *shards = shard->shards;
   struct claim *taken = NULL;
-  uint64_t names = names_with_work(effects);
+  uint64_t names = effects->retry_all ? UINT64_MAX : names_with_work(effects->ready);
   if (!names || shard >= shards->home) return;
   pthread_mutex_lock(&shards->claim_waits->lock);
   for (struct claim_group *group = shards->claim_waits->groups; group; group = group->next) {
     if (!(group->names & names)) continue;
     note_change(&group->supplies[shard->index]);
+    take_for_work(shards, group, &taken);
+  }
+  unlock_and_resume(shards, taken);
+}
+
+/* The workers of a group can have different definitions, so one claim can't try such a run for all of them. */
+void shard_runs_declined(struct shard *shard, const struct effects *effects) {
+  struct shards *shards = shard->shards;
+  struct claim *taken = NULL;
+  uint64_t names = names_with_work(effects->declined);
+  int64_t now = engine_now(shards->front);
+  if (shard >= shards->home) return;
+  pthread_mutex_lock(&shards->claim_waits->lock);
+  for (struct claim_group *group = shards->claim_waits->groups; group; group = group->next) {
+    struct supply *supply = &group->supplies[shard->index];
+    if (!(group->names & names) || now < supply->wake_all_at) continue;
+    supply->wake_all_at = now + POLL_MS;
+    supply->extra_wakes = WOKEN_MAX;
+    note_change(supply);
     take_for_work(shards, group, &taken);
   }
   unlock_and_resume(shards, taken);

@@ -49,6 +49,8 @@ enum ff_rc shard_apply(struct shard *shard, struct store_session *writer, struct
 /* A commit of the member was or may have been applied. Its callers have no response yet. */
 void shard_committed(struct shard *shard, const struct record_changes *changes,
                      const struct effects *effects);
+/* Claims of the member have left the runs in `effects->declined` for other workers. */
+void shard_runs_declined(struct shard *shard, const struct effects *effects);
 /* Another engine has changed the member. Must only set flags and wake threads. */
 void shard_hinted(struct shard *shard, const struct store_hint *hint);
 /* Starts the scanners of one member, or of an ordinary engine. */

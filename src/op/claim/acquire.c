@@ -445,6 +445,7 @@ static enum ff_rc acquire_run(struct tx *tx, const void *args, const void *prep,
   else if (chosen.count == 1)
     TRY(trial_is_on(tx, chosen.items[0], &chosen.alone));
   r->more = chosen.cut;
+  r->declined = chosen.by_task.declined;
   if (chosen.worker) {
     r->notes = worker_walk_finish(chosen.worker);
     r->only_tasks = chosen.worker->only_tasks;

@@ -125,6 +125,7 @@ static enum ff_rc judge_definition(struct task_claim *c, const struct registered
   if (is_only_undone && !own.len && tx_config(c->tx)->has_test_clock) return FF_OK;
   if (hold_accepts(task, x, own, compensates)) return FF_OK;
   bool leaves = hold_has_taker(&c->roster, task, x) && c->deferred++ < DEFERRED_MAX;
+  if (leaves) c->declined = x;
   *verdict = leaves ? TASK_SKIP : TASK_CHANGED;
   return leaves ? FF_OK : hold_park(c->tx, x);
 }
