@@ -124,7 +124,7 @@ static struct ff_str draw_limit(void) {
   define_limit(each);
   if (draw(8)) add_fixed_row(RECORD_KIND_named_limit, each);
   struct named_limit *ours = (void *)add_merged_row(RECORD_KIND_named_limit, l, change_limit)->ours;
-  if (ours && !draw(12)) *(draw(2) ? &ours->running : &ours->open) = UINT32_MAX; /* -1 */
+  if (ours && !draw(4)) *(draw(2) ? &ours->running : &ours->open) = UINT32_MAX; /* -1 */
   if (has_key && draw(2)) draw_total_of_keys();
   struct step *step = new_record(RECORD_KIND_step);
   step->execution_id = unique_id(1);

@@ -141,8 +141,9 @@ local function plan_limit(schema, change)
   if name then change.bounds = load_record(schema.named_limit, name .. '*\0') end
   -- On a shard, the bounds are the permits that it holds (op/limit/holding.h).
   local held = {string.match(ours.permits or '', '^(%d+) (%d+)')}
+  change.contended = change.contended or math.max(ours.running, ours.open) >= 2 ^ 31 -- a counter is negative
   for i, counter in ipairs({'running', 'open'}) do
-    if ours[counter] >= 2 ^ 31 then ours[counter], change.contended = ours[counter] - 2 ^ 32, true end
+    if ours[counter] >= 2 ^ 31 then ours[counter] = ours[counter] - 2 ^ 32 end
     ours[counter] = math.max(0, stored[counter] + ours[counter] - base[counter])
     local most = change.bounds['max_' .. counter]
     if most >= 0 and held[i] then most = math.min(most, tonumber(held[i])) end
