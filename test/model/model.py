@@ -119,6 +119,7 @@ class Run:
     finished_at: int = 0
     start: int = 0  # the position in the program from which it last continued as new
     saved: dict[str, Any] = field(default_factory=dict)
+    values_after_step: list[str] = field(default_factory=list)  # a retry exposes these again
     unread: list[Message] = field(default_factory=list)
     conversation: Conversation = field(default_factory=Conversation)
     news: list[Event] = field(default_factory=list)  # of any subject, published since its creation and not taken
@@ -457,6 +458,7 @@ class Model:
         run.outcome, run.due_at, run.is_retried, run.is_replaced = None, self.now, True, False
         run.expires_at = None
         run.is_discarded = run.may_be_replaced = False
+        run.saved = {name: result for name, result in run.saved.items() if name not in run.values_after_step}
         if fresh:
             run.saved, run.unread, run.hands_over = {}, [], True
             run.news, run.unheard = [event for event in run.news if event is not run.unheard], None
@@ -609,10 +611,11 @@ class Model:
         if value not in run.saved:
             self.features.add("value")
             run.saved[value] = run.conversation.value = value
+            run.values_after_step = [*run.values_after_step, value] if value.endswith("failed") else [value]
 
     def on_request(self, run: Run, name: str, request: int | None) -> None:
         if name not in run.saved:
-            run.saved[name] = run.conversation.take()
+            run.saved[name], run.values_after_step = run.conversation.take(), []
         require(request == run.saved[name], "requests", f"{run} took {request} instead of {run.saved[name]}")
 
     def on_child(self, run: Run, name: str, child_id: str) -> None:
