@@ -114,9 +114,9 @@ def run_go(release: str, folder: Path, wanted: list[str]) -> int:
     """Go compiles a package's test files together, so `wanted` has the names of tests."""
     sdk = folder / "sdk/go"
     for file in list(sdk.rglob("*.go")):
-        if not file.name.endswith("_test.go"):
+        if not file.name.endswith("_test.go") and not file.is_relative_to(sdk / "examples"):
             file.unlink()
-    shutil.copytree(ROOT / "sdk/go", sdk, ignore=shutil.ignore_patterns("*_test.go"), dirs_exist_ok=True)
+    shutil.copytree(ROOT / "sdk/go", sdk, ignore=shutil.ignore_patterns("*_test.go", "examples"), dirs_exist_ok=True)
     exclusions = read_exclusions(release, ".go")
     choose_files(sdk, "*_test.go", exclusions, [])
     skipped = "|".join(exclusion.partition("::")[2] for exclusion in exclusions)
