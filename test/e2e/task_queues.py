@@ -90,6 +90,7 @@ def case_commands(work: pathlib.Path) -> None:
         assert len(json.loads(ff(*listing, "--json", "--include-task-queue").stdout)) == 2
         assert "1 skipped because only their task" in ff(*url, "cancel", "--queue", "video", "--yes").stderr
         assert (count_queued("video"), count_queued("default")) == (1, 2)
+        assert "would be offered" in ff(*url, "claim-test", "--queue", "video", "-o", "wide").stdout
         assert "requires --queue" in ff(*url, "cancel", "--task", "encode", "--include-task-queue", "--yes").stderr
         ff(*url, "cancel", "--queue", "video", "--include-task-queue", "--yes")
         assert (count_queued("video"), count_queued("default")) == (0, 1)

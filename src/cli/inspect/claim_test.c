@@ -16,6 +16,7 @@ static const struct cli_option options[] = {
 };
 
 enum { EXAMINED_MAX = 1000, SHOWN_MAX = 50, CAPABILITIES_MAX = 256 };
+#define WAITING_STATES "waiting,delayed,rate_limited,waiting_children"
 
 struct test {
   struct cli *cli;
@@ -113,8 +114,22 @@ static bool ask_why_not(void *user, const struct ff_execution *e) {
 static int look_at_waiting(struct test *t) {
   struct cli_selection selection = {.args = FF_ARGS(query_executions)};
   selection.args.lane_id = ff_text(t->lane);
-  selection.args.public_state = ff_text("waiting,delayed,rate_limited,waiting_children");
+  selection.args.public_state = ff_text(WAITING_STATES);
   return cli_select(t->cli, &selection, SHOWN_MAX, ask_why_not, t, NULL);
+}
+
+static bool examine_if_in_task_queue(void *user, const struct ff_execution *run) {
+  struct test *t = user;
+  return text_equal_c(run->lane_id, t->lane) || judge(t, run->execution_id.text);
+}
+
+/* An SDK's worker also gets the runs that name no queue, if their task names this one. */
+static int examine_task_queue(struct test *t) {
+  struct cli_selection selection = {.args = FF_ARGS(query_executions)};
+  selection.args.queue = ff_text(t->lane);
+  selection.args.public_state = ff_text(WAITING_STATES);
+  int code = cli_select(t->cli, &selection, EXAMINED_MAX, examine_if_in_task_queue, t, NULL);
+  return code == CLI_OK ? t->code : code;
 }
 
 static int look(struct test *t) {
@@ -129,7 +144,9 @@ static int look(struct test *t) {
   for (size_t i = 0; i < count && judge(t, page.executions.items[i].execution_id.text);) i++;
   ff_clear(&page);
   if (t->code == CLI_OK && !count) t->code = look_at_waiting(t);
-  if (t->refused == EXAMINED_MAX)
+  if (t->code == CLI_OK && !t->offered.text[0] && t->refused < EXAMINED_MAX && cli_for_people())
+    t->code = examine_task_queue(t);
+  if (t->refused >= EXAMINED_MAX)
     cli_partial(t->cli, false, "ff: note: checked only the first %d runs", EXAMINED_MAX);
   return t->code;
 }
