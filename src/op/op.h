@@ -87,6 +87,11 @@ struct acquire_args {
   bool only_repeats; /* claim nothing new, but return what this request ID has already claimed */
   struct claim_history *history; /* of the engine, or NULL (op/claim/history.h) */
 };
+/* A run that a claim left for a worker with another definition. */
+struct declined_run {
+  const struct declined_run *next;
+  const struct execution *execution;
+};
 struct acquire_result {
   struct ff_memory *memory;
   struct ff_tasks tasks; /* in the tx arena */
@@ -99,7 +104,7 @@ struct acquire_result {
   bool more; /* it has blocked as many as it may in one go: who found nothing tries again */
   const struct claim_notes *notes; /* for the engine's history, or NULL */
   struct ff_str only_tasks;        /* the worker's registered tasks, if they made the claim skip a run */
-  const struct execution *declined; /* a run that it left for a worker with another definition, or NULL */
+  const struct declined_run *declined;
 };
 struct purge_execution_args {
   uint32_t size;

@@ -145,8 +145,7 @@ static const struct request *broken_link(const struct call *call, const struct r
 /* A worker may have been woken for a task that it hasn't registered, or for a run that needs another definition.
  * Another waiting claim must then get the run. */
 static void learn_from_claim(struct batch *b, struct call *call, const struct acquire_result *r) {
-  call->has_declined = r->declined != NULL;
-  if (r->declined) effects_add_declined(b, r->declined);
+  effects_add_declined(b, call, r->declined);
   if (!r->notes) return;
   claim_history_save(b->engine->claim_history, r->notes);
   b->effects.retry_all |= call->may_decline && text_present(r->only_tasks);

@@ -77,7 +77,8 @@ struct call {
   struct acquire_args acquire; /* of the claim forms */
   struct ff_str only_tasks;    /* of a claim: see acquire_result */
   bool may_decline;            /* it was woken for a run whose task it doesn't name */
-  bool has_declined;           /* its last attempt left a run for another definition */
+  uint64_t declined_digest;    /* of the runs that its last attempt left for other definitions */
+  bool follows_decline;        /* it was woken because another claim had left such a run */
   bool only_repeats;           /* for `acquire` */
   void (*work)(void *user);    /* runs instead of a direct composite */
   bool blocking;               /* a thread sleeps in `park` */

@@ -37,8 +37,20 @@ static void add_work(struct batch *b, struct ready_work **list, const struct exe
   *list = work;
 }
 
-void effects_add_declined(struct batch *b, const struct execution *x) {
-  add_work(b, &b->effects.declined, x);
+static void add_declined(struct batch *b, const struct declined_run *runs, uint64_t digest) {
+  struct declined_work *work = ARENA_NEW(&b->arena, struct declined_work);
+  *work = (struct declined_work){b->effects.declined, NULL, digest};
+  for (; runs; runs = runs->next) add_work(b, &work->runs, runs->execution);
+  b->effects.declined = work;
+}
+
+/* A claim that follows a decline wakes no others, or two versions would keep waking each other. */
+void effects_add_declined(struct batch *b, struct call *claim, const struct declined_run *runs) {
+  claim->declined_digest = 0;
+  for (const struct declined_run *run = runs; run; run = run->next)
+    claim->declined_digest += hash_fnv1a64(&run->execution->id, sizeof run->execution->id);
+  if (runs && !claim->follows_decline) add_declined(b, runs, claim->declined_digest);
+  claim->follows_decline = false;
 }
 
 /* A claim that waits for such work gets it with this commit. more: there may be some for others, too. */
@@ -46,7 +58,10 @@ static void offer(struct batch *b, const struct execution *work, bool more) {
   struct engine *e = b->engine;
   bool waits = e->waiters.claims.count > 0, room = b->pending_count < b->pending_room;
   room &= !b->calls.first->alone; /* or a rejected write would split the batch again and again */
-  room &= !hold_needs_definition(work); /* only the store knows which worker may take it */
+  if (waits && hold_needs_definition(work)) { /* only the store knows which worker may take it */
+    add_declined(b, &(struct declined_run){NULL, work}, 0);
+    waits = false;
+  }
   if (waits && !room)
     b->effects.retry_all = true; /* more have come to wait since the batch began */
   struct call *claim = waits && room ? claims_take_for(e, work) : NULL;
@@ -197,8 +212,8 @@ void effects_on_claims(struct batch *b) {
     w->ready_lanes[w->ready_count % READY_LANES] = lane_hash(r->execution->lane_id);
     w->ready_count++;
   }
-  for (const struct ready_work *r = b->effects.declined; r; r = r->next)
-    claims_retry_for_declined(e, r->execution);
+  for (const struct declined_work *work = b->effects.declined; work; work = work->next)
+    claims_retry_for_declined(e, work);
   if (b->effects.retry_all) claims_retry_all(e);
   /* A claim that lost a run assumed that the winner took the slot, but this batch may have released another one. */
   else if (b->effects.wrote && overlay_lost_runs(b->overlay)) claims_poll(e);

@@ -15,12 +15,20 @@
 
 struct batch;
 struct call;
+struct declined_run;
 struct engine;
 
 /* Work that is eligible now, and no waiting claim took it. */
 struct ready_work {
   struct ready_work *next;
   const struct execution *execution;
+};
+
+/* Runs that only some definitions of their task may take, so that no claim can try them for the others. */
+struct declined_work {
+  struct declined_work *next;
+  struct ready_work *runs;
+  uint64_t digest; /* a claim with the same digest has already declined them; 0 if none has */
 };
 
 /* The effects of one batch; its leader alone touches them. */
@@ -36,13 +44,13 @@ struct effects {
   /* for claims */
   bool retry_all; /* any of them may find work now */
   struct ready_work *ready;
-  struct ready_work *declined; /* runs that claims left for workers with another definition */
+  struct declined_work *declined;
   uint64_t ready_before; /* waiters.ready_count when the batch began */
 };
 
 /* Follows from now on what the operations of the batch change. */
 void effects_follow(struct batch *);
-void effects_add_declined(struct batch *, const struct execution *);
+void effects_add_declined(struct batch *, struct call *claim, const struct declined_run *runs);
 /* Nothing of the batch takes effect. */
 void effects_clear(struct effects *);
 /* `sent_us` is when a successful commit to a network store began, and otherwise 0. */

@@ -2,6 +2,7 @@
  * The lists of those who wait (waiters.h): claims by how long, watches by what they watch.
  */
 #include "engine/composite/commands.h"
+#include "engine/executor/effects.h"
 #include "engine/impl.h"
 #include "base/lines.h"
 #include "op/claim/name_table.h"
@@ -149,10 +150,15 @@ void claims_retry_all(struct engine *e) {
   while (e->waiters.claims.first) claim_retry(e, e->waiters.claims.first);
 }
 
-void claims_retry_for_declined(struct engine *e, const struct execution *x) {
+void claims_retry_for_declined(struct engine *e, const struct declined_work *work) {
   for (struct call *c = e->waiters.claims.first, *next; c; c = next) {
     next = c->next;
-    if (!c->has_declined && claim_suits(c, x)) claim_retry(e, c);
+    if (work->digest && work->digest == c->declined_digest) continue;
+    const struct ready_work *run = work->runs;
+    while (run && !claim_suits(c, run->execution)) run = run->next;
+    if (!run) continue;
+    c->follows_decline = true;
+    claim_retry(e, c);
   }
 }
 

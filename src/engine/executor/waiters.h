@@ -42,8 +42,8 @@ const struct acquire_args *claims_peek(struct engine *, struct ff_str lane, stru
 struct call *claims_choose_for(struct engine *, const struct execution *);
 void claim_retry(struct engine *, struct call *);
 void claims_retry_all(struct engine *);
-/* Skips the claims that have declined a run themselves, because they would keep waking each other. */
-void claims_retry_for_declined(struct engine *, const struct execution *);
+struct declined_work;
+void claims_retry_for_declined(struct engine *, const struct declined_work *);
 /* Ends the asynchronous claims of a worker that has died, so that they get none of its runs. Takes the lock. */
 void claims_end_of_worker(struct engine *, struct ff_str worker_instance_id);
 bool claims_are_alike(const struct call *, const struct call *); /* of one kind */

@@ -77,7 +77,9 @@ static uint32_t shards_with_work(const struct shards *shards, const struct claim
   for (uint32_t i = 0; i < shards->count; i++) {
     const struct supply *supply = &group->supplies[i];
     if (is_for_waking && supply->woken > supply->extra_wakes) continue;
-    if (supply->empty_until <= now) found |= 1U << i;
+    /* After a decline, the shard may be empty only for the workers that have tried it. */
+    bool has_declined_runs = supply->wake_all_at && now < supply->wake_all_at + POLL_MS;
+    if (supply->empty_until <= now || (has_declined_runs && !is_for_waking)) found |= 1U << i;
     else if (is_for_waking) check_by(shards->claim_waits, supply->empty_until);
   }
   return found;
@@ -260,15 +262,17 @@ void claim_waits_committed(struct shard *shard, const struct effects *effects) {
 void shard_runs_declined(struct shard *shard, const struct effects *effects) {
   struct shards *shards = shard->shards;
   struct claim *taken = NULL;
-  uint64_t names = names_with_work(effects->declined);
+  uint64_t names = 0;
   int64_t now = engine_now(shards->front);
   if (shard >= shards->home) return;
+  for (const struct declined_work *work = effects->declined; work; work = work->next)
+    names |= names_with_work(work->runs);
   pthread_mutex_lock(&shards->claim_waits->lock);
   for (struct claim_group *group = shards->claim_waits->groups; group; group = group->next) {
     struct supply *supply = &group->supplies[shard->index];
     if (!(group->names & names) || now < supply->wake_all_at) continue;
     supply->wake_all_at = now + POLL_MS;
-    supply->extra_wakes = WOKEN_MAX;
+    supply->extra_wakes = group->claim_count;
     note_change(supply);
     take_for_work(shards, group, &taken);
   }

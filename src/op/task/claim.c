@@ -125,9 +125,12 @@ static enum ff_rc judge_definition(struct task_claim *c, const struct registered
   if (is_only_undone && !own.len && tx_config(c->tx)->has_test_clock) return FF_OK;
   if (hold_accepts(task, x, own, compensates)) return FF_OK;
   bool leaves = hold_has_taker(&c->roster, task, x) && c->deferred++ < DEFERRED_MAX;
-  if (leaves) c->declined = x;
   *verdict = leaves ? TASK_SKIP : TASK_CHANGED;
-  return leaves ? FF_OK : hold_park(c->tx, x);
+  if (!leaves) return hold_park(c->tx, x);
+  struct declined_run *declined = ARENA_NEW(tx_arena(c->tx), struct declined_run);
+  *declined = (struct declined_run){c->declined, x};
+  c->declined = declined;
+  return FF_OK;
 }
 
 /* access_may_claim allowed the run because of its task's new queue. The worker's later calls need access too. */

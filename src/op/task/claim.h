@@ -18,9 +18,9 @@ struct task_claim {
   struct ff_str worker_instance_id;
   uint32_t slots;     /* left; a batch takes one */
   bool takes_batches; /* the worker can execute batches */
-  bool moved;         /* a run has got its task's limits, and the next claim finds it in its new place */
+  bool moved; /* a run has got its task's limits, and the next claim finds it in its new place */
   uint32_t taken, skipped, deferred;
-  const struct execution *declined; /* the last of the deferred runs */
+  const struct declined_run *declined;
   struct claim_batch *batches;
   uint32_t batch_room;       /* free places in all of them */
   uint32_t capacity;         /* of a batch for the run that was judged last; 0 = it joins none */
