@@ -18,6 +18,7 @@ IS_SOAK = bool(os.environ.get("FF_SOAK"))
 SCHEDULES, IDLE_S = (100_000, 60) if IS_SOAK else (1200, 2)  # some background work repeats every minute
 MARK = "marked-schedule"  # a tag, so it occurs once in each row and in no index
 WRITERS = 32
+POLL_S = 0.75  # the shortest interval of a scanner
 
 
 class Meter:
@@ -90,7 +91,7 @@ def check_store(work: pathlib.Path, database: Postgres | Valkey, protocol: str) 
             outputs, began = list[str](), time.monotonic()
             statements, rows = meter.measure(name, lambda: outputs.append(action()))
             assert expected in outputs[0], outputs
-            assert rows <= 5 + time.monotonic() - began, "only the scanner may read a schedule, which is the next one"
+            assert rows <= 5 + (time.monotonic() - began) / POLL_S, "each poll may read only the next schedule"
             return statements
 
         def stay_idle() -> str:
