@@ -85,6 +85,17 @@ class Player:
         places = (self.saga.places[step] for step in awaited)
         return {self.run_ids[place.run] for place in places if awaited.issuperset(place.group)}
 
+    async def runs_in_backoff(self, busy, now_ms):
+        """A run may stay in its worker while a cleanup step waits for its retry, which needs a tick."""
+        declined = [entry for entry in self.log if (entry.kind, entry.value) == ("return", "declined")]
+        cleanup = {entry.node: entry.run for entry in declined if self.saga.places[entry.node].is_handler}
+        found = set()
+        for run_id in busy & {self.run_ids[run] for run in cleanup.values()}:
+            steps = (await self.stage.request(f"runs/{run_id}/steps"))["steps"]
+            if any(step["name"] in cleanup and step.get("due_at", 0) > now_ms for step in steps):
+                found.add(run_id)
+        return found
+
     async def end_round(self, statuses):
         by_run = sorted(self.reported, key=lambda entry: entry.run)
         for _, concurrent in itertools.groupby(by_run, lambda entry: self.saga.places[entry.node].group):
@@ -152,13 +163,15 @@ async def list_runs(stage, statuses):
     return {run["id"]: run["status"] for run in page["runs"]}
 
 
-async def wait_for_workers(stage, players):
+async def wait_for_workers(stage, players, now_ms):
     """Returns the runs that are blocked in a step, once no other run is queued or running."""
     delay_s, deadline = POLL_S, time.monotonic() + DEADLINE_S
     while True:
         await asyncio.sleep(delay_s)
         active = await list_runs(stage, ACTIVE)
         busy = set(active).difference(*(player.blocked_runs() for player in players))
+        for player in players:
+            busy -= await player.runs_in_backoff(busy, now_ms)
         if not busy:
             return active
         if time.monotonic() > deadline:
@@ -172,7 +185,7 @@ async def wait_until_settled(stage, players):
     """Returns the statuses of the unfinished runs, once the server's due work gives the workers nothing more to do."""
     now_ms = (await stage.request("ops/server_time_ms", {}))["now_ms"]
     while True:
-        blocked = await wait_for_workers(stage, players)
+        blocked = await wait_for_workers(stage, players, now_ms)
         messages = [player.messages for player in players]
         await stage.request("ops/advance_clock", {"to": now_ms, "has_wait_ms": True, "wait_ms": 0})
         statuses = await list_runs(stage, f"{ACTIVE},{SUSPENDED}")
