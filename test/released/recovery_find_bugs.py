@@ -25,7 +25,7 @@ PLANTED_BUGS = {
         "started twice",
         "invocation.py",
         "self._record_start(operation)",
-        "operation.call_function()",
+        "return True",
     ),
     "a late result is dropped": (
         "result lost",
