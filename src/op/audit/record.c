@@ -27,10 +27,19 @@ static void add_staged_answer(const struct tx *tx, struct audit_action *action) 
     if (s->answered_at && s->state == FF_step_state_done) audit_add_answer(action, s->result);
 }
 
+/* Entries are listed by ID. tx_mint_uuid adds the operation's earlier IDs to its sequence number, which would sort the
+ * entry after that of the next operation in the same millisecond. */
+static struct uuid new_entry_id(struct tx *tx) {
+  uint64_t sequence = tx->run->sequence & 0x3ffffff;
+  uint64_t position = tx->minted++ & 0xffff;
+  uint64_t low = (sequence & 0x3fff) << 48 | position << 32 | (uint32_t)tx_random(tx);
+  return uuid_v7(tx_now(tx), (uint16_t)(sequence >> 14), low);
+}
+
 enum ff_rc audit_record(struct tx *tx, const struct audit_action *described, const void *result) {
   if (tx_config(tx)->audit_is_off || (!tx->staged.count && !tx->events.count)) return FF_OK;
   struct audit_action action = *described;
-  struct audit_entry key = {.partition = partition_of_change(tx), .id = tx_mint_uuid(tx)};
+  struct audit_entry key = {.partition = partition_of_change(tx), .id = new_entry_id(tx)};
   struct arena *arena = tx_arena(tx);
   if (action.shared_id) {
     const struct audit_entry *staged = NULL;
