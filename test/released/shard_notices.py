@@ -34,7 +34,7 @@ class Store:
         until(lambda: self.count_notices() == notices, "each member to keep only the exhausted budget's notice")
         claim = {"lane_id": "blocked", "worker_id": "w", "worker_instance_id": "w", "lease_ttl_ms": 3_600_000}
         server.call("reset_budget", budget_id=BUDGET)
-        until(lambda: server.call("claim", **claim).get("handle"))
+        until(lambda: "handle" in server.call("claim", **claim))
         until(lambda: self.count_notices() == (0, 0), "all notices to be deleted")
 
 
