@@ -457,7 +457,7 @@ class Model:
             self.key_of(run.request).return_to(run, self.now)
         run.outcome, run.due_at, run.is_retried, run.is_replaced = None, self.now, True, False
         run.expires_at = None
-        run.is_discarded = run.may_be_replaced = False
+        run.is_discarded = run.may_be_replaced = run.is_parked = False
         run.saved = {name: result for name, result in run.saved.items() if name not in run.values_after_step}
         if fresh:
             run.saved, run.unread, run.hands_over = {}, [], True
