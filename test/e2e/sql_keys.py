@@ -148,7 +148,21 @@ def released_keys(work: pathlib.Path) -> None:
             server.call("cancel_execution", execution_id=run_id)
         assert (by_sql("slow"), by_sql("retried")) == (slow, retried)
 
-        # The same holds for a key that SQL has reused, before and after the sweep of its record.
+        # The key's copy under the namespace "default" still names a run that has lost the key.
+        outlived = postgres.sql(sql_submit("outlived", "busy"))
+        assert count_runs(postgres, "lane_id = 'busy'") == 1
+        server.call("claim_task", lane_ids=["busy"], worker_id="w", worker_instance_id="w", lease_ttl_ms=600_000)
+        server.call("cancel_execution", execution_id=by_http("outlived", debounce="1h"))
+        postgres.sql(f"{expire} WHERE idempotency_key = 'outlived' AND namespace = 'default'")
+        server.call("run_scanner", name="dedup_sweep")
+        assert by_sql("outlived") != outlived
+        server.call("cancel_execution", execution_id=(regained := by_sql("regained")))
+        server.call("cancel_execution", execution_id=by_http("regained", unique_until="finished"))
+        server.call("cancel_execution", execution_id=by_sql("regained"))
+        server.call("replay_execution", execution_id=regained)
+        assert by_sql("regained") == regained
+
+        # SQL also recognizes a key that it has reused, before and after the sweep of its record.
         server.call("cancel_execution", execution_id=by_sql(AWKWARD))
         server.call("cancel_execution", execution_id=by_http(AWKWARD, unique_until="finished"))
         reused, foreign = by_sql(AWKWARD), by_http("foreign")

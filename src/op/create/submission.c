@@ -135,6 +135,19 @@ static enum ff_rc is_held(struct tx *tx, const struct parsed_submission *s,
   return FF_OK;
 }
 
+/* An SQL run also records its key under "default". Other clients and retries update only the original, which therefore
+ * decides. Before format 9 a run doesn't show that it came from SQL, so only the rules of the two records do. */
+static enum ff_rc is_copy(struct tx *tx, const struct key_entry *entry,
+                          const struct key_entry *original, bool *copy) {
+  const struct execution *x = NULL;
+  *copy = original->unique_until && !entry->unique_until;
+  if (*copy || !original->record || !entry->record) return FF_OK;
+  struct execution at = {.partition = entry->run_partition, .id = entry->execution_id};
+  TRY(tx_get_execution(tx, &at, &x));
+  *copy = x && x->key_from_sql;
+  return FF_OK;
+}
+
 /* Creates the run unless its id exists or another run holds its key. *run: the one that stands for the row. */
 static enum ff_rc create_run(struct tx *tx, const struct parsed_submission *s, struct exec_id *run,
                              struct ff_error *e) {
@@ -147,10 +160,10 @@ static enum ff_rc create_run(struct tx *tx, const struct parsed_submission *s, s
   TRY(tx_get_execution(tx, &at, &existing));
   if (existing) return FF_OK;
   for (uint32_t i = 0; i < count; i++) {
-    bool held;
+    bool held, skips = false;
     TRY(key_find(tx, &names[i], &entries[i]));
-    /* Other clients don't update the copy under "default" when they take the key from an SQL run. */
-    if (names[i].of_kind && entries[0].unique_until && !entries[i].unique_until) continue;
+    if (i && names[i].of_kind) TRY(is_copy(tx, &entries[i], &entries[0], &skips));
+    if (skips) continue;
     TRY(is_held(tx, s, &names[i], &entries[i], &held));
     if (!held) continue;
     *run = (struct exec_id){names[i].partition, entries[i].execution_id};

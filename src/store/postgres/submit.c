@@ -15,7 +15,7 @@
 #include "store/postgres/submit_checks.h"
 #include "store/postgres/submit_format5.h"
 
-#define REVISION "9" /* count it up with every change of the text */
+#define REVISION "10" /* count it up with every change of the text */
 
 #define RAISE(text, code) "RAISE EXCEPTION " text " USING ERRCODE='" code "';\n"
 #define REJECT(text) RAISE(text, "invalid_parameter_value")
@@ -82,8 +82,12 @@ static const char choose_id[] =
     "'input_payload',encode(int2send((at_us%1000)::int2),'base64'),"
     "'delay_until',at+floor(extract(epoch FROM delay)*1000)::int8));\n";
 
+/* Of the run x. jsonb rejects a NUL, which any text field may contain. */
+#define COLD_FIELDS "replace(x.cold,chr(92)||'u0000',chr(92)||'u0001')::jsonb"
+
 /* Returns the run that holds the key, by the rule of key_holds. The partitions of the key and of the
- * lane are their CRC-16 (partition_of_lane). The lookup takes no locks: the engine checks the key again. */
+ * lane are their CRC-16 (partition_of_lane). The lookup takes no locks: the engine checks the key again.
+ * It skips the key's copy under "default" as is_copy does in op/create/submission.c. */
 static const char find_holder[] =
     "  IF octet_length(key) BETWEEN 1 AND 256 AND NOT EXISTS (SELECT 1 FROM @schema.execution x "
     "WHERE x.partition=place AND x.id=id UNION ALL SELECT 1 FROM @schema.submission s "
@@ -98,20 +102,24 @@ static const char find_holder[] =
     "      places:=places||crc%partitions;\n"
     "    END LOOP;\n"
     "    key_id:=md5(jsonb_build_array(namespaces[1],kind,key)::text)::uuid;\n"
-    "    SELECT k.execution_id,k.expires_at,k.unique_until INTO latest FROM @schema.kind_key k "
+    "    SELECT k.namespace,k.execution_id,k.expires_at,k.unique_until INTO latest "
+    "FROM @schema.kind_key k "
     "WHERE k.partition=places[1] AND k.namespace=ANY(namespaces) AND k.idempotency_key=key AND "
     "k.execution_kind=kind ORDER BY k.namespace LIMIT 1;\n"
     "    SELECT '{fp:'||h.partition||'}:'||h.execution_id INTO holder FROM ("
     "SELECT 1 AS rank,k.namespace AS space,k.partition,k.execution_id,k.expires_at,k.unique_until,"
     "k.unique_at FROM @schema.kind_key k "
     "WHERE k.partition=places[1] AND k.namespace=ANY(namespaces) AND k.idempotency_key=key AND "
-    "k.execution_kind=kind AND (coalesce(latest.unique_until,0)=0 OR k.unique_until>0) UNION ALL "
+    "k.execution_kind=kind AND (k.namespace=latest.namespace OR k.unique_until>0 OR "
+    "coalesce(latest.unique_until,0)=0 AND at>=coalesce(latest.expires_at,0)) UNION ALL "
     "SELECT 2,k.namespace,k.partition,k.execution_id,k.expires_at,NULL,NULL "
     "FROM @schema.idempotency k "
     "WHERE k.partition=places[2] AND k.namespace=ANY(namespaces) AND k.idempotency_key=key) h "
     "LEFT JOIN @schema.execution x ON x.partition=h.partition AND x.id=h.execution_id "
     "LEFT JOIN @schema.policy p ON p.partition=h.partition AND p.execution_id=h.execution_id "
     "WHERE (x.id IS NULL OR x.execution_kind=kind AND (x.id<>key_id OR h.unique_until>0)) "
+    "AND (h.rank=2 OR h.space=coalesce(latest.namespace,h.space) OR " COLD_FIELDS
+    "->>'key_from_sql' IS NULL) "
     "AND CASE h.unique_until "
     "WHEN 1 THEN x.lifecycle_phase<>4 AND x.total_attempt_count=0 "
     "WHEN 2 THEN x.lifecycle_phase<>4 WHEN 3 THEN at<h.unique_at "
@@ -128,9 +136,7 @@ static_assert(FF_lifecycle_phase_terminal == 4 && FF_unique_until_started == 1 &
  *
  * If SQL submitted that run, it is a duplicate for as long as it is retained. Before format 9, only the key's own ID
  * shows this. Otherwise that ID may belong to a run that has lost the key. The next run's ID then derives from the
- * key's record (successor_id), on which concurrent transactions still agree.
- *
- * jsonb rejects a NUL, which another field of the run may contain. */
+ * key's record (successor_id), on which concurrent transactions still agree. */
 static const char find_newest[] =
     "    bytes:=convert_to(key,'UTF8');\n    high:=3421674724;\n    low:=2216829733;\n"
     "    FOR i IN 0..length(bytes)-1 LOOP\n"
@@ -140,7 +146,7 @@ static const char find_newest[] =
     "    END LOOP;\n"
     "    SELECT x.partition,x.id,c.fields->>'key_from_sql' IS NOT NULL AS from_sql INTO newest "
     "FROM @schema.execution x,"
-    "LATERAL (SELECT replace(x.cold,chr(92)||'u0000',chr(92)||'u0001')::jsonb AS fields) c "
+    "LATERAL (SELECT " COLD_FIELDS " AS fields) c "
     "WHERE x.key_mark=((high<<31)|(low>>1)|1) AND x.id=coalesce(latest.execution_id,x.id) AND "
     "x.execution_kind=kind AND coalesce(x.namespace,'')=ANY(namespaces) AND "
     "coalesce(c.fields->>'k',c.fields->>'idempotency_key')="
