@@ -10,6 +10,7 @@
 static void combine_lanes(void *into, const void *row, struct arena *arena) {
   (void)arena;
   ((struct lane *)into)->has_queues |= ((const struct lane *)row)->has_queues;
+  ((struct lane *)into)->task_bits |= ((const struct lane *)row)->task_bits;
 }
 
 static void combine_limits(void *into, const void *row, struct arena *arena) {

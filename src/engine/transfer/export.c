@@ -122,7 +122,13 @@ static enum ff_rc put_lane(struct export *x, const struct execution *of, struct 
   struct lane lane = {.lane_id = of->lane_id};
   struct requirement_set set = {.lane_id = of->lane_id,
                                 .required_capabilities = of->required_capabilities};
-  if (!text_equal_c(of->lane_id, x->lane)) TRY(put_one(x, RECORD_KIND_lane, &lane, e));
+  const void *stored = NULL;
+  if (!text_equal_c(of->lane_id, x->lane)) TRY(get(x, RECORD_KIND_lane, &lane, &stored, e));
+  if (stored) {
+    lane = *(const struct lane *)stored;
+    lane.task_bits = 0; /* it describes this store's tree, and older releases would reject it */
+    TRY(put_record(x, RECORD_KIND_lane, &lane, e));
+  }
   snprintf(x->lane, sizeof x->lane, "%.*s", (int)of->lane_id.len, of->lane_id.ptr);
   return text_nonempty(of->required_capabilities) ? put_one(x, RECORD_KIND_requirement_set, &set, e)
                                                   : FF_OK;

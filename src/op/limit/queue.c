@@ -11,6 +11,7 @@
 #include "op/limit/open_slots.h"
 #include "op/limit/queue_budget.h"
 #include "op/limit/share.h"
+#include "op/limit/task_nodes.h"
 
 /* ---- names and ranks ---- */
 
@@ -101,10 +102,11 @@ unsigned queue_path_variants(const struct execution *x) {
  * a key. It then closes one node instead of one for each share. Other keys can be too many for that,
  * because each claim outdates the turn in every node above its share. */
 static enum ff_rc choose_variant(struct tx *tx, const struct execution *x, unsigned *variant) {
-  enum ff_rc worst = FF_OK;
+  bool is_current = tx_has_feature(tx, FEATURE_ready_lines), is_shared = false;
+  enum ff_rc worst = is_current ? task_nodes_are_shared(tx, x, &is_shared) : FF_OK;
   unsigned bit = 1;
-  *variant = tx_has_feature(tx, FEATURE_ready_lines) ? 0 : format8_variant(x);
-  if (*variant) return FF_OK;
+  *variant = is_current && !is_shared ? 0 : format8_variant(x);
+  if (*variant) return worst;
   for (struct ff_str keys = place_after_share(x->place), key; place_next(&keys, &key); bit *= 2) {
     const struct named_limit *limit = NULL;
     struct ff_str name = part_name(key), share = place_share(x->place);
