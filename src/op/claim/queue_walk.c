@@ -231,9 +231,16 @@ static bool is_of_named_queue(const struct branch *b) {
   return b->row && part_is_task_in_queue(b->row->place);
 }
 
+/* Whether `a` is the node of a task, and its sibling has runs whose paths omit the task (task_nodes.h). */
+static bool is_one_level_higher(const struct queue *a, const struct queue *sibling) {
+  return a && sibling && part_is_task_in_queue(a->place) && !part_is_kind(sibling->place);
+}
+
 /* Orders runs of equal rank by their paths without the task, and then as if they were in one node. */
 static bool wins_tie(const struct branch *a, const struct branch *b) {
-  if (!is_of_named_queue(a) || !is_of_named_queue(b)) return false;
+  if (is_one_level_higher(a->row, b->row)) a = a->best;
+  else if (is_one_level_higher(b->row, a->row)) b = b->best;
+  else if (!is_of_named_queue(a) || !is_of_named_queue(b)) return false;
   for (;; a = a->best, b = b->best) {
     int order = memcmp(a->id.b, b->id.b, QUEUE_ID_PATH_BYTES);
     if (order) return order < 0;
@@ -312,7 +319,9 @@ static bool may_come_first(const struct queue_walk *w, const struct queue *q,
   struct queue_rank best = queue_rank_at(q->place, b->rank);
   if (queue_rank_before(queue_rank_of(q), best)) return true;
   bool is_tied = !queue_rank_before(best, queue_rank_of(q)) && b->best != b;
-  return is_tied && part_is_task_in_queue(q->place) && w->looked < TIES_LOOKED_MAX &&
+  if (!is_tied || w->looked >= TIES_LOOKED_MAX) return false;
+  if (is_one_level_higher(q, b->best->row) || is_one_level_higher(b->best->row, q)) return true;
+  return part_is_task_in_queue(q->place) &&
          memcmp(q->id.b, b->best->id.b, QUEUE_ID_PATH_BYTES) <= 0;
 }
 
