@@ -331,6 +331,7 @@ static void wrong_values(const char *table, const char *column) {
 static void columns_of_executions(void **state) {
   (void)state;
   each_column("execution", wrong_values);
+  spoil_column("execution", "execution_kind", "x'00ff'"); /* sorts after all text in an index */
 }
 
 /* What the short run spoils at a time: a column of every third kind of record, which few operations read together. */

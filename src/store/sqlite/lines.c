@@ -6,8 +6,10 @@
 #include "record/ready.h"
 #include "store/sqlite/sqlite.h"
 
+/* Reading a corrupt row's BLOB as text would convert it, and continue_after would never get past that row. */
 static struct ff_str column_text(sqlite3_stmt *st, int column) {
-  const char *text = (const char *)sqlite3_column_text(st, column);
+  bool is_blob = sqlite3_column_type(st, column) == SQLITE_BLOB;
+  const char *text = is_blob ? sqlite3_column_blob(st, column) : sqlite3_column_text(st, column);
   return text_of(text ? text : "", (size_t)sqlite3_column_bytes(st, column));
 }
 
