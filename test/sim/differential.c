@@ -47,7 +47,7 @@ struct run {
   int64_t clock;
   uint32_t steps, step;
   struct side sides[TEST_STORES];
-  bool verbose, servers;
+  bool verbose, servers, has_erased;
 };
 
 static uint64_t calls_of[OP_COUNT], successes_of[OP_COUNT];
@@ -142,6 +142,13 @@ static void call_side(struct run *r, int i, struct buffer *text, char *name, siz
   history_call_release(call);
 }
 
+/* SQLite also reports a gap if erasure has removed the oldest events (SU-17). It may never omit one. */
+static void expect_gap_on_sqlite(const struct run *r, struct buffer *texts) {
+  static const char gap[] = " dropped=true";
+  if (r->has_erased && !r->servers && strstr(texts[1].ptr, gap) && !strstr(texts[0].ptr, gap))
+    buffer_append_c(&texts[0], gap);
+}
+
 static bool step_call(struct run *r) {
   struct buffer texts[TEST_STORES];
   char name[64];
@@ -152,6 +159,8 @@ static bool step_call(struct run *r) {
   if (r->verbose)
     printf("%4u %lld %s\n", r->step, (long long)(r->clock - HISTORY_START),
            buffer_text(&texts[0]).ptr);
+  r->has_erased |= strstr(texts[0].ptr, " erased=") != NULL;
+  expect_gap_on_sqlite(r, texts);
   bool ok = same(r, name, texts);
   /* Within a millisecond, only an engine that is alone on its store orders all topics and runs. */
   if (strcmp(name, "publish_event") == 0) r->clock++;
