@@ -267,6 +267,9 @@ class Model:
         if not self.holder(request) and key and key.may_be_forgotten:
             sharing = [twin for twin in queues if twin.shares_key]
             run = returned if returned in sharing else run
+            # Only a second run can be outside the key's partition, so SQL has found its own earlier run.
+            if sharing and not run and run_id.split(".")[0] != sharing[-1].id.split(".")[0]:
+                run = sharing[-1]
         # Exception: "SQL submits one task and key to two queues"
         if returned in queues and not returned.shares_key and request.queue in queues[returned]:
             return
