@@ -559,3 +559,27 @@ def test_a_wait_that_times_out_after_the_request_still_raises_it(tmp_path: Path,
         test.client.request("POST", "/v1/tasks/order/resume", b"{}")
         test.advance("1m")
         assert (run.status, effects) == ("cancelled", ["refund"])
+
+
+def test_a_branch_of_a_childs_cleanup_can_wait_after_its_own_error(app: TestApp, effects: list[str]) -> None:
+    @app.task
+    async def refunding_child(task: AsyncTask) -> None:
+        async def refund() -> None:
+            try:
+                await task.options(retries=0).step("refund", fail)
+            except StepFailed:
+                await task.sleep("pause", "5s")
+                await task.step("voucher", effects.append, "voucher")
+
+        try:
+            await task.signal("shipped")
+        except CancelAsked:
+            await asyncio.gather(refund())
+            raise
+
+    @app.task
+    async def refunding_parent(task: AsyncTask) -> None:
+        await task.run("child", refunding_child.call())
+
+    cancel(app, refunding_parent.submit(), then="10s")
+    assert effects == ["voucher"]

@@ -136,8 +136,9 @@ class Branches:
                 operation.error = CancelAskedInGroup(invocation.cancel_reason or "")
 
     def handled_error(self) -> BaseException | None:
-        handled = sys.exc_info()[1]
-        return inherited_error.get() if handled is self._outer_error else handled
+        """Exceptions aren't chained across asyncio tasks, so a branch's own error would hide an inherited request."""
+        handled, inherited = sys.exc_info()[1], inherited_error.get()
+        return inherited if handled is self._outer_error or is_caused_by_request(inherited) else handled
 
     # ---- cancellation ----
 
