@@ -1,9 +1,13 @@
 """The application under test, in two versions. Its tasks interpret small programs and keep a journal."""
 
 import itertools
+import json
+import threading
+import urllib.request
 from typing import Any
 
 from conversation import ANSWERS
+from deployment import TIMEOUT_S, poll
 from flowfabric import App, CancelAsked, FailedRun, NonRetryable, StepFailed, Task, current_task
 from model import BATCH_SIZE
 from versions import VERSIONS
@@ -15,6 +19,7 @@ class Application:
     def __init__(self, url: str, prefix: str) -> None:
         self.prefix = prefix  # of every name, so that histories can share a server
         self.journal: list[tuple[Any, ...]] = []  # (event, run ID, *details), for the methods Model.on_EVENT
+        self.url, self.completing = url, threading.Lock()
         self.failed_steps: set[tuple[str, str]] = set()
         self.values = itertools.count()
         self.apps = {number: App(url, name=prefix + "app") for number in VERSIONS}
@@ -89,6 +94,21 @@ class Application:
             case "rejected":
                 request.reject("no")
 
+    def read_run(self, run_id: str) -> dict[str, Any]:
+        with urllib.request.urlopen(f"{self.url}/v1/runs/{run_id}") as response:
+            return json.load(response)
+
+    def record_completion(self, run_id: str) -> None:
+        """Runs of one key hand over their unread signals in commit order, so the journal must have that order too."""
+        with self.completing:
+            earlier = [other for event, other, *_ in self.journal if event == "complete"]
+            key = earlier and self.read_run(run_id).get("key")
+            for other in earlier if key else ():
+                for _ in poll(TIMEOUT_S):
+                    if (seen := self.read_run(other)).get("key") != key or seen["status"] != "running":
+                        break
+            self.journal.append(("complete", run_id))
+
     def run_program(self, task: Task, job: Any, label: int, program: list[str], start: int) -> dict[str, Any]:
         """The result lists what the final invocation emitted, and the values of its steps."""
         self.journal.append(("invoke", task.id, label, start))
@@ -125,5 +145,5 @@ class Application:
             self.expose(task, emitted[-1])
             if instruction in ("sleep", "receive"):
                 self.serve_request(task, position)
-        self.journal.append(("complete", task.id))
+        self.record_completion(task.id)
         return {"label": label, "steps": steps, "emitted": emitted}
