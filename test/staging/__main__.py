@@ -26,6 +26,7 @@ from .tokens import rotate_token
 from .workload import Workload
 
 LONG = {"pods": 8, "idle_clients": 300, "rounds": 15, "customers": 20, "rate": 4}
+LONG_ON_CLUSTER = LONG | {"rounds": 5}  # its rounds have three times as many disruptions
 ALL_DISRUPTIONS = CLUSTER_DISRUPTIONS | DISRUPTIONS
 
 
@@ -63,7 +64,7 @@ def parse_options():
     add_number("--rounds", 1, 1, 1000, "how often each disruption happens")
     add_number("--patience", 240, 1, 3600, "seconds until a run or a process counts as stuck")
     if parser.parse_args().long:
-        parser.set_defaults(**LONG)
+        parser.set_defaults(**(LONG_ON_CLUSTER if parser.parse_args().store == "cluster" else LONG))
     suitable = [*list_disruptions(parser.parse_args().store), "restart", "rekey", "tokens"]
     parser.set_defaults(only=suitable)
     options = parser.parse_args()
