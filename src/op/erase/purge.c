@@ -353,7 +353,7 @@ static enum ff_rc refresh_run(struct tx *tx, const void *args, const void *prep,
   if (!x) return FF_OK;
   struct execution *edit = tx_edit_execution(tx, x); /* sealing derives next_due_at */
   if (edit->purge_at) edit->purge_at = execution_purge_at(edit, tx_config(tx));
-  bool unused = !uuid_is_nil(edit->queue_id) && edit->grant_expires_at <= tx_now(tx);
+  bool unused = grant_needs_expiry(edit) && edit->grant_expires_at <= tx_now(tx);
   return unused ? grant_drop(tx, edit) : FF_OK; /* it has taken places */
 }
 

@@ -160,12 +160,11 @@ static void consider_all(const struct execution *x, const struct op_config *conf
       due_consider(due, DUE_SUSPENSION, x->suspension_timeout_at);
   } else if (x->eligibility_state == FF_eligibility_state_not_eligible_until_time) {
     due_consider(due, DUE_PROMOTE, after_timer_hold(x, x->delay_until));
-  } else if (!uuid_is_nil(x->queue_id) && x->grant_expires_at) {
-    due_consider(due, DUE_GRANT, x->grant_expires_at);
   } else if (execution_blocked_by_caller(x)) {
     due_consider(due, DUE_RECHECK,
                  add_saturating(x->last_transition_at, CALLERS_BLOCK_MS));
   }
+  if (grant_needs_expiry(x)) due_consider(due, DUE_GRANT, x->grant_expires_at);
 }
 
 enum due_kind execution_due(const struct execution *x, const struct op_config *config,

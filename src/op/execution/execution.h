@@ -208,6 +208,12 @@ void attempt_archive(struct tx *, const struct execution *);
 static inline bool grant_is_live(const struct execution *x, int64_t now) {
   return now < x->grant_expires_at;
 }
+/* A grant hides its run in the admission tree and holds the slots of its limits. It keeps those
+ * slots if the run leaves the tree, for example because a new dependency blocks it. */
+static inline bool grant_needs_expiry(const struct execution *x) {
+  return x->grant_expires_at && x->lifecycle_phase == FF_lifecycle_phase_runnable &&
+         (x->place.len || !uuid_is_nil(x->queue_id));
+}
 /* The delete of the grant record and of grant_expires_at, live or dead; FF_MISS until it is loaded.
  */
 enum ff_rc grant_drop(struct tx *, struct execution *) MUST_USE;
