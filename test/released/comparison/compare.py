@@ -9,7 +9,7 @@ import sys
 from collections import Counter
 
 from differences import find_differences, unexplained
-from known import V0_2, V0_3, rules_for
+from known import V0_2, V0_3, V0_4, rules_for
 from random_programs import describe
 from seeded_options import FAILURES_SHOWN
 from setups import CURRENT, Options, Setup, run_programs, run_sagas
@@ -17,11 +17,15 @@ from setups import CURRENT, Options, Setup, run_programs, run_sagas
 BATCH = 150
 PLAIN, MARKED = Options(), Options(has_marks=True)
 ONCE, ALL = MARKED._replace(cancellation="once"), MARKED._replace(cancellation="all")
-# What each release can express. 0.3.0 gets no short grace period, because it then races with the step.
+# What each release can express. Only 0.2.0 gets a short grace period, because later releases race with the step.
 OPTIONS = {
-    "python": {V0_2: [PLAIN, PLAIN._replace(has_short_grace=True)], V0_3: [PLAIN, MARKED, ONCE, ALL]},
-    "typescript": {V0_2: [MARKED, MARKED._replace(has_short_grace=True)], V0_3: [MARKED, ONCE]},
-    "go": {V0_3: [MARKED, ONCE]},
+    "python": {
+        V0_2: [PLAIN, PLAIN._replace(has_short_grace=True)],
+        V0_3: [PLAIN, MARKED, ONCE, ALL],
+        V0_4: [PLAIN, MARKED, ONCE, ALL],
+    },
+    "typescript": {V0_2: [MARKED, MARKED._replace(has_short_grace=True)], V0_3: [MARKED, ONCE], V0_4: [MARKED, ONCE]},
+    "go": {V0_3: [MARKED, ONCE], V0_4: [MARKED, ONCE]},
 }
 
 

@@ -9,8 +9,8 @@ from differences import origins
 from lockstep import CANCEL
 from sagas import TOP
 
-V0_2, V0_3 = "fbc84f8a", "de5a5557"
-SERVER = "server"  # in place of a release, for rules that apply to every SDK on today's server
+V0_2, V0_3, V0_4 = "fbc84f8a", "de5a5557", "7a71456e"
+SERVER = "server"  # in place of a release, for rules that apply to the SDKs before 0.4.0 on today's server
 RULES = defaultdict(dict)  # for each release, its rules and why they are accepted
 
 
@@ -24,6 +24,8 @@ def contradiction(release):
 
 def rules_for(old, new):
     """The SDK of 0.3.0 must behave as it did on its own server, apart from the corrections in the server."""
+    if old.sdk == V0_4:
+        return RULES[V0_4]
     return RULES[SERVER] if old.sdk == new.sdk == V0_3 else {**RULES[old.sdk], **RULES[SERVER]}
 
 
