@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Upgrades a live store with a large backlog from the previous release, and interrupts the index build.
+"""Upgrades a live store with a large backlog from version 0.3.0, and interrupts the index build.
 
 usage: backlog_upgrade.py [postgres|valkey|shards]...     FF_BACKLOG sets the number of runs (100,000)
 
@@ -22,7 +22,7 @@ from servers import Postgres, Valkey, dev_server, ff_output, program, run_cases,
 
 BACKLOG = int(os.environ.get("FF_BACKLOG", "100000"))
 TOOL = pathlib.Path(__file__).resolve().parents[2] / "tool/previous-release"
-PREVIOUS = pathlib.Path(subprocess.check_output([TOOL], text=True).strip(), "build/release")
+PREVIOUS = pathlib.Path(subprocess.check_output([TOOL, "de5a5557"], text=True).strip(), "build/release")
 CURRENT = pathlib.Path(os.environ["FF"]).parent
 WORKER = {"worker": "w", "lease_ms": 3_600_000}
 TASKS = [{"name": "mail"}, {"name": "report"}, {"name": "sync", "limits": ["api"]}]

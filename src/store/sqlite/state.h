@@ -18,8 +18,8 @@
 #include <stdatomic.h>
 
 /* Generation 2 added the redo log. Generation 3 added packed steps, shared policies and short cold keys.
- * Generation 4 added the features of format 9 (record/features.def). */
-#define SQLITE_SCHEMA_GENERATION 4
+ * Generations 4 and 5 added the features of formats 9 and 10 (record/features.def). */
+#define SQLITE_SCHEMA_GENERATION 5
 #define SQLITE_OLDEST_READABLE_GENERATION 2 /* without an upgrade, as with a backup */
 #define SQLITE_APPLICATION_ID 0x46664462 /* "FfDb" */
 /* The meta table's row of the highest event id that trimming removed. */
