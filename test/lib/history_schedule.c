@@ -224,6 +224,7 @@ DRAW(describe_lane) {
 }
 
 DRAW(ping) { UNUSED; }
+DRAW(count_stuck_runs) { UNUSED; }
 DRAW(server_time_ms) { UNUSED; }
 
 static const struct draw draws[] = {
@@ -261,6 +262,7 @@ static const struct draw draws[] = {
     {OP_list_lanes, 1, DRAW_READ, draw_list_lanes},
     {OP_describe_lane, 1, DRAW_READ, draw_describe_lane},
     {OP_ping, 1, DRAW_READ, draw_ping},
+    {OP_count_stuck_runs, 1, DRAW_READ, draw_count_stuck_runs},
     {OP_server_time_ms, 1, DRAW_READ, draw_server_time_ms},
 };
 const struct draw_table history_schedule_draws = {draws, ARRAY_LEN(draws)};
