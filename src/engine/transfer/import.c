@@ -123,7 +123,10 @@ static enum ff_rc choose_shard(struct import *m, enum record_kind kind, const vo
 /* Older engines ignore most new fields safely, but not these. */
 static enum ff_rc check_format(const struct import *m, const struct execution *x,
                                struct ff_error *e) {
-  if (store_is_raised(m->to->store) || (!x->requeued_at && !x->undone_count)) return FF_OK;
+  const struct store *store = m->to->store;
+  bool is_misread = (x->requeued_at && !store_has_feature(store, FEATURE_requeueing)) ||
+                    (x->undone_count && !store_has_feature(store, FEATURE_compensation));
+  if (!is_misread) return FF_OK;
   return error_set(e, FF_CODE_schema_upgrade_required,
                    "%s still accepts older engines, which would misread the run in %s; run `ff "
                    "schema upgrade` on the store first",
