@@ -59,6 +59,15 @@ struct ff_task_options_list {
   size_t count;
 };
 
+/* The strict level of the task definition at the same position. See doc/reference/guarantees.md. */
+struct ff_strict_level {
+  uint32_t level; /* 1; 0 = not strict */
+};
+struct ff_strict_levels {
+  const struct ff_strict_level *items;
+  size_t count;
+};
+
 /* As in set_limit. */
 struct ff_limit_definition {
   struct ff_str name;
@@ -108,6 +117,7 @@ struct ff_register_tasks_args {
   bool keep_limits;    /* the caller may create limits, but a change to a stored limit only produces a warning */
   struct ff_task_options_list options; /* empty, or one for each task */
   struct ff_strs features FF_OMIT_EMPTY; /* that the worker implements; unknown names are ignored */
+  struct ff_strict_levels strict FF_OMIT_EMPTY; /* empty, or one for each task */
 };
 struct ff_register_tasks_result {
   struct ff_memory *memory;

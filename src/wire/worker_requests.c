@@ -44,6 +44,7 @@ OBJECT(batch, false);
 struct task_body {
   struct ff_task_definition definition; /* first, for `batch` */
   struct ff_task_options options;
+  struct ff_strict_level strict;
 };
 #define S struct task_body
 static const struct read_field task_fields[] = {
@@ -67,6 +68,7 @@ static const struct read_field task_fields[] = {
     {"limit_by", READ_PAIRS, AT(options.limit_by), .max = NAMES_MAX},
     {"on", READ_TEXTS, AT(options.on), .max = NAMES_MAX},
     {"cancel_on", READ_TEXTS, AT(options.cancel_on), .max = NAMES_MAX},
+    {"strict", READ_U32, AT(strict.level), .about = "The strict level: 1, or 0 for none."},
 };
 OBJECT(task, false);
 #undef S
@@ -135,9 +137,12 @@ static enum read_outcome read_register(struct ff_str text, struct arena *arena,
   size_t count = body.tasks.count;
   struct ff_task_definition *tasks = ARENA_ARRAY(arena, struct ff_task_definition, count + 1);
   struct ff_task_options *options = ARENA_ARRAY(arena, struct ff_task_options, count + 1);
+  struct ff_strict_level *strict = ARENA_ARRAY(arena, struct ff_strict_level, count + 1);
   for (size_t i = 0; i < count; i++) {
     tasks[i] = body.tasks.items[i].definition;
     options[i] = body.tasks.items[i].options;
+    strict[i] = body.tasks.items[i].strict;
+    if (strict[i].level) body.args.strict = (struct ff_strict_levels){strict, count};
   }
   body.args.tasks = (struct ff_task_definitions){tasks, count};
   body.args.options = (struct ff_task_options_list){options, count};

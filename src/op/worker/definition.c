@@ -9,6 +9,7 @@
 #include "op/place.h"
 #include "op/publish/subscriptions.h"
 #include "op/task/limit_by.h"
+#include "op/task/strict.h"
 #include "op/task/task.h"
 
 enum {
@@ -155,6 +156,8 @@ static struct ff_str hash_definition(struct arena *arena, const struct task_defi
                        d->after_failure, TEXT_ARG(d->limit_by));
   if (d->subscriptions.len)
     all = arena_printf(arena, TEXT_FMT "\r" TEXT_FMT, TEXT_ARG(all), TEXT_ARG(d->subscriptions));
+  if (d->strict_level)
+    all = arena_printf(arena, TEXT_FMT "\rstrict %d", TEXT_ARG(all), d->strict_level);
   return arena_printf(arena, "%016llx", (unsigned long long)hash_fnv1a64(all.ptr, all.len));
 }
 
@@ -174,8 +177,8 @@ static enum ff_rc parse_options(const struct ff_task_options *in, struct arena *
 }
 
 enum ff_rc definition_parse(const struct ff_task_definition *in,
-                            const struct ff_task_options *options, struct arena *arena,
-                            struct task_definition *out, struct ff_error *e) {
+                            const struct ff_task_options *options, uint32_t strict_level,
+                            struct arena *arena, struct task_definition *out, struct ff_error *e) {
   const struct json *schema = NULL;
   TRY(definition_check_name(in->name, "name", e));
   TRY(text_check(in->definition, "definition", DEFINITION_MAX_BYTES, e));
@@ -183,6 +186,7 @@ enum ff_rc definition_parse(const struct ff_task_definition *in,
     return error_field(e, FF_CODE_invalid_input, "definition",
                        "must not contain white space or control characters");
   TRY(check_numbers(in, e));
+  TRY(check_at_most(strict_level, STRICT_LEVEL_MAX, "strict", e));
   *out = (struct task_definition){
       .name = in->name,
       .lane_id = text_present(in->lane_id) ? in->lane_id : lane_of_name(arena, in->name),
@@ -190,6 +194,7 @@ enum ff_rc definition_parse(const struct ff_task_definition *in,
       .timeout_ms = (int64_t)in->timeout_ms,
       .deadline_ms = (int64_t)in->deadline_ms,
       .retention_ms = (int64_t)in->retention_ms,
+      .strict_level = (uint8_t)strict_level,
       .batch_size = in->batch_size,
       .batch_wait_ms = (int64_t)in->batch_wait_ms};
   TRY(lane_check(out->lane_id, "lane_id", e));

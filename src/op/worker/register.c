@@ -64,18 +64,25 @@ static int compare_definitions(const void *a, const void *b) {
                       ((const struct task_definition *)b)->name);
 }
 
+static enum ff_rc check_one_per_task(size_t count, size_t tasks, const char *field,
+                                     struct ff_error *e) {
+  if (!count || count == tasks) return FF_OK;
+  return error_field(e, FF_CODE_invalid_input, field,
+                     "must be empty or have one item for each of the %zu tasks, got %zu", tasks,
+                     count);
+}
+
 static enum ff_rc prepare_tasks(const struct ff_register_tasks_args *a, struct register_prep *p,
                                 struct arena *arena, struct ff_error *e) {
   size_t count = a->tasks.count;
   struct ff_str *lines = ARENA_ARRAY(arena, struct ff_str, count + 1);
   p->definitions = ARENA_ARRAY(arena, struct task_definition, count + 1);
-  if (a->options.count && a->options.count != count)
-    return error_field(e, FF_CODE_invalid_input, "options",
-                       "must be empty or have one item for each of the %zu tasks, got %zu", count,
-                       a->options.count);
+  TRY(check_one_per_task(a->options.count, count, "options", e));
+  TRY(check_one_per_task(a->strict.count, count, "strict", e));
   for (size_t i = 0; i < count; i++) {
     const struct ff_task_options *options = a->options.count ? &a->options.items[i] : NULL;
-    if (definition_parse(&a->tasks.items[i], options, arena, &p->definitions[i], e) != FF_OK)
+    uint32_t strict = a->strict.count ? a->strict.items[i].level : 0;
+    if (definition_parse(&a->tasks.items[i], options, strict, arena, &p->definitions[i], e) != FF_OK)
       return definition_error_at(e, "tasks", i);
   }
   qsort(p->definitions, count, sizeof *p->definitions, compare_definitions);
@@ -326,6 +333,7 @@ static enum ff_rc offer_features(struct registration *r, struct ff_error *e) {
     const struct task_definition *d = &r->prep->definitions[i];
     if (d->after_failure) TRY(tx_require_feature(r->tx, FEATURE_after_failure, "after_failure", e));
     if (d->limit_by.len) TRY(tx_require_feature(r->tx, FEATURE_limit_by, "limit_by", e));
+    if (d->strict_level) TRY(tx_require_feature(r->tx, FEATURE_strict_mode, "strict mode", e));
     if (d->subscriptions.len)
       TRY(tx_require_feature(r->tx, FEATURE_events, "subscribing to an event", e));
   }
