@@ -346,16 +346,23 @@ static void replace_series(enum metric metric, struct buffer text) {
 
 void metric_set_queue_runs(const struct metric_series *queues, size_t count) {
   const struct info *m = &infos[METRIC_queue_runs];
-  struct buffer labels, text;
+  struct buffer labels, text, paused;
   buffer_init(&labels);
   buffer_init(&text);
-  for (size_t i = 0; i < count; i++)
+  buffer_init(&paused);
+  for (size_t i = 0; i < count; i++) {
+    buffer_clear(&labels);
+    add_label(&labels, "queue", queues[i].name);
+    render_number(&infos[METRIC_queue_paused_runs], queues[i].paused, buffer_text(&labels),
+                  &paused);
     for (unsigned word = 0; word < m->columns; word++) {
       buffer_clear(&labels);
       add_label(&labels, "queue", queues[i].name);
       add_label(&labels, m->label, ff_text(m->words[word]));
       render_number(m, queues[i].values[word], buffer_text(&labels), &text);
     }
+  }
+  replace_series(METRIC_queue_paused_runs, paused);
   replace_series(METRIC_queue_runs, text);
   buffer_fini(&labels);
 }
@@ -391,7 +398,8 @@ void metrics_render(struct buffer *out) {
     const struct info *m = &infos[i];
     buffer_printf(out, "# HELP %s %s\n# TYPE %s %s\n", m->name, m->help, m->name, types[m->kind]);
     if ((m->kind == GAUGE || m->kind == SPAN) && !known[i]) continue;
-    if (i == METRIC_queue_runs || i == METRIC_stuck_runs) render_replaced(i, out);
+    if (i == METRIC_queue_runs || i == METRIC_queue_paused_runs || i == METRIC_stuck_runs)
+      render_replaced(i, out);
     else if (m->names) render_names(m, &labels, out);
     else render_row(m, 0, 0, (struct ff_str){0}, &labels, out);
   }

@@ -71,8 +71,10 @@ uint64_t metric_take_most_us(enum metric, unsigned name);
 struct metric_series {
   struct ff_str name;
   uint64_t values[METRIC_demand_WORDS];
+  uint64_t paused; /* also counted as waiting */
 };
-/* Replaces all series of ff_queue_runs. Names don't accumulate, so their number needs no limit. */
+/* Replaces all series of ff_queue_runs and ff_queue_paused_runs. Names don't accumulate,
+ * so their number needs no limit. */
 void metric_set_queue_runs(const struct metric_series *queues, size_t count);
 
 struct metric_stuck {

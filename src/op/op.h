@@ -276,6 +276,7 @@ struct list_queue_runs_args {
 struct queue_run {
   struct ff_str queue;
   uint8_t public_state;
+  bool is_paused;
 };
 struct list_queue_runs_result {
   struct ff_memory *memory;

@@ -56,8 +56,11 @@ static enum ff_rc count_until_full_page(struct engine *e, struct queue_sample *s
     struct list_queue_runs_result page;
     struct ff_error error;
     TRY(view_read_available(e, OP_list_queue_runs, &args, &page, arena, &error));
-    for (uint32_t i = 0; i < page.count; i++)
-      find_or_add_queue(s, page.items[i].queue)->values[demand_of(page.items[i].public_state)]++;
+    for (uint32_t i = 0; i < page.count; i++) {
+      struct metric_series *queue = find_or_add_queue(s, page.items[i].queue);
+      queue->values[demand_of(page.items[i].public_state)]++;
+      queue->paused += page.items[i].is_paused;
+    }
     s->after = page.count == PAGE ? record_copy(RECORD_KIND_execution, page.last, &s->arena) : NULL;
     if (s->after) break;
   }

@@ -18,6 +18,8 @@ static int outcome_of(const struct tx *tx, const struct execution *x) {
     case FF_attempt_lifecycle_ended_success: return METRIC_end_ok;
     case FF_attempt_lifecycle_ended_cancelled: return METRIC_end_cancelled;
     case FF_attempt_lifecycle_ended_failure: break;
+    case FF_attempt_lifecycle_interrupted_reclaimed:
+      return x->terminal_outcome == FF_terminal_outcome_failed ? METRIC_end_error : -1;
     default: return -1;
   }
   if (x->attempt_state == FF_attempt_state_pending_retry_attempt) return METRIC_end_retry;
@@ -48,13 +50,20 @@ static void count_end(struct tx *tx, const struct execution *x, int outcome) {
   add(tx, METRIC_work_duration, work, 0, took_us);
 }
 
+static void count_lost_worker(struct tx *tx, const struct execution *x) {
+  add(tx, METRIC_work_worker_lost, work_of(tx, x), 0, 1);
+}
+
 void execution_count(struct tx *tx, const struct execution *before, const struct execution *after) {
   if (after->current_lease_epoch != before->current_lease_epoch) {
     if (execution_is_ready(before))
       count_claim(tx, after, us_between(before->last_transition_at, after->lease_acquired_at));
+    else if (after->lease_reclaim_count > before->lease_reclaim_count) count_lost_worker(tx, after);
     return;
   }
   if (!attempt_is_open(before) || attempt_is_open(after)) return;
+  if (after->attempt_lifecycle == FF_attempt_lifecycle_interrupted_reclaimed)
+    count_lost_worker(tx, after);
   int outcome = outcome_of(tx, after);
   if (outcome >= 0) count_end(tx, after, outcome);
 }

@@ -7,6 +7,7 @@
 #include "op/limit/queue.h"
 #include "op/limit/run_status.h"
 #include "op/op.h"
+#include "op/task/hold.h"
 #include "op/task/task.h"
 
 static const enum index_id indexes[QUEUE_RUN_RANGES] = {
@@ -33,6 +34,9 @@ static enum ff_rc list_queue_runs(struct tx *tx, const void *args, const void *p
     out->last = record;
     tx_note(run_queue(tx, record, &run->queue), &worst);
     tx_note(queue_shown_state(tx, record, &run->public_state), &worst);
+    run->is_paused = false;
+    if (run->public_state == FF_public_state_waiting)
+      tx_note(run_is_paused(tx, record, &run->is_paused), &worst);
   }
   return worst;
 }
