@@ -8,17 +8,35 @@
 
 /* Neon turns fsync off, because a commit waits until its storage service has synced the WAL. */
 #define IS_NEON "coalesce(current_setting('neon.timeline_id',true),'')<>''"
+/* Aurora's storage service builds pages from the WAL, so a crash cannot tear one. */
+#define IS_AURORA "to_regprocedure('aurora_version()') IS NOT NULL"
+#define TORN_PAGES "full_page_writes=off"
 /* The setting with which a crash can lose commits, or NULL. */
 #define UNSAFE_SETTING                                                                \
   "CASE WHEN current_setting('fsync')='off' AND NOT " IS_NEON " THEN 'fsync=off' "    \
   "WHEN current_setting('synchronous_commit')='off' THEN 'synchronous_commit=off' "   \
   "WHEN " IS_NEON " THEN CASE current_setting('synchronous_commit') WHEN 'local' "    \
   "THEN 'synchronous_commit=local' END "                                              \
-  "WHEN current_setting('full_page_writes')='off' THEN 'full_page_writes=off' END"
+  "WHEN current_setting('full_page_writes')='off' AND NOT " IS_AURORA                \
+  " THEN '" TORN_PAGES "' END"
+
+/* Returns the UNSAFE_SETTING in that column, or NULL if there is none or the URL accepts it. */
+static const char *read_unsafe_setting(const struct postgres_store *s, const PGresult *r,
+                                       int column) {
+  if (PQgetisnull(r, 0, column)) return NULL;
+  const char *setting = PQgetvalue(r, 0, column);
+  return s->target.atomic_pages && strcmp(setting, TORN_PAGES) == 0 ? NULL : setting;
+}
 
 static enum ff_rc demand_consent(struct postgres_store *s, const char *what, struct ff_error *e) {
   const char *environment = getenv("FF_DEV_MODE");
   if (s->dev_mode || (environment && strcmp(environment, "1") == 0)) return FF_OK;
+  if (strcmp(what, TORN_PAGES) == 0)
+    return error_set(e, FF_CODE_requires_dev_mode,
+                     "%.64s: " TORN_PAGES " requires FF_DEV_MODE=1, because a crash can corrupt "
+                     "data; turn it on, or add atomic_page_writes=1 to the URL if the storage "
+                     "prevents torn pages, as ZFS does",
+                     s->target.shown);
   return error_set(e, FF_CODE_requires_dev_mode,
                    "%s: %s requires FF_DEV_MODE=1, because a server crash can lose acknowledged "
                    "work; turn the setting on for production",
@@ -28,7 +46,7 @@ static enum ff_rc demand_consent(struct postgres_store *s, const char *what, str
 static enum ff_rc look_at_durability(struct postgres_store *s, const PGresult *r,
                                      struct ff_error *e) {
   struct store_traits *t = &s->base.traits;
-  const char *missing = PQgetisnull(r, 0, 0) ? NULL : PQgetvalue(r, 0, 0);
+  const char *missing = read_unsafe_setting(s, r, 0);
   bool is_neon = *PQgetvalue(r, 0, 1) == 't';
   t->durable = !missing;
   t->remedy = "set fsync, full_page_writes and synchronous_commit to on";
@@ -110,7 +128,7 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
       "current_setting('synchronous_standby_names')<>'' AND "
       "current_setting('synchronous_commit') NOT IN ('off','local') AND NOT EXISTS(SELECT 1 FROM "
       "pg_stat_replication WHERE coalesce(sync_state,'sync') IN ('sync','quorum')),"
-      "pg_database_size(current_database())," UNSAFE_SETTING " IS NOT NULL",
+      "pg_database_size(current_database())," UNSAFE_SETTING,
       NULL, "query the server's status", &r, e);
   if (!rc && PQgetvalue(r, 0, 0)[0] == 't') out->refuses = "the server is a replica";
   else if (!rc && strcmp(PQgetvalue(r, 0, 1), "on") == 0)
@@ -119,7 +137,7 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
     out->waits =
         "commits are waiting for a synchronous standby (compare pg_stat_replication with "
         "synchronous_standby_names)";
-  if (!rc && store->traits.durable && PQgetvalue(r, 0, 4)[0] == 't')
+  if (!rc && store->traits.durable && read_unsafe_setting(s, r, 4))
     out->risk =
         "a crash can now lose acknowledged work: fsync, synchronous_commit or "
         "full_page_writes has been turned off; set all three to on";

@@ -15,7 +15,7 @@
 
 #define PARAMETERS_ACCEPTED                                                                   \
   "schema, mode, writers, pool_mode, listen_url, compact, statement_timeout_ms, "             \
-  "idle_in_transaction_timeout_ms or a libpq parameter"
+  "idle_in_transaction_timeout_ms, atomic_page_writes or a libpq parameter"
 
 /* Parameters that only configure another client library or its pool. */
 static bool is_foreign_parameter(struct ff_str key) {
@@ -113,6 +113,8 @@ static enum ff_rc take_parameter(struct ff_str key, struct ff_str value, struct 
   if (text_equal_c(key, "schema")) return take_schema(value, t, e);
   if (text_equal_c(key, "mode")) return take_choice(key, value, "ro", "rw", &t->read_only, e);
   if (text_equal_c(key, "compact")) return take_choice(key, value, "0", "1", &t->ordinary_rows, e);
+  if (text_equal_c(key, "atomic_page_writes"))
+    return take_choice(key, value, "1", "0", &t->atomic_pages, e);
   if (text_equal_c(key, "pool_mode"))
     return take_choice(key, value, "transaction", "auto", &t->pooled, e);
   if (text_equal_c(key, "listen_url")) return take_listen_url(value, t, e);

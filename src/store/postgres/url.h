@@ -16,6 +16,7 @@ struct postgres_target {
   int64_t statement_timeout_ms, idle_timeout_ms;
   bool read_only;
   bool ordinary_rows; /* compact=0 */
+  bool atomic_pages;  /* atomic_page_writes=1 */
   bool pooled;   /* pool_mode=transaction */
   char **listen; /* heap: the keywords and values of listen_url in turn, then NULL; NULL without one */
   enum { POSTGRES_ACCEPT_UNSET, POSTGRES_ACCEPT_STRICT, POSTGRES_ACCEPT_INVALID } sslaccept;
