@@ -78,6 +78,8 @@ static enum ff_rc replace_index(struct postgres_store *s, unsigned index, enum i
   buffer_init(&sql);
   if (!postgres_link(conn)->pooled)
     rc = postgres_run(s, conn, "SET statement_timeout=0;SET lock_timeout=0", DOING, NULL, e);
+  if (!rc && !postgres_link(conn)->pooled && PQserverVersion(conn) >= 170000)
+    rc = postgres_run(s, conn, "SET transaction_timeout=0", DOING, NULL, e);
   if (!rc && state != MISSING) {
     buffer_append_c(&sql, "DROP INDEX CONCURRENTLY IF EXISTS ");
     postgres_table(&sql, s->target.schema, name_of(index), "");
