@@ -74,6 +74,10 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
            "to repeat a step and all later steps, --fresh to repeat all steps, or --keep to repeat "
            "none";
   switch (code) {
+  case FF_CODE_transport:
+    if (!cli_store_is_database(cli) || ff_error_context_get(error, "shard")) return NULL;
+    return "the store is unavailable; check that the database is running and reachable, and that "
+           "its URL is correct";
   case FF_CODE_store_busy:
     if (cli->verb && strcmp(cli->verb->name, "move") == 0) return NULL;
     return "another process owns this SQLite file and is not sharing it. Stop that process, or use "

@@ -124,7 +124,18 @@ const char *wire_error_detail(const struct ff_error *e) {
            "(maxmemory on Valkey)";
   if (strcmp(fact(e, "waits_for", ""), "replica") == 0)
     return "the store has too few replicas to confirm a write; run `ff doctor`";
-  return "";
+  switch (e->code) {
+    case FF_CODE_store_read_only:
+      return "the store is not accepting writes; check that the database is a writable primary "
+             "with free disk space, and run `ff doctor` for the cause";
+    case FF_CODE_store_busy:
+      return "the store is busy; try again, and run `ff doctor` if this continues";
+    case FF_CODE_schema_too_new:
+      return "the store's format is too new for this server; upgrade the server";
+    default:
+      return "the store is unavailable; check that the database is running and reachable, and run "
+             "`ff doctor` for the cause";
+  }
 }
 
 /* ---- bodies ---- */

@@ -347,7 +347,8 @@ static void bodies_of_errors(void **state) {
               "\"max\":\"64\"}}");
   assert_body(FF_CODE_transport, "password=hunter2", 500,
               "{\"error\":\"transport\",\"kind\":\"transport\",\"retryable\":true,"
-              "\"code\":\"transport\"}");
+              "\"code\":\"transport\",\"detail\":\"the store is unavailable; check that the "
+              "database is running and reachable, and run `ff doctor` for the cause\"}");
   assert_body(FF_CODE_timeout, "tail", 504,
               "{\"error\":\"timeout: tail\",\"kind\":\"timeout\",\"retryable\":true,"
               "\"code\":\"timeout\",\"detail\":\"tail\"}");

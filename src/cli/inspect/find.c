@@ -114,7 +114,9 @@ static int take_key(struct cli *cli, const char **id, bool alone) {
   bool is_id = cli_is_id(given);
   if (is_id && uuid && strlen(uuid) > UUID_LEN + (*uuid == '}')) return CLI_OK;
   /* who is refused, or has mistyped an id, hears it of the verb's own call */
-  if (cli_find(cli->engine, cli->namespace_, *id, &found, &error) != FF_OK) return CLI_OK;
+  if (cli_find(cli->engine, cli->namespace_, *id, &found, &error) != FF_OK)
+    return !is_id && cli_exit_of(&error) == CLI_UNREACHABLE ? cli_fail_about(cli, given, &error)
+                                                            : CLI_OK;
   int code = CLI_OK;
   if (found.execution_ids.count > 1) {
     code = cli_error(CLI_USAGE, "more than one run has the key '%s'; use one of these IDs:", *id);
