@@ -123,7 +123,8 @@ static void read_store(struct config *c) {
     return;
   }
   c->backend = backends[backend < 0 ? 2 : backend];
-  int64_t port = number(c, "FF_PORT", 1, 65535, 6379);
+  /* A Kubernetes Service named ff sets FF_PORT=tcp://… in every pod. */
+  int64_t port = backend == 0 ? number(c, "FF_PORT", 1, 65535, 6379) : 0;
   bool tls = flag(c, "FF_TLS");
   (void)flag(c, "FF_CLUSTER"); /* the store sees for itself whether it is one */
   switch (backend) {

@@ -142,6 +142,12 @@ static void find_stores(struct stores *s) {
   cli_each_served(add_elsewhere, s);
 }
 
+bool cli_has_default_store(void) {
+  struct stores s;
+  find_stores(&s);
+  return s.here > 0;
+}
+
 /* Looked at as by a verb that reads: after a crash the file can only be read when it was opened so. */
 static bool has(const char *url, const char *id) {
   struct cli look = {.url = url, .quiet = true, .timeout_ms = -1, .token = (char[]){""}};

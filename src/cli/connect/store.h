@@ -10,6 +10,8 @@
 bool cli_default_file(char *out, size_t out_size);
 /* The default file was opened: cli->url says where it is. */
 void cli_name_default_store(struct cli *cli);
+/* Whether a command without a URL would use an existing store instead of creating one. */
+bool cli_has_default_store(void);
 /* Where work that belongs to this directory is kept; NULL = nothing can be kept here: in the default file. */
 const char *cli_own_store(void);
 /* The directory that this directory's own store lies in. 0, or errno. */
