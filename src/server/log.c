@@ -44,9 +44,29 @@ static void timestamp(char *out, size_t size) {
   snprintf(out, size, "%s.%03ldZ", seconds, now.tv_nsec / 1000000);
 }
 
+/* U+0080 to U+009F. Some terminals read them as the start of an escape sequence. */
+static bool is_c1_control(struct ff_str t, size_t at) {
+  return (unsigned char)t.ptr[at] == 0xc2 && at + 1 < t.len &&
+         ((unsigned char)t.ptr[at + 1] & 0xe0) == 0x80;
+}
+
+static void escape_c1_controls(struct buffer *line) {
+  struct ff_str text = buffer_text(line);
+  struct buffer escaped;
+  if (!memchr(text.ptr, 0xc2, text.len)) return;
+  buffer_init(&escaped);
+  for (size_t i = 0; i < text.len; i++) {
+    if (is_c1_control(text, i)) buffer_printf(&escaped, "\\u%04x", (unsigned char)text.ptr[++i]);
+    else buffer_append_char(&escaped, text.ptr[i]);
+  }
+  buffer_fini(line);
+  *line = escaped;
+}
+
 static bool is_bare(struct ff_str t) {
   for (size_t i = 0; i < t.len; i++)
-    if ((unsigned char)t.ptr[i] <= ' ' || strchr("\"=\\\x7f", t.ptr[i])) return false;
+    if ((unsigned char)t.ptr[i] <= ' ' || strchr("\"=\\\x7f", t.ptr[i]) || is_c1_control(t, i))
+      return false;
   return t.len > 0;
 }
 
@@ -83,6 +103,7 @@ void log_write(const struct log *log, enum ff_log_level level, const char *targe
       buffer_append_text(&line, fields[i].value);
   }
   buffer_append_c(&line, log->json ? "}\n" : "\n");
+  escape_c1_controls(&line);
   fwrite(line.ptr, 1, line.len, log->out);
   fflush(log->out);
   buffer_fini(&line);
