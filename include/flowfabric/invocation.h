@@ -50,7 +50,7 @@ struct ff_history_step {
   struct ff_failure error; /* of the last failed attempt */
   uint32_t attempts;       /* finished attempts; for an open step, all of them failed */
   struct ff_id child_execution_id;
-  struct ff_str signal, question;
+  struct ff_str signal, question; /* a failed child has the signal `unconfirmed` if it needs confirm_failures */
   struct ff_str limit; /* the limit that a throttled step waits for; for a child, its inputs_digest */
   int64_t began_at, ended_at;
   int64_t due_at; /* when an open step's sleep ends, its wait times out or its retry is due; 0 = never */
@@ -150,11 +150,11 @@ struct ff_command {
   /* suspend */
   uint64_t after;
   uint32_t children; /* 0 = 1 */
-  bool cancel_seen;
+  bool cancel_seen;  /* for start_child, the protocol's `reopens` */
 
   /* finish */
   struct ff_str cancelled; /* if present, the run is cancelled with this reason */
-  struct ff_step_names unused;
+  struct ff_step_names unused; /* for confirm_failures, the protocol's `steps` */
 
   uint64_t delay_ms; /* release */
 };
@@ -303,7 +303,8 @@ struct ff_command_slot {
   struct ff_history_step step; /* the step's current state, for the commands that name a step and for charge */
   bool saved;                  /* save_step stored this command's value, which `step` omits */
   /* The command's request is granted. After acquire and start_step, the worker may call the step's function. After
-   * start_child with a group_size, it may keep the lease while it waits for the group. */
+   * start_child with a group_size, it may keep the lease while it waits for the group. After confirm_failures, it
+   * may deliver the failures. */
   bool acquired;
   uint64_t used; /* charge: the total after this charge */
   bool has_budget;

@@ -60,7 +60,7 @@ extern "C" {
 #define FF_WORDS_command_type(X)                                                                                   \
   X(none) X(save_step) X(fail_step) X(acquire) X(wait) X(withdraw) X(start_child) X(take_signals) X(charge)        \
   X(log) X(emit) X(progress) X(suspend) X(finish) X(continue_as_new) X(release) X(reject)                            \
-  X(start_step) X(deliver_cancel) X(expose) X(take_request) X(reply) X(settle)
+  X(start_step) X(deliver_cancel) X(expose) X(take_request) X(reply) X(settle) X(confirm_failures)
 #define FF_WORDS_step_kind(X) X(step) X(sleep) X(signal) X(child)
 #define FF_WORDS_history_state(X)                                                                                  \
   X(ready) X(retrying) X(throttled) X(waiting) X(completed) X(failed) X(timed_out) X(withdrawn)                   \
@@ -116,7 +116,7 @@ extern "C" {
   X(none) X(scheduled) X(queued) X(throttled) X(paused) X(running) X(sleeping) X(retrying) X(awaiting_signal)      \
   X(awaiting_approval) X(awaiting_children) X(completed) X(failed) X(cancelled) X(timed_out) X(skipped)
 #define FF_WORDS_on_conflict(X) X(use_existing) X(replace) X(reject)
-#define FF_WORDS_unique_until(X) X(none) X(started) X(finished) X(elapsed)
+#define FF_WORDS_unique_until(X) X(none) X(started) X(finished) X(elapsed) X(resolved)
 /* The verdict of doctor on each thing it looks at. */
 #define FF_WORDS_check_status(X) X(ok) X(warn) X(fail)
 /* The outcome of a successful call; each operation documents the few it can give. */

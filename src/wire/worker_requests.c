@@ -335,6 +335,8 @@ struct command_body {
   X(compare_input, READ_TEXT, AT(extras.compare_input)) \
   X(unusable, READ_OBJECT, AT(extras.unusable), .of = &step_name_object) \
   X(emitted, READ_U64, AT(extras.emitted)) \
+  X(reopens, READ_BOOL, AT(command.cancel_seen)) \
+  X(steps, READ_OBJECTS, AT(command.unused), .max = FF_STEPS_MAX, .of = &step_name_object) \
   X(group_size, READ_U32, AT(extras.group_size), .max = FF_STEPS_MAX) \
   X(received, READ_OBJECTS, AT(extras.received), .max = FF_STEPS_MAX, .of = &received_object) \
   X(cancellation, READ_TEXT, AT(options.cancellation)) \
@@ -373,7 +375,7 @@ static const struct {
                                      {STEP, F(input), F(queue), F(priority), F(tags), F(policy),
                                       F(limits), F(extra_limits), F(share), F(definition), F(trace),
                                       F(detached), F(input_types), F(inputs_digest),
-                                      F(compare_input), F(group_size)}},
+                                      F(compare_input), F(group_size), F(reopens)}},
     [FF_command_type_take_signals] = {{F(name), F(signal)}, {STEP}},
     [FF_command_type_charge] = {{F(key), F(unit)}, {STEP, F(amount)}},
     [FF_command_type_log] = {{0}, {F(text), F(id)}},
@@ -396,6 +398,7 @@ static const struct {
     [FF_command_type_release] = {{0}, {F(delay_ms), F(running), F(crashed)}},
     [FF_command_type_reject] = {{0}, {F(message), F(name), F(key), F(running), F(missing_key)}},
     [FF_command_type_start_step] = {{F(name)}, {STEP, F(attempt), F(undoes), F(after)}},
+    [FF_command_type_confirm_failures] = {{F(steps)}, {0}},
     [FF_command_type_settle] = {{0}, {F(running), F(final)}},
     [FF_command_type_deliver_cancel] = {{0},
                                         {F(after), F(open), F(cancellation), F(spread),

@@ -108,6 +108,7 @@ static void write_step(struct buffer *out, const struct ff_history_step *s) {
   if (s->state != FF_history_state_completed) write_number(out, "attempts", s->attempts);
   if (s->child_execution_id.text[0]) write_run_id(out, "child", &s->child_execution_id);
   if (s->kind == FF_step_kind_child) write_text(out, "inputs_digest", s->limit);
+  if (s->kind == FF_step_kind_child) write_flag(out, "unconfirmed", s->signal.len > 0);
   if (!s->seq && s->due_at > 0) write_number(out, "due_at", (uint64_t)s->due_at);
   if (!s->seq) write_text(out, "subject", awaited_event_of(s->signal).subject);
   buffer_append_char(out, '}');
@@ -330,6 +331,7 @@ static void write_warning(struct buffer *out, struct ff_command_warnings all, si
 
 static const char *name_of_grant(int type) {
   if (type == FF_command_type_start_child) return "stay";
+  if (type == FF_command_type_confirm_failures) return "confirmed";
   return type == FF_command_type_start_step ? "started" : "acquired";
 }
 

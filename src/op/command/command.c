@@ -29,6 +29,7 @@ static const struct command_code *const codes[FF_command_type_COUNT] = {
     [FF_command_type_reject] = &command_reject,
     [FF_command_type_start_step] = &command_start_step,
     [FF_command_type_deliver_cancel] = &command_deliver_cancel,
+    [FF_command_type_confirm_failures] = &command_confirm_failures,
     [FF_command_type_expose] = &command_expose,
     [FF_command_type_take_request] = &command_take_request,
     [FF_command_type_reply] = &command_reply,

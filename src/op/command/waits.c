@@ -3,6 +3,7 @@
  */
 #include "op/child/child.h"
 #include "op/child/child_cancel.h"
+#include "op/child/reopen_child.h"
 #include "op/command/command.h"
 #include "op/command/mailbox.h"
 #include "op/execution/status.h"
@@ -156,6 +157,8 @@ static enum ff_rc child_run(struct command_call *c) {
   }
   if (earlier.ptr && text_equal_c(comparison, "same")) start.input_payload = earlier;
   if (!c->step.stored) TRY(command_run_delegate(c, &start, &started));
+  bool reopens = c->args->cancel_seen && !c->step.stored;
+  if (reopens) TRY(child_allow_reopening(c->tx, c->x, start.name, start.key));
   if (c->extras->inputs_digest.len) TRY(compare_digests(c));
   if (c->extras->group_size >= STAY_MIN_GROUP_SIZE) TRY(decide_stay(c));
   return command_report_step(c, start.name);

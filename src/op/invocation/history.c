@@ -8,8 +8,10 @@
 
 #include "op/access/access.h"
 #include "op/child/after_failure.h"
+#include "op/child/reopen_child.h"
 #include "op/execution/read.h"
 #include "op/execution/task_and_queue.h"
+#include "op/step/phase.h"
 #include "op/step/running.h"
 #include "op/task/inherit.h"
 
@@ -66,6 +68,13 @@ static enum ff_rc view_value(struct history_reader *r, const struct step *s,
   return FF_OK;
 }
 
+/* After an undo or an edit, a group's inputs are expected to change. A digest that is comparable to no other makes a
+ * worker ask for the warning, where a strict worker would otherwise fail the run. */
+static struct ff_str view_inputs_digest(const struct execution *x, const struct step *s) {
+  bool may_change = x->undone_count || x->phase_flags & RUN_HAS_NEW_INPUT;
+  return may_change && x->replay_count ? TEXT_LIT("may change:") : s->inputs_digest;
+}
+
 enum ff_rc history_view_step(struct history_reader *r, const struct execution *x,
                              const struct step *s, struct ff_history_step *out) {
   enum ff_history_state state = step_history_state(r->tx, x, s);
@@ -81,7 +90,8 @@ enum ff_rc history_view_step(struct history_reader *r, const struct execution *x
                                   .began_at = s->began_at,
                                   .ended_at = s->ended_at};
   if (state == FF_history_state_throttled) out->limit = s->throttled_by;
-  if (s->inputs_digest.len) out->limit = s->inputs_digest;
+  if (s->inputs_digest.len) out->limit = view_inputs_digest(x, s);
+  if (child_failure_is_unconfirmed(x, s)) out->signal = TEXT_LIT("unconfirmed");
   if (state == FF_history_state_waiting) out->due_at = s->due_at;
   if (state == FF_history_state_retrying) out->due_at = s->next_try_at;
   if (!uuid_is_nil(s->child_id))

@@ -6,6 +6,7 @@
  */
 #include "base/lines.h"
 #include "base/time/zone.h"
+#include "op/child/reopen_child.h"
 #include "op/execution/task_and_queue.h"
 #include "op/invocation/history.h"
 #include "op/limit/queue.h"
@@ -126,7 +127,8 @@ static enum ff_rc view_one(struct tx *tx, const struct execution *read, const st
   if (x->step_count) {
     struct execution *staged = tx_edit_execution(tx, x);
     x = staged;
-    rc = resume_steps(tx, read, staged, &out->history);
+    if (x->confirms_since) rc = children_note_claim(tx, staged);
+    tx_note(resume_steps(tx, read, staged, &out->history), &rc);
   }
   history_identify(tx, x, &out->history);
   /* The other runs of the claim must not suffer. The worker gets the error from read_history. */

@@ -69,6 +69,10 @@ static const struct {
     WARNING(child_inputs_changed, "The list of inputs changed after the child ",
             " started. Children are matched by index, so inputs may be repeated or skipped.",
             "Sort the inputs, or compute them in a step.", false),
+    WARNING(parent_keeps_failure,
+            "The parent run continues with this child's earlier failure, and will not receive the "
+            "result of the retry.",
+            "", "If the parent run fails, retry it too.", true),
     WARNING(undecryptable_value, "The value that the wait ", " received cannot be decrypted.",
             "If the worker's key is wrong, correct it and retry. If the sender's key was wrong, "
             "send the value again after a retry with",

@@ -26,6 +26,7 @@ enum warning_code {
   WARNING_invoked_for_request,
   WARNING_child_discarded,
   WARNING_child_inputs_changed,
+  WARNING_parent_keeps_failure,
   WARNING_undecryptable_value,
   WARNING_child_outlasted_wait,
   WARNING_COUNT

@@ -151,6 +151,12 @@ static struct ff_str absent_if_empty(struct ff_str text) {
   return text.len ? text : (struct ff_str){0};
 }
 
+static bool implements(const struct registration *r, enum format_feature feature) {
+  for (size_t i = 0; i < r->args->features.count && tx_has_feature(r->tx, feature); i++)
+    if (text_equal_c(r->args->features.items[i], feature_info(feature)->name)) return true;
+  return false;
+}
+
 static const struct worker *store_worker(struct registration *r, const struct worker *read) {
   const struct ff_register_tasks_args *a = r->args;
   struct worker key = roster_key(a->worker_instance_id);
@@ -170,9 +176,8 @@ static const struct worker *store_worker(struct registration *r, const struct wo
   w->tasks = r->prep->tasks;
   w->stopping = 0;
   w->knows_features = offered_features_level(r->tx);
-  w->compensates = 0;
-  for (size_t i = 0; i < a->features.count && tx_has_feature(r->tx, FEATURE_compensation); i++)
-    w->compensates |= text_equal_c(a->features.items[i], feature_info(FEATURE_compensation)->name);
+  w->compensates = implements(r, FEATURE_compensation);
+  w->confirms_failures = implements(r, FEATURE_child_reopening);
   w->limits = a->keep_limits ? (struct ff_str){0} : task_limits_encode(tx_arena(r->tx), a->limits);
   worker_announce(r->tx, w, was_live);
   r->result->outcome = was_live ? FF_outcome_refreshed : FF_outcome_registered;
