@@ -579,7 +579,7 @@ struct apply_command_args {
 struct apply_command_result {
   struct ff_memory *memory;
   struct ff_history_step step;
-  bool saved, acquired, has_budget;
+  bool saved, acquired, has_budget, paused;
   uint8_t public_state, action;
   uint64_t used, budget;
   struct ff_str cancel_requested;
