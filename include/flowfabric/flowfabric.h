@@ -8,6 +8,7 @@
 #include "flowfabric/base.h"
 #include "flowfabric/budget.h"
 #include "flowfabric/calendar.h"
+#include "flowfabric/control.h"
 #include "flowfabric/engine.h"
 #include "flowfabric/error.h"
 #include "flowfabric/erase.h"

@@ -297,6 +297,15 @@ struct ff_input_origins {
   size_t count;
 };
 
+/* The command's run is paused. Release the run instead of starting its next step or child. */
+struct ff_paused_command {
+  uint32_t command; /* the index in `commands` */
+};
+struct ff_paused_commands {
+  const struct ff_paused_command *items;
+  size_t count;
+};
+
 struct ff_command_slot {
   struct ff_error error; /* rc is FF_OK if the command succeeded */
   bool lease_lost;       /* the error means that the worker no longer holds the run */
@@ -352,6 +361,7 @@ struct ff_apply_commands_result {
   struct ff_input_origins origins FF_OMIT_EMPTY;
   struct ff_redone_steps redone FF_OMIT_EMPTY;
   struct ff_command_warnings warnings FF_OMIT_EMPTY;
+  struct ff_paused_commands paused FF_OMIT_EMPTY;
 };
 FF_OPERATION(apply_commands, .summary = "Applies commands and claims runs in one transaction",
              .class = "composite", .runs_in = "engine", .scopes = "work", .credentials = "work",
@@ -460,7 +470,8 @@ struct ff_run_event {
   uint32_t run;                         /* the index in `runs` */
   uint8_t type FF_ENUM(run_event_type); /* step, cancel, lost */
   struct ff_history_step step;
-  struct ff_str reason; /* cancel: as requested; lost: timeout_retrying, timeout, deadline or absent */
+  /* cancel: as requested; lost: timeout_retrying, timeout, deadline or absent; step: paused or absent */
+  struct ff_str reason;
 };
 struct ff_run_events {
   const struct ff_run_event *items;

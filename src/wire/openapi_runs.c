@@ -190,7 +190,7 @@ static void put_details(struct wanted *w, struct buffer *out) {
       ",\"max_attempts\":" COUNT ",\"throttled_by\":" TEXT ",\"child_count\":" COUNT
       ",\"expires_at\":" COUNT ",\"warnings\":" LIST_OF(REF("run_warning"))
       ",\"flow\":" TEXT ",\"priority\":" COUNT ",\"retained_until\":" COUNT ",\"share\":" TEXT
-      ",\"subject\":" TEXT ",\"event\":" TEXT
+      ",\"subject\":" TEXT ",\"event\":" TEXT ",\"paused\":{\"type\":\"boolean\"}"
       ",\"worker\":" TEXT ",\"limits\":" LIST_OF(TEXT) ",\"ancestors\":" LIST_OF(OBJECT(
           "\"id\":" TEXT ",\"task\":" TEXT ",\"key\":" TEXT)));
 }

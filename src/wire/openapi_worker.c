@@ -84,7 +84,8 @@ static const char *const responses[WORKER_ROUTES] = {
     [WORKER_STEPS] = OBJECT(HISTORY ",\"more\":" FLAG),
     [WORKER_COMMANDS] = OBJECT("\"results\":" ARRAY(REF("result")) "," RUNS),
     [WORKER_EVENTS] = OBJECT("\"events\":" ARRAY(
-        OBJECT("\"type\":" TEXT ",\"lease\":" TEXT ",\"step\":" REF("step") ",\"reason\":" TEXT))),
+        OBJECT("\"type\":" TEXT ",\"lease\":" TEXT ",\"paused\":" FLAG
+               ",\"step\":" REF("step") ",\"reason\":" TEXT))),
     [WORKER_HEARTBEAT] =
         OBJECT("\"lost\":" ARRAY(TEXT) ",\"register\":" FLAG ",\"handover\":" ARRAY(TEXT)),
     [WORKER_LEAVE] = "{\"type\":\"object\"}",
@@ -136,6 +137,7 @@ void openapi_worker_schemas(struct buffer *out) {
       ",\"worker_result\":" OBJECT(
           WARNINGS
           ",\"stored_input\":{},"
+          "\"paused\":" FLAG ","
           "\"error\":" OBJECT(
               "\"code\":" TEXT ",\"field\":" TEXT ",\"message\":" TEXT
               ",\"retryable\":" FLAG) ",\"step\":" REF("step") ",\"saved\":" FLAG

@@ -83,6 +83,8 @@ struct op_config;
 bool run_request_read(const struct op_config *, const struct run_route *, struct ff_str path,
                       struct ff_str query, struct ff_str body, struct arena *, struct run_request *,
                       int *status, struct ff_error *) MUST_USE;
+/* Checks `start_at`, and adds it to the arguments of an edit. */
+enum ff_rc run_request_apply_edit(const struct run_request *, struct ff_error *) MUST_USE;
 /* Checks `start_at` and `expires`, and adds them to the arguments of a submission. */
 enum ff_rc run_request_apply_start(const struct run_request *, struct arena *,
                                    struct ff_error *) MUST_USE;

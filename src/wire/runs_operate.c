@@ -185,6 +185,7 @@ void run_write_why(struct buffer *out, const struct ff_why_result *r) {
 
 void run_write_context(struct buffer *out, const struct ff_describe_run_result *r) {
   write_time(out, "expires_at", r->expires_at);
+  write_flag(out, "paused", r->paused);
   write_time(out, "retained_until", r->details.retained_until);
   write_text(out, "share", r->details.share);
   write_text(out, "event", ff_text(r->event.text));

@@ -5,6 +5,7 @@
 #include "base/time/duration.h"
 #include "base/ids/ids.h"
 #include "base/json/json_scan.h"
+#include "flowfabric/control.h"
 #include "flowfabric/lifecycle.h"
 #include "flowfabric/publish.h"
 #include "op/publish/subject.h"
@@ -114,6 +115,8 @@ static bool set_length(const struct reading *r, const struct run_member *m, stru
   if (waits && *ms > WAIT_MAX_MS)
     return refuse(r, run_member_name(m), "must be at most 1h, got `%.*s`", shown_length(text),
                   text.ptr);
+  if (r->out->route->name == RUN_edit)
+    ((struct ff_edit_run_args *)r->out->args)->has_delay_ms = true;
   /* The engine reads 0 as an absent option. */
   if (!*ms && strncmp(m->argument, "debounce", 8) == 0)
     return refuse(r, run_member_name(m), "must be at least 1ms, got `%.*s`", shown_length(text),
@@ -626,6 +629,7 @@ bool run_request_read(const struct op_config *config, const struct run_route *ro
     *(bool *)argument_at(&r, "newest_first") = !out->oldest_first;
     complete_list(out->args, arena);
   }
+  if (route->name == RUN_edit) return run_request_apply_edit(out, e) == FF_OK;
   if (route->name == RUN_histories) complete_histories(out->args, arena);
   if (route->name == RUN_schedule || route->name == RUN_unschedule) run_complete_schedule(out);
   if (route->name == RUN_steps && out->without_input)

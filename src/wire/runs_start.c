@@ -4,6 +4,7 @@
  */
 #include "base/time/duration.h"
 #include "base/time/timestamp.h"
+#include "flowfabric/control.h"
 #include "op/create/debounce_options.h"
 #include "wire/runs.h"
 
@@ -66,6 +67,12 @@ enum ff_rc run_request_apply_start(const struct run_request *request, struct are
   if (!duration_parse(expires, &duration_ms) || !duration_ms)
     return reject_value("expires", "a positive duration such as \"10m\", " TIME_FORMS, expires, e);
   return add_to_policy(submit, "start_within_ms", (int64_t)duration_ms, arena, e);
+}
+
+enum ff_rc run_request_apply_edit(const struct run_request *request, struct ff_error *e) {
+  struct ff_edit_run_args *edit = request->args;
+  if (!request->start_at.ptr || parse_time(request->start_at, &edit->delay_until)) return FF_OK;
+  return reject_value("start_at", TIME_FORMS, request->start_at, e);
 }
 
 enum ff_rc run_request_apply_debounce(const struct run_request *request, struct arena *arena,

@@ -364,6 +364,8 @@ static void write_result(struct buffer *out, int type, const struct ff_apply_com
     write_word(out, "state", FF_WORD_public_state, r->public_state);
   if (type == FF_command_type_reject) write_word(out, "action", FF_WORD_reject_action, r->action);
   write_reason(out, "cancel_requested", r->cancel_requested);
+  for (size_t i = 0; i < all->paused.count; i++)
+    write_flag(out, "paused", all->paused.items[i].command == command);
   buffer_append_char(out, '}');
 }
 
@@ -402,6 +404,7 @@ static void write_events(struct buffer *out, struct ff_run_events events, struct
     write_word(out, "type", FF_WORD_run_event_type, event->type);
     write_text(out, "lease", noted_lease(notes, event->run));
     if (event->type == FF_run_event_type_cancel) write_reason(out, "reason", event->reason);
+    else if (event->type == FF_run_event_type_step) write_flag(out, "paused", event->reason.len);
     else write_text(out, "reason", event->reason);
     if (event->step.name.len) {
       write_name(out, "step");

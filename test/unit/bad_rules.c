@@ -92,6 +92,7 @@ static const struct rule rules[] = {
     {"revoke_lease.reason", TEXT, 4096, "r", 0},
     {"delay.delay_until", POSITIVE, 0, NULL, 1700000001000},
     {"place_hold.reason", CHOICE, 0, NULL, 0},
+    {"pause_run.reason", TEXT, 1024, NULL, 0},
     {"block_execution_for_admission.reason", ANY, 0, "waiting_for_budget", 0},
     {"unblock_execution.expected_blocking_reason", CHOICE, 0, "waiting_for_budget", 0},
     {"words", TEXT, 1024, NULL, 0},

@@ -206,20 +206,26 @@ static struct ff_reported_steps collect_steps(const struct call *call, struct ar
   return (struct ff_reported_steps){items, count};
 }
 
-static struct ff_command_warnings collect_warnings(const struct call *call, struct arena *arena) {
-  struct ff_command_warning *items = NULL;
-  size_t count = 0;
+static void collect_notices(const struct call *call, struct arena *arena,
+                            struct ff_apply_commands_result *out) {
+  struct ff_command_warning *warnings = NULL;
+  struct ff_paused_command *paused = NULL;
   for (uint32_t i = 0, command = 0; i < call->request_count; i++) {
     const struct request *r = &call->requests[i];
     const struct apply_command_result *from = r->result;
     if (r->op != OP_apply_command) continue;
     if (r->rc == FF_OK && from->warnings.count) {
-      if (!items) items = ARENA_ARRAY(arena, struct ff_command_warning, call->request_count);
-      items[count++] = (struct ff_command_warning){command, *from->warnings.items};
+      if (!warnings) warnings = ARENA_ARRAY(arena, struct ff_command_warning, call->request_count);
+      warnings[out->warnings.count++] = (struct ff_command_warning){command, *from->warnings.items};
+    }
+    if (r->rc == FF_OK && from->paused) {
+      if (!paused) paused = ARENA_ARRAY(arena, struct ff_paused_command, call->request_count);
+      paused[out->paused.count++].command = command;
     }
     command++;
   }
-  return (struct ff_command_warnings){items, count};
+  out->warnings.items = warnings;
+  out->paused.items = paused;
 }
 
 enum ff_rc commands_finish(struct engine *e, struct call *call, void *view, struct arena *arena,
@@ -250,7 +256,7 @@ enum ff_rc commands_finish(struct engine *e, struct call *call, void *view, stru
       lane_learn(e, ((const struct ff_register_lane_args *)r->args)->lane_id);
   }
   if (a->options.count) out->steps = collect_steps(call, arena);
-  out->warnings = collect_warnings(call, arena);
+  collect_notices(call, arena, out);
   out->outcome = out->runs.count ? FF_outcome_claimed : FF_outcome_none;
   return FF_OK;
 }

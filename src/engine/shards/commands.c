@@ -98,6 +98,22 @@ static struct ff_command_warnings merge_warnings(struct routed_call *call) {
   return (struct ff_command_warnings){items, count};
 }
 
+static struct ff_paused_commands merge_paused(struct routed_call *call) {
+  const struct claim *claim = call->state;
+  const struct split *split = claim->commands;
+  struct ff_paused_command *items = NULL;
+  size_t count = 0;
+  for (uint32_t shard = 0; shard < call->shards->count; shard++) {
+    if (!split->counts[shard]) continue;
+    const struct ff_apply_commands_result *applied = claim->applied[shard]->result;
+    for (size_t i = 0; i < applied->paused.count; i++) {
+      if (!items) items = ARENA_ARRAY(&call->arena, struct ff_paused_command, split->capacity);
+      items[count++].command = split->positions[shard][applied->paused.items[i].command];
+    }
+  }
+  return (struct ff_paused_commands){items, count};
+}
+
 static enum ff_rc merge_commands(struct routed_call *call) {
   const struct claim *claim = call->state;
   struct ff_apply_commands_result *result = call->result;
@@ -110,6 +126,7 @@ static enum ff_rc merge_commands(struct routed_call *call) {
   buffer_init(&steps);
   for (uint32_t i = 0; i < count; i++) merge_command(claim, i, merged_counts, &slots[i], &steps);
   result->warnings = merge_warnings(call);
+  result->paused = merge_paused(call);
   result->results = (struct ff_command_slots){slots, count};
   result->steps.count = steps.len / sizeof *result->steps.items;
   result->steps.items = steps.len ? arena_copy(&call->arena, steps.ptr, steps.len) : NULL;

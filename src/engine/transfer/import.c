@@ -125,6 +125,7 @@ static enum ff_rc check_format(const struct import *m, const struct execution *x
                                struct ff_error *e) {
   const struct store *store = m->to->store;
   bool is_misread = (x->requeued_at && !store_has_feature(store, FEATURE_requeueing)) ||
+                    (x->paused_at && !store_has_feature(store, FEATURE_run_control)) ||
                     (x->undone_count && !store_has_feature(store, FEATURE_compensation));
   if (!is_misread) return FF_OK;
   return error_set(e, FF_CODE_schema_upgrade_required,

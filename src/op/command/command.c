@@ -213,6 +213,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   TRY(execution_load(tx, c.prep->handle.execution, &x, e));
   c.result->public_state = (uint8_t)execution_public_state(x);
   c.result->cancel_requested = x->cancel_asked;
+  c.result->paused = x->paused_at != 0;
   return FF_OK;
 }
 

@@ -95,7 +95,9 @@ static struct ff_run_event *add_event(struct look *l, enum ff_run_event_type typ
 }
 
 static enum ff_rc add_step(struct look *l, const struct execution *x, const struct step *s) {
-  return history_view_step(&l->reader, x, s, &add_event(l, FF_run_event_type_step)->step);
+  struct ff_run_event *event = add_event(l, FF_run_event_type_step);
+  if (x->paused_at) event->reason = TEXT_LIT("paused");
+  return history_view_step(&l->reader, x, s, &event->step);
 }
 
 static enum ff_rc add_finished_waits(struct look *l, const struct execution *x, uint64_t after) {

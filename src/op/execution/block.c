@@ -5,6 +5,7 @@
  * as it would have.
  */
 #include "op/execution/block.h"
+#include "op/execution/pause.h"
 #include "op/hooks.h"
 
 #include "flowfabric/schedule.h"
@@ -82,7 +83,7 @@ void execution_unblock(struct tx *tx, const struct execution *read) {
 }
 
 /* For whom somebody has asked: not who may not start any more, as his flow is cancelled (FU-4). */
-static enum ff_rc unblock(struct tx *tx, const struct execution *x, struct ff_error *e) {
+enum ff_rc block_release(struct tx *tx, const struct execution *x, struct ff_error *e) {
   bool resumes = x->attempt_state == FF_attempt_state_attempt_interrupted, refused = false;
   TRY(flow_refuses(tx, x, resumes, &refused));
   if (refused) return error_set(e, FF_CODE_execution_not_eligible, "the run's flow is cancelled");
@@ -112,7 +113,7 @@ static enum ff_rc unblock_run(struct tx *tx, const void *args, const void *prep,
   (void)args;
   TRY(execution_load(tx, p->id, &x, e));
   if (!is_blocked(x, p->reason)) return error_set(e, FF_CODE_execution_not_eligible, NULL);
-  TRY(unblock(tx, x, e));
+  TRY(block_release(tx, x, e));
   r->outcome = FF_outcome_unblocked;
   return FF_OK;
 }
@@ -174,8 +175,9 @@ static enum ff_rc release_run(struct tx *tx, const void *args, const void *prep,
   bool held = p->known ? is_blocked(x, p->reason)
                        : is_blocked(x, FF_blocking_reason_paused_by_operator) ||
                              is_blocked(x, FF_blocking_reason_paused_by_policy);
-  if (!held) return error_set(e, FF_CODE_execution_not_eligible, NULL);
-  TRY(unblock(tx, x, e));
+  bool unpauses = x->paused_at && p->reason != FF_blocking_reason_paused_by_policy;
+  if (!held && !unpauses) return error_set(e, FF_CODE_execution_not_eligible, NULL);
+  TRY(unpauses ? pause_end(tx, x, e) : block_release(tx, x, e));
   r->outcome = FF_outcome_released;
   exec_id_format(p->id, &r->execution_id);
   return FF_OK;

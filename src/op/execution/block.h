@@ -17,5 +17,7 @@ struct block_prep {
 void block_parse_reason(struct ff_str text, struct block_prep *);
 /* A block never overrides a delay, a dependency or another block (S-22). */
 bool block_is_allowed(const struct execution *);
+/* Returns a blocked run to its queue, unless its flow is cancelled. */
+enum ff_rc block_release(struct tx *, const struct execution *, struct ff_error *) MUST_USE;
 
 #endif

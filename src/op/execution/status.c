@@ -34,6 +34,7 @@ static enum ff_run_status delayed_status(const struct execution *x) {
 enum ff_run_status run_stored_status(const struct execution *x) {
   if (x->lifecycle_phase == FF_lifecycle_phase_terminal) return finished_status(x);
   if (x->lifecycle_phase == FF_lifecycle_phase_active) return FF_run_status_running;
+  if (x->paused_at) return FF_run_status_paused;
   if (x->task_hold == FF_task_hold_parked) return FF_run_status_queued; /* or paused: run_status */
   switch (x->blocking_reason) {
     case FF_blocking_reason_waiting_for_retry_backoff:
@@ -60,7 +61,8 @@ uint32_t run_public_states(uint32_t statuses) {
       [FF_run_status_scheduled] = STATE(delayed),
       [FF_run_status_queued] = STATE(waiting) | STATE(delayed),
       [FF_run_status_throttled] = STATE(rate_limited) | STATE(delayed) | STATE(suspended),
-      [FF_run_status_paused] = STATE(waiting) | STATE(rate_limited) | STATE(suspended),
+      [FF_run_status_paused] = STATE(waiting) | STATE(rate_limited) | STATE(suspended) |
+                               STATE(delayed) | STATE(waiting_children),
       [FF_run_status_running] = STATE(active),
       [FF_run_status_sleeping] = STATE(delayed),
       [FF_run_status_retrying] = STATE(delayed),

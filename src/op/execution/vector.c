@@ -166,7 +166,7 @@ static const struct vector_step steps[] = {
      OUTCOME(cancelled) | OUTCOME(expired) | OUTCOME(skipped), 0},
     {"SV-30", WAITING(ELIGIBLE(not_eligible_until_time), ATTEMPT_WAITING),
      WAITING(READY, ATTEMPT_WAITING), 0, 0, STEP_KEEP_ATTEMPT},
-    {"RN-15", WAITING(READY | ELIGIBLE(blocked_by_lane_state), ATTEMPT_PENDING),
+    {"RN-15", WAITING(READY | ADMISSION_BLOCKS, ATTEMPT_PENDING),
      WAITING(ELIGIBLE(not_eligible_until_time), ATTEMPT_PENDING), BLOCKED(waiting_for_delay), 0,
      STEP_KEEP_ATTEMPT},
     {"WP-26", ENDED, WAITING(ELIGIBLE(not_eligible_until_time), ATTEMPT(pending_replay_attempt)),
@@ -236,6 +236,18 @@ static bool stays(const struct execution *before, const struct execution *after)
          before->attempt_index == after->attempt_index;
 }
 
+/* A paused run goes on hold in any step that would make it ready (pause.h). */
+static bool is_step_into_pause(const struct execution *before, const struct execution *after) {
+  if (!after->paused_at || after->eligibility_state != FF_eligibility_state_blocked_by_operator)
+    return false;
+  struct execution ready = *after;
+  ready.eligibility_state = FF_eligibility_state_eligible_now;
+  ready.blocking_reason = FF_blocking_reason_waiting_for_worker;
+  for (size_t i = 0; i < ARRAY_LEN(steps); i++)
+    if (step_fits(&steps[i], before, &ready)) return true;
+  return false;
+}
+
 static bool step_legal(const struct execution *before, const struct execution *after) {
   /* submit can take a run from SQL and replace it in one step */
   if (!before && after->terminal_outcome == FF_terminal_outcome_cancelled) return true;
@@ -249,7 +261,7 @@ static bool step_legal(const struct execution *before, const struct execution *a
   if (same_vector(before, after)) return stays(before, after);
   for (size_t i = 0; i < ARRAY_LEN(steps); i++)
     if (step_fits(&steps[i], before, after)) return true;
-  return false;
+  return is_step_into_pause(before, after);
 }
 
 /* SV-4, L-192: the first field that does not go with the vector, NULL when all do. */

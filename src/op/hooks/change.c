@@ -4,6 +4,7 @@
 #include "op/audit/audit.h"
 #include "op/claim/set_keep.h"
 #include "op/execution/no_history.h"
+#include "op/execution/pause.h"
 #include "op/flow/cascade.h"
 #include "op/hooks.h"
 #include "op/limit/queue.h"
@@ -55,6 +56,7 @@ static enum ff_rc follow_executions(struct tx *tx) {
     if (s->kind == RECORD_KIND_step && listener_follow(tx, s->current, s->staged) == FF_MISS)
       worst = FF_MISS;
     if (s->kind != RECORD_KIND_execution) continue;
+    if (after && after->paused_at && pause_follow(tx, after) == FF_MISS) worst = FF_MISS;
     if (after && after->no_history) no_history_follow(tx, before, after);
     if (after && (after->tags.len || after->has_subject_run || (!before && tx->newest_event)))
       if (subject_follow(tx, before, after) == FF_MISS) worst = FF_MISS;

@@ -3,6 +3,7 @@
  */
 #include "op/access/access.h"
 #include "op/execution/no_history.h"
+#include "op/execution/pause.h"
 #include "op/execution/status.h"
 #include "op/execution/task_and_queue.h"
 #include "op/limit/queue.h"
@@ -124,6 +125,7 @@ static enum ff_rc describe_run(struct tx *tx, const void *args, const void *prep
   r->outcome = FF_outcome_ok;
   r->payload_encoding = x->payload_encoding;
   r->expires_at = x->start_by;
+  r->paused = pause_or_hold_applies(x);
   r->left_unread_signals = x->mail_count && x->lifecycle_phase == FF_lifecycle_phase_terminal;
   r->warnings = warnings_view(tx_arena(tx), x);
   if (!uuid_is_nil(x->last_event))

@@ -601,10 +601,25 @@ static enum ff_rc why_waiting(struct inquiry *q, enum ff_run_status status) {
   }
 }
 
+static enum ff_rc why_paused(struct inquiry *q) {
+  struct ff_str reason = q->x->pause_reason;
+  const char *colon = reason.len ? ": " : "";
+  if (q->x->lifecycle_phase == FF_lifecycle_phase_active) {
+    TRY(why_active(q));
+    q->r->sentence = arena_printf(tx_arena(q->tx), "%.*s; about to pause%s%.*s",
+                                  TEXT(q->r->sentence), colon, TEXT(reason));
+    return FF_OK;
+  }
+  SAY(q, held, 0, "paused%s%.*s; unpause the run to %s", colon, TEXT(reason),
+      q->x->cancel_asked.len ? "deliver its cancellation request" : "continue");
+  return FF_OK;
+}
+
 /* The status says what the run waits for (op/execution/status.c). This file only adds the details. */
 static enum ff_rc explain_status(struct inquiry *q) {
   enum ff_run_status status = run_stored_status(q->x);
   if (q->x->lifecycle_phase == FF_lifecycle_phase_terminal) return why_ended(q);
+  if (q->x->paused_at) return why_paused(q);
   if (status == FF_run_status_running) return why_active(q);
   TRY(why_task(q));
   return q->r->reason ? FF_OK : why_waiting(q, status);

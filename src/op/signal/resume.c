@@ -48,6 +48,9 @@ static enum ff_rc resume_run(struct tx *tx, const void *args, const void *prep, 
                                p->trigger == FF_resume_trigger_operator};
   TRY(execution_load(tx, p->id, &read, e));
   TRY(suspension_get(tx, p->id, &s));
+  if (read->paused_at)
+    return error_set(e, FF_CODE_execution_not_eligible,
+                     "the run is paused; use `ff unpause` to let it continue");
   if (read->lifecycle_phase != FF_lifecycle_phase_suspended || !suspension_is_open(s))
     return error_set(e, FF_CODE_execution_not_suspended, NULL);
   struct execution *x = tx_edit_execution(tx, read);
