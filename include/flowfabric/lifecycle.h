@@ -593,9 +593,16 @@ struct ff_replay_execution_args {
   bool keep;  /* clears none: a failed one fails again, at once */
   struct ff_str request_id; /* up to 128 bytes; repeating the run's latest replay with it changes nothing */
   struct ff_str source_identity; /* the name to record in the event, up to 512 bytes; not verified */
-  bool skip_replaced; /* for bulk retries: fail with replay_not_allowed if another run has replaced this one */
-  size_t reserved;    /* leave it 0 */
-  bool force;         /* ignore max_replay_count, also in the children that the retry resumes */
+  /* Marks a bulk retry, which skips dismissed runs and unsafe plans. The error's context then has `reason`, as in
+   * preview_retry. */
+  bool skip_replaced;
+  size_t reserved; /* leave it 0 */
+  /* Ignores max_replay_count, also in the children that the retry resumes. Outside a bulk retry, it also overrides a
+   * dismissal and the checks of strict mode. */
+  bool force;
+  size_t reserved2;                   /* leave it 0 */
+  bool failed_steps FF_OMIT_EMPTY;    /* clears only failed, interrupted and undone steps, also in children */
+  bool parent_selected FF_OMIT_EMPTY; /* the filter of this bulk retry names the run's parent */
 };
 struct ff_replay_execution_result {
   struct ff_memory *memory;

@@ -108,7 +108,7 @@ struct ff_planned_runs {
  * retry from the step that from_step and from_key name. That is the step that ended the run if no step started after
  * it, and otherwise the first failed step.
  *
- * Errors: those of replay_execution.
+ * Errors: those of replay_execution that retry_outcome does not report.
  */
 struct ff_preview_retry_args {
   uint32_t size;
@@ -117,6 +117,8 @@ struct ff_preview_retry_args {
   bool fresh, keep;
   size_t reserved; /* leave it 0 */
   bool force;
+  size_t reserved2; /* leave it 0 */
+  bool failed_steps FF_OMIT_EMPTY, skip_replaced FF_OMIT_EMPTY, parent_selected FF_OMIT_EMPTY;
 };
 struct ff_preview_retry_result {
   struct ff_memory *memory;
@@ -128,9 +130,34 @@ struct ff_preview_retry_result {
   bool uncertain; /* a run lost its lease, so a step that had just started may repeat without being listed */
   struct ff_str alternative_step, alternative_key; /* the first failed step, if from_step is a later one */
   struct ff_run_warnings warnings FF_OMIT_EMPTY;   /* up to 100, of the run and its descendants */
+  struct ff_str retry_outcome; /* retry, reject, or in a bulk retry skip, for which `runs` is empty */
+  struct ff_str reason, message; /* of a skip or rejection; doc/reference/retries.md lists the reasons */
+  bool failed_steps FF_OMIT_EMPTY; /* that option probably suits the run better than from_step */
 };
 FF_OPERATION(preview_retry, .summary = "Reports which steps a retry would keep and repeat",
              .class = "read", .scopes = "read", .required = "execution_id", .route = "run");
+
+/*
+ * Records that the work of a failed, timed-out, cancelled or skipped run is no longer wanted. The run keeps its status.
+ * Bulk retries skip it and its descendants, and any other retry of it needs `force`. A second call changes nothing.
+ *
+ * Outcome: marked.
+ *
+ * Errors: execution_not_found; execution_not_eligible (the run is unfinished or has completed);
+ * schema_upgrade_required.
+ */
+struct ff_dismiss_run_args {
+  uint32_t size;
+  struct ff_str execution_id;
+  struct ff_str reason;
+};
+struct ff_dismiss_run_result {
+  struct ff_memory *memory;
+  uint8_t outcome;
+};
+FF_OPERATION(dismiss_run, .summary = "Marks an unsuccessful run as no longer wanted",
+             .class = "write", .scopes = "submit", .audit = "always", .required = "execution_id",
+             .outcomes = "marked", .route = "run");
 
 /*
  * Ends the backoff of a run whose status is `retrying`, and of its steps. The attempt counts as usual.

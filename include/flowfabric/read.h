@@ -61,6 +61,7 @@ struct ff_pending_approvals {
 /* What the SDKs and the command line show of a run besides its ff_execution. */
 struct ff_run_details {
   uint8_t status FF_ENUM(run_status);
+  uint8_t dismissed FF_ENUM(dismissal); /* why its work is no longer wanted, or none */
   struct ff_str key; /* its idempotency key */
   struct ff_id parent;
   struct ff_str queue; /* its task's queue if it was submitted without one, else its lane_id */
@@ -286,7 +287,9 @@ struct ff_query_executions_args {
   struct ff_str cursor;
   uint32_t limit;
   bool newest_first;
-  struct ff_str status; /* a word of enum ff_run_status; comma-separated for several */
+  /* A word of enum ff_run_status; comma-separated for several. Add `dismissed` or `not_dismissed` to select only such
+   * runs. */
+  struct ff_str status;
   struct ff_str parent; /* the id of a run, or "none" for runs without a parent */
   /* The runs that find_executions returns for this key, and all that were submitted with it and with on_conflict,
    * unique_until, debounce or a signal. */

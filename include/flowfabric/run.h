@@ -45,6 +45,7 @@ struct ff_describe_run_result {
   bool left_unread_signals FF_OMIT_EMPTY; /* of a finished run; why describes them */
   struct ff_run_warnings warnings FF_OMIT_EMPTY;
   bool paused FF_OMIT_EMPTY; /* by pause_run or place_hold, even if a worker still holds the run */
+  struct ff_str dismiss_reason; /* as passed to dismiss_run */
 };
 FF_OPERATION(describe_run, .summary = "Returns a run with its status, input and result",
              .class = "read", .scopes = "read", .credentials = "work", .required = "execution_id",

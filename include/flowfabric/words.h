@@ -118,6 +118,8 @@ extern "C" {
   X(awaiting_approval) X(awaiting_children) X(completed) X(failed) X(cancelled) X(timed_out) X(skipped)
 #define FF_WORDS_on_conflict(X) X(use_existing) X(replace) X(reject)
 #define FF_WORDS_unique_until(X) X(none) X(started) X(finished) X(elapsed) X(resolved)
+/* Why the work of an unsuccessful run is no longer wanted. */
+#define FF_WORDS_dismissal(X) X(none) X(manual) X(cancelled) X(superseded) X(parent)
 /* The verdict of doctor on each thing it looks at. */
 #define FF_WORDS_check_status(X) X(ok) X(warn) X(fail)
 /* The outcome of a successful call; each operation documents the few it can give. */
@@ -195,7 +197,8 @@ extern "C" {
   X(run_status) \
   X(on_conflict) \
   X(unique_until) \
-  X(task_hold)
+  X(task_hold) \
+  X(dismissal)
 
 /* enum ff_lifecycle_phase { FF_lifecycle_phase_submitted, … , FF_lifecycle_phase_COUNT } and so on for each. */
 #define FF_WORD_VALUE_lifecycle_phase(w) FF_lifecycle_phase_##w,
@@ -258,6 +261,7 @@ extern "C" {
 #define FF_WORD_VALUE_on_conflict(w) FF_on_conflict_##w,
 #define FF_WORD_VALUE_unique_until(w) FF_unique_until_##w,
 #define FF_WORD_VALUE_task_hold(w) FF_task_hold_##w,
+#define FF_WORD_VALUE_dismissal(w) FF_dismissal_##w,
 #define FF_WORD_ENUM(e) enum ff_##e { FF_WORDS_##e(FF_WORD_VALUE_##e) FF_##e##_COUNT };
 FF_WORD_ENUMS(FF_WORD_ENUM)
 

@@ -130,7 +130,7 @@ extern const struct cli_verb cli_verb_submit, cli_verb_get, cli_verb_list, cli_v
     cli_verb_access, cli_verb_release_hold, cli_verb_revoke, cli_verb_resume, cli_verb_edge,
     cli_verb_leases, cli_verb_claim_test, cli_verb_step, cli_verb_steps,
     cli_verb_sleep, cli_verb_ask, cli_verb_receive, cli_verb_send, cli_verb_schedule,
-    cli_verb_audit, cli_verb_publish, cli_verb_published;
+    cli_verb_audit, cli_verb_publish, cli_verb_published, cli_verb_dismiss;
 extern const struct cli_verb cli_verb_block, cli_verb_unblock, cli_verb_reclaim, cli_verb_scanners,
     cli_verb_capabilities, cli_verb_config, cli_verb_schema, cli_verb_export, cli_verb_import,
     cli_verb_compact, cli_verb_retry, cli_verb_logs, cli_verb_mcp, cli_verb_open;

@@ -57,6 +57,7 @@
 #define WORDS_kind_offer FF_WORD_kind_offer
 #define WORDS_run_status FF_WORD_run_status
 #define WORDS_unique_until FF_WORD_unique_until
+#define WORDS_dismissal FF_WORD_dismissal
 #define WORDS_task_hold FF_WORD_task_hold
 #define WORDS_schedule_missed FF_WORD_schedule_missed
 #define WORDS_schedule_overlap FF_WORD_schedule_overlap

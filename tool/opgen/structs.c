@@ -174,6 +174,9 @@ struct structure *use_struct(struct model *model, const char *name, const struct
     if (token_is(cursor, "size_t") && token_is(cursor->next, "reserved") &&
         accept_sequence(model, &cursor, "size_t reserved ;"))
       continue;
+    if (token_is(cursor, "size_t") && token_is(cursor->next, "reserved2") &&
+        accept_sequence(model, &cursor, "size_t reserved2 ;"))
+      continue;
     struct field type = read_type(model, &cursor);
     do {
       *end = read_field(model, &cursor, type);

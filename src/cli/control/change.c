@@ -1,14 +1,12 @@
 /*
- * ff cancel, replay, priority, hold, release-hold, block, unblock, revoke and resume: one or several executions by id,
+ * ff cancel, priority, hold, release-hold, block, unblock, revoke and resume: one or several executions by id,
  * or all that a filter names, after showing how many and asking.
  */
 #include "cli/args.h"
 #include "base/os/wait.h"
 #include "change_options.h"
-#include "family.h"
 #include "cli/output/out.h"
 #include "cli/output/status.h"
-#include "cli/output/run_view.h"
 #include "cli/inspect/select.h"
 #include "cli/output/style.h"
 
@@ -20,41 +18,7 @@
 
 #define STDIN_MAX_BYTES (256 << 20)
 
-/* Calls under way at the same time share a commit, and a way to the server and back. */
-enum { CALLERS_MAX = 64, EACH_AT_LEAST = 16 };
-
-/* What is to be changed and how it went. */
-struct change {
-  struct cli *cli;
-  const char *action; /* "cancel", for the confirmation; NULL = the command's name */
-  const char *done;  /* "cancelled" */
-  enum ff_code moot; /* the refusal that only says that an execution is no longer one to change … */
-  const char *why;   /* … and what that means */
-  const char *reason;
-  const char *waits_for; /* a word of FF_WORD_blocking_reason */
-  const char *from_step, *from_key;
-  char by[256]; /* the user's name, for the run's history */
-  bool ask, fresh, keep, force, now;
-  bool previews; /* a dry run shows the plan of each retry */
-  int32_t priority;
-  enum ff_rc (*apply)(struct change *change, size_t index, struct ff_error *error);
-  struct cli_selection selection;
-  bool from_stdin, dry_run, includes_task_queue;
-  size_t in_task_queue; /* runs that were skipped because only their task names the queue */
-  char (*ids)[FF_ID_MAX];
-  size_t count, capacity;
-  size_t changed, passed, moved;
-  struct cli_family family; /* empty unless runs are retried */
-  atomic_size_t left_to_parent;
-  size_t replaced, key_taken, awaiting_handler;
-  int code; /* the first failure's */
-  pthread_mutex_t lock;
-  pthread_cond_t turns[CALLERS_MAX]; /* each waits for its own: at most so many are under way */
-  size_t next, turn; /* the next id to be taken, and to be told of */
-  bool stopped;      /* the store cannot be reached: the others would only say the same */
-  struct cli_list list;
-  bool listing; /* the list has begun */
-};
+enum { EACH_AT_LEAST = 16 }; /* runs for each thread */
 
 /* Begun with the first item, so that a question answered with no leaves no document. */
 static struct cli_list *list_of(struct change *change) {
@@ -71,7 +35,7 @@ static void end_list(struct change *change, int code) {
 /* ---- what one execution gets ---- */
 
 /* Everything is told in the order of the ids. What belongs to no caller alone is touched in its turn only. */
-static void await_turn(struct change *change, size_t index) {
+void cli_change_await_turn(struct change *change, size_t index) {
   pthread_mutex_lock(&change->lock);
   while (change->turn != index)
     pthread_cond_wait(&change->turns[index % CALLERS_MAX], &change->lock);
@@ -79,9 +43,9 @@ static void await_turn(struct change *change, size_t index) {
 }
 
 /* One line of a table, or the operation's result as JSON. */
-static void print_changed(struct change *change, const char *operation, size_t index,
-                          const char *now, const void *result) {
-  await_turn(change, index);
+void cli_change_print(struct change *change, const char *operation, size_t index,
+                      const char *now, const void *result) {
+  cli_change_await_turn(change, index);
   if (change->cli->format == CLI_TABLE)
     printf("%s  %s\n", cli_id(change->ids[index], (char[FF_ID_MAX]){0}), now);
   else cli_list_item(list_of(change), ff_operation_find(ff_text(operation))->result, result);
@@ -95,8 +59,8 @@ static enum ff_rc apply_cancel(struct change *change, size_t index, struct ff_er
   args.ask = change->ask;
   enum ff_rc rc = ff_cancel_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
-  print_changed(change, "cancel_execution", index,
-                cli_output_status(change->cli, change->ids[index], result.public_state), &result);
+  cli_change_print(change, "cancel_execution", index,
+                   cli_output_status(change->cli, change->ids[index], result.public_state), &result);
   ff_clear(&result);
   return rc;
 }
@@ -105,56 +69,6 @@ static enum ff_rc apply_cancel(struct change *change, size_t index, struct ff_er
 static enum ff_rc refuse(struct ff_error *error, struct ff_str code) {
   *error = (struct ff_error){.code = ff_code_parse(code)};
   return error->rc = ff_code_family(error->code);
-}
-
-static enum ff_rc preview(struct change *change, size_t index,
-                          const struct ff_replay_execution_args *retry, struct ff_error *error) {
-  struct ff_preview_retry_args args = {FF_SIZES(preview_retry), retry->execution_id,
-      retry->from_step, retry->from_key, retry->fresh, retry->keep, .force = retry->force};
-  struct ff_preview_retry_result plan;
-  enum ff_rc rc = ff_preview_retry(change->cli->engine, &args, &plan, error);
-  if (rc != FF_OK) return rc;
-  if (retry->skip_replaced && plan.replaced) {
-    ff_clear(&plan);
-    return refuse(error, ff_text("replay_not_allowed"));
-  }
-  await_turn(change, index);
-  if (change->cli->format == CLI_TABLE) cli_show_retry_plan(change->cli, &plan);
-  else print_changed(change, "preview_retry", index, "", &plan);
-  ff_clear(&plan);
-  return rc;
-}
-
-static enum ff_rc apply_retry_now(struct change *change, size_t index, struct ff_error *error) {
-  struct ff_retry_now_args args = {sizeof args, ff_text(change->ids[index])};
-  struct ff_retry_now_result result;
-  enum ff_rc rc = ff_retry_now(change->cli->engine, &args, &result, error);
-  if (rc != FF_OK) return rc;
-  print_changed(change, "retry_now", index, "queued", &result);
-  ff_clear(&result);
-  return rc;
-}
-
-static enum ff_rc apply_replay(struct change *change, size_t index, struct ff_error *error) {
-  struct ff_replay_execution_args args = *FF_WITH(
-      replay_execution, .execution_id = ff_text(change->ids[index]), .force = change->force,
-      .from_step = ff_text(change->from_step), .from_key = ff_text(change->from_key),
-      .fresh = change->fresh, .keep = change->keep, .source_identity = ff_text(change->by));
-  struct ff_replay_execution_result result;
-  bool covered;
-  args.skip_replaced = change->selection.given;
-  enum ff_rc rc = cli_family_covers(&change->family, change->cli->engine, change->ids[index],
-                                    change->fresh, &covered, error);
-  change->left_to_parent += covered;
-  if (rc != FF_OK || covered) return rc;
-  if (change->dry_run) return preview(change, index, &args, error);
-  rc = ff_replay_execution(change->cli->engine, &args, &result, error);
-  if (rc != FF_OK) return rc;
-  print_changed(change, "replay_execution", index,
-                cli_output_status(change->cli, change->ids[index], result.public_state), &result);
-  cli_print_warnings(result.warnings);
-  ff_clear(&result);
-  return rc;
 }
 
 static enum ff_rc apply_priority(struct change *change, size_t index, struct ff_error *error) {
@@ -166,7 +80,7 @@ static enum ff_rc apply_priority(struct change *change, size_t index, struct ff_
   enum ff_rc rc = ff_change_priority(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   snprintf(now, sizeof(now), "priority %d", (int)change->priority);
-  print_changed(change, "change_priority", index, now, &result);
+  cli_change_print(change, "change_priority", index, now, &result);
   ff_clear(&result);
   return rc;
 }
@@ -178,7 +92,7 @@ static enum ff_rc apply_hold(struct change *change, size_t index, struct ff_erro
   args.reason_detail = ff_text(change->reason);
   enum ff_rc rc = ff_place_hold(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
-  print_changed(change, "place_hold", index, "held", &result);
+  cli_change_print(change, "place_hold", index, "held", &result);
   ff_clear(&result);
   return rc;
 }
@@ -189,7 +103,7 @@ static enum ff_rc apply_release(struct change *change, size_t index, struct ff_e
   args.execution_id = ff_text(change->ids[index]);
   enum ff_rc rc = ff_release_hold(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
-  print_changed(change, "release_hold", index, "released", &result);
+  cli_change_print(change, "release_hold", index, "released", &result);
   ff_clear(&result);
   return rc;
 }
@@ -204,7 +118,7 @@ static enum ff_rc apply_block(struct change *change, size_t index, struct ff_err
   if (rc != FF_OK) return rc;
   if (result.outcome == FF_outcome_rejected) rc = refuse(error, result.message);
   else
-    print_changed(change, "block_execution_for_admission", index, change->waits_for, &result);
+    cli_change_print(change, "block_execution_for_admission", index, change->waits_for, &result);
   ff_clear(&result);
   return rc;
 }
@@ -225,7 +139,7 @@ static enum ff_rc apply_unblock(struct change *change, size_t index, struct ff_e
   args.expected_blocking_reason = ff_text(ff_word(FF_WORD_blocking_reason, blocked_by));
   rc = ff_unblock_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
-  print_changed(change, "unblock_execution", index, "unblocked", &result);
+  cli_change_print(change, "unblock_execution", index, "unblocked", &result);
   ff_clear(&result);
   return rc;
 }
@@ -238,7 +152,7 @@ static enum ff_rc apply_revoke(struct change *change, size_t index, struct ff_er
   enum ff_rc rc = ff_revoke_lease(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   bool had = result.outcome == FF_outcome_revoked;
-  print_changed(change, "revoke_lease", index, had ? "revoked" : "not leased", &result);
+  cli_change_print(change, "revoke_lease", index, had ? "revoked" : "not leased", &result);
   ff_clear(&result);
   return rc;
 }
@@ -250,7 +164,7 @@ static enum ff_rc apply_resume(struct change *change, size_t index, struct ff_er
   args.trigger_type = ff_text("operator");
   enum ff_rc rc = ff_resume_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
-  print_changed(change, "resume_execution", index, "resumed", &result);
+  cli_change_print(change, "resume_execution", index, "resumed", &result);
   ff_clear(&result);
   return rc;
 }
@@ -281,6 +195,7 @@ static bool collect(void *user, const struct ff_execution *execution) {
     return true;
   }
   if (change->dry_run && !change->previews) show_chosen(change, execution);
+  if (change->count_selected) change->count_selected(change);
   add_id(change, execution->execution_id.text);
   return true;
 }
@@ -340,12 +255,6 @@ static void print_outcome(struct change *change, size_t index, bool moved, enum 
   if (rc == FF_OK) {
     if (moved) change->moved++;
     else change->changed++;
-  } else if (change->selection.given && ff_error_context_get(error, "handler")) {
-    change->awaiting_handler++;
-  } else if (change->selection.given && error->code == FF_CODE_replay_not_allowed) {
-    change->replaced++;
-  } else if (change->selection.given && error->code == FF_CODE_duplicate_run) {
-    change->key_taken++;
   } else if (change->selection.given &&
              (error->code == change->moot || error->code == FF_CODE_execution_not_found)) {
     change->passed++;
@@ -372,7 +281,7 @@ static void *apply_some(void *user) {
     bool moved = false;
     enum ff_rc rc = look_again(change, change->ids[index], &moved, &error);
     if (rc == FF_OK && !moved) rc = change->apply(change, index, &error);
-    await_turn(change, index);
+    cli_change_await_turn(change, index);
     pthread_mutex_lock(&change->lock);
     print_outcome(change, index, moved, rc, &error);
     change->turn++;
@@ -388,16 +297,14 @@ static void apply_all(struct change *change) {
   size_t count = 0, wanted = change->count / EACH_AT_LEAST;
   pthread_mutex_init(&change->lock, NULL);
   for (int i = 0; i < CALLERS_MAX; i++) pthread_cond_init(&change->turns[i], NULL);
-  if (change->apply == apply_replay && !change->keep)
-    cli_family_init(&change->family, change->ids, change->count);
+  if (change->before_applying) change->before_applying(change);
   if (wanted >= CALLERS_MAX) wanted = CALLERS_MAX - 1;
   while (count < wanted && !os_thread_create(&others[count], NULL, apply_some, change)) count++;
   apply_some(change);
   while (count) pthread_join(others[--count], NULL);
   for (int i = 0; i < CALLERS_MAX; i++) pthread_cond_destroy(&change->turns[i]);
   pthread_mutex_destroy(&change->lock);
-  cli_family_fini(&change->family);
-  change->changed -= change->left_to_parent;
+  change->changed -= change->unchanged;
 }
 
 static void say_how_many(const struct change *change) {
@@ -406,17 +313,7 @@ static void say_how_many(const struct change *change) {
              change->previews ? change->changed : change->count, change->done);
   else if (change->count > 1 || change->passed || change->moved)
     cli_note(change->cli, "ff: note: %zu of %zu %s", change->changed, change->count, change->done);
-  if (change->left_to_parent)
-    cli_note(change->cli, "ff: note: %zu skipped: child runs are retried through their parent",
-             (size_t)change->left_to_parent);
-  if (change->replaced)
-    cli_note(change->cli, "ff: note: %zu skipped: newer runs have replaced them", change->replaced);
-  if (change->awaiting_handler)
-    cli_note(change->cli, "ff: note: %zu skipped: their after_failure handlers must complete first",
-             change->awaiting_handler);
-  if (change->key_taken)
-    cli_note(change->cli, "ff: note: %zu skipped: other unfinished runs have their keys",
-             change->key_taken);
+  if (change->print_summary) change->print_summary(change);
   if (change->passed)
     cli_note(change->cli, "ff: note: %zu skipped because %s", change->passed, change->why);
   if (change->moved)
@@ -427,10 +324,14 @@ static void say_how_many(const struct change *change) {
 
 static int confirm(struct change *change) {
   const char *action = change->action ? change->action : change->cli->verb->name;
-  return change->dry_run || !change->count
-             ? CLI_OK
-             : cli_confirm(change->cli, "%s %zu run%s", action, change->count,
-                           change->count == 1 ? "" : "s");
+  struct buffer details;
+  if (change->dry_run || !change->count) return CLI_OK;
+  buffer_init(&details);
+  if (change->describe_selection) change->describe_selection(change, &details);
+  int code = cli_confirm(change->cli, "%s %zu run%s" TEXT_FMT, action, change->count,
+                         change->count == 1 ? "" : "s", TEXT_ARG(buffer_text(&details)));
+  buffer_fini(&details);
+  return code;
 }
 
 /* Nobody's store is held while a person thinks: who owns a file keeps others from writing. */
@@ -524,31 +425,13 @@ static int take_waits_for(struct change *change, const char *word) {
 static int take_own(struct change *change, const char *name, const char *value) {
   if (strcmp(name, "for") == 0) return take_waits_for(change, value);
   if (strcmp(name, "reason") == 0) change->reason = value;
-  else if (strcmp(name, "from") == 0) change->from_step = value;
-  else if (strcmp(name, "from-key") == 0) change->from_key = value;
-  else if (strcmp(name, "ask") == 0) change->ask = true;
-  else if (strcmp(name, "now") == 0) change->now = true;
-  else if (strcmp(name, "fresh") == 0) change->fresh = true;
-  else if (strcmp(name, "force") == 0) change->force = true;
-  else change->keep = true;
-  return CLI_OK;
-}
-
-static int take_now(struct change *change) {
-  struct cli_selection *selection = &change->selection;
-  if (change->from_step || change->from_key || change->fresh || change->keep)
-    return cli_usage(change->cli, "--now cannot be combined with --from, --fresh or --keep");
-  change->apply = apply_retry_now;
-  change->previews = false;
-  change->moot = FF_CODE_execution_not_eligible;
-  change->why = "they are not in backoff";
-  if (!(selection->given & 1U << CLI_SELECT_STATE)) selection->args.public_state = ff_text(NULL);
-  if (!selection->args.status.ptr) selection->args.status = ff_text("retrying");
+  else if (change->take_option) return change->take_option(change, name, value);
+  else change->ask = true;
   return CLI_OK;
 }
 
 /* `states`: those a filter without --state means. */
-static int run_change(struct change *change, const char *states, int argc, char **argv) {
+int cli_change_run(struct change *change, const char *states, int argc, char **argv) {
   struct cli_args args;
   cli_line(ff_text(cli_own_name((char[32]){0})), change->by, sizeof change->by);
   if (!text_is_utf8(ff_text(change->by))) change->by[0] = '\0';
@@ -565,19 +448,13 @@ static int run_change(struct change *change, const char *states, int argc, char 
   }
   if (code == CLI_OK && option != CLI_ARGS_END) return cli_args_stop(option);
   if (code == CLI_OK && change->apply == apply_priority) code = take_priority(change, &args);
-  if (code == CLI_OK && change->now) code = take_now(change);
-  change->cli->wide |= change->cli->verb == &cli_verb_retry; /* no script expects the released words */
+  if (code == CLI_OK && change->check_options) code = change->check_options(change);
   if (code == CLI_OK) code = change_selected(change, &args);
   free(change->ids);
   return code;
 }
 
 /* ---- the verbs ---- */
-
-#define BULK_NOTES                                                                    \
-  "\n\nFILTER is one or more of the options from --queue to --search. A run must match\n" \
-  "all of them. If you give a filter or more than one run, ff asks you to\n"            \
-  "confirm. Pass --yes to skip the question; without a terminal it is required."
 
 static int run_cancel(struct cli *cli, int argc, char **argv) {
   struct change change = {.cli = cli,
@@ -586,9 +463,9 @@ static int run_cancel(struct cli *cli, int argc, char **argv) {
                           .moot = FF_CODE_execution_not_active,
                           .why = "they have already finished",
                           .reason = "cancelled by ff"};
-  return run_change(&change,
-                    "waiting,delayed,rate_limited,waiting_children,active,suspended,resumable",
-                    argc, argv);
+  return cli_change_run(&change,
+                        "waiting,delayed,rate_limited,waiting_children,active,suspended,resumable",
+                        argc, argv);
 }
 
 const struct cli_verb cli_verb_cancel = {
@@ -598,60 +475,13 @@ const struct cli_verb cli_verb_cancel = {
     .examples = "ff cancel RUN --reason 'wrong input'\n"
                 "ff cancel --queue images --older 2h --dry-run   list the matching runs\n"
                 "ff cancel --queue images --older 2h             confirm, then cancel them",
-    .notes = "Cancelling a run twice is harmless.\n"
+    .notes = "Cancelling a run twice is harmless. If its task is strict, the run is also\n"
+             "dismissed, even if it has already failed. See `ff help dismiss`.\n"
              "\n"
              "With --ask, the run's next step reports the cancellation, so the task can run\n"
              "cleanup steps before it stops. See `ff help step`." BULK_NOTES,
     .options = end_options,
     .run = run_cancel,
-};
-
-static int run_replay(struct cli *cli, int argc, char **argv) {
-  bool retry = cli->verb == &cli_verb_retry;
-  struct change change = {.cli = cli,
-                          .apply = apply_replay,
-                          .previews = retry,
-                          .done = retry ? "retried" : "replayed",
-                          .moot = FF_CODE_execution_not_terminal,
-                          .why = retry ? "they have not finished or were already retried"
-                                       : "they have not finished or were already replayed"};
-  return run_change(&change, "failed,expired,cancelled,skipped", argc, argv);
-}
-
-const struct cli_verb cli_verb_retry = {
-    .name = "retry",
-    .alias = "rerun",
-    .summary = "retry failed runs, or rerun completed runs",
-    .usage = "retry RUN... | --stdin | FILTER [--dry-run] [--force]\n"
-             "                [--from STEP [--from-key KEY] | --fresh | --keep | --now]",
-    .examples = "ff retry RUN --dry-run\n"
-                "ff retry --task sync_crm --error-type KeyError --ended 1h --yes",
-    .notes = "By default, completed steps reuse their saved results, failed steps run again\n"
-             "and failed children resume. The run gets its full number of retries again.\n"
-             "Steps that a failure handler has undone run again with new idempotency keys.\n"
-             "After a rerun, `ff get` on a terminal shows the run's earlier result.\n"
-             "\n"
-             "Without --status, a filter matches failed, timed-out, cancelled and skipped\n"
-             "runs, or with --now the runs that are retrying. It skips runs that a later\n"
-             "submission has replaced." BULK_NOTES,
-    .options = retry_options,
-    .run = run_replay,
-};
-
-const struct cli_verb cli_verb_replay = {
-    .name = "replay",
-    .summary = "like retry, but prints low-level states and IDs",
-    .usage = "replay RUN... | --stdin | FILTER\n"
-             "                 [--from STEP [--from-key KEY] | --fresh | --keep]",
-    .examples = "ff replay RUN\n"
-                "ff replay --queue images --state failed --newer 1d --yes",
-    .notes =
-        "By default, completed steps reuse their saved results and failed steps run\n"
-        "again. The run gets its full number of retries again.\n"
-        "\n"
-        "Without --state, a filter matches failed, expired, cancelled and skipped runs." BULK_NOTES,
-    .options = replay_options,
-    .run = run_replay,
 };
 
 static int run_priority(struct cli *cli, int argc, char **argv) {
@@ -661,7 +491,7 @@ static int run_priority(struct cli *cli, int argc, char **argv) {
                           .done = "changed",
                           .moot = FF_CODE_execution_not_eligible,
                           .why = "they are not waiting for a worker"};
-  return run_change(&change, "waiting", argc, argv);
+  return cli_change_run(&change, "waiting", argc, argv);
 }
 
 const struct cli_verb cli_verb_priority = {
@@ -682,7 +512,7 @@ static int run_hold(struct cli *cli, int argc, char **argv) {
                           .done = "held",
                           .moot = FF_CODE_execution_not_eligible,
                           .why = "they are not waiting for a worker"};
-  return run_change(&change, "waiting", argc, argv);
+  return cli_change_run(&change, "waiting", argc, argv);
 }
 
 const struct cli_verb cli_verb_hold = {
@@ -703,7 +533,7 @@ static int run_release(struct cli *cli, int argc, char **argv) {
                           .done = "released",
                           .moot = FF_CODE_execution_not_eligible,
                           .why = "they are not on hold"};
-  return run_change(&change, "waiting", argc, argv);
+  return cli_change_run(&change, "waiting", argc, argv);
 }
 
 const struct cli_verb cli_verb_release_hold = {
@@ -723,7 +553,7 @@ static int run_block(struct cli *cli, int argc, char **argv) {
                           .moot = FF_CODE_execution_not_eligible,
                           .why = "they are not waiting for a worker",
                           .waits_for = "waiting_for_capable_worker"};
-  return run_change(&change, "waiting", argc, argv);
+  return cli_change_run(&change, "waiting", argc, argv);
 }
 
 const struct cli_verb cli_verb_block = {
@@ -745,7 +575,7 @@ static int run_unblock(struct cli *cli, int argc, char **argv) {
                           .done = "unblocked",
                           .moot = FF_CODE_invalid_blocking_reason,
                           .why = "they are not blocked by a budget, a quota or a missing worker"};
-  return run_change(&change, "waiting,rate_limited", argc, argv);
+  return cli_change_run(&change, "waiting,rate_limited", argc, argv);
 }
 
 const struct cli_verb cli_verb_unblock = {
@@ -765,7 +595,7 @@ static int run_revoke(struct cli *cli, int argc, char **argv) {
                           .action = "revoke the leases of",
                           .done = "revoked",
                           .reason = "operator_revoke"};
-  return run_change(&change, "active", argc, argv);
+  return cli_change_run(&change, "active", argc, argv);
 }
 
 const struct cli_verb cli_verb_revoke = {
@@ -785,7 +615,7 @@ static int run_resume(struct cli *cli, int argc, char **argv) {
                           .done = "resumed",
                           .moot = FF_CODE_execution_not_suspended,
                           .why = "they are not suspended"};
-  return run_change(&change, "suspended", argc, argv);
+  return cli_change_run(&change, "suspended", argc, argv);
 }
 
 const struct cli_verb cli_verb_resume = {

@@ -4,6 +4,7 @@
 #ifndef OP_CHILD_CHILD_H
 #define OP_CHILD_CHILD_H
 
+#include "op/step/dismissal.h"
 #include "op/step/step.h"
 
 /* Beside its parent: the first half of an id is its time. A child that replaces another has a new id. */
@@ -33,9 +34,6 @@ enum ff_rc child_reader(struct tx *, const struct execution *, const struct exec
 void child_end_step(struct tx *, struct execution *parent, struct step *,
                     const struct execution *child, enum ff_terminal_outcome);
 
-/* Set in a child's parent_generation when a retry has deleted its step in order to repeat it.
- * Releases that don't know the flag treat such a child as one of an earlier generation. */
-#define CHILD_CLEARED (UINT32_C(1) << 31)
 bool child_is_of_generation(const struct execution *child, const struct execution *parent);
 
 #endif

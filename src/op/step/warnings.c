@@ -65,7 +65,15 @@ static const struct {
     WARNING(child_discarded,
             "The retry of an ancestor may have discarded this child run, so a newer child may do "
             "the same work.",
-            "", "Retry the root run instead. In a bulk retry, add `--parent none`.", false),
+            "", "Retry the root run instead.", false),
+    WARNING(dismissed_run, "The run is retried although it was dismissed (", ").",
+            "Cancel the run if its work is no longer wanted.", true),
+    WARNING(resubmitted, "The newer run ",
+            " has the same key and input, so the retry may do the work twice.",
+            "If so, dismiss this run instead, or cancel it if this retry has started.", true),
+    WARNING(blocked_child, "The retry repeats an undone step, but the child run ",
+            " is blocked or dismissed, so the step may be undone again.",
+            "Use --dry-run to see why, and resolve the child first.", true),
     WARNING(child_inputs_changed, "The list of inputs changed after the child ",
             " started. Children are matched by index, so inputs may be repeated or skipped.",
             "Sort the inputs, or compute them in a step.", false),
@@ -89,7 +97,7 @@ static struct ff_run_warning describe(struct arena *arena, const struct executio
                                       struct ff_str key) {
   struct ff_run_warning w = {.code = ff_text(kinds[code].code),
                              .remedy = ff_text(kinds[code].remedy)};
-  struct ff_str label = TEXT_LIT("");
+  struct ff_str label = key.len ? key : TEXT_LIT("");
   exec_id_format(execution_id_of(x), &w.execution_id);
   if (step.len) w.step = step;
   if (key.len) w.key = key;
@@ -115,6 +123,11 @@ void warning_append(struct arena *arena, const struct execution *x, enum warning
                     const struct step *s, struct ff_run_warnings *list) {
   struct ff_str none = TEXT_LIT("");
   append(arena, describe(arena, x, code, s ? s->name : none, s ? s->step_key : none), list);
+}
+
+void warning_append_detail(struct arena *arena, const struct execution *x, enum warning_code code,
+                           const char *detail, struct ff_run_warnings *list) {
+  append(arena, describe(arena, x, code, TEXT_LIT(""), arena_text(arena, ff_text(detail))), list);
 }
 
 /* ---- stored warnings ---- */

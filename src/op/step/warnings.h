@@ -25,6 +25,9 @@ enum warning_code {
   WARNING_cancellation_repeated,
   WARNING_invoked_for_request,
   WARNING_child_discarded,
+  WARNING_dismissed_run,
+  WARNING_resubmitted,
+  WARNING_blocked_child,
   WARNING_child_inputs_changed,
   WARNING_parent_keeps_failure,
   WARNING_undecryptable_value,
@@ -35,6 +38,9 @@ enum warning_code {
 /* Appends a warning to a list, without storing it. The step is NULL if the code has none. */
 void warning_append(struct arena *, const struct execution *, enum warning_code,
                     const struct step *, struct ff_run_warnings *);
+/* The same for a message that names something other than a step. The detail becomes the warning's key. */
+void warning_append_detail(struct arena *, const struct execution *, enum warning_code,
+                           const char *detail, struct ff_run_warnings *);
 /* Replaces the run's warning with that code. Returns false if the run already had this warning. */
 bool warning_store(struct arena *, struct execution *, const struct ff_run_warning *);
 /* Removes the warnings that a retry makes obsolete, because they describe the last ending or the last retry. */

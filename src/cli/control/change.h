@@ -1,0 +1,79 @@
+/*
+ * What the commands that change runs have in common: selecting runs by ID or filter, asking for confirmation, making the
+ * calls concurrently, and printing the outcomes in order.
+ */
+#ifndef CLI_CONTROL_CHANGE_H
+#define CLI_CONTROL_CHANGE_H
+
+#include "base/base.h"
+#include "cli/args.h"
+#include "cli/inspect/select.h"
+#include "cli/output/out.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+/* OWN is the first of a command's own options. */
+enum { TASK_QUEUE = CLI_SELECT_OPTIONS, STDIN, DRY_RUN, OWN };
+#define TARGET_ROWS \
+  CLI_SELECT_ROWS, \
+  [TASK_QUEUE] = {"include-task-queue", 0, NULL, "let --queue match runs by their task's queue"}, \
+  [STDIN] = {"stdin", 0, NULL, "read run IDs from standard input, one per line"}
+#define CHANGE_ROWS                                                                 \
+  TARGET_ROWS, [DRY_RUN] = {"dry-run", 0, NULL, "list the matching runs without changing them"}
+
+#define BULK_NOTES                                                                    \
+  "\n\nFILTER is one or more of the options from --queue to --search. A run must match\n" \
+  "all of them. If you give a filter or more than one run, ff asks you to\n"            \
+  "confirm. Pass --yes to skip the question; without a terminal it is required."
+
+enum { CALLERS_MAX = 64 }; /* concurrent calls share a commit and a round trip */
+
+struct change {
+  struct cli *cli;
+  const char *action; /* such as "cancel", for the confirmation; NULL = the command's name */
+  const char *done;   /* such as "cancelled" */
+  enum ff_code moot;  /* the error with which a filter skips a run */
+  const char *why;    /* explains that error */
+  const char *reason;
+  const char *waits_for; /* a word of FF_WORD_blocking_reason */
+  char by[256];          /* the user's name, for the run's history */
+  bool ask;
+  bool previews; /* `apply` handles a dry run itself */
+  int32_t priority;
+  enum ff_rc (*apply)(struct change *, size_t index, struct ff_error *);
+
+  /* The command's own data, and optional callbacks in the order of their calls. */
+  void *own;
+  int (*take_option)(struct change *, const char *name, const char *value); /* except --reason */
+  int (*check_options)(struct change *);
+  void (*count_selected)(struct change *); /* for each run that a filter selects */
+  void (*describe_selection)(const struct change *, struct buffer *); /* extends the question */
+  void (*before_applying)(struct change *);
+  void (*print_summary)(const struct change *);
+
+  struct cli_selection selection;
+  bool from_stdin, dry_run, includes_task_queue;
+  size_t in_task_queue; /* runs that were skipped because only their task names the queue */
+  char (*ids)[FF_ID_MAX];
+  size_t count, capacity;
+  size_t changed, passed, moved;
+  atomic_size_t unchanged; /* runs that `apply` skipped without an error */
+  int code;                /* the exit status of the first failure */
+  pthread_mutex_t lock;
+  pthread_cond_t turns[CALLERS_MAX];
+  size_t next, turn; /* the indexes of the next run to change, and of the next to print */
+  bool stopped;      /* the store is unreachable */
+  struct cli_list list;
+  bool listing; /* the list has begun */
+};
+
+/* Parses the arguments and runs the command. A filter without --state or --status selects `states`. */
+int cli_change_run(struct change *, const char *states, int argc, char **argv);
+/* Waits for the runs before this index. Afterwards, `apply` may print and change shared data. */
+void cli_change_await_turn(struct change *, size_t index);
+/* Waits likewise, and prints the run's ID with the text `now`, or the operation's result as JSON. */
+void cli_change_print(struct change *, const char *operation, size_t index, const char *now,
+                      const void *result);
+
+#endif

@@ -1,0 +1,344 @@
+/*
+ * ff retry, ff replay and ff dismiss. The server decides what a retry does, and this file counts and prints the outcomes.
+ */
+#include "change.h"
+#include "family.h"
+
+#include "cli/output/run_view.h"
+#include "cli/output/status.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define UNSUCCESSFUL_STATES "failed,expired,cancelled,skipped"
+#define CANCELLED_HINT "add --status failed,timed_out to leave out cancelled runs"
+
+/* The last row stands for the reasons of later releases. */
+static const struct {
+  const char *reason, *explanation;
+} skips[] = {
+    {"manual", "they were dismissed"},
+    {"cancelled", "a cancellation has dismissed them"},
+    {"superseded", "newer runs have replaced them"},
+    {"parent", "an ancestor was cancelled or dismissed"},
+    {"ancestor", "only the retry of an ancestor can resume them"},
+    {"handler", "their after_failure handlers must complete first"},
+    {"blocked_child", "they would repeat an undone step while a child run is blocked"},
+    {"undeclared_undo", "their strict tasks have after_failure handlers without `undoes`"},
+    {"undo_key_mismatch", "their strict tasks have undos whose keys match no step"},
+    {"key_taken", "other unfinished runs have their keys"},
+    {"", "use `ff retry RUN --dry-run` to see why"},
+};
+
+struct retry {
+  struct ff_replay_execution_args args;
+  bool ends_backoff;
+  struct cli_family family;
+  atomic_size_t left_to_parent;
+  struct buffer statuses; /* a byte for each run that the filter selected */
+  size_t selected[FF_run_status_COUNT], retried[FF_run_status_COUNT];
+  size_t dismissed[FF_dismissal_COUNT], skipped[CLI_COUNT(skips)], rejected;
+};
+
+/* ---- counting ---- */
+
+static void count_selected(struct change *change) {
+  struct retry *retry = change->own;
+  const struct ff_run_details *run = change->selection.details;
+  uint8_t status = run && run->status < FF_run_status_COUNT ? run->status : 0;
+  uint8_t reason = run && run->dismissed < FF_dismissal_COUNT ? run->dismissed : 0;
+  buffer_append_char(&retry->statuses, (char)status);
+  if (reason == FF_dismissal_parent && retry->args.parent_selected) reason = FF_dismissal_none;
+  if (reason) retry->dismissed[reason]++;
+  else retry->selected[status]++;
+}
+
+static void count_retried(struct retry *retry, size_t index) {
+  if (index < retry->statuses.len) retry->retried[(uint8_t)retry->statuses.ptr[index]]++;
+}
+
+static void count_skipped(struct retry *retry, struct ff_str reason) {
+  size_t row = 0;
+  while (row + 1 < CLI_COUNT(skips) && !text_equal_c(reason, skips[row].reason)) row++;
+  retry->skipped[row]++;
+}
+
+/* NULL if the error is not a skip. Servers up to 0.4.0 send no reason. */
+static const char *skip_reason_of(const struct ff_error *error) {
+  const char *reason = ff_error_context_get(error, "reason");
+  if (error->code == FF_CODE_duplicate_run) return "key_taken";
+  if (error->code != FF_CODE_replay_not_allowed) return NULL;
+  return reason ? reason : ff_error_context_get(error, "handler") ? "handler" : "superseded";
+}
+
+/* Appends a list such as "2 failed, 1 cancelled", and returns the number of its items. */
+static size_t append_counts(struct buffer *out, const char *prefix, enum ff_word_enum words,
+                            const size_t *counts) {
+  size_t items = 0;
+  for (int value = 1; ff_word(words, value); value++)
+    if (counts[value])
+      buffer_printf(out, "%s%zu %s", items++ ? ", " : prefix, counts[value], ff_word(words, value));
+  return items;
+}
+
+static void describe_selection(const struct change *change, struct buffer *out) {
+  const struct retry *retry = change->own;
+  append_counts(out, " (", FF_WORD_run_status, retry->selected);
+  append_counts(out, out->len ? "; skipped as dismissed: " : " (skipped as dismissed: ",
+                FF_WORD_dismissal, retry->dismissed);
+  if (retry->selected[FF_run_status_cancelled]) buffer_append_c(out, "; " CANCELLED_HINT);
+  if (out->len) buffer_append_char(out, ')');
+}
+
+static void print_summary(const struct change *change) {
+  const struct retry *retry = change->own;
+  bool has_cancelled = retry->retried[FF_run_status_cancelled] > 0;
+  struct buffer statuses;
+  buffer_init(&statuses);
+  if (append_counts(&statuses, "", FF_WORD_run_status, retry->retried) > 1 || has_cancelled)
+    cli_note(change->cli, "ff: note: by status: " TEXT_FMT "%s", TEXT_ARG(buffer_text(&statuses)),
+             has_cancelled ? "; " CANCELLED_HINT : "");
+  buffer_fini(&statuses);
+  if (retry->left_to_parent)
+    cli_note(change->cli, "ff: note: %zu skipped: child runs are retried through their parent",
+             (size_t)retry->left_to_parent);
+  for (size_t row = 0; row < CLI_COUNT(skips); row++)
+    if (retry->skipped[row])
+      cli_note(change->cli, "ff: note: %zu skipped: %s", retry->skipped[row],
+               skips[row].explanation);
+  if (retry->rejected)
+    cli_note(change->cli, "ff: note: %zu would be rejected without another option",
+             retry->rejected);
+}
+
+/* ---- one run ---- */
+
+static enum ff_rc preview_run(struct change *change, size_t index, struct ff_error *error) {
+  struct retry *retry = change->own;
+  const struct ff_replay_execution_args *a = &retry->args;
+  struct ff_preview_retry_args args =
+      *FF_WITH(preview_retry, .execution_id = ff_text(change->ids[index]),
+               .from_step = a->from_step, .from_key = a->from_key, .fresh = a->fresh,
+               .keep = a->keep, .force = a->force, .failed_steps = a->failed_steps,
+               .skip_replaced = a->skip_replaced, .parent_selected = a->parent_selected);
+  struct ff_preview_retry_result plan;
+  enum ff_rc rc = ff_preview_retry(change->cli->engine, &args, &plan, error);
+  if (rc != FF_OK) return rc;
+  bool is_skipped = plan.retry_outcome.len ? text_equal_c(plan.retry_outcome, "skip")
+                                           : a->skip_replaced && plan.replaced;
+  bool is_rejected = text_equal_c(plan.retry_outcome, "reject");
+  cli_change_await_turn(change, index);
+  if (is_skipped) count_skipped(retry, plan.reason.len ? plan.reason : ff_text("superseded"));
+  else if (change->cli->format == CLI_TABLE) cli_show_retry_plan(change->cli, &plan);
+  else cli_change_print(change, "preview_retry", index, "", &plan);
+  retry->rejected += is_rejected;
+  if (is_skipped || is_rejected) change->unchanged++;
+  else count_retried(retry, index);
+  ff_clear(&plan);
+  return FF_OK;
+}
+
+static enum ff_rc retry_run(struct change *change, size_t index, struct ff_error *error) {
+  struct retry *retry = change->own;
+  struct ff_replay_execution_args args = retry->args;
+  struct ff_replay_execution_result result;
+  args.execution_id = ff_text(change->ids[index]);
+  enum ff_rc rc = ff_replay_execution(change->cli->engine, &args, &result, error);
+  if (rc != FF_OK) return rc;
+  cli_change_print(change, "replay_execution", index,
+                   cli_output_status(change->cli, change->ids[index], result.public_state),
+                   &result);
+  cli_print_warnings(result.warnings);
+  count_retried(retry, index);
+  ff_clear(&result);
+  return FF_OK;
+}
+
+static enum ff_rc apply_retry(struct change *change, size_t index, struct ff_error *error) {
+  struct retry *retry = change->own;
+  bool is_covered;
+  enum ff_rc rc = cli_family_covers(&retry->family, change->cli->engine, change->ids[index],
+                                    retry->args.fresh, &is_covered, error);
+  retry->left_to_parent += is_covered;
+  change->unchanged += is_covered;
+  if (rc != FF_OK || is_covered) return rc;
+  rc = change->dry_run ? preview_run(change, index, error) : retry_run(change, index, error);
+  if (rc == FF_OK || !retry->args.skip_replaced || !skip_reason_of(error)) return rc;
+  cli_change_await_turn(change, index);
+  count_skipped(retry, ff_text(skip_reason_of(error)));
+  change->unchanged++;
+  return FF_OK;
+}
+
+static enum ff_rc apply_retry_now(struct change *change, size_t index, struct ff_error *error) {
+  struct ff_retry_now_args args = {sizeof args, ff_text(change->ids[index])};
+  struct ff_retry_now_result result;
+  enum ff_rc rc = ff_retry_now(change->cli->engine, &args, &result, error);
+  if (rc != FF_OK) return rc;
+  cli_change_print(change, "retry_now", index, "queued", &result);
+  ff_clear(&result);
+  return rc;
+}
+
+/* ---- ff retry and ff replay ---- */
+
+static int take_option(struct change *change, const char *name, const char *value) {
+  struct retry *retry = change->own;
+  if (strcmp(name, "from") == 0) retry->args.from_step = ff_text(value);
+  else if (strcmp(name, "from-key") == 0) retry->args.from_key = ff_text(value);
+  else if (strcmp(name, "failed-steps") == 0) retry->args.failed_steps = true;
+  else if (strcmp(name, "now") == 0) retry->ends_backoff = true;
+  else if (strcmp(name, "fresh") == 0) retry->args.fresh = true;
+  else if (strcmp(name, "force") == 0) retry->args.force = true;
+  else retry->args.keep = true;
+  return CLI_OK;
+}
+
+static int check_options(struct change *change) {
+  struct retry *retry = change->own;
+  struct ff_replay_execution_args *a = &retry->args;
+  struct cli_selection *selection = &change->selection;
+  change->cli->wide |= change->previews; /* no script expects the released words from ff retry */
+  a->source_identity = ff_text(change->by);
+  a->skip_replaced = selection->given != 0;
+  a->parent_selected = selection->args.parent.len && !text_equal_c(selection->args.parent, "none");
+  selection->args.with_details = !retry->ends_backoff;
+  if (!retry->ends_backoff) return CLI_OK;
+  if (a->from_step.ptr || a->from_key.ptr || a->fresh || a->keep)
+    return cli_usage(change->cli, "--now cannot be combined with --from, --fresh or --keep");
+  if (a->failed_steps) return cli_usage(change->cli, "--now cannot be combined with --failed-steps");
+  change->apply = apply_retry_now;
+  change->previews = false;
+  change->moot = FF_CODE_execution_not_eligible;
+  change->why = "they are not in backoff";
+  if (!(selection->given & 1U << CLI_SELECT_STATE)) selection->args.public_state = ff_text(NULL);
+  if (!selection->args.status.ptr) selection->args.status = ff_text("retrying");
+  return CLI_OK;
+}
+
+static void index_families(struct change *change) {
+  struct retry *retry = change->own;
+  if (!retry->args.keep) cli_family_init(&retry->family, change->ids, change->count);
+}
+
+static int run_retry(struct cli *cli, int argc, char **argv) {
+  bool is_retry = cli->verb == &cli_verb_retry;
+  struct retry retry = {.args = FF_ARGS(replay_execution)};
+  struct change change = {.cli = cli,
+                          .own = &retry,
+                          .take_option = take_option,
+                          .check_options = check_options,
+                          .count_selected = count_selected,
+                          .describe_selection = describe_selection,
+                          .before_applying = index_families,
+                          .apply = apply_retry,
+                          .print_summary = print_summary,
+                          .previews = is_retry,
+                          .done = is_retry ? "retried" : "replayed",
+                          .moot = FF_CODE_execution_not_terminal,
+                          .why = is_retry ? "they have not finished or were already retried"
+                                          : "they have not finished or were already replayed"};
+  buffer_init(&retry.statuses);
+  int code = cli_change_run(&change, UNSUCCESSFUL_STATES, argc, argv);
+  buffer_fini(&retry.statuses);
+  cli_family_fini(&retry.family);
+  return code;
+}
+
+#define REPLAY_ROWS                                                              \
+  [OWN] = {"from", 0, "STEP", "repeat this step and every step that started after it"}, \
+  {"from-key", 0, "KEY", "key of the --from step (default: all that failed)"},   \
+  {"fresh", 0, NULL, "discard all saved results and repeat every step"},         \
+  {"keep", 0, NULL, "reuse the saved results of failed steps too"}
+static const struct cli_option replay_options[] = {CHANGE_ROWS, REPLAY_ROWS, {NULL, 0, NULL, NULL}};
+static const struct cli_option retry_options[] = {
+    TARGET_ROWS,
+    [DRY_RUN] = {"dry-run", 0, NULL, "show which results would be kept and which steps repeat"},
+    REPLAY_ROWS,
+    {"failed-steps", 0, NULL, "repeat only failed, interrupted and undone steps"},
+    {"force", 0, NULL, "override the retry limit, a dismissal and strict mode"},
+    {"now", 0, NULL, "end the backoff of runs that are retrying"},
+    {NULL, 0, NULL, NULL},
+};
+
+const struct cli_verb cli_verb_retry = {
+    .name = "retry",
+    .alias = "rerun",
+    .summary = "retry failed runs, or rerun completed runs",
+    .usage = "retry RUN... | --stdin | FILTER [--dry-run] [--force]\n"
+             "                [--from STEP [--from-key KEY] | --failed-steps | --fresh |\n"
+ "                 --keep | --now]",
+    .examples = "ff retry RUN --dry-run\n"
+                "ff retry --task sync_crm --error-type KeyError --ended 1h --yes",
+    .notes = "By default, completed steps reuse their saved results, failed steps run again\n"
+             "and failed children resume. The run gets its full number of retries again.\n"
+             "Steps that a failure handler has undone run again with new idempotency keys.\n"
+             "After a rerun, `ff get` on a terminal shows the run's earlier result.\n"
+             "\n"
+             "Without --status, a filter matches failed, timed-out, cancelled and skipped\n"
+             "runs, or with --now the runs that are retrying. It skips dismissed runs, such as\n"
+             "those that a later submission has replaced, even with --force.\n"
+"\n"
+"With --fresh, --force also ignores an undo that has failed." BULK_NOTES,
+    .options = retry_options,
+    .run = run_retry,
+};
+
+const struct cli_verb cli_verb_replay = {
+    .name = "replay",
+    .summary = "like retry, but prints low-level states and IDs",
+    .usage = "replay RUN... | --stdin | FILTER\n"
+             "                 [--from STEP [--from-key KEY] | --fresh | --keep]",
+    .examples = "ff replay RUN\n"
+                "ff replay --queue images --state failed --newer 1d --yes",
+    .notes =
+        "By default, completed steps reuse their saved results and failed steps run\n"
+        "again. The run gets its full number of retries again.\n"
+        "\n"
+        "Without --state, a filter matches failed, expired, cancelled and skipped runs." BULK_NOTES,
+    .options = replay_options,
+    .run = run_retry,
+};
+
+/* ---- ff dismiss ---- */
+
+static enum ff_rc apply_dismiss(struct change *change, size_t index, struct ff_error *error) {
+  struct ff_dismiss_run_args args = *FF_WITH(
+      dismiss_run, .execution_id = ff_text(change->ids[index]), .reason = ff_text(change->reason));
+  struct ff_dismiss_run_result result;
+  enum ff_rc rc = ff_dismiss_run(change->cli->engine, &args, &result, error);
+  if (rc != FF_OK) return rc;
+  cli_change_print(change, "dismiss_run", index, "dismissed", &result);
+  ff_clear(&result);
+  return rc;
+}
+
+static int run_dismiss(struct cli *cli, int argc, char **argv) {
+  struct change change = {.cli = cli,
+                          .apply = apply_dismiss,
+                          .done = "dismissed",
+                          .moot = FF_CODE_execution_not_eligible,
+                          .why = "they are unfinished or have completed"};
+  return cli_change_run(&change, UNSUCCESSFUL_STATES, argc, argv);
+}
+
+static const struct cli_option dismiss_options[] = {
+    CHANGE_ROWS,
+    [OWN] = {"reason", 0, "TEXT", "reason to record on the run"},
+    {NULL, 0, NULL, NULL},
+};
+
+const struct cli_verb cli_verb_dismiss = {
+    .name = "dismiss",
+    .summary = "mark unsuccessful runs as no longer wanted",
+    .usage = "dismiss RUN... | --stdin | FILTER [--reason TEXT] [--dry-run]",
+    .examples = "ff dismiss --task order --key order-7 --reason 'shipped by hand' --yes",
+    .notes =
+        "A dismissed run keeps its status. Incidents omit it, and a retry by filter\n"
+        "skips it and its children. `ff retry RUN --force` retries it anyway.\n"
+        "\n"
+        "Without --status, a filter matches failed, timed-out, cancelled and skipped\n"
+        "runs." BULK_NOTES,
+    .options = dismiss_options,
+    .run = run_dismiss,
+};
