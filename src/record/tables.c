@@ -138,10 +138,9 @@
 RECORD_KINDS(X)
 #undef X
 
-/* On Valkey, every engine numbers all fields of a kind, including those of newer formats. Release 0.3.0 has 224 numbers
- * for each kind, and stops writing with schema_too_new if the schema lists more fields. */
-_Static_assert(FIELD_COUNT_execution <= 224,
-               "0.3.0 cannot read a run with more fields; put the new state in its own record");
+/* The Valkey store and backups number the fields of a kind with one byte. */
+_Static_assert(FIELD_COUNT_execution <= 252,
+               "a run cannot have more fields; put the new state in its own record");
 
 #define ROW(record, type, name, flags, words) \
   {COLUMN(name), FIELD_##type, offsetof(struct record, name), (flags), WORDS_OF(words)},

@@ -199,13 +199,17 @@ static void remove_prefix(size_t index, const char *label) {
   redisFree(c);
 }
 
-/* The numbers of fields in a fresh place are those of the tables. */
+/* The numbers of fields in a fresh place follow the tables, with older formats first. */
 static void fresh_layouts(struct valkey_layouts *layouts) {
   for (unsigned k = 0; k < RECORD_KIND_COUNT; k++) {
     struct valkey_layout *l = &layouts->kinds[k];
-    l->field_count = record_infos[k].field_count;
-    for (unsigned i = 0; i < l->field_count; i++)
-      l->field_of[i] = l->number_of[i] = (uint8_t)i;
+    l->field_count = 0;
+    for (int is_late = 0; is_late < 2; is_late++)
+      for (unsigned i = 0; i < record_infos[k].field_count; i++) {
+        if ((field_since(&record_infos[k].fields[i]) >= VALKEY_OVERFLOW_FORMAT) != is_late) continue;
+        l->number_of[i] = (uint8_t)l->field_count;
+        l->field_of[l->field_count++] = (uint8_t)i;
+      }
   }
 }
 

@@ -43,6 +43,11 @@ static void put_field(struct buffer *b, uint8_t number, const struct field *f, c
       end = varint(end, bytes.len);
       break;
   }
+  if (number >= VALKEY_OVERFLOW) {
+    uint8_t wrapper[2 * VARINT_MAX];
+    uint8_t *rest = varint(varint(wrapper, VALKEY_OVERFLOW), (size_t)(end - room) + bytes.len);
+    buffer_append(b, wrapper, (size_t)(rest - wrapper));
+  }
   buffer_append(b, room, (size_t)(end - room));
   if (bytes.len) buffer_append(b, bytes.ptr, bytes.len);
 }
@@ -186,6 +191,13 @@ static const char *get_value(struct reader *r, const struct field *f, void *at) 
   return bad;
 }
 
+/* Reads the number of the next field, from inside its wrapper if it has one. */
+static bool get_number(struct reader *r, uint64_t *number) {
+  uint64_t wrapped_bytes;
+  if (!get_varint(r, number)) return false;
+  return *number != VALKEY_OVERFLOW || (get_varint(r, &wrapped_bytes) && get_varint(r, number));
+}
+
 /* Steps over a value of that shape. */
 static bool pass_value(struct reader *r, enum valkey_shape shape) {
   uint64_t n = sizeof(struct uuid);
@@ -222,7 +234,7 @@ enum ff_rc valkey_row_decode(const struct valkey_layouts *layouts, enum record_k
   while (r.next < r.end) {
     uint64_t number;
     const uint8_t *from = r.next;
-    if (!get_varint(&r, &number) || number >= l->field_count)
+    if (!get_number(&r, &number) || number >= l->field_count)
       return store_corrupt(kind, record, "row", "unknown field", e);
     if (l->field_of[number] >= VALKEY_FIELDS_MAX) {
       if (!pass_value(&r, (enum valkey_shape)(l->field_of[number] - VALKEY_FIELDS_MAX)))

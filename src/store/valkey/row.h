@@ -11,7 +11,11 @@
 #define VALKEY_EVENT_HEAD 10u /* when, and the length of what the index entry begins with */
 
 /* ---- row.c ---- */
-#define VALKEY_FIELDS_MAX 224
+#define VALKEY_FIELDS_MAX 252
+/* Releases up to 0.4.0 accept only 224 numbers for a kind. Each field from this number on is therefore wrapped in a byte
+ * string with this number, which those releases preserve as an unknown field. Their own fields are numbered first. */
+#define VALKEY_OVERFLOW 223
+#define VALKEY_OVERFLOW_FORMAT 10
 enum valkey_shape { VALKEY_SHAPE_NUMBER, VALKEY_SHAPE_UUID, VALKEY_SHAPE_OCTETS };
 /* Which number of a stored row is which field. Numbers are given once and never change: the schema
  * in the store lists the names of each kind in their order. */

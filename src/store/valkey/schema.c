@@ -13,6 +13,7 @@
 
 #include <stdlib.h>
 
+#define OVERFLOW_FIELD "overflow:o" /* the list continues on a line that older releases ignore */
 #define FORMAT_ALONE 3 /* the last one whose programs work with no other */
 
 static const struct store_format own = {RECORD_FORMAT, RECORD_OLDEST};
@@ -49,6 +50,8 @@ static void append_schema(const struct valkey_layouts *layouts, struct store_for
     const struct valkey_layout *l = &layouts->kinds[k];
     buffer_printf(out, "kind %s", record_infos[k].name);
     for (unsigned n = 0; n < l->field_count; n++) {
+      if (n == VALKEY_OVERFLOW)
+        buffer_printf(out, " " OVERFLOW_FIELD "\noverflow %s", record_infos[k].name);
       if (l->field_of[n] >= VALKEY_FIELDS_MAX) continue;
       const struct field *f = &record_infos[k].fields[l->field_of[n]];
       buffer_printf(out, " %s", f->name);
@@ -78,6 +81,9 @@ static bool give_number(struct valkey_layout *l, unsigned position) {
 static void complete(struct valkey_layouts *layouts) {
   for (unsigned k = 0; k < RECORD_KIND_COUNT; k++) {
     INVARIANT(record_infos[k].field_count <= VALKEY_FIELDS_MAX);
+    for (unsigned i = 0; i < record_infos[k].field_count; i++)
+      if (field_since(&record_infos[k].fields[i]) < VALKEY_OVERFLOW_FORMAT)
+        (void)give_number(&layouts->kinds[k], i);
     for (unsigned i = 0; i < record_infos[k].field_count; i++)
       (void)give_number(&layouts->kinds[k], i);
   }
@@ -135,6 +141,7 @@ static enum ff_rc read_kind(const struct valkey_store *s, struct ff_str line, st
   struct valkey_layout *l = &out->layouts.kinds[k];
   while (line.len) {
     struct ff_str word = next_word(&line);
+    if (text_equal_c(word, OVERFLOW_FIELD)) continue;
     const char *colon = memchr(word.ptr, ':', word.len);
     struct ff_str field = text_of(word.ptr, colon ? (size_t)(colon - word.ptr) : word.len);
     const struct field *f = record_field((enum record_kind)k, field);
@@ -152,7 +159,7 @@ static enum ff_rc read_line(const struct valkey_store *s, struct ff_str line, st
   struct ff_str word = next_word(&line);
   uint64_t number;
   bool format = text_equal_c(word, "generation");
-  if (text_equal_c(word, "kind")) return read_kind(s, line, out, e);
+  if (text_equal_c(word, "kind") || text_equal_c(word, "overflow")) return read_kind(s, line, out, e);
   if (text_equal_c(word, "usable") && parse_u64(line, &number)) out->usable = number;
   for (unsigned i = 0; i < INDEX_COUNT && text_equal_c(word, "pending"); i++)
     out->pending[i] |= text_equal_c(line, index_infos[i].name);
