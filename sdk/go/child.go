@@ -68,12 +68,14 @@ func (t *Task[In, Out]) RunChildren(ctx context.Context, name string, inputs []I
 	commands := make(map[string]*command, len(inputs))
 	op := &operation{kind: "child", name: name, concurrency: o.concurrency}
 	op.commandFor = func(s *step) *command { return commands[s.Key] }
+	reopens := scopeOf(ctx).inv != nil && scopeOf(ctx).inv.worker.hasFeature(featureChildReopening)
 	digest := sha256.New()
 	for i, input := range inputs {
 		op.keys = append(op.keys, childKey(o.key, i))
 		if commands[op.keys[i]], err = t.childCommand(ctx, fmt.Sprintf("inputs[%d]", i), input, &o); err != nil {
 			return nil, err
 		}
+		commands[op.keys[i]].Reopens = reopens
 		digest.Write(commands[op.keys[i]].input)
 		digest.Write([]byte{'\n'})
 	}
@@ -100,11 +102,39 @@ func (t *Task[In, Out]) childCommand(ctx context.Context, field string, input In
 }
 
 // compareInputsDigest repeats the start of a child if the group's inputs have changed, so that the server adds a warning.
-func (inv *invocation) compareInputsDigest(op *operation) {
+func (inv *invocation) compareInputsDigest(op *operation) error {
 	i := slices.IndexFunc(op.steps, func(s *step) bool { return s.InputsDigest != "" })
 	if op.inputsDigest != "" && i >= 0 && op.steps[i].InputsDigest != op.inputsDigest {
 		inv.post(inv.commandOf(op, op.steps[i]), func(*commandResult) {})
+		return inv.checkStrictInputs(op.name, op.steps[i].InputsDigest, op.inputsDigest)
 	}
+	return nil
+}
+
+// confirmFailures reports whether the outcomes of a group are final, and otherwise asks the server to make them so. If
+// a child has been retried, the run is released, so that the next invocation waits for that child.
+func (inv *invocation) confirmFailures(op *operation) bool {
+	failed := filter(op.steps, func(s *step) bool { return s.Unconfirmed })
+	if len(failed) == 0 || op.err != nil || op.record != nil || inv.replay != nil {
+		return true
+	}
+	cmd := &command{Type: "confirm_failures"}
+	for _, s := range failed {
+		cmd.Steps = append(cmd.Steps, s.stepID)
+	}
+	inv.revisions++
+	inv.post(cmd, func(result *commandResult) {
+		inv.revisions--
+		for _, s := range failed {
+			s.Unconfirmed = !result.Confirmed
+		}
+		if result.Error != nil {
+			inv.release(releaseDelay)
+		} else if !result.Confirmed {
+			inv.release(0)
+		}
+	})
+	return false
 }
 
 // childKey must match the other SDKs byte for byte, and encoding/json escapes more characters than they do.

@@ -12,6 +12,7 @@ type scope struct {
 	inv       *invocation
 	attempt   *attempt // nil outside a step
 	isCleanup bool
+	batch     []*invocation // all runs of a batch
 }
 
 type scopeKey struct{}

@@ -179,6 +179,9 @@ func (inv *invocation) deliver(op *operation) bool {
 		}
 		return false
 	}
+	if op.kind == "child" && !inv.confirmFailures(op) {
+		return false
+	}
 	inv.delivered = max(inv.delivered, position/2)
 	for _, s := range op.steps {
 		op.outcomes = append(op.outcomes, s.wireStep)

@@ -162,7 +162,7 @@ func invokeBatch(claimed []*invocation) {
 
 // batchContext ends when the worker holds none of the runs.
 func batchContext(runs []*invocation) context.Context {
-	ctx, cancel := context.WithCancelCause(context.WithoutCancel(runs[0].ctx))
+	ctx, cancel := context.WithCancelCause(withScope(context.WithoutCancel(runs[0].ctx), scope{inv: runs[0], batch: runs}))
 	var ended atomic.Int64
 	onEnd := func() {
 		if ended.Add(1) == int64(len(runs)) {

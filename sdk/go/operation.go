@@ -114,7 +114,9 @@ func (inv *invocation) open(op *operation) error {
 	}
 	op.ordinal, op.unfinished = op.steps[0].uses-1, slices.Clone(op.steps)
 	inv.compareSubject(op)
-	inv.compareInputsDigest(op)
+	if err := inv.compareInputsDigest(op); err != nil {
+		return err
+	}
 	inv.warnOfOpenListen(op)
 	inv.noteContinuation(op)
 	inv.cancellation.applyRecord(op)

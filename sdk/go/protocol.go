@@ -32,7 +32,8 @@ type wireStep struct {
 	Attempts     int             `json:"attempts"`
 	Subject      string          `json:"subject"` // of an open wait for an event
 	InputsDigest string          `json:"inputs_digest"`
-	Digest       string          `json:"digest"` // of an outcome that may hold messages
+	Digest       string          `json:"digest"`      // of an outcome that may hold messages
+	Unconfirmed  bool            `json:"unconfirmed"` // a retry of this failed child can still reopen the step
 	Child        string          `json:"child"`
 	Error        *wireError      `json:"error"`
 	Value        json.RawMessage `json:"value"`
@@ -199,6 +200,8 @@ type command struct {
 	CompareInput string          `json:"compare_input,omitempty"`
 	Received     []receivedStep  `json:"received,omitempty"`
 	Emitted      int             `json:"emitted,omitempty"`
+	Reopens      bool            `json:"reopens,omitempty"`
+	Steps        []stepID        `json:"steps,omitempty"`
 	GroupSize    int             `json:"group_size,omitempty"`
 	BlockedMS    int64           `json:"blocked_ms,omitempty"`
 
@@ -237,6 +240,7 @@ type commandResult struct {
 	Saved           bool            `json:"saved"`
 	Acquired        bool            `json:"acquired"`
 	Stay            bool            `json:"stay"`
+	Confirmed       bool            `json:"confirmed"`
 	Started         bool            `json:"started"`
 	State           string          `json:"state"`
 	Action          string          `json:"action"`

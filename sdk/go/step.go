@@ -145,6 +145,10 @@ func ContinueAsNew(ctx context.Context, input any) error {
 	if err := inv.enter(caller); err != nil {
 		return err
 	}
+	if failure := inv.failure; failure != nil && inv.worker.config.Strict > 0 {
+		inv.mu.Unlock()
+		return failure
+	}
 	cmd := &command{Type: "continue_as_new", runFields: runFields{Definition: inv.task.hash}, input: data}
 	cmd.limitBy = inv.task.options.LimitBy
 	inv.warnOfDroppedWork()

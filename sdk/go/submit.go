@@ -84,10 +84,12 @@ const (
 // UniqueUntil is the point at which a run releases its key.
 type UniqueUntil string
 
-// A run can release its key when it starts or when it finishes. See also [UniqueFor].
+// A run can release its key when it starts or when it finishes. With UntilResolved, a run that fails or times out also
+// holds its key until it is dismissed or deleted. See also [UniqueFor].
 const (
 	UntilStarted  UniqueUntil = "started"
 	UntilFinished UniqueUntil = "finished"
+	UntilResolved UniqueUntil = "resolved"
 )
 
 // UniqueFor releases the key this long after the submission.
@@ -141,6 +143,7 @@ func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []
 		encoder := submissionEncoder{client: client, task: t.def, activity: activity}
 		for i, item := range items {
 			body, err := encoder.encode(&item.Input, item.Options)
+			err = cmp.Or(err, checkStrictSubmission(ctx, t.def.name, item.Options))
 			if errs[i] = err; err == nil {
 				s := &submission{ctx: ctx, index: i, body: body, key: orZero(item.Options).Key, done: make(chan struct{})}
 				if item.Options != nil && item.Options.Subject != "" {

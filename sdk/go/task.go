@@ -91,6 +91,7 @@ type wireTask struct {
 	NoHistory    bool              `json:"no_history,omitempty"`
 	On           []string          `json:"on,omitempty"`
 	CancelOn     []string          `json:"cancel_on,omitempty"`
+	Strict       int               `json:"strict,omitempty"`
 }
 
 // NewTask defines a task. The options may be nil, and [Client.StartWorker] reports invalid ones.

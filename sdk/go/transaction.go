@@ -54,6 +54,9 @@ func (t *Task[In, Out]) SubmitTx(ctx context.Context, client *Client, tx *Tx, in
 	run := &Run[Out]{runRef{client: client}}
 	activity := &Activity{Kind: ActivitySubmit, Task: t.def.name}
 	err := client.observe(ctx, activity, func(ctx context.Context) error {
+		if err := checkStrictSubmission(ctx, t.def.name, options); err != nil {
+			return err
+		}
 		fields, err := client.prepareSubmission(t.def, &input, orZero(options), activity)
 		if err != nil {
 			return err

@@ -18,6 +18,7 @@ import (
 )
 
 const (
+	featureChildReopening    = "child_reopening"
 	featureCompensation      = "compensation"
 	featureFailoverChecks    = "failover_checks"
 	featureFanOut            = "fan_out"
@@ -28,6 +29,9 @@ const (
 type WorkerConfig struct {
 	Tasks  []AnyTask
 	Limits []Limit
+	// Strict is the level of strict mode, which has safer defaults and turns common mistakes into errors. Use 1 in a new
+	// application, and the same level in all workers of a task.
+	Strict int
 	// Queues defaults to the queues of the tasks.
 	Queues []string
 	// Concurrency is how many runs execute at once. Waiting runs don't count. It defaults to 100.
@@ -130,7 +134,7 @@ func (c *Client) newWorker(ctx context.Context, config WorkerConfig) (*Worker, e
 	config.Concurrency = cmp.Or(config.Concurrency, 100)
 	config.Lease, config.Grace = cmp.Or(config.Lease, 15*time.Second), cmp.Or(config.Grace, 30*time.Second)
 	tasks, err := definitionsOf(config.Tasks)
-	err = cmp.Or(err, checkRange("Concurrency", config.Concurrency, 1, 10_000),
+	err = cmp.Or(err, checkRange("Concurrency", config.Concurrency, 1, 10_000), checkRange("Strict", config.Strict, 0, maxStrictLevel),
 		checkRange("Lease", config.Lease, time.Second, 24*time.Hour), checkDuration("Grace", config.Grace))
 	if err != nil {
 		return nil, err
@@ -153,6 +157,8 @@ func (w *Worker) encodeRegistration(host string) ([]byte, error) {
 	for _, name := range slices.Sorted(maps.Keys(w.tasks)) {
 		task, err := w.tasks[name].registration()
 		task.Definition = w.client.codec.definitionHash(task.Definition)
+		task.Strict = w.config.Strict
+		err = cmp.Or(err, checkStrictTask(&task))
 		if len(task.On) > 0 && len(task.LimitBy) > 0 && w.client.codec.encrypts {
 			err = invalid("LimitBy", "the server cannot read a limit's key in an encrypted event; "+
 				"move LimitBy to another task, and start that task as a child")
@@ -177,7 +183,7 @@ func (w *Worker) encodeRegistration(host string) ([]byte, error) {
 
 func (w *Worker) register(ctx context.Context) error {
 	var response struct{ Features, Warnings []string }
-	body := withField(slices.Clone(w.registration), "features", marshal([]string{featureCompensation}))
+	body := withField(slices.Clone(w.registration), "features", marshal([]string{featureCompensation, featureChildReopening}))
 	err := w.client.call(ctx, request{path: "/v1/worker/register", body: body}, &response)
 	if rejection := (*Error)(nil); errors.As(err, &rejection) && rejection.Field == "features" { // an older server
 		err = w.client.call(ctx, request{path: "/v1/worker/register", body: w.registration}, &response)

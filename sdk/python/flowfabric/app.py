@@ -19,6 +19,7 @@ from ._definition.definition import (
     check_cancellation,
     check_flag,
     check_share,
+    check_version,
     positive_ms,
 )
 from ._definition.events import check_subscriptions
@@ -26,6 +27,7 @@ from ._definition.isolation import check_isolation, check_process_options
 from ._definition.limits import check_count, check_limit_by, check_limit_names, check_limit_parameters, limit_fields
 from ._definition.names import check_name, check_queue, choose_queue, choose_queues, lane_of
 from ._definition.registry import Tasks
+from ._definition.strict import check_strict_level, choose_retries, default_cancellation
 from ._transport.client import Client
 from ._util.celery_habits import explain_celery_options
 from .call import Call, Options
@@ -101,6 +103,8 @@ class App(AppClient):
         token: The API token for a URL. Defaults to the environment variable `FF_API_TOKEN`.
         name: Identifies the application among those that share a store. With a name, the schedules of tasks that you
             remove or rename are deleted on the next deploy.
+        strict: The level of strict mode, which has safer defaults for retries and cancellation, and turns common
+            mistakes into errors. Use 1 in a new app. Defaults to 0, which is off.
         encryption_keys: Keys of 64 hex digits by ID, such as `{"k2": new, "k1": old}`. The first key encrypts the
             values that the app stores, and all keys decrypt. Defaults to the environment variable `FF_ENCRYPTION_KEYS`.
         outage_timeout: How long a call such as `submit` waits for an unavailable server before it raises `ServerAway`.
@@ -111,7 +115,7 @@ class App(AppClient):
 
     Raises:
         FlowFabricError: `store` is neither a file name nor a supported URL.
-        BadValue: An encryption key or `outage_timeout` is invalid.
+        BadValue: An encryption key, `strict` or `outage_timeout` is invalid.
     """
 
     stand_in: StandIn | None = None  # a TestApp, for one app or for the whole class
@@ -122,12 +126,14 @@ class App(AppClient):
         *,
         token: str | None = None,
         name: str | None = None,
+        strict: int = 0,
         encryption_keys: Mapping[str, str] | None = None,
         outage_timeout: Duration = "30s",
     ) -> None:
         super().__init__(store, token=token, encryption_keys=encryption_keys)
         self.client.patience_s = positive_ms(outage_timeout, "outage_timeout") / 1000
         self.tasks = Tasks(None if name is None else check_app_name(name))
+        self._strict = check_strict_level(strict)
 
     @overload
     def task(self, function: Callable[Concatenate["AsyncTask", P], Awaitable[R]], /) -> Handler[P, R]: ...
@@ -156,6 +162,7 @@ class App(AppClient):
         record_inputs: bool = False,
         capture_logs: bool = False,
         isolation: Literal["process"] | None = None,
+        version: str | int | None = None,
         lane: str | None = None,
     ) -> Define: ...
     @overload
@@ -180,6 +187,7 @@ class App(AppClient):
         retention: Duration | None = None,
         capture_logs: bool = False,
         isolation: Literal["process"] | None = None,
+        version: str | int | None = None,
         lane: str | None = None,
     ) -> DefineBatch: ...
     @explain_celery_options
@@ -189,7 +197,7 @@ class App(AppClient):
         *,
         name: str | None = None,
         queue: str | None = None,
-        retries: int = 0,
+        retries: int | None = None,
         backoff: Backoff | Sequence[Duration] | None = None,
         no_retry: Collection[type[BaseException]] = (),
         timeout: Duration | None = None,
@@ -206,6 +214,7 @@ class App(AppClient):
         record_inputs: bool = False,
         capture_logs: bool = False,
         isolation: Literal["process"] | None = None,
+        version: str | int | None = None,
         lane: str | None = None,
         batch: int | None = None,
         batch_wait: Duration | None = None,
@@ -222,7 +231,7 @@ class App(AppClient):
             queue: The queue in which runs wait for a worker, 1 to 64 printable ASCII characters. Defaults to the task's
                 name.
             retries: The number of attempts after the first, for each step and for the code outside steps. Defaults to
-                0.
+                0. In strict mode, a batch task must set it.
             backoff: The delays between attempts, as a `Backoff` or a list such as `["2s", "10s", "1m"]` whose last
                 entry repeats. Defaults to `Backoff()`, which doubles from 1 second to 1 minute.
             no_retry: Exception classes that fail a step or the run at once, such as `[ValueError]`.
@@ -242,6 +251,7 @@ class App(AppClient):
                 too. A step that starts while an exception is being handled never raises it. With `"all"`, every open
                 wait and later step raises it, unless it has `cleanup=True`. Passing either value also interrupts a step
                 that outlasts the worker's `grace`. Passing `"once"` lets a child decline its parent's request.
+                In strict mode, the default is `"all"`.
             retention: How long finished runs are stored. Defaults to the server's setting.
             history: With `False`, a run that completes on its first invocation stores no result or history entries,
                 and is deleted after five minutes. `Run.result` then raises an error. A run that fails, or has a step,
@@ -252,6 +262,7 @@ class App(AppClient):
                 also written to the run's log, as by `Task.log`. It is off by default, because logs can hold secrets.
             isolation: With `"process"`, each invocation runs in a separate process, which is killed when a timeout
                 passes or the run is cancelled. The worker then needs `module`.
+            version: Change it to mark a new definition of the task when neither its options nor its types have changed.
             lane: An alias of `queue`.
             batch: Makes this a batch task, whose function receives a list of up to this many items, at most 1,000. Each
                 item is submitted as a run of its own. The function returns `None`, or one result or exception per item.
@@ -269,6 +280,7 @@ class App(AppClient):
                 "task", f"expected a function, got {function!r}", "pass options by keyword, as in @app.task(name=…)"
             )
         queue = choose_queue(queue, lane)
+        retries = choose_retries(retries, is_batch=batch is not None, strict=self._strict)
         settings: dict[str, Any] = {
             "retry": RetryOptions().updated(check_retries(retries), backoff, no_retry),
             "timeout_ms": positive_ms(timeout, "timeout"),
@@ -283,7 +295,9 @@ class App(AppClient):
             "share": check_share(share),
             "on": check_subscriptions(on, "on"),
             "cancel_on": check_subscriptions(cancel_on, "cancel_on"),
-            "cancellation": check_cancellation(cancellation),
+            "cancellation": check_cancellation(cancellation) or default_cancellation(self._strict),
+            "strict": self._strict,
+            "version": check_version(version),
             "budget": check_budget(budget or {}),
             "batch_size": 0 if batch is None else check_count(batch, "batch", 100, MAX_BATCH),
             "batch_wait_ms": check_batch_wait(batch, batch_wait),

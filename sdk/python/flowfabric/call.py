@@ -26,7 +26,7 @@ class Options:
     extra_limits: tuple[str, ...] = ()
     share: str | None = None
     on_conflict: str | None = None
-    unique_until: str | None = None  # "started", "finished" or a duration such as "1500ms"
+    unique_until: str | None = None  # "started", "finished", "resolved" or a duration such as "1500ms"
     debounce: str | None = None
     max_wait: str | None = None
     transaction: Any = None

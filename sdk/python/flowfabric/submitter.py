@@ -112,6 +112,7 @@ class Submitter(Generic[P, R]):
             on_conflict: What happens if another run holds the key. `"use_existing"`, the default, returns that run.
                 `"replace"` cancels it if it is unfinished, and creates a run. `"reject"` raises `DuplicateRun`.
             unique_until: When the run releases its key: `"started"`, `"finished"` or a duration after submission.
+                With `"resolved"`, a run that fails or times out also holds its key until it is dismissed or deleted.
             debounce: Delays the run. Until the run starts, each submission with its key replaces its arguments and
                 restarts the delay. The run keeps the options that a submission omits, except for `expires`.
             max_wait: The longest that `debounce` may delay the run after the first submission. Defaults to no limit.
@@ -341,12 +342,12 @@ def duration_text(duration: Duration | None, field: str) -> str | None:
 
 
 def release_time(unique_until: Duration | None) -> str | None:
-    if unique_until in ("started", "finished"):
+    if unique_until in ("started", "finished", "resolved"):
         return str(unique_until)
     try:
         return duration_text(unique_until, "unique_until")
     except BadValue:
-        advice = 'use "started", "finished" or a duration such as "10m"'
+        advice = 'use "started", "finished", "resolved" or a duration such as "10m"'
         raise BadValue("unique_until", f"{unique_until!r} is not valid", advice) from None
 
 

@@ -48,11 +48,11 @@ export class DefinedTask<
     if (typeof handler !== "function") {
       throw new BadValue("handler", "expected a function", "use a value such as async (task, failure) => {}");
     }
-    const { name, queue, options } = this.#definition;
+    const { name, queue, options, strict } = this.#definition;
     const { retries, backoff, noRetry, retention, values, version, captureLogs } = options;
     const call = (task: unknown, input: unknown) => handler(task as never, readFailure(input as WireFailure));
     const inherited = { queue, retries, backoff, noRetry, retention, values, version, captureLogs };
-    this.#install({ ...define(`${name}.after_failure`, inherited, call, false, this.#keys), isFailureHandler: true });
+    this.#install({ ...define(`${name}.after_failure`, inherited, call, false, this.#keys, strict), isFailureHandler: true });
     const definition = withAfterFailure(this.#definition);
     Object.assign(this.spec, { hash: definition.hash });
     this.#install(definition);

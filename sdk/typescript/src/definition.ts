@@ -1,3 +1,4 @@
+import { inspect } from "node:util";
 import { checkContract, CONTRACT_OPTIONS, type ContractOptions, type TaskSpec } from "./client/contract.js";
 import { BadValue } from "./client/errors.js";
 import { subscriptions } from "./client/events.js";
@@ -18,7 +19,7 @@ const WORKER_OPTIONS = ["isolation", "captureLogs"];
 type AnyOptions = TaskOptions & Partial<BatchOptions> & ContractOptions;
 type WithJsonSchema = { jsonSchema?: { input(options: { target: string }): object } };
 
-export function define(name: string, options: AnyOptions, handler: Handler, isBatch: boolean, keys: Keyring) {
+export function define(name: string, options: AnyOptions, handler: Handler, isBatch: boolean, keys: Keyring, strict = 0) {
   if (typeof name !== "string" || !name || typeof handler !== "function") {
     throw new BadValue("task", "expected a name and a handler", 'use a call such as app.task("order", handler)');
   }
@@ -37,6 +38,10 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
   const { queue = name, limits, share, budget, schedule = [], input: schema } = options;
   const batch = { size: options.size, wait_ms: milliseconds(options.wait ?? "1s", "wait") };
   if (isBatch) checkCount(batch.size, "size", 1);
+  if (isBatch && strict && options.retries === undefined) {
+    const problem = "strict mode requires this option for a batch task, because one item can fail its whole batch";
+    throw new BadValue("retries", problem, "use a value such as 3");
+  }
   encode(budget, "budget"); // rejects NaN, which would be sent as null
   if (options.history !== undefined && typeof options.history !== "boolean") {
     throw new BadValue("history", `"${String(options.history)}" is not a boolean`, "use true or false");
@@ -56,6 +61,7 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
     limit_by: limitByField(options.limitBy),
     on: subscriptions(options.on, "on"),
     cancel_on: subscriptions(options.cancelOn, "cancelOn"),
+    strict: strict || undefined,
     after_failure: undefined as true | undefined,
   };
   if (fields.on && fields.limit_by && keys.encrypts) {
@@ -64,7 +70,7 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
   }
   const hash = sha256(JSON.stringify([fields, options.version, ...keys.ids])).slice(0, 24);
   const spec: TaskSpec = { ...options, name, hash };
-  const kind = { isBatch, isFailureHandler: false };
+  const kind = { isBatch, isFailureHandler: false, strict };
   return { name, queue, hash, spec, options, schema, ...kind, fields: { ...fields, definition: hash }, handler };
 }
 
@@ -72,7 +78,8 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
  * Whether a cancellation request interrupts a step that outlasts the grace period. Release 0.2.0 promised to let the step
  * finish, and 0.3.0 promised to interrupt it. A task gets the later behavior only if it has an option that 0.2.0 lacked.
  */
-export function allowsInterruption({ options, fields }: Definition): boolean {
+export function allowsInterruption({ options, fields, strict }: Definition): boolean {
+  if (strict) return true;
   const { cancellation, isolation, cancelOn, on, limitBy } = options;
   return [cancellation, isolation, cancelOn, on, limitBy, fields.no_history, fields.after_failure].some(Boolean);
 }
@@ -81,6 +88,11 @@ export function allowsInterruption({ options, fields }: Definition): boolean {
 export function withAfterFailure(definition: Definition): Definition {
   const hash = sha256(`${definition.hash} after_failure`).slice(0, 24);
   return { ...definition, hash, fields: { ...definition.fields, after_failure: true, definition: hash } };
+}
+
+export function checkStrictLevel(level: unknown = 0): number {
+  if (level === 0 || level === 1) return level;
+  throw new BadValue("strict", `${inspect(level)} is not a strict level`, "use 1, or 0 for none");
 }
 
 function limitByField(limitBy: TaskOptions["limitBy"] = {}): object | undefined {

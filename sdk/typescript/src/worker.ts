@@ -70,6 +70,7 @@ const NEW_OPTIONS: Record<string, string> = {
   limit_by: "limitBy",
   on: "on",
   cancel_on: "cancelOn",
+  strict: "strict",
 };
 
 const PROCESS_OPTIONS = ["module", "maxRunsPerProcess", "maxMemoryPerProcess"];
@@ -132,7 +133,7 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
 
   /** An older server rejects the list of the worker's own features. */
   function sendRegistration(fields: object): Promise<Registration> {
-    return call<Registration>("register", { ...fields, features: ["compensation"] }).catch((error: FlowFabricError) => {
+    return call<Registration>("register", { ...fields, features: ["compensation", "child_reopening"] }).catch((error: FlowFabricError) => {
       if (error.field !== "features") throw error;
       return call<Registration>("register", fields);
     });

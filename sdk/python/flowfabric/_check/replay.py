@@ -24,6 +24,7 @@ class ReplayedStep(Step):
 
     def __init__(self, fields: Fields) -> None:
         super().__init__(fields)
+        self.unconfirmed = False
         self.subject: str = fields.get("subject", "")  # of an open wait for an event
 
     def value(self, annotation: Any, where: str) -> Any:

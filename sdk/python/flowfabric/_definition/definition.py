@@ -14,6 +14,7 @@ from .._codec.signature import Signature
 from ..duration import Duration, milliseconds
 from ..errors import BadValue
 from ..retries import RetryOptions
+from .strict import default_cancellation
 
 MAX_SCHEDULES = 16
 MAX_BATCH = 1000
@@ -41,6 +42,8 @@ class Definition:
     limit_by: Mapping[str, str] = dataclasses.field(default_factory=dict)
     on: tuple[str, ...] = ()
     cancel_on: tuple[str, ...] = ()
+    strict: int = 0
+    version: str = ""  # only changes the hash
     key_ids: tuple[str, ...] = ()  # part of the hash, so that the server can tell which workers lack a key
     record_inputs: bool = False  # only the worker needs it, so it is not part of the hash
     capture_logs: bool = False  # likewise
@@ -58,6 +61,8 @@ class Definition:
         handler = Definition(signature.name, self.queue, signature, self.retry, retention_ms=self.retention_ms)
         handler.record_inputs, handler.capture_logs = self.record_inputs, self.capture_logs
         handler.key_ids = self.key_ids
+        handler.strict, handler.version = self.strict, self.version
+        handler.cancellation = default_cancellation(self.strict)
         self.failure_handler, self._fields = handler, None
         return handler
 
@@ -118,10 +123,12 @@ class Definition:
                 "after_failure": self.failure_handler is not None,
                 "on": list(self.on),
                 "cancel_on": list(self.cancel_on),
+                "strict": self.strict,
                 "input_schema": self._input_schema(),
             }
             fields = {name: value for name, value in fields.items() if value}
-            digest = hashlib.sha256(json.dumps([fields, self._named_classes(), *self.key_ids]).encode())
+            hashed = {**fields, "version": self.version} if self.version else fields
+            digest = hashlib.sha256(json.dumps([hashed, self._named_classes(), *self.key_ids]).encode())
             self._fields = {**fields, "definition": digest.hexdigest()[:24]}
         return self._fields
 
@@ -161,6 +168,12 @@ def check_cancellation(rule: str | None) -> str | None:
     if rule not in (None, "all", "once"):
         raise BadValue("cancellation", f"{rule!r} is not valid", 'use "once" or "all"')
     return rule
+
+
+def check_version(version: object) -> str:
+    if isinstance(version, bool) or not isinstance(version, str | int | None):
+        raise BadValue("version", f"expected a string or an integer, got {version!r}", 'use a value such as "2"')
+    return "" if version is None else str(version)
 
 
 def check_budget(budget: Mapping[str, int]) -> Mapping[str, int]:

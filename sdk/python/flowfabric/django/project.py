@@ -20,7 +20,7 @@ from .frameworks import framework_of_task
 from .results import Enqueued, import_task, read_result
 
 SHARED_TASK = "django.task"
-OPTIONS = ("STORE", "TOKEN", "ENCRYPTION_KEYS", "TASK_DEFAULTS", "TASK_OPTIONS")
+OPTIONS = ("STORE", "STRICT", "TOKEN", "ENCRYPTION_KEYS", "TASK_DEFAULTS", "TASK_OPTIONS")
 TASK_OPTIONS = ("retries", "backoff", "no_retry", "timeout", "deadline", "limits", "share", "retention", "isolation")
 
 
@@ -35,9 +35,14 @@ class Project:
         self._task_options: Mapping[str, Mapping[str, Any]] = options.get("TASK_OPTIONS", {})
         self._lock = threading.Lock()
         try:
-            self.app = App(options["STORE"], token=options.get("TOKEN"), encryption_keys=options.get("ENCRYPTION_KEYS"))
+            self.app = App(
+                options["STORE"],
+                strict=options.get("STRICT", 0),
+                token=options.get("TOKEN"),
+                encryption_keys=options.get("ENCRYPTION_KEYS"),
+            )
         except FlowFabricError as error:
-            option = "ENCRYPTION_KEYS" if error.field.upper().endswith("ENCRYPTION_KEYS") else "STORE"
+            option = next(filter(error.field.upper().endswith, ("ENCRYPTION_KEYS", "STRICT")), "STORE")
             raise ImproperlyConfigured(f'{setting}["{option}"]: {error}') from error
         check_task_options(self._defaults, f'{setting}["TASK_DEFAULTS"]')
         check_names(self._task_options, None, f'{setting}["TASK_OPTIONS"]')

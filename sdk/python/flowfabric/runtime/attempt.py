@@ -145,6 +145,8 @@ class Attempt:
             if self._session.invocation.is_suspended:
                 message = "task %s caught %s, so its return value is discarded. Let that exception propagate."
                 log.warning(message, definition.name, caught)
+        elif self._session.violation:
+            self._report_exception(self._session.violation)
         elif not definition.batch_size:
             self._complete(self._runs[0], result)
         elif result is None or (isinstance(result, list | tuple) and len(result) == len(self._runs)):
@@ -165,6 +167,7 @@ class Attempt:
                 message = "task %s caught TaskEnded and raised %r, which is ignored. Let TaskEnded propagate."
                 log.warning(message, self._session.definition.name, problem)
             return
+        problem = self._session.violation or problem
         self._session.definition.signature.explain_misused_task(problem)
         if len(self._runs) == 1:
             self._end_with_exception(self._runs[0], problem)
@@ -268,7 +271,7 @@ class Attempt:
                 )
 
         fields = failure_fields(problem, session.definition.retry.no_retry or (), is_permanent)
-        if is_shared:
+        if is_shared and not session.violation:
             fields.pop("final", None)
         if run.has_lifecycle:
             fields.update(failed_step_fields(problem))

@@ -38,7 +38,7 @@ class Step:
 
     __slots__ = (
         "_scalar", "_text", "attempts", "child", "digest", "error", "id", "inputs_digest", "key_id", "kind", "seq",
-        "state",
+        "state", "unconfirmed",
     )  # fmt: skip
 
     def __init__(self, fields: Fields, text: str | None = None) -> None:
@@ -50,6 +50,7 @@ class Step:
         self.attempts: int = fields.get("attempts", 0)
         self.child: str = fields.get("child", "")
         self.inputs_digest: str = self.child and fields.get("inputs_digest", "")
+        self.unconfirmed = "unconfirmed" in fields  # a retry of the failed child can still reopen the step
         self.digest: str = fields.get("digest", "")  # of an outcome that may hold messages
         self.key_id: str | None = None  # of the stored value, if that is encrypted
         self.error: Fields | None = fields.get("error")

@@ -106,6 +106,8 @@ class Invocation:
     _new_steps = 0  # opened, and not in the history yet
     _linger_until: float | None = None
     _release_delay_ms: int | None = None  # set once the invocation is leaving
+    _is_confirming = False  # confirm_failures has no response yet
+    _is_outdated = False  # the history has a failure that a retry has taken back
     _has_started_cleanup = False
     _is_staying = False  # it waits for a large group of children without a slot
 
@@ -464,11 +466,33 @@ class Invocation:
             return None
         if position > self.delivered + 1 and self._skips_a_step(position) and (delay_s := self.patience_s()):
             return delay_s
+        if operation.unconfirmed and not operation.error:
+            return self._confirm_failures(operation)
         heapq.heappop(self._outcomes)
         if position > self.delivered:
             self.delivered = math.floor(position)
         self._deliver(operation)
         return 0
+
+    def _confirm_failures(self, operation: Operation) -> float | None:
+        """If a child has been retried, this releases the run, so that the next invocation waits for that child."""
+
+        def confirmed(result: Fields) -> None:
+            self._is_confirming, self._is_outdated = False, "confirmed" not in result
+            if self._is_outdated:
+                self.leave(10_000 if "error" in result else 0)
+                return
+            for step in operation.unconfirmed:
+                step.unconfirmed = False
+            operation.unconfirmed = ()
+
+        if self._is_outdated:
+            return self.wait_for_outcomes()
+        if not self._is_confirming:
+            self._is_confirming = True
+            steps = [{"name": step.id[0], "key": step.id[1]} for step in operation.unconfirmed]
+            self.send_request("confirm_failures", {"steps": steps}, confirmed)
+        return None
 
     def _skips_a_step(self, position: float) -> bool:
         """Whether an earlier outcome has not been asked for. A busy branch may be about to ask for it."""

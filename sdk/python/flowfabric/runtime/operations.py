@@ -47,6 +47,7 @@ class Operation:
     is_closed = False  # the outcome was delivered, or the function has stopped waiting
     is_started = False  # the server knows the step
     has_cancel_record = False  # that record alone decides the outcome
+    unconfirmed: Collection[Step] = ()  # failed children, which the server must confirm before the delivery
     ordinal = 0  # counts the operations on the same step
     branch: object = None  # the asyncio task or the thread that waits for it
     wake: Callable[[], None] | None = None
@@ -159,8 +160,9 @@ class Children(Operation):
         if step is None:
             self._unstarted.append(step_id)
         elif step.seq:
-            self.finished[step_id[1]] = step
+            self.finished.setdefault(step_id[1], step)  # only the next invocation sees the outcome of a retry
         if len(self.finished) == len(self._calls):
+            self.unconfirmed = [step for step in self.finished.values() if step.unconfirmed]
             machine.resolve(self, max(step.seq for step in self.finished.values()))
         elif self._unstarted and (step is None or step.seq):
             machine.schedule(self)

@@ -16,6 +16,7 @@ from .pool import Pool
 from .reports import Reports
 from .stragglers import Stragglers
 from .stream_items import StreamItems
+from .strict import unkeyed_submission_error
 
 
 class StepTracker(Protocol):
@@ -46,6 +47,7 @@ class Session:
     """
 
     task: Any = None  # the first argument of the task function
+    violation: Exception | None = None  # of strict mode; it replaces the function's outcome
     sentry_scope: Any = None
     write_log: Callable[[str], None] | None = None
     streams: Sequence[StreamItems] = ()  # one for each run, once the function has emitted an item
@@ -77,6 +79,12 @@ class Session:
 
     def task_name(self) -> str:
         return self.definition.name
+
+    def check_unkeyed_submission(self, task: str) -> None:
+        """A background task can inherit the context and outlive the function, and is then no longer checked."""
+        if self.definition.strict and (self in self.running or not self.is_ended()):
+            self.violation = unkeyed_submission_error(task)
+            raise self.violation
 
     def lend_slot(self, is_lent: bool) -> None:
         self.services.lend_slot(self, is_lent)

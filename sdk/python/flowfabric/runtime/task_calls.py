@@ -33,6 +33,7 @@ from .operations import Charge, Children, ChildResult, ChildStart, FunctionStep,
 from .session import Session
 from .step_attempt import StepCall
 from .stream_items import StreamItems
+from .strict import find_changed_inputs
 from .unscoped_children import child_key
 
 log = logging.getLogger("flowfabric")
@@ -218,7 +219,9 @@ class Calls:
         digest: Fields = {}
         if len(given) > 1 and not isinstance(calls, Mapping) and self.session.invocation.has_compensation:
             digest["inputs_digest"] = digest_inputs(self.session.invocation, given.values())
-        commands = {keys[key]: (self._child_fields(call) | digest, call.input) for key, call in given.items()}
+            self._check_child_inputs(name, keys.values(), digest["inputs_digest"])
+        shared = digest | {"reopens": True} if self.session.invocation.has_feature("child_reopening") else digest
+        commands = {keys[key]: (self._child_fields(call) | shared, call.input) for key, call in given.items()}
         children = Children(name, commands, concurrency) if given else None
 
         def read() -> Any:
@@ -351,6 +354,8 @@ class Calls:
 
     def _check_place(self, name: str, key: str) -> bool:
         """Returns whether the step is new. A saved step ignores its arguments, so those are checked only then."""
+        if self.session.violation:
+            raise self.session.violation
         if not isinstance(name, str):
             advice = 'pass the name first, as in step("charge", charge, card)'
             raise BadValue("name", f"expected a step name, got {name!r}", advice)
@@ -391,6 +396,12 @@ class Calls:
         self._check_place(name, key)
         if not isinstance(call, Call):
             raise BadValue(name, f"expected a call, got {call!r}", "pass a value such as resize.call(photo)")
+
+    def _check_child_inputs(self, name: str, keys: Iterable[str], digest: str) -> None:
+        session = self.session
+        if session.definition.strict and (error := find_changed_inputs(session.invocation.history, name, keys, digest)):
+            session.violation = error
+            raise error
 
     def _warn_if_misspelled(self, unit: str) -> None:
         """This is no error, because a run may count a unit that it does not limit."""

@@ -43,7 +43,7 @@ export class Replay extends Invocation {
     definition: Definition,
   ) {
     super({ ...stored, lease: "" }, { ...definition }, HOST);
-    for (const step of stored.history?.steps ?? []) this.history.record(step);
+    for (const step of stored.history?.steps ?? []) this.history.record({ ...step, unconfirmed: false });
     this.history.markSeen(stored.history?.last);
   }
 

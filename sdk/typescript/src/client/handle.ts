@@ -121,6 +121,7 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
       const { json: input, types } = "then" in stored ? await stored : stored; // an await slows a bulk submission
       const options = spec.defaults ? withDefaults(spec.defaults(value), ownOptions) : ownOptions;
       checkOptions(options, transaction ? SQL_OPTIONS : SUBMIT_OPTIONS);
+      if (!options.key) this.#connection.checkUnkeyedSubmission?.(this.name);
       if (options.startAt && (options.delay || options.debounce)) {
         throw new BadValue("startAt", "cannot be combined with delay or debounce", "remove one of the options");
       }
@@ -131,7 +132,7 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
         key: options.key,
         delay: delayText(options.delay),
         on_conflict: options.onConflict,
-        unique_until: until === "started" || until === "finished" ? until : durationText(until, "uniqueUntil"),
+        unique_until: until === "started" || until === "finished" || until === "resolved" ? until : durationText(until, "uniqueUntil"),
         debounce: durationText(options.debounce, "debounce"),
         max_wait: durationText(options.maxWait, "maxWait"),
         request_id: requestId,

@@ -32,7 +32,7 @@ export interface RunDefaults extends RunOptions {
   /** What to do if another run holds the key. `"reject"` throws `DuplicateRun`. */
   onConflict?: "use_existing" | "replace" | "reject";
   /** When the run releases its key. */
-  uniqueUntil?: "started" | "finished" | Duration;
+  uniqueUntil?: "started" | "finished" | "resolved" | Duration;
   /** Delays the run. Until it starts, each submission with its key replaces the input and restarts the delay. */
   debounce?: Duration;
   /** The longest that `debounce` delays the run. */

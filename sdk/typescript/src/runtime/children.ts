@@ -6,6 +6,7 @@ import { inValue } from "../client/encrypted-parts.js";
 import { decode } from "../client/values.js";
 import { type SavedStep, stepId } from "./history.js";
 import type { Invocation } from "./invocation.js";
+import { checkChildInputs } from "./strict.js";
 
 export type ChildRequest = readonly [fields: object, json: string | undefined];
 
@@ -31,13 +32,15 @@ export function prepareGroup(
 ) {
   const group_size = concurrency < requests.size && run.host.features.has("fan_out") ? requests.size : undefined;
   const inputs_digest = run.hasCompensation && requests.size > 1 ? digestOf(run, requests.values()) : undefined;
+  const reopens = run.host.features.has("child_reopening") || undefined;
   const requestOf = (key: string): ChildRequest => {
     const [fields, json] = requests.get(key)!;
-    return [{ ...fields, inputs_digest, group_size }, json];
+    return [{ ...fields, inputs_digest, group_size, reopens }, json];
   };
   for (const key of inputs_digest ? requests.keys() : []) {
     const saved = run.history.steps.get(stepId({ name, key }))?.inputs_digest;
     if (!saved) continue;
+    checkChildInputs(run, name, saved, inputs_digest!);
     const [fields, json] = requestOf(key);
     if (saved !== inputs_digest) void run.post("start_child", { ...fields, name, key }, json);
     break;

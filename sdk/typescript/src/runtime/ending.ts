@@ -37,6 +37,7 @@ const isDroppedWork = ({ plan, turn }: Operation) => (!!plan.isFunction || plan.
 
 /** If the server rejects the value, for example for its size, the run fails permanently. */
 export async function endSuccessfully(run: Invocation, type: string, fields: object, json?: string): Promise<void> {
+  if (run.violation) return endWithError(run, run.violation);
   const pending = [...run.pending];
   const forgotten = pending.find(({ isAwaited }) => !isAwaited) ?? pending.find(isDroppedWork);
   if (forgotten) {
@@ -55,7 +56,7 @@ export async function endSuccessfully(run: Invocation, type: string, fields: obj
 /** `isShared` means that any item of the batch may have caused the error, so it is final for none of them. */
 export async function endWithError(run: Invocation, error: unknown, isShared = false): Promise<void> {
   if (run.cancellation?.hasThrown) await run.unwind();
-  run.endAtBoundary(() => reportError(run, error, isShared), run.graceBeforeTimeoutMs);
+  run.endAtBoundary(() => reportError(run, run.violation ?? error, isShared && !run.violation), run.graceBeforeTimeoutMs);
 }
 
 async function reportError(run: Invocation, error: unknown, isShared: boolean): Promise<void> {

@@ -6,6 +6,7 @@ import type { FailedAttempt, Hooks } from "../client/hooks.js";
 import type { RetryOptions } from "../options.js";
 import { annotationsOf, NonRetryable, RetryAfter } from "../retries.js";
 import { causeOf, isError, typeOf } from "./cause.js";
+import { callAsHook } from "./scope.js";
 
 const MAX_REASONS = 10;
 
@@ -57,7 +58,7 @@ export async function reportFailure(hooks: Hooks, failure: FailedAttempt): Promi
   const what = `${step && !final ? `step ${step} of ` : ""}run ${runId} of task ${task}`;
   hooks.warn(`${what} failed${willRetry ? " and will be retried" : ""}: ${describeError(error)}`, final);
   hooks.active++;
-  for (const hook of hooks.onFailure) await hooks.callSafely("an onFailure hook", () => hook(failure));
+  for (const hook of hooks.onFailure) await hooks.callSafely("an onFailure hook", () => callAsHook(() => hook(failure)));
   hooks.active--;
 }
 

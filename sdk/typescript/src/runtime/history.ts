@@ -59,6 +59,7 @@ export class History {
       json === undefined ? storedValue(wire) : { json },
     );
     if (wire.inputs_digest) step.inputs_digest = wire.inputs_digest;
+    if (wire.unconfirmed) step.unconfirmed = true;
     if (wire.digest) step.digest = wire.digest;
     if (wire.digest && seq > this.claimed) this.received.push(step);
     if (seq) this.size += STEP_OVERHEAD + (step.json?.length ?? 0) + (error?.message?.length ?? 0);

@@ -94,6 +94,8 @@ export class Invocation {
   readonly unsaved = new Set<RunningStep>();
   abortedSteps?: AbortedSteps;
   hiddenProblems?: HiddenProblems;
+  /** The error of a rule of strict mode, which replaces the handler's outcome. */
+  violation?: Error;
   /** Set if the run is an `afterFailure` handler. */
   failedSteps?: FailedSteps;
   /** Returns the completed step whose result has caused an error, so that a retry must not reuse it. */
@@ -557,6 +559,9 @@ export class Invocation {
   #deliver(operation: Operation, seq: number): void {
     const mayBeOvertaken = seq > this.history.seen && this.pending.size > 1; // by a step that finished earlier
     if (mayBeOvertaken) return this.#barriers === 0 ? this.holdBack(this.refresh()) : undefined;
+    if (operation.plan.kind === "child" && !operation.failure && operation.steps.some(isUnconfirmed)) {
+      return this.#barriers === 0 ? this.holdBack(this.#confirmFailures(operation)) : undefined;
+    }
     this.delivered = Math.max(this.delivered, seq);
     const isCancel = operation.failure?.error instanceof CancelRequested;
     operation.turn.hasContinued = true;
@@ -566,6 +571,14 @@ export class Invocation {
     this.#settle(operation);
     if (isCancel) this.hiddenProblems?.forgetCancellation();
     if (isCancel) this.cancellation?.noteThrown(operation);
+  }
+
+  /** If a child has been retried, this releases the run, so that the next invocation waits for that child. */
+  async #confirmFailures(group: Operation): Promise<void> {
+    const failed = group.steps.filter(isUnconfirmed);
+    const result = await this.post("confirm_failures", { steps: failed.map(({ name, key }) => ({ name, key })) });
+    if (result.confirmed) for (const step of failed) step.unconfirmed = false;
+    else this.releaseAtBoundary(result.error ? RELEASE_DELAY_MS : 0);
   }
 
   #suspendOrWait(pending: Operation[]): void {
@@ -634,4 +647,5 @@ export class Invocation {
   }
 }
 
+const isUnconfirmed = (step: SavedStep) => step.unconfirmed;
 const isAttempting = (operation: Operation) => operation.isAttempting;

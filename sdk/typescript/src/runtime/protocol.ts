@@ -9,6 +9,8 @@ export type WireStep = StepFields & {
   subject?: string;
   value_types?: unknown;
   inputs_digest?: string;
+  /** A retry of this failed child can still reopen the step. */
+  unconfirmed?: boolean;
   /** Identifies an outcome that may hold messages. */
   digest?: string;
 };
@@ -53,6 +55,7 @@ export interface CommandResult {
   acquired?: boolean;
   started?: boolean;
   stay?: boolean;
+  confirmed?: boolean;
   steps?: WireStep[];
   state?: string;
   action?: string;

@@ -16,9 +16,17 @@ export interface Scope {
   sent?: number;
   events?: StepEvents;
   isOver?: boolean;
+  /** An `onFailure` hook has inherited the scope of a strict task. */
+  isHook?: true;
   hasWarned?: true;
 }
 
 // A bundle may contain a second copy of the SDK, which must see the same scope.
 const shared = globalThis as Record<symbol, AsyncLocalStorage<Scope> | undefined>;
 export const scopes = (shared[Symbol.for("flowfabric.scopes")] ??= new AsyncLocalStorage<Scope>());
+
+/** A hook is not replayed, so the rules of strict mode don't apply to it. */
+export function callAsHook<T>(hook: () => T): T {
+  const scope = scopes.getStore();
+  return scope?.run.definition.strict && !scope.step ? scopes.run({ ...scope, isHook: true }, hook) : hook();
+}

@@ -1,0 +1,31 @@
+// The rules of strict mode that apply while a handler runs. A violation fails the run even if the handler catches it.
+
+import { BadValue } from "../client/errors.js";
+import { endWithError } from "./ending.js";
+import type { Invocation } from "./invocation.js";
+import { scopes } from "./scope.js";
+
+/** Call it for each submission that has no key. */
+export function checkUnkeyedSubmission(task: string): void {
+  const scope = scopes.getStore();
+  if (!scope?.run.definition.strict || scope.step || scope.isHook || scope.run.outcome) return;
+  const problem = `strict mode forbids submitting ${task} outside a step without a key, because each replay would repeat it`;
+  failRuns(scope.run, new BadValue("key", problem, "pass a key, or start a child run with task.start"));
+}
+
+/** Digests are comparable if they have the same prefix, which names the encryption key. */
+export function checkChildInputs(run: Invocation, name: string, saved: string, current: string): void {
+  if (!run.definition.strict || saved === current || prefixOf(saved) !== prefixOf(current)) return;
+  const problem = "strict mode forbids changing the inputs of children that have started (child_inputs_changed)";
+  failRuns(run, new BadValue(name, problem, "sort the inputs, or compute them in a step"));
+}
+
+const prefixOf = (digest: string) => digest.slice(0, digest.lastIndexOf(":"));
+
+function failRuns(first: Invocation, error: BadValue): never {
+  for (const run of first.inHandler ?? [first]) {
+    run.violation ??= error;
+    void endWithError(run, error);
+  }
+  throw error;
+}
