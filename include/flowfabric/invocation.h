@@ -51,7 +51,9 @@ struct ff_history_step {
   uint32_t attempts;       /* finished attempts; for an open step, all of them failed */
   struct ff_id child_execution_id;
   struct ff_str signal, question; /* a failed child has the signal `unconfirmed` if it needs confirm_failures */
-  struct ff_str limit; /* the limit that a throttled step waits for; for a child, its inputs_digest */
+  /* The limit that a throttled step waits for. For a child, its inputs_digest. For a completed wait for several
+   * messages, "signal" or "request", and the field `signal` then has the name of the message. */
+  struct ff_str limit;
   int64_t began_at, ended_at;
   int64_t due_at; /* when an open step's sleep ends, its wait times out or its retry is due; 0 = never */
 };
@@ -117,7 +119,8 @@ struct ff_command {
   uint32_t retries;
   struct ff_str backoff FF_JSON; /* JSON, as in a retry policy */
 
-  /* wait and take_signals. For take_request, `signal` is the request's name. */
+  /* wait and take_signals. For take_request, `signal` is the request's name. A wait for several messages lists its
+   * signals in `values` and its requests in `limits`. */
   struct ff_str signal, question;
   bool has_duration_ms;
   int64_t duration_ms FF_DURATION; /* a wait of 0 or less ends immediately */

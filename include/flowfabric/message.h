@@ -15,6 +15,7 @@ extern "C" {
 
 #define FF_MESSAGE_MAX_BYTES 65536 /* an exposed value, a request or a reply */
 #define FF_EXPOSED_VALUES_MAX 100  /* names per run */
+#define FF_RECEIVE_NAMES_MAX 32    /* signals and requests that one wait accepts */
 #define FF_OPEN_REQUESTS_MAX 10000 /* requests per run that have no reply yet */
 
 struct ff_exposed_value {
@@ -93,6 +94,8 @@ struct ff_read_reply_result {
   struct ff_str value; /* JSON; absent if the reply has no value */
   struct ff_str value_encoding;
   struct ff_str reason; /* with rejected and closed */
+  /* With closed: the run that took over an unread request with start. Repeat the call for that run. */
+  struct ff_str moved_to;
 };
 FF_OPERATION(read_reply, .summary = "Waits for the reply to a request", .class = "wait",
              .scopes = "read", .required = "execution_id name idempotency_key",

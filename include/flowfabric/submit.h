@@ -18,6 +18,12 @@ extern "C" {
 #define FF_SIGNAL_KEY_PREFIX "signal_key:"
 
 /*
+ * With this prefix instead, the signal fields describe a request (message.h), and the request_id carries the request's
+ * key. The same rules apply. Pass the returned run, the name and the key to read_reply.
+ */
+#define FF_REQUEST_KEY_PREFIX "request_with_start:"
+
+/*
  * Works like create_execution, but generates and returns a run ID in the partition of the queue or flow (U-10).
  *
  * Outcomes and errors: the same as create_execution. With `join`, the call can also fail with flow_not_found or

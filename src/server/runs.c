@@ -46,6 +46,9 @@ struct run_call {
   bool more_hits;                      /* than the search returned */
   struct ff_str after_name, after_key; /* of the steps that were looked through */
   struct ff_str next_cursor;           /* of the runs whose histories are being read */
+  struct ff_read_reply_args reply;
+  int64_t reply_deadline_ms; /* on the monotonic clock */
+  uint32_t reply_moves;
   struct buffer body;
 };
 
@@ -398,7 +401,23 @@ static void await_reply(struct connection *c, const struct ff_send_request_resul
   args.max_wait_ms = run->request.wait_ms;
   buffer_append_char(&run->body, '{');
   write_text(&run->body, "key", args.idempotency_key);
+  run->reply = args;
+  run->reply_deadline_ms = add_saturating(clock_monotonic_us() / 1000, (int64_t)args.max_wait_ms);
   call(c, AWAITING_REPLY, "read_reply", &args);
+}
+
+/* Follows a request with start to the next run. The bound protects against a cycle in imported runs. */
+static void handle_reply(struct connection *c, const struct ff_read_reply_result *r) {
+  struct run_call *run = c->run;
+  if (!r->moved_to.len || run->reply_moves++ > 2 * FF_OPEN_REQUESTS_MAX) {
+    run_write_reply(&run->body, r);
+    end(c);
+    return;
+  }
+  int64_t left_ms = run->reply_deadline_ms - clock_monotonic_us() / 1000;
+  run->request.run = run->id = run->reply.execution_id = arena_text(&run->arena, r->moved_to);
+  run->reply.max_wait_ms = left_ms > 0 ? (uint64_t)left_ms : 0;
+  call(c, AWAITING_REPLY, "read_reply", &run->reply);
 }
 
 static void acted(struct connection *c, const void *result) {
@@ -493,10 +512,7 @@ void runs_answered(struct connection *c, const struct exchange *x) {
     case LISTING: listed(c, result); break;
     case ACTING: acted(c, result); break;
     case SIGNALING: signaled(c, result); break;
-    case AWAITING_REPLY:
-      run_write_reply(&c->run->body, result);
-      end(c);
-      break;
+    case AWAITING_REPLY: handle_reply(c, result); break;
     case WAITING: describe(c); break;
     case DESCRIBING: described(c, result); break;
     case EXPLAINING:

@@ -116,7 +116,8 @@ void openapi_worker_schemas(struct buffer *out) {
                        "\"type\":" TEXT
                        ",\"message\":" TEXT)) ",\"attempts\":" COUNT ",\"child\":" TEXT
                                               ",\"due_at\":" COUNT ",\"subject\":" TEXT
-                                              ",\"inputs_digest\":" TEXT ",\"digest\":" TEXT));
+                                              ",\"inputs_digest\":" TEXT ",\"digest\":" TEXT
+                                              ",\"signal\":" TEXT ",\"request\":" TEXT));
   buffer_append_c(
       out,
       ",\"worker_run\":" OBJECT(

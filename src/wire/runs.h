@@ -69,6 +69,7 @@ struct run_request {
   struct ff_str start_at, expires, signal_key; /* of a submission, as written */
   struct ff_strs task_defaults;
   bool has_priority;
+  bool has_request; /* the signal fields of the submission describe a request */
   bool reject;
   bool dry_run, oldest_first;
   bool without_input; /* or, of steps, without results */

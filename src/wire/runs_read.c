@@ -234,10 +234,14 @@ static bool set_signal(const struct reading *r, const struct run_member *m, stru
   static const char expected[] = "an object such as {\"name\": \"message\", \"value\": \"hi\"}";
   struct ff_submit_args *submit = r->out->args;
   struct ff_str key, raw, name;
+  bool is_request = strcmp(m->name, "request") == 0;
+  if (submit->signal_name.ptr && is_request != r->out->has_request)
+    return refuse(r, TEXT_LIT("request"), "cannot be combined with signal");
+  r->out->has_request = is_request;
   if (object.ptr[0] != '{') return reject_type(r, m, expected, object);
   for (struct json_cursor c = {.text = object}; json_next_field(&c, &key, &raw);) {
     if (!read_string(r, key, &name)) return reject_type(r, m, expected, object);
-    struct ff_str path = arena_printf(r->arena, "signal.%.*s", shown_length(name), name.ptr);
+    struct ff_str path = arena_printf(r->arena, "%s.%.*s", m->name, shown_length(name), name.ptr);
     struct ff_str *text = text_equal_c(name, "name")  ? &submit->signal_name
                           : text_equal_c(name, "by")  ? &submit->signal_sender
                           : text_equal_c(name, "key") ? &r->out->signal_key
@@ -254,7 +258,10 @@ static bool set_signal(const struct reading *r, const struct run_member *m, stru
       return refuse(r, path, "expected a string, got %.*s", shown_length(raw), raw.ptr);
     }
   }
-  return submit->signal_name.ptr || refuse(r, TEXT_LIT("signal.name"), "is required");
+  if (!submit->signal_name.ptr)
+    return refuse(r, arena_printf(r->arena, "%s.name", m->name), "is required");
+  return !is_request || r->out->signal_key.ptr ||
+         refuse(r, TEXT_LIT("request.key"), "is required, because it identifies the reply");
 }
 
 static bool set_batch(const struct reading *, const struct run_member *, struct ff_str array);
@@ -508,19 +515,21 @@ static struct ff_str given_name(const struct run_request *request, const char *a
 }
 
 /* A signal's key replaces the request ID, because it identifies a repeated request too. */
-static struct ff_str signal_request_id(struct ff_str key, struct arena *arena) {
-  size_t prefix_len = sizeof FF_SIGNAL_KEY_PREFIX - 1;
-  char *id = arena_alloc(arena, prefix_len + key.len);
-  memcpy(id, FF_SIGNAL_KEY_PREFIX, prefix_len);
-  memcpy(id + prefix_len, key.ptr, key.len); /* with any NUL, which the engine rejects */
-  return text_of(id, prefix_len + key.len);
+static struct ff_str signal_request_id(const struct run_request *request, struct arena *arena) {
+  struct ff_str key = request->signal_key;
+  struct ff_str prefix =
+      ff_text(request->has_request ? FF_REQUEST_KEY_PREFIX : FF_SIGNAL_KEY_PREFIX);
+  char *id = arena_alloc(arena, prefix.len + key.len);
+  memcpy(id, prefix.ptr, prefix.len);
+  memcpy(id + prefix.len, key.ptr, key.len); /* with any NUL, which the engine rejects */
+  return text_of(id, prefix.len + key.len);
 }
 
 /* A key names one run of its kind; without a lane it is for whoever knows that kind. */
 static bool choose_kind(const struct reading *r) {
   struct ff_submit_args *submit = r->out->args;
   submit->key_by_kind = submit->offer_by_kind = submit->with_status = true;
-  if (r->out->signal_key.ptr) submit->request_id = signal_request_id(r->out->signal_key, r->arena);
+  if (r->out->signal_key.ptr) submit->request_id = signal_request_id(r->out, r->arena);
   if (run_request_apply_start(r->out, r->arena, r->error) != FF_OK) return false;
   if (run_request_apply_debounce(r->out, r->arena, r->error) != FF_OK) return false;
   if (r->out->subject.len) {
@@ -662,4 +671,9 @@ void run_error_name(const struct run_request *request, struct ff_error *e) {
     snprintf(e->detail, sizeof e->detail, "the run has not finished; wait for it or cancel it");
   if (strcmp(e->field, "execution_id") == 0) snprintf(e->field, sizeof e->field, "run");
   if (name.ptr) snprintf(e->field, sizeof e->field, TEXT_FMT, TEXT_ARG(name));
+  if (request->has_request && text_starts_with(name, "signal")) {
+    size_t skipped = strlen("signal");
+    snprintf(e->field, sizeof e->field, "request%.*s", (int)(name.len - skipped),
+             name.ptr + skipped);
+  }
 }

@@ -3,6 +3,7 @@
  *
  * The tables check types and the lengths of lists. The engine checks everything else.
  */
+#include "flowfabric/message.h"
 #include "flowfabric/run_stream.h"
 #include "flowfabric/step.h"
 #include "wire/lease_text.h"
@@ -317,6 +318,8 @@ struct command_body {
   X(unused, READ_OBJECTS, AT(command.unused), .max = FF_STEPS_MAX, .of = &step_name_object) \
   X(delay_ms, READ_U64, AT(command.delay_ms)) \
   X(request, READ_TEXT, AT(command.signal))                                                \
+  X(signals, READ_TEXTS, AT(command.values), .max = NAMES_MAX)                             \
+  X(requests, READ_TEXTS, AT(command.limits), .max = NAMES_MAX)                            \
   X(wait, READ_TEXT, AT(command.id))                                                       \
   X(missing_key, READ_TEXT, AT(command.id))                                                \
   X(running, READ_OBJECTS, AT(options.running), .max = FF_RUNNING_STEPS_MAX, \
@@ -369,7 +372,7 @@ static const struct {
     [FF_command_type_acquire] = {{F(name)}, {STEP, F(limits), F(attempt)}},
     [FF_command_type_wait] = {{F(name)},
                               {STEP, F(signal), F(question), F(duration_ms), F(until), F(event),
-                               F(subject), F(approvers)}},
+                               F(subject), F(approvers), F(signals), F(requests)}},
     [FF_command_type_withdraw] = {{F(name)}, {STEP, F(running)}},
     [FF_command_type_start_child] = {{F(name), F(task)},
                                      {STEP, F(input), F(queue), F(priority), F(tags), F(policy),
@@ -448,6 +451,10 @@ static enum ff_rc check_contradictions(const struct command_body *b, struct ff_e
                        "send only one of value, error and cancelled");
   if (HAS(b, duration_ms) && HAS(b, until))
     return error_field(e, FF_CODE_invalid_input, "until", "send only one of duration_ms and until");
+  if ((HAS(b, signals) || HAS(b, requests)) && !b->command.values.count && !b->command.limits.count)
+    return error_field(e, FF_CODE_invalid_input, "signals",
+                       "signals and requests must list 1 to %d names in total, got 0",
+                       FF_RECEIVE_NAMES_MAX);
   if (HAS(b, approvers) && !b->options.approvers.count)
     return error_field(e, FF_CODE_invalid_input, "approvers",
                        "must not be empty; omit it to let any caller answer");

@@ -90,8 +90,12 @@ static void write_failure(struct buffer *out, const struct ff_failure *failure) 
 /* Adds to the step that was written last. */
 static void add_digest(struct buffer *out, const struct ff_history_step *s) {
   if (!s->seq || s->state == FF_history_state_withdrawn) return;
-  struct outcome_digest digest = outcome_digest_of(s->kind, s->state, s->seq, s->value);
+  struct ff_str chosen_name = s->limit.len ? s->signal : TEXT_LIT("");
+  struct outcome_digest digest =
+      outcome_digest_of(s->kind, s->state, s->seq, s->value, chosen_name);
   out->len--; /* reopens the object */
+  if (text_equal_c(s->limit, "request")) write_text(out, "request", chosen_name);
+  else write_text(out, "signal", chosen_name);
   write_text(out, "digest", ff_text(digest.text));
   buffer_append_char(out, '}');
 }

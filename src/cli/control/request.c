@@ -37,18 +37,25 @@ static int print_reply(const struct ff_read_reply_result *reply, const char *key
 
 static int await_reply(struct cli *cli, const struct ff_send_request_args *request) {
   int64_t until = cli_monotonic_ms() + (cli->timeout_ms < 0 ? DEFAULT_TIMEOUT_MS : cli->timeout_ms);
+  char run[FF_ID_MAX];
+  cli_str(request->execution_id, run, sizeof run);
   for (;;) {
     struct ff_read_reply_args args = FF_ARGS(read_reply);
     struct ff_read_reply_result reply;
     struct ff_error error = {0};
     int64_t left_ms = until - cli_monotonic_ms();
-    args.execution_id = request->execution_id;
+    args.execution_id = ff_text(run);
     args.name = request->name;
     args.idempotency_key = request->idempotency_key;
     if (left_ms > 0) args.max_wait_ms = left_ms < POLL_MS ? (uint64_t)left_ms : POLL_MS;
     if (ff_read_reply(cli->engine, &args, &reply, &error) != FF_OK) {
       if (cli_outlast(cli, until, &error)) continue;
-      return cli_fail_about(cli, request->execution_id.ptr, &error);
+      return cli_fail_about(cli, run, &error);
+    }
+    if (reply.moved_to.len) {
+      cli_str(reply.moved_to, run, sizeof run);
+      ff_clear(&reply);
+      continue;
     }
     /* A reader of a SQLite file can see the request a moment after the file's owner has stored it. */
     bool is_unseen = reply.outcome == FF_outcome_not_found;

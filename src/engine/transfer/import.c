@@ -163,6 +163,28 @@ static enum ff_rc recheck_parked(struct import *m, const struct execution *x, st
   return take_shared(m, &write, e);
 }
 
+/* Older engines would not maintain a run's unread ranges, which are optional, or deliver these messages. */
+static enum ff_rc adapt_messages(struct import *m, enum record_kind kind,
+                                 struct record_write *write, struct ff_error *e) {
+  const struct execution *x = write->record;
+  const struct step *step = write->record;
+  const struct inbound_request *request = write->record;
+  if (store_has_feature(m->to->store, FEATURE_inbox)) return FF_OK;
+  if (kind == RECORD_KIND_execution && x->unread_ranges.len) {
+    struct execution *copy = arena_copy(&m->arena, x, sizeof *x);
+    copy->unread_ranges = (struct ff_str){0};
+    write->record = copy;
+  }
+  bool is_misread = (kind == RECORD_KIND_step && step->inbox.len) ||
+                    (kind == RECORD_KIND_inbound_request && request->starts_run);
+  if (!is_misread) return FF_OK;
+  return error_set(
+      e, FF_CODE_schema_upgrade_required,
+      "the run in %s uses `receive` or a request with start; run `ff schema upgrade` on "
+      "%s first",
+      m->path, m->to->shown);
+}
+
 static enum ff_rc take_record(struct import *m, enum record_kind kind, const void *record,
                               struct ff_error *e) {
   struct record_write write = {RECORD_INSERT, kind, record, 0, false};
@@ -172,6 +194,7 @@ static enum ff_rc take_record(struct import *m, enum record_kind kind, const voi
   if (kind == RECORD_KIND_execution) TRY(note_limits(m, record, e));
   if (kind == RECORD_KIND_execution) TRY(recheck_parked(m, record, e));
   if (kind == RECORD_KIND_step) TRY(import_throttled_step(m->to, &m->arena, record, e));
+  TRY(adapt_messages(m, kind, &write, e));
   if (kind == RECORD_KIND_event) {
     m->report->events++;
     m->events[m->event_count++] = record;

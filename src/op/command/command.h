@@ -56,6 +56,8 @@ extern const struct command_code command_expose, command_take_request, command_r
 extern const struct command_code command_confirm_failures;
 void command_declare_expose(struct declare *, const struct ff_command *, struct exec_id);
 extern const struct command_code command_listen; /* a wait for a published event */
+extern const struct command_code command_receive; /* a wait for several messages */
+bool command_is_receive(const struct ff_command *);
 
 /* Checks `args` of another operation and remembers them. They must live in the check's arena. */
 enum ff_rc command_delegate(struct command_check *, enum op_id, const void *args) MUST_USE;

@@ -34,7 +34,8 @@ static bool has_outcome(const struct tx *tx, const struct execution *x, const st
                         struct ff_str digest) {
   if (!s || !s->saved) return false;
   enum ff_history_state state = step_history_state(tx, x, s);
-  struct outcome_digest stored = outcome_digest_of(step_kind_of(s), state, s->saved, s->result);
+  struct outcome_digest stored = outcome_digest_of(step_kind_of(s), state, s->saved, s->result,
+                                                   s->inbox.len ? s->signal : TEXT_LIT(""));
   return state == FF_history_state_withdrawn || text_equal_c(digest, stored.text);
 }
 

@@ -8,6 +8,7 @@
 #include "op/message/requests.h"
 #include "op/message/send_signal.h"
 #include "op/step/approvers.h"
+#include "op/step/race_warnings.h"
 #include "op/values.h"
 
 enum { SIGNALS_EXPECTED = 64, TAKEN_BYTES_MAX = 4 << 20 };
@@ -39,6 +40,7 @@ static struct mail remove_signal(struct execution *x, struct step *s) {
 }
 
 enum ff_rc mailbox_put_back(struct tx *tx, struct execution *x, struct step *s) {
+  TRY(race_check_returned_message(tx, x, s));
   struct mail m = remove_signal(x, s);
   const struct step *next = NULL;
   if (s->takes_request) return request_put_back(tx, x, s);
@@ -55,6 +57,7 @@ enum ff_rc mailbox_set_aside(struct tx *tx, struct execution *x, struct step *s,
   if (s->takes_request) TRY(request_answer(tx, x, s, rejected));
   else TRY(mailbox_record_rejected(tx, x, s, &m, reason));
   s->request_key = (struct ff_str){NULL, 0};
+  if (s->inbox.len) inbox_set_label(tx_arena(tx), s);
   s->state = FF_step_state_waiting;
   s->saved = 0;
   s->ended_at = 0;

@@ -7,6 +7,7 @@
 #include "op/command/command.h"
 #include "op/publish/wait_name.h"
 #include "op/step/cause.h"
+#include "op/step/inbox.h"
 
 /* What a run waits for, in ascending order of interest to a person. */
 enum wait_rank { RANK_NONE, RANK_SLEEP, RANK_LIMIT, RANK_RETRY, RANK_SIGNAL, RANK_APPROVAL };
@@ -71,6 +72,7 @@ static struct ff_str explain(struct arena *arena, const struct execution *x,
   const struct step *s = p->shown;
   if (p->rank == RANK_APPROVAL)
     return arena_printf(arena, "waiting for an answer: " TEXT_FMT, TEXT_ARG(s->question));
+  if (p->rank == RANK_SIGNAL && s->inbox.len) return inbox_explain(arena, s);
   if (p->rank == RANK_SIGNAL && s->takes_request)
     return arena_printf(arena, "waiting for request \"" TEXT_FMT "\"", TEXT_ARG(s->signal));
   if (p->rank == RANK_SIGNAL && s->listens) return awaited_event_explain(arena, s->signal);

@@ -33,6 +33,7 @@ struct step *command_begin_wait(struct command_call *c, struct ff_str signal) {
 static enum ff_rc wait_check(struct command_check *k) {
   if (k->options->approvers.count && !k->args->signal.len)
     return error_field(k->e, FF_CODE_invalid_input, "approvers", "needs a signal and a question");
+  if (command_is_receive(k->args)) return command_receive.check(k);
   if (text_present(k->options->event) || text_present(k->options->subject))
     return command_listen.check(k);
   const struct ff_command *a = k->args;
@@ -57,6 +58,7 @@ static enum ff_rc wait_check(struct command_check *k) {
 }
 
 static enum ff_rc wait_run(struct command_call *c) {
+  if (command_is_receive(c->args)) return command_receive.run(c);
   if (text_present(c->options->event)) return command_listen.run(c);
   struct ff_await_step_args wait = *(const struct ff_await_step_args *)c->prep->delegate_args;
   struct ff_await_step_result waited = {0};

@@ -151,6 +151,8 @@ enum ff_rc submit_prepare(const struct op_config *config, const void *args, void
   TRY(submit_check_options(submit, p, e));
   if (text_present(submit->signal_name))
     TRY(encoding_check(config, submit->signal_encoding, "signal_encoding", e));
+  if (text_present(submit->signal_name) && submit_request_key(submit).ptr)
+    TRY(config_require_feature(config, FEATURE_inbox, "a request with start", e));
   request_id_prepare(submit, p, arena);
   p->create.delay_lasts = submit->delay_ms || submit->debounce_ms;
   p->create.deadline_lasts = submit->deadline_ms != 0;

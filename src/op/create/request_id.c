@@ -18,10 +18,19 @@ struct recent_request {
 };
 
 /* Absent unless the request ID carries one. ff_submit_args is an array element, so it cannot gain a field. */
+static struct ff_str key_after(const struct ff_submit_args *a, const char *prefix) {
+  struct ff_str id = a->request_id;
+  bool has_key = text_present(a->signal_name) && text_starts_with(id, prefix);
+  return has_key ? text_of(id.ptr + strlen(prefix), id.len - strlen(prefix)) : text_of(NULL, 0);
+}
+
+struct ff_str submit_request_key(const struct ff_submit_args *a) {
+  return key_after(a, FF_REQUEST_KEY_PREFIX);
+}
+
 static struct ff_str signal_key_of(const struct ff_submit_args *a) {
-  struct ff_str prefix = TEXT_LIT(FF_SIGNAL_KEY_PREFIX), id = a->request_id;
-  bool has_key = text_present(a->signal_name) && text_starts_with(id, FF_SIGNAL_KEY_PREFIX);
-  return has_key ? text_of(id.ptr + prefix.len, id.len - prefix.len) : text_of(NULL, 0);
+  struct ff_str request_key = submit_request_key(a);
+  return request_key.ptr ? request_key : key_after(a, FF_SIGNAL_KEY_PREFIX);
 }
 
 enum ff_rc request_id_check(const struct ff_submit_args *a, struct ff_error *e) {
@@ -34,9 +43,13 @@ enum ff_rc request_id_check(const struct ff_submit_args *a, struct ff_error *e) 
 /* The parts are hashed, because together they can exceed the size of a key. */
 static struct ff_str name_signal_key(const struct ff_submit_args *a, struct arena *arena) {
   struct ff_str space = text_present(a->namespace_) ? a->namespace_ : TEXT_LIT("");
+  struct ff_str id = a->request_id;
+  if (submit_request_key(a).ptr) /* as in send_request, each name has its own keys */
+    id = arena_printf(arena, "%zu:" TEXT_FMT TEXT_FMT, a->signal_name.len, TEXT_ARG(a->signal_name),
+                      TEXT_ARG(id));
   return sha256_hex(arena, arena_printf(arena, "%zu:" TEXT_FMT "%zu:" TEXT_FMT TEXT_FMT, space.len,
                                         TEXT_ARG(space), a->idempotency_key.len,
-                                        TEXT_ARG(a->idempotency_key), TEXT_ARG(a->request_id)));
+                                        TEXT_ARG(a->idempotency_key), TEXT_ARG(id)));
 }
 
 static enum request_memory choose_memory(const struct ff_submit_args *a, bool names_run) {

@@ -4,33 +4,42 @@
  *
  * A signal can arrive after the task function has last read its mailbox. The commit that completes such a run therefore
  * starts the next one, from the latest submission, and moves the unread signals to it.
+ *
+ * A request with start follows the same rules, and is handled here as a signal that has a request key.
  */
 #include "op/access/access.h"
 #include "op/create/submit.h"
+#include "op/message/requests.h"
 #include "op/message/send_signal.h"
 #include "op/publish/cancel_on.h"
 #include "op/publish/listener.h"
+#include "op/publish/subject.h"
 #include "op/step/phase.h"
-#include "op/step/step.h"
+#include "op/step/unread.h"
 #include "op/values.h"
 
 #include <stdlib.h>
 
 /* ---- sending ---- */
 
-static void add_to_new_run(struct tx *tx, struct execution *x, const struct mail *signal) {
-  struct mail at = {
-      .partition = x->partition, .execution_id = x->id, .name = signal->name, .seq = ++x->mail_seq};
-  struct mail *m = tx_insert_new_mail(tx, &at);
-  m->payload = signal->payload;
-  m->encoding = signal->encoding;
-  m->sender = signal->sender;
-  m->actor = signal->actor;
-  m->sent_at = signal->sent_at;
-  m->event_position = signal->event_position;
-  m->starts_run = 1;
-  x->mail_count++;
+static struct inbound_request request_in(struct exec_id run, struct ff_str name,
+                                         struct ff_str key) {
+  return (struct inbound_request){
+      .partition = run.partition, .execution_id = run.uuid, .name = name, .request_key = key};
+}
+
+static enum ff_rc add_to_new_run(struct tx *tx, struct execution *x, struct mail message,
+                                 struct ff_str request_key) {
   x->start_signals++;
+  if (request_key.len) {
+    struct inbound_request key = request_in(execution_id_of(x), message.name, request_key);
+    return request_send(tx, x, tx_insert_new_inbound_request(tx, &key), &message);
+  }
+  message.partition = x->partition;
+  message.execution_id = x->id;
+  message.seq = message_next_position(x, false);
+  step_buffer_signal(tx, x, &message);
+  return FF_OK;
 }
 
 static struct mail signal_of(const struct submit *s) {
@@ -39,12 +48,37 @@ static struct mail signal_of(const struct submit *s) {
                        .encoding = s->args->signal_encoding,
                        .sender = s->args->signal_sender,
                        .actor = tx_actor(s->tx),
+                       .starts_run = 1,
                        .sent_at = tx_now(s->tx)};
 }
 
-void signal_start_new(const struct submit *s, struct execution *x) {
-  struct mail signal = signal_of(s);
-  add_to_new_run(s->tx, x, &signal);
+enum ff_rc signal_start_new(const struct submit *s, struct execution *x) {
+  return add_to_new_run(s->tx, x, signal_of(s), submit_request_key(s->args));
+}
+
+static enum ff_rc send_request_to(struct tx *tx, struct exec_id id, struct mail message,
+                                  struct ff_str request_key, struct ff_error *e) {
+  struct inbound_request key = request_in(id, message.name, request_key);
+  const struct inbound_request *stored = NULL;
+  const struct execution *read = NULL;
+  TRY(execution_load(tx, id, &read, e));
+  TRY(tx_get_inbound_request(tx, &key, &stored));
+  /* A request can move back to a run that it has left, if that run was started again. */
+  if (stored && !(stored->moved_to.len && message.seq)) return FF_OK;
+  TRY(request_check_capacity(read, e));
+  TRY(steps_fire_due_timers(tx, &read));
+  struct execution *x = tx_edit_execution(tx, read);
+  TRY(subject_current_position(tx, x, &message.event_position));
+  struct inbound_request *request =
+      stored ? tx_edit_inbound_request(tx, stored) : tx_insert_inbound_request(tx, &key);
+  if (stored) {
+    request->moved_to = (struct ff_str){0};
+    message.sender = stored->sender;
+    message.actor = stored->actor;
+  }
+  TRY(request_send(tx, x, request, &message));
+  message_count_start(x, request->open_seq);
+  return FF_OK;
 }
 
 static enum ff_rc send_to(struct tx *tx, struct exec_id id, const struct mail *signal,
@@ -97,7 +131,9 @@ enum ff_rc signal_start_existing(const struct submit *s, struct exec_id holder) 
       holder.partition != s->prep->key.partition && s->prep->request_memory != REQUEST_SIGNAL_KEY;
   struct ff_str signal_key =
       foreign || submit_is_redirected(s) ? s->prep->request_name : (struct ff_str){0};
-  TRY(send_to(s->tx, holder, &signal, signal_key, s->error));
+  struct ff_str request_key = submit_request_key(s->args);
+  if (request_key.len) TRY(send_request_to(s->tx, holder, signal, request_key, s->error));
+  else TRY(send_to(s->tx, holder, &signal, signal_key, s->error));
   TRY(execution_load(s->tx, holder, &x, s->error));
   return save_restart(s->tx, tx_edit_execution(s->tx, x),
                       encode_arguments(tx_arena(s->tx), *s->args), s->args->input_payload);
@@ -105,14 +141,19 @@ enum ff_rc signal_start_existing(const struct submit *s, struct exec_id holder) 
 
 /* ---- handing over ---- */
 
+struct unread_message {
+  const struct mail *mail;
+  const struct inbound_request *request; /* NULL for a signal */
+};
+
 struct unread {
-  const struct mail **items;
+  struct unread_message *items;
   uint32_t count;
 };
 
 static int by_arrival(const void *a, const void *b) {
-  uint64_t first = (*(const struct mail *const *)a)->seq;
-  uint64_t second = (*(const struct mail *const *)b)->seq;
+  uint64_t first = ((const struct unread_message *)a)->mail->seq;
+  uint64_t second = ((const struct unread_message *)b)->mail->seq;
   return (first > second) - (first < second);
 }
 
@@ -120,21 +161,48 @@ static bool has_completed(const struct execution *x) {
   return x->terminal_outcome == FF_terminal_outcome_success;
 }
 
-static enum ff_rc list_unread(struct tx *tx, const struct execution *x, struct unread *out) {
+static bool should_move(const struct execution *x, const struct mail *m) {
+  bool follows_cancellation = x->cancel_mail_seq && m->seq >= x->cancel_mail_seq;
+  return m->starts_run && (has_completed(x) || follows_cancellation);
+}
+
+static enum ff_rc list_signals(struct tx *tx, const struct execution *x, struct unread *out) {
   struct mail from = {.partition = x->partition, .execution_id = x->id};
   struct tx_scan scan;
-  out->items = ARENA_ARRAY(tx_arena(tx), const struct mail *, x->mail_count);
   TRY(tx_scan_open(tx, INDEX_mail_by_execution, &from, false, x->mail_count + 2, &scan));
   while (out->count < x->mail_count) {
     const void *record = NULL;
     TRY(tx_scan_next(&scan, &record));
     if (!record) break;
-    const struct mail *m = record;
-    bool follows_request = x->cancel_mail_seq && m->seq >= x->cancel_mail_seq;
-    if (m->starts_run && (has_completed(x) || follows_request)) out->items[out->count++] = m;
+    if (should_move(x, record)) out->items[out->count++].mail = record;
   }
-  qsort(out->items, out->count, sizeof *out->items, by_arrival);
   return FF_OK;
+}
+
+static enum ff_rc list_requests(struct tx *tx, const struct execution *x, struct unread *out) {
+  struct tx_scan scan;
+  TRY(requests_scan_open(tx, x, false, TEXT_LIT(""), x->open_requests, &scan));
+  for (uint32_t i = 0; i < x->open_requests; i++) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    const struct inbound_request *request = record;
+    if (!request || request->taken) break;
+    struct mail m = request_as_mail(request);
+    if (!should_move(x, &m)) continue;
+    out->items[out->count++] =
+        (struct unread_message){arena_copy(tx_arena(tx), &m, sizeof m), request};
+  }
+  return FF_OK;
+}
+
+static enum ff_rc list_unread(struct tx *tx, const struct execution *x, struct unread *out) {
+  size_t capacity = (size_t)x->mail_count + x->open_requests;
+  enum ff_rc worst = FF_OK;
+  out->items = ARENA_ARRAY(tx_arena(tx), struct unread_message, capacity);
+  if (x->mail_count) tx_note(list_signals(tx, x, out), &worst);
+  if (x->open_requests) tx_note(list_requests(tx, x, out), &worst);
+  qsort(out->items, out->count, sizeof *out->items, by_arrival);
+  return worst;
 }
 
 static enum ff_rc decode_submit(struct tx *tx, const struct restart *restart, struct submit *out) {
@@ -167,6 +235,37 @@ static enum ff_rc position_next_run(struct tx *tx, const struct execution *x,
   return listeners_inherit(tx, x, next);
 }
 
+/* Retention may delete the earlier run first, so a repeated submission must return the run that has the reply. */
+static enum ff_rc redirect_repeats(const struct submit *s, const struct inbound_request *request,
+                                   struct exec_id next) {
+  struct arena *arena = tx_arena(s->tx);
+  struct ff_submit_args args = *s->args;
+  struct submit_prep prep = *s->prep;
+  if (!prep.key.of_kind) return FF_OK; /* another shard has the request's key */
+  args.signal_name = request->name;
+  args.request_id =
+      arena_printf(arena, FF_REQUEST_KEY_PREFIX TEXT_FMT, TEXT_ARG(request->request_key));
+  request_id_prepare(&args, &prep, arena);
+  return request_id_remember(&(struct submit){s->tx, &args, &prep, NULL}, next);
+}
+
+static enum ff_rc move_message(const struct submit *s, struct execution *x,
+                               struct unread_message message, struct execution *next, bool is_new) {
+  struct exec_id next_id = execution_id_of(next);
+  struct ff_str key = message.request ? message.request->request_key : (struct ff_str){0};
+  if (is_new) TRY(add_to_new_run(s->tx, next, *message.mail, key));
+  else if (message.request) TRY(send_request_to(s->tx, next_id, *message.mail, key, NULL));
+  else TRY(send_to(s->tx, next_id, message.mail, key, NULL));
+  x->start_signals--;
+  if (message.request) {
+    request_close_as_moved(s->tx, x, message.request, next_id);
+    return redirect_repeats(s, message.request, next_id);
+  }
+  tx_delete_mail(s->tx, message.mail);
+  x->mail_count--;
+  return FF_OK;
+}
+
 /* The signals were acknowledged, so the next run is created even if its queue is draining. Another run holds the key
  * only if this one failed and was retried. */
 static enum ff_rc move_to_next_run(struct tx *tx, struct execution *x,
@@ -182,20 +281,20 @@ static enum ff_rc move_to_next_run(struct tx *tx, struct execution *x,
     /* This operation can only cancel a new run whose ID it has read. */
     if (x->has_subject_run) TRY(tx_get_execution(tx, &key, &absent));
     TRY(submit_create(&s, key.id, &next));
-    TRY(position_next_run(tx, x, unread.items[0], next));
+    TRY(position_next_run(tx, x, unread.items[0].mail, next));
   } else {
     const struct execution *read = NULL;
     TRY(execution_load(tx, holder, &read, NULL));
     next = tx_edit_execution(tx, read);
   }
   if (!next->has_restart) TRY(save_restart(tx, next, restart->arguments, restart->input));
+  enum ff_rc worst = FF_OK;
   for (uint32_t i = 0; i < unread.count; i++) {
-    if (uuid_is_nil(holder.uuid)) add_to_new_run(tx, next, unread.items[i]);
-    else TRY(send_to(tx, holder, unread.items[i], (struct ff_str){0}, NULL));
-    tx_delete_mail(tx, unread.items[i]);
-    x->mail_count--;
-    x->start_signals--;
+    enum ff_rc rc = move_message(&s, x, unread.items[i], next, uuid_is_nil(holder.uuid));
+    if (rc != FF_OK && rc != FF_MISS) return worst == FF_MISS ? worst : rc;
+    tx_note(rc, &worst);
   }
+  TRY(worst);
   return uuid_is_nil(holder.uuid) ? cancel_on_apply_to_successor(tx, x, next) : FF_OK;
 }
 
@@ -204,7 +303,8 @@ enum ff_rc signal_start_should_hand_over(struct tx *tx, const struct execution *
                                          enum ff_terminal_outcome outcome, bool *should) {
   struct run_phase phase;
   *should = outcome == FF_terminal_outcome_success;
-  if (*should || !x->mail_count || x->erasing || text_equal_c(x->cancelled_by, "replace"))
+  bool has_messages = x->mail_count || x->open_requests;
+  if (*should || !has_messages || x->erasing || text_equal_c(x->cancelled_by, "replace"))
     return FF_OK;
   if (run_phase_of(tx, x, &phase) == FF_MISS) return FF_MISS;
   *should = phase.has_followers && tx_has_feature(tx, FEATURE_compensation);
@@ -214,7 +314,7 @@ enum ff_rc signal_start_should_hand_over(struct tx *tx, const struct execution *
 enum ff_rc signal_start_hand_over(struct tx *tx, struct execution *x) {
   const struct restart *restart = NULL;
   struct unread unread = {0};
-  if (!x->mail_count) return FF_OK;
+  if (!x->mail_count && !x->open_requests) return FF_OK;
   enum ff_rc rc = tx_get_restart(tx, EXECUTION_KEY(restart, execution_id_of(x)), &restart);
   tx_note(list_unread(tx, x, &unread), &rc);
   /* If such a signal started the run and it read none, its task would restart forever. */

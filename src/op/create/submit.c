@@ -246,7 +246,7 @@ static enum ff_rc create_new(const struct submit *s, struct exec_id holder,
   exec_id_format(id, &r->execution_id);
   if (submit_is_redirected(s)) return FF_OK; /* the key's shard creates the run next */
   TRY(submit_create(s, id.uuid, &x));
-  if (text_present(s->args->signal_name)) signal_start_new(s, x);
+  if (text_present(s->args->signal_name)) TRY(signal_start_new(s, x));
   TRY(request_id_remember(s, id));
   r->public_state = (uint8_t)execution_public_state(x);
   return s->args->with_status ? run_status(s->tx, x, &r->status) : FF_OK;

@@ -83,6 +83,8 @@ enum ff_rc submit_create(const struct submit *, struct uuid id, struct execution
 
 /* ---- request_id.c ---- */
 
+/* The key of a request with start. Absent in any other submission. */
+struct ff_str submit_request_key(const struct ff_submit_args *);
 enum ff_rc request_id_check(const struct ff_submit_args *, struct ff_error *) MUST_USE;
 void request_id_prepare(const struct ff_submit_args *, struct submit_prep *, struct arena *);
 void request_id_declare(struct declare *, const struct ff_submit_args *,
@@ -93,8 +95,8 @@ enum ff_rc request_id_remember(const struct submit *, struct exec_id id) MUST_US
 
 /* ---- signal_start.c ---- */
 
-/* Puts the submission's signal into the mailbox of the run that it has created. */
-void signal_start_new(const struct submit *, struct execution *);
+/* Puts the submission's signal or request into the mailbox of the run that it has created. */
+enum ff_rc signal_start_new(const struct submit *, struct execution *) MUST_USE;
 /* Sends it to the unfinished run that holds the key. */
 enum ff_rc signal_start_existing(const struct submit *, struct exec_id holder) MUST_USE;
 /* Passes the unread signals of a run that has just completed on to the next run (RN-32). */

@@ -7,6 +7,7 @@
 #include "op/hooks.h"
 #include "op/schedule/schedule.h"
 #include "op/signal/suspension.h"
+#include "op/step/race_warnings.h"
 
 /* What hook_run_ended needs to know about the run as it was before it ended. */
 struct run_ending {
@@ -46,5 +47,7 @@ enum ff_rc hook_run_ending(struct tx *tx, struct execution *x, enum ff_terminal_
 
 enum ff_rc hook_run_ended(struct tx *tx, struct execution *x, const struct run_ending *ending) {
   TRY(after_failure_start(tx, x, &ending->handler));
+  if ((x->mail_count || x->open_requests) && x->terminal_outcome == FF_terminal_outcome_success)
+    TRY(race_check_unread_messages(tx, x));
   return ending->hands_over ? signal_start_hand_over(tx, x) : FF_OK;
 }

@@ -69,23 +69,16 @@ static enum ff_rc send_run(struct tx *tx, const void *args, const void *prep, vo
     r->outcome = stored ? FF_outcome_duplicate : FF_outcome_already_terminal;
     return FF_OK;
   }
-  if (read->open_requests >= FF_OPEN_REQUESTS_MAX)
-    return error_field(e, FF_CODE_signal_limit_exceeded, "name",
-                       "the run has %u requests without a reply, and the limit is %d; send again "
-                       "after it has replied to some",
-                       read->open_requests, FF_OPEN_REQUESTS_MAX);
+  TRY(request_check_capacity(read, e));
   TRY(steps_fire_due_timers(tx, &read));
   struct execution *x = tx_edit_execution(tx, read);
   struct inbound_request *request =
       has_key ? tx_insert_inbound_request(tx, &key) : tx_insert_new_inbound_request(tx, &key);
-  request->open_seq = ++x->request_count;
-  request->data = a->payload;
-  request->encoding = a->payload_encoding;
-  request->sender = a->sender;
-  request->actor = tx_actor(tx);
-  x->open_requests++;
-  execution_touch(tx, x);
-  TRY(request_deliver(tx, x, request));
+  struct mail message = {.payload = a->payload,
+                         .encoding = a->payload_encoding,
+                         .sender = a->sender,
+                         .actor = tx_actor(tx)};
+  TRY(request_send(tx, x, request, &message));
   r->outcome = request->taken ? FF_outcome_resumed : FF_outcome_accepted;
   return FF_OK;
 }
@@ -119,6 +112,7 @@ static enum ff_rc read_run(struct tx *tx, const void *args, const void *prep, vo
     r->value = text_of(request->data.ptr, request->data.len);
     r->value_encoding = request->encoding;
     r->reason = request->reason;
+    r->moved_to = request->moved_to;
   } else if (x->lifecycle_phase == FF_lifecycle_phase_terminal) {
     r->outcome = FF_outcome_closed;
     r->reason = arena_printf(tx_arena(tx), "the run has finished (%s) without replying",

@@ -11,6 +11,7 @@
 #include "op/publish/subject.h"
 #include "op/step/approvers.h"
 #include "op/step/open_steps.h"
+#include "op/step/race_warnings.h"
 #include "op/value_types.h"
 
 enum { PAYLOAD_MAX_BYTES = 65536, WORD_MAX_BYTES = 256, MAIL_MAX = 10000 };
@@ -57,7 +58,15 @@ void step_buffer_signal(struct tx *tx, struct execution *x, const struct mail *m
   kept->sent_at = m->sent_at;
   kept->event_position = m->event_position;
   kept->starts_run = m->starts_run;
+  unread_reset_if_empty(tx, x);
+  unread_add(tx, x, (struct message_name){m->name, false}, m->seq);
   x->mail_count++;
+}
+
+void message_count_start(struct execution *x, uint64_t position) {
+  x->predates_signals |= !x->start_signals;
+  x->start_signals++;
+  if (x->cancel_asked.len && !x->cancel_mail_seq) x->cancel_mail_seq = position;
 }
 
 /* A submission is not audited, but its signal is if it answers a question. */
@@ -99,7 +108,7 @@ enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_si
   struct mail mail = {.partition = x->partition,
                       .execution_id = x->id,
                       .name = a->name,
-                      .seq = ++x->mail_seq,
+                      .seq = message_next_position(x, false),
                       .payload = a->payload,
                       .encoding = a->payload_encoding,
                       .sender = a->sender,
@@ -107,14 +116,14 @@ enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_si
                       .comment = a->comment,
                       .starts_run = starts_run,
                       .sent_at = tx_now(tx)};
-  x->predates_signals |= starts_run && !x->start_signals;
-  x->start_signals += starts_run;
-  if (starts_run && x->cancel_asked.len && !x->cancel_mail_seq) x->cancel_mail_seq = mail.seq;
+  if (starts_run) message_count_start(x, mail.seq);
   remember(tx, x, a->idempotency_key);
   r->outcome = waits ? FF_outcome_resumed : FF_outcome_accepted;
   if (waits) {
     execution_wake_for_step(tx, x);
-    TRY(step_take(tx, x, tx_edit_step(tx, awaited), &mail));
+    struct step *wait = tx_edit_step(tx, awaited);
+    TRY(step_take(tx, x, wait, &mail));
+    if (!origin.moved) TRY(race_mark_outranked_waits(tx, x, wait));
     if (starts_run && !origin.moved && awaited->question.len) TRY(audit_answer(tx, id, a->name));
   } else {
     if (starts_run && tx_has_feature(tx, FEATURE_signal_positions))

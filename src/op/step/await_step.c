@@ -147,6 +147,7 @@ void step_forget_wait(struct tx *tx, struct execution *x, const struct step *rea
 }
 
 enum ff_rc step_take(struct tx *tx, struct execution *x, struct step *s, const struct mail *m) {
+  if (s->inbox.len) s->signal = m->name;
   s->sender = m->sender;
   s->actor = m->actor;
   s->comment = m->comment;

@@ -9,7 +9,10 @@
 
 #include "op/hooks.h"
 #include "op/step/approvers.h"
+#include "op/step/inbox.h"
 #include "op/step/phase.h"
+
+#include <stdlib.h>
 
 enum { TIMERS_EXPECTED = 4, HELD_TIMEOUT_MS = 1000 };
 
@@ -77,8 +80,22 @@ void step_untrack(struct execution *x, struct step *s) {
   s->needs_start = 0;
 }
 
+static bool opened_before(const struct step *a, const struct step *b) {
+  return a->began_at != b->began_at ? a->began_at < b->began_at : a->position < b->position;
+}
+
+static int by_age(const void *a, const void *b) {
+  const struct step *first = *(struct step *const *)a, *second = *(struct step *const *)b;
+  if (opened_before(first, second)) return -1;
+  if (opened_before(second, first)) return 1;
+  int by_name = text_compare(first->name, second->name);
+  return by_name ? by_name : text_compare(first->step_key, second->step_key);
+}
+
 enum ff_rc steps_start_tracking(struct tx *tx, struct execution *x, struct step_list all) {
   enum ff_rc worst = FF_OK;
+  struct step **waits = NULL;
+  size_t wait_count = 0;
   x->steps_tracked = 1;
   for (uint32_t i = 0; i < all.count; i++) {
     if (all.items[i]->saved) continue;
@@ -87,8 +104,11 @@ enum ff_rc steps_start_tracking(struct tx *tx, struct execution *x, struct step_
     step_track(x, s);
     if (step_kind_of(s) != FF_step_kind_signal) continue;
     if (!s->asked_at) s->asked_at = tx_now(tx);
-    tx_note(step_take_buffered(tx, x, s), &worst);
+    if (!waits) waits = ARENA_ARRAY(tx_arena(tx), struct step *, all.count);
+    waits[wait_count++] = s;
   }
+  if (waits) qsort(waits, wait_count, sizeof *waits, by_age);
+  for (size_t i = 0; i < wait_count; i++) tx_note(step_take_buffered(tx, x, waits[i]), &worst);
   return worst;
 }
 
@@ -290,10 +310,6 @@ const struct op_code op_code_fire_step_timers = {0, NULL, fire_declare, fire_run
 
 /* ---- signals ---- */
 
-static bool opened_before(const struct step *a, const struct step *b) {
-  return a->began_at != b->began_at ? a->began_at < b->began_at : a->position < b->position;
-}
-
 enum ff_rc step_find_listener(struct tx *tx, const struct execution *x, struct ff_str signal,
                               const struct step **out) {
   if (x->steps_tracked) return step_find_open_wait(tx, x, signal, false, out);
@@ -309,14 +325,21 @@ enum ff_rc step_find_open_wait(struct tx *tx, const struct execution *x, struct 
   TRY(steps_load_open(tx, x, false, &open));
   for (uint32_t i = 0; i < open.count; i++) {
     const struct step *s = open.items[i];
-    if (s->takes_request != takes_request) continue;
-    if (text_equal(s->signal, signal) && (!*out || opened_before(s, *out))) *out = s;
+    if (*out && !opened_before(s, *out)) continue;
+    if (wait_accepts(tx_arena(tx), s, (struct message_name){signal, takes_request})) *out = s;
   }
   return FF_OK;
 }
 
 enum ff_rc step_take_buffered(struct tx *tx, struct execution *x, struct step *s) {
   const struct mail *m = NULL;
+  if (s->inbox.len) {
+    const struct message_name *oldest = NULL;
+    TRY(unread_choose(tx, x, wait_names(tx_arena(tx), s), &oldest));
+    if (!oldest) return FF_OK;
+    s->signal = oldest->text;
+    s->takes_request = oldest->is_request;
+  }
   if (s->takes_request) return request_take_unread(tx, x, s);
   if (step_has_approvers(s)) return FF_OK;
   TRY(step_find_mail(tx, x, s->signal, &m));
@@ -326,21 +349,21 @@ enum ff_rc step_take_buffered(struct tx *tx, struct execution *x, struct step *s
   return step_take(tx, x, s, m);
 }
 
-static bool is_plain_signal_wait(const struct step *s) {
-  return s && s->signal.len && !s->question.len && !s->takes_request && !s->listens;
+static bool is_message_wait(const struct step *s) {
+  return s && s->signal.len && !s->question.len && !s->listens;
 }
 
 static bool may_have_held_signals(const struct execution *x) {
-  return x->start_signals && x->mail_count &&
+  return x->start_signals && (x->mail_count || x->open_requests) &&
          (x->cancel_asked.len || x->phase_flags & RUN_WAS_REVOKED);
 }
 
 enum ff_rc step_should_hold_signal(struct tx *tx, const struct execution *x,
                                    const struct step *wait, bool starts_run, bool *holds) {
-  const struct mail *earlier = NULL;
+  const struct message_name *earlier = NULL;
   *holds = false;
-  if (!x->steps_tracked || execution_awaits_steps(x) || !is_plain_signal_wait(wait)) return FF_OK;
-  if (may_have_held_signals(x)) TRY(step_find_mail(tx, x, wait->signal, &earlier));
+  if (!x->steps_tracked || execution_awaits_steps(x) || !is_message_wait(wait)) return FF_OK;
+  if (may_have_held_signals(x)) TRY(unread_find(tx, x, wait_names(tx_arena(tx), wait), &earlier));
   if (starts_run && !wait->is_cleanup) TRY(should_hold_waits(tx, x, holds));
   *holds |= earlier != NULL;
   return FF_OK;
@@ -351,11 +374,11 @@ enum ff_rc steps_take_held_signals(struct tx *tx, struct execution *x) {
   if (may_have_held_signals(x)) TRY(steps_load_open(tx, x, false, &open));
   for (uint32_t i = 0; i < open.count; i++) {
     const struct step *oldest = NULL;
-    const struct mail *held = NULL;
-    struct ff_str signal = open.items[i]->signal;
-    if (is_plain_signal_wait(open.items[i])) TRY(step_find_mail(tx, x, signal, &held));
-    if (held) TRY(step_find_listener(tx, x, signal, &oldest));
-    if (is_plain_signal_wait(oldest)) TRY(step_take_buffered(tx, x, tx_edit_step(tx, oldest)));
+    const struct message_name *held = NULL;
+    if (is_message_wait(open.items[i]))
+      TRY(unread_find(tx, x, wait_names(tx_arena(tx), open.items[i]), &held));
+    if (held) TRY(step_find_open_wait(tx, x, held->text, held->is_request, &oldest));
+    if (is_message_wait(oldest)) TRY(step_take_buffered(tx, x, tx_edit_step(tx, oldest)));
   }
   return FF_OK;
 }

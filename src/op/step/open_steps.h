@@ -71,10 +71,10 @@ enum ff_rc step_find_listener(struct tx *, const struct execution *, struct ff_s
 /* The same among the tracked waits, for either a signal or a request. */
 enum ff_rc step_find_open_wait(struct tx *, const struct execution *, struct ff_str signal,
                                bool takes_request, const struct step **) MUST_USE;
-/* Completes an open wait with the oldest buffered signal of its name, if there is one. */
+/* Completes an open wait with the oldest unread message that it accepts, if there is one. */
 enum ff_rc step_take_buffered(struct tx *, struct execution *, struct step *) MUST_USE;
 
-/* Whether a signal must stay in the mailbox although `wait` is open. A signal with start that overtook an earlier
+/* Whether a message must stay in the mailbox although `wait` is open. A signal with start that overtook an earlier
  * cancellation request would be read but never acted on. Later signals queue behind a held signal. */
 enum ff_rc step_should_hold_signal(struct tx *, const struct execution *, const struct step *wait,
                                    bool starts_run, bool *holds) MUST_USE;

@@ -7,6 +7,7 @@
 #include "op/hooks.h"
 #include "op/step/cause.h"
 #include "op/step/open_steps.h"
+#include "op/step/race_warnings.h"
 #include "op/step/step_log.h"
 #include "op/step/undo.h"
 #include "op/value_types.h"
@@ -127,6 +128,7 @@ void step_end(struct tx *tx, struct execution *x, struct step *s, enum ff_step_s
   if (state != FF_step_state_withdrawn) s->started_epoch = 0;
   if (s->question.len && state != FF_step_state_withdrawn) s->answered_at = s->ended_at;
   if (step_kind_of(s) != FF_step_kind_step) x->last_wait_seq = s->saved;
+  if (s->was_outranked && state != FF_step_state_done) race_warn_of_outranked_wait(tx, x, s);
   step_untrack(x, s);
 }
 

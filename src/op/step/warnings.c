@@ -81,6 +81,12 @@ static const struct {
             "The parent run continues with this child's earlier failure, and will not receive the "
             "result of the retry.",
             "", "If the parent run fails, retry it too.", true),
+    WARNING(message_overtaken, "The wait ",
+            " received a message while an older message with another name was unread.",
+            "If their order matters, list both names in one `receive`.", false),
+    WARNING(message_taken_by_older_wait, "The wait ",
+            " ended without a message, because an older wait was still open and took it.",
+            "Use `receive` with a timeout instead of a race, or cancel the waits that lose.", false),
     WARNING(undecryptable_value, "The value that the wait ", " received cannot be decrypted.",
             "If the worker's key is wrong, correct it and retry. If the sender's key was wrong, "
             "send the value again after a retry with",

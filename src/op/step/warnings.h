@@ -29,6 +29,8 @@ enum warning_code {
   WARNING_resubmitted,
   WARNING_blocked_child,
   WARNING_child_inputs_changed,
+  WARNING_message_overtaken,
+  WARNING_message_taken_by_older_wait,
   WARNING_parent_keeps_failure,
   WARNING_undecryptable_value,
   WARNING_child_outlasted_wait,
