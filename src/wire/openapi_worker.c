@@ -116,6 +116,7 @@ void openapi_worker_schemas(struct buffer *out) {
                        "\"type\":" TEXT
                        ",\"message\":" TEXT)) ",\"attempts\":" COUNT ",\"child\":" TEXT
                                               ",\"due_at\":" COUNT ",\"subject\":" TEXT
+                                              ",\"unconfirmed\":" FLAG
                                               ",\"inputs_digest\":" TEXT ",\"digest\":" TEXT
                                               ",\"signal\":" TEXT ",\"request\":" TEXT));
   buffer_append_c(
@@ -144,7 +145,7 @@ void openapi_worker_schemas(struct buffer *out) {
               ",\"retryable\":" FLAG) ",\"step\":" REF("step") ",\"saved\":" FLAG
                                                                ",\"acquired\":" FLAG
                                                                ",\"started\":" FLAG
-                                                               ",\"stay\":" FLAG
+                                                               ",\"stay\":" FLAG ",\"confirmed\":" FLAG
                                                                ",\"steps\":" ARRAY(REF(
                                                                    "step")) ",\"used\":" COUNT
                                                                             ",\"budget\":" COUNT

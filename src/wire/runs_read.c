@@ -127,11 +127,12 @@ static bool set_length(const struct reading *r, const struct run_member *m, stru
 static bool set_until(const struct reading *r, const struct run_member *m, struct ff_str text) {
   struct ff_submit_args *submit = r->out->args;
   int word = ff_word_parse(FF_WORD_unique_until, text);
-  bool named = word == FF_unique_until_started || word == FF_unique_until_finished;
+  bool named = word > FF_unique_until_none && word != FF_unique_until_elapsed;
   if (named) submit->unique_until = (uint8_t)word;
   if (named || (duration_parse(text, &submit->unique_ms) && submit->unique_ms)) return true;
   return refuse(r, run_member_name(m),
-                "expected \"started\", \"finished\" or a duration such as \"1h\", got `%.*s`",
+                "expected \"started\", \"finished\", \"resolved\" or a duration such as \"1h\", "
+                "got `%.*s`",
                 shown_length(text), text.ptr);
 }
 

@@ -71,7 +71,7 @@ static const char readme[] =
 static const char shop_py[] =
     "from flowfabric import App, Task\n"
     "\n"
-    "app = App(\"shop.db\")  # a SQLite file, or the URL of a FlowFabric server\n"
+    "app = App(\"shop.db\", strict=1)  # a SQLite file, or the URL of a server\n"
     "\n"
     "\n"
     "def charge(card: str, cents: int) -> str:\n"
@@ -93,7 +93,7 @@ static const char shop_py[] =
 static const char shop_mts[] =
     "import { App } from \"flowfabric\";\n"
     "\n"
-    "const app = new App(\"shop.db\"); // a SQLite file, or the URL of a FlowFabric server\n"
+    "const app = new App(\"shop.db\", { strict: 1 }); // a SQLite file, or the URL of a server\n"
     "\n"
     "type Order = { card: string; cents: number };\n"
     "\n"
@@ -145,7 +145,7 @@ static const char main_go[] =
     "\t}\n"
     "\tdefer client.Close() // finishes running tasks\n"
     "\n"
-    "\tconfig := flowfabric.WorkerConfig{Tasks: []flowfabric.AnyTask{orderTask}}\n"
+    "\tconfig := flowfabric.WorkerConfig{Tasks: []flowfabric.AnyTask{orderTask}, Strict: 1}\n"
     "\tif _, err := client.StartWorker(ctx, config); err != nil {\n"
     "\t\tlog.Fatal(err)\n"
     "\t}\n"

@@ -35,7 +35,7 @@ static const struct cli_option options[] = {
     [ON_CONFLICT] = {"on-conflict", 0, "ACTION",
                      "if a run has the key: use_existing, replace or reject"},
     [UNIQUE_UNTIL] = {"unique-until", 0, "UNTIL",
-                      "release the key: started, finished or a duration"},
+                      "started, finished, resolved or a duration"},
     [DEBOUNCE] = {"debounce", 0, "DURATION", "start when submissions with the key pause this long"},
     [MAX_WAIT] = {"max-wait", 0, "DURATION", "longest delay that --debounce can cause"},
     [START_AT] = {"start-at", 0, "WHEN", "the same as --delay"},
@@ -78,11 +78,11 @@ static int take_unique_option(struct cli *cli, struct submission *s, int option,
     if (word >= 0) return CLI_OK;
     return cli_usage(cli, "--on-conflict expects use_existing, replace or reject, got '%s'", value);
   }
-  bool named = word == FF_unique_until_started || word == FF_unique_until_finished;
+  bool named = word > FF_unique_until_none && word != FF_unique_until_elapsed;
   if (option != UNIQUE_UNTIL) named = false;
   if (!named && (!cli_parse_duration(value, &ms) || ms <= 0))
     return cli_usage(cli, "--%s expects %sa duration such as 30s, got '%s'", options[option].name,
-                     option == UNIQUE_UNTIL ? "started, finished or " : "", value);
+                     option == UNIQUE_UNTIL ? "started, finished, resolved or " : "", value);
   if (option == DEBOUNCE) s->unique.debounce_ms = (uint64_t)ms;
   if (option == MAX_WAIT) s->unique.debounce_max_ms = (uint64_t)ms;
   if (option != UNIQUE_UNTIL) return CLI_OK;
@@ -324,6 +324,7 @@ const struct cli_verb cli_verb_submit = {
              "--on-conflict replace cancels the unfinished run that has the key and submits\n"
              "a new one, and reject fails with duplicate_run. --unique-until releases the key\n"
              "when the run has started or finished, or a duration after it was submitted.\n"
+             "With resolved, a failed run holds the key until it is dismissed or deleted.\n"
              "\n"
              "With --debounce, each submission replaces the run's input and restarts its\n"
              "delay, until the run starts. The next submission then creates a new run.\n"

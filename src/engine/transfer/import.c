@@ -125,6 +125,9 @@ static enum ff_rc check_format(const struct import *m, const struct execution *x
                                struct ff_error *e) {
   const struct store *store = m->to->store;
   bool is_misread = (x->requeued_at && !store_has_feature(store, FEATURE_requeueing)) ||
+                    (x->confirms_since && !store_has_feature(store, FEATURE_child_reopening)) ||
+                    (x->unique_until == FF_unique_until_resolved &&
+                     !store_has_feature(store, FEATURE_resolved_keys)) ||
                     (x->paused_at && !store_has_feature(store, FEATURE_run_control)) ||
                     (x->undone_count && !store_has_feature(store, FEATURE_compensation));
   if (!is_misread) return FF_OK;

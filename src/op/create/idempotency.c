@@ -5,6 +5,7 @@
 #include "op/create/idempotency.h"
 
 #include "op/create/create.h"
+#include "op/step/dismissal.h"
 
 #define STILL_HELD_MS 3600000 /* until the next look at an execution that takes long */
 #define MOVED_KEY_CHECK_MS 60000
@@ -17,7 +18,17 @@ uint64_t key_mark(struct ff_str key) { return hash_fnv1a64(key.ptr, key.len) >> 
 
 bool key_is_held_by(const struct execution *x, enum ff_unique_until until) {
   return x && x->lifecycle_phase != FF_lifecycle_phase_terminal &&
-         (until == FF_unique_until_finished || !x->total_attempt_count);
+         (until != FF_unique_until_started || !x->total_attempt_count);
+}
+
+enum ff_rc key_check_holder(struct tx *tx, const struct execution *x, enum ff_unique_until until,
+                            bool *holds) {
+  enum ff_dismissal dismissal = FF_dismissal_none;
+  *holds = key_is_held_by(x, until);
+  if (until != FF_unique_until_resolved || !x || x->erasing || !run_has_failed(x)) return FF_OK;
+  TRY(run_own_dismissal(tx, x, &dismissal));
+  *holds = !dismissal;
+  return FF_OK;
 }
 
 static struct idempotency plain_key(const struct key_name *n) {
@@ -79,8 +90,9 @@ enum ff_rc key_holds(struct tx *tx, const struct key_name *n, const struct key_e
   if (elapses || (*holds && !entry->unique_until && !may_be_postponed)) return FF_OK;
   if (text_equal_c(n->namespace_, KEY_NAMESPACE_OF_REQUESTS)) return FF_OK;
   TRY(tx_get_execution(tx, &key, &x));
-  if (entry->unique_until) *holds = key_is_held_by(x, (enum ff_unique_until)entry->unique_until);
-  if (entry->unique_until || !x) return FF_OK;
+  if (entry->unique_until)
+    return key_check_holder(tx, x, (enum ff_unique_until)entry->unique_until, holds);
+  if (!x) return FF_OK;
   bool is_finished = x->lifecycle_phase == FF_lifecycle_phase_terminal;
   if (is_finished && (!*holds || tx_now(tx) - x->created_at < DEDUP_WINDOW_DEFAULT_MS))
     return FF_OK;

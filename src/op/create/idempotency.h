@@ -23,6 +23,9 @@ struct key_entry {
 uint64_t key_mark(struct ff_str key);
 /* Whether a run holds its key until it has started, or finished. NULL is a run that was deleted. */
 bool key_is_held_by(const struct execution *, enum ff_unique_until);
+/* The same, but with `resolved`, a run that has failed or timed out holds its key until it is dismissed. */
+enum ff_rc key_check_holder(struct tx *, const struct execution *, enum ff_unique_until,
+                            bool *holds) MUST_USE;
 
 /* Where all kinds of a key are. */
 uint16_t key_partition(struct ff_str key, const struct op_config *);

@@ -101,7 +101,7 @@ static struct ff_str encode_arguments(struct arena *arena, struct ff_submit_args
   later.signal_name = later.signal_encoding = later.signal_sender = (struct ff_str){0};
   later.request_id = (struct ff_str){0};
   later.delay_until = later.deadline_at = 0;
-  later.unique_until = FF_unique_until_finished;
+  if (!later.unique_until) later.unique_until = FF_unique_until_finished;
   buffer_init(&json);
   values_json(op_infos[OP_submit].args, &later, &json);
   struct ff_str text = arena_text(arena, buffer_text(&json));
@@ -275,6 +275,7 @@ static enum ff_rc move_to_next_run(struct tx *tx, struct execution *x,
   struct execution *next = NULL;
   TRY(decode_submit(tx, restart, &s));
   TRY(submit_find_holder(&s, &holder));
+  if (uuid_equal(holder.uuid, x->id)) return FF_OK; /* it failed, and is not resolved */
   if (uuid_is_nil(holder.uuid)) {
     struct execution key = {.partition = s.prep->create.id.partition, .id = tx_mint_uuid(tx)};
     const struct execution *absent = NULL;

@@ -26,8 +26,8 @@ static enum ff_rc apply_own_rule(const struct submit *s, struct exec_id holder, 
   if (!s->prep->unique_until) return FF_OK;
   TRY(get_run(s->tx, holder, &x));
   if (s->prep->unique_until != FF_unique_until_elapsed)
-    *held = key_is_held_by(x, (enum ff_unique_until)s->prep->unique_until);
-  else if (x) *held = tx_now(s->tx) < add_saturating(x->created_at, (int64_t)s->args->unique_ms);
+    return key_check_holder(s->tx, x, (enum ff_unique_until)s->prep->unique_until, held);
+  if (x) *held = tx_now(s->tx) < add_saturating(x->created_at, (int64_t)s->args->unique_ms);
   return FF_OK;
 }
 
@@ -269,6 +269,8 @@ static enum ff_rc submit_run(struct tx *tx, const void *args, const void *prep, 
                              struct ff_error *e) {
   const struct submit s = {tx, args, prep, e};
   struct exec_id earlier = {0}, holder = {0}, moved = {0};
+  if (s.prep->unique_until == FF_unique_until_resolved)
+    TRY(tx_require_feature(tx, FEATURE_resolved_keys, "unique_until \"resolved\"", e));
   TRY(request_id_find(&s, &earlier));
   TRY(access_check_duplicate(tx, earlier, e));
   if (!uuid_is_nil(earlier.uuid)) return return_existing(&s, earlier, result);

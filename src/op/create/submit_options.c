@@ -31,9 +31,9 @@ static enum ff_rc check_values(const struct ff_submit_args *a, struct ff_error *
   if (a->on_conflict >= FF_on_conflict_COUNT)
     return reject(e, "on_conflict", "must be use_existing, replace or reject");
   if (a->unique_until >= FF_unique_until_COUNT)
-    return reject(e, "unique_until", "must be started, finished or elapsed");
+    return reject(e, "unique_until", "must be started, finished, resolved or elapsed");
   if (a->unique_ms && a->unique_until && a->unique_until != FF_unique_until_elapsed)
-    return reject(e, "unique_ms", "cannot be combined with unique_until started or finished");
+    return reject(e, "unique_ms", "cannot be combined with another unique_until");
   if (a->unique_until == FF_unique_until_elapsed && !a->unique_ms)
     return reject(e, "unique_ms", "is required if unique_until is elapsed");
   if (a->debounce_max_ms && !a->debounce_ms) return reject(e, "debounce_max_ms", "needs debounce");
@@ -53,10 +53,12 @@ static enum ff_rc check_implied(const struct ff_submit_args *a, const char *opti
     return error_field(e, FF_CODE_invalid_input, "on_conflict",
                        "must be use_existing with %s, got %s", option,
                        ff_word(FF_WORD_on_conflict, a->on_conflict));
+  bool allows_resolved = implied == FF_unique_until_finished;
+  if (allows_resolved && p->unique_until == FF_unique_until_resolved) return FF_OK;
   if (p->unique_until && p->unique_until != implied)
     return error_field(
         e, FF_CODE_invalid_input, "unique_until", "must be %s with %s, got %s",
-        ff_word(FF_WORD_unique_until, implied), option,
+        allows_resolved ? "finished or resolved" : ff_word(FF_WORD_unique_until, implied), option,
         a->unique_ms ? "a duration" : ff_word(FF_WORD_unique_until, a->unique_until));
   p->unique_until = (uint8_t)implied;
   return FF_OK;

@@ -88,10 +88,12 @@ enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_si
   r->outcome = FF_outcome_duplicate;
   if (before) return FF_OK;
   if (!starts_run && !origin.moved) TRY(cancel_on_apply_pending(tx, &read));
-  if (read->lifecycle_phase == FF_lifecycle_phase_terminal)
+  /* A finished run gets a signal with start only if it still holds its key, for its retry. */
+  bool is_finished = read->lifecycle_phase == FF_lifecycle_phase_terminal;
+  if (is_finished && !starts_run)
     return error_set(e, FF_CODE_target_not_signalable, "the run has already finished");
   TRY(steps_fire_due_timers(tx, &read));
-  TRY(step_find_listener(tx, read, a->name, &awaited));
+  if (!is_finished) TRY(step_find_listener(tx, read, a->name, &awaited));
   if (awaited && origin.moved && step_has_approvers(awaited)) awaited = NULL;
   if (awaited) TRY(approvers_authorize(tx, awaited, e));
   bool is_held = false;

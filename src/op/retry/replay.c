@@ -6,6 +6,7 @@
  * What that means for the flow of a member is in replay_member.c.
  */
 #include "op/child/child.h"
+#include "op/child/reopen_child.h"
 #include "op/flow/replay_member.h"
 #include "op/retry/child_resume.h"
 #include "op/retry/erasure_fence.h"
@@ -146,6 +147,7 @@ enum ff_rc execution_replay(struct tx *tx, const struct execution *read,
   int64_t start_at = plan->request.by_parent ? read->unreached_start_at : 0;
   if (!uuid_is_nil(read->flow_id)) TRY(replay_member(tx, read, &member, e));
   struct execution *x = tx_edit_execution(tx, read);
+  if (!plan->request.by_parent) TRY(child_reopen_step(tx, read));
   TRY(task_lengthen_timeout(tx, x, e));
   TRY(drop_result(tx, x)); /* first, because the cleared steps can fill the step log */
   TRY(replay_steps(tx, x, plan, e));

@@ -72,8 +72,9 @@ enum ff_rc retry_take_key(struct tx *tx, const struct execution *x, struct ff_er
   bool keeps_time = held || (uuid_equal(key.entry.execution_id, x->id) &&
                              key.entry.unique_until != FF_unique_until_elapsed);
   /* The run's first submission decides, whether or not a sweep has deleted the key's record. */
-  uint8_t own_rule = x->unique_until == FF_unique_until_started ? FF_unique_until_started
-                                                                : FF_unique_until_finished;
+  uint8_t own_rule = x->unique_until && x->unique_until != FF_unique_until_elapsed
+                         ? x->unique_until
+                         : FF_unique_until_finished;
   key_put(tx, &key.name, &key.entry, x->id, key.entry.record ? key.entry.expires_at : tx_now(tx));
   struct key_entry before = key.entry;
   TRY(key_find(tx, &key.name, &key.entry));

@@ -3,6 +3,7 @@
  */
 #include "op/retry/retry_plan.h"
 
+#include "op/child/reopen_child.h"
 #include "op/retry/child_resume.h"
 #include "op/step/cause.h"
 #include "op/step/running.h"
@@ -298,6 +299,9 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   if (is_retried) TRY(retry_check_limit(tx, x, a->force, e));
   TRY(check_options(a, e));
   enum ff_rc worst = steps_load_all(tx, x, &p->steps);
+  bool is_ignored = false;
+  if (is_retried && !request->by_parent)
+    tx_note(child_retry_is_ignored(tx, x, &is_ignored), &worst);
   tx_note(run_phase_of(tx, x, &p->phase), &worst);
   bool may_be_discarded = false;
   if (is_retried && !request->by_parent)
@@ -312,6 +316,7 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   }
   clear_undone(p);
   clear_cancelled_waits(p);
+  if (is_ignored) warning_append(tx_arena(tx), x, WARNING_parent_keeps_failure, NULL, &p->warnings);
   p->phase_flags = flags_after_retry(x, p);
   if (is_retried) retry_plan_add_warnings(tx, x, p);
   if (may_be_discarded)

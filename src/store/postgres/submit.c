@@ -15,7 +15,7 @@
 #include "store/postgres/submit_checks.h"
 #include "store/postgres/submit_format5.h"
 
-#define REVISION "10" /* count it up with every change of the text */
+#define REVISION "11" /* count it up with every change of the text */
 
 #define RAISE(text, code) "RAISE EXCEPTION " text " USING ERRCODE='" code "';\n"
 #define REJECT(text) RAISE(text, "invalid_parameter_value")
@@ -123,12 +123,16 @@ static const char find_holder[] =
     "AND CASE h.unique_until "
     "WHEN 1 THEN x.lifecycle_phase<>4 AND x.total_attempt_count=0 "
     "WHEN 2 THEN x.lifecycle_phase<>4 WHEN 3 THEN at<h.unique_at "
+    "WHEN 4 THEN x.lifecycle_phase<>4 OR x.terminal_outcome IN (2,4) AND NOT "
+    "coalesce(" COLD_FIELDS " ?| ARRAY['dismissal','replaced','cancel_asked','erasing'],false) "
     "ELSE at<h.expires_at OR x.lifecycle_phase<>4 "
     "AND coalesce(p.json,'')!~'\"dedup_window_ms\"[[:space:]]*:[[:space:]]*[1-9]' END "
     "ORDER BY h.rank,h.space LIMIT 1;\n"
     "    IF FOUND THEN\n      RETURN holder;\n    END IF;\n";
 static_assert(FF_lifecycle_phase_terminal == 4 && FF_unique_until_started == 1 &&
-                  FF_unique_until_finished == 2 && FF_unique_until_elapsed == 3,
+                  FF_unique_until_finished == 2 && FF_unique_until_elapsed == 3 &&
+                  FF_unique_until_resolved == 4 && FF_terminal_outcome_failed == 2 &&
+                  FF_terminal_outcome_expired == 4,
               "find_holder compares these words by number");
 
 /* No run holds the key, but its newest run may still be stored. The key's record names that run. After the record has
