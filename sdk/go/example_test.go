@@ -63,7 +63,8 @@ func ExampleUndoes() {
 	bookFlight := func(context.Context) error { return flowfabric.NonRetryable(errors.New("sold out")) }
 	cancelHotel := func(_ context.Context, id string) error { cancelled <- id; return nil }
 
-	trip := flowfabric.NewJob("trip", &flowfabric.TaskOptions{Retries: 2}, func(ctx context.Context, city string) error {
+	forHours := &flowfabric.TaskOptions{Retries: 30, Backoff: flowfabric.Backoff{Max: 15 * time.Minute}}
+	trip := flowfabric.NewJob("trip", forHours, func(ctx context.Context, city string) error {
 		if _, err := flowfabric.Step(ctx, "book hotel", bookHotel); err != nil {
 			return err
 		}
@@ -76,7 +77,7 @@ func ExampleUndoes() {
 		}
 		return flowfabric.Do(ctx, "cancel hotel", func(ctx context.Context) error {
 			return cancelHotel(ctx, bookingID) // does nothing if there is no booking
-		}, flowfabric.Undoes("book hotel"), flowfabric.WithRetries(10))
+		}, flowfabric.Undoes("book hotel"))
 	})
 
 	ctx, client, stop := startExample(trip)
@@ -179,6 +180,7 @@ func ExampleClient_StartWorker() {
 		defer stop()
 		worker, err := client.StartWorker(ctx, flowfabric.WorkerConfig{
 			Tasks:  []flowfabric.AnyTask{summarize},
+			Strict: 1,
 			Limits: []flowfabric.Limit{{Name: "llm", Running: 20, Per: map[time.Duration]int{time.Minute: 500}}},
 		})
 		if err != nil {

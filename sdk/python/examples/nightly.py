@@ -2,7 +2,7 @@
 
 from flowfabric import App, Task, TestApp
 
-app = App("reports.db")
+app = App("reports.db", strict=1)
 
 
 def collect() -> dict[str, int]:

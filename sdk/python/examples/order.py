@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from flowfabric import App, FailedRun, NonRetryable, Task, current_step
 
-app = App("shop.db")
+app = App("shop.db", strict=1)
 
 
 @dataclass
@@ -23,7 +23,7 @@ def refund(order_id: str, receipt: str | None) -> None:
     print("refunded", receipt or f"any charge for order {order_id}")
 
 
-@app.task(retries=5)
+@app.task(retries=30, backoff=["5s", "1m", "15m"])  # retries a failing step for 7 hours
 def order(task: Task, card: str, cents: int) -> str:
     task.step("charge", charge, task.id, card, cents)
     try:

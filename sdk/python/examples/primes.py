@@ -2,7 +2,7 @@
 
 from flowfabric import App, Task
 
-app = App("primes.db")
+app = App("primes.db", strict=1)
 CHUNK = 10_000
 
 

@@ -4,7 +4,7 @@ import asyncio
 
 from flowfabric import App, AsyncTask
 
-app = App("release.db")
+app = App("release.db", strict=1)
 
 
 async def build(version: str) -> str:

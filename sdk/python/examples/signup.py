@@ -2,7 +2,7 @@
 
 from flowfabric import App, Task, TestApp
 
-app = App("users.db")
+app = App("users.db", strict=1)
 
 
 def mail(address: str, text: str) -> None:

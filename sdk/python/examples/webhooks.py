@@ -6,7 +6,7 @@ Start it with: uvicorn webhooks:web
 from fastapi import FastAPI
 from flowfabric import App, Task
 
-app = App("hooks.db")
+app = App("hooks.db", strict=1)
 web = FastAPI(lifespan=app.lifespan)  # runs a worker in the same process
 
 

@@ -4,7 +4,7 @@
 import { App, NonRetryable, TimeoutError } from "flowfabric";
 import { z } from "zod";
 
-export const app = new App(process.env.STORE ?? "shop.db");
+export const app = new App(process.env.STORE ?? "shop.db", { strict: 1 });
 
 const input = z.object({ card: z.string(), cents: z.number().int().positive() });
 
@@ -21,7 +21,9 @@ function refund(orderId: string, receipt?: Receipt) {
   console.log(`refunded ${receipt?.cents ?? "any charge"} for order ${orderId}`);
 }
 
-export const order = app.task("order", { input, retries: 5 }, async (task, { card, cents }) => {
+const forHours = { retries: 30, backoff: { max: "15m" } } as const; // retries a failing step for 5 hours
+
+export const order = app.task("order", { input, ...forHours }, async (task, { card, cents }) => {
   const receipt = await task.step("charge", ({ idempotencyKey }) => charge(card, cents, idempotencyKey));
   const isApproved = await task.approval("ship", `Ship for ${cents} cents?`, { timeout: "7d" }).catch((error) => {
     if (error instanceof TimeoutError) return false;
@@ -33,7 +35,7 @@ export const order = app.task("order", { input, retries: 5 }, async (task, { car
 
 order.afterFailure(async (task, failure) => {
   const receipt = failure.stepResult<Receipt>("charge");
-  await task.step("refund", () => refund(failure.runId, receipt), { undoes: ["charge", "ship"], retries: 10 });
+  await task.step("refund", () => refund(failure.runId, receipt), { undoes: ["charge", "ship"] });
 });
 
 if (process.argv[1] === import.meta.filename) {

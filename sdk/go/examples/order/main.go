@@ -16,7 +16,12 @@ type Order struct {
 	Cents int    `json:"cents"`
 }
 
-var orderTask = flowfabric.NewTask("order", &flowfabric.TaskOptions{Retries: 5}, processOrder).AfterFailure(refundOrder)
+// A failing step is retried for 5 hours.
+var forHours = &flowfabric.TaskOptions{Retries: 30, Backoff: flowfabric.Backoff{Max: 15 * time.Minute}}
+
+var orderTask = flowfabric.NewTask("order", forHours, processOrder).AfterFailure(refundOrder)
+
+var workerConfig = flowfabric.WorkerConfig{Tasks: []flowfabric.AnyTask{orderTask}, Strict: 1}
 
 var errNotApproved = errors.New("the order was not approved")
 
@@ -74,7 +79,7 @@ func placeOrder(ctx context.Context) error {
 		return err
 	}
 	defer client.Close()
-	if _, err := client.StartWorker(ctx, flowfabric.WorkerConfig{Tasks: []flowfabric.AnyTask{orderTask}}); err != nil {
+	if _, err := client.StartWorker(ctx, workerConfig); err != nil {
 		return err
 	}
 

@@ -11,7 +11,7 @@ import (
 )
 
 func TestOrderFailsAfterAWeek(t *testing.T) {
-	env := flowfabrictest.New(t, orderTask)
+	env := flowfabrictest.NewWithConfig(t, flowfabrictest.Config{Worker: workerConfig})
 	run, err := orderTask.Submit(t.Context(), env.Client, Order{"visa", 4200}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -23,7 +23,7 @@ func TestOrderFailsAfterAWeek(t *testing.T) {
 }
 
 func TestCancelledOrderIsRefundedAndFinishesAsCancelled(t *testing.T) {
-	env := flowfabrictest.New(t, orderTask)
+	env := flowfabrictest.NewWithConfig(t, flowfabrictest.Config{Worker: workerConfig})
 	run, err := orderTask.Submit(t.Context(), env.Client, Order{"visa", 4200}, nil)
 	if err != nil {
 		t.Fatal(err)
