@@ -2,7 +2,7 @@
 import type { FunctionComponent } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { connectionLost } from './api/http';
-import { overview } from './api/live';
+import { overview, storeProblem } from './api/live';
 import { describeAccess, identity, isUnlimited, logOut, may, mayReadAudit, needsLogin } from './api/session';
 import { scopes, signedInUser, signInProblem, storedToken } from './api/session';
 import { atLeast } from './lib/format';
@@ -28,6 +28,7 @@ import { Icon, type IconName } from './ui/icon';
 import { Alert, Page } from './ui/layout';
 import { ShardAlert } from './ui/shard-alert';
 import { SearchBox } from './ui/search';
+import { StoreAlert } from './ui/store-alert';
 import { TimePreference } from './ui/time';
 
 interface Section {
@@ -150,6 +151,7 @@ function Frame() {
       <Navigation />
       <main key={`${page}/${subject}`}>
         {may('read') && isUnlimited() && <ShardAlert />}
+        {storeProblem.value && <StoreAlert />}
         <Content />
       </main>
       <footer class="preferences">

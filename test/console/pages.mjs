@@ -14,6 +14,7 @@ import './cases/safety.mjs';
 import './cases/events.mjs';
 import './cases/access.mjs';
 import './cases/connection.mjs';
+import './cases/store-outage.mjs';
 import { cases, Console, launchBrowser, newProfile, PATIENCE_MS } from './harness.mjs';
 import { Server } from './server.mjs';
 

@@ -8,6 +8,8 @@ import { needsLogin, signInProblem } from './session';
 import type { Overview } from './types';
 
 export const overview = signal<Overview | null>(null);
+/** Why the server cannot read its store, or an empty string. */
+export const storeProblem = signal('');
 /** Increases with each line of the stream. Idle lines count too, because the overview doesn't reflect every change. */
 const changes = signal(0);
 const actions = signal(0);
@@ -32,9 +34,15 @@ export function sleep(ms: number, abort?: AbortSignal) {
 async function readChanges(abort: AbortSignal) {
   for await (const lines of readLines('v1/changes?failed=false', abort)) {
     for (const line of lines.filter(Boolean)) {
-      const message = JSON.parse(line) as { at: number; overview?: Overview };
+      const message = JSON.parse(line) as {
+        at: number;
+        overview?: Overview;
+        error?: { code: string; detail?: string };
+      };
       setServerTime(message.at);
       if (message.overview) overview.value = withFullBacklog(message.overview);
+      if (storeProblem.peek() && !message.error) refresh();
+      storeProblem.value = message.error ? (message.error.detail ?? message.error.code) : '';
       changes.value++;
     }
   }

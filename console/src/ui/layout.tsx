@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { connectionLost } from '../api/http';
-import type { Query } from '../api/live';
+import { storeProblem, type Query } from '../api/live';
 import { revealHidden } from '../lib/text';
 import { Command } from './copy';
 
@@ -61,7 +61,7 @@ export function Loaded<T>({ query, children }: { query: Query<T>; children: (dat
   const { data, error } = query;
   return (
     <>
-      {error && !connectionLost.value && <Alert>{error}</Alert>}
+      {error && !connectionLost.value && error !== storeProblem.value && <Alert>{error}</Alert>}
       {data !== undefined ? children(data) : !error && <p class="empty loading">Loading…</p>}
     </>
   );

@@ -1,0 +1,56 @@
+// The console while its server is running and the database is down.
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
+import { createInterface } from 'node:readline';
+import { Console, testChangingBrowser } from '../harness.mjs';
+import { Server, stopProcess } from '../server.mjs';
+
+const MESSAGE = /the store is unavailable; check that the database is running/i;
+
+/** Forwards connections to the database, except between cut() and restore(). */
+async function startRelay(databasePort) {
+  const sockets = [];
+  const relay = createServer((client) => {
+    const database = connect(databasePort, '127.0.0.1');
+    for (const socket of [client, database]) sockets.push(socket.on('error', () => {}));
+    client.pipe(database).pipe(client);
+  });
+  await once(relay.listen(0, '127.0.0.1'), 'listening');
+  const { port } = relay.address();
+  const cut = () => {
+    relay.close();
+    for (const socket of sockets) socket.destroy();
+  };
+  return { port, cut, restore: () => relay.listen(port, '127.0.0.1') };
+}
+
+testChangingBrowser('a store outage is explained on every page until it ends', async ({ page }) => {
+  const database = spawn(`${process.env.SOURCE_DIR}/test/servers/serve`, ['postgres']);
+  const url = new URL((await once(createInterface({ input: database.stdout }), 'line'))[0]);
+  const relay = await startRelay(url.port);
+  url.port = relay.port;
+  const server = new Server(url.href, {});
+  try {
+    const ui = new Console(page, await server.start());
+    await server.submit('order', { key: 'order-7' });
+    await ui.open('');
+    await ui.link('order-7').waitFor();
+    relay.cut();
+    await ui.shows(MESSAGE);
+    for (const path of ['runs/order-7', 'workers', '']) {
+      await page.goto('about:blank');
+      await page.goto(`${server.origin}/#/${path}`);
+      await ui.shows(/Store check: .*cannot connect/);
+      assert.equal(await page.getByText(MESSAGE).count(), 1);
+    }
+    relay.restore();
+    await ui.link('order-7').waitFor();
+    await page.getByText(MESSAGE).waitFor({ state: 'detached' });
+  } finally {
+    await server.stop('SIGKILL');
+    relay.cut();
+    await stopProcess(database, 'SIGTERM');
+  }
+});
