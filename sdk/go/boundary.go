@@ -19,6 +19,7 @@ type boundary struct {
 	timeoutAt     time.Time // zero if the run has no timeout or deadline
 	sparesSteps   bool      // the invocation ended just before its timeout, and its steps may use the remaining time
 	isLeaving     bool      // the worker is stopping, and leaves the remaining steps to another worker
+	isPaused      bool      // a caller has paused the run
 	hasSuccessor  bool      // another worker can claim the run
 	hasCleanedUp  bool      // a cleanup step has started, which another invocation might not reach
 	durations     [5]time.Duration
@@ -60,6 +61,12 @@ func (inv *invocation) leavesBefore(op *operation) bool {
 			time.Until(*graceEndsAt) < slices.Max(inv.durations[:])*5/4
 	}
 	return inv.isLeaving
+}
+
+// pausesBefore reports whether a paused run should be released instead of starting this step or child.
+func (inv *invocation) pausesBefore(op *operation) bool {
+	return (op.function != nil || op.kind == "child") && !op.isMarked && !inv.hasCleanedUp &&
+		len(op.dueSteps()) > 0 && inv.mayStart(op)
 }
 
 func (inv *invocation) noteDuration(d time.Duration) {

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -56,6 +57,8 @@ type RunDescription struct {
 	Warnings  []RunWarning // not set by Client.Runs
 
 	CreatedAt, StartedAt, FinishedAt, ResumesAt time.Time
+
+	Dismissed string // why an unsuccessful run is no longer wanted: "manual", "cancelled", "superseded" or "parent"
 }
 
 // RunWarning reports that a run, or a retry of it, may have skipped, repeated or undone an effect.
@@ -159,6 +162,7 @@ type RunFilter struct {
 	Parent           string // the ID of a run, or "none" for runs without a parent
 	Statuses         []Status
 	Tags             map[string]string
+	Dismissed        *bool // true selects only dismissed runs, and false omits them
 }
 
 // Runs iterates over the matching runs, newest first. The iteration ends after an error.
@@ -169,6 +173,9 @@ func (c *Client) Runs(ctx context.Context, filter RunFilter) iter.Seq2[RunDescri
 	}
 	query := []string{"limit", "200", "task", filter.Task, "queue", filter.Queue, "key", filter.Key,
 		"parent", filter.Parent, "status", strings.Join(statuses, ",")}
+	if filter.Dismissed != nil {
+		query = append(query, "dismissed", strconv.FormatBool(*filter.Dismissed))
+	}
 	for name, value := range filter.Tags {
 		query = append(query, "tag", name+"="+value)
 	}

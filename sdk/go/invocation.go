@@ -117,6 +117,12 @@ func (inv *invocation) advanceOnce() bool {
 	if isSettled {
 		inv.cancellation.noteBranches()
 	}
+	if inv.isPaused && inv.failure == nil && slices.ContainsFunc(ops, inv.pausesBefore) {
+		if !inv.hasOverdueCall() {
+			inv.release(0)
+		}
+		return inv.isEnding()
+	}
 	if next := inv.nextOutcome(ops); next != nil {
 		return inv.becomeActive() && inv.deliver(next)
 	}
@@ -334,6 +340,7 @@ func (inv *invocation) post(cmd *command, onResult func(*commandResult)) {
 			warning.log(inv.logger())
 		}
 		inv.receiveCancel(result.CancelRequested)
+		inv.isPaused = inv.isPaused || result.Paused
 		if result.isLeaseLost() {
 			inv.isLeaseLost = true
 			if !isLate {

@@ -240,6 +240,7 @@ type commandResult struct {
 	Saved           bool            `json:"saved"`
 	Acquired        bool            `json:"acquired"`
 	Stay            bool            `json:"stay"`
+	Paused          bool            `json:"paused"`
 	Confirmed       bool            `json:"confirmed"`
 	Started         bool            `json:"started"`
 	State           string          `json:"state"`

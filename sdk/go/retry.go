@@ -2,18 +2,22 @@ package flowfabric
 
 import "context"
 
-// RetryOptions selects the steps that a retry repeats. Set at most one of FromStep, Fresh and Keep.
+// RetryOptions selects the steps that a retry repeats. Set at most one of FromStep, Fresh, Keep and FailedSteps.
 type RetryOptions struct {
 	FromStep, FromKey string // repeats this step and the steps that started after it
 	Fresh             bool   // repeats all steps
 	Keep              bool   // also keeps failed steps, so that the task function handles the same errors again
-	Force             bool   // overrides the limit of ten manual retries; with Fresh, also skips a failed undo
+	Force             bool   // overrides a dismissal and the limit of ten retries; with Fresh, also skips a failed undo
+	FailedSteps       bool   // repeats only the failed, interrupted and undone steps, and keeps the steps after them
 }
 
 func (o RetryOptions) fields() map[string]any {
 	fields := map[string]any{"from_step": o.FromStep, "from_key": o.FromKey, "fresh": o.Fresh, "keep": o.Keep}
 	if o.Force { // Older servers don't know the field.
 		fields["force"] = true
+	}
+	if o.FailedSteps {
+		fields["failed_steps"] = true
 	}
 	return fields
 }
@@ -40,6 +44,10 @@ type RetryPreview struct {
 	FromStep string `json:"from_step"`
 	FromKey  string `json:"from_key"`
 	Fresh    bool
+
+	FailedSteps bool   `json:"failed_steps"` // that option is a better choice than FromStep
+	Outcome     string // "retry" or "reject"; empty if the server is too old to report it
+	Reason      string // why the retry would be rejected, such as "needs_option" or "manual"
 }
 
 // PreviewRetry describes what [Run.Retry] would do with these options, and changes nothing.

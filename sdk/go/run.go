@@ -26,6 +26,7 @@ type AnyRun interface {
 
 type runRef struct {
 	client      *Client
+	task        *definition
 	isDuplicate bool
 
 	mu          sync.Mutex
@@ -82,7 +83,7 @@ func (t *Task[In, Out]) Find(ctx context.Context, client *Client, keyOrID string
 	if err != nil {
 		return nil, err
 	}
-	return &Run[Out]{runRef{client: client, id: id}}, nil
+	return &Run[Out]{runRef{client: client, task: t.def, id: id}}, nil
 }
 
 // Find returns the newest run of any task with this key or ID, or [ErrNotFound].

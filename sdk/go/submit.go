@@ -162,7 +162,7 @@ func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []
 				err = s.wait()
 			}
 			if errs[s.index] = err; err == nil {
-				runs[s.index] = &Run[Out]{runRef{client: client, id: s.id, isDuplicate: s.isDuplicate}}
+				runs[s.index] = &Run[Out]{runRef{client: client, task: t.def, id: s.id, isDuplicate: s.isDuplicate}}
 			}
 		}
 		return errs.orNil()

@@ -51,7 +51,7 @@ func PgxTx[R Row](tx interface {
 //
 // With flowfabrictest, tx is not used. The run is created when the test next uses it or calls Advance.
 func (t *Task[In, Out]) SubmitTx(ctx context.Context, client *Client, tx *Tx, input In, options *SubmitOptions) (*Run[Out], error) {
-	run := &Run[Out]{runRef{client: client}}
+	run := &Run[Out]{runRef{client: client, task: t.def}}
 	activity := &Activity{Kind: ActivitySubmit, Task: t.def.name}
 	err := client.observe(ctx, activity, func(ctx context.Context) error {
 		if err := checkStrictSubmission(ctx, t.def.name, options); err != nil {

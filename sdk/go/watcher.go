@@ -36,6 +36,7 @@ type watchedRun struct {
 type runEvent struct {
 	Type, Lease, Reason string
 	Step                *wireStep
+	Paused              bool
 }
 
 // watchEvents makes sure that the open request covers the invocation as it is now.
@@ -176,6 +177,7 @@ func (w *Worker) pollEvents(ctx context.Context) bool {
 func (inv *invocation) receiveEvents(events []runEvent) {
 	inv.becomeActive()
 	for _, event := range events {
+		inv.isPaused = inv.isPaused || event.Paused
 		if event.Type == "cancel" {
 			inv.receiveCancel(event.Reason)
 		} else if event.Type == "lost" && inv.outcome == "" { // See loseIfRunning.

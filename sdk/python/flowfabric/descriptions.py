@@ -97,6 +97,7 @@ class RunDescription:
         finished_at: When the run finished, or `None`.
         expires_at: When the run times out unless it has started, or `None`.
         warnings: The run's `RunWarning` objects. It is empty in a `Run.snapshot`.
+        dismissed: Why the run is no longer wanted: `"manual"`, `"cancelled"`, `"superseded"`, `"parent"` or `None`.
     """
 
     id: str
@@ -116,6 +117,7 @@ class RunDescription:
     finished_at: datetime.datetime | None
     expires_at: datetime.datetime | None = None
     warnings: list[RunWarning] = dataclasses.field(default_factory=list)
+    dismissed: str | None = None
 
 
 @dataclasses.dataclass(frozen=True)
@@ -189,6 +191,9 @@ class RetryPreview:
         warnings: The `RunWarning` objects that apply to this retry.
         alternative_step: An earlier failed step that you can pass instead of `from_step`, or `None`.
         alternative_key: The key of that step, or `None`.
+        outcome: `"retry"`, or `"reject"` if the retry would fail. It is `None` if the server is too old to report it.
+        reason: Why the retry would fail, such as `"needs_option"` or `"manual"`, or `None`.
+        failed_steps: If true, prefer `failed_steps=True` to `from_step`.
     """
 
     kept: int
@@ -201,6 +206,9 @@ class RetryPreview:
     warnings: list[RunWarning] = dataclasses.field(default_factory=list)
     alternative_step: str | None = None
     alternative_key: str | None = None
+    outcome: str | None = None
+    reason: str | None = None
+    failed_steps: bool = False
 
 
 @dataclasses.dataclass(frozen=True)
@@ -276,6 +284,7 @@ def read_run(fields: dict[str, Any]) -> RunDescription:
         finished_at=read_time(fields, "finished_at"),
         expires_at=read_time(fields, "expires_at"),
         warnings=read_warnings(fields),
+        dismissed=fields.get("dismissed"),
     )
 
 
@@ -314,6 +323,9 @@ def read_retry_preview(fields: dict[str, Any]) -> RetryPreview:
         warnings=read_warnings(fields),
         alternative_step=fields.get("alternative_step"),
         alternative_key=fields.get("alternative_key") or None,
+        outcome=fields.get("outcome"),
+        reason=fields.get("reason"),
+        failed_steps=fields.get("failed_steps", False),
     )
 
 

@@ -15,6 +15,7 @@ import uuid
 from collections.abc import AsyncGenerator, Callable, Generator
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
+from ._client.run_control import send_action, send_edit
 from ._client.run_messages import read_value, send_request
 from ._client.run_stream import StreamCursor, aread_stream, read_stream
 from ._codec.decode import from_foreign_json
@@ -33,6 +34,7 @@ from .errors import BadValue, FlowFabricError, RunCancelled, RunExpired, RunFail
 from .runtime.loop import at_work
 
 if TYPE_CHECKING:
+    from .call import Call
     from .descriptions import RetryPreview, RunDescription, StepDescription, StreamEvent
 
 R = TypeVar("R")
@@ -306,6 +308,72 @@ class Run(Generic[R]):
         """The async form of `cancel`."""
         await self._aperform(self._cancel(reason, ask))
 
+    def pause(self, reason: str = "") -> None:
+        """Keep the run from continuing until `unpause`. Pausing a paused run changes nothing.
+
+        Running steps finish first and are saved. Signals are stored, and timers, deadlines and started children
+        continue.
+
+        Args:
+            reason: Up to 1 KiB of text, shown in `RunDescription.why`.
+
+        Raises:
+            FlowFabricError: The run has already finished.
+        """
+        self._perform(send_action(self._created_id, "pause", reason))
+
+    async def apause(self, reason: str = "") -> None:
+        """The async form of `pause`."""
+        await self._aperform(send_action(self._created_id, "pause", reason))
+
+    def unpause(self) -> None:
+        """Let a paused run continue. If the run isn't paused, this changes nothing."""
+        self._perform(send_action(self._created_id, "unpause"))
+
+    async def aunpause(self) -> None:
+        """The async form of `unpause`."""
+        await self._aperform(send_action(self._created_id, "unpause"))
+
+    def edit(
+        self, *, call: Call[Any] | None = None, start_at: datetime.datetime | None = None, delay: Duration | None = None
+    ) -> None:
+        """Change the input or start time of a run that has not started. It keeps its ID, key, signals and pause.
+
+        You can also replace the input after the run has finished unsuccessfully. `retry` then uses the new input.
+
+        Args:
+            call: A call of the run's task with the new arguments, such as `order.call(…)`. Its options are ignored.
+            start_at: The new start time, with a time zone. A past time means now.
+            delay: The new start time as a duration from now. Zero means now.
+
+        Raises:
+            FlowFabricError: The code is `execution_not_eligible` if the run's state doesn't allow the change.
+        """
+        self._perform(send_edit(self._client.keys, self._created_id, call, start_at, delay))
+
+    async def aedit(
+        self, *, call: Call[Any] | None = None, start_at: datetime.datetime | None = None, delay: Duration | None = None
+    ) -> None:
+        """The async form of `edit`."""
+        await self._aperform(send_edit(self._client.keys, self._created_id, call, start_at, delay))
+
+    def dismiss(self, reason: str = "") -> None:
+        """Mark an unsuccessful run as no longer wanted, so that bulk retries and incidents omit it.
+
+        The run keeps its status. To retry it later, pass `force=True`.
+
+        Args:
+            reason: A note that is stored with the run.
+
+        Raises:
+            FlowFabricError: The run is unfinished or has completed.
+        """
+        self._perform(send_action(self._created_id, "dismiss", reason))
+
+    async def adismiss(self, reason: str = "") -> None:
+        """The async form of `dismiss`."""
+        await self._aperform(send_action(self._created_id, "dismiss", reason))
+
     def erase(self) -> None:
         """Permanently delete the run, its descendants and their `after_failure` runs, with all of their data.
 
@@ -322,7 +390,13 @@ class Run(Generic[R]):
         await self._aperform(self._erase())
 
     def retry(
-        self, from_step: str | None = None, *, from_key: str | None = None, fresh: bool = False, force: bool = False
+        self,
+        from_step: str | None = None,
+        *,
+        from_key: str | None = None,
+        fresh: bool = False,
+        force: bool = False,
+        failed_steps: bool = False,
     ) -> None:
         """Start a finished run again under the same ID. Completed steps are skipped, and failed steps run again.
 
@@ -332,37 +406,56 @@ class Run(Generic[R]):
             from_step: Also run this step again, and the steps that started after it.
             from_key: The key of that step. If you omit it for steps with keys, all failed steps of that name run again.
             fresh: Discard all saved steps. The steps get new idempotency keys.
-            force: Retry even if the run or one of its children has reached the limit of ten manual retries.
+            force: Retry even if the run is dismissed, or if it or a child has reached the limit of ten manual retries.
                 With `fresh`, also skip an undo that didn't complete.
+            failed_steps: Run only the failed, interrupted and undone steps again, and keep the steps after them.
 
         Raises:
             DuplicateRun: Another unfinished run now has this run's key.
             FlowFabricError: The run has not finished, or it has no such step. Also if steps started after the failed
-                one, such as a refund. In that case, choose with `from_step` or `fresh`.
+                one, such as a refund. In that case, choose with `from_step`, `failed_steps` or `fresh`.
         """
-        self._perform(self._retry(retry_fields(from_step, from_key, fresh, force)))
+        self._perform(self._retry(retry_fields(from_step, from_key, fresh, force, failed_steps)))
 
     async def aretry(
-        self, from_step: str | None = None, *, from_key: str | None = None, fresh: bool = False, force: bool = False
+        self,
+        from_step: str | None = None,
+        *,
+        from_key: str | None = None,
+        fresh: bool = False,
+        force: bool = False,
+        failed_steps: bool = False,
     ) -> None:
         """The async form of `retry`."""
-        await self._aperform(self._retry(retry_fields(from_step, from_key, fresh, force)))
+        await self._aperform(self._retry(retry_fields(from_step, from_key, fresh, force, failed_steps)))
 
     def preview_retry(
-        self, from_step: str | None = None, *, from_key: str | None = None, fresh: bool = False, force: bool = False
+        self,
+        from_step: str | None = None,
+        *,
+        from_key: str | None = None,
+        fresh: bool = False,
+        force: bool = False,
+        failed_steps: bool = False,
     ) -> RetryPreview:
         """Return which steps `retry` would repeat with the same arguments. This changes nothing.
 
         Raises:
             FlowFabricError: The run has not finished, or it has no such step.
         """
-        return self._perform(self._preview_retry(retry_fields(from_step, from_key, fresh, force)))
+        return self._perform(self._preview_retry(retry_fields(from_step, from_key, fresh, force, failed_steps)))
 
     async def apreview_retry(
-        self, from_step: str | None = None, *, from_key: str | None = None, fresh: bool = False, force: bool = False
+        self,
+        from_step: str | None = None,
+        *,
+        from_key: str | None = None,
+        fresh: bool = False,
+        force: bool = False,
+        failed_steps: bool = False,
     ) -> RetryPreview:
         """The async form of `preview_retry`."""
-        return await self._aperform(self._preview_retry(retry_fields(from_step, from_key, fresh, force)))
+        return await self._aperform(self._preview_retry(retry_fields(from_step, from_key, fresh, force, failed_steps)))
 
     def stream(self, after: int | str | None = None) -> Generator[StreamEvent, None, None]:
         """Yield the stream items that the run emits, from the beginning, until the run has finished.
@@ -642,8 +735,11 @@ class Run(Generic[R]):
         return str((yield Request("POST", f"/v1/runs/{self.id}/token", body))["token"])
 
 
-def retry_fields(from_step: str | None, from_key: str | None, fresh: bool, force: bool) -> dict[str, Any]:
-    return {"from_step": from_step, "from_key": from_key, "fresh": fresh or None, "force": force or None}
+def retry_fields(
+    from_step: str | None, from_key: str | None, fresh: bool, force: bool, failed_steps: bool
+) -> dict[str, Any]:
+    flags = {"fresh": fresh, "force": force, "failed_steps": failed_steps}
+    return {"from_step": from_step, "from_key": from_key} | {name: value for name, value in flags.items() if value}
 
 
 def stream_position(after: object) -> int:

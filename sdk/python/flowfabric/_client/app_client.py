@@ -114,6 +114,7 @@ class AppClient:
         parent: str | Run[Any] | None = None,
         queue: str | None = None,
         key: str | None = None,
+        dismissed: bool | None = None,
         limit: int | None = None,
     ) -> Iterator[Run[Any]]:
         """Iterate over the runs that match all the filters, newest first. Each has its `Run.snapshot`.
@@ -125,12 +126,13 @@ class AppClient:
             parent: A run or its ID, to list its children. `"none"` lists the runs that have no parent.
             queue: The name of a queue.
             key: The key that the runs were submitted with.
+            dismissed: `True` selects only dismissed runs, and `False` omits them.
             limit: The most runs to return. By default, further pages are read for as long as you iterate.
 
         Raises:
             FlowFabricError: A filter is invalid.
         """
-        client, pages = self.connect(), RunPages(text_filters(task, parent, queue, key), status, tags, limit)
+        client, pages = self.connect(), RunPages(text_filters(task, parent, queue, key), status, tags, limit, dismissed)
         while pages.has_more:
             for description in client.perform(pages.read_next(client.keys)):
                 yield self._listed_run(client, description)
@@ -144,10 +146,11 @@ class AppClient:
         parent: str | Run[Any] | None = None,
         queue: str | None = None,
         key: str | None = None,
+        dismissed: bool | None = None,
         limit: int | None = None,
     ) -> AsyncIterator[Run[Any]]:
         """The async form of `runs`, for `async for`."""
-        client, pages = self.connect(), RunPages(text_filters(task, parent, queue, key), status, tags, limit)
+        client, pages = self.connect(), RunPages(text_filters(task, parent, queue, key), status, tags, limit, dismissed)
         while pages.has_more:
             for description in await client.aperform(pages.read_next(client.keys)):
                 yield self._listed_run(client, description)

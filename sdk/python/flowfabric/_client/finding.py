@@ -60,9 +60,12 @@ class RunPages:
         status: str | Collection[str] | None,
         tags: Mapping[str, str] | None,
         limit: int | None,
+        dismissed: bool | None = None,
     ) -> None:
         if limit is not None and (type(limit) is not int or limit < 0):
             raise BadValue("limit", f"{limit!r} is not a valid limit", "use an integer of 0 or more")
+        if dismissed is not None and type(dismissed) is not bool:
+            raise BadValue("dismissed", f"expected True or False, got {dismissed!r}", "omit it to list all runs")
         statuses = [status] if isinstance(status, str) else status
         if statuses is not None and not (statuses and is_list_of_strings(statuses)):
             raise BadValue("status", f"{status!r} is not a status or a list of them", 'use a value such as "failed"')
@@ -74,6 +77,7 @@ class RunPages:
         self._query = [(name, str(value)) for name, value in filters.items() if value is not None]
         self._query += [("status", ",".join(statuses))] if statuses else []
         self._query += [("tag", f"{name}={value}") for name, value in (tags or {}).items()]
+        self._query += [] if dismissed is None else [("dismissed", str(dismissed).lower())]
         self._remaining = limit
         self._after: list[tuple[str, str]] = []
         self.has_more = limit != 0

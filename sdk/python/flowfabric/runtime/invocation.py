@@ -112,6 +112,7 @@ class Invocation:
     _is_staying = False  # it waits for a large group of children without a slot
 
     stop_notice: StopNotice | None = None  # a stopping worker replaces it without the lock
+    is_paused = False  # the watcher sets it without the lock
     is_lost = False
     loss_reason: str | None = None  # known only if an event has reported the loss
     failed_steps: FailedSteps | None = None  # in an `after_failure` handler
@@ -424,12 +425,22 @@ class Invocation:
 
     def start(self, operation: Operation) -> None:
         self._linger_until = None
+        if self.is_paused and self._pauses_before(operation):
+            return
         if isinstance(operation, FunctionStep):
             if operation.is_cleanup:
                 self._has_started_cleanup = True
             if self._leaves_before_step():
                 return
         operation.start(self)
+
+    def _pauses_before(self, operation: Operation) -> bool:
+        """Cleanup continues, because the error that caused it may not occur again in the next invocation."""
+        has_effect = isinstance(operation, FunctionStep) or operation.kind == "child"
+        if not has_effect or operation.is_cleanup or self._has_started_cleanup:
+            return False
+        self.leave(0)
+        return True
 
     def _leaves_before_step(self) -> bool:
         if self.stop_notice and self.stop_notice.rules_out_step(self.recent_steps_ms, self._has_started_cleanup):
@@ -449,6 +460,8 @@ class Invocation:
     def _advance_unordered(self, operations: list[Operation]) -> float | None:
         for operation in [operation for operation in operations if operation in self.scheduled]:
             if not record_cancel(self, [operation]):
+                if self.is_paused and self._pauses_before(operation):
+                    return self.wait_for_outcomes()
                 del self.scheduled[operation]
                 operation.start(self)
         if operations and operations[0].position is None:
@@ -817,6 +830,8 @@ class Invocation:
     def note_result(self, result: Fields) -> None:
         if "warnings" in result:
             self._log_warnings(result["warnings"])
+        if "paused" in result:
+            self.is_paused = True
         if "cancel_requested" in result and self.cancel_reason is None:
             self.cancel_reason = result["cancel_requested"]
             self._prepare_cancellation()

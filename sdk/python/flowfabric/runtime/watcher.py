@@ -143,6 +143,8 @@ def deliver(invocations: Collection[Invocation], response: Fields) -> None:
     by_lease = {invocation.lease: invocation for invocation in invocations}
     for event in response.get("events", ()):
         invocation = by_lease[event["lease"]]
+        if "paused" in event:
+            invocation.is_paused = True
         if event["type"] == "step":
             invocation.receive_steps([read_step(invocation.keys, event["step"])])
         elif event["type"] == "cancel":

@@ -45,6 +45,8 @@ export interface RunFilter {
   parent?: string;
   queue?: string;
   key?: string;
+  /** `true` selects only dismissed runs, and `false` omits them. */
+  dismissed?: boolean;
   /** The most runs to return. By default there is no limit. */
   limit?: number;
 }
@@ -100,10 +102,10 @@ export class Client {
 
   /** Yields the matching runs, newest first. */
   async *runs(filter: RunFilter = {}): AsyncGenerator<RunDescription> {
-    checkOptions(filter, ["task", "status", "tags", "parent", "queue", "key", "limit"]);
+    checkOptions(filter, ["task", "status", "tags", "parent", "queue", "key", "dismissed", "limit"]);
     const { status, tags = {}, limit = Infinity, ...rest } = filter;
     const tag = Object.entries(tags).map((pair) => pair.join("="));
-    const query = { ...rest, tag, status: status && [status].flat().join(",") };
+    const query = { ...rest, tag, dismissed: rest.dismissed?.toString(), status: status && [status].flat().join(",") };
     let after: string | undefined;
     for (let left = limit; left !== 0;) {
       const path = `/v1/runs${queryString({ ...query, after, limit: String(Math.min(left, 200)) })}`;

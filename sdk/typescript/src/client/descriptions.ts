@@ -42,6 +42,8 @@ export interface RunDescription {
   why?: string;
   /** Why the run failed, was cancelled or timed out. */
   reason?: string;
+  /** Why an unsuccessful run is no longer wanted. */
+  dismissed?: "manual" | "cancelled" | "superseded" | "parent";
   warnings?: RunWarning[];
   createdAt: Date;
   startedAt?: Date;
@@ -82,6 +84,12 @@ export interface StepDescription {
 
 /** What `run.retry` would do. `kept` and `repeated` count the steps of the run and of its children. */
 export interface RetryPreview {
+  /** Whether the retry would succeed. Older servers don't report it. */
+  outcome?: "retry" | "reject";
+  /** Why it would be rejected, such as `needs_option` or `manual`. */
+  reason?: string;
+  /** Present if `failedSteps` is a better choice than `fromStep`. */
+  failedSteps?: boolean;
   kept: number;
   repeated: number;
   /** A worker lost the run, so a step that had just started may repeat without being listed. */
@@ -109,11 +117,12 @@ export type StreamEvent<T = unknown> = { id: number; step?: string; key?: string
   { reset?: undefined; value: T } | { reset: true; discardFrom: number }
 );
 
-const RUN_FIELDS = `id task status queue key tags attempt parent progress error approvals why reason warnings
+const RUN_FIELDS = `id task status queue key tags attempt parent progress error approvals why reason dismissed warnings
   created_at started_at finished_at resumes_at expires_at retained_until`.split(/\s+/);
 const STEP_FIELDS =
   "name key kind status seq result attempts error by actor approvers comment child started_at finished_at due_at";
-const PREVIEW_FIELDS = "kept repeated uncertain from_step from_key alternative_step alternative_key fresh warnings";
+const PREVIEW_FIELDS =
+  "outcome reason kept repeated uncertain failed_steps from_step from_key alternative_step alternative_key fresh warnings";
 
 export const describeRun = (fields: object) => fromWire(fields, RUN_FIELDS) as RunDescription;
 export const describeStep = (fields: object) => fromWire(fields, STEP_FIELDS.split(" ")) as StepDescription;

@@ -13,6 +13,7 @@ export type { AnySignals, IfDeclared, SignalInput, SignalName, SignalSchemas } f
 export type { RunDefaults, RunOptions } from "./run-options.js";
 export { type ChildTask, type Submission, type SubmitOptions, TaskHandle } from "./handle.js";
 export { Run, type RunRetryOptions, type SignalArguments } from "./run.js";
+export type { EditOptions } from "./run-edit.js";
 export type {
   RetryPreview,
   RunDescription,

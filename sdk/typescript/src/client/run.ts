@@ -14,6 +14,7 @@ import type { RetryPreview, RunDescription, RunWarning, StepDescription, StreamE
 import { decryptDescription, inFailure, inInput, inStep, inValue } from "./encrypted-parts.js";
 import { BadValue, FlowFabricError, hasCode, RunFailed, RunNotFound, ServerAway, TimeoutError } from "./errors.js";
 import { restore, unpack } from "./stored-values.js";
+import { editBody, type EditOptions } from "./run-edit.js";
 import {
   type Poll,
   readValue,
@@ -50,9 +51,11 @@ export interface RunRetryOptions {
   fromKey?: string;
   /** Repeats all steps, with new idempotency keys. */
   fresh?: boolean;
+  /** Repeats only the failed, interrupted and undone steps, and keeps the steps after them. */
+  failedSteps?: boolean;
   /** Keeps failed steps too, so the handler receives their failures again. */
   keep?: boolean;
-  /** Overrides the limit of ten retries, also for resumed children. With `fresh`, it also skips a failed undo. */
+  /** Overrides a dismissal and the limit of ten retries. With `fresh`, it also skips a failed undo. */
   force?: boolean;
 }
 
@@ -177,6 +180,33 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     await this.#connection.post(await this.#path("/cancel"), { reason, ...options }).catch(async (error: unknown) => {
       if (!hasCode(error, "execution_not_active") || (await this.describe()).status !== "cancelled") throw error;
     });
+  }
+
+  /**
+   * Keeps an unfinished run from continuing until `unpause`. Running steps finish first and are saved. Signals are
+   * stored, and timers, deadlines and started children continue.
+   */
+  async pause(reason?: string): Promise<void> {
+    await this.#connection.post(await this.#path("/pause"), { reason });
+  }
+
+  /** Lets a paused run continue. If the run isn't paused, this changes nothing. */
+  async unpause(): Promise<void> {
+    await this.#connection.post(await this.#path("/unpause"), {});
+  }
+
+  /**
+   * Changes the input or start time of a run that has not started. It can also replace the input of a run that has
+   * finished unsuccessfully, for the next `retry`. Otherwise it throws `execution_not_eligible`.
+   */
+  async edit(options: EditOptions): Promise<void> {
+    const body = await editBody(this.#connection, this.#origin.spec, options);
+    await this.#connection.call({ path: await this.#path("/edit"), body });
+  }
+
+  /** Marks an unsuccessful run as no longer wanted. Bulk retries and incidents omit it, and `retry` needs `force`. */
+  async dismiss(reason?: string): Promise<void> {
+    await this.#connection.post(await this.#path("/dismiss"), { reason });
   }
 
   /**
@@ -374,11 +404,12 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   }
 }
 
-const RETRY_OPTIONS = ["fromStep", "fromKey", "fresh", "keep", "force"];
+const RETRY_OPTIONS = ["fromStep", "fromKey", "fresh", "keep", "force", "failedSteps"];
 
-/** Older servers reject `force`, even if it is false. */
-function retryFields({ fromStep, fromKey, fresh, keep, force }: RunRetryOptions): object {
-  return { from_step: fromStep, from_key: fromKey, fresh, keep, force: force || undefined };
+/** Older servers reject `force` and `failed_steps`, even if they are false. */
+function retryFields({ fromStep, fromKey, fresh, keep, force, failedSteps }: RunRetryOptions): object {
+  const newer = { force: force || undefined, failed_steps: failedSteps || undefined };
+  return { from_step: fromStep, from_key: fromKey, fresh, keep, ...newer };
 }
 
 const resultOf = (run: { result: unknown; result_types?: unknown }) => unpack(run.result, run.result_types, "result");

@@ -358,6 +358,7 @@ export class Invocation {
     const result = await this.send(type, fields, json, this.outcome && this);
     if (result.cancel_requested !== undefined && !this.cancellation) this.notify(); // starts the grace period
     this.receiveCancel(result.cancel_requested);
+    if (result.paused) this.handover.isPaused = true;
     for (const one of result.warnings ?? []) this.host.hooks.warn(warningText(one, this.claim.run, this.claim.task));
     if (result.error?.code !== "lease_lost") return result;
     this.lose();
@@ -537,6 +538,7 @@ export class Invocation {
   #start(operation: Operation): void {
     const fail = (error: unknown) => (operation.failure ??= { error, position: this.history.seen + 0.5 });
     for (const step of operation.due) {
+      if (operation.plan.kind === "child" && this.handover.pausesBefore(operation)) this.releaseAtBoundary();
       if (this.#ending) return;
       step.isBusy = true;
       if (operation.isCleanup && this.hasCompensation) step.isCleanup = true;

@@ -50,6 +50,7 @@ export interface ClaimedRun extends Pick<RunDescription, "task" | "key" | "tags"
 export interface CommandResult {
   error?: { code: string; field?: string; message: string; retryable?: boolean };
   cancel_requested?: string;
+  paused?: boolean;
   step?: WireStep;
   saved?: boolean;
   acquired?: boolean;

@@ -36,6 +36,7 @@ export class Handover {
   #graceEndsAt = Infinity;
   #hasSuccessor = false;
   #isCleaningUp = false;
+  isPaused = false;
 
   /** Undefined unless the worker is stopping. */
   get notice(): ShutdownNotice | undefined {
@@ -52,9 +53,14 @@ export class Handover {
     if (this.#recentMs.push(tookMs) > RECENT_ATTEMPTS) this.#recentMs.shift();
   }
 
+  pausesBefore(operation: { isCleanup: boolean }): boolean {
+    return this.isPaused && !operation.isCleanup && !this.#isCleaningUp;
+  }
+
   /** Cleanup stays while it fits, because a replay may not meet the error that caused it. */
   isDueBefore(step: { isCleanup: boolean }): boolean {
     this.#isCleaningUp ||= step.isCleanup;
+    if (this.pausesBefore(step)) return true;
     if (this.#graceEndsAt === Infinity) return false;
     if (this.#hasSuccessor && !this.#isCleaningUp) return true;
     return this.#graceEndsAt - now() < SAFETY_FACTOR * Math.max(0, ...this.#recentMs);

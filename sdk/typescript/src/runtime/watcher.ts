@@ -5,7 +5,7 @@ import type { Invocation } from "./invocation.js";
 import { type Call, MAX_LEASES, WAIT_MS, type WireStep } from "./protocol.js";
 import { setImmediate } from "./timers.js";
 
-type RunEvent = { type: "step" | "cancel" | "lost"; lease: string; step?: WireStep; reason?: string };
+type RunEvent = { type: "step" | "cancel" | "lost"; lease: string; step?: WireStep; reason?: string; paused?: true };
 
 /** With `throttled`, the server reports every throttled step that becomes ready, except those in `ready`. */
 type Listing = { isIdle: boolean; retrying: SavedStep[]; throttled: boolean; ready: SavedStep[] };
@@ -57,10 +57,11 @@ export class Watcher {
     }
   }
 
-  #dispatch({ type, lease, step, reason }: RunEvent): void {
+  #dispatch({ type, lease, step, reason, paused }: RunEvent): void {
     const run = this.host.held.get(lease);
     if (!run || type === "lost") return run?.lose({ reason });
     run.receiveCancel(reason);
+    if (paused) run.handover.isPaused = true;
     run.reported = Math.max(run.reported, step?.seq ?? 0);
     if (step) run.receiveStep(step);
     if (step?.state === "ready") (run.reportedReady ??= new Set()).add(run.history.step(step.name, step.key));

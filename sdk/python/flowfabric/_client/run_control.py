@@ -1,0 +1,42 @@
+"""The requests that pause, unpause, edit and dismiss a run."""
+
+import datetime
+import json
+from collections.abc import Callable
+
+from .._definition.start_window import read_time
+from .._encryption.keyring import Keyring
+from .._transport.connection import Request
+from .._transport.exchange import Exchange, json_body
+from ..call import Call
+from ..duration import Duration, milliseconds
+from ..errors import BadValue
+
+EARLIEST_TIME_MS = 100_000_000_000  # the server rejects a smaller number, which may be meant as seconds
+
+FindId = Callable[[float | None], Exchange[str]]
+
+
+def send_action(find_id: FindId, action: str, reason: object = None) -> Exchange[None]:
+    if not isinstance(reason, str | None):
+        raise BadValue("reason", f"expected a string, got {reason!r}", "convert it with str(…)")
+    run_id = yield from find_id(None)
+    yield Request("POST", f"/v1/runs/{run_id}/{action}", json_body({"reason": reason} if reason else {}))
+
+
+def send_edit(
+    keys: Keyring, find_id: FindId, call: object, start_at: datetime.datetime | None, delay: Duration | None
+) -> Exchange[None]:
+    fields: dict[str, str] = {}  # the values are JSON text
+    if isinstance(call, Call):
+        fields["input"] = keys.encrypt(call.input, pointers=call.limit_pointers) if keys.encrypts else call.input
+        fields["definition"] = json.dumps(call.definition)
+    elif call is not None:
+        raise BadValue("call", f"expected a call of the run's task, got {call!r}", "use a value such as order.call(…)")
+    if start_at is not None:
+        fields["start_at"] = str(max(EARLIEST_TIME_MS, read_time(start_at, "start_at")))
+    if delay is not None:
+        fields["delay"] = f'"{milliseconds(delay, "delay")}ms"'
+    body = ",".join(f'"{name}":{value}' for name, value in fields.items())
+    run_id = yield from find_id(None)
+    yield Request("POST", f"/v1/runs/{run_id}/edit", f"{{{body}}}".encode())
