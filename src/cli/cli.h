@@ -127,6 +127,7 @@ extern const struct cli_verb cli_verb_submit, cli_verb_get, cli_verb_list, cli_v
     cli_verb_tasks, cli_verb_limit, cli_verb_budget, cli_verb_quota, cli_verb_work,
     cli_verb_why, cli_verb_backup, cli_verb_restore, cli_verb_move, cli_verb_dev, cli_verb_init,
     cli_verb_top, cli_verb_profiles, cli_verb_state, cli_verb_input, cli_verb_tags, cli_verb_hold,
+    cli_verb_pause, cli_verb_unpause, cli_verb_edit,
     cli_verb_access, cli_verb_release_hold, cli_verb_revoke, cli_verb_resume, cli_verb_edge,
     cli_verb_leases, cli_verb_claim_test, cli_verb_step, cli_verb_steps,
     cli_verb_sleep, cli_verb_ask, cli_verb_receive, cli_verb_send, cli_verb_schedule,

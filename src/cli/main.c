@@ -25,7 +25,8 @@ static const struct cli_group groups[] = {
       &cli_verb_input, &cli_verb_state, &cli_verb_steps, &cli_verb_attempts, &cli_verb_events,
       &cli_verb_summary, &cli_verb_stream, &cli_verb_value, &cli_verb_tags}},
     {"Control runs",
-     {&cli_verb_dismiss, &cli_verb_priority, &cli_verb_hold, &cli_verb_release_hold, &cli_verb_block,
+     {&cli_verb_pause, &cli_verb_unpause, &cli_verb_edit,
+      &cli_verb_dismiss, &cli_verb_priority, &cli_verb_hold, &cli_verb_release_hold, &cli_verb_block,
       &cli_verb_unblock, &cli_verb_revoke, &cli_verb_reclaim, &cli_verb_erase}},
     {"Signals and approvals",
      {&cli_verb_suspended, &cli_verb_approve, &cli_verb_send, &cli_verb_request, &cli_verb_signal,
@@ -81,7 +82,7 @@ static const char *other_name(const char *name) {
       {"describe", "get"},  {"stop", "cancel"}, {"kill", "cancel"},   {"add", "submit"},
       {"enqueue", "submit"}, {"jobs", "list"},  {"delete", "cancel"}, {"rm", "cancel"},
       {"remove", "cancel"}, {"runs", "list"},
-      {"pause", "tasks pause"}, {"unpause", "tasks resume"},
+      {"reschedule", "edit"},
       {"approvals", "list --status awaiting_approval"}};
   for (size_t i = 0; i < CLI_COUNT(names); i++)
     if (strcmp(name, names[i][0]) == 0) return names[i][1];

@@ -173,7 +173,7 @@ def failed_child(server: Server) -> None:
 
 def hints(server: Server) -> None:
     for arguments, hint in (
-        (["pause"], "tasks pause"),
+        (["reschedule"], "edit"),
         (["approvals"], "list --status awaiting_approval"),
         (["list", "--status", "waiting"], "use --state waiting"),
     ):
