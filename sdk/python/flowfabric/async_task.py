@@ -2,6 +2,7 @@
 
 import asyncio
 import datetime
+import functools
 import sys
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, Generic, Literal, ParamSpec, TypeVar, cast, overload
@@ -10,7 +11,7 @@ from .call import Call
 from .duration import Duration
 from .errors import StepFailed, TaskEnded
 from .request import AsyncTaskRequest
-from .runtime.awaited_answer import AwaitedAnswer
+from .runtime.awaited_answer import GuardedApproval
 from .runtime.branches import Branches
 from .runtime.requests import RequestSteps
 from .runtime.signal_branch import signal_waits
@@ -263,8 +264,7 @@ class AsyncTask(BaseTask):
 class GuardedAsyncTask(AsyncTask):
     """The class that task functions receive. `AsyncTask.approval` stays a coroutine function, which mocks rely on."""
 
-    def approval(self, name: str, *args: Any, **kwargs: Any) -> Any:
-        return AwaitedAnswer(name, super().approval(name, *args, **kwargs), sys._getframe(1))
+    approval = cast(Any, functools.update_wrapper(GuardedApproval(AsyncTask.approval), AsyncTask.approval))
 
 
 signal_waits.add(AsyncTask.listen.__code__)

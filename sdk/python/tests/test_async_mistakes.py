@@ -35,6 +35,14 @@ def test_an_approval_without_await_is_not_a_yes(app, forgets):
         app.task(retries=3)(forgets).submit().result(120)
 
 
+def test_approval_is_a_coroutine_function(app):
+    @app.task
+    async def inspects(task):
+        return inspect.iscoroutinefunction(task.approval), task.approval.__name__
+
+    assert list(inspects.submit().result(120)) == [True, "approval"]
+
+
 def test_an_approval_can_be_tested_before_it_is_awaited(app, caplog):
     @app.task
     async def asks_later(task):

@@ -1,8 +1,10 @@
 """The coroutine of an approval. A native coroutine is true, so a missing `await` would count as a yes."""
 
+import functools
 import logging
+import sys
 from collections.abc import Coroutine, Generator
-from types import FrameType
+from types import FrameType, MethodType
 from typing import Any
 
 from ..errors import FlowFabricError
@@ -44,3 +46,17 @@ class AwaitedAnswer(Coroutine[Any, Any, bool]):
 
     def close(self) -> None:
         self._coroutine.close()
+
+
+class GuardedApproval(functools.partial[Any]):
+    """A method that returns an `AwaitedAnswer`. It is a partial so that `inspect.iscoroutinefunction` sees the wrapped
+    coroutine function, because `inspect.markcoroutinefunction` needs Python 3.12.
+    """
+
+    def __get__(self, task: object, _owner: type | None = None) -> Any:
+        return self if task is None else MethodType(self, task)
+
+    def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
+        task, *rest = args
+        coroutine = super(type(task), task).approval(*rest, **kwargs)  # a test may have patched it
+        return AwaitedAnswer(rest[0] if rest else kwargs["name"], coroutine, sys._getframe(1))
