@@ -161,6 +161,7 @@ func (w *Worker) awaitTurn(inv *invocation, s *slot) {
 		w.soloTurn.RLock()
 		defer w.soloTurn.RUnlock()
 	} else {
+		inv.logger().Warn("the run is in isolation after a worker crash, so this worker takes no other runs", "at_most", atMost)
 		w.soloTurn.Lock()
 		pollUntil(w.claiming, atMost, func() bool { return !w.hasStartedRuns() })
 		go func() {

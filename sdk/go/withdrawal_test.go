@@ -118,7 +118,7 @@ func TestStoppingWorkerKeepsARunWhoseAbandonedCallIsRunning(t *testing.T) {
 		_ = ff.Do(expiringContext{limited}, "charge", func(context.Context) error {
 			j.add("charge")
 			j.await(t, "stop")
-			time.Sleep(300 * time.Millisecond) // The worker learns of its successor.
+			time.Sleep(800 * time.Millisecond) // The worker learns of its successor.
 			expire(context.DeadlineExceeded)
 			time.Sleep(time.Second)
 			j.add("charged")

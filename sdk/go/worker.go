@@ -41,6 +41,9 @@ type WorkerConfig struct {
 	// Grace is how long running work may take to finish when the worker stops, when its run is asked to cancel, or
 	// when another branch fails the run. It defaults to 30 seconds.
 	Grace time.Duration
+	// UseFullGrace makes a stopping worker keep starting the steps of a run that no other worker can take, even if the
+	// end of Grace may cut the last one off. By default, it starts no step that is unlikely to finish.
+	UseFullGrace bool
 	// App names the application, so that the server can remove the schedules of tasks that it no longer defines.
 	App string
 	// OnFailure is called in a new goroutine after each failed attempt of a step or a run.

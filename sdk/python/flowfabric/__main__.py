@@ -87,6 +87,11 @@ def main(words: list[str]) -> int:
         help="how long active runs get to finish after SIGTERM before they are released (default: %(default)s)",
     )
     parser.add_argument(
+        "--use-full-grace",
+        action="store_true",
+        help="if no other worker can take a run, keep starting its steps until the grace period ends",
+    )
+    parser.add_argument(
         "--max-runs-per-process",
         type=int,
         metavar="N",
@@ -150,7 +155,8 @@ def run(
 ) -> bool:
     report = supervisor.report if supervisor else lambda _event: None
     queues = [name for name in ",".join([*options.queues, options.lanes]).split(",") if name]
-    names = "threads", "concurrency", "lease", "grace", "max_runs_per_process", "max_memory_per_process"
+    names = ["threads", "concurrency", "lease", "grace", "use_full_grace"]
+    names += ["max_runs_per_process", "max_memory_per_process"]
     worker = app.worker(queues=queues, module=options.app, **{name: getattr(options, name) for name in names})
     worker._make_replaceable(can_be_killed=supervisor is not None, restart_pipes=restart_pipes)
     with worker:

@@ -589,6 +589,7 @@ class App(AppClient):
         concurrency: int | None = None,
         lease: Duration = "15s",
         grace: Duration = "30s",
+        use_full_grace: bool = False,
         loop: "asyncio.AbstractEventLoop | None" = None,
         module: str | None = None,
         max_runs_per_process: int | None = None,
@@ -607,6 +608,8 @@ class App(AppClient):
                 seconds.
             grace: How long active runs get to finish when the worker stops, before they are released to other workers.
                 Defaults to 30 seconds.
+            use_full_grace: If no other worker can take a run, keep starting its steps until `grace` ends, even if the
+                last one may be cut off. By default, a stopping worker starts no step that is unlikely to finish.
             loop: The event loop for async tasks. By default, the worker runs its own loop in a thread.
             module: Where the processes of isolated tasks import this app from, such as `"shop:app"`. Each of those
                 processes takes one of the `threads`.
@@ -621,7 +624,8 @@ class App(AppClient):
         from .worker import Worker  # slow to import, and programs that only submit runs don't need it
 
         processes = module, max_runs_per_process, max_memory_per_process
-        options = worker_options(choose_queues(queues, lanes), threads, concurrency, lease, grace, *processes)
+        queues = choose_queues(queues, lanes)
+        options = worker_options(queues, threads, concurrency, lease, grace, *processes, use_full_grace)
         return Worker(self.connect(), self.tasks, loop=loop, **options)
 
     @overload
@@ -635,6 +639,7 @@ class App(AppClient):
         concurrency: int | None = None,
         lease: Duration = "15s",
         grace: Duration = "30s",
+        use_full_grace: bool = False,
         module: str | None = None,
         max_runs_per_process: int | None = None,
         max_memory_per_process: str | int | None = None,
@@ -648,7 +653,7 @@ class App(AppClient):
         Raises:
             BadValue: An option is invalid.
         """
-        known = ["queues", "threads", "concurrency", "lease", "grace", "module"]
+        known = ["queues", "threads", "concurrency", "lease", "grace", "use_full_grace", "module"]
         known += ["max_runs_per_process", "max_memory_per_process"]
         if unknown := options.keys() - known:
             raise BadValue(min(unknown), "unknown option", f"use {', '.join(known[:-1])} or {known[-1]}")
@@ -709,6 +714,7 @@ def worker_options(
     module: str | None = None,
     max_runs_per_process: int | None = None,
     max_memory_per_process: str | int | None = None,
+    use_full_grace: bool = False,
 ) -> dict[str, Any]:
     lease_ms = milliseconds(lease, "lease")
     if lease_ms < 1000:
@@ -719,6 +725,7 @@ def worker_options(
         "concurrency": None if concurrency is None else check_count(concurrency, "concurrency", 100),
         "lease_ms": lease_ms,
         "grace_ms": milliseconds(grace, "grace"),
+        "use_full_grace": check_flag(use_full_grace, "use_full_grace"),
         "process_options": check_process_options(module, max_runs_per_process, max_memory_per_process),
     }
 

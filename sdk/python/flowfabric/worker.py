@@ -60,6 +60,7 @@ class Worker:
         concurrency: int | None = None,
         lease_ms: int = 15_000,
         grace_ms: int = 30_000,
+        use_full_grace: bool = False,
         loop: "asyncio.AbstractEventLoop | None" = None,
         lanes: Collection[str] = (),
         process_options: ProcessOptions | None = ProcessOptions(),  # noqa: B008 (it is immutable)
@@ -70,6 +71,7 @@ class Worker:
         self._tasks = tasks
         self._queues = choose_queues(queues, lanes)  # if empty, those of the tasks
         self._grace_s = grace_ms / 1000
+        self._uses_full_grace = use_full_grace
         self._link = Link(client.place)
         self._asks_once = Client(client.place, patience_s=0, timeout_s=RELEASE_S)
         self._leases = Leases(client.place, new_worker_id(), lease_ms, self._register_again)
@@ -151,7 +153,8 @@ class Worker:
         try:
             self._dispatcher.stop_claiming(RELEASE_S)
             place, leases = self._asks_once.place, self._leases
-            with Handover(place, leases.worker_id, leases.lease_ms, grace_s, self._dispatcher.active_runs):
+            for_steps_s = math.inf if self._uses_full_grace else grace_s
+            with Handover(place, leases.worker_id, leases.lease_ms, for_steps_s, self._dispatcher.active_runs):
                 self._wait_for_runs(grace_s)
         finally:  # also after Ctrl-C
             is_released = self._dispatcher.stop(RELEASE_S)

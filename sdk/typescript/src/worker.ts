@@ -34,6 +34,8 @@ export interface WorkerOptions {
   lease?: Duration;
   /** How long `stop` waits for running handlers. Defaults to 30 seconds. */
   grace?: Duration;
+  /** If no other worker can take a run, `stop` keeps starting its steps until `grace` ends, and may cut the last one off. */
+  useFullGrace?: boolean;
   /** Set it to false to keep SIGTERM and SIGINT from stopping the worker. */
   handleSignals?: boolean;
   /** The path or file URL of the module that exports the app as `app`. The processes of isolated tasks import it. */
@@ -74,7 +76,7 @@ const NEW_OPTIONS: Record<string, string> = {
 };
 
 const PROCESS_OPTIONS = ["module", "maxRunsPerProcess", "maxMemoryPerProcess"];
-const OPTIONS = ["concurrency", "queues", "lease", "grace", "handleSignals", ...PROCESS_OPTIONS];
+const OPTIONS = ["concurrency", "queues", "lease", "grace", "useFullGrace", "handleSignals", ...PROCESS_OPTIONS];
 
 export type Catalog = { app?: string; tasks: Map<string, Definition>; limits: Map<string, object> };
 
@@ -93,6 +95,7 @@ export function workerSettings(options: WorkerOptions): Settings {
     slots: checkCount(concurrency, "concurrency", 1, 10_000),
     leaseMs: checkCount(milliseconds(lease, "lease"), "lease", 1000, 86_400_000),
     graceMs: milliseconds(grace, "grace"),
+    useFullGrace: options.useFullGrace,
   };
 }
 

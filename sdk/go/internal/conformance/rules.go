@@ -37,8 +37,9 @@ func serveRules() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	config := flowfabric.WorkerConfig{
-		Grace:  ms(must(strconv.Atoi(os.Getenv("GRACE_MS")))),
-		Limits: []flowfabric.Limit{{Name: "single", Running: 1}},
+		Grace:        ms(must(strconv.Atoi(os.Getenv("GRACE_MS")))),
+		UseFullGrace: os.Getenv("FULL_GRACE") != "",
+		Limits:       []flowfabric.Limit{{Name: "single", Running: 1}},
 		OnFailure: func(_ context.Context, f flowfabric.FailedAttempt) {
 			printJSON(map[string]any{"run": f.RunID, "failure": f.Err.Error(), "will_retry": f.WillRetry})
 		},

@@ -456,6 +456,8 @@ class Dispatcher(BaseHost):
                 admitted = self._admit()
             self._start(admitted)
 
+        message = "run %s is in isolation after a worker crash. This worker takes no other runs for up to %g s."
+        log.warning(message, job.invocation.run_id, at_most_s, extra=log_fields(job.invocation.claim))
         wait_for(lambda: all(other is job or other in self._queued for _, other in self._held.values()))
         self.pool.run(end_isolation)
 

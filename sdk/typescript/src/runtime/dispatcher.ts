@@ -34,6 +34,7 @@ export interface Settings {
   slots: number;
   leaseMs: number;
   graceMs: number;
+  useFullGrace?: boolean;
   /** Without it, isolated tasks run like any others. */
   processes?: PoolOptions;
 }
@@ -103,7 +104,8 @@ export class Dispatcher implements Host {
     this.#isStopping = true;
     this.restartClaim();
     const drained = new AbortController();
-    void announceShutdown(this.call, this.held, graceMs, drained.signal);
+    const forStepsMs = this.settings.useFullGrace && graceMs > 0 ? Number.MAX_SAFE_INTEGER : graceMs;
+    void announceShutdown(this.call, this.held, forStepsMs, drained.signal);
     const hasHandler = (run: Invocation) => run.definition?.fields.after_failure;
     await until(() => this.held.size === 0 && ![...this.#unsettled].some(hasHandler), graceMs);
     drained.abort();
@@ -313,6 +315,8 @@ export class Dispatcher implements Host {
 
   /** The run has crashed a worker before. If it crashes this one too, it must take no other runs with it. */
   #runAlone(run: Invocation, atMostMs: number): Promise<void> {
+    const effect = `This worker takes no other runs for up to ${atMostMs / 1000} s.`;
+    this.hooks.warn(`run ${run.claim.run} is in isolation after a worker crash. ${effect}`);
     const isAlone = until(() => this.running().length === 0 || this.#isStopping, atMostMs);
     this.#solo = isAlone.then(async () => {
       await until(() => !this.held.has(run.claim.lease) || this.#isStopping, atMostMs);

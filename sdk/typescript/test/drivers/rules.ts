@@ -85,7 +85,7 @@ app.onFailure(({ runId, error, willRetry }) => report({ run: runId, failure: Str
 const module = fileURLToPath(import.meta.url);
 if (process.argv[1] && realpathSync(process.argv[1]) === module) {
   const settings = { concurrency: Number(SLOTS), lease: Number(LEASE_S) * 1000, grace: Number(GRACE_MS), module };
-  const worker = await app.worker(settings);
+  const worker = await app.worker({ ...settings, useFullGrace: "FULL_GRACE" in process.env });
   await Promise.race([worker.stopped, once(process.stdin.resume(), "end")]); // The input ends if the harness is gone.
   process.exit();
 }
