@@ -97,7 +97,13 @@ function Sentence({ data }: { data: RunData }) {
         <Due text="Wakes" at={run.resumes_at} />
       </>
     );
-  if (run.status === 'running') return <>Running{run.worker && ` on ${workerName(run.worker)}`}</>;
+  if (run.status === 'running')
+    return (
+      <>
+        Running{run.worker && ` on ${workerName(run.worker)}`}
+        {run.why?.match(/ in isolation after [^;]*/)?.[0]}
+      </>
+    );
   if (displayStatus(run) === 'awaiting_dependencies') return <>Waiting for earlier steps of its flow</>;
   if (run.status === 'awaiting_children' && children.length)
     return <>Waiting for child runs: {summarizeCounts(countByStatus(children))}</>;
