@@ -74,6 +74,10 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
            "to repeat a step and all later steps, --fresh to repeat all steps, or --keep to repeat "
            "none";
   switch (code) {
+  case FF_CODE_timeout:
+    if (!strstr(error->detail, "no response within") || strstr(error->detail, "last error"))
+      return NULL;
+    return "the server is slow, or its store is unavailable; run `ff doctor` for the cause";
   case FF_CODE_transport:
     if (!cli_store_is_database(cli) || ff_error_context_get(error, "shard")) return NULL;
     return "the store is unavailable; check that the database is running and reachable, and that "

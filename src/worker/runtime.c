@@ -300,6 +300,9 @@ static enum ff_rc run(struct ff_runtime *r, struct ff_error *error) {
       return problem.rc;
     }
     if (atomic_load(&r->stop)) return FF_OK;
+    if (pause == 50) /* only the first failure */
+      runtime_log(r, FF_LOG_WARN, "could not register the worker, retrying: %s: %s",
+                  ff_code_name(problem.code), problem.detail);
     runtime_pause_after(&problem, pause);
   }
   uint32_t started = start_threads(r, &problem);
