@@ -221,6 +221,10 @@ struct ff_received_steps {
   size_t count;
 };
 
+/* After a name in `undoes` or in ff_redone_step, this suffix stands for every key. As an item of `undoes` by itself, it
+ * declares that the handler undoes nothing. */
+#define FF_ALL_KEYS "\n*"
+
 /* More fields of the command at the same position. */
 struct ff_command_extras {
   bool cleanup;                 /* marks the command's step as cleanup */

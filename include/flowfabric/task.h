@@ -68,6 +68,15 @@ struct ff_strict_levels {
   size_t count;
 };
 
+/* How the after_failure handler of the task definition at the same position starts. */
+struct ff_handler_start {
+  bool immediate; /* without waiting for the steps that are still running */
+};
+struct ff_handler_starts {
+  const struct ff_handler_start *items;
+  size_t count;
+};
+
 /* As in set_limit. */
 struct ff_limit_definition {
   struct ff_str name;
@@ -118,6 +127,7 @@ struct ff_register_tasks_args {
   struct ff_task_options_list options; /* empty, or one for each task */
   struct ff_strs features FF_OMIT_EMPTY; /* that the worker implements; unknown names are ignored */
   struct ff_strict_levels strict FF_OMIT_EMPTY; /* empty, or one for each task */
+  struct ff_handler_starts handlers FF_OMIT_EMPTY; /* empty, or one for each task */
 };
 struct ff_register_tasks_result {
   struct ff_memory *memory;

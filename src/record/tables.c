@@ -86,6 +86,8 @@
 #define F_step(type, name, flags, words) POSITION(step, name),
 #define F_step_result(type, name, flags, words) POSITION(step_result, name),
 #define F_mail(type, name, flags, words) POSITION(mail, name),
+#define F_incomplete_undo(type, name, flags, words) POSITION(incomplete_undo, name),
+#define F_deleted_parent(type, name, flags, words) POSITION(deleted_parent, name),
 #define F_undone_step(type, name, flags, words) POSITION(undone_step, name),
 #define F_exposed_value(type, name, flags, words) POSITION(exposed_value, name),
 #define F_inbound_request(type, name, flags, words) POSITION(inbound_request, name),
@@ -166,6 +168,8 @@ _Static_assert(FIELD_COUNT_execution <= 252,
 #define R_step(...) ROW(step, __VA_ARGS__)
 #define R_step_result(...) ROW(step_result, __VA_ARGS__)
 #define R_mail(...) ROW(mail, __VA_ARGS__)
+#define R_incomplete_undo(...) ROW(incomplete_undo, __VA_ARGS__)
+#define R_deleted_parent(...) ROW(deleted_parent, __VA_ARGS__)
 #define R_undone_step(...) ROW(undone_step, __VA_ARGS__)
 #define R_exposed_value(...) ROW(exposed_value, __VA_ARGS__)
 #define R_inbound_request(...) ROW(inbound_request, __VA_ARGS__)

@@ -19,7 +19,8 @@
 #define HISTORY "\"id\":" TEXT ",\"last\":" COUNT ",\"steps\":" ARRAY(REF("step"))
 #define RUNS "\"runs\":" ARRAY(REF("run"))
 #define REDONE \
-  "\"redone\":" ARRAY(OBJECT("\"name\":" TEXT ",\"key\":" TEXT ",\"idempotency_prefix\":" TEXT))
+  "\"redone\":" ARRAY(OBJECT("\"name\":" TEXT ",\"key\":" TEXT ",\"idempotency_prefix\":" TEXT \
+                             ",\"all_keys\":{\"type\":\"boolean\"}"))
 #define WARNINGS "\"warnings\":" ARRAY("{\"$ref\":\"" SCHEMAS "run_warning\"}")
 
 /* ---- requests ---- */

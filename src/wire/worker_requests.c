@@ -46,6 +46,7 @@ struct task_body {
   struct ff_task_definition definition; /* first, for `batch` */
   struct ff_task_options options;
   struct ff_strict_level strict;
+  struct ff_handler_start handler;
 };
 #define S struct task_body
 static const struct read_field task_fields[] = {
@@ -66,6 +67,7 @@ static const struct read_field task_fields[] = {
     {"no_history", READ_BOOL, AT(options.no_history)},
     {"cancellation", READ_TEXT, AT(options.cancellation)},
     {"after_failure", READ_BOOL, AT(options.after_failure)},
+    {"immediate_after_failure", READ_BOOL, AT(handler.immediate)},
     {"limit_by", READ_PAIRS, AT(options.limit_by), .max = NAMES_MAX},
     {"on", READ_TEXTS, AT(options.on), .max = NAMES_MAX},
     {"cancel_on", READ_TEXTS, AT(options.cancel_on), .max = NAMES_MAX},
@@ -138,10 +140,13 @@ static enum read_outcome read_register(struct ff_str text, struct arena *arena,
   size_t count = body.tasks.count;
   struct ff_task_definition *tasks = ARENA_ARRAY(arena, struct ff_task_definition, count + 1);
   struct ff_task_options *options = ARENA_ARRAY(arena, struct ff_task_options, count + 1);
+  struct ff_handler_start *handlers = ARENA_ARRAY(arena, struct ff_handler_start, count + 1);
   struct ff_strict_level *strict = ARENA_ARRAY(arena, struct ff_strict_level, count + 1);
   for (size_t i = 0; i < count; i++) {
     tasks[i] = body.tasks.items[i].definition;
     options[i] = body.tasks.items[i].options;
+    handlers[i] = body.tasks.items[i].handler;
+    if (handlers[i].immediate) body.args.handlers = (struct ff_handler_starts){handlers, count};
     strict[i] = body.tasks.items[i].strict;
     if (strict[i].level) body.args.strict = (struct ff_strict_levels){strict, count};
   }
@@ -265,6 +270,7 @@ struct command_body {
   struct ff_command command;
   struct ff_command_options options;
   struct ff_command_extras extras;
+  struct ff_strs undoes_all; /* directly after `extras`, to which it is added */
   struct ff_str type;
   struct field_set given;
   const struct ff_error *error;
@@ -334,6 +340,7 @@ struct command_body {
   X(open, READ_OBJECTS, AT(options.open), .max = FF_STEPS_MAX, .of = &operation_object) \
   X(cleanup, READ_BOOL, AT(extras.cleanup)) \
   X(undoes, READ_TEXTS, AT(extras.undoes), .max = FF_UNDOES_MAX) \
+  X(undoes_all, READ_TEXTS, AT(undoes_all), .max = FF_UNDOES_MAX) \
   X(inputs_digest, READ_TEXT, AT(extras.inputs_digest)) \
   X(compare_input, READ_TEXT, AT(extras.compare_input)) \
   X(unusable, READ_OBJECT, AT(extras.unusable), .of = &step_name_object) \
@@ -400,7 +407,8 @@ static const struct {
                                           F(emitted)}},
     [FF_command_type_release] = {{0}, {F(delay_ms), F(running), F(crashed)}},
     [FF_command_type_reject] = {{0}, {F(message), F(name), F(key), F(running), F(missing_key)}},
-    [FF_command_type_start_step] = {{F(name)}, {STEP, F(attempt), F(undoes), F(after)}},
+    [FF_command_type_start_step] = {{F(name)},
+                                    {STEP, F(attempt), F(undoes), F(undoes_all), F(after)}},
     [FF_command_type_confirm_failures] = {{F(steps)}, {0}},
     [FF_command_type_settle] = {{0}, {F(running), F(final)}},
     [FF_command_type_deliver_cancel] = {{0},
@@ -487,6 +495,23 @@ static enum ff_rc finish_command(struct command_body *b, struct ff_error *e) {
   return FF_OK;
 }
 
+/* The C API has one list for both fields: see FF_ALL_KEYS. */
+static enum ff_rc merge_undoes(struct command_body *b, struct arena *arena, struct ff_error *e) {
+  size_t count = b->extras.undoes.count;
+  struct ff_str *items = ARENA_ARRAY(arena, struct ff_str, count + b->undoes_all.count + 1);
+  for (size_t i = 0; i < count; i++) items[i] = b->extras.undoes.items[i];
+  for (size_t i = 0; i < b->undoes_all.count; i++) {
+    struct ff_str name = b->undoes_all.items[i];
+    if (!name.len || memchr(name.ptr, '\0', name.len))
+      return error_field(e, FF_CODE_invalid_input, "undoes_all",
+                         "item %zu must be the name of a step", i);
+    items[count++] = arena_printf(arena, TEXT_FMT FF_ALL_KEYS, TEXT_ARG(name));
+  }
+  if (!count) items[count++] = TEXT_LIT(FF_ALL_KEYS);
+  b->extras.undoes = (struct ff_strs){items, count};
+  return FF_OK;
+}
+
 struct commands_body {
   struct ff_apply_commands_args args;
   struct {
@@ -529,12 +554,14 @@ static enum read_outcome read_commands(struct ff_str text, struct arena *arena,
   struct ff_command_options *options =
       make_list_if_used(&body, offsetof(struct command_body, options), sizeof *options, arena);
   struct ff_command_extras *extras =
-      make_list_if_used(&body, offsetof(struct command_body, extras), sizeof *extras, arena);
+      make_list_if_used(&body, offsetof(struct command_body, extras),
+                        sizeof *extras + sizeof body.commands.items->undoes_all, arena);
   size_t count = 0;
   for (size_t i = 0; i < body.commands.count; i++) {
     struct command_body *b = &body.commands.items[i];
     struct ff_error problem;
-    if (!b->error && finish_command(b, &problem) == FF_OK) {
+    if (!b->error && finish_command(b, &problem) == FF_OK &&
+        (!HAS(b, undoes_all) || merge_undoes(b, arena, &problem) == FF_OK)) {
       buffer_append_char(out->notes, (char)b->command.type);
       if (options) options[count] = b->options;
       if (extras) extras[count] = b->extras;

@@ -6,6 +6,7 @@
 #include "op/command/outcome_digest.h"
 #include "op/publish/wait_name.h"
 #include "op/values.h"
+#include "op/step/undo_target.h"
 #include "wire/json_writer.h"
 #include "wire/lease_text.h"
 #include "wire/runs.h"
@@ -185,7 +186,9 @@ static void write_redone(struct buffer *out, struct ff_redone_steps *rest, size_
   for (; rest->count && rest->items->run == run; rest->items++, rest->count--) {
     write_item(out);
     buffer_append_char(out, '{');
-    write_text(out, "name", rest->items->name);
+    struct undo_target target = undo_target_of(rest->items->name);
+    write_text(out, "name", target.name);
+    write_flag(out, "all_keys", target.has_all_keys);
     write_text(out, "key", rest->items->key);
     write_text(out, "idempotency_prefix", rest->items->idempotency_prefix);
     buffer_append_char(out, '}');

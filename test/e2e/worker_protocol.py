@@ -18,6 +18,7 @@ KIB, MIB = 1 << 10, 1 << 20
 ROUTES = ["register", "claim", "steps", "commands", "events", "heartbeat", "leave"]
 FEATURES = ["expiry", "step_lifecycle", "after_failure", "limit_by", "value_types", "exposed_values", "requests"]
 FEATURES += ["events", "encryption", "approvers", "native_concurrency", "compensation", "failover_checks", "fan_out"]
+FEATURES += ["undoes_all"]
 FEATURES += ["child_reopening"]
 numbers = itertools.count()
 

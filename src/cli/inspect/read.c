@@ -200,7 +200,10 @@ static void show_blocker(struct cli *cli, const struct ff_blocker *b) {
 static void show_why(struct cli *cli, const char *id, const struct ff_why_result *found) {
   char sentence[4096];
   bool failed = found->public_state == FF_public_state_failed;
-  if (failed && cli_for_people() && cli_show_failed_step(cli, id)) return;
+  if (failed && cli_for_people() && cli_show_failed_step(cli, id)) {
+    for (size_t i = 0; i < found->blockers.count; i++) show_blocker(cli, &found->blockers.items[i]);
+    return;
+  }
   cli_line(found->sentence, sentence, sizeof(sentence));
   if (cli_for_people()) cli_reword_sentence(sentence, sizeof sentence);
   puts(cli_for_people() ? cli_plain_ids(sentence) : sentence);

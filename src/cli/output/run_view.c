@@ -241,6 +241,23 @@ void cli_print_warnings(struct ff_run_warnings warnings) {
             warning_text(&warnings.items[i], text));
 }
 
+static void show_failure_handler(struct cli *cli, const struct ff_execution *x) {
+  struct ff_why_args args = FF_ARGS(why);
+  struct ff_why_result why;
+  char detail[320], line[400];
+  args.execution_id = ff_text(x->execution_id.text);
+  if (!x->completed_at || x->public_state == FF_public_state_completed) return;
+  if (ff_why(cli->engine, &args, &why, NULL) != FF_OK) return;
+  for (size_t i = 0; i < why.blockers.count; i++) {
+    const struct ff_blocker *b = &why.blockers.items[i];
+    if (!text_equal_c(b->kind, "handler")) continue;
+    snprintf(line, sizeof line, TEXT_FMT " %s", TEXT_ARG(b->id),
+             cli_line(b->detail, detail, sizeof detail));
+    cli_show(stdout, "handler", line);
+  }
+  ff_clear(&why);
+}
+
 void cli_show_run(struct cli *cli, const struct ff_describe_run_result *run) {
   const struct ff_execution *x = &run->execution;
   char attempt[64], message[400], progress[420];
@@ -252,6 +269,7 @@ void cli_show_run(struct cli *cli, const struct ff_describe_run_result *run) {
   cli_show_warnings(run->warnings);
   cli_show(stdout, "run", x->execution_id.text);
   show_family(run);
+  show_failure_handler(cli, x);
   cli_show(stdout, "attempt", attempt_text(x, &run->details, attempt));
   snprintf(progress, sizeof progress, "%" PRIu32 "%% %s", x->progress_percent,
            cli_line(x->progress_message, message, sizeof message));

@@ -175,6 +175,7 @@ static enum ff_rc put_parts(struct export *x, struct exec_id id, const struct ex
   TRY(put_steps(x, id, of, e));
   TRY(put_range(x, INDEX_step_result_by_execution, PART(step_result), NULL, NULL, e));
   TRY(put_range(x, INDEX_mail_by_execution, PART(mail), NULL, NULL, e));
+  if (of->undo_alarm) TRY(put_one(x, RECORD_KIND_incomplete_undo, PART(incomplete_undo), e));
   if (of->undone_count)
     TRY(put_range(x, INDEX_undone_step_by_execution, PART(undone_step), NULL, NULL, e));
   TRY(put_range(x, INDEX_exposed_value_by_execution, PART(exposed_value), NULL, NULL, e));

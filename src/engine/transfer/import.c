@@ -129,6 +129,8 @@ static enum ff_rc check_format(const struct import *m, const struct execution *x
                     (x->unique_until == FF_unique_until_resolved &&
                      !store_has_feature(store, FEATURE_resolved_keys)) ||
                     (x->paused_at && !store_has_feature(store, FEATURE_run_control)) ||
+                    (x->undone_by_name && !store_has_feature(store, FEATURE_undoes_all)) ||
+                    (x->undo_alarm && !store_has_feature(store, FEATURE_incomplete_undos)) ||
                     (x->undone_count && !store_has_feature(store, FEATURE_compensation));
   if (!is_misread) return FF_OK;
   return error_set(e, FF_CODE_schema_upgrade_required,

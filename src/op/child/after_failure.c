@@ -13,6 +13,7 @@
 #include "op/hooks.h"
 #include "op/step/phase.h"
 #include "op/step/running.h"
+#include "op/task/handler_version.h"
 #include "op/task/inherit.h"
 #include "op/task/roster.h"
 #include "op/task/task.h"
@@ -45,6 +46,8 @@ enum ff_rc after_failure_load(struct tx *tx, const struct execution *x,
   if (may_be_running && task && (task->after_failure || !uuid_is_nil(x->parent_id)))
     TRY(unless_unreadable(roster_compensates(tx, x->worker_instance_id, &out->worker_settles)));
   if (!task || !task->after_failure) return FF_OK;
+  out->is_immediate = task->immediate_after_failure;
+  out->outdated_definitions = handler_version_list_outdated(task, x);
   bool keeps_queue;
   enum ff_rc worst = unless_unreadable(task_queue_is_overridden(tx, x, task, &keeps_queue));
   if (keeps_queue && tx_has_feature(tx, FEATURE_ready_lines)) out->queue = x->lane_id;
@@ -147,7 +150,7 @@ enum ff_rc after_failure_start(struct tx *tx, struct execution *x,
   struct ff_create_execution_args args = {
       .size = sizeof args,
       .execution_kind = loaded->task,
-      .delay_until = x->lease_was_lost ? lease_settles_at(x, epoch) : 0,
+      .delay_until = x->lease_was_lost && !loaded->is_immediate ? lease_settles_at(x, epoch) : 0,
       .input_payload = describe(arena, x, loaded),
       .payload_encoding = TEXT_LIT("json")};
   struct create_prep prep;
@@ -158,6 +161,7 @@ enum ff_rc after_failure_start(struct tx *tx, struct execution *x,
   struct execution *handler;
   x->after_failure_id = id;
   TRY(run_create(tx, &run, &handler, NULL));
+  handler->outdated_definitions = loaded->outdated_definitions;
   if (!loaded->queue.len) return FF_OK;
   handler->task_lane = loaded->queue;
   handler->inherited |= INHERITS_FAILED_QUEUE;
@@ -202,6 +206,11 @@ enum ff_rc after_failure_find_run(struct tx *tx, const struct execution *handler
 }
 
 /* ---- waiting for running steps ---- */
+
+bool after_failure_is_delayed(const struct execution *x) {
+  return x && is_handler(x) && !x->total_attempt_count &&
+         x->blocking_reason == FF_blocking_reason_waiting_for_delay;
+}
 
 static enum ff_rc update_input(struct tx *tx, const struct execution *x,
                                struct execution *handler) {

@@ -8,6 +8,8 @@
  * until then. The worker's command `settle` moves that time. A finished run keeps it only if its worker sends that
  * command, and if a handler, which may be that of an ancestor, can wait for it.
  *
+ * A task with immediate_after_failure starts its handler at once, and only the undos wait.
+ *
  * A worker also sends that command before it ends a lease whose calls are still running, for example after a step's
  * timeout. Such a call may hang, so it delays only the handler's undos and not an alert.
  */
@@ -21,7 +23,8 @@ struct after_failure {
   struct ff_str queue; /* present if the run overrode its task's queue */
   struct ff_bytes input;
   struct step_list steps;
-  bool worker_settles;
+  struct ff_str outdated_definitions;
+  bool worker_settles, is_immediate;
 };
 
 /* Reads what after_failure_start needs. Call it before the run's steps are changed. */
@@ -38,6 +41,8 @@ enum ff_rc after_failure_stored_until(struct tx *, const struct execution *, int
  * is not a handler. The error names `field`. */
 enum ff_rc after_failure_find_run(struct tx *, const struct execution *handler, const char *field,
                                   const struct execution **, struct ff_error *) MUST_USE;
+/* Whether this run is a handler that has not started because steps of its failed run may be running. */
+bool after_failure_is_delayed(const struct execution *);
 /* Sets a lease's time, where 0 means that no step is running, and updates a handler that has not started. */
 enum ff_rc after_failure_settle(struct tx *, const struct execution *, uint64_t epoch,
                                 int64_t until) MUST_USE;

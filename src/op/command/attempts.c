@@ -82,7 +82,7 @@ static enum ff_rc start_undo(struct command_call *c) {
   const struct ff_command *a = c->args;
   const struct execution *failed = NULL;
   bool is_ready = true;
-  TRY(tx_require_feature(c->tx, FEATURE_compensation, "the step option undoes", c->e));
+  TRY(undo_require_features(c->tx, c->extras->undoes, c->e));
   TRY(command_begin_step(c, a->name, FF_step_kind_step));
   if (c->step.stored && c->step.stored->saved) return command_report_step(c, a->name);
   TRY(after_failure_find_run(c->tx, c->x, "undoes", &failed, c->e));
@@ -281,6 +281,23 @@ const struct command_code command_fail_step = {fail_check, fail_run};
 
 /* ---- settle ---- */
 
+/* Warns in the first report after the threshold. The handler's start time shows when the previous report was.
+ * The wait is often intended, so the warning is not stored. */
+static enum ff_rc warn_of_delayed_handler(struct command_call *c, const struct execution *x,
+                                          int64_t until) {
+  enum { THRESHOLD_MS = 5000 };
+  const struct execution *handler = NULL;
+  int64_t waited_ms = tx_now(c->tx) - x->completed_at;
+  if (!until || !c->options->running.count || waited_ms < THRESHOLD_MS) return FF_OK;
+  TRY(after_failure_find(c->tx, x, &handler));
+  if (!after_failure_is_delayed(handler)) return FF_OK;
+  if (waited_ms - (until - handler->delay_until) >= THRESHOLD_MS) return FF_OK;
+  const struct ff_running_step *running = c->options->running.items;
+  struct step step = step_key_of(x, running->name, running->key);
+  warning_append(tx_arena(c->tx), x, WARNING_handler_delayed, &step, &c->result->warnings);
+  return FF_OK;
+}
+
 static enum ff_rc settle_run(struct command_call *c) {
   const struct handle_body *lease = &c->prep->handle;
   const struct execution *x = NULL;
@@ -288,6 +305,7 @@ static enum ff_rc settle_run(struct command_call *c) {
   bool is_earlier = lease->lease_epoch < x->current_lease_epoch;
   if (!is_earlier && !uuid_equal(x->lease_id, lease->lease_id)) return FF_OK;
   int64_t until = c->args->final ? 0 : command_time_after(c->tx, lease->lease_ttl_ms);
+  if (!is_earlier) TRY(warn_of_delayed_handler(c, x, until));
   return after_failure_settle(c->tx, x, lease->lease_epoch, until);
 }
 

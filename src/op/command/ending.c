@@ -204,12 +204,23 @@ static enum ff_rc finish_with_error(struct command_call *c, const struct executi
   return is_first && a->has_retry_after_ms && !a->final ? keep_batch_size(c) : FF_OK;
 }
 
+static enum ff_rc warn_of_unknown_undo(struct command_call *c, const struct execution *x) {
+  struct ff_str name;
+  TRY(undone_steps_find_unknown(c->tx, x, &name));
+  if (name.len)
+    warning_add_unknown_name(tx_arena(c->tx), tx_edit_execution(c->tx, x), name,
+                             &c->result->warnings);
+  return FF_OK;
+}
+
 static enum ff_rc follow_up_finish(struct command_call *c) {
   const struct execution *x = NULL;
   TRY(execution_load(c->tx, c->prep->handle.execution, &x, c->e));
   if (x->lifecycle_phase == FF_lifecycle_phase_terminal && text_nonempty(x->cancel_asked))
     children_begin_grace(c->tx, tx_edit_execution(c->tx, x));
   if (is_failure(c->args)) TRY(warn_of_failure(c, x));
+  if (x->undone_count && x->terminal_outcome == FF_terminal_outcome_success)
+    TRY(warn_of_unknown_undo(c, x));
   return mark_unused(c, x);
 }
 

@@ -111,6 +111,8 @@ int64_t execution_auto_reclaim_at(const struct execution *x, const struct op_con
 int64_t execution_retention_ms(const struct execution *x, const struct op_config *config) {
   if (run_completed_without_history(x)) return NO_HISTORY_RETENTION_MS;
   if (x->policy_retention_ms >= 0) return x->policy_retention_ms;
+  if (x->undo_alarm && config->failed_retention_ms) /* no retention is configured */
+    return x->undo_alarm == UNDO_ALARM_OPEN ? INT64_MAX : config->failed_retention_ms;
   bool failed = x->terminal_outcome == FF_terminal_outcome_failed ||
                 x->terminal_outcome == FF_terminal_outcome_expired;
   return failed ? config_failed_retention_ms(config) : config->retention_ms;

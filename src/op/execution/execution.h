@@ -53,6 +53,8 @@ int64_t execution_retention_ms(const struct execution *, const struct op_config 
 /* When an ended execution may go: what its policy says, else by the retention configured now, which
  * purge_at as stored need not be any more (L-151). */
 int64_t execution_purge_at(const struct execution *, const struct op_config *);
+/* The stored values of execution.undo_alarm (op/step/incomplete_undo.h). */
+enum undo_alarm { UNDO_ALARM_NONE, UNDO_ALARM_OPEN, UNDO_ALARM_DISMISSED };
 /* Runs when an operation's edits are taken over: checks the vector against SV-3 and the step
  * against SV-10 … SV-36, sets next_due_at. before is NULL for a new one. A breach stops the
  * process: no operation can store an illegal vector. */

@@ -15,6 +15,7 @@
 #include "op/publish/wait_name.h"
 #include "op/query/runs_ahead.h"
 #include "op/query/unfair_wait.h"
+#include "op/query/why_handler.h"
 #include "op/signal/suspension.h"
 #include "op/step/cause.h"
 #include "op/step/open_steps.h"
@@ -570,8 +571,8 @@ static enum ff_rc why_task(struct inquiry *q) {
     say_other_definition(q);
   } else if (x->undone_count && x->task_hold) {
     SAY(q, definition, 0,
-        "waiting for a worker of task \"%.*s\" whose SDK supports `undoes`, to redo undone steps",
-        TEXT(task->name));
+        "waiting for a worker of task \"%.*s\" whose SDK supports `%s`, to redo undone steps",
+        TEXT(task->name), x->undone_by_name ? "undoes_all" : "undoes");
   } else if (x->task_hold) {
     SAY(q, held, 0, "task \"%.*s\" was resumed, and the run is about to return to its queue",
         TEXT(task->name));
@@ -678,6 +679,9 @@ static enum ff_rc why_run(struct tx *tx, const void *args, const void *prep, voi
   r->lane_id = q.x->lane_id;
   r->lane_state = lane ? lane->lane_state : FF_lane_state_active;
   TRY(explain_status(&q));
+  struct ff_blocker handler = {0};
+  TRY(mention_failure_handler(tx, q.x, &r->sentence, &handler));
+  if (handler.id.len) *blocker(&q, "handler") = handler;
   mention_expiry(&q);
   /* Invalid events and signals share one counter. */
   const char *one = q.x->has_listened ? "event or signal was" : "signal was";

@@ -264,9 +264,7 @@ static enum ff_rc reject_stale_input(struct tx *tx, const struct execution *chil
                                      const struct execution *parent, struct ff_error *e) {
   struct step at = step_key_of(parent, child->parent_step, child->parent_key);
   const struct step *own = NULL, *stale = NULL;
-  struct undone_steps undone;
   struct ff_id id;
-  enum ff_rc worst = FF_OK;
   if (!may_have_passed_stale_input(parent)) return FF_OK;
   TRY(tx_get_step(tx, &at, &own));
   exec_id_format_plain(execution_id_of(parent), &id);
@@ -275,14 +273,7 @@ static enum ff_rc reject_stale_input(struct tx *tx, const struct execution *chil
                      "wait for run %s or retry it instead, because this child's input may contain "
                      "the result of an undone step",
                      id.text);
-  TRY(undone_steps_load_pending(tx, parent, &undone));
-  for (uint32_t i = 0; i < undone.count && !stale; i++) {
-    const struct step *s = NULL;
-    at = step_key_of(parent, undone.items[i]->name, undone.items[i]->step_key);
-    tx_note(tx_get_step(tx, &at, &s), &worst);
-    if (s && s->state == FF_step_state_done && step_started_after(own, s)) stale = s;
-  }
-  TRY(worst);
+  TRY(undone_step_find_before(tx, parent, own, &stale));
   if (!stale) return FF_OK;
   return error_set(
       e, FF_CODE_replay_not_allowed,

@@ -2,6 +2,7 @@
  * dismiss_run: records that the work of an unsuccessful run is no longer wanted.
  */
 #include "op/step/dismissal.h"
+#include "op/step/incomplete_undo.h"
 
 #include "flowfabric/operate.h"
 
@@ -20,11 +21,12 @@ static enum ff_rc dismiss_run(struct tx *tx, const void *args, const void *prep,
   const struct execution *read = NULL;
   TRY(tx_require_feature(tx, FEATURE_dismissal, "dismissing a run", e));
   TRY(execution_load(tx, *(const struct exec_id *)prep, &read, e));
-  if (!run_is_unsuccessful(read))
+  if (!run_is_unsuccessful(read) && !(read->terminal_outcome && read->undo_alarm))
     return error_set(e, FF_CODE_execution_not_eligible,
                      "only an unsuccessful run can be dismissed, and this run %s",
                      read->terminal_outcome ? "has completed" : "is unfinished; cancel it first");
   r->outcome = FF_outcome_marked;
+  TRY(incomplete_undo_dismiss(tx, read));
   if (read->dismissal == FF_dismissal_manual) return FF_OK;
   struct execution *x = tx_edit_execution(tx, read);
   x->dismissal = FF_dismissal_manual;

@@ -68,12 +68,12 @@ static enum ff_rc find_handler_phase(struct tx *tx, const struct execution *x,
   enum ff_rc worst = after_failure_find(tx, x, &handler);
   tx_note(undone_steps_load_pending(tx, x, &out->undone), &worst);
   TRY(worst);
-  for (uint32_t i = 0; i < out->undone.count && !out->incomplete; i++)
-    if (out->undone.items[i]->open_undos.len) out->incomplete = out->undone.items[i];
+  out->incomplete = undone_steps_find_open(out->undone);
   if (handler && handler->lifecycle_phase != FF_lifecycle_phase_terminal)
     out->handler = HANDLER_PHASE_UNFINISHED;
   else if (out->incomplete) out->handler = HANDLER_PHASE_UNDO_INCOMPLETE;
   else if (out->undone.count) out->handler = HANDLER_PHASE_UNDONE;
+  else if (x->nothing_undone_in > x->replay_count) out->handler = HANDLER_PHASE_NONE;
   else if (!handler || handler->total_attempt_count) out->handler = HANDLER_PHASE_UNDECLARED;
   return FF_OK;
 }

@@ -5,11 +5,16 @@
  * lists those names in `undoes`, and saving that step completes the records. A record is pending until the run is
  * retried. That retry deletes the step, and the record then gives the step a new idempotency prefix or a new child.
  * execution.undone_count is the number of records. They last until the run's next generation.
+ *
+ * An undo of every key uses the record with the empty key.
+ * execution.undone_by_name is set if one of the records is of that sort. If a handler declares that it undoes nothing,
+ * execution.nothing_undone_in is the replay_count that the run will have after its next retry.
  */
 #ifndef OP_STEP_UNDO_H
 #define OP_STEP_UNDO_H
 
 #include "op/step/open_steps.h"
+#include "op/step/undo_target.h"
 
 struct undone_steps {
   const struct undone_step **items; /* sorted by name and key */
@@ -17,6 +22,11 @@ struct undone_steps {
 };
 
 enum ff_rc undo_check_names(struct ff_strs names, struct ff_error *) MUST_USE;
+/* Rejects names that the store's format doesn't support. */
+enum ff_rc undo_require_features(struct tx *, struct ff_strs names, struct ff_error *) MUST_USE;
+static inline bool undo_names_nothing(struct ff_strs names) {
+  return names.count == 1 && text_equal_c(names.items[0], FF_ALL_KEYS);
+}
 /* Whether the named steps can no longer take effect, and their results have a seq of at most `seen`.
  * The handler's undo_waits lists the descendants that are still unchecked, so the next call continues the search. */
 enum ff_rc undo_is_ready(struct tx *, struct execution *handler, const struct execution *failed,
@@ -38,6 +48,14 @@ static inline bool undone_step_is_pending(const struct undone_step *u, const str
 enum ff_rc undone_steps_load_pending(struct tx *, const struct execution *,
                                      struct undone_steps *) MUST_USE;
 bool undone_steps_contain(struct undone_steps, const struct step *);
+/* The first of these records with an undo that has started and not completed, or NULL. */
+const struct undone_step *undone_steps_find_open(struct undone_steps);
+/* Finds a completed step that the next retry will redo, and that finished before `later` started. */
+enum ff_rc undone_step_find_before(struct tx *, const struct execution *, const struct step *later,
+                                   const struct step **) MUST_USE;
+/* Finds an undone name that no step of a completed run has, if the run has reused an earlier result. */
+enum ff_rc undone_steps_find_unknown(struct tx *, const struct execution *,
+                                     struct ff_str *name) MUST_USE;
 /* The idempotency prefixes for the runs of a claim. */
 enum ff_rc undone_steps_view(struct tx *, const struct execution *const *runs, size_t count,
                              struct ff_redone_steps *) MUST_USE;

@@ -26,6 +26,16 @@ static const struct {
     WARNING(undo_key_mismatch, "The retry keeps the result of step ",
             ", but an undo with a different key names that step and may have undone it.",
             USE_FRESH "Give each undo the key of its step.", false),
+    WARNING(unknown_undone_name, "An undo names the step ",
+            ", but the retried run completed without a step of that name.",
+            "If the step was renamed or misspelled, the run has reused a result that was undone. "
+            "Check its effects, and correct `undoes`.",
+            true),
+    WARNING(handler_delayed, "The after_failure handler is waiting for step ",
+            " to return, for at most the worker's grace period.",
+            "To start the handler at once, set its option `immediate` (ImmediateAfterFailure in "
+            "Go).",
+            true),
     WARNING(consumed_wait_cleared, "The retry clears the wait ",
             ", whose event or signal is not delivered again.",
             "Send it again with a new key, or retry from a later step.", true),
@@ -112,6 +122,7 @@ static struct ff_run_warning describe(struct arena *arena, const struct executio
                          key.len ? "\" with the key \"" : "", TEXT_ARG(key));
   w.message = arena_printf(arena, "%s" TEXT_FMT "%s", kinds[code].before, TEXT_ARG(label),
                            kinds[code].after);
+  if (code == WARNING_unknown_undone_name) w.code = ff_text(kinds[WARNING_undo_key_mismatch].code);
   if (code == WARNING_undecryptable_value)
     w.remedy = arena_printf(arena, "%s --from \"" TEXT_FMT "%s" TEXT_FMT "\".", kinds[code].remedy,
                             TEXT_ARG(step), key.len ? "\" --from-key \"" : "", TEXT_ARG(key));
@@ -170,6 +181,13 @@ bool warning_store(struct arena *arena, struct execution *x, const struct ff_run
     if (text_equal(stored.items[i].message, w->message)) return false;
   replace(arena, x, w->code, w);
   return true;
+}
+
+void warning_add_unknown_name(struct arena *arena, struct execution *x, struct ff_str name,
+                              struct ff_run_warnings *list) {
+  struct ff_run_warning w = describe(arena, x, WARNING_unknown_undone_name, name, TEXT_LIT(""));
+  replace(arena, x, ff_text(kinds[WARNING_unknown_undone_name].code), &w);
+  append(arena, w, list);
 }
 
 void warnings_forget_ending(struct arena *arena, struct execution *x) {

@@ -14,6 +14,8 @@ enum warning_code {
   WARNING_compensation_cleared,
   WARNING_cleanup_may_be_skipped,
   WARNING_undo_key_mismatch,
+  WARNING_unknown_undone_name, /* shown as undo_key_mismatch */
+  WARNING_handler_delayed,
   WARNING_consumed_wait_cleared,
   WARNING_deadline_removed,
   WARNING_retried_after_cleanup,
@@ -45,6 +47,9 @@ void warning_append_detail(struct arena *, const struct execution *, enum warnin
                            const char *detail, struct ff_run_warnings *);
 /* Replaces the run's warning with that code. Returns false if the run already had this warning. */
 bool warning_store(struct arena *, struct execution *, const struct ff_run_warning *);
+/* Stores the warning that no step has this undone name, and appends it to a list. */
+void warning_add_unknown_name(struct arena *, struct execution *, struct ff_str name,
+                              struct ff_run_warnings *);
 /* Removes the warnings that a retry makes obsolete, because they describe the last ending or the last retry. */
 void warnings_forget_ending(struct arena *, struct execution *);
 struct ff_run_warnings warnings_view(struct arena *, const struct execution *);

@@ -6,6 +6,7 @@
 #include "op/execution/status.h"
 #include "op/execution/task_and_queue.h"
 #include "op/limit/run_status.h"
+#include "op/step/incomplete_undo.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
 #include "op/worker/worker.h"
@@ -26,8 +27,12 @@ static const struct stuck_cause no_key = {"no_key", CLAIM_MS, "no worker has the
 static const struct stuck_cause no_definition = {"no_definition", CLAIM_MS,
                                                  "no worker can decode the input or a signal",
                                                  "deploy a version of the task that accepts it"};
-static const struct stuck_cause no_undoes = {"no_undoes", CLAIM_MS, "no worker supports `undoes`",
+static const struct stuck_cause no_undoes = {"no_undoes", CLAIM_MS,
+                                             "no worker supports `undoes` or `undoes_all`",
                                              "upgrade a worker's SDK"};
+static const struct stuck_cause undo_incomplete = {
+    "undo_incomplete", 0, "an undo did not complete",
+    "retry the handler's run, or undo the step yourself and dismiss that run"};
 static const struct stuck_cause no_slot = {"no_slot", STALL_MS,
                                            "the workers have started no run for 5 minutes",
                                            "restart them if they are hung, or add slots"};
@@ -171,6 +176,10 @@ enum ff_rc stuck_classify(struct stuck_classifier *c, const struct execution *x,
   uint8_t status;
   *out = (struct stuck_finding){.since = x->last_transition_at};
   enum ff_rc worst = run_queue(tx, x, &out->queue);
+  if (x->lifecycle_phase == FF_lifecycle_phase_terminal) {
+    if (undo_is_incomplete(x) && !x->erasing) out->cause = &undo_incomplete;
+    return worst;
+  }
   if (due_at && due_at <= tx_now(tx) - overdue.after_ms) {
     *out = (struct stuck_finding){.cause = &overdue, .queue = out->queue, .since = due_at};
     return worst;

@@ -88,6 +88,25 @@ static void add_parked_by_task(struct stuck_sample *s) {
   }
 }
 
+static enum ff_rc add_incomplete_undos(struct stuck_sample *s) {
+  struct tx_scan scan;
+  if (!tx_has_feature(s->tx, FEATURE_incomplete_undos)) return FF_OK;
+  TRY(tx_scan_open(s->tx, INDEX_walk_incomplete_undo, &(struct incomplete_undo){0}, false,
+                   HEAD_ROWS, &scan));
+  for (uint32_t i = 0; i < HEAD_ROWS; i++) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    const struct incomplete_undo *undo = record;
+    if (!undo) return FF_OK;
+    struct execution key = {.partition = undo->partition, .id = undo->execution_id};
+    const struct execution *handler = NULL;
+    if (tx_get_execution(s->tx, &key, &handler) == FF_MISS) tx_note(FF_MISS, &s->worst);
+    if (handler) VEC_PUSH(tx_arena(s->tx), s->runs, handler);
+  }
+  s->omits_waiting = true;
+  return FF_OK;
+}
+
 static enum ff_rc load_workers(struct stuck_sample *s) {
   VEC(struct roster_entry) live = {0};
   struct tx_scan scan;
@@ -153,6 +172,7 @@ enum ff_rc stuck_sample_load(struct tx *tx, struct stuck_sample *sample) {
   add_held(s, FF_blocking_reason_waiting_for_locality_match);
   add_held(s, FF_blocking_reason_waiting_for_budget);
   if (add_held(s, FF_blocking_reason_paused_by_policy)) add_parked_by_task(s);
+  tx_note(add_incomplete_undos(s), &s->worst);
   TRY(s->worst);
   sort_runs(s);
   return FF_OK;

@@ -9,6 +9,7 @@
 #include "op/execution/policy_record.h"
 #include "op/execution/task_and_queue.h"
 #include "op/hooks.h"
+#include "op/task/handler_version.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
 
@@ -112,18 +113,8 @@ bool task_claim_has_room(const struct task_claim *c) {
 
 /* ---- judging ---- */
 
-static enum ff_rc judge_definition(struct task_claim *c, const struct registered_task *task,
-                                   const struct execution *x, enum task_verdict *verdict) {
-  struct ff_str own;
-  bool compensates;
-  enum ff_rc worst = roster_definition_of(c->tx, c->worker_instance_id, task->name, &own);
-  if (!c->roster.items) tx_note(roster_load(c->tx, (struct ff_str){0}, &c->roster), &worst);
-  TRY(worst);
-  TRY(roster_compensates(c->tx, c->worker_instance_id, &compensates));
-  /* A test clock can jump past a live worker's registration, long before its next heartbeat. */
-  bool is_only_undone = x->undone_count && !x->rejected_by.len && !x->needs_current;
-  if (is_only_undone && !own.len && tx_config(c->tx)->has_test_clock) return FF_OK;
-  if (hold_accepts(task, x, own, compensates)) return FF_OK;
+static enum ff_rc leave_to_others(struct task_claim *c, const struct registered_task *task,
+                                  const struct execution *x, enum task_verdict *verdict) {
   bool leaves = hold_has_taker(&c->roster, task, x) && c->deferred++ < DEFERRED_MAX;
   *verdict = leaves ? TASK_SKIP : TASK_CHANGED;
   if (!leaves) return hold_park(c->tx, x);
@@ -131,6 +122,29 @@ static enum ff_rc judge_definition(struct task_claim *c, const struct registered
   *declined = (struct declined_run){c->declined, x};
   c->declined = declined;
   return FF_OK;
+}
+
+static enum ff_rc judge_definition(struct task_claim *c, const struct registered_task *task,
+                                   const struct execution *x, enum task_verdict *verdict) {
+  struct ff_str own;
+  struct worker key = roster_key(c->worker_instance_id);
+  const struct worker *worker = NULL;
+  enum ff_rc worst = roster_definition_of(c->tx, c->worker_instance_id, task->name, &own);
+  if (!c->roster.items) tx_note(roster_load(c->tx, (struct ff_str){0}, &c->roster), &worst);
+  TRY(worst);
+  if (own.len) TRY(tx_get_worker(c->tx, &key, &worker));
+  /* A test clock can jump past a live worker's registration, long before its next heartbeat. */
+  bool is_only_undone = x->undone_count && !x->rejected_by.len && !x->needs_current;
+  if (is_only_undone && !own.len && tx_config(c->tx)->has_test_clock) return FF_OK;
+  if (hold_accepts(task, x, own, worker)) return FF_OK;
+  return leave_to_others(c, task, x, verdict);
+}
+
+static enum ff_rc judge_handler(struct task_claim *c, const struct registered_task *task,
+                                const struct execution *x, enum task_verdict *verdict) {
+  bool defers = false;
+  TRY(handler_version_defers(c->tx, &c->roster, c->worker_instance_id, task, x, &defers));
+  return defers ? leave_to_others(c, task, x, verdict) : FF_OK;
 }
 
 /* access_may_claim allowed the run because of its task's new queue. The worker's later calls need access too. */
@@ -151,7 +165,10 @@ static enum ff_rc judge_holds(struct task_claim *c, const struct registered_task
   if (pause || moved) *verdict = TASK_CHANGED;
   if (pause) return hold_park(c->tx, x);
   c->moved |= moved;
-  return hold_needs_definition(x) ? judge_definition(c, task, x, verdict) : FF_OK;
+  if (hold_needs_definition(x)) TRY(judge_definition(c, task, x, verdict));
+  if (*verdict != TASK_TAKE) return FF_OK;
+  if (task->after_failure) handler_version_note_claim(c->tx, task, x);
+  return x->outdated_definitions.len ? judge_handler(c, task, x, verdict) : FF_OK;
 }
 
 enum ff_rc task_claim_judge(struct task_claim *c, const struct execution *x,

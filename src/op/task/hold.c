@@ -29,8 +29,9 @@ enum ff_rc hold_find_pause(struct tx *tx, const struct registered_task *task,
 }
 
 bool hold_accepts(const struct registered_task *task, const struct execution *x,
-                  struct ff_str definition, bool compensates) {
-  if (x->undone_count && !compensates) return false; /* it would reuse the old idempotency keys */
+                  struct ff_str definition, const struct worker *w) {
+  bool can_redo = w && w->compensates && (w->undoes_all || !x->undone_by_name);
+  if (x->undone_count && !can_redo) return false; /* it would reuse the old idempotency keys */
   if (!definition.len || lines_contain(x->rejected_by, definition)) return false;
   /* If the current definition has rejected the input, waiting for it would never end. */
   return !x->needs_current || text_equal(definition, task->definition) ||
@@ -41,7 +42,7 @@ bool hold_has_taker(const struct roster *roster, const struct registered_task *t
                     const struct execution *x) {
   for (size_t i = 0; i < roster->count; i++)
     if (hold_accepts(task, x, roster_entry_definition(&roster->items[i], task->name),
-                     roster->items[i].worker->compensates))
+                     roster->items[i].worker))
       return true;
   return false;
 }

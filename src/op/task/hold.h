@@ -22,7 +22,7 @@ static inline bool hold_needs_definition(const struct execution *x) {
 }
 /* Whether a worker with this definition may claim such a run. */
 bool hold_accepts(const struct registered_task *, const struct execution *,
-                  struct ff_str definition, bool compensates);
+                  struct ff_str definition, const struct worker *);
 bool hold_has_taker(const struct roster *, const struct registered_task *,
                     const struct execution *);
 

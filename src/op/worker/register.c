@@ -79,11 +79,17 @@ static enum ff_rc prepare_tasks(const struct ff_register_tasks_args *a, struct r
   p->definitions = ARENA_ARRAY(arena, struct task_definition, count + 1);
   TRY(check_one_per_task(a->options.count, count, "options", e));
   TRY(check_one_per_task(a->strict.count, count, "strict", e));
+  TRY(check_one_per_task(a->handlers.count, count, "handlers", e));
   for (size_t i = 0; i < count; i++) {
     const struct ff_task_options *options = a->options.count ? &a->options.items[i] : NULL;
     uint32_t strict = a->strict.count ? a->strict.items[i].level : 0;
     if (definition_parse(&a->tasks.items[i], options, strict, arena, &p->definitions[i], e) != FF_OK)
       return definition_error_at(e, "tasks", i);
+    struct task_definition *d = &p->definitions[i];
+    d->immediate_after_failure = a->handlers.count && a->handlers.items[i].immediate;
+    if (!d->immediate_after_failure || a->tasks.items[i].definition.len) continue;
+    d->definition = arena_printf(arena, TEXT_FMT "i", TEXT_ARG(d->definition));
+    if (d->no_history_definition.len) d->no_history_definition = d->definition;
   }
   qsort(p->definitions, count, sizeof *p->definitions, compare_definitions);
   for (size_t i = 0; i < count; i++) {
@@ -178,6 +184,9 @@ static const struct worker *store_worker(struct registration *r, const struct wo
   w->knows_features = offered_features_level(r->tx);
   w->compensates = implements(r, FEATURE_compensation);
   w->confirms_failures = implements(r, FEATURE_child_reopening);
+  w->undoes_all = 0;
+  for (size_t i = 0; i < a->features.count && tx_has_feature(r->tx, FEATURE_undoes_all); i++)
+    w->undoes_all |= text_equal_c(a->features.items[i], feature_info(FEATURE_undoes_all)->name);
   w->limits = a->keep_limits ? (struct ff_str){0} : task_limits_encode(tx_arena(r->tx), a->limits);
   worker_announce(r->tx, w, was_live);
   r->result->outcome = was_live ? FF_outcome_refreshed : FF_outcome_registered;
@@ -337,6 +346,8 @@ static enum ff_rc offer_features(struct registration *r, struct ff_error *e) {
   for (size_t i = 0; i < r->args->tasks.count; i++) {
     const struct task_definition *d = &r->prep->definitions[i];
     if (d->after_failure) TRY(tx_require_feature(r->tx, FEATURE_after_failure, "after_failure", e));
+    if (d->immediate_after_failure)
+      TRY(tx_require_feature(r->tx, FEATURE_handler_routing, "an immediate failure handler", e));
     if (d->limit_by.len) TRY(tx_require_feature(r->tx, FEATURE_limit_by, "limit_by", e));
     if (d->strict_level) TRY(tx_require_feature(r->tx, FEATURE_strict_mode, "strict mode", e));
     if (d->subscriptions.len)

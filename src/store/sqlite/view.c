@@ -32,6 +32,8 @@ bool sqlite_has_view(enum record_kind kind) {
     case RECORD_KIND_pending_cancel:
     case RECORD_KIND_budget_dedup:
     case RECORD_KIND_erasure:
+    case RECORD_KIND_deleted_parent:
+    case RECORD_KIND_incomplete_undo:
     case RECORD_KIND_submission:
     case RECORD_KIND_published_event:
     case RECORD_KIND_event_topic:

@@ -1,0 +1,64 @@
+/*
+ * See incomplete_undo.h.
+ */
+#include "op/step/incomplete_undo.h"
+
+#include "op/execution/task_and_queue.h"
+#include "op/step/phase.h"
+
+static enum ff_rc set_record(struct tx *tx, const struct execution *handler, bool is_wanted) {
+  struct incomplete_undo key = {.partition = handler->partition, .execution_id = handler->id};
+  const struct incomplete_undo *stored = NULL;
+  TRY(tx_get_incomplete_undo(tx, &key, &stored));
+  if (stored && !is_wanted) tx_delete_incomplete_undo(tx, stored);
+  if (!stored && is_wanted) tx_insert_incomplete_undo(tx, &key)->opened_at = tx_now(tx);
+  return FF_OK;
+}
+
+static enum ff_rc set_alarm(struct tx *tx, const struct execution *read, enum undo_alarm alarm) {
+  if (read->undo_alarm == alarm) return FF_OK;
+  TRY(set_record(tx, read, alarm == UNDO_ALARM_OPEN));
+  struct execution *handler = tx_edit_execution(tx, read);
+  handler->undo_alarm = (uint8_t)alarm;
+  if (handler->purge_at) handler->purge_at = execution_purge_at(handler, tx_config(tx));
+  return FF_OK;
+}
+
+static enum ff_rc update_alarm(struct tx *tx, const struct execution *handler) {
+  struct execution key = {.partition = handler->partition, .id = handler->detached_from};
+  const struct execution *failed = NULL;
+  struct undone_steps undone = {0};
+  TRY(tx_get_execution(tx, &key, &failed));
+  if (failed && uuid_equal(failed->after_failure_id, handler->id))
+    TRY(undone_steps_load_pending(tx, failed, &undone));
+  return set_alarm(tx, handler, undone_steps_find_open(undone) ? UNDO_ALARM_OPEN : UNDO_ALARM_NONE);
+}
+
+enum ff_rc incomplete_undo_decide(struct tx *tx, const struct execution *x) {
+  if (!task_is_failure_handler(x->execution_kind) || !tx_has_feature(tx, FEATURE_incomplete_undos))
+    return FF_OK;
+  enum ff_rc rc = update_alarm(tx, x);
+  return rc == FF_UNREADABLE ? FF_OK : rc; /* a corrupt record must not keep the run from ending */
+}
+
+enum ff_rc incomplete_undo_dismiss(struct tx *tx, const struct execution *x) {
+  return undo_is_incomplete(x) ? set_alarm(tx, x, UNDO_ALARM_DISMISSED) : FF_OK;
+}
+
+enum ff_rc incomplete_undo_waive(struct tx *tx, const struct execution *failed) {
+  const struct execution *handler = NULL;
+  if (failed->undone_count) TRY(after_failure_find(tx, failed, &handler));
+  return handler ? set_alarm(tx, handler, UNDO_ALARM_NONE) : FF_OK;
+}
+
+enum ff_rc incomplete_undo_delete(struct tx *tx, const struct execution *x) {
+  return x->undo_alarm == UNDO_ALARM_OPEN ? set_record(tx, x, false) : FF_OK;
+}
+
+enum ff_rc incomplete_undo_retains(struct tx *tx, const struct execution *failed, bool *retains) {
+  const struct execution *handler = NULL;
+  if (failed->undone_count) TRY(after_failure_find(tx, failed, &handler));
+  *retains = handler && handler->undo_alarm == UNDO_ALARM_OPEN &&
+             execution_retention_ms(handler, tx_config(tx)) == INT64_MAX;
+  return FF_OK;
+}
