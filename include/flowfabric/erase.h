@@ -51,6 +51,24 @@ FF_OPERATION(erase_subject, .summary = "Erases the published events of a subject
              .class = "composite", .runs_in = "engine", .scopes = "admin", .audit = "always",
              .route = "custom", .required = "subject");
 
+/*
+ * Finds the stored descendants of the runs with this tag that retention has deleted. Pass each to
+ * erase_run, which includes its own descendants. It finds nothing for runs that were deleted before
+ * the store had format 10.
+ */
+struct ff_find_orphaned_runs_args {
+  uint32_t size;
+  struct ff_str tag_key, tag_value;
+  struct ff_str namespace_; /* of the deleted runs; absent = any */
+};
+struct ff_find_orphaned_runs_result {
+  struct ff_memory *memory;
+  struct ff_strs execution_ids;
+};
+FF_OPERATION(find_orphaned_runs, .summary = "Finds the descendants of deleted runs with a tag",
+             .class = "composite", .runs_in = "engine", .scopes = "admin", .route = "custom",
+             .required = "tag_key tag_value");
+
 /* Finishes every erasure that was deferred or interrupted. */
 struct ff_finish_erasures_args {
   uint32_t size;

@@ -55,6 +55,30 @@ static bool add_run(void *ids, const struct ff_execution *run) {
   return true;
 }
 
+static int add_orphans(struct cli *cli, const struct ff_query_executions_args *filter,
+                       struct id_list *ids) {
+  struct ff_find_orphaned_runs_args args = {FF_SIZES(find_orphaned_runs), filter->tag_key,
+                                            filter->tag_value, filter->namespace_};
+  struct ff_find_orphaned_runs_result found;
+  struct ff_error error = {0};
+  if (ff_find_orphaned_runs(cli->engine, &args, &found, &error) != FF_OK) {
+    if (!strstr(error.detail, "no such route")) return cli_fail(cli, &error);
+    cli_note(cli,
+             "ff: note: this server is too old to find the untagged children of runs that "
+             "retention has deleted");
+    return CLI_OK;
+  }
+  size_t tagged = ids->count;
+  for (size_t i = 0; i < found.execution_ids.count; i++) {
+    struct ff_str id = found.execution_ids.items[i];
+    size_t at = 0;
+    while (at < tagged && !text_equal_c(id, ids->items[at].text)) at++;
+    if (at == tagged) add_id(ids, id);
+  }
+  ff_clear(&found);
+  return CLI_OK;
+}
+
 static int select_by_tag(struct cli *cli, const char *tag, struct id_list *ids) {
   struct cli_selection selection = {.args = FF_ARGS(query_executions)};
   const char *equals = strchr(tag, '=');
@@ -64,7 +88,8 @@ static int select_by_tag(struct cli *cli, const char *tag, struct id_list *ids) 
   selection.args.tag_key = text_of(tag, (size_t)(equals - tag));
   selection.args.tag_value = ff_text(equals + 1);
   int code = cli_open(cli, CLI_WRITE);
-  return code == CLI_OK ? cli_select(cli, &selection, INT64_MAX, add_run, ids, NULL) : code;
+  if (code == CLI_OK) code = cli_select(cli, &selection, INT64_MAX, add_run, ids, NULL);
+  return code == CLI_OK ? add_orphans(cli, &selection.args, ids) : code;
 }
 
 /* The start of an ID is not accepted. Otherwise erasing the key `17` twice would select an
@@ -153,10 +178,6 @@ static int erase_runs(struct cli *cli, struct id_list ids, const char *tag, bool
   if (tag && ff_finish_erasures(cli->engine, &finish, NULL, &error) != FF_OK)
     return cli_fail(cli, &error);
   print_erased(cli, counts.erased, "run");
-  if (tag)
-    cli_note(cli,
-             "ff: note: if retention had already deleted a run with this tag, its untagged "
-             "children remain. To include such children, give them the tag too");
   return code;
 }
 

@@ -453,6 +453,7 @@ uint32_t scan_sweep(struct engine *e, uint32_t scanners, int64_t now, uint32_t *
     all += dropped;
   }
   if (scanners & SCANNER_BIT(SCANNER_PURGE)) erasures_resume(e);
+  if (scanners & SCANNER_BIT(SCANNER_DEDUP)) all += deleted_parents_sweep(e, now, errors);
   if (scanners & SCANNER_BIT(SCANNER_DEPENDENCIES)) (void)scan_untold_ends(e, errors);
   return all;
 }

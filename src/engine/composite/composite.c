@@ -667,6 +667,7 @@ const struct composite composites[OP_COUNT] = {
     [OP_erase_run] = {.direct = erase_run_run},
     [OP_erase_subject] = {.direct = erase_subject_run},
     [OP_finish_erasures] = {.direct = finish_erasures_run},
+    [OP_find_orphaned_runs] = {.direct = find_orphaned_runs_run},
     [OP_trim_retention] = {.direct = trim_retention_run},
     [OP_register_tasks] = {.build = register_tasks_build, .finish = register_tasks_finish},
     [OP_renew_worker] = {.build = renew_worker_build, .finish = renew_worker_finish},

@@ -19,11 +19,6 @@
 
 enum { FIRST_PAGE = 16, LARGEST_PAGE = 1024, SEARCHES_MAX = 8, COMMIT_LATENCY_MS = 1000 };
 
-struct descendants {
-  struct descendant *items;
-  uint32_t count, capacity;
-};
-
 /* ---- finding the descendants ---- */
 
 struct family_search {
@@ -39,6 +34,7 @@ struct family_search {
 static void add_relative(struct family_search *s, const struct execution *x) {
   struct descendant run = {.id = x->id,
                            .starter = run_parent(x),
+                           .created_at = x->created_at,
                            .replay_count = x->replay_count,
                            .is_unfinished = x->lifecycle_phase != FF_lifecycle_phase_terminal,
                            .has_just_finished = x->completed_at > s->began_at - COMMIT_LATENCY_MS,
@@ -76,42 +72,95 @@ static enum ff_rc load_relatives(struct engine *e, struct family_search *s,
   return rc;
 }
 
+/* These are read after the runs, so that a run which retention deletes meanwhile is not missed. */
+static enum ff_rc load_deleted_relatives(struct engine *e, struct family_search *s,
+                                         struct ff_error *error) {
+  struct deleted_parent from = {.partition = s->root.partition};
+  memcpy(from.id.b, s->root.uuid.b, FAMILY_PREFIX_BYTES);
+  if (!config_has_feature(&e->config, FEATURE_deleted_parents)) return FF_OK;
+  for (uint32_t limit = FIRST_PAGE;; limit = LARGEST_PAGE) {
+    struct record_scan scan = {
+        .index = INDEX_walk_deleted_parent, .from = &from, .after = true, .limit = limit};
+    TRY(erasure_fetch(e, &scan, 1, &s->arena, error));
+    for (uint32_t i = 0; i < scan.count; i++) {
+      from = *(const struct deleted_parent *)scan.records[i];
+      if (from.partition != s->root.partition || !family_has_same_prefix(from.id, s->root.uuid))
+        return FF_OK;
+      struct descendant run = {
+          .id = from.id, .starter = from.starter, .created_at = from.created_at, .is_deleted = true};
+      if (!uuid_is_nil(run.starter) && !uuid_equal(run.id, s->root.uuid))
+        VEC_PUSH(&s->arena, s->relatives, run);
+    }
+    if (scan.complete) return FF_OK;
+  }
+}
+
 static int compare_starters(const void *a, const void *b) {
   const struct descendant *x = a;
   const struct descendant *y = b;
   int order = uuid_compare(x->starter, y->starter);
-  return order ? order : uuid_compare(x->id, y->id);
+  if (!order) order = uuid_compare(x->id, y->id);
+  return order ? order : x->is_deleted - y->is_deleted;
+}
+
+/* A run that is being deleted can also have a deleted_parent record, which is dropped. */
+static enum ff_rc load_sorted(struct engine *e, struct family_search *s, struct ff_error *error) {
+  TRY(load_relatives(e, s, error));
+  TRY(load_deleted_relatives(e, s, error));
+  struct descendant *all = s->relatives.items;
+  uint32_t count = 0;
+  if (all) qsort(all, s->relatives.count, sizeof *all, compare_starters);
+  for (uint32_t i = 0; all && i < s->relatives.count; i++)
+    if (!count || !uuid_equal(all[count - 1].id, all[i].id)) all[count++] = all[i];
+  s->relatives.count = count;
+  return FF_OK;
+}
+
+enum ff_rc family_load(struct engine *e, struct exec_id run, struct arena *arena,
+                       struct descendants *out, struct ff_error *error) {
+  struct family_search s = {.root.partition = run.partition};
+  memcpy(s.root.uuid.b, run.uuid.b, FAMILY_PREFIX_BYTES);
+  enum ff_rc rc = load_sorted(e, &s, error);
+  *out = (struct descendants){0};
+  for (uint32_t i = 0; i < s.relatives.count; i++) VEC_PUSH(arena, *out, s.relatives.items[i]);
+  arena_fini(&s.arena);
+  return rc;
+}
+
+struct descendants family_children(struct descendants family, struct uuid starter) {
+  uint32_t first = 0, end = family.count;
+  if (!family.count) return family;
+  while (first < end) {
+    uint32_t middle = first + (end - first) / 2;
+    if (uuid_compare(family.items[middle].starter, starter) < 0) first = middle + 1;
+    else end = middle;
+  }
+  while (end < family.count && uuid_equal(family.items[end].starter, starter)) end++;
+  return (struct descendants){.items = family.items + first, .count = end - first};
 }
 
 /* Fills `found` from its end. */
 static void add_children(struct family_search *s, struct uuid starter) {
-  const struct descendant *all = s->relatives.items;
-  uint32_t i = 0;
-  for (uint32_t end = s->relatives.count; i < end;) {
-    uint32_t middle = i + (end - i) / 2;
-    if (uuid_compare(all[middle].starter, starter) < 0) i = middle + 1;
-    else end = middle;
-  }
-  for (; i < s->relatives.count && uuid_equal(all[i].starter, starter); i++) {
-    *--s->found.items = all[i];
+  struct descendants children = family_children(s->relatives, starter);
+  for (uint32_t i = 0; i < children.count; i++) {
+    *--s->found.items = children.items[i];
     s->found.count++;
-    s->has_just_finished |= all[i].has_just_finished;
+    s->has_just_finished |= children.items[i].has_just_finished;
   }
 }
 
 static enum ff_rc search_once(struct engine *e, struct family_search *s, struct ff_error *error) {
   arena_fini(&s->arena);
   *s = (struct family_search){.root = s->root, .began_at = store_now(e)};
-  TRY(load_relatives(e, s, error));
+  TRY(load_sorted(e, s, error));
   uint32_t count = s->relatives.count;
-  if (count) qsort(s->relatives.items, count, sizeof *s->relatives.items, compare_starters);
   struct descendant *end = ARENA_ARRAY(&s->arena, struct descendant, count + 1) + count;
   s->found.items = end;
   add_children(s, s->root.uuid);
   for (const struct descendant *run = end; run > s->found.items;) add_children(s, (--run)->id);
   s->found.count = 0;
   for (const struct descendant *run = s->found.items; run < end; run++)
-    if (!run->is_erased) s->found.items[s->found.count++] = *run;
+    if (!run->is_erased && !run->is_deleted) s->found.items[s->found.count++] = *run;
   return FF_OK;
 }
 

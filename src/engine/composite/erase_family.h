@@ -6,6 +6,17 @@
 
 #include "engine/impl.h"
 
+struct descendants {
+  struct descendant *items;
+  uint32_t count, capacity;
+};
+
+/* Loads the runs with this run's prefix that another run has started, sorted by that starter. */
+enum ff_rc family_load(struct engine *, struct exec_id, struct arena *, struct descendants *,
+                       struct ff_error *) MUST_USE;
+/* The part of such a list that one run has started. */
+struct descendants family_children(struct descendants family, struct uuid starter);
+
 /* Checks the family and hides it, unless the call is a dry run. */
 enum ff_rc family_hide(struct engine *, const struct ff_erase_run_args *, struct exec_id root,
                        uint32_t *hidden, struct ff_error *) MUST_USE;

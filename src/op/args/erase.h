@@ -13,8 +13,10 @@
 /* A run as the search of its family has seen it. */
 struct descendant {
   struct uuid id, starter;
+  int64_t created_at;
   uint32_t replay_count;
   bool is_unfinished, has_just_finished, is_in_flow, is_erased;
+  bool is_deleted; /* only its deleted_parent record is left */
 };
 
 struct mark_erased_runs_args {
@@ -53,6 +55,14 @@ struct end_erasure_args {
   const struct erasure *key;
 };
 struct end_erasure_result {
+  struct ff_memory *memory;
+};
+
+struct review_deleted_parent_args {
+  const struct deleted_parent *key;
+  bool has_descendants;
+};
+struct review_deleted_parent_result {
   struct ff_memory *memory;
 };
 

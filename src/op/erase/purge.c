@@ -9,10 +9,12 @@
 #include "op/child/child.h"
 #include "op/commit_budget.h"
 #include "op/due/walk.h"
+#include "op/erase/deleted_parent.h"
 #include "op/execution/erasing.h"
 #include "op/flow/flow.h"
 #include "op/message/requests.h"
 #include "op/publish/listener.h"
+#include "op/step/incomplete_undo.h"
 #include "op/stream/run_stream.h"
 
 /* ---- purge_execution ---- */
@@ -80,6 +82,7 @@ static enum ff_rc is_needed_by_retry(struct tx *tx, const struct execution *x, i
     TRY(is_in_failed_flow(tx, x, retention_ms, needed));
     TRY(child_reader(tx, x, &x));
     *needed |= x && (depth == ANCESTORS_MAX || !purge_due(tx, x, retention_ms));
+    if (x && !*needed && retention_ms < 0) TRY(incomplete_undo_retains(tx, x, needed));
   }
   return FF_OK;
 }
@@ -215,6 +218,7 @@ enum ff_rc execution_delete(struct tx *tx, const struct execution *x, bool is_pa
   tx_note(flow_count_purged(tx, x), &worst);
   tx_note(exposed_values_delete(tx, x), &worst);
   tx_note(listeners_delete(tx, x), &worst);
+  tx_note(incomplete_undo_delete(tx, x), &worst);
   TRY(worst);
   if (at.suspension) tx_delete_suspension(tx, at.suspension);
   if (at.payload) tx_delete_payload(tx, at.payload);
@@ -256,6 +260,7 @@ static enum ff_rc purge_run(struct tx *tx, const void *args, const void *prep, v
     TRY(shorten_visible_run(tx, x, &shortened));
   }
   if (shortened) return FF_OK;
+  if (!x->erasing) tx_note(deleted_parent_record(tx, x), &worst);
   tx_note(execution_delete(tx, x, is_paged), &worst); /* the rounds of loading are few */
   TRY(worst);
   r->outcome = FF_outcome_purged;
