@@ -43,7 +43,9 @@ enum ff_rc handover_list(struct tx *tx, const struct worker *stopping, struct ff
   struct roster others = {0};
   enum ff_rc worst = FF_OK;
   *out = (struct ff_handover_leases){items, 0};
-  if (leases.count) TRY(roster_load(tx, stopping->worker_instance_id, &others));
+  /* Workers that stop together all report it before their second heartbeat, so the first one finds no successors. */
+  if (leases.count && stopping->stopping)
+    TRY(roster_load(tx, stopping->worker_instance_id, &others));
   for (uint32_t i = 0; others.count && i < leases.count; i++) {
     bool can = false;
     enum ff_rc rc = can_hand_over(tx, &others, &leases.items[i].handle, &can);
