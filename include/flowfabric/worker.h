@@ -38,6 +38,19 @@ struct ff_worker_details {
   size_t count;
 };
 
+/* A worker that registered tasks and then left without a graceful shutdown. */
+struct ff_lost_worker {
+  struct ff_str worker_instance_id;
+  struct ff_str reason; /* crashed, frozen, or expired if its heartbeats stopped */
+  int64_t lost_at;
+  struct ff_str host, sdk, app, version;
+  uint32_t pid;
+};
+struct ff_lost_workers {
+  const struct ff_lost_worker *items;
+  size_t count;
+};
+
 /* Announces a worker process (WR-1 … WR-4). The same instance id in two namespaces is two workers;
  * namespace absent = the one without a name. outcome: registered (new, or it was no longer live),
  * refreshed (lanes, capabilities and ttl are replaced). Work blocked as waiting_for_capable_worker
@@ -105,6 +118,9 @@ struct ff_list_workers_result {
   struct ff_workers workers;
   struct ff_str cursor;
   struct ff_worker_details details; /* one for each worker, in the same order */
+  struct ff_strs versions; /* for each worker, a hash of its task definitions; empty if it has none */
+  /* Up to 20 from the last 24 hours, newest first. Only on the first page, and not for limited tokens. */
+  struct ff_lost_workers lost;
 };
 FF_OPERATION(list_workers, .summary = "Lists the registered workers that are alive",
              .class = "read", .scopes = "read", .route = "home");

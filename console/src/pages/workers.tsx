@@ -1,4 +1,4 @@
-// Registered workers, and the runs that are on a worker now.
+// Registered workers, recently crashed ones, and the runs that are on a worker now.
 import { call } from '../api/http';
 import { useQuery } from '../api/live';
 import { listRuns } from '../api/runs';
@@ -13,34 +13,58 @@ import { RunTable } from './runs/table';
 
 const TASKS_LISTED = 12;
 const RUNS_LISTED = 20;
+const VERSION_DIGITS = 8;
+const LOSSES: Record<string, string> = {
+  crashed: 'The process exited',
+  frozen: 'The process froze',
+  expired: 'Heartbeats stopped',
+};
 
-interface Worker {
-  namespace?: string;
-  worker_id: string;
+interface Identity {
+  worker_id?: string;
   worker_instance_id: string;
-  lanes: string[];
-  capabilities: string[];
-  last_heartbeat_ms: number;
-  registered_at_ms: number;
   host?: string;
   pid?: number;
   sdk?: string;
   app?: string;
+  version?: string;
+}
+
+interface LostWorker extends Identity {
+  reason: string;
+  lost_at: number;
+}
+
+interface Listing {
+  workers: Worker[];
+  details?: Partial<Worker>[];
+  versions?: string[];
+  lost?: LostWorker[];
+}
+
+interface Worker extends Identity {
+  namespace?: string;
+  lanes: string[];
+  capabilities: string[];
+  last_heartbeat_ms: number;
+  registered_at_ms: number;
   slots?: number;
   tasks?: string[];
   running: number;
 }
 
-async function loadWorkers(abort: AbortSignal): Promise<Worker[]> {
-  const [{ workers, details }, { executions }] = await Promise.all([
-    call<{ workers: Worker[]; details?: Partial<Worker>[] }>('list_workers', { limit: 1000 }, abort),
+async function loadWorkers(abort: AbortSignal): Promise<Listing> {
+  const [{ workers, details, versions, lost }, { executions }] = await Promise.all([
+    call<Listing>('list_workers', { limit: 1000 }, abort),
     call<{ executions: Execution[] }>('query_executions', { public_state: 'active', limit: 1000 }, abort),
   ]);
-  return workers.map((worker, i) => ({
+  const live = workers.map((worker, i) => ({
     ...worker,
     ...details?.[i],
+    version: versions?.[i],
     running: executions.filter((execution) => execution.worker_instance_id === worker.worker_instance_id).length,
   }));
+  return { workers: live, lost };
 }
 
 function Abilities({ tasks = [], lanes, capabilities }: Worker) {
@@ -58,7 +82,7 @@ function Abilities({ tasks = [], lanes, capabilities }: Worker) {
   );
 }
 
-const COLUMNS: Column<Worker>[] = [
+const IDENTITY_COLUMNS: Column<Identity>[] = [
   {
     name: 'Worker',
     cell: ({ host, pid, app, sdk, worker_id, worker_instance_id }) => (
@@ -71,6 +95,22 @@ const COLUMNS: Column<Worker>[] = [
     ),
     class: 'title',
   },
+  {
+    name: 'Version',
+    cell: ({ version }) =>
+      version && <code title="A hash of the worker’s task definitions">{version.slice(0, VERSION_DIGITS)}</code>,
+    class: 'optional',
+  },
+];
+
+const LOST_COLUMNS: Column<LostWorker>[] = [
+  ...IDENTITY_COLUMNS,
+  { name: 'Cause', cell: ({ reason }) => LOSSES[reason] ?? reason, class: 'fill' },
+  { name: 'When', cell: (worker) => <Time at={worker.lost_at} />, class: 'number' },
+];
+
+const COLUMNS: Column<Worker>[] = [
+  ...IDENTITY_COLUMNS,
   { name: 'Tasks', cell: (worker) => <Abilities {...worker} />, class: 'fill' },
   {
     name: 'Running',
@@ -83,11 +123,12 @@ const COLUMNS: Column<Worker>[] = [
 export function WorkersPage() {
   const workers = useQuery('workers', loadWorkers);
   const running = useQuery('running', (abort) => listRuns({ status: 'running' }, RUNS_LISTED, abort));
+  const lost = workers.data?.lost ?? [];
   return (
     <Page title="Workers" command={['workers']}>
       <div class="card">
         <Loaded query={workers}>
-          {(rows) =>
+          {({ workers: rows }) =>
             rows.length ? (
               <Table
                 label="Workers"
@@ -103,6 +144,16 @@ export function WorkersPage() {
           }
         </Loaded>
       </div>
+      {lost.length > 0 && (
+        <Card title="Recently crashed">
+          <Table
+            label="Crashed workers"
+            rows={lost}
+            columns={LOST_COLUMNS}
+            rowKey={(row) => `${row.worker_instance_id}/${row.lost_at}`}
+          />
+        </Card>
+      )}
       <Card
         title="Running now"
         tools={<a href={runsLink({ status: 'running', children: 'show' })}>All running runs</a>}

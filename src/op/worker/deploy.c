@@ -27,7 +27,7 @@ struct queue_moves {
 
 /* ---- apps ---- */
 
-static struct ff_str app_version(struct arena *arena, const struct worker *w) {
+struct ff_str worker_version(struct arena *arena, const struct worker *w) {
   uint64_t hash = hash_fnv1a64(w->tasks.ptr, w->tasks.len);
   return arena_printf(arena, "%016llx", (unsigned long long)hash);
 }
@@ -38,7 +38,7 @@ static enum ff_rc record_app_version(struct tx *tx, const struct worker *w) {
   struct arena *arena = tx_arena(tx);
   TRY(tx_get_task_app(tx, &key, &read));
   struct task_app *app = read ? tx_edit_task_app(tx, read) : tx_insert_task_app(tx, &key);
-  struct ff_str versions = lines_prepend(arena, app->versions, app_version(arena, w));
+  struct ff_str versions = lines_prepend(arena, app->versions, worker_version(arena, w));
   struct ff_strs all = lines_split(arena, versions);
   if (all.count > APP_VERSIONS_KEPT) all.count = APP_VERSIONS_KEPT;
   app->versions = lines_join(arena, all);
@@ -63,7 +63,7 @@ static enum ff_rc find_current_app(struct deploy *d, struct ff_str name, struct 
   for (size_t i = 0; i < d->roster.count; i++) {
     const struct roster_entry *entry = &d->roster.items[i];
     if (!text_equal(entry->worker->app, name)) continue;
-    struct ff_str version = app_version(tx_arena(d->tx), entry->worker);
+    struct ff_str version = worker_version(tx_arena(d->tx), entry->worker);
     size_t age = 0;
     while (age < versions.count && !text_equal(versions.items[age], version)) age++;
     if (age < versions.count && age < newest) out->worker = entry, newest = age;

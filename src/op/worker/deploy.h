@@ -30,6 +30,8 @@ struct deploy {
 /* Records the app version of d->after, and settles the tasks that the worker or its app has or had. The caller has
  * stored the worker's definitions. */
 enum ff_rc deploy_settle(struct deploy *d) MUST_USE;
+/* A hash of the worker's task definitions. */
+struct ff_str worker_version(struct arena *, const struct worker *);
 /* For every operation that deletes a worker's record, or its list of tasks. */
 enum ff_rc deploy_remove_worker(struct tx *, const struct worker *, struct ff_error *) MUST_USE;
 

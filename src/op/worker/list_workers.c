@@ -9,6 +9,8 @@
 #include "op/access/access.h"
 #include "op/execution/execution.h"
 #include "op/task/roster.h"
+#include "op/worker/deploy.h"
+#include "op/worker/lost_workers.h"
 #include "op/worker/worker.h"
 
 #include "flowfabric/worker.h"
@@ -54,6 +56,7 @@ static void list_declare(struct declare *d, const void *args, const void *prep) 
   const struct list_prep *p = prep;
   (void)args;
   if (p->limit) declare_scan(d, p->index, &p->from, p->after, p->limit);
+  if (p->limit) lost_workers_declare(d);
 }
 
 static struct ff_strs split(struct ff_str text, char separator, struct arena *arena) {
@@ -105,6 +108,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   TRY(tx_scan_open(tx, p->index, &p->from, p->after, p->limit, &scan));
   struct ff_worker *page = ARENA_ARRAY(tx_arena(tx), struct ff_worker, p->limit);
   struct ff_worker_detail *details = ARENA_ARRAY(tx_arena(tx), struct ff_worker_detail, p->limit);
+  struct ff_str *versions = ARENA_ARRAY(tx_arena(tx), struct ff_str, p->limit);
   size_t count = 0;
   for (uint32_t seen = 1;; seen++) {
     const void *record = NULL;
@@ -113,6 +117,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
     if (worker_is_live(record, tx_now(tx))) {
       const struct worker *shown = access_redact_worker(tx, record);
       details[count] = view_detail(shown, tx_arena(tx));
+      versions[count] = shown->tasks.len ? worker_version(tx_arena(tx), shown) : TEXT_LIT("");
       page[count++] = view_worker(shown, tx_arena(tx));
     }
     if (count < p->limit && seen < WORKERS_EXAMINED_MAX) continue;
@@ -121,7 +126,8 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   }
   r->workers = (struct ff_workers){page, count};
   r->details = (struct ff_worker_details){details, count};
-  return FF_OK;
+  r->versions = (struct ff_strs){versions, count};
+  return p->after || p->from.namespace_.len ? FF_OK : lost_workers_list(tx, &r->lost);
 }
 
 const struct op_code op_code_list_workers = {sizeof(struct list_prep), list_prepare, list_declare,

@@ -9,6 +9,7 @@
 #include "flowfabric/worker.h"
 #include "op/execution/execution.h"
 #include "op/worker/deploy.h"
+#include "op/worker/lost_workers.h"
 
 #include <stdlib.h>
 
@@ -225,6 +226,7 @@ static enum ff_rc dead_run(struct tx *tx, const void *args, const void *prep, vo
   r->outcome = FF_outcome_not_registered;
   if (w) TRY(deploy_remove_worker(tx, w, e));
   if (!worker_is_live(w, tx_now(tx))) return FF_OK;
+  TRY(lost_workers_add(tx, w, a->reason));
   audit(tx, w, FF_worker_event_marked_dead, a->reason);
   tx_delete_worker(tx, w);
   r->outcome = FF_outcome_marked;
@@ -284,6 +286,7 @@ static enum ff_rc expire_run(struct tx *tx, const void *args, const void *prep, 
   r->outcome = !w ? FF_outcome_not_found : FF_outcome_not_due;
   if (!w || worker_is_live(w, tx_now(tx))) return FF_OK;
   TRY(deploy_remove_worker(tx, w, e));
+  TRY(lost_workers_add(tx, w, TEXT_LIT("expired")));
   audit(tx, w, FF_worker_event_ttl_swept, (struct ff_str){0});
   tx_delete_worker(tx, w);
   r->outcome = FF_outcome_purged;

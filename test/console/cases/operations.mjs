@@ -125,6 +125,15 @@ test('editing a limit keeps its other fields, and an override is marked and can 
   await ui.shows('1 of 3 running', north);
 });
 
+test('the Workers page shows versions and crashed workers', async ({ ui, server }) => {
+  const worker = { worker_instance_id: 'web-9/41', host: 'web-9', pid: 41, sdk: 'go/0.4.0', liveness_ttl_ms: 600_000 };
+  await server.call('register_tasks', { ...worker, tasks: [{ name: 'thumbnail' }] });
+  await server.call('retire_worker', { worker_instance_id: worker.worker_instance_id, crashed: true });
+  await ui.open('workers');
+  await ui.shows('The process exited', ui.row('web-9:41'));
+  await ui.shows(/^[0-9a-f]{8}$/, ui.row('web-9:41'));
+});
+
 test('the overview reports an exhausted quota and missing workers, and a long error stays short', async ({
   ui,
   server,
