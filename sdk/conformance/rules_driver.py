@@ -100,5 +100,6 @@ app.task(name="concurrent_rules", **shared)(play_concurrently)
 
 if __name__ == "__main__":
     slots, lease_s, grace_ms = (int(os.environ[name]) for name in ("SLOTS", "LEASE_S", "GRACE_MS"))
-    with app.worker(threads=slots, lease=lease_s, grace=grace_ms / 1000, module="rules_driver:app") as worker:
+    stopping: dict[str, Any] = {"grace": grace_ms / 1000, "use_full_grace": "FULL_GRACE" in os.environ}
+    with app.worker(threads=slots, lease=lease_s, module="rules_driver:app", **stopping) as worker:
         worker.wait()

@@ -9,7 +9,8 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-import process_rules  # noqa: F401 (registers its rules)
+import crash_rules  # noqa: F401 (registers its rules)
+import process_rules  # noqa: F401
 import protocol_rules  # noqa: F401
 from behavior_tables import Mismatch, expect
 from rule_case import (
@@ -92,6 +93,18 @@ async def stopping_worker_starts_no_step_that_grace_would_cut_off(case: Case) ->
     call.answer()
     await case.reaches("queued")
     expect(case.called, ["a"])
+
+
+@rule
+async def stopping_worker_can_use_its_full_grace(case: Case) -> None:
+    worker = await case.start_worker(grace_ms=6000, FULL_GRACE="1")
+    await case.submit(step("a"), step("b"))
+    call, before = await case.call("a"), case.sent("stopping")
+    await asyncio.sleep(5)
+    worker.terminate()
+    await case.until("the worker is stopping", lambda: case.sent("stopping") > before)
+    call.answer()
+    await case.call("b")
 
 
 @rule

@@ -12,6 +12,7 @@
 #include "engine/background/sample_queues.h"
 #include "engine/background/scan_events.h"
 #include "engine/background/scan_retention.h"
+#include "engine/executor/drains.h"
 #include "engine/executor/pools.h"
 #include "engine/executor/queue.h"
 #include "engine/executor/slots.h"
@@ -202,6 +203,7 @@ struct engine {
   struct slots slots;
   pthread_mutex_t lock; /* guards the waiters and the calls of the service thread */
   struct waiters waiters;
+  struct drains drains;
   struct claim_history *claim_history; /* has its own lock */
   struct service service;
   struct call_pool pools[CALL_CLASSES];

@@ -85,9 +85,12 @@ struct acquire_args {
   bool batches; /* a batch counts as one towards max, so there may be up to 1,000 tasks; up to 10,000 lanes and kinds */
   bool invocations; /* return `invocations` instead of `kept` */
   bool only_repeats; /* claim nothing new, but return what this request ID has already claimed */
+  uint8_t drain;     /* enum claim_drain */
   struct claim_history *history; /* of the engine, or NULL (op/claim/history.h) */
 };
-/* A run that a claim left for a worker with another definition. */
+/* Whether the worker was last seen draining for a run of this claim's shard and queues, or of others. */
+enum claim_drain { DRAIN_NONE, DRAIN_HERE, DRAIN_ELSEWHERE };
+/* A run that a claim left for a worker with another definition, or for an idle worker. */
 struct declined_run {
   const struct declined_run *next;
   const struct execution *execution;
@@ -105,6 +108,7 @@ struct acquire_result {
   const struct claim_notes *notes; /* for the engine's history, or NULL */
   struct ff_str only_tasks;        /* the worker's registered tasks, if they made the claim skip a run */
   const struct declined_run *declined;
+  bool awaits_idle_worker, is_draining; /* op/claim/isolation.h */
 };
 struct purge_execution_args {
   uint32_t size;

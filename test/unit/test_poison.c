@@ -119,7 +119,7 @@ static void check_ends(const struct job *jobs) {
       assert_non_null(strstr(why.sentence.ptr, "(workers lost while running it: 6)"));
     } else {
       assert_int_equal(why.public_state, FF_public_state_completed);
-      assert_in_range(jobs[i].runs, 2, 5);
+      assert_in_range(jobs[i].runs, 3, 6); /* all runs share the first two crashes */
     }
     ff_clear(&why);
   }

@@ -142,10 +142,23 @@ static const struct request *broken_link(const struct call *call, const struct r
   return before && before->done && before->rc != FF_OK ? before : NULL;
 }
 
+static void learn_about_isolation(struct batch *b, struct call *call,
+                                  const struct acquire_result *r) {
+  int64_t soon = engine_now(b->engine) + DRAIN_CLAIM_WAIT_MS;
+  if (r->is_draining || call->acquire.drain)
+    drains_update(b->engine, &call->acquire, r->is_draining);
+  /* The claim may have been woken for a run that another worker must now get. */
+  b->effects.retry_all |= r->is_draining && !call->is_draining && call->look_id;
+  call->is_draining = r->is_draining;
+  if (r->awaits_idle_worker && !call->blocking && call->deadline > soon) call->deadline = soon;
+}
+
 /* A worker may have been woken for a task that it hasn't registered, or for a run that needs another definition.
  * Another waiting claim must then get the run. */
 static void learn_from_claim(struct batch *b, struct call *call, const struct acquire_result *r) {
   effects_add_declined(b, call, r->declined);
+  if (r->awaits_idle_worker || call->acquire.drain || call->is_draining)
+    learn_about_isolation(b, call, r);
   if (!r->notes) return;
   claim_history_save(b->engine->claim_history, r->notes);
   b->effects.retry_all |= call->may_decline && text_present(r->only_tasks);
@@ -183,6 +196,7 @@ static void run_request(struct batch *b, struct call *call, struct request *r, i
     r->done = true;
     return;
   }
+  if (r->op == OP_acquire) call->acquire.drain = (uint8_t)drains_apply_to(e, &call->acquire);
   struct commit_cost cost = {0};
   struct overlay_run run = {.code = info->code,
                             .args = r->args,

@@ -79,6 +79,7 @@ struct call {
   bool may_decline;            /* it was woken for a run whose task it doesn't name */
   uint64_t declined_digest;    /* of the runs that its last attempt left for other definitions */
   bool follows_decline;        /* it was woken because another claim had left such a run */
+  bool is_draining;            /* its worker gets no new runs (drains.h) */
   bool only_repeats;           /* for `acquire` */
   void (*work)(void *user);    /* runs instead of a direct composite */
   bool blocking;               /* a thread sleeps in `park` */

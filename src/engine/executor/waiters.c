@@ -83,6 +83,7 @@ bool claim_suits(const struct call *call, const struct execution *x) {
   const struct acquire_args *args = call->requests[0].args;
   bool of_queue = text_present(x->task_lane) && waits_in(call, x->task_lane);
   const struct caller *caller = call->requests[0].caller;
+  if (call->is_draining) return false;
   if (x->execution_kind.len && !caller_allows_task(caller, x->execution_kind)) return false;
   if (x->task_lane.len && !caller_allows_run(caller, x->execution_kind, x->task_lane)) return false;
   return (waits_in(call, x->lane_id) || is_offered(args, x) || of_queue) &&
@@ -188,6 +189,7 @@ static bool same_texts(struct ff_strs p, struct ff_strs q) {
 /* Whoever finds nothing for the one finds nothing for the other. */
 bool claims_are_alike(const struct call *a, const struct call *b) {
   const struct acquire_args *p = claim_args(a), *q = claim_args(b);
+  if (a->is_draining != b->is_draining) return false;
   return same_texts(p->lane_ids, q->lane_ids) && same_texts(p->kinds, q->kinds) &&
          text_equal(p->capabilities, q->capabilities) && text_equal(a->only_tasks, b->only_tasks) &&
          callers_have_same_limits(a->requests[0].caller, b->requests[0].caller);

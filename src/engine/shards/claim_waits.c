@@ -156,6 +156,7 @@ void claim_join_group(struct claim *claim) {
   add_names(&wanted, claim->queues);
   add_names(&wanted, claim->tasks);
   add_names(&wanted, claim->capabilities);
+  if (claim->is_draining) add_names(&wanted, (struct ff_strs){&claim->worker_instance_id, 1});
   pthread_mutex_lock(&waits->lock);
   struct claim_group *group = waits->groups;
   while (group && !group_suits(group, wanted.hash, claim)) group = group->next;

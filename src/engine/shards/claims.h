@@ -33,6 +33,7 @@ struct claim {
   uint32_t tried;          /* a bit for each shard */
   uint32_t grants_before, permit_repeats; /* see permits.h */
   bool was_woken;
+  bool is_draining; /* its worker gets no new runs, so it has a group of its own */
 };
 
 /* ---- claims.c ---- */

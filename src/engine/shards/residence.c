@@ -3,6 +3,7 @@
  */
 #include "engine/shards/residence.h"
 
+#include "op/claim/reserved_workers.h"
 #include "op/stats/stats.h"
 
 /* ---- combining rows ---- */
@@ -71,10 +72,21 @@ static void combine_deliveries(void *into, const void *row, struct arena *arena)
   slowest->starts = starts;
 }
 
+static bool is_setting_of_each_shard(const struct setting *row) {
+  return text_equal_c(row->name, RESERVED_WORKERS_SETTING);
+}
+
+static void combine_settings(void *into, const void *row, struct arena *arena) {
+  struct setting *all = into;
+  struct ff_str lines = ((const struct setting *)row)->value;
+  if (is_setting_of_each_shard(all))
+    all->value = arena_printf(arena, TEXT_FMT "\n" TEXT_FMT, TEXT_ARG(all->value), TEXT_ARG(lines));
+}
+
 /* ---- the table ---- */
 
 static const struct residence residences[RECORD_KIND_COUNT] = {
-    [RECORD_KIND_setting] = {RESIDES_DEFINED},
+    [RECORD_KIND_setting] = {RESIDES_DEFINED, .combine = combine_settings},
     [RECORD_KIND_token_key] = {RESIDES_DEFINED},
     [RECORD_KIND_worker] = {RESIDES_DEFINED},
     [RECORD_KIND_registered_task] = {RESIDES_DEFINED},
@@ -137,6 +149,7 @@ static uint32_t members_of(enum record_kind kind, const void *located, uint32_t 
 }
 
 uint32_t residence_members_of_key(enum record_kind kind, const void *key, uint32_t shards) {
+  if (kind == RECORD_KIND_setting && is_setting_of_each_shard(key)) return (1U << shards) - 1;
   return members_of(kind, key, shards);
 }
 

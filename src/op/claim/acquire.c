@@ -9,6 +9,7 @@
 #include "op/access/access.h"
 #include "op/answers.h"
 #include "op/claim/candidates.h"
+#include "op/claim/isolation.h"
 #include "op/claim/trial.h"
 #include "op/claim/view_task.h"
 #include "op/claim/worker_walk.h"
@@ -47,6 +48,7 @@ struct chosen {
   const struct claim_batch **batches; /* of each item; NULL unless the claim takes batches */
   uint32_t count;
   struct task_claim by_task;
+  struct isolation_claim isolation;
   struct claim_pass *pass;
   struct worker_walk *worker;
   struct candidates *walks; /* those used, NULL for a repeat */
@@ -233,6 +235,7 @@ static void choose(struct tx *tx, struct chosen *out, const struct execution *x)
 static bool room_for_more(const struct tx *tx, const struct chosen *out) {
   size_t each = out->known ? out->bytes / out->known : PAYLOAD_UNKNOWN;
   size_t bytes = out->bytes + out->unknown * each;
+  if (out->isolation.is_draining) return false;
   return !out->alone && task_claim_has_room(&out->by_task) && bytes <= BYTES_MAX &&
          (!bytes || tx_answered(tx) + bytes <= BATCH_BYTES_MAX);
 }
@@ -241,6 +244,7 @@ static enum ff_rc choose_from_walk(struct tx *tx, struct candidates *walk, struc
                                    struct ff_error *e) {
   while (room_for_more(tx, out)) {
     const struct execution *x = NULL;
+    walk->isolation = &out->isolation;
     walk->in_company = out->count > 0;
     TRY(candidates_next_admitted(walk, &x, e));
     if (!x) break;
@@ -256,6 +260,7 @@ static void begin_choosing(struct tx *tx, const struct acquire_args *a, struct c
                                      .worker_instance_id = a->worker_instance_id,
                                      .slots = a->max,
                                      .takes_batches = a->batches};
+  out->isolation.args = a;
   if (a->batches) out->batches = arena_alloc(tx_arena(tx), TASKS_MAX * sizeof *out->batches);
 }
 
@@ -312,7 +317,7 @@ static enum ff_rc choose_within_limits(struct tx *tx, const struct acquire_args 
     *out = (struct chosen){.plan = plans[i], .items = out->items, .pass = out->pass};
     TRY(choose_from_lanes(tx, a, out, e));
     bool is_final = !out->obstructed && (!plans[i].by_task || out->cut);
-    if (out->count || is_final) break;
+    if (out->count || is_final || out->isolation.is_draining) break;
   }
   return FF_OK;
 }
@@ -374,7 +379,13 @@ static enum ff_rc choose_eligible(struct tx *tx, const struct acquire_args *a, s
                            .is_equivalent = is_equivalent,
                            .choose = choose_once,
                            .add_spares = add_spares};
-  return claim_choose_reserved(tx, &claim);
+  out->isolation.args = a;
+  out->isolation.is_draining = a->drain == DRAIN_ELSEWHERE;
+  if (a->drain == DRAIN_HERE) TRY(isolation_check_drain(tx, &out->isolation));
+  if (out->isolation.is_draining) return FF_OK;
+  TRY(claim_choose_reserved(tx, &claim));
+  if (!out->isolation.fleet) return FF_OK;
+  return isolation_save(tx, &out->isolation, out->alone ? out->items[0] : NULL);
 }
 
 /* ---- load ---- */
@@ -445,6 +456,8 @@ static enum ff_rc acquire_run(struct tx *tx, const void *args, const void *prep,
   else if (chosen.count == 1)
     TRY(trial_is_on(tx, chosen.items[0], &chosen.alone));
   r->more = chosen.cut;
+  r->is_draining = chosen.isolation.is_draining;
+  r->awaits_idle_worker = r->is_draining || chosen.isolation.has_left_run;
   r->declined = chosen.by_task.declined;
   if (chosen.worker) {
     r->notes = worker_walk_finish(chosen.worker);
@@ -470,7 +483,8 @@ static enum ff_rc acquire_run(struct tx *tx, const void *args, const void *prep,
   TRY(invocations_view_origins(tx, chosen.items, r->tasks.count, &r->origins));
   TRY(undone_steps_view(tx, chosen.items, r->tasks.count, &r->redone));
   exposed_values_view_marks(tx, chosen.items, r->tasks.count, &r->exposed);
-  return invocations_view(tx, chosen.items, r->tasks, chosen.alone ? TRIAL_MS : 0, &r->invocations);
+  bool is_isolated = chosen.alone && chosen.items[0] != chosen.isolation.overdue;
+  return invocations_view(tx, chosen.items, r->tasks, is_isolated ? TRIAL_MS : 0, &r->invocations);
 }
 
 const struct op_code op_code_acquire = {0, acquire_prepare, acquire_declare, acquire_run};

@@ -12,6 +12,7 @@
 #include "op/invocation/history.h"
 
 #include "op/create/sql_order.h"
+#include "op/claim/isolation.h"
 #include "op/claim/sets.h"
 #include "op/claim/trial.h"
 #include "op/claim/worker_walk.h"
@@ -409,8 +410,15 @@ static enum ff_rc judge_by_task(struct candidates *c, const struct execution *x,
 /* What a dead worker had may have killed it. */
 static enum ff_rc judge_death(struct candidates *c, const struct execution *x, enum trial *out) {
   *out = TRIAL_NONE;
-  if (!c->tasks || !execution_lost_its_worker(x) || c->waiting >= WAITING_MAX) return FF_OK;
+  if (!c->tasks || !trial_is_needed(x) || c->waiting >= WAITING_MAX) return FF_OK;
+  enum isolation_verdict verdict = ISOLATION_TAKE;
   TRY(trial_judge(c, x, out));
+  if (*out == TRIAL_ALONE) TRY(isolation_judge(c->tx, c->isolation, x, c->in_company, &verdict));
+  if (verdict != ISOLATION_TAKE) {
+    struct declined_run declined = {c->by_task->declined, x};
+    c->by_task->declined = arena_copy(tx_arena(c->tx), &declined, sizeof declined);
+    *out = TRIAL_WAITS;
+  }
   c->waiting += *out == TRIAL_WAITS;
   return FF_OK;
 }
@@ -521,6 +529,7 @@ static enum ff_rc next_admitted(struct candidates *c, const struct execution **o
     if (good) TRY(judge_death(c, *out, &trial));
     c->alone = trial == TRIAL_ALONE;
     if (c->alone && c->in_company) *out = NULL;
+    if (trial == TRIAL_WAITS && c->isolation->is_draining) *out = NULL;
     if (!*out) return FF_OK;
     if (good && trial != TRIAL_WAITS)
       TRY(admit(c, *out, in, &admitted, e));

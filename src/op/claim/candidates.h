@@ -26,6 +26,7 @@ struct candidates {
   bool missing; /* a head is not loaded yet: the walk cannot start */
   struct admission admission;
   struct task_claim *by_task; /* set by whoever calls candidates_next_admitted */
+  struct isolation_claim *isolation; /* set together with `tasks` */
   struct claim_pass *pass;    /* NULL: runs are taken without a reservation */
   struct worker_walk *worker; /* chooses the order for the worker protocol; else NULL */
   struct queue_walk *queues;  /* NULL: the lane has none */

@@ -83,7 +83,7 @@ static const struct entry *find(const struct entries *all, const struct executio
 
 /* ---- judging ---- */
 
-static bool goes_on(const struct tx *tx, const struct execution *x) {
+bool trial_is_running(const struct tx *tx, const struct execution *x) {
   return x->ownership_state == FF_ownership_state_leased && !lease_is_over(tx, x) &&
          x->attempt_type == FF_attempt_type_reclaim && !x->attempt_resumed_at;
 }
@@ -100,7 +100,7 @@ static bool can_go(struct tx *tx, const struct execution *x) {
 }
 
 static bool is_likelier(struct tx *tx, const struct execution *y, const struct execution *x) {
-  return execution_lost_its_worker(y) && worker_of(y) == worker_of(x) &&
+  return trial_is_needed(y) && worker_of(y) == worker_of(x) &&
          y->attempt_started_at > x->attempt_started_at && can_go(tx, y);
 }
 
@@ -134,7 +134,7 @@ static enum ff_rc look_at_others(struct tx *tx, const struct entries *all,
     enum ff_rc rc = tx_get_execution(tx, &key, &on);
     if (rc == FF_MISS) worst = rc;
     if (rc != FF_OK || !on) continue;
-    bool at_work = goes_on(tx, on);
+    bool at_work = trial_is_running(tx, on);
     *any_goes_on |= at_work;
     *killed |= !at_work && has_killed_again(tx, on);
   }
@@ -179,7 +179,7 @@ enum ff_rc trial_begin(struct tx *tx, const struct execution *x) {
 enum ff_rc trial_is_on(struct tx *tx, const struct execution *x, bool *out) {
   const struct setting *stored;
   struct entries all;
-  *out = goes_on(tx, x);
+  *out = trial_is_running(tx, x);
   if (!*out) return FF_OK;
   TRY(load(tx, &stored, &all));
   unsigned i = 0;

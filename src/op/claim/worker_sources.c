@@ -21,20 +21,13 @@ struct finder {
 
 /* ---- which tasks ---- */
 
-static bool is_sdk_worker(const struct worker *worker) {
-  static const char *const prefixes[] = {"python/", "typescript/", "go/"};
-  for (size_t i = 0; worker && i < ARRAY_LEN(prefixes); i++)
-    if (text_starts_with(worker->sdk, prefixes[i])) return true;
-  return false;
-}
-
 static enum ff_rc load_registration(struct finder *f) {
   struct worker key = roster_key(f->scope->args->worker_instance_id);
   const struct worker *worker = NULL;
   if (f->walk->notes.hints.read_worker) return FF_OK;
   if (tx_get_worker(f->tx, &key, &worker) == FF_MISS) return FF_MISS;
   f->walk->notes.hints.read_worker = true;
-  if (!is_sdk_worker(worker)) return FF_OK;
+  if (!worker_uses_sdk(worker)) return FF_OK;
   struct ff_strs tasks = lines_split(tx_arena(f->tx), worker->tasks);
   struct ff_strs named = f->scope->args->kinds;
   struct name_table known = name_table_new(tx_arena(f->tx), tasks.count + named.count);

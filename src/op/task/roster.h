@@ -30,6 +30,13 @@ uint32_t roster_count(const struct roster *, struct ff_str task, struct ff_str d
 enum ff_rc roster_definition_of(struct tx *, struct ff_str instance, struct ff_str task,
                                 struct ff_str *definition) MUST_USE;
 
+static inline bool worker_uses_sdk(const struct worker *worker) {
+  static const char *const prefixes[] = {"python/", "typescript/", "go/"};
+  for (size_t i = 0; worker && i < ARRAY_LEN(prefixes); i++)
+    if (text_starts_with(worker->sdk, prefixes[i])) return true;
+  return false;
+}
+
 /* A worker that is not live counts as absent, even before its record is deleted. */
 static inline bool worker_is_live(const struct worker *w, int64_t now) {
   return w && w->expires_at > now;
