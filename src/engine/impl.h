@@ -495,7 +495,8 @@ void test_clock_heard(struct engine *, const struct call *);
 /* A claim is over and may have got nothing. */
 void test_clock_claim_ended(struct engine *, const struct call *);
 /* A worker has registered its tasks, or has left. */
-void test_clock_set_registered(struct engine *, struct ff_str instance, bool is_registered);
+void test_clock_set_registered(struct engine *, struct ff_str instance, bool is_registered,
+                               uint32_t slots);
 /* A call was abandoned while it was not waiting. If it starts to wait, its worker is not idle. */
 void test_clock_abandoned(struct engine *, const void *user);
 /* Something was due at that time. */

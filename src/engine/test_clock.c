@@ -29,6 +29,8 @@ struct held {
   int64_t expires_at, ttl_ms;
   int64_t since_us, heard_us; /* claimed; the last sign of life behind that, 0 = none */
   uint64_t worker;
+  int64_t idle_since_us; /* 0 unless its worker reports that it only waits */
+  bool has_children;
 };
 
 struct test_clock {
@@ -45,6 +47,7 @@ struct test_clock {
   struct seen_worker {
     uint64_t worker;
     int64_t seen_us;
+    uint32_t slots;     /* 0 if unknown */
     bool is_registered; /* and has not left since */
   } workers[WORKERS];
   struct {
@@ -128,6 +131,7 @@ static void hold(struct test_clock *c, struct held *h, const struct execution *x
                      .epoch = x->current_lease_epoch,
                      .expires_at = x->lease_expires_at,
                      .ttl_ms = x->lease_expires_at - x->lease_acquired_at,
+                     .has_children = x->open_children > 0,
                      .since_us = clock_monotonic_us(),
                      .worker = worker_hash(x->worker_instance_id)};
 }
@@ -143,6 +147,7 @@ void test_clock_changed(struct engine *e, const struct execution *before,
   if (after && after->ownership_state == FF_ownership_state_leased) {
     if (!h || h->epoch != after->current_lease_epoch) hold(c, h, after);
     else h->expires_at = after->lease_expires_at, h->heard_us = clock_monotonic_us();
+    if (h) h->has_children = after->open_children > 0;
   } else if (h) {
     bool lost = after && after->lifecycle_phase == FF_lifecycle_phase_active;
     if (!lost) note_worker(c, h->worker);
@@ -171,10 +176,13 @@ void test_clock_claim_ended(struct engine *e, const struct call *call) {
   pthread_mutex_unlock(&c->lock);
 }
 
-void test_clock_set_registered(struct engine *e, struct ff_str instance, bool is_registered) {
+void test_clock_set_registered(struct engine *e, struct ff_str instance, bool is_registered,
+                               uint32_t slots) {
   struct test_clock *c = e->clock;
   pthread_mutex_lock(&c->lock);
-  note_worker(c, worker_hash(instance))->is_registered = is_registered;
+  struct seen_worker *w = note_worker(c, worker_hash(instance));
+  w->is_registered = is_registered;
+  w->slots = slots;
   pthread_mutex_unlock(&c->lock);
 }
 
@@ -207,6 +215,19 @@ static bool waits(const struct engine *e, uint64_t worker) {
   return c != NULL;
 }
 
+/* Such a worker claims nothing until the clock moves. A run with open children may have lent its slot to them, so it
+ * counts only after the worker has had time to claim. */
+static bool is_full_of_waiting_runs(const struct test_clock *c, const struct seen_worker *w) {
+  uint32_t waiting = 0;
+  for (uint32_t i = 0; i < c->held_count; i++) {
+    const struct held *h = &c->held[i];
+    if (h->worker != w->worker || !h->idle_since_us) continue;
+    waiting +=
+        !h->has_children || (is_over(h->idle_since_us, COME_US) && is_over(w->seen_us, COME_US));
+  }
+  return w->slots && waiting >= w->slots;
+}
+
 /* Both locks held. */
 static bool somebody_comes(struct engine *e, struct test_clock *c) {
   if (!c->claimable || !c->wait_us) return false;
@@ -217,7 +238,8 @@ static bool somebody_comes(struct engine *e, struct test_clock *c) {
     const struct seen_worker *w = &c->workers[i];
     /* A registered worker reports when it stops, so until then it is only slow. */
     int64_t grace_us = w->is_registered && c->wait_us > COME_US ? c->wait_us : COME_US;
-    if (w->seen_us && !is_over(w->seen_us, grace_us) && !waits(e, w->worker)) return true;
+    if (!w->seen_us || is_over(w->seen_us, grace_us)) continue;
+    if (!waits(e, w->worker) && !is_full_of_waiting_runs(c, w)) return true;
   }
   return false;
 }
@@ -234,8 +256,13 @@ static bool work_is_done(struct engine *e, struct test_clock *c) {
   pthread_mutex_lock(&c->lock);
   for (uint32_t i = 0; i < c->held_count && done; i++) {
     struct held *h = &c->held[i];
-    if (watches_have_idle_run(e, h->execution.uuid, h->epoch)) h->heard_us = clock_monotonic_us();
-    else done = may_pass(c, h);
+    if (watches_have_idle_run(e, h->execution.uuid, h->epoch)) {
+      h->heard_us = clock_monotonic_us();
+      if (!h->idle_since_us) h->idle_since_us = h->heard_us;
+    } else {
+      h->idle_since_us = 0;
+      done = may_pass(c, h);
+    }
   }
   done = done && !somebody_comes(e, c) && !(e->shard && shards_are_busy(e->shard));
   pthread_mutex_unlock(&c->lock);

@@ -102,7 +102,7 @@ enum ff_rc register_tasks_finish(struct engine *e, struct call *call, void *view
   *out = ((const struct store_tasks_result *)r->result)->registration;
   struct ff_neighbor self = {a->worker_instance_id, a->pid, a->process_start};
   local_workers_add(e, a->machine, &self);
-  if (e->clock) test_clock_set_registered(e, a->worker_instance_id, true);
+  if (e->clock) test_clock_set_registered(e, a->worker_instance_id, true, a->slots);
   /* They may have died while no engine was watching. */
   for (size_t i = 0; i < out->neighbors.count; i++)
     local_workers_add(e, a->machine, &out->neighbors.items[i]);
@@ -292,7 +292,7 @@ enum ff_rc retire_worker_run(struct engine *e, const void *args, void *result,
   if (config_is_shard(&e->config)) return FF_OK; /* home owns the worker's record */
   TRY(run_step(e, OP_mark_worker_dead, &mark, &marked, error));
   local_workers_remove(e, a->worker_instance_id);
-  if (e->clock) test_clock_set_registered(e, a->worker_instance_id, false);
+  if (e->clock) test_clock_set_registered(e, a->worker_instance_id, false, 0);
   out->outcome = marked.outcome;
   return FF_OK;
 }

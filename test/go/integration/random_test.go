@@ -163,9 +163,8 @@ func runRandomPrograms(t *testing.T, first, count uint64) {
 	}
 	options := &ff.TaskOptions{Retries: 20, Backoff: ff.Backoff{Delays: []time.Duration{time.Minute}}}
 	task := ff.NewJob("random", options, func(ctx context.Context, i uint64) error { return programs[i].run(ctx) })
-	// A run that waits in a goroutine keeps its slot, and the clock waits 30 seconds for a worker that has no free slot.
 	env := flowfabrictest.NewWithConfig(t, flowfabrictest.Config{Client: ff.Config{Logger: slog.New(slog.DiscardHandler)},
-		Worker: ff.WorkerConfig{Tasks: []ff.AnyTask{task}, Concurrency: len(programs), Grace: 150 * time.Second}})
+		Worker: ff.WorkerConfig{Tasks: []ff.AnyTask{task}, Concurrency: 20, Grace: 150 * time.Second}})
 	runs := must(task.SubmitMany(t.Context(), env.Client, submissions))
 	for i, p := range programs {
 		var d ff.RunDescription
