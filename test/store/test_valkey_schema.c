@@ -30,9 +30,10 @@ static void store_schema(redisContext *c, const char *prefix, struct ff_str sche
 static uint32_t make_newer(redisContext *c, const char *prefix, const char *numbers) {
   struct buffer schema;
   redisReply *r = redisCommand(c, "GET {%s}/schema", prefix);
-  const char *kinds = strstr(r->str, "kind "), *end = strchr(kinds, '\n');
-  uint32_t fields = 0;
-  for (const char *p = strchr(kinds + 5, ' '); p && p < end; p = strchr(p + 1, ' ')) fields++;
+  const char *kinds = strstr(r->str, "kind "), *rest = strstr(kinds, "overflow execution");
+  const char *end = strchr(rest, '\n');
+  uint32_t fields = 223; /* on the first line */
+  for (const char *p = strchr(rest + 9, ' '); p && p < end; p = strchr(p + 1, ' ')) fields++;
   buffer_init(&schema);
   buffer_append_c(&schema, numbers);
   buffer_append(&schema, kinds, (size_t)(end - kinds));
@@ -79,7 +80,8 @@ static void a_newer_schema_keeps_what_is_added(void **state) {
   redisContext *c = dial();
   uint32_t number = make_newer(c, "added", "generation 99\noldest 4\n");
   assert_in_range(number, 128, 254); /* numbers of two bytes */
-  char more[] = {(char)number, 1, 7, (char)(number + 1), 1, 4, 'k', 'e', 'p', 't'};
+  char more[] = {(char)223, 1, 3, (char)number, 1, 7, /* each is wrapped in field 223 */
+                 (char)223, 1, 7, (char)(number + 1), 1, 4, 'k', 'e', 'p', 't'};
   redisReply *keys = redisCommand(c, "KEYS {added}:execution:*");
   assert_int_equal(keys->elements, 1);
   freeReplyObject(redisCommand(c, "APPEND %b %b", keys->element[0]->str, keys->element[0]->len,

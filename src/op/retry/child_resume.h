@@ -33,10 +33,5 @@ enum ff_rc child_resume(struct tx *, struct execution *parent, struct step *,
                         const struct execution *child, const struct ff_start_child_args *) MUST_USE;
 /* replay_not_allowed if another child has taken over the work of this unsuccessful one. */
 enum ff_rc child_reject_replaced(struct tx *, const struct execution *, struct ff_error *) MUST_USE;
-/* Whether a later submission, or the retry of an ancestor, has replaced this run or an ancestor. */
-enum ff_rc run_is_replaced(struct tx *, const struct execution *, bool *is_replaced) MUST_USE;
-/* Sets *may_be_discarded if the retry of an ancestor may have cleared the step that leads to this run. */
-enum ff_rc child_may_be_discarded(struct tx *, const struct execution *,
-                                  bool *may_be_discarded) MUST_USE;
 
 #endif

@@ -8,8 +8,8 @@
 #include "op/child/child.h"
 #include "op/child/reopen_child.h"
 #include "op/flow/replay_member.h"
-#include "op/retry/child_resume.h"
 #include "op/retry/erasure_fence.h"
+#include "op/retry/family_plan.h"
 #include "op/retry/replay_steps.h"
 #include "op/retry/retry_key.h"
 #include "op/step/step_log.h"
@@ -25,18 +25,6 @@ static enum ff_rc replay_prepare(const struct op_config *config, const void *arg
   TRY(text_check(a->request_id, "request_id", REQUEST_ID_MAX_BYTES, e));
   TRY(text_check(a->source_identity, "source_identity", SOURCE_IDENTITY_MAX_BYTES, e));
   return exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e);
-}
-
-enum ff_rc execution_check_retry(struct tx *tx, const struct execution *x,
-                                 const struct ff_replay_execution_args *a, struct ff_error *e) {
-  TRY(retry_check_limit(tx, x, a->force, e));
-  bool is_replaced = false;
-  if (a->skip_replaced) TRY(run_is_replaced(tx, x, &is_replaced));
-  if (is_replaced)
-    return error_set(e, FF_CODE_replay_not_allowed,
-                     "a later submission or an ancestor's retry has replaced this run");
-  TRY(retry_check_key(tx, x, e));
-  return a->fresh || text_nonempty(a->from_step) ? FF_OK : child_reject_replaced(tx, x, e);
 }
 
 static enum ff_rc drop_result(struct tx *tx, struct execution *x) {
@@ -61,6 +49,8 @@ static void forget_outcome(struct tx *tx, struct execution *x) {
   x->cancellation_reason = absent;
   x->cancelled_by = absent;
   x->replaced = 0;
+  x->dismiss_reason = absent;
+  x->resubmitted_as = (struct uuid){{0}};
   x->unreached_start_at = 0;
   x->history_epoch = x->current_lease_epoch;
   x->children_grace_until = 0;
@@ -132,6 +122,10 @@ static void delay_start(struct tx *tx, struct execution *x, int64_t start_at) {
 
 static void enter_next_phase(struct tx *tx, struct execution *x, const struct retry_plan *plan) {
   x->phase_flags = plan->phase_flags;
+  x->retry_mode = plan->retry_mode;
+  /* A strict run that resumes its cleanup is dismissed when it finishes as cancelled. */
+  bool stays_cancelled = plan->keeps_request && plan->strict_level && uuid_is_nil(x->parent_id);
+  x->dismissal = stays_cancelled ? FF_dismissal_cancelled : FF_dismissal_none;
   if (!plan->keeps_request) {
     x->cancel_asked = (struct ff_str){0};
     x->cancel_asked_epoch = x->cancel_mail_seq = 0;
@@ -170,12 +164,15 @@ static enum ff_rc replay_run(struct tx *tx, const void *args, const void *prep, 
   r->public_state = (uint8_t)execution_public_state(read);
   if (a->request_id.len && text_equal(a->request_id, read->replay_request_id)) return FF_OK;
   TRY(erasure_fence_retry(tx, read, e));
-  TRY(execution_check_retry(tx, read, a, e));
-  struct retry_plan plan;
-  TRY(retry_plan_make(tx, read, &(struct retry_request){.args = *a}, &plan, e));
+  struct family_plan plan;
+  TRY(family_plan_make(tx, read, a, &plan, e));
+  if (plan.outcome != RETRY_PROCEEDS) {
+    if (e) *e = plan.error;
+    return plan.error.rc;
+  }
   TRY(retry_take_key(tx, read, e));
-  TRY(execution_replay(tx, read, &plan, e));
-  r->warnings = plan.warnings;
+  TRY(execution_replay(tx, read, &plan.root.plan, e));
+  r->warnings = plan.root.plan.warnings;
   struct execution *x = tx_edit_execution(tx, read);
   if (a->request_id.len) x->replay_request_id = a->request_id;
   r->public_state = (uint8_t)execution_public_state(x);

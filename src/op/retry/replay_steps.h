@@ -13,10 +13,6 @@ enum ff_rc steps_begin_anew(struct tx *, struct execution *, struct ff_error *) 
 /* Clears the steps that the plan doesn't keep, and restarts the duration of a deadline that hasn't passed. */
 enum ff_rc replay_steps(struct tx *, struct execution *, const struct retry_plan *,
                         struct ff_error *) MUST_USE;
-/* The checks that apply to an operator's own request, and not to a child that its parent resumes. */
-enum ff_rc execution_check_retry(struct tx *, const struct execution *,
-                                 const struct ff_replay_execution_args *,
-                                 struct ff_error *) MUST_USE;
 /* Retries a finished execution (replay.c). An error other than FF_MISS leaves it unchanged. */
 enum ff_rc execution_replay(struct tx *, const struct execution *read, const struct retry_plan *,
                             struct ff_error *) MUST_USE;

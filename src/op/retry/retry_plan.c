@@ -4,10 +4,13 @@
 #include "op/retry/retry_plan.h"
 
 #include "op/child/reopen_child.h"
-#include "op/retry/child_resume.h"
 #include "op/step/cause.h"
+#include "op/step/dismissal.h"
 #include "op/step/running.h"
 #include "op/step/warnings.h"
+#include "op/task/strict.h"
+
+#include <stdlib.h>
 
 enum { REPLAYS_DEFAULT = 10 }; /* PO-1, also without a policy */
 
@@ -23,6 +26,19 @@ static void clear_withdrawn(struct retry_plan *p, uint64_t first_cleared) {
   for (uint32_t i = 0; i < p->steps.count; i++)
     if (steps[i]->state == FF_step_state_withdrawn && steps[i]->saved > after)
       p->fates[i] = STEP_RETRIED;
+}
+
+/* With failed_steps, a step that lost a later race stays withdrawn. Only those that were open during a failure rerun. */
+static void clear_withdrawn_by_failures(struct retry_plan *p) {
+  const struct step **steps = p->steps.items;
+  clear_withdrawn(p, 0);
+  for (uint32_t i = 0; i < p->steps.count; i++) {
+    if (steps[i]->state != FF_step_state_withdrawn) continue;
+    for (uint32_t k = 0; k < p->steps.count && !p->fates[i]; k++)
+      if (p->fates[k] && steps[k]->state == FF_step_state_failed &&
+          steps[k]->saved < steps[i]->saved && !step_started_after(steps[i], steps[k]))
+        p->fates[i] = STEP_RETRIED;
+  }
 }
 
 static void clear_with_followers(struct retry_plan *p, const struct step *from) {
@@ -76,20 +92,19 @@ static enum ff_rc suggest(enum ff_rc rc, struct ff_step_name step, struct ff_err
   return rc;
 }
 
-static enum ff_rc plan_from_step(struct retry_plan *p, struct ff_error *e) {
-  const struct ff_replay_execution_args *a = &p->request.args;
-  const struct step *exact = find_step(p->steps, a->from_step, a->from_key);
-  const struct step *named = exact ? exact : find_first_of_name(p->steps, a->from_step);
-  if (exact || (named && !a->from_key.len && named->state == FF_step_state_failed)) {
+static enum ff_rc plan_from_step(struct retry_plan *p, struct ff_step_name from, struct ff_error *e) {
+  const struct step *exact = find_step(p->steps, from.name, from.key);
+  const struct step *named = exact ? exact : find_first_of_name(p->steps, from.name);
+  if (exact || (named && !from.key.len && named->state == FF_step_state_failed)) {
     p->keeps_request = step_follows_delivery(&p->phase, named);
     if (exact) clear_with_followers(p, exact);
     else clear_failed_of_name(p, named);
     return FF_OK;
   }
   enum ff_rc rc = error_field(e, FF_CODE_invalid_input, "from_step",
-                              "the run has no step \"" TEXT_FMT "\"%s", TEXT_ARG(a->from_step),
+                              "the run has no step \"" TEXT_FMT "\"%s", TEXT_ARG(from.name),
                               !named            ? ""
-                              : a->from_key.len ? " with that key"
+                              : from.key.len ? " with that key"
                                                 : " without a key");
   return named ? suggest(rc, name_of(named), e) : rc;
 }
@@ -127,14 +142,70 @@ static void choose_suggestion(const struct tx *tx, struct retry_plan *p, const s
   if (find_first_of_name(p->steps, first->name) == first &&
       needs_retry_by_name(tx, p->steps, first))
     of_first.key = (struct ff_str){0};
-  p->suggested = of_first;
+  p->suggestion.from = of_first;
   if (!cause || cause->state != FF_step_state_failed) return;
   const struct step *sibling = find_first_of_name(p->steps, cause->name);
   if (needs_retry_by_name(tx, p->steps, sibling) && !has_followers(p->steps, sibling, true))
-    p->suggested = (struct ff_step_name){.name = cause->name};
-  else if (!has_followers(p->steps, cause, false)) p->suggested = name_of(cause);
-  if (!text_equal(p->suggested.name, of_first.name) || !text_equal(p->suggested.key, of_first.key))
-    p->alternative = of_first;
+    p->suggestion.from = (struct ff_step_name){.name = cause->name};
+  else if (!has_followers(p->steps, cause, false)) p->suggestion.from = name_of(cause);
+  if (!text_equal(p->suggestion.from.name, of_first.name) || !text_equal(p->suggestion.from.key, of_first.key))
+    p->suggestion.alternative = of_first;
+}
+
+static int compare_keys(const void *left, const void *right) {
+  return text_compare(*(const struct ff_str *)left, *(const struct ff_str *)right);
+}
+
+/* Whether every step after the first failure has a key that no earlier or failed step has. Such a step belongs to
+ * another item of a loop, so it is unlikely to compensate for a failure. */
+static bool followers_have_other_keys(struct arena *arena, struct step_list steps,
+                                      const struct step *first) {
+  struct ff_str *keys = ARENA_ARRAY(arena, struct ff_str, steps.count);
+  size_t count = 0;
+  for (uint32_t i = 0; i < steps.count; i++)
+    if (steps.items[i]->state == FF_step_state_failed || !step_started_after(steps.items[i], first))
+      keys[count++] = steps.items[i]->step_key;
+  qsort(keys, count, sizeof *keys, compare_keys);
+  for (uint32_t i = 0; i < steps.count; i++) {
+    const struct step *s = steps.items[i];
+    if (s->state == FF_step_state_failed || !step_started_after(s, first)) continue;
+    if (!s->step_key.len || bsearch(&s->step_key, keys, count, sizeof *keys, compare_keys))
+      return false;
+  }
+  return true;
+}
+
+static uint32_t count_repeated(const struct retry_plan *p) {
+  uint32_t count = 0;
+  for (uint32_t i = 0; i < p->steps.count; i++)
+    count += p->fates[i] || step_is_only_started(p->steps.items[i]) ||
+             undone_steps_contain(p->phase.undone, p->steps.items[i]);
+  return count;
+}
+
+/* The plan has cleared the failed steps, but `latest` started after the first of them. */
+static enum ff_rc plan_after_handled_failure(struct tx *tx, struct retry_plan *p,
+                                             const struct step *first, const struct step *latest,
+                                             const struct step *cause, struct ff_error *e) {
+  uint32_t failed_count = count_repeated(p);
+  choose_suggestion(tx, p, first, cause);
+  memset(p->fates, STEP_STAYS, p->steps.count);
+  TRY(plan_from_step(p, p->suggestion.from, e));
+  if (p->request.retries_cause && cause && cause->state == FF_step_state_failed &&
+      !has_followers(p->steps, cause, false)) {
+    p->suggestion = (struct retry_suggestion){0};
+    return FF_OK;
+  }
+  enum ff_rc rc = error_field(e, FF_CODE_invalid_input, "from_step",
+                              "step \"" TEXT_FMT "\" started after step \"" TEXT_FMT
+                              "\" failed, so the retry needs from_step, fresh or keep",
+                              TEXT_ARG(latest->name), TEXT_ARG(first->name));
+  rc = suggest(rc, p->suggestion.from, e);
+  if (!tx_has_feature(tx, FEATURE_dismissal)) return rc;
+  p->suggestion.prefers_failed_steps = followers_have_other_keys(tx_arena(tx), p->steps, first);
+  error_context(e, "repeats", "from_step=%u failed_steps=%u", count_repeated(p), failed_count);
+  if (p->suggestion.prefers_failed_steps) error_context(e, "failed_steps", "true");
+  return rc;
 }
 
 /* ---- a plain retry ---- */
@@ -144,9 +215,9 @@ static enum ff_rc reject_after_cleanup(struct retry_plan *p, const struct step *
                                        struct ff_error *e) {
   for (uint32_t i = 0; i < p->steps.count; i++) {
     const struct step *s = p->steps.items[i];
-    p->was_cleaned_up |= step_is_cancel_record(s) && step_started_after(latest, s);
+    p->suggestion.needs_fresh |= step_is_cancel_record(s) && step_started_after(latest, s);
   }
-  if (!p->was_cleaned_up) return FF_OK;
+  if (!p->suggestion.needs_fresh) return FF_OK;
   enum ff_rc rc = error_field(e, FF_CODE_invalid_input, "from_step",
                               "step \"" TEXT_FMT
                               "\" ran after a cancellation request and may have undone earlier "
@@ -167,13 +238,11 @@ static const struct step *find_exit_cause(const struct execution *x, struct step
 }
 
 /* A step that started after a failure may have compensated for it, as a refund does, so the operator has to decide. */
-static enum ff_rc plan_without_failures(const struct tx *tx, const struct execution *x,
+static enum ff_rc plan_without_failures(struct tx *tx, const struct execution *x,
                                         struct retry_plan *p, struct ff_error *e) {
   const struct step *first = NULL,
                     *latest = NULL; /* the first failure, and the last other step to start */
-  bool has_failed = x->terminal_outcome == FF_terminal_outcome_failed ||
-                    x->terminal_outcome == FF_terminal_outcome_expired;
-  p->keeps_request = p->phase.cancel == CANCEL_PHASE_CLEANING && has_failed && !p->request.revokes;
+  p->keeps_request = p->phase.cancel == CANCEL_PHASE_CLEANING && run_has_failed(x) && !p->request.revokes;
   for (uint32_t i = 0; i < p->steps.count; i++) {
     const struct step *s = p->steps.items[i];
     if (s->state != FF_step_state_failed) continue;
@@ -181,7 +250,8 @@ static enum ff_rc plan_without_failures(const struct tx *tx, const struct execut
     p->fates[i] = STEP_RETRIED;
     if (!first || s->saved < first->saved) first = s;
   }
-  clear_withdrawn(p, first ? first->saved : 0);
+  if (p->request.args.failed_steps) clear_withdrawn_by_failures(p);
+  else clear_withdrawn(p, first ? first->saved : 0);
   for (uint32_t i = 0; i < p->steps.count; i++) {
     const struct step *s = p->steps.items[i];
     if (s->undoes.len) continue; /* it compensates for a step of another run */
@@ -193,12 +263,8 @@ static enum ff_rc plan_without_failures(const struct tx *tx, const struct execut
   /* The task did the rest of its cleanup and then raised this failure, so no step has replaced the failed one. */
   if (p->keeps_request && !p->phase.has_declined && cause == first) return FF_OK;
   if (!p->keeps_request) TRY(reject_after_cleanup(p, latest, e));
-  choose_suggestion(tx, p, first, cause);
-  enum ff_rc rc = error_field(e, FF_CODE_invalid_input, "from_step",
-                              "step \"" TEXT_FMT "\" started after step \"" TEXT_FMT
-                              "\" failed, so the retry needs from_step, fresh or keep",
-                              TEXT_ARG(latest->name), TEXT_ARG(first->name));
-  return suggest(rc, p->suggested, e);
+  if (p->request.args.failed_steps) return FF_OK;
+  return plan_after_handled_failure(tx, p, first, latest, cause, e);
 }
 
 /* ---- every retry ---- */
@@ -278,14 +344,35 @@ static uint8_t flags_after_retry(const struct execution *x, const struct retry_p
   return (uint8_t)flags;
 }
 
-static enum ff_rc check_options(const struct ff_replay_execution_args *a, struct ff_error *e) {
+static uint8_t mode_after_retry(const struct tx *tx, const struct retry_request *request) {
+  if (!tx_has_feature(tx, FEATURE_dismissal)) return 0;
+  return (request->args.failed_steps ? RETRY_MODE_FAILED_STEPS : 0) |
+         (request->retries_cause ? RETRY_MODE_CAUSE : 0);
+}
+
+/* A request that the parent passed on is dropped together with the parent's own. */
+static enum ff_rc reject_dismissed_child(struct tx *tx, const struct execution *x,
+                                         const struct retry_request *request, struct ff_error *e) {
+  enum ff_dismissal reason;
+  TRY(run_own_dismissal(tx, x, &reason));
+  bool is_revoked = reason == FF_dismissal_cancelled && !x->dismissal && request->revokes;
+  if (!reason || is_revoked) return FF_OK;
+  return error_set(e, FF_CODE_replay_not_allowed, "the child run was dismissed (%s)",
+                   ff_word(FF_WORD_dismissal, (int)reason));
+}
+
+static enum ff_rc check_options(const struct tx *tx, const struct ff_replay_execution_args *a, struct ff_error *e) {
   bool from = text_nonempty(a->from_step);
   if (a->fresh + a->keep + from > 1)
     return error_field(e, FF_CODE_invalid_input, "from_step",
                        "pass only one of from_step, fresh and keep");
   if (!from && text_nonempty(a->from_key))
     return error_field(e, FF_CODE_invalid_input, "from_step", "from_key requires from_step");
-  return FF_OK;
+  if (!a->failed_steps) return FF_OK;
+  if (a->fresh || a->keep || from)
+    return error_field(e, FF_CODE_invalid_input, "failed_steps",
+                       "cannot be combined with from_step, fresh or keep");
+  return tx_require_feature(tx, FEATURE_dismissal, "the option `failed_steps`", e);
 }
 
 enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
@@ -297,21 +384,23 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
       x->lifecycle_phase == FF_lifecycle_phase_terminal && !(request->by_parent && a->fresh);
   *p = (struct retry_plan){.request = *request};
   if (is_retried) TRY(retry_check_limit(tx, x, a->force, e));
-  TRY(check_options(a, e));
+  TRY(check_options(tx, a, e));
   enum ff_rc worst = steps_load_all(tx, x, &p->steps);
   bool is_ignored = false;
   if (is_retried && !request->by_parent)
     tx_note(child_retry_is_ignored(tx, x, &is_ignored), &worst);
   tx_note(run_phase_of(tx, x, &p->phase), &worst);
-  bool may_be_discarded = false;
-  if (is_retried && !request->by_parent)
-    tx_note(child_may_be_discarded(tx, x, &may_be_discarded), &worst);
+  tx_note(task_strict_level(tx, x, &p->strict_level), &worst);
   TRY(worst);
+  p->request.retries_cause |= p->strict_level > 0;
+  p->retry_mode = mode_after_retry(tx, &p->request);
+  if (is_retried && request->by_parent) TRY(reject_dismissed_child(tx, x, request, e));
   if (is_retried) TRY(check_handler(x, p, e));
   p->fates = arena_zalloc(tx_arena(tx), p->steps.count + 1);
   if (a->fresh) memset(p->fates, STEP_REPEATED, p->steps.count);
   if (!a->fresh && !a->keep) {
-    TRY(text_nonempty(a->from_step) ? plan_from_step(p, e) : plan_without_failures(tx, x, p, e));
+    struct ff_step_name from = {a->from_step, a->from_key};
+    TRY(from.name.len ? plan_from_step(p, from, e) : plan_without_failures(tx, x, p, e));
     clear_unfinished(p);
   }
   clear_undone(p);
@@ -319,7 +408,5 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   if (is_ignored) warning_append(tx_arena(tx), x, WARNING_parent_keeps_failure, NULL, &p->warnings);
   p->phase_flags = flags_after_retry(x, p);
   if (is_retried) retry_plan_add_warnings(tx, x, p);
-  if (may_be_discarded)
-    warning_append(tx_arena(tx), x, WARNING_child_discarded, NULL, &p->warnings);
   return FF_OK;
 }

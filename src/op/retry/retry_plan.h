@@ -1,6 +1,6 @@
 /*
- * Which steps a retry of a finished run clears. Planning only reads. replay_steps carries a plan out, and
- * preview_retry shows it, so the two cannot disagree.
+ * Which steps a retry of a finished run clears. Planning only reads, and replay_steps carries a plan out.
+ * family_plan.h combines the plans of a run and its descendants.
  */
 #ifndef OP_RETRY_RETRY_PLAN_H
 #define OP_RETRY_RETRY_PLAN_H
@@ -16,16 +16,29 @@ enum step_fate {
   STEP_REDONE    /* deleted because it was undone; its child is replaced */
 };
 
+/* The bits of execution.retry_mode, with which the children of a retried run are resumed. */
+enum { RETRY_MODE_FAILED_STEPS = 1, RETRY_MODE_CAUSE = 2 };
+
 struct retry_request {
   struct ff_replay_execution_args args;
   bool by_parent; /* the run is a child that its retried parent starts again */
   bool revokes;   /* that parent has dropped its cancellation request */
+  bool retries_cause; /* after a handled failure, retry the step that ended the run if it was the last */
 };
-static inline struct retry_request retry_request_of_parent(uint8_t phase_flags) {
+static inline struct retry_request retry_request_of_parent(uint8_t phase_flags, uint8_t mode) {
   return (struct retry_request){.args.force = phase_flags & RUN_WAS_FORCED,
+                                .args.failed_steps = mode & RETRY_MODE_FAILED_STEPS,
+                                .retries_cause = mode & RETRY_MODE_CAUSE,
                                 .by_parent = true,
                                 .revokes = phase_flags & RUN_WAS_REVOKED};
 }
+
+/* The options to suggest if a retry is rejected because the run continued after a failed step. */
+struct retry_suggestion {
+  struct ff_step_name from, alternative; /* for from_step and from_key */
+  bool prefers_failed_steps;
+  bool needs_fresh; /* steps ran after a cancellation request, and may have undone the earlier ones */
+};
 
 struct retry_plan {
   struct retry_request request;
@@ -33,12 +46,10 @@ struct retry_plan {
   struct step_list steps;
   uint8_t *fates;      /* enum step_fate, for each step */
   bool keeps_request;  /* the run stays asked to cancel, and resumes its cleanup */
-  uint8_t phase_flags; /* of the run after the retry */
+  uint8_t phase_flags, retry_mode; /* of the run after the retry */
+  uint8_t strict_level;
   struct ff_run_warnings warnings;
-  /* Set with an error if the run continued after a failed step: the values to suggest for from_step and from_key. */
-  struct ff_step_name suggested, alternative;
-  /* Set with an error: steps ran after a cancellation request, and may have undone the earlier ones. */
-  bool was_cleaned_up;
+  struct retry_suggestion suggestion; /* set with an error */
 };
 
 /* Whether the run has finished and has manual retries left. */

@@ -1,0 +1,247 @@
+/*
+ * See family_plan.h.
+ */
+#include "op/retry/family_plan.h"
+
+#include "op/access/access.h"
+#include "op/flow/cancel.h"
+#include "op/publish/cancel_on.h"
+#include "op/retry/child_resume.h"
+#include "op/retry/retry_key.h"
+#include "op/step/warnings.h"
+#include "op/task/strict.h"
+
+enum { RUNS_MAX = 1000, DEPTH_MAX = 16, FAMILY_STEPS_MAX = 100000 };
+
+struct planner {
+  struct tx *tx;
+  const struct execution *x;
+  const struct ff_replay_execution_args *args;
+  struct family_plan *out;
+  bool is_bulk;
+  uint8_t strict_level;
+  struct run_dismissal dismissal;
+  struct planned_run *last;
+  uint32_t run_count, step_count;
+  bool redoes_step;
+  const struct execution *blocked_child;
+};
+
+/* ---- outcomes ---- */
+
+static void set_outcome(struct planner *p, enum retry_outcome outcome, const char *reason,
+                        const struct ff_error *error) {
+  if (p->out->outcome) return;
+  p->out->outcome = outcome;
+  p->out->reason = reason;
+  p->out->error = *error;
+  if (error->code != FF_CODE_invalid_input) error_context(&p->out->error, "reason", "%s", reason);
+}
+
+/* A bulk retry skips the run. Any other retry proceeds, unless it needs `force` and lacks it. */
+static void report_hazard(struct planner *p, const char *reason, bool needs_force,
+                          struct ff_str problem) {
+  struct ff_error error = {0};
+  if (!p->is_bulk && (!needs_force || p->args->force)) return;
+  (void)error_set(&error, FF_CODE_replay_not_allowed, TEXT_FMT ", so %s", TEXT_ARG(problem),
+                  p->is_bulk        ? "a bulk retry skips the run"
+                  : p->strict_level ? "a retry of this strict task needs force"
+                                    : "a retry needs force");
+  set_outcome(p, p->is_bulk ? RETRY_SKIPPED : RETRY_REJECTED, reason, &error);
+}
+
+/* Turns an obstacle that only concerns this run into a skip, so that a bulk retry continues. */
+static enum ff_rc skip_in_bulk(struct planner *p, enum ff_rc rc, const char *reason,
+                               const struct ff_error *error) {
+  if (rc == FF_OK || rc == FF_MISS || rc == FF_UNREADABLE || !p->is_bulk) return rc;
+  if (error->code != FF_CODE_replay_not_allowed && error->code != FF_CODE_duplicate_run) return rc;
+  set_outcome(p, RETRY_SKIPPED, reason, error);
+  return FF_OK;
+}
+
+static void warn_about_run(struct planner *p, enum warning_code code, struct uuid other) {
+  struct ff_id id;
+  exec_id_format_plain((struct exec_id){p->x->partition, other}, &id);
+  warning_append_detail(tx_arena(p->tx), p->x, code, id.text, &p->out->root.plan.warnings);
+}
+
+/* ---- the retried run ---- */
+
+static enum ff_rc check_dismissal(struct planner *p) {
+  static const char *const problems[FF_dismissal_COUNT] = {
+      [FF_dismissal_manual] = "the run was dismissed",
+      [FF_dismissal_cancelled] = "a cancellation has dismissed the run",
+      [FF_dismissal_superseded] = "a later submission or an ancestor's retry has replaced this run",
+      [FF_dismissal_parent] = "an ancestor of the run was cancelled or dismissed"};
+  struct cancelling_events undelivered = {0};
+  enum ff_dismissal *reason = &p->dismissal.reason;
+  enum ff_rc worst = run_dismissal_of(p->tx, p->x, &p->dismissal);
+  tx_note(task_strict_level(p->tx, p->x, &p->strict_level), &worst);
+  if (p->x->has_subject_run) tx_note(cancel_on_find_pending(p->tx, p->x, &undelivered), &worst);
+  TRY(worst);
+  p->out->is_replaced = p->dismissal.is_replaced;
+  if (*reason == FF_dismissal_parent && p->args->parent_selected && !p->strict_level)
+    *reason = FF_dismissal_none;
+  if (!*reason && undelivered.first) *reason = FF_dismissal_cancelled;
+  if (!*reason && p->is_bulk && p->dismissal.is_replaced) *reason = FF_dismissal_superseded;
+  if (*reason)
+    report_hazard(p, ff_word(FF_WORD_dismissal, (int)*reason),
+                  p->strict_level || *reason == FF_dismissal_manual, ff_text(problems[*reason]));
+  return FF_OK;
+}
+
+static enum ff_rc check_obstacles(struct planner *p, struct ff_error *e) {
+  const struct flow *flow = NULL;
+  TRY(retry_check_limit(p->tx, p->x, p->args->force, e));
+  TRY(skip_in_bulk(p, retry_check_key(p->tx, p->x, e), "key_taken", e));
+  if (!p->args->fresh && !p->args->from_step.len)
+    TRY(skip_in_bulk(p, child_reject_replaced(p->tx, p->x, e), "ancestor", e));
+  if (!uuid_is_nil(p->x->flow_id)) TRY(flow_get(p->tx, flow_of_member(p->x), &flow));
+  if (flow && flow_is_cancelling(flow))
+    return error_set(e, FF_CODE_flow_already_terminal, "the flow is cancelled");
+  return FF_OK;
+}
+
+static enum ff_rc plan_root(struct planner *p, struct ff_error *e) {
+  struct planned_run *root = &p->out->root;
+  struct retry_request request = {.args = *p->args, .retries_cause = p->is_bulk};
+  enum ff_rc rc = retry_plan_make(p->tx, p->x, &request, &root->plan, e);
+  struct retry_suggestion suggestion = p->out->suggestion = root->plan.suggestion;
+  if (!suggestion.needs_fresh && !suggestion.from.name.len)
+    return skip_in_bulk(p, rc, "handler", e);
+  set_outcome(p, RETRY_REJECTED, "needs_option", e);
+  if (suggestion.needs_fresh) root->reason = arena_text(tx_arena(p->tx), ff_text(e->detail));
+  request.args.failed_steps = false;
+  request.args.fresh = suggestion.needs_fresh;
+  request.args.from_step = suggestion.from.name;
+  request.args.from_key = suggestion.from.key;
+  return retry_plan_make(p->tx, p->x, &request, &root->plan, e);
+}
+
+static void add_root_warnings(struct planner *p) {
+  struct ff_run_warnings *warnings = &p->out->root.plan.warnings;
+  if (p->dismissal.may_be_discarded)
+    warning_append(tx_arena(p->tx), p->x, WARNING_child_discarded, NULL, warnings);
+  if (p->dismissal.reason)
+    warning_append_detail(tx_arena(p->tx), p->x, WARNING_dismissed_run,
+                          ff_word(FF_WORD_dismissal, (int)p->dismissal.reason), warnings);
+  if (!uuid_is_nil(p->x->resubmitted_as))
+    warn_about_run(p, WARNING_resubmitted, p->x->resubmitted_as);
+}
+
+/* ---- its descendants ---- */
+
+static enum ff_rc add_child(struct planner *p, struct planned_run *parent, uint32_t step) {
+  const struct retry_plan *plan = &parent->plan;
+  struct execution key = {.partition = p->x->partition, .id = plan->steps.items[step]->child_id};
+  const struct execution *child = NULL;
+  TRY(tx_get_execution(p->tx, &key, &child));
+  if (!child) return FF_OK;
+  bool is_undone = plan->fates[step] == STEP_REDONE;
+  bool restarts = plan->request.args.fresh || is_undone ||
+                  child_restarts(child, plan->fates[step] == STEP_REPEATED);
+  if (!restarts && child->terminal_outcome == FF_terminal_outcome_success) {
+    parent->child_fates[step] = CHILD_IS_KEPT;
+    return FF_OK;
+  }
+  /* The replacement of this child would do work that is no longer wanted. */
+  if (is_undone && child->dismissal && run_is_unsuccessful(child)) p->blocked_child = child;
+  if (p->run_count == RUNS_MAX || parent->depth == DEPTH_MAX || p->step_count > FAMILY_STEPS_MAX ||
+      !access_sees_run(p->tx, child)) {
+    p->out->is_truncated = true;
+    return FF_OK;
+  }
+  if (!restarts) parent->child_fates[step] = CHILD_RESUMES;
+  struct planned_run *run = ARENA_NEW(tx_arena(p->tx), struct planned_run);
+  *run = (struct planned_run){.x = child, .depth = parent->depth + 1};
+  run->plan.request =
+      retry_request_of_parent(plan->phase_flags, restarts ? 0 : plan->retry_mode);
+  run->plan.request.args.fresh = restarts;
+  p->last->next = run;
+  p->last = run;
+  p->run_count++;
+  p->step_count += child->step_count;
+  return FF_OK;
+}
+
+static enum ff_rc add_children(struct planner *p, struct planned_run *run) {
+  enum ff_rc worst = FF_OK;
+  run->child_fates = arena_zalloc(tx_arena(p->tx), run->plan.steps.count + 1);
+  for (uint32_t i = 0; i < run->plan.steps.count; i++) {
+    p->redoes_step |= run->plan.fates[i] == STEP_REDONE;
+    if (!run->plan.fates[i] || uuid_is_nil(run->plan.steps.items[i]->child_id)) continue;
+    if (add_child(p, run, i) == FF_MISS) worst = FF_MISS; /* a corrupt child fails by itself */
+  }
+  return worst;
+}
+
+static enum ff_rc plan_child(struct planner *p, struct planned_run *run) {
+  struct retry_request request = run->plan.request;
+  struct ff_error why = {0};
+  enum ff_rc rc = retry_plan_make(p->tx, run->x, &request, &run->plan, &why);
+  if (rc == FF_OK) return add_children(p, run);
+  if (rc == FF_MISS) return rc;
+  run->reason = rc == FF_UNREADABLE ? TEXT_LIT("a record of the run is corrupt")
+                                    : arena_text(tx_arena(p->tx), ff_text(why.detail));
+  /* The parent only waits for a child that has already been retried. */
+  if (run_is_unsuccessful(run->x)) p->blocked_child = run->x;
+  return FF_OK;
+}
+
+static enum ff_rc plan_descendants(struct planner *p) {
+  enum ff_rc worst = add_children(p, &p->out->root);
+  for (struct planned_run *run = p->out->root.next; run; run = run->next)
+    tx_note(plan_child(p, run), &worst);
+  /* A run with many levels of both ancestors and descendants would exceed the loads of a write. */
+  return tx_hurried(p->tx) ? FF_OK : worst;
+}
+
+static void check_blocked_child(struct planner *p) {
+  struct ff_id id;
+  if (!p->redoes_step || !p->blocked_child) return;
+  exec_id_format_plain(execution_id_of(p->blocked_child), &id);
+  warn_about_run(p, WARNING_blocked_child, p->blocked_child->id);
+  report_hazard(p, "blocked_child", p->strict_level,
+                arena_printf(tx_arena(p->tx),
+                             "an undone step would repeat while child run %s is blocked", id.text));
+}
+
+static void check_strict_undos(struct planner *p, const struct planned_run *run) {
+  static const char *const codes[] = {"undeclared_undo", "undo_key_mismatch"};
+  enum { NAME_SHOWN_BYTES = 64 };
+  if (!p->strict_level && !run->plan.strict_level) return;
+  for (size_t i = 0; i < run->plan.warnings.count; i++)
+    for (size_t k = 0; k < ARRAY_LEN(codes); k++) {
+      const struct ff_run_warning *warning = &run->plan.warnings.items[i];
+      if (!text_equal_c(warning->code, codes[k])) continue;
+      report_hazard(p, codes[k], true,
+                    arena_printf(tx_arena(p->tx),
+                                 "an after_failure handler may have undone step \"" TEXT_FMT
+                                 "\" without the `undoes` that strict mode requires",
+                                 TEXT_ARG(text_cut(warning->step, NAME_SHOWN_BYTES))));
+    }
+}
+
+static enum ff_rc plan_family(struct planner *p, struct ff_error *e) {
+  if (p->x->lifecycle_phase == FF_lifecycle_phase_terminal) TRY(check_dismissal(p));
+  if (p->out->outcome != RETRY_SKIPPED) TRY(check_obstacles(p, e));
+  if (p->out->outcome != RETRY_SKIPPED) TRY(plan_root(p, e));
+  if (p->out->outcome == RETRY_SKIPPED) return FF_OK;
+  TRY(plan_descendants(p));
+  add_root_warnings(p);
+  check_blocked_child(p);
+  for (const struct planned_run *run = &p->out->root; run; run = run->next)
+    check_strict_undos(p, run);
+  return FF_OK;
+}
+
+enum ff_rc family_plan_make(struct tx *tx, const struct execution *x,
+                            const struct ff_replay_execution_args *args, struct family_plan *out,
+                            struct ff_error *e) {
+  struct planner p = {tx, x, args, out, args->skip_replaced, .last = &out->root, .run_count = 1};
+  struct ff_error error = {0};
+  *out = (struct family_plan){.root.x = x};
+  enum ff_rc rc = plan_family(&p, &error);
+  if (e && rc != FF_OK && rc == error.rc) *e = error;
+  return rc;
+}
