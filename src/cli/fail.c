@@ -73,6 +73,8 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
     return "by default, `ff retry RUN` repeats the failed steps. Use --from STEP [--from-key KEY] "
            "to repeat a step and all later steps, --fresh to repeat all steps, or --keep to repeat "
            "none";
+  if (code == FF_CODE_replay_not_allowed && ff_error_context_get(error, "reason"))
+    return "check the plan with `ff retry RUN --dry-run`, and use --force to retry the run anyway";
   switch (code) {
   case FF_CODE_timeout:
     if (!strstr(error->detail, "no response within") || strstr(error->detail, "last error"))
@@ -159,7 +161,8 @@ static bool is_shown_whole(const char *value) {
 }
 
 /* The replay that a refusal suggests, to be copied. */
-static void print_replay(const struct cli *cli, const char *id, const struct ff_error *error) {
+static void print_replay(const struct cli *cli, const char *id, const struct ff_error *error,
+                         unsigned long count) {
   const char *step = ff_error_context_get(error, "from_step");
   const char *key = ff_error_context_get(error, "from_key");
   char quoted[3][300], line[1000], shown[FF_ID_MAX];
@@ -171,12 +174,38 @@ static void print_replay(const struct cli *cli, const char *id, const struct ff_
     fputc('\n', stderr);
   }
   if (!id || !step || !is_shown_whole(step) || (key && !is_shown_whole(key))) return;
+  if (count)
+    fprintf(stderr, "    To repeat %lu step%s from the failure on:\n", count,
+            count == 1 ? "" : "s");
   snprintf(line, sizeof line, "    ff %s %s --from %s%s%s", verb,
            cli_quoted(cli_id(id, shown), quoted[0], sizeof quoted[0]),
            cli_quoted(step, quoted[1], sizeof quoted[1]), key ? " --from-key " : "",
            key ? cli_quoted(key, quoted[2], sizeof quoted[2]) : "");
   print_clean(line);
   fputc('\n', stderr);
+}
+
+static void print_failed_steps(const char *id, unsigned long count) {
+  char quoted[300], shown[FF_ID_MAX];
+  fprintf(stderr, "    To repeat only %lu failed or undone step%s:\n",
+          count, count == 1 ? "" : "s");
+  fputs("    ff retry ", stderr);
+  print_clean(cli_quoted(cli_id(id, shown), quoted, sizeof quoted));
+  fputs(" --failed-steps\n", stderr);
+}
+
+/* Prints the commands that a rejected retry suggests, the most suitable first. */
+static void print_retries(const struct cli *cli, const char *id, const struct ff_error *error) {
+  const char *repeats = ff_error_context_get(error, "repeats"); /* "from_step=9 failed_steps=1" */
+  bool has_counts = id && repeats && strchr(repeats, '=') && cli->verb == &cli_verb_retry;
+  bool is_preferred = ff_error_context_get(error, "failed_steps") != NULL;
+  unsigned long from_count = has_counts ? strtoul(strchr(repeats, '=') + 1, NULL, 10) : 0;
+  unsigned long failed_count = has_counts ? strtoul(strrchr(repeats, '=') + 1, NULL, 10) : 0;
+  if (has_counts && is_preferred) print_failed_steps(id, failed_count);
+  else if (has_counts)
+    fprintf(stderr, "    --failed-steps repeats %lu, but is safe only if no step undid another.\n",
+            failed_count);
+  print_replay(cli, id, error, from_count);
 }
 
 int cli_fail_about(const struct cli *cli, const char *subject, const struct ff_error *error) {
@@ -208,7 +237,7 @@ int cli_fail_about(const struct cli *cli, const char *subject, const struct ff_e
   fputc('\n', stderr);
   const char *hint = hint_of(cli, error);
   if (hint) fprintf(stderr, "    hint: %s\n", hint);
-  print_replay(cli, subject, error);
+  print_retries(cli, subject, error);
   if (error->rc == FF_NOT_FOUND && cli->engine) {
     char url[4200];
     fputs("    searched ", stderr);

@@ -51,7 +51,7 @@ static bool read_sources(struct overview_parts *p, struct incident_sources *s) {
   if (!parts_call(p, "server_time_ms", &time, &now)) return false;
   s->now_ms = now.now_ms;
   ff_clear(&now);
-  failed.filter.status = TEXT_LIT("failed,timed_out");
+  failed.filter.status = TEXT_LIT("failed,timed_out,not_dismissed");
   failed.filter.ended_from = s->now_ms > SPAN_MS ? s->now_ms - SPAN_MS : 1;
   tasks.limit = lanes.limit = PAGE;
   failed.filter.limit = FAILED_COUNTED;

@@ -181,6 +181,7 @@ static bool read_failed(struct overview_parts *p, int64_t now_ms) {
   struct failed_kinds *all = heap_zalloc(sizeof *all);
   arena_init(&all->arena);
   w.args.public_state = TEXT_LIT("failed,expired");
+  w.args.status = TEXT_LIT("not_dismissed");
   w.args.newest_first = true;
   while (fine && walk_has_more(&w) && w.pages < FAILED_PAGES) {
     w.args.ended_from = w.pages < RECENT_PAGES ? since_ms : 0;

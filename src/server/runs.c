@@ -156,7 +156,10 @@ static void preview_retry(struct connection *c) {
                                        .from_key = retry->from_key,
                                        .fresh = retry->fresh,
                                        .keep = retry->keep,
-                                       .force = retry->force};
+                                       .force = retry->force,
+                                       .failed_steps = retry->failed_steps,
+                                       .skip_replaced = retry->skip_replaced,
+                                       .parent_selected = retry->parent_selected};
   call(c, ACTING, "preview_retry", &args);
 }
 
@@ -173,7 +176,10 @@ static void signal_run(struct connection *c) {
 }
 
 static void query_runs(struct connection *c) {
-  const struct ff_query_executions_args *filter = c->run->request.args;
+  struct ff_query_executions_args *filter = c->run->request.args;
+  if (c->run->request.dismissed)
+    filter->status = arena_printf(&c->run->arena, TEXT_FMT "%s%s", TEXT_ARG(filter->status),
+                                  filter->status.ptr ? "," : "", c->run->request.dismissed);
   struct ff_count_runs_args count = {.size = sizeof count, .filter = *filter};
   count.filter.limit = COUNTED_PER_STATUS;
   if (c->run->request.route->name == RUN_counts) call(c, ACTING, "count_runs", &count);

@@ -188,6 +188,7 @@ static void put_details(struct wanted *w, struct buffer *out) {
   buffer_append_c(
       out, ",\"cause\":" REF("run_error") ",\"step\":" REF("run_current_step")
       ",\"max_attempts\":" COUNT ",\"throttled_by\":" TEXT ",\"child_count\":" COUNT
+      ",\"dismissed\":" TEXT ",\"dismiss_reason\":" TEXT
       ",\"expires_at\":" COUNT ",\"warnings\":" LIST_OF(REF("run_warning"))
       ",\"flow\":" TEXT ",\"priority\":" COUNT ",\"retained_until\":" COUNT ",\"share\":" TEXT
       ",\"subject\":" TEXT ",\"event\":" TEXT ",\"paused\":{\"type\":\"boolean\"}"
@@ -208,6 +209,7 @@ static void put_operating(struct buffer *out) {
           "\"name\":" TEXT ",\"key\":" TEXT ",\"status\":" TEXT ",\"count\":" COUNT)
       ",\"run_plan\":" OBJECT(
           "\"kept\":" COUNT ",\"repeated\":" COUNT ",\"from_step\":" TEXT ",\"from_key\":" TEXT
+          ",\"outcome\":" TEXT ",\"reason\":" TEXT ",\"message\":" TEXT ",\"failed_steps\":" YES
           ",\"fresh\":" YES ",\"alternative_step\":" TEXT ",\"alternative_key\":" TEXT
           ",\"warnings\":" LIST_OF(REF("run_warning"))
           ",\"more\":" YES ",\"replaced\":" YES ",\"uncertain\":" YES ",\"runs\":" LIST_OF(OBJECT(

@@ -72,6 +72,7 @@ struct run_request {
   bool has_request; /* the signal fields of the submission describe a request */
   bool reject;
   bool dry_run, oldest_first;
+  const char *dismissed; /* the word that this filter adds to `status`, or NULL */
   bool without_input; /* or, of steps, without results */
   /* Of a batch: for each of its bodies NULL, or why it is not among the items of `args`. */
   const struct ff_error **rejected;

@@ -78,6 +78,10 @@ void run_write_preview(struct buffer *out, const struct ff_preview_retry_result 
   buffer_append_char(out, '{');
   write_count(out, "kept", r->kept);
   write_count(out, "repeated", r->repeated);
+  write_text(out, "outcome", r->retry_outcome);
+  write_text(out, "reason", r->reason);
+  write_text(out, "message", r->message);
+  write_flag(out, "failed_steps", r->failed_steps);
   write_text(out, "from_step", r->from_step);
   write_text(out, "from_key", r->from_key);
   write_text(out, "alternative_step", r->alternative_step);
@@ -187,6 +191,7 @@ void run_write_context(struct buffer *out, const struct ff_describe_run_result *
   write_time(out, "expires_at", r->expires_at);
   write_flag(out, "paused", r->paused);
   write_time(out, "retained_until", r->details.retained_until);
+  write_text(out, "dismiss_reason", r->dismiss_reason);
   write_text(out, "share", r->details.share);
   write_text(out, "event", ff_text(r->event.text));
   write_text(out, "subject", subject_of_tags(r->execution.tags));

@@ -271,7 +271,11 @@ static bool set_yes(const struct reading *r, const struct run_member *m, const s
   bool in_query = m->place == RUN_QUERY;
   bool yes = in_query ? text_equal_c(v->text, "true") : v->type == JSON_TRUE;
   bool no = in_query ? text_equal_c(v->text, "false") : v->type == JSON_FALSE;
-  if (in_query) r->out->without_input = no;
+  if (strcmp(m->name, "dismissed") == 0) {
+    yes |= text_equal_c(v->text, "yes"); /* as in `ff list` */
+    no |= text_equal_c(v->text, "no");
+    r->out->dismissed = yes ? "dismissed" : "not_dismissed";
+  } else if (in_query) r->out->without_input = no;
   else if (strcmp(m->name, "dry_run") == 0) r->out->dry_run = yes;
   else *(*m->argument ? (bool *)argument_at(r, m->argument) : &r->out->reject) = yes;
   return yes || no || reject_type(r, m, "true or false", in_query ? v->text : v->raw);

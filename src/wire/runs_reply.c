@@ -187,6 +187,8 @@ void run_write_details(struct buffer *out, const struct ff_execution *x,
   put_time(out, "resumes_at", x->delay_until);
   put_error(out, details->error_type, details->error_message, details->error_details);
   put_reason(out, x);
+  if (details->dismissed)
+    write_text(out, "dismissed", ff_text(ff_word(FF_WORD_dismissal, details->dismissed)));
   run_write_cause(out, details);
   write_number(out, "max_attempts", details->max_attempts);
   write_text(out, "throttled_by", details->throttled_by);

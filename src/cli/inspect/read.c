@@ -142,6 +142,7 @@ static int run_get(struct cli *cli, int argc, char **argv) {
     cli_show_run(cli, &found);
   } else if (cli->format == CLI_TABLE) {
     show_execution(cli, &found.execution, &found.details);
+    cli_show_dismissal(&found);
     cli_show_warnings(found.warnings);
   } else {
     cli_json_struct(stdout, cli_run_description(),

@@ -113,6 +113,11 @@ int cli_select_option(struct cli *cli, struct cli_selection *selection, int opti
   case CLI_SELECT_KEY: selection->args.idempotency_key = ff_text(value); return CLI_OK;
   case CLI_SELECT_ERROR_TYPE: selection->args.error_type = ff_text(value); return CLI_OK;
   case CLI_SELECT_THROTTLED_BY: selection->args.throttled_by = ff_text(value); return CLI_OK;
+  case CLI_SELECT_DISMISSED:
+    if (strcmp(value, "yes") != 0 && strcmp(value, "no") != 0)
+      return cli_usage(cli, "--dismissed expects yes or no, got '%s'", value);
+    selection->dismissed = *value == 'y' ? "dismissed" : "not_dismissed";
+    return CLI_OK;
   case CLI_SELECT_SEARCH: selection->args.search = ff_text(value); return CLI_OK;
   case CLI_SELECT_RUN: return select_run(cli, selection, value);
   case CLI_SELECT_FLOW: selection->args.flow_id = ff_text(value); return CLI_OK;
@@ -337,6 +342,14 @@ int cli_select(struct cli *cli, struct cli_selection *selection, int64_t limit,
   int code = bound_ages(cli, selection);
   if (code == CLI_OK && parent && strcmp(parent, "none") != 0) code = cli_take_key(cli, &parent);
   selection->args.parent = ff_text(parent);
+  struct ff_str statuses = selection->args.status;
+  struct buffer words;
+  buffer_init(&words);
+  if (selection->dismissed) {
+    buffer_printf(&words, TEXT_FMT "%s%s", TEXT_ARG(statuses), statuses.len ? "," : "",
+                  selection->dismissed);
+    selection->args.status = buffer_text(&words);
+  }
   selection->args.with_details |=
       cli_select_needs_details(&selection->args) || selection->args.queue.len;
   selection->args.search_hits = find_search_hits(cli, &selection->args, &hits);
@@ -345,6 +358,8 @@ int cli_select(struct cli *cli, struct cli_selection *selection, int64_t limit,
   selection->args.cursor = (struct ff_str){0};
   free((void *)(uintptr_t)selection->args.search_hits.items);
   ff_clear(&hits);
+  selection->args.status = statuses;
+  buffer_fini(&words);
   selection->stopped = walk.stopped;
   if (next && code == CLI_OK) *next = walk.cursor;
   else free(walk.cursor);

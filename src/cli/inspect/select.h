@@ -22,6 +22,7 @@ enum {
   CLI_SELECT_KEY,
   CLI_SELECT_ERROR_TYPE,
   CLI_SELECT_THROTTLED_BY,
+  CLI_SELECT_DISMISSED,
   CLI_SELECT_SEARCH,
   CLI_SELECT_OPTIONS
 };
@@ -35,6 +36,7 @@ enum {
   [CLI_SELECT_KEY] = {"key", 0, "KEY", "filter by key"},                                       \
   [CLI_SELECT_ERROR_TYPE] = {"error-type", 0, "TYPE", "filter by the original error's type"},  \
   [CLI_SELECT_THROTTLED_BY] = {"throttled-by", 0, "LIMIT", "runs that this limit holds back"}, \
+  [CLI_SELECT_DISMISSED] = {"dismissed", 0, "yes|no", "only dismissed runs, or all others"},   \
   [CLI_SELECT_SEARCH] = {"search", 0, "TEXT", "a key or ID, its start, or words to find"},     \
   [CLI_SELECT_RUN] = {"run", 'r', "FILE", "filter by the job file given to `ff run`"},         \
   [CLI_SELECT_FLOW] = {"flow", 0, "FLOW", "filter by flow ID"},                                \
@@ -52,6 +54,7 @@ struct cli_selection {
   bool stopped;               /* it did */
   char run[80];               /* the lane of a job file; its lines' own lanes begin with it and ':' */
   char key[260];
+  const char *dismissed; /* the word that --dismissed adds to args.status, or NULL */
   const struct ff_run_details *details; /* with args.with_details: of the run that `each` is given */
 };
 

@@ -18,6 +18,7 @@
 #define RETRY_OPTIONS \
   {"from_step", MCP_STRING, "Clears this step and the steps that started after it."}, \
   {"from_key", MCP_STRING, "Key of that step, if it has one."}, \
+  {"failed_steps", MCP_BOOLEAN, "Set to true to clear only failed and undone steps."}, \
   {"fresh", MCP_BOOLEAN, "Set to true to clear all steps."}
 
 #define FIELD(name, type) "\"" name "\":{\"type\":\"" type "\"}"

@@ -20,6 +20,7 @@ const struct ff_struct *cli_run_description(void) {
   fields[count++] = DETAIL(status, WORD, FF_WORD_run_status);
   fields[count++] = DETAIL(key, TEXT, -1);
   fields[count++] = DETAIL(parent, ID, -1);
+  fields[count++] = DETAIL(dismissed, WORD, FF_WORD_dismissal);
   description.field_count = count;
   return &description;
 }

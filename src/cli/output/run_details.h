@@ -12,7 +12,7 @@ struct cli_run {
   struct ff_execution execution;
   struct ff_run_details details; /* zero if the server predates them */
 };
-/* The fields of an execution, followed by status, key and parent. */
+/* The fields of an execution, followed by status, key, parent and dismissed. */
 const struct ff_struct *cli_run_description(void);
 
 /* describe_run, or describe_execution on a server that lacks it. whole: with input, result and ancestors. */

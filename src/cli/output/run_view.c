@@ -282,6 +282,7 @@ void cli_show_run(struct cli *cli, const struct ff_describe_run_result *run) {
   cli_show_time("deadline", x->execution_deadline_at);
   cli_show_time("finished", x->completed_at);
   cli_show_time_spent(cli, x);
+  cli_show_dismissal(run);
   cli_show_time("retained until", run->details.retained_until);
   show_value("input", run->input_payload);
   show_value("result", run->result_payload);
@@ -315,6 +316,12 @@ bool cli_show_status(struct cli *cli, const char *id) {
   cli_show(stdout, "status", cli_status_word(&run.execution, &run.details));
   ff_clear(&run);
   return true;
+}
+
+void cli_show_dismissal(const struct ff_describe_run_result *run) {
+  if (!run->details.dismissed) return;
+  show_str("dismissed", ff_text(ff_word(FF_WORD_dismissal, run->details.dismissed)));
+  show_str("dismiss reason", run->dismiss_reason);
 }
 
 const char *cli_attempt_status(const struct ff_attempt *attempt) {
@@ -376,6 +383,9 @@ static void show_from_flags(const char *sentence, struct ff_str step, struct ff_
 void cli_show_retry_plan(struct cli *cli, const struct ff_preview_retry_result *plan) {
   printf("Keeps %" PRIu32 " result%s. Repeats %" PRIu32 " step%s.\n", plan->kept,
          plural(plan->kept), plan->repeated, plural(plan->repeated));
+  if (plan->message.len && !text_equal_c(plan->reason, "needs_option"))
+    cli_print_line("This plan needs --force: %s", cli_line(plan->message, (char[300]){0}, 300));
+  if (plan->failed_steps) puts("To repeat only the failed steps instead, use --failed-steps");
   show_from_flags("The run continued after a failed step, so this plan needs", plan->from_step,
                   plan->from_key);
   show_from_flags("To repeat everything from the first failure, use", plan->alternative_step,

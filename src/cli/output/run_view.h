@@ -15,6 +15,8 @@ bool cli_show_failed_step(struct cli *, const char *id);
 /* Prints the `status` line. False if the server predates statuses. */
 bool cli_show_status(struct cli *, const char *id);
 const char *cli_attempt_status(const struct ff_attempt *);
+/* Prints nothing unless the run is dismissed. */
+void cli_show_dismissal(const struct ff_describe_run_result *);
 /* The plan of `ff retry --dry-run`. */
 void cli_show_retry_plan(struct cli *, const struct ff_preview_retry_result *);
 /* The `queues` table with the number of runs in each. False if the server cannot count them. */

@@ -149,6 +149,15 @@ static enum ff_rc postpone_removal(struct tx *tx, const struct key_name *name,
   return FF_OK;
 }
 
+/* A later submission needs the record to supersede a failed run, even though that run no longer holds the key. */
+static enum ff_rc has_failed_run(struct tx *tx, const struct key_entry *entry, bool *has) {
+  struct execution key = {.partition = entry->run_partition, .id = entry->execution_id};
+  const struct execution *x = NULL;
+  if (!tx_has_feature(tx, FEATURE_dismissal)) return FF_OK;
+  if (tx_get_execution(tx, &key, &x) == FF_MISS) return FF_MISS;
+  return x && run_has_failed(x) ? key_check_holder(tx, x, FF_unique_until_resolved, has) : FF_OK;
+}
+
 static enum ff_rc drop_run(struct tx *tx, const void *args, const void *prep, void *result,
                            struct ff_error *e) {
   const struct key_name *name = &((const struct drop_idempotency_args *)args)->name;
@@ -161,6 +170,9 @@ static enum ff_rc drop_run(struct tx *tx, const void *args, const void *prep, vo
   if (entry.unique_until) entry.unique_until = FF_unique_until_finished;
   if (entry.record) TRY(key_holds(tx, name, &entry, &held));
   held |= tx_now(tx) < entry.expires_at;
+  if (entry.record && !held && name->of_kind &&
+      !text_equal_c(name->namespace_, KEY_NAMESPACE_OF_REQUESTS))
+    TRY(has_failed_run(tx, &entry, &held));
   if (!entry.record) {
     r->outcome = FF_outcome_not_found;
   } else if (held) {

@@ -8,6 +8,7 @@
 #include "op/create/submission.h"
 
 #include "op/create/run_create.h"
+#include "op/create/supersede.h"
 #include "op/create/sql_order.h"
 #include "op/publish/cancel_on.h"
 #include "op/task/task.h"
@@ -183,6 +184,7 @@ static enum ff_rc create_run(struct tx *tx, const struct parsed_submission *s, s
   for (uint32_t i = 0; i < count; i++)
     if (names[i].of_kind)
       create_remember_key(tx, x, &names[i], &entries[i], s->prep.policy.dedup_window_ms);
+  if (count) TRY(supersede_previous(tx, &entries[0], x));
   return cancel_on_catch_up(tx, x);
 }
 

@@ -9,6 +9,7 @@
 
 #include "op/access/access.h"
 #include "op/audit/audit.h"
+#include "op/create/supersede.h"
 #include "op/execution/expiry.h"
 #include "op/execution/status.h"
 #include "op/limit/run_status.h"
@@ -245,7 +246,11 @@ static enum ff_rc create_new(const struct submit *s, struct exec_id holder,
   r->outcome = FF_outcome_created;
   exec_id_format(id, &r->execution_id);
   if (submit_is_redirected(s)) return FF_OK; /* the key's shard creates the run next */
+  struct key_entry previous = {0};
+  if (s->prep->key.key.len && !text_present(s->args->signal_name))
+    TRY(key_find(s->tx, &s->prep->key, &previous));
   TRY(submit_create(s, id.uuid, &x));
+  if (previous.record) TRY(supersede_previous(s->tx, &previous, x));
   if (text_present(s->args->signal_name)) TRY(signal_start_new(s, x));
   TRY(request_id_remember(s, id));
   r->public_state = (uint8_t)execution_public_state(x);

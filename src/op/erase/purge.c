@@ -14,6 +14,7 @@
 #include "op/flow/flow.h"
 #include "op/message/requests.h"
 #include "op/publish/listener.h"
+#include "op/publish/subject.h"
 #include "op/step/incomplete_undo.h"
 #include "op/stream/run_stream.h"
 
@@ -124,14 +125,18 @@ struct owned_range {
   struct tx_scan scan;
 };
 
-static enum ff_rc delete_range(struct tx *tx, struct owned_range *range, bool is_paged) {
+static enum ff_rc delete_range(struct tx *tx, const struct execution *x, struct owned_range *range,
+                               bool is_paged) {
+  enum ff_rc worst = FF_OK;
   while (!is_paged || !tx_is_full(tx)) {
     const void *record = NULL;
     TRY(tx_scan_next(&range->scan, &record));
     if (!record) break;
+    if (range->index == INDEX_step_by_execution)
+      tx_note(dismissal_pass_to_child(tx, x, record), &worst);
     tx_delete(tx, index_infos[range->index].kind, record);
   }
-  return FF_OK;
+  return worst;
 }
 
 #define OWNED(kind, rows) \
@@ -173,7 +178,7 @@ static enum ff_rc delete_ranges(struct tx *tx, const struct execution *x, bool i
   }
   TRY(worst);
   for (struct owned_range *r = ranges; r < ranges + ARRAY_LEN(ranges); r++)
-    if (r->expected) tx_note(delete_range(tx, r, is_paged), &worst);
+    if (r->expected) tx_note(delete_range(tx, x, r, is_paged), &worst);
   return worst;
 }
 
@@ -218,6 +223,7 @@ enum ff_rc execution_delete(struct tx *tx, const struct execution *x, bool is_pa
   tx_note(flow_count_purged(tx, x), &worst);
   tx_note(exposed_values_delete(tx, x), &worst);
   tx_note(listeners_delete(tx, x), &worst);
+  tx_note(subject_forget(tx, x), &worst);
   tx_note(incomplete_undo_delete(tx, x), &worst);
   TRY(worst);
   if (at.suspension) tx_delete_suspension(tx, at.suspension);

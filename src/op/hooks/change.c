@@ -16,6 +16,7 @@
 #include "op/publish/subject.h"
 #include "op/shard/definitions.h"
 #include "op/stats/stats.h"
+#include "op/step/dismissal.h"
 
 enum ff_rc hook_check_loaded(enum record_kind kind, const void *record, struct ff_error *e) {
   if (kind == RECORD_KIND_execution) return execution_check_stored(record, e);
@@ -57,6 +58,7 @@ static enum ff_rc follow_executions(struct tx *tx) {
       worst = FF_MISS;
     if (s->kind != RECORD_KIND_execution) continue;
     if (after && after->paused_at && pause_follow(tx, after) == FF_MISS) worst = FF_MISS;
+    if (after && after->dismissal) dismissal_follow(tx, before, after);
     if (after && after->no_history) no_history_follow(tx, before, after);
     if (after && (after->tags.len || after->has_subject_run || (!before && tx->newest_event)))
       if (subject_follow(tx, before, after) == FF_MISS) worst = FF_MISS;

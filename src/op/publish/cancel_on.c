@@ -7,6 +7,7 @@
 #include "op/execution/task_and_queue.h"
 #include "op/publish/subject.h"
 #include "op/publish/subscriptions.h"
+#include "op/step/dismissal.h"
 #include "op/step/phase.h"
 #include "op/task/task.h"
 
@@ -33,11 +34,13 @@ static enum ff_rc warn_if_ignored(struct tx *tx, const struct execution *x,
 enum ff_rc cancel_on_apply(struct tx *tx, const struct execution *x,
                            const struct published_event *event) {
   const struct registered_task *task = NULL;
+  if (run_has_failed(x)) return dismissal_mark_cancelled(tx, x);
   if (x->lifecycle_phase == FF_lifecycle_phase_terminal) return FF_OK;
   enum ff_rc worst = task_find(tx, x->execution_kind, &task);
   if (lines_contain(subscribed_events(tx, task, "on"), event->name))
     tx_edit_execution(tx, x)->replaced = 1;
   if (x->cancel_asked.len) return worst == FF_OK ? warn_if_ignored(tx, x, event) : worst;
+  if (task && task->strict_level) dismissal_mark(tx, x, FF_dismissal_cancelled);
   tx_edit_execution(tx, x)->timers_held_until = 0;
   tx_note(event_record_receipt(tx, event, EFFECT_CANCELLED, execution_id_of(x), x->execution_kind),
           &worst);

@@ -3,6 +3,8 @@
  */
 #include "op/publish/subject.h"
 
+#include "op/step/dismissal.h"
+
 struct ff_str subject_of_tags(struct ff_pairs tags) {
   for (size_t i = 0; i < tags.count; i++)
     if (text_equal(tags.items[i].key, TEXT_LIT(FF_SUBJECT_TAG)) &&
@@ -112,6 +114,17 @@ static bool is_finished(const struct execution *x) {
   return x->lifecycle_phase == FF_lifecycle_phase_terminal;
 }
 
+static bool needs_entry(const struct tx *tx, const struct execution *x) {
+  return !is_finished(x) || (run_has_failed(x) && !x->dismissal && !x->erasing &&
+                             tx_has_feature(tx, FEATURE_dismissal));
+}
+
+enum ff_rc subject_forget(struct tx *tx, const struct execution *x) {
+  if (!x->has_subject_run) return FF_OK;
+  struct execution unsaved = *x;
+  return index_run(tx, &unsaved, (struct uuid){{0}}, false);
+}
+
 static bool is_submitted_again(const struct execution *before, const struct execution *after) {
   return before->debounce_count < after->debounce_count ||
          (after->cancel_asked.len && before->start_signals < after->start_signals);
@@ -122,13 +135,16 @@ enum ff_rc subject_follow(struct tx *tx, const struct execution *before, struct 
   /* A run for unread signals has the position of the first signal, but also serves the later ones. */
   bool is_submitted = before ? is_submitted_again(before, after) : after->has_restart;
   bool is_unchanged = before && !is_submitted && before->tags.ptr == after->tags.ptr &&
-                      is_finished(before) == is_finished(after);
+                      is_finished(before) == is_finished(after) &&
+                      needs_entry(tx, before) == needs_entry(tx, after);
   /* A run that got its tag before the format was raised is indexed with its next change. */
   if (is_unchanged && (after->has_subject_run || !mentions_subject(after->tags))) return FF_OK;
   if (!tx_has_feature(tx, FEATURE_events)) return FF_OK;
-  struct ff_str subject = is_finished(after) ? TEXT_LIT("") : subject_of_run(tx_arena(tx), after);
+  struct ff_str subject =
+      needs_entry(tx, after) ? subject_of_run(tx_arena(tx), after) : TEXT_LIT("");
   if (subject.len) topic = event_topic_id(tx_arena(tx), TEXT_LIT(""), subject);
   if (!before) TRY(position_new_run(tx, after, topic));
   if (!subject.len && !after->has_subject_run) return FF_OK;
-  return index_run(tx, after, topic, is_submitted || (before && is_finished(before)));
+  bool is_retried = before && is_finished(before) && !is_finished(after);
+  return index_run(tx, after, topic, is_submitted || is_retried);
 }

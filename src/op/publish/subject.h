@@ -2,7 +2,8 @@
  * The subject of a run, and the run's position among published events.
  *
  * The subject is the tag FF_SUBJECT_TAG, so every way of creating a run can set it. While a run
- * with a subject is unfinished, a subject_run record lets cancel_on find it.
+ * with a subject is unfinished, or has failed and is not marked as dismissed, a subject_run record
+ * lets cancel_on find it.
  */
 #ifndef OP_PUBLISH_SUBJECT_H
 #define OP_PUBLISH_SUBJECT_H
@@ -26,5 +27,7 @@ enum ff_rc subject_guard_topic(struct tx *tx, struct execution *x, struct uuid t
 /* Updates the records of a run that an operation has created (`before` is NULL) or changed. */
 enum ff_rc subject_follow(struct tx *tx, const struct execution *before,
                           struct execution *after) MUST_USE;
+/* For a run that is being deleted. */
+enum ff_rc subject_forget(struct tx *tx, const struct execution *x) MUST_USE;
 
 #endif

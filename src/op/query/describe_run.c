@@ -10,6 +10,7 @@
 #include "op/limit/run_status.h"
 #include "op/query/page.h"
 #include "op/step/cause.h"
+#include "op/step/dismissal.h"
 #include "op/step/incomplete_undo.h"
 #include "op/step/step.h"
 #include "op/step/warnings.h"
@@ -78,6 +79,9 @@ enum ff_rc run_view_details(struct tx *tx, const struct execution *x, struct ff_
     tx_note(run_throttled_by(tx, x, &out->throttled_by), &worst);
   if (x->retry_count || x->failure_category.len)
     tx_note(run_max_attempts(tx, x, &out->max_attempts), &worst);
+  struct run_dismissal dismissal = {0};
+  if (run_is_unsuccessful(x)) tx_note(run_dismissal_of(tx, x, &dismissal), &worst);
+  out->dismissed = (uint8_t)dismissal.reason;
   tx_note(list_approvals(tx, x, &out->approvals), &worst);
   return worst;
 }
@@ -128,6 +132,7 @@ static enum ff_rc describe_run(struct tx *tx, const void *args, const void *prep
   if (!x) return FF_OK;
   r->outcome = FF_outcome_ok;
   r->payload_encoding = x->payload_encoding;
+  r->dismiss_reason = x->dismiss_reason;
   r->expires_at = x->start_by;
   r->paused = pause_or_hold_applies(x);
   r->left_unread_signals = x->mail_count && x->lifecycle_phase == FF_lifecycle_phase_terminal;

@@ -7,6 +7,7 @@
 #include "op/access/access.h"
 #include "op/create/submission.h"
 #include "op/query/run_filter.h"
+#include "op/step/dismissal.h"
 
 enum { KINDS_MAX = 1000, KINDS_EXPECTED = 4, KEY_MAX_BYTES = 256 };
 
@@ -39,6 +40,14 @@ static void add_found(struct finding *f, const struct execution *x) {
   if (!text_nonempty(kind) || text_equal(kind, x->execution_kind)) f->found[f->count++] = x;
 }
 
+/* Such a record remains only so that a later submission can supersede the run. */
+static bool is_expired_key(const struct tx *tx, const struct kind_key *key,
+                           const struct execution *x) {
+  return x && run_has_failed(x) && x->key_mark && tx_has_feature(tx, FEATURE_dismissal) &&
+         key->unique_until && key->unique_until != FF_unique_until_resolved &&
+         tx_now(tx) >= key->unique_at && tx_now(tx) - x->created_at >= DEDUP_WINDOW_DEFAULT_MS;
+}
+
 static enum ff_rc find_by_kind(struct finding *f) {
   uint16_t partition = key_partition(f->a->idempotency_key, tx_config(f->tx));
   struct kind_key from = {.partition = partition,
@@ -54,13 +63,16 @@ static enum ff_rc find_by_kind(struct finding *f) {
     if (!record) break;
   }
   f->keys = keys;
-  f->key_count = count;
   const struct execution **of = ARENA_ARRAY(tx_arena(f->tx), const struct execution *, count + 1);
   for (uint32_t i = 0; i < count; i++) {
     struct execution at = {.partition = partition, .id = keys[i]->execution_id};
     tx_note(tx_get_execution(f->tx, &at, &of[i]), &worst);
   }
-  for (uint32_t i = 0; i < count && worst == FF_OK; i++) add_found(f, of[i]);
+  for (uint32_t i = 0; i < count && worst == FF_OK; i++) {
+    if (!f->a->execution_kind.len && is_expired_key(f->tx, keys[i], of[i])) continue;
+    keys[f->key_count++] = keys[i];
+    add_found(f, of[i]);
+  }
   return worst;
 }
 

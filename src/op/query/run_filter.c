@@ -8,6 +8,7 @@
 #include "op/execution/task_and_queue.h"
 #include "op/limit/run_status.h"
 #include "op/step/cause.h"
+#include "op/step/dismissal.h"
 #include "op/task/task.h"
 
 enum { TAGS_MAX = 16, FAMILY_EXPECTED = 256, FAMILY_MAX = 30000, SHOWN_MAX = 40 };
@@ -21,13 +22,15 @@ static enum ff_rc reject_status(struct ff_str word, struct ff_error *e) {
                      TEXT_ARG(shown ? word : TEXT_LIT("…")));
 }
 
-static enum ff_rc parse_statuses(struct ff_str words, uint32_t *statuses, struct ff_error *e) {
+static enum ff_rc parse_statuses(struct ff_str words, struct run_filter *f, struct ff_error *e) {
   for (size_t start = 0, end; text_present(words) && start <= words.len; start = end + 1) {
     for (end = start; end < words.len && words.ptr[end] != ',';) end++;
     struct ff_str word = text_of(words.ptr + start, end - start);
     int status = ff_word_parse(FF_WORD_run_status, word);
-    if (status <= FF_run_status_none) return reject_status(word, e);
-    *statuses |= UINT32_C(1) << status;
+    if (status > FF_run_status_none) f->statuses |= UINT32_C(1) << status;
+    else if (text_equal_c(word, "dismissed")) f->only_dismissed = true;
+    else if (text_equal_c(word, "not_dismissed")) f->omits_dismissed = true;
+    else return reject_status(word, e);
   }
   return FF_OK;
 }
@@ -35,7 +38,7 @@ static enum ff_rc parse_statuses(struct ff_str words, uint32_t *statuses, struct
 enum ff_rc run_filter_parse(const struct op_config *config,
                             const struct ff_query_executions_args *a, struct run_filter *f,
                             struct ff_error *e) {
-  TRY(parse_statuses(a->status, &f->statuses, e));
+  TRY(parse_statuses(a->status, f, e));
   f->by_parent = text_present(a->parent);
   if (f->by_parent && !text_equal_c(a->parent, "none") &&
       (exec_id_parse(a->parent, "parent", config->flow_partitions, &f->parent, NULL) != FF_OK ||
@@ -52,6 +55,9 @@ enum ff_rc run_filter_parse(const struct op_config *config,
   if (a->throttled_by.len && !f->statuses) f->statuses = STATUS_BIT(throttled);
   if (a->error_type.len && !f->statuses)
     f->statuses = STATUS_BIT(failed) | STATUS_BIT(timed_out) | STATUS_BIT(retrying);
+  if (f->only_dismissed && !f->statuses)
+    f->statuses =
+        STATUS_BIT(failed) | STATUS_BIT(timed_out) | STATUS_BIT(cancelled) | STATUS_BIT(skipped);
   if (a->tags.count > TAGS_MAX)
     return error_field(e, FF_CODE_invalid_input, "tags", "must have at most %d tags, got %zu",
                        TAGS_MAX, a->tags.count);
@@ -88,6 +94,12 @@ enum ff_rc run_filter_matches(struct tx *tx, const struct ff_query_executions_ar
     struct ff_str queue;
     rc = run_queue(tx, x, &queue);
     *match = text_equal(a->queue, queue);
+  }
+  if (*match && (f->only_dismissed || f->omits_dismissed)) {
+    struct run_dismissal dismissal = {0};
+    if (run_is_unsuccessful(x)) tx_note(run_dismissal_of(tx, x, &dismissal), &rc);
+    /* Guessing a match would fill the page, so that each load advances by only one page. */
+    *match = rc == FF_OK && (dismissal.reason ? !f->omits_dismissed : !f->only_dismissed);
   }
   if (!*match || !f->statuses) return rc;
   uint8_t status = (uint8_t)run_stored_status(x);

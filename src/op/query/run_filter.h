@@ -8,6 +8,7 @@
 
 struct run_filter {
   uint32_t statuses; /* a bit for each status; 0 = any */
+  bool only_dismissed, omits_dismissed;
   bool by_parent;
   struct exec_id parent; /* nil selects the runs that have none */
 };

@@ -219,7 +219,7 @@ static enum ff_rc renew_input(struct tx *tx, const struct execution *parent,
 
 enum ff_rc child_resume(struct tx *tx, struct execution *parent, struct step *s,
                         const struct execution *child, const struct ff_start_child_args *a) {
-  struct retry_request request = retry_request_of_parent(parent->phase_flags);
+  struct retry_request request = retry_request_of_parent(parent->phase_flags, parent->retry_mode);
   struct retry_plan plan;
   struct ff_error why = {0};
   /* Always written, so that a concurrent change of the child conflicts with this transaction. */
@@ -344,35 +344,4 @@ enum ff_rc child_reject_replaced(struct tx *tx, const struct execution *x, struc
                    "the parent replaced this child with run %s; to run it anyway, pass from_step "
                    "or fresh",
                    successor.text);
-}
-
-enum ff_rc run_is_replaced(struct tx *tx, const struct execution *x, bool *is_replaced) {
-  for (int depth = 0; x && depth < ANCESTORS_MAX + BRANCHES_MAX; depth++) {
-    /* A submission that takes the key of a completed ancestor doesn't revoke that ancestor's work. */
-    bool is_completed_root =
-        depth && uuid_is_nil(x->parent_id) && x->terminal_outcome == FF_terminal_outcome_success;
-    *is_replaced = (x->replaced && !is_completed_root) || text_equal_c(x->cancelled_by, "replace");
-    if (*is_replaced || uuid_is_nil(x->parent_id)) break;
-    bool skips_levels = depth > ANCESTORS_MAX && !uuid_is_nil(x->branch_id);
-    struct execution ancestor = {.partition = x->partition,
-                                 .id = skips_levels ? x->branch_id : x->parent_id};
-    TRY(tx_get_execution(tx, &ancestor, &x));
-  }
-  return FF_OK;
-}
-
-enum ff_rc child_may_be_discarded(struct tx *tx, const struct execution *x,
-                                  bool *may_be_discarded) {
-  for (int depth = 0; x && !uuid_is_nil(x->parent_id) && !*may_be_discarded; depth++) {
-    struct execution key = {.partition = x->partition, .id = x->parent_id};
-    const struct execution *parent = NULL;
-    enum ff_rc rc = tx_get_execution(tx, &key, &parent);
-    if (rc != FF_OK) return rc == FF_UNREADABLE ? FF_OK : rc;
-    /* A fresh retry by 0.3.0 left no mark, so it looks like continuing as new. */
-    bool has_restarted = parent && parent->replay_count && !child_is_of_generation(x, parent);
-    *may_be_discarded = has_restarted || x->replaced || x->parent_generation & CHILD_CLEARED ||
-                        depth == ANCESTORS_MAX;
-    x = parent;
-  }
-  return FF_OK;
 }

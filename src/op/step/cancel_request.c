@@ -2,6 +2,7 @@
  * cancel_execution: cancels a run at once, or interrupts its wait and asks it to clean up first.
  */
 #include "op/execution/task_and_queue.h"
+#include "op/step/dismissal.h"
 #include "op/step/phase.h"
 #include "op/step/warnings.h"
 
@@ -87,6 +88,14 @@ enum ff_rc execution_ask_to_cancel(struct tx *tx, const struct execution *read,
   return execution_cancel(tx, read, reason, cancelled_by, by);
 }
 
+static enum ff_rc reject_finished(const struct execution *x, struct ff_error *e) {
+  enum ff_rc rc = execution_not_active(x, e);
+  if (e && run_has_failed(x))
+    snprintf(e->detail, sizeof e->detail,
+             "the run has already finished; to exclude it from retries, dismiss it");
+  return rc;
+}
+
 static enum ff_rc cancel_execution_run(struct tx *tx, const void *args, const void *prep,
                                        void *result_, struct ff_error *e) {
   const struct ff_cancel_execution_args *a = args;
@@ -96,8 +105,15 @@ static enum ff_rc cancel_execution_run(struct tx *tx, const void *args, const vo
   struct ff_str source = source_of(a);
   bool privileged = is_privileged(source);
   TRY(execution_load(tx, id, &x, e));
+  const struct registered_task *task = NULL;
+  if (task_find(tx, x->execution_kind, &task) == FF_MISS) return FF_MISS;
+  /* A worker with a stale lease must not dismiss a finished run. */
+  bool dismisses = task && task->strict_level &&
+                   (privileged || !x->terminal_outcome || fence_is_absent(&a->fence));
+  if (!privileged && !x->terminal_outcome) TRY(check_holder(tx, a, x, e));
+  if (dismisses) TRY(dismissal_mark_cancelled(tx, x));
+  result->public_state = FF_public_state_cancelled;
   if (x->lifecycle_phase != FF_lifecycle_phase_terminal) {
-    if (!privileged) TRY(check_holder(tx, a, x, e));
     if (a->ask && can_be_asked(x)) {
       TRY(ask_to_end(tx, x, a->reason));
       exec_id_format(id, &result->execution_id);
@@ -107,12 +123,13 @@ static enum ff_rc cancel_execution_run(struct tx *tx, const void *args, const vo
     }
     TRY(execution_cancel(tx, x, a->reason, source,
                          privileged ? FF_revoked_by_operator : FF_revoked_by_backend));
+  } else if (dismisses && run_has_failed(x)) {
+    result->public_state = (uint8_t)execution_public_state(x);
   } else if (x->terminal_outcome != FF_terminal_outcome_cancelled) {
-    return execution_not_active(x, e);
+    return reject_finished(x, e);
   }
   exec_id_format(id, &result->execution_id);
   result->outcome = FF_outcome_cancelled;
-  result->public_state = FF_public_state_cancelled;
   return FF_OK;
 }
 

@@ -38,6 +38,9 @@ enum ff_rc run_own_dismissal(struct tx *, const struct execution *, enum ff_dism
 void dismissal_mark(struct tx *, const struct execution *, enum ff_dismissal);
 /* Marks the run as `cancelled`, unless it failed during its cleanup, which is still wanted. */
 enum ff_rc dismissal_mark_cancelled(struct tx *, const struct execution *) MUST_USE;
+/* Call when a step is deleted with its run, because the step's child can be retained for longer. */
+enum ff_rc dismissal_pass_to_child(struct tx *, const struct execution *,
+                                   const struct step *) MUST_USE;
 /* Call for each change of a marked run. */
 void dismissal_follow(struct tx *, const struct execution *before, struct execution *after);
 
