@@ -68,6 +68,15 @@ static void submit_soon(struct ff_engine *engine) {
 
 #define COUNT "SELECT count(*) FROM history.execution"
 
+static void assert_open_fails(unsigned first_port, unsigned second_port, const char *more,
+                              enum ff_code code, const char *advice) {
+  char url[400];
+  struct ff_engine *engine;
+  snprintf(url, sizeof url, "postgres://ff:%s@127.0.0.1:%u,127.0.0.1:%u/postgres?schema=other%s",
+           server.password, first_port, second_port, more);
+  assert_refused(ff_open(url, NULL, &engine, &error), code, advice);
+}
+
 /* The old primary is the first host of the URL, and takes writes again. */
 static void an_old_primary_is_left(void **state) {
   (void)state;
@@ -83,7 +92,12 @@ static void an_old_primary_is_left(void **state) {
   ask(&standby, "SELECT pg_reload_conf()");
   await(&standby, "SELECT count(*) FROM pg_stat_wal_receiver", "0");
   for (int i = 0; i < 3; i++) assert_fine(submit(engine, NULL)); /* these will be lost */
+  /* A frozen primary is a permanent error, but clients must retry while the primary is down. */
+  assert_open_fails(server.port[0], standby.port[0], "&options=-cdefault_transaction_read_only%3Don",
+                    FF_CODE_store_read_only, "no host in the URL accepts writes");
   server_signal(&server, 0, SIGKILL);
+  assert_open_fails(server.port[0], standby.port[0], "", FF_CODE_transport, "promote a standby");
+  assert_open_fails(standby.port[0], server.port[0], "", FF_CODE_transport, "promote a standby");
   ask(&standby, "SELECT pg_promote()");
   assert_true(server_restart(&server, 0));
   snprintf(before, sizeof before, "%s", ask(&server, COUNT));

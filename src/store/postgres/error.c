@@ -132,6 +132,17 @@ static struct cause cause_in(const char *text) {
   return (struct cause){FF_CODE_transport};
 }
 
+/* libpq reports each host on a line of its own. */
+static bool has_unreachable_host(const char *text) {
+  static const char failed[] = " failed: ";
+  for (const char *at = text; (at = strstr(at, failed)); at += strlen(failed)) {
+    char reason[80];
+    snprintf(reason, sizeof reason, "%.*s", message_length(at), at);
+    if (cause_in(reason).code != FF_CODE_store_read_only) return true;
+  }
+  return false;
+}
+
 static enum ff_rc connection_error(const struct postgres_store *s, const PGconn *conn,
                                    const char *doing, struct ff_error *e) {
   const char *text = conn ? PQerrorMessage(conn) : "";
@@ -141,6 +152,8 @@ static enum ff_rc connection_error(const struct postgres_store *s, const PGconn 
   struct cause cause = {FF_CODE_config, "add a password to the URL, or set PGPASSWORD"};
   if (state_in(text, state)) cause = cause_of(state);
   else if (!conn || !PQconnectionNeedsPassword(conn)) cause = cause_in(text);
+  if (cause.code == FF_CODE_store_read_only && has_unreachable_host(text))
+    cause = (struct cause){FF_CODE_transport, "restart the primary, or promote a standby"};
   /* Once we were let in the settings were right: a name, a role or a certificate is away for now. */
   if (cause.code == FF_CODE_config && s->base.traits.version[0]) cause.code = FF_CODE_transport;
   return fail(s, cause, *text ? text : "the connection was lost", doing, e);
