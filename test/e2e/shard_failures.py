@@ -7,6 +7,7 @@ import contextlib
 import json
 import os
 import signal
+import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timezone
@@ -22,6 +23,7 @@ from sharded_reads import claim_all, findings, partition_of, submit_keyed
 
 SETTINGS = ["--cluster-require-full-coverage", "no", "--cluster-node-timeout", "600000", "--appendfsync", "no"]
 SETTINGS += ["--cluster-ping-interval", "200", "--repl-diskless-sync-delay", "0", "--shutdown-timeout", "0"]
+SETTINGS += ["--enable-debug-command", "local"]
 PREFIX = "b"  # puts home on the first primary, with shard 0
 SILENT = 'ff_shard_unhealthy{shard="1",cause="silent"}'
 
@@ -308,5 +310,82 @@ def failed_replica(work):
         claim_all(server, "replica", len(in_shard(ids, 1)))
 
 
+@contextlib.contextmanager
+def below_min_replicas(node):
+    node.call("CONFIG", "SET", "min-replicas-to-write", 1)
+    yield "no_replica"
+    node.call("CONFIG", "SET", "min-replicas-to-write", 0)
+
+
+@contextlib.contextmanager
+def unable_to_save(node):
+    (node.folder / "dump.rdb").mkdir()
+    node.call("CONFIG", "SET", "save", "3600 1")
+    node.call("BGSAVE")
+    until(lambda: node.ask("PING").startswith("-MISCONF"))
+    yield "full"
+    node.call("CONFIG", "SET", "save", "")
+    (node.folder / "dump.rdb").rmdir()
+
+
+@contextlib.contextmanager
+def executing(node, command, error):
+    with socket.create_connection(("127.0.0.1", node.port)) as connection:
+        connection.sendall(command + b"\r\n")
+        try:
+            until(lambda: node.ask("PING").startswith(error))
+            yield
+        except BaseException:
+            node.kill()  # it may ignore SIGTERM
+            raise
+
+
+@contextlib.contextmanager
+def busy(node):
+    node.call("CONFIG", "SET", "busy-reply-threshold", 100)
+    with executing(node, b"EVAL 'while true do end' 0", "-BUSY"):
+        yield "unreachable"
+    node.call("SCRIPT", "KILL")
+
+
+@contextlib.contextmanager
+def loading(node):
+    node.call("CONFIG", "SET", "key-load-delay", 20_000, "loading-process-events-interval-bytes", 1024)
+    node.call("CONFIG", "SET", "rdbcompression", "no")
+    node.call("DEBUG", "POPULATE", 6000, "{a}", 1024)  # a slot of the second primary
+    with executing(node, b"DEBUG RELOAD", "-LOADING"):
+        yield "unreachable"
+    node.call("CONFIG", "SET", "key-load-delay", 0)
+
+
+def check_rejected_results(server, node, reject_writes):
+    """The worker's results for the rejecting shard must not hold up those for the healthy shard."""
+    app, started, may_finish = App(server.origin), [], threading.Event()
+
+    @app.task(name=reject_writes.__name__)
+    def job(task, n):
+        started.append(n)
+        may_finish.wait()
+
+    held = [job.options(key=f"key{n}").submit(n).id for n in range(8)]
+    assert 0 < len(in_shard(held, 1)) < len(held)
+    with app.worker(concurrency=16, lease="1h"):
+        until(lambda: len(started) == len(held))
+        with reject_writes(node) as cause:
+            may_finish.set()
+            await_completion(server, in_shard(held, 0))
+            until(lambda: read_metric(server, f'ff_shard_unhealthy{{shard="1",cause="{cause}"}}') == 1, cause)
+            await_completion(server, [post(server, "runs", task=job.name, input={"n": 8})["id"]])
+        await_recovery(server)
+        await_completion(server, held)
+    assert sorted(started) == list(range(9))
+
+
+def rejecting_primary(work):
+    with cluster(work, 2) as (nodes, url), serving(f"{url}&shards=2", work) as server:
+        for reject_writes in below_min_replicas, unable_to_save, loading, busy:
+            check_rejected_results(server, nodes[1], reject_writes)
+
+
 if __name__ == "__main__":
-    run_cases([failed_primary, failed_replica])
+    run_cases([failed_primary, failed_replica, rejecting_primary])

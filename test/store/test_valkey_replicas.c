@@ -91,6 +91,8 @@ static void the_doctor_names_what_bounds_a_fail_over(void **state) {
   assert_true(server_ask(&server, 0,
                          "CONFIG SET min-replicas-to-write 1 min-replicas-max-lag 2\r\n", "+OK"));
   assert_store_check(engine, FF_check_status_ok, "responds in");
+  assert_true(server_ask(&server, 0, "CONFIG SET min-replicas-to-write 2\r\n", "+OK"));
+  assert_store_check(engine, FF_check_status_warn, "fewer replicas than min-replicas-to-write");
   assert_true(server_ask(&server, 0, "CONFIG SET min-replicas-to-write 0\r\n", "+OK"));
   ff_close(engine);
   server_stop(&replica);

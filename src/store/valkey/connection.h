@@ -52,6 +52,9 @@ bool valkey_append_wait(struct buffer *request, const struct valkey_target *t, i
 const char *valkey_missing_replicas(const struct valkey_store *s, struct ff_str info);
 /* Reports missing replicas, which later writes then check for, or the lack of a spare. */
 void valkey_replicas_describe(struct valkey_store *s, struct ff_str info, struct store_use *out);
+/* Reports that the primary rejects writes because of its own setting min-replicas-to-write. */
+void valkey_replicas_check_minimum(struct valkey_store *s, struct valkey_wire *w,
+                                   struct arena *arena, struct store_use *out);
 /* After a new connection, makes the next write count the replicas and briefly wait for them. */
 void valkey_replicas_expect(struct valkey_store *s);
 /* Call before a write. Sends nothing unless replicas may be missing. */

@@ -238,6 +238,8 @@ enum ff_rc valkey_room(struct store *store, struct store_use *out, struct ff_err
   } else if (!rc) {
     valkey_memory_describe(info, out);
     valkey_replicas_describe(s, info, out);
+    if (!out->refuses && !s->target.read_only && valkey_info(info, "min_slaves_good_slaves").ptr)
+      valkey_replicas_check_minimum(s, w, &arena, out);
   }
   if (!rc && !s->target.wait_replicas) look_at_replicas(info, out);
   if (!rc) check_changed_settings(s, info, ask_appendfsync(s, w, &arena), out);

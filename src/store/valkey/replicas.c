@@ -79,6 +79,20 @@ void valkey_replicas_describe(struct valkey_store *s, struct ff_str info, struct
   }
 }
 
+/* CONFIG may be blocked, so this tries a write that changes nothing: the key never exists. */
+void valkey_replicas_check_minimum(struct valkey_store *s, struct valkey_wire *w,
+                                   struct arena *arena, struct store_use *out) {
+  const struct valkey_reply *reply = NULL;
+  struct buffer request;
+  struct ff_error ignored;
+  buffer_init(&request);
+  valkey_command(&request, "DEL", arena_printf(arena, "{%s}/absent", s->target.prefix).ptr, NULL);
+  enum ff_rc rc = valkey_ask(s, w, &request, arena, &reply, 1, "write", &ignored);
+  if (rc && reply && valkey_error_is(reply, "NOREPLICAS"))
+    out->refuses = "a primary has fewer replicas than min-replicas-to-write; add or restart one";
+  buffer_fini(&request);
+}
+
 enum ff_rc valkey_replicas_require(struct valkey_store *s, struct valkey_wire *w,
                                    struct ff_error *e) {
   for (int64_t due_us; (due_us = s->replicas_due_us) != 0; usleep(POLL_MS * 1000)) {
