@@ -112,6 +112,11 @@ static bool may_repeat(enum op_id op, const void *args) {
   return info->class_ == FF_OPERATION_WAIT;
 }
 
+/* A worker registers again between its renewals, on the same thread. */
+static bool keeps_leases(enum op_id op) {
+  return op == OP_renew || op == OP_renew_many || op == OP_renew_worker || op == OP_register_worker;
+}
+
 /* Older servers ignore the request id of these operations, so an ordinary call must not rely on it. */
 static bool needs_request_id(const struct op_info *info, const void *args) {
   if (info == &op_infos[OP_submit]) return submit_has_key_options(args);
@@ -175,6 +180,7 @@ static enum ff_rc run(struct client *c, enum op_id op, const void *args, void *r
   enum { ERASE_WAIT_MS = 600000 };
   if (op_erases(op)) wait_ms = ERASE_WAIT_MS;
   answer.any_status_is_final = op == OP_ping; /* a health check reports an outage at once */
+  answer.resends = !c->socket && keeps_leases(op);
   memset(result, 0, info->result_size);
   if (wire_args_write(info->args, args, &body, e))
     rc = transport_ask(c, path, buffer_text(&body), c->timeout_ms + wait_ms,

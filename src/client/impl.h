@@ -58,6 +58,7 @@ struct client {
 struct answer {
   bool waits; /* set before: the answer takes as long as the caller wants to wait, unless the client closes */
   bool any_status_is_final; /* set before: no response is a reason to send the request again */
+  bool resends; /* set before: see resend_until_response */
   int status; /* 0: none */
   struct buffer body;
   int64_t retry_after_ms; /* Retry-After; -1: not said */
@@ -70,12 +71,24 @@ enum ff_rc transport_ask(struct client *, const char *path, struct ff_str body, 
                          bool again, struct answer *, struct ff_error *) MUST_USE;
 /* Opens a connection and keeps it for the next request. Sends nothing to the server. */
 bool transport_connect(struct client *, int64_t timeout_ms) MUST_USE;
+/* Sends the request on a new connection, which the caller closes. False if that fails. */
+bool transport_send_copy(struct client *, struct ff_str request, int64_t until,
+                         struct channel *) MUST_USE;
 /* Whoever waits is told that the engine is closing. Lock held. */
 void transport_end_waits(struct client *);
 /* Closes the idle connections. Lock held. */
 void transport_drop_idle(struct client *);
 /* The same in a child, whose parent goes on with them. */
 void transport_forget_idle(struct client *);
+
+/* ---- resend.c ---- */
+#define RESEND_MS 2000
+/* The time after that many periods of RESEND_MS, or `until` if that is earlier. */
+int64_t resend_deadline(int periods, int64_t until);
+/* The request has been sent on `channel`. Repeats it on a new connection every RESEND_MS. Replaces
+ * `channel` with the first connection that responds, and appends its first bytes to `received`. */
+void resend_until_response(struct client *c, struct ff_str request, int64_t until,
+                           struct channel *channel, struct buffer *received);
 
 /* ---- retry.c ---- */
 enum retry { RETRY_NEVER, RETRY_IF_IDEMPOTENT, RETRY_ALWAYS };

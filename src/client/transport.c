@@ -283,6 +283,7 @@ static enum outcome exchange(struct client *c, struct channel *ch, struct ff_str
   struct buffer in;
   buffer_init(&in);
   enum outcome got = send_all(ch, request, until);
+  if (got == DONE && out->resends) resend_until_response(c, request, until, ch, &in);
   /* A server that refuses may answer before it has read everything. */
   if (got == DONE || got == DEAD) got = await_head(c, ch, &in, &h, out, until);
   buffer_clear(&out->body);
@@ -377,6 +378,15 @@ bool transport_connect(struct client *c, int64_t timeout_ms) {
   return true;
 }
 
+bool transport_send_copy(struct client *c, struct ff_str request, int64_t until,
+                         struct channel *ch) {
+  struct ff_error ignored;
+  if (connect_to(c, until, ch, &ignored) != FF_OK) return false;
+  if (send_all(ch, request, until) == DONE) return true;
+  channel_close(ch);
+  return false;
+}
+
 /* ---- requests ---- */
 
 static void write_request(const struct client *c, const char *path, struct ff_str body,
@@ -393,13 +403,15 @@ static void write_request(const struct client *c, const char *path, struct ff_st
 
 /* A kept connection may have died without a sign; then a new one is tried at once. */
 static enum outcome ask_once(struct client *c, struct ff_str request, int64_t until, bool again,
-                             struct answer *out, struct ff_error *e) {
+                             int tries, struct answer *out, struct ff_error *e) {
   struct channel ch;
   if (take_idle(c, &ch)) {
     enum outcome got = exchange(c, &ch, request, out, until);
     if (got != DEAD || !again) return got;
   }
-  if (connect_to(c, until, &ch, e) != FF_OK) return UNSENT;
+  /* A silent server may not even finish the handshake. Later attempts allow for a slow network. */
+  int64_t connect_by_ms = out->resends ? resend_deadline(tries, until) : until;
+  if (connect_to(c, connect_by_ms, &ch, e) != FF_OK) return UNSENT;
   return exchange(c, &ch, request, out, until);
 }
 
@@ -441,7 +453,7 @@ static enum outcome ask(struct client *c, struct ff_str request, int64_t until, 
                         struct answer *out, struct ff_error *e) {
   int64_t pause = PAUSE_MS;
   for (int tries = 1;; tries++, pause = pause * 2 < PAUSE_MAX_MS ? pause * 2 : PAUSE_MAX_MS) {
-    enum outcome got = ask_once(c, request, until, again, out, e);
+    enum outcome got = ask_once(c, request, until, again, tries, out, e);
     int64_t wait = pause_before(c, out, got, again, pause);
     if (wait < 0 || tries == TRIES || now_ms() + wait >= until || !rest(c, wait)) return got;
   }
