@@ -14,6 +14,7 @@
 #include "daemon/notify.h"
 #include "daemon/users.h"
 #include "flowfabric/schedule.h"
+#include "open/open.h"
 #include "server/access/file.h"
 #include "wire/compat/named_route.h"
 
@@ -300,6 +301,7 @@ static int serve(struct config *c, const char *users) {
   options.log_user = &c->log;
   options.dev_mode = c->dev_mode;
   options.share = true;
+  if (!users) open_as_standalone_server();
   os_raise_descriptor_limit();
   c->server.overview = true;
   c->fails_fast = users && c->socket;

@@ -17,6 +17,7 @@ struct engine_options {
   bool manual; /* no threads: everything happens in engine_step (simulation) */
   const struct store_faults *faults; /* memory store only */
   int64_t (*boot_ms)(void *user); /* with open.clock_ms and its user (store.h) */
+  bool is_standalone_server; /* its workers outlive it, and get time to renew when it starts */
 };
 
 /* Opens the store of the URL, migrates it, checks the deployment record, starts scanners. */

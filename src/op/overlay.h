@@ -37,6 +37,7 @@ struct overlay_time {
   int64_t now;
   int64_t ahead_ms; /* of `now` is the store's clock */
   struct standstill latest, longest;
+  struct standstill downtime; /* before a standalone server started */
 };
 void overlay_loaded(struct overlay *, const struct overlay_time *);
 /* What could not be read since this was last asked, for the log. */

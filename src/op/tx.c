@@ -20,7 +20,8 @@ int64_t tx_from_clock(const struct tx *tx, int64_t clock) {
 int64_t tx_standstill_ended_at(const struct tx *tx, int64_t min_ms) {
   const struct overlay_time *t = &tx->overlay->time;
   if (t->latest.duration_ms >= min_ms) return t->latest.ended_at;
-  return t->longest.duration_ms >= min_ms ? t->longest.ended_at : 0;
+  if (t->longest.duration_ms >= min_ms) return t->longest.ended_at;
+  return t->downtime.duration_ms >= min_ms ? t->downtime.ended_at : 0;
 }
 const struct op_config *tx_config(const struct tx *tx) { return tx->overlay->config; }
 const struct caller *tx_caller(const struct tx *tx) { return tx->run->caller; }

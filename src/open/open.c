@@ -172,11 +172,15 @@ static void tell_hanging(struct ff_error *busy) {
   error_context(busy, "owner", "silent");
 }
 
+static bool is_standalone_server;
+
+void open_as_standalone_server(void) { is_standalone_server = true; }
+
 /* Registry lock held; given up while it opens. Who opens the same store meanwhile waits. */
 static enum ff_rc open_new(const char *url, const char *key, const struct ff_open_options *options,
                            struct ff_engine **out, struct ff_error *error) {
   struct open_store *e = heap_zalloc(sizeof *e);
-  struct engine_options inner = {.open = *options};
+  struct engine_options inner = {.open = *options, .is_standalone_server = is_standalone_server};
   inner.open.api_token = NULL; /* not ours to keep, nor the engine's to know */
   snprintf(e->key, sizeof e->key, "%s", key);
   e->state = OPENING;

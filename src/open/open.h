@@ -12,4 +12,7 @@
 /* Writes the URL of the default SQLite file, and creates its directory if necessary. */
 enum ff_rc open_default_url(char *url, size_t size, struct ff_error *error) MUST_USE;
 
+/* Sets engine_options.is_standalone_server for this process. Call it before ff_open. */
+void open_as_standalone_server(void);
+
 #endif

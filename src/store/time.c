@@ -41,9 +41,8 @@ static void look_up(struct store_time *t, int64_t boot_ms) {
  * standstill. `read_at` lags by up to a second, which is not an outage. The time since the last
  * reading may be mostly idle time, so it is capped: a very long standstill hides the next ones. */
 static void note_outage(struct store_time *t, int64_t since_read_ms, int64_t boot_ms) {
-  enum { OUTAGE_MAX_MS = 60000 };
   if (!atomic_load(&t->unreachable)) return;
-  if (since_read_ms > OUTAGE_MAX_MS) since_read_ms = OUTAGE_MAX_MS;
+  if (since_read_ms > TIME_OUTAGE_MAX_MS) since_read_ms = TIME_OUTAGE_MAX_MS;
   if (since_read_ms > 1000 + TIME_STILL_MS) note_still(t, since_read_ms, store_time_at(t, boot_ms));
   atomic_store(&t->unreachable, false);
 }

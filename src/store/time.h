@@ -20,6 +20,8 @@
 #define TIME_STEP_MS 500
 /* Who oversleeps by more has stood still: the process was stopped, or the machine slept. */
 #define TIME_STILL_MS 500
+/* The longest standstill that an outage counts as. A server's unknown downtime counts as this too. */
+#define TIME_OUTAGE_MAX_MS 60000
 
 struct store_time {
   bool given; /* by who opened the store: the clock is the time (tests) */
@@ -35,6 +37,8 @@ struct store_time {
   _Atomic int64_t still_ms, awake_from;
   /* The longest recent one. A shorter standstill after it may be too short to protect the same leases. */
   _Atomic int64_t long_still_ms, long_awake_from;
+  /* When a standalone server started, or 0. It is separate so that it hides no later standstill. */
+  _Atomic int64_t serving_from;
   atomic_bool unreachable; /* a call has failed to reach the store since the last reading */
   _Atomic int64_t step_ms, step_time; /* the last step of the clock, and when; 0 = there was none */
 };
