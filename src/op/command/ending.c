@@ -303,6 +303,7 @@ static void release(struct tx *tx, struct execution *x, uint64_t delay_ms) {
 static enum ff_rc reclaim_crashed(struct command_call *c, struct execution *x) {
   struct ff_auto_reclaim_result ignored = {0};
   lease_mark_revoked(c->tx, x, TEXT_LIT("the run's process exited"));
+  x->has_own_process = 1;
   return op_code_auto_reclaim.run(c->tx, NULL, &c->prep->handle.execution, &ignored, c->e);
 }
 

@@ -16,6 +16,7 @@
 #include "op/query/runs_ahead.h"
 #include "op/query/unfair_wait.h"
 #include "op/query/why_handler.h"
+#include "op/query/why_isolation.h"
 #include "op/signal/suspension.h"
 #include "op/step/cause.h"
 #include "op/step/open_steps.h"
@@ -682,6 +683,7 @@ static enum ff_rc why_run(struct tx *tx, const void *args, const void *prep, voi
   struct ff_blocker handler = {0};
   TRY(mention_failure_handler(tx, q.x, &r->sentence, &handler));
   if (handler.id.len) *blocker(&q, "handler") = handler;
+  TRY(mention_isolation(tx, q.x, r));
   mention_expiry(&q);
   /* Invalid events and signals share one counter. */
   const char *one = q.x->has_listened ? "event or signal was" : "signal was";
