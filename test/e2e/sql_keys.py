@@ -109,6 +109,14 @@ def released_keys(work: pathlib.Path) -> None:
             assert count_runs(postgres, f"id = '{run_id}'") == 1
             return run_id
 
+        unresolved = by_http("unresolved", unique_until="resolved")
+        claim = server.call("claim", lane_id="charge", worker_id="w", worker_instance_id="w", lease_ttl_ms=600_000)
+        server.call("fail", handle=claim["handle"], reason="down", failure_class="permanent")
+        assert uuid_of(by_sql("unresolved")) == uuid_of(unresolved)
+        server.call("dismiss_run", execution_id=unresolved)
+        assert uuid_of(successor := by_sql("unresolved")) != uuid_of(unresolved)
+        server.call("cancel_execution", execution_id=successor)
+
         started = by_http("started", unique_until="started")
         server.call("claim_task", lane_ids=["charge"], worker_id="w", worker_instance_id="w", lease_ttl_ms=600_000)
         assert uuid_of(by_sql("started")) != uuid_of(started)

@@ -56,7 +56,10 @@ export async function endSuccessfully(run: Invocation, type: string, fields: obj
 /** `isShared` means that any item of the batch may have caused the error, so it is final for none of them. */
 export async function endWithError(run: Invocation, error: unknown, isShared = false): Promise<void> {
   if (run.cancellation?.hasThrown) await run.unwind();
-  run.endAtBoundary(() => reportError(run, run.violation ?? error, isShared && !run.violation), run.graceBeforeTimeoutMs);
+  run.endAtBoundary(
+    () => reportError(run, run.violation ?? error, isShared && !run.violation),
+    run.graceBeforeTimeoutMs,
+  );
 }
 
 async function reportError(run: Invocation, error: unknown, isShared: boolean): Promise<void> {

@@ -58,7 +58,8 @@ export async function reportFailure(hooks: Hooks, failure: FailedAttempt): Promi
   const what = `${step && !final ? `step ${step} of ` : ""}run ${runId} of task ${task}`;
   hooks.warn(`${what} failed${willRetry ? " and will be retried" : ""}: ${describeError(error)}`, final);
   hooks.active++;
-  for (const hook of hooks.onFailure) await hooks.callSafely("an onFailure hook", () => callAsHook(() => hook(failure)));
+  for (const hook of hooks.onFailure)
+    await hooks.callSafely("an onFailure hook", () => callAsHook(() => hook(failure)));
   hooks.active--;
 }
 

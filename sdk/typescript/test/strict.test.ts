@@ -1,0 +1,93 @@
+// Strict mode, and the other ways in which a failed run stays recoverable.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { App, TestApp } from "flowfabric";
+import { collect } from "./helpers.js";
+
+const strictApp = () => new App("unused.db", { strict: 1, logger: { warn: () => undefined } });
+
+test("the level and a batch's retries are checked", () => {
+  for (const strict of [true, false, 2, "1"]) assert.throws(() => new App("unused.db", { strict } as never), /strict/);
+  assert.throws(() => strictApp().batch("flush", { size: 2 }, () => {}), /strict/);
+  strictApp().batch("flush", { size: 2, retries: 0 }, () => {});
+});
+
+test("a violation fails the run without a retry, even if it is caught", async (context) => {
+  const app = strictApp();
+  const mail = app.task("mail", (_task, value: number) => value);
+  const submit = async () => void (await mail.submit(1).catch(String));
+  const order = app.task("order", { retries: 3 }, submit);
+  const flush = app.batch<number>("flush", { size: 2, retries: 3 }, submit);
+  const values = [1, 2];
+  const payroll = app.task("payroll", { retries: 3 }, async (task) => {
+    await task.all("pay", mail, values.reverse(), { concurrency: 1 }).catch(String);
+  });
+  const clock = await TestApp.start(app);
+  context.after(() => clock.close());
+  const runs = await Promise.all([order.submit(), flush.submit(1), flush.submit(2), payroll.submit()]);
+  await clock.advance("1h");
+  for (const run of runs) {
+    await assert.rejects(run.result(), /strict/);
+    assert.equal((await run.describe()).attempt, 0);
+  }
+  assert.equal((await collect(app.runs({ task: "mail" }))).length, 1);
+});
+
+test("keys, steps and hooks may submit", async (context) => {
+  const app = strictApp();
+  const mail = app.task("mail", () => {});
+  app.onFailure(() => mail.submit());
+  const order = app.task("order", async (task) => {
+    await mail.submit(undefined, { key: "once" });
+    await task.step("fail", () => Promise.reject(new Error("down"))).catch(String);
+    await task.step("mail", async () => (await mail.submit()).id);
+  });
+  const clock = await TestApp.start(app);
+  context.after(() => clock.close());
+  await order.run();
+  await clock.advance("1s");
+  assert.equal((await collect(app.runs({ task: "mail" }))).length, 3);
+});
+
+test("a run holds its key until it is resolved", async (context) => {
+  const app = strictApp();
+  const order = app.task("order", () => Promise.reject(new Error("down")));
+  const clock = await TestApp.start(app);
+  context.after(() => clock.close());
+  const submit = () => order.submit(undefined, { key: "7", uniqueUntil: "resolved" });
+  const run = await submit();
+  await clock.advance("2d");
+  assert.equal((await submit()).id, run.id);
+  await run.cancel();
+  assert.notEqual((await submit()).id, run.id);
+});
+
+for (const moment of ["suspended", "invoked", "received"]) {
+  test(`a group waits for a retried child until it has reported the failure: ${moment}`, async (context) => {
+    const app = strictApp();
+    const failed: string[] = [];
+    const retryIf = async (now: string) => now === moment && failed.length > 0 && app.run(failed.pop()!).retry();
+    const chunk = app.task("chunk", async (task, isSlow: boolean) => {
+      if (isSlow) return task.sleep("slow", "1h");
+      if (task.attempt > 0) return;
+      failed.push(task.id);
+      throw new Error("down");
+    });
+    const load = app.task("load", async (task) => {
+      await retryIf("invoked"); // the invocation's history already has the failure
+      const [first] = await task.allSettled("chunks", chunk, [false, true]);
+      await task.sleep("rest", "1d");
+      return first!.status;
+    });
+    const clock = await TestApp.start(app);
+    context.after(() => clock.close());
+    const run = await load.submit();
+    await clock.advance("30m");
+    await retryIf("suspended");
+    await clock.advance("1h");
+    await retryIf("received");
+    await clock.advance("1d");
+    assert.equal(await run.result(), moment === "received" ? "rejected" : "fulfilled");
+  });
+}

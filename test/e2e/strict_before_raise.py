@@ -1,0 +1,37 @@
+"""Strict mode, resolved keys and reopened children wait until version 0.4.0 has stopped serving a store."""
+
+import json
+import os
+import pathlib
+import subprocess
+from typing import Any
+
+from servers import FfServer, Valkey, dev_server, ff_output, run_cases, running, serving, until
+
+TOOL = pathlib.Path(os.environ["SOURCE_DIR"], "tool/previous-release")
+PREVIOUS = pathlib.Path(subprocess.check_output([TOOL, "7a71456e"], text=True).strip(), "build/release")
+
+
+def post(server: FfServer, path: str, **body: Any) -> Any:
+    return server.ask("POST", f"/v1/{path}", json.dumps(body))[1]
+
+
+def register(server: FfServer, strict: int) -> Any:
+    tasks = [{"name": "order", "strict": strict}]
+    return post(server, "worker/register", worker="w", protocol=1, lease_ms=3_600_000, tasks=tasks)
+
+
+def on_valkey(work: pathlib.Path) -> None:
+    submission = {"task": "order", "key": "7", "unique_until": "resolved"}
+    with running(Valkey(work)) as store, running(dev_server(store.url, work / "previous.log", PREVIOUS)):
+        ff_output("--url", store.url, "schema", "upgrade")
+        with serving(store.url, work) as server:
+            assert register(server, 1)["code"] == "schema_upgrade_required"
+            assert post(server, "runs", **submission)["code"] == "schema_upgrade_required"
+            assert "child_reopening" not in register(server, 0)["features"]
+            ff_output("--url", store.url, "schema", "upgrade", "--force")
+            until(lambda: "child_reopening" in register(server, 1).get("features", ()))
+            assert post(server, "runs", **submission)["created"]
+
+
+run_cases([on_valkey])
