@@ -26,6 +26,8 @@ type callOptions struct {
 	concurrency int
 	subject     *string
 	approvers   []string
+	isUndo      bool
+	undoesAll   []string
 	undoes      []string
 }
 

@@ -45,6 +45,9 @@ type TaskOptions struct {
 	NoHistory bool
 	// Version marks a new definition of the task when neither its options nor its input type have changed.
 	Version string
+	// ImmediateAfterFailure starts the AfterFailure handler even while steps of the run are still running. By default,
+	// it waits for them, for at most the worker's Grace. Its undos always wait.
+	ImmediateAfterFailure bool
 }
 
 // Schedule is a recurring time.
@@ -88,6 +91,7 @@ type wireTask struct {
 	InputSchema  map[string]any    `json:"input_schema,omitempty"`
 	Cancellation string            `json:"cancellation,omitempty"`
 	AfterFailure bool              `json:"after_failure,omitempty"`
+	Immediate    bool              `json:"immediate_after_failure,omitempty"`
 	NoHistory    bool              `json:"no_history,omitempty"`
 	On           []string          `json:"on,omitempty"`
 	CancelOn     []string          `json:"cancel_on,omitempty"`
@@ -229,6 +233,7 @@ func (d *definition) registration() (wireTask, error) {
 		TimeoutMS: milliseconds(o.Timeout), DeadlineMS: milliseconds(o.Deadline), RetentionMS: milliseconds(o.Retention),
 		Limits: o.Limits, LimitBy: o.LimitBy, Share: o.Share, Budget: o.Budget, Schedules: o.Schedules, NoHistory: o.NoHistory,
 		Batch: d.batch, InputSchema: d.inputSchema, AfterFailure: d.afterFailure != nil, On: o.On, CancelOn: o.CancelOn,
+		Immediate: o.ImmediateAfterFailure,
 	}
 	if o.CancelOnce {
 		task.Cancellation = "once"

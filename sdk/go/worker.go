@@ -21,6 +21,7 @@ const (
 	featureChildReopening    = "child_reopening"
 	featureCompensation      = "compensation"
 	featureFailoverChecks    = "failover_checks"
+	featureUndoesAll         = "undoes_all"
 	featureFanOut            = "fan_out"
 	featureNativeConcurrency = "native_concurrency"
 )
@@ -186,7 +187,7 @@ func (w *Worker) encodeRegistration(host string) ([]byte, error) {
 
 func (w *Worker) register(ctx context.Context) error {
 	var response struct{ Features, Warnings []string }
-	body := withField(slices.Clone(w.registration), "features", marshal([]string{featureCompensation, featureChildReopening}))
+	body := withField(slices.Clone(w.registration), "features", marshal([]string{featureCompensation, featureUndoesAll, featureChildReopening}))
 	err := w.client.call(ctx, request{path: "/v1/worker/register", body: body}, &response)
 	if rejection := (*Error)(nil); errors.As(err, &rejection) && rejection.Field == "features" { // an older server
 		err = w.client.call(ctx, request{path: "/v1/worker/register", body: w.registration}, &response)

@@ -336,7 +336,9 @@ class App(AppClient):
 
         return define(function) if function else define
 
-    def _add_failure_handler(self, task: Handler[..., Any], function: Callable[..., Any]) -> Handler[..., Any]:
+    def _add_failure_handler(
+        self, task: Handler[..., Any], function: Callable[..., Any], immediate: bool
+    ) -> Handler[..., Any]:
         if isinstance(function, Handler) or not callable(function):
             raise BadValue("after_failure", f"expected a function, got {function!r}", "don't combine it with @app.task")
         if isinstance(task.signature, FailedRunSignature):
@@ -345,7 +347,8 @@ class App(AppClient):
         if name in self.tasks and not is_typed(function):
             advice = "put all of the cleanup into one function"
             raise FlowFabricError(f"{name} is already defined", code="config", field="after_failure", advice=advice)
-        definition = task.definition.add_failure_handler(FailedRunSignature(function, name))
+        signature = FailedRunSignature(function, name)
+        definition = task.definition.add_failure_handler(signature, check_flag(immediate, "immediate"))
         handler: Handler[..., Any] = Handler(
             self, function, name, definition.policy(), Options(lane=definition.queue), {}, definition=definition
         )

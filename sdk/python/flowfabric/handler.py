@@ -20,7 +20,16 @@ T = TypeVar("T")
 
 
 class Definer(Protocol):
-    def _add_failure_handler(self, task: "Handler[..., Any]", function: Callable[..., Any]) -> "Handler[..., Any]": ...
+    def _add_failure_handler(
+        self, task: "Handler[..., Any]", function: Callable[..., Any], immediate: bool
+    ) -> "Handler[..., Any]": ...
+
+
+class FailureDecorator(Protocol):
+    @overload
+    def __call__(self, function: Callable[["AsyncTask", FailedRun], Awaitable[T]], /) -> "Handler[[FailedRun], T]": ...
+    @overload
+    def __call__(self, function: Callable[["Task", FailedRun], T], /) -> "Handler[[FailedRun], T]": ...
 
 
 class Handler(Submitter[P, R]):
@@ -63,7 +72,9 @@ class Handler(Submitter[P, R]):
     ) -> "Handler[[FailedRun], T]": ...
     @overload
     def after_failure(self, function: Callable[["Task", FailedRun], T], /) -> "Handler[[FailedRun], T]": ...
-    def after_failure(self, function: Callable[..., Any], /) -> Any:
+    @overload
+    def after_failure(self, /, *, immediate: bool = False) -> FailureDecorator: ...
+    def after_failure(self, function: Callable[..., Any] | None = None, /, *, immediate: bool = False) -> Any:
         """Run a function after each run of this task that fails, times out or is cancelled.
 
         Use it as `@order.after_failure`. The server creates a run of the task `order.after_failure` in the commit that
@@ -74,6 +85,9 @@ class Handler(Submitter[P, R]):
 
         Args:
             function: A sync or async function that takes a task and a `FailedRun`.
+            immediate: If `True`, as in `@order.after_failure(immediate=True)`, the handler starts even while steps of
+                the run are still running. By default, it waits for them, for at most the worker's `grace`. Steps that
+                undo other steps always wait.
 
         Returns:
             The `Handler` of the new task.
@@ -82,7 +96,11 @@ class Handler(Submitter[P, R]):
             BadValue: The function has other parameters, or this task is itself such a handler.
             FlowFabricError: The task already has a handler.
         """
-        return cast(Definer, self.app)._add_failure_handler(self, function)
+
+        def define(handler: Callable[..., Any]) -> "Handler[..., Any]":
+            return cast(Definer, self.app)._add_failure_handler(self, handler, immediate)
+
+        return define if function is None else define(function)
 
     @overload
     def __call__(self, task: "Task", /, *args: P.args, **kwargs: P.kwargs) -> R: ...

@@ -43,8 +43,18 @@ export class DefinedTask<
   /**
    * Calls `handler` after each run of this task that fails, times out or is cancelled, even if no worker was alive then.
    * The handler is a run of the task `NAME.after_failure`, with steps and this task's queue, retries and backoff.
+   *
+   * It waits for the run's running steps, for at most the worker's `grace`. With `immediate`, only its undos wait.
    */
-  afterFailure(handler: (task: Task<AnySignals, unknown, Values>, failure: FailedRunWithSteps) => unknown): void {
+  afterFailure(
+    handler: (task: Task<AnySignals, unknown, Values>, failure: FailedRunWithSteps) => unknown,
+    start: { immediate?: boolean } = {},
+  ): void {
+    checkOptions(start, ["immediate"]);
+    const { immediate = false } = start;
+    if (typeof immediate !== "boolean") {
+      throw new BadValue("immediate", `${JSON.stringify(immediate)} is not a boolean`, "use true or false");
+    }
     if (typeof handler !== "function") {
       throw new BadValue("handler", "expected a function", "use a value such as async (task, failure) => {}");
     }
@@ -52,8 +62,11 @@ export class DefinedTask<
     const { retries, backoff, noRetry, retention, values, version, captureLogs } = options;
     const call = (task: unknown, input: unknown) => handler(task as never, readFailure(input as WireFailure));
     const inherited = { queue, retries, backoff, noRetry, retention, values, version, captureLogs };
-    this.#install({ ...define(`${name}.after_failure`, inherited, call, false, this.#keys, strict), isFailureHandler: true });
-    const definition = withAfterFailure(this.#definition);
+    this.#install({
+      ...define(`${name}.after_failure`, inherited, call, false, this.#keys, strict),
+      isFailureHandler: true,
+    });
+    const definition = withAfterFailure(this.#definition, immediate);
     Object.assign(this.spec, { hash: definition.hash });
     this.#install(definition);
   }

@@ -19,7 +19,14 @@ const WORKER_OPTIONS = ["isolation", "captureLogs"];
 type AnyOptions = TaskOptions & Partial<BatchOptions> & ContractOptions;
 type WithJsonSchema = { jsonSchema?: { input(options: { target: string }): object } };
 
-export function define(name: string, options: AnyOptions, handler: Handler, isBatch: boolean, keys: Keyring, strict = 0) {
+export function define(
+  name: string,
+  options: AnyOptions,
+  handler: Handler,
+  isBatch: boolean,
+  keys: Keyring,
+  strict = 0,
+) {
   if (typeof name !== "string" || !name || typeof handler !== "function") {
     throw new BadValue("task", "expected a name and a handler", 'use a call such as app.task("order", handler)');
   }
@@ -63,6 +70,7 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
     cancel_on: subscriptions(options.cancelOn, "cancelOn"),
     strict: strict || undefined,
     after_failure: undefined as true | undefined,
+    immediate_after_failure: undefined as true | undefined,
   };
   if (fields.on && fields.limit_by && keys.encrypts) {
     const advice = "move limitBy to another task, and start that task as a child";
@@ -85,9 +93,10 @@ export function allowsInterruption({ options, fields, strict }: Definition): boo
 }
 
 /** The same task, registered so that the server starts its `afterFailure` handler. */
-export function withAfterFailure(definition: Definition): Definition {
-  const hash = sha256(`${definition.hash} after_failure`).slice(0, 24);
-  return { ...definition, hash, fields: { ...definition.fields, after_failure: true, definition: hash } };
+export function withAfterFailure(definition: Definition, immediate: boolean): Definition {
+  const hash = sha256(`${definition.hash} after_failure${immediate ? " immediate" : ""}`).slice(0, 24);
+  const handler = { after_failure: true, immediate_after_failure: immediate || undefined } as const;
+  return { ...definition, hash, fields: { ...definition.fields, ...handler, definition: hash } };
 }
 
 export function checkStrictLevel(level: unknown = 0): number {

@@ -109,9 +109,11 @@ export interface StepOptions extends WaitOptions, RetryOptions {
   /**
    * In an `afterFailure` handler, names the steps or children of the failed run that this step undoes. They must have this
    * step's `key`. A retry of the run redoes them with new idempotency keys. The function is called even if they have no
-   * result, so it must do nothing if there is nothing to undo.
+   * result, so it must do nothing if there is nothing to undo. An empty array declares that the handler undoes nothing.
    */
   undoes?: readonly string[];
+  /** Like `undoes`, but for the steps or children of these names with any key, as in a loop or `task.all`. */
+  undoesAll?: readonly string[];
   /** JSON of up to 64 KiB that the console shows as the step's input. Every token with the `read` scope can see it. */
   input?: unknown;
 }

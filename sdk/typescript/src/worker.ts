@@ -69,6 +69,7 @@ const NEW_OPTIONS: Record<string, string> = {
   no_history: "history",
   cancellation: "cancellation",
   after_failure: "afterFailure",
+  immediate_after_failure: "immediate",
   limit_by: "limitBy",
   on: "on",
   cancel_on: "cancelOn",
@@ -136,7 +137,10 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
 
   /** An older server rejects the list of the worker's own features. */
   function sendRegistration(fields: object): Promise<Registration> {
-    return call<Registration>("register", { ...fields, features: ["compensation", "child_reopening"] }).catch((error: FlowFabricError) => {
+    return call<Registration>("register", {
+      ...fields,
+      features: ["compensation", "undoes_all", "child_reopening"],
+    }).catch((error: FlowFabricError) => {
       if (error.field !== "features") throw error;
       return call<Registration>("register", fields);
     });

@@ -54,9 +54,10 @@ class Definition:
         self.is_async = any(map(inspect.iscoroutinefunction, (function, inspect.unwrap(function))))  # or decorated
         self.schedules: list[dict[str, str]] = []
         self.failure_handler: Definition | None = None
+        self._is_handler_immediate = False
         self._fields: dict[str, Any] | None = None
 
-    def add_failure_handler(self, signature: Signature) -> "Definition":
+    def add_failure_handler(self, signature: Signature, immediate: bool) -> "Definition":
         """The handler must run however the task's run ended, so it has no timeout, deadline or limits."""
         handler = Definition(signature.name, self.queue, signature, self.retry, retention_ms=self.retention_ms)
         handler.record_inputs, handler.capture_logs = self.record_inputs, self.capture_logs
@@ -64,6 +65,7 @@ class Definition:
         handler.strict, handler.version = self.strict, self.version
         handler.cancellation = default_cancellation(self.strict)
         self.failure_handler, self._fields = handler, None
+        self._is_handler_immediate = immediate
         return handler
 
     def add_schedule(self, expression: str, zone: str) -> None:
@@ -121,6 +123,7 @@ class Definition:
                 "cancellation": self.cancellation,
                 "limit_by": dict(sorted(self.limit_by.items())),
                 "after_failure": self.failure_handler is not None,
+                "immediate_after_failure": self._is_handler_immediate,
                 "on": list(self.on),
                 "cancel_on": list(self.cancel_on),
                 "strict": self.strict,

@@ -119,7 +119,7 @@ class Invocation:
     backoff_wait: BackoffWait | None = None
     is_only_waiting = False  # for such a backoff, so a test clock may advance
     unsaved: dict[StepId, Fields] = EMPTY_DICT  # after the end, the running entries of attempts without an outcome
-    _redone: dict[StepId, Fields] = EMPTY_DICT
+    _redone: dict[StepId | str, Fields] = EMPTY_DICT  # a name alone stands for every key
     marked: set[StepId] = EMPTY_SET  # steps whose commands have the cleanup mark
     recent_steps_ms: deque[int] = EMPTY_LIST  # how long the latest attempts took
 
@@ -168,8 +168,12 @@ class Invocation:
     def idempotency_prefix(self, step_id: StepId) -> str:
         """A step that is redone after an undo has its own."""
         if "redone" in self.claim and not self._redone:
-            self._redone = {(one["name"], one.get("key", "")): one for one in self.claim["redone"]}
-        prefix: str = self._redone.get(step_id, self.claim).get("idempotency_prefix", "")
+            self._redone = {
+                one["name"] if "all_keys" in one else (one["name"], one.get("key", "")): one
+                for one in self.claim["redone"]
+            }
+        source = self._redone.get(step_id) or self._redone.get(step_id[0], self.claim)
+        prefix: str = source.get("idempotency_prefix", "")
         return prefix
 
     def has_feature(self, name: str) -> bool:
@@ -811,8 +815,7 @@ class Invocation:
 
     def check_ending(self, result: Fields) -> None:
         """If the server rejects the last command, the run must not stay leased."""
-        if "warnings" in result:
-            self._log_warnings(result["warnings"])
+        self.log_warnings(result)
         if "error" in result and result["error"].get("code") == "lease_lost":
             self.host.settle(self)
         elif "error" in result:
@@ -820,8 +823,8 @@ class Invocation:
             log.error(message, self.run_id, error_of(result), extra=log_fields(self.claim))
             self.host.send(Command("release", self.lease, lambda _result: None, {"delay_ms": 10_000}))
 
-    def _log_warnings(self, warnings: list[Fields]) -> None:
-        for warning in warnings:
+    def log_warnings(self, result: Fields) -> None:
+        for warning in result.get("warnings", ()):
             texts = self.run_id, self.claim.get("task", ""), warning.get("message", ""), warning.get("remedy", "")
             log.warning("run %s of task %s: %s %s", *texts, extra=log_fields(self.claim, warning.get("step")))
 
@@ -829,7 +832,7 @@ class Invocation:
 
     def note_result(self, result: Fields) -> None:
         if "warnings" in result:
-            self._log_warnings(result["warnings"])
+            self.log_warnings(result)
         if "paused" in result:
             self.is_paused = True
         if "cancel_requested" in result and self.cancel_reason is None:

@@ -43,7 +43,7 @@ class Settlement:
             if self.is_final or now >= self._due:
                 self._due = now + self._interval_s
                 fields = {"running": [*run.unsaved.values()], "final": self.is_final}
-                run.send_command("settle", fields, lambda _result: None)
+                run.send_command("settle", fields, run.log_warnings)
 
     def warn_if_abandoned(self) -> None:
         run = self._run

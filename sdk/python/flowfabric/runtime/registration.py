@@ -16,8 +16,8 @@ from .history import Fields
 log = logging.getLogger("flowfabric")
 
 PROTOCOL = 1
-FEATURES = ("compensation", "child_reopening")
-NEWER_OPTIONS = ("strict", "cancellation", "limit_by", "after_failure", "cancel_on", "on")
+FEATURES = ("compensation", "undoes_all", "child_reopening")
+NEWER_OPTIONS = ("strict", "immediate_after_failure", "cancellation", "limit_by", "after_failure", "cancel_on", "on")
 
 
 def new_worker_id() -> str:

@@ -57,12 +57,19 @@ class StepOptions(NamedTuple):
     limits: tuple[str, ...] = ()
     cleanup: bool = False
     at_most_once: bool = False
-    undoes: tuple[str, ...] = ()
+    undoes: tuple[str, ...] | None = None
+    undoes_all: tuple[str, ...] | None = None
+
+    def declares_undo(self) -> bool:
+        return self.undoes is not None or self.undoes_all is not None
+
+    def undo_option(self) -> str:
+        return "undoes" if self.undoes_all is None else "undoes_all"
 
     def apply_to(self, operation: Operation) -> None:
-        if self.undoes and not isinstance(operation, UndoStep):
+        if self.declares_undo() and not isinstance(operation, UndoStep):
             problem = f"{operation.id[0]!r} is not a step with a function"
-            raise BadValue("undoes", problem, "pass the option only to task.step")
+            raise BadValue(self.undo_option(), problem, "pass the option only to task.step")
         if self.cleanup:
             operation.mark_as_cleanup()
 
@@ -107,7 +114,7 @@ class Calls:
         returns = return_type(function)  # an annotation that cannot be resolved is rejected before any effect
         if options.at_most_once and not self.session.invocation.has_lifecycle:
             self._check_saved(name, options.key, "at_most_once", True)
-        if options.undoes:
+        if options.declares_undo():
             operation = self._undo_step(options, name)
         else:
             operation = FunctionStep(name, options.key, options.limits, options.at_most_once)
@@ -377,12 +384,15 @@ class Calls:
 
     def _undo_step(self, options: StepOptions, name: str) -> FunctionStep:
         invocation = self.session.invocation
+        option = options.undo_option()
         if not invocation.failed_steps:
             problem = f"the step {name!r} is not in an after_failure handler"
-            raise BadValue("undoes", problem, "move it to the task's handler, or use cleanup=True instead")
-        if not invocation.has_compensation:
-            self._check_saved(name, options.key, "undoes", [*options.undoes], "schema_upgrade_required")
-        declaration = {"undoes": options.undoes, "after": invocation.failed_steps.last}
+            raise BadValue(option, problem, "move it to the task's handler, or use cleanup=True instead")
+        declaration: Fields = {"undoes": options.undoes or (), "after": invocation.failed_steps.last}
+        if options.undoes_all or not options.undoes:  # this field makes the command an undo, even if it is empty
+            declaration["undoes_all"] = options.undoes_all or ()
+        if not invocation.has_feature("undoes_all" if "undoes_all" in declaration else "compensation"):
+            self._check_saved(name, options.key, option, [*declaration.get(option, ())], "schema_upgrade_required")
         return UndoStep(name, options.key, options.limits, options.at_most_once, declaration)
 
     def _child_fields(self, call: Call[Any]) -> Fields:

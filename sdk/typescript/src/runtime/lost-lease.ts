@@ -1,5 +1,6 @@
 // What a worker still owes a run after it has lost the lease: reporting a timeout, and saying when its steps are over.
 
+import { warningText } from "../client/descriptions.js";
 import { TimeoutError } from "../client/errors.js";
 import { reportFailure } from "./failure.js";
 import type { Invocation } from "./invocation.js";
@@ -50,7 +51,8 @@ async function settle(run: Invocation, leaseMs: number): Promise<void> {
   const graceEndsAt = now() + run.host.settings.graceMs;
   for (let waitMs = FIRST_REPORT_MS; ; waitMs = Math.min(leaseMs / 3, graceEndsAt - now())) {
     const final = (await settlesWithin(over, waitMs)) || now() >= graceEndsAt;
-    await run.send("settle", { running: run.unsavedSteps(), final });
+    const { warnings = [] } = await run.send("settle", { running: run.unsavedSteps(), final });
+    for (const one of warnings) run.host.hooks.warn(warningText(one, run.claim.run, run.claim.task));
     if (final) return;
   }
 }

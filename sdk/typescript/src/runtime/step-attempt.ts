@@ -33,7 +33,7 @@ export function planStep<T>(
     );
   }
   const { hooks, stragglers, runningSteps, settings } = run.host;
-  const { noRetry = run.definition.options.noRetry, limits = [], atMostOnce = false, schema, undoes } = options;
+  const { noRetry = run.definition.options.noRetry, limits = [], atMostOnce = false, schema } = options;
   const timeoutMs = optionalMs(options.timeout, "timeout");
   const input = decode(encode(options.input, "input", 65_536));
   const retry = retryFields(options);
@@ -43,7 +43,7 @@ export function planStep<T>(
   if (schema && typeof schema["~standard"]?.validate !== "function") {
     throw new BadValue("schema", "this is not a schema", "pass a Standard Schema, such as one from Zod");
   }
-  if (undoes !== undefined) checkUndoes(run, undoes);
+  const undoes = checkUndoes(run, options);
   if (options.atMostOnce !== undefined) run.hasInterruptingOption = true;
   const caller = new AsyncResource("flowfabric.step");
   let cause: unknown;
