@@ -502,10 +502,11 @@ if(TARGET ff)
     endif()
     ff_test(staging/${store} long 1800 python3 -B -m staging --store ${store} ${options_for_${store}})
   endforeach()
+  ff_test(staging/incidents long 1800 python3 -B -m staging --incidents)
   ff_test(staging/checks unit 300 python3 -B -m pytest -q -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/staging)
   ff_test(staging/bench e2e 900 python3 -B -m distance --scale 0.01 --delay 5)
-  set_property(TEST staging/postgres staging/valkey staging/cluster staging/checks staging/bench APPEND PROPERTY ENVIRONMENT
-    "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}:${CMAKE_SOURCE_DIR}/bench")
+  set_property(TEST staging/postgres staging/valkey staging/cluster staging/incidents staging/checks staging/bench
+    APPEND PROPERTY ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}:${CMAKE_SOURCE_DIR}/bench")
 endif()
 
 # ---- two versions on one store ----

@@ -16,10 +16,12 @@ from .databases import DATABASES
 from .deployment import Deployment
 from .disruptions import DISRUPTIONS, raise_format, roll_out, wait_for_recovery
 from .encryption import FIRST_KEYS, rotate_key
+from .incidents import INCIDENTS, check_nginx_limits, check_no_step_repeated
 from .ledger import Ledger
 from .machine import Machine
 from .outages import CLUSTER_DISRUPTIONS
 from .releases import current_release, previous_release
+from .remote_deployment import RemoteDeployment
 from .report import print_report
 from .restarts import restart_during_long_runs, restart_pods
 from .tokens import rotate_token
@@ -51,6 +53,7 @@ def parse_options():
     parser.add_argument("--store", choices=DATABASES, default="postgres", help="the database (default: postgres)")
     parser.add_argument("--long", action="store_true", help="use more pods, clients and rounds, and add a rollback")
     parser.add_argument("--only", nargs="*", choices=names, help="the disruptions (default: all that suit the store)")
+    parser.add_argument("--incidents", nargs="*", choices=INCIDENTS, help="run these incidents instead (default: all)")
     parser.add_argument("--previous", action="store_true", help="test the previous release alone, without an upgrade")
     parser.add_argument("--direct", action="store_true", help="connect the engines to PostgreSQL without PgBouncer")
     parser.add_argument("--keep", action="store_true", help="keep the ledger and the logs even if the test passes")
@@ -68,6 +71,10 @@ def parse_options():
     suitable = [*list_disruptions(parser.parse_args().store), "restart", "rekey", "tokens"]
     parser.set_defaults(only=suitable)
     options = parser.parse_args()
+    if options.incidents is not None:
+        options.delay = 0
+        if options.store != "postgres":
+            parser.error(f"--incidents needs --store postgres, not {options.store}")
     if unsuitable := [name for name in options.only if name not in suitable]:
         parser.error(f"--store {options.store} has no disruption '{unsuitable[0]}'; choose from {', '.join(suitable)}")
     return options
@@ -120,6 +127,17 @@ def run_shop(machine, ledger, options):
     workload.check_all_completed()
 
 
+def run_incidents(machine, ledger, options):
+    release = previous_release() if options.previous else current_release(uses_pooler=False)
+    workload = Workload(RemoteDeployment(machine, release), ledger, options.seed, options.rate, options.customers)
+    run_phase(workload, "calm", check_nginx_limits)
+    for name, play in INCIDENTS.items():
+        if name in (options.incidents or INCIDENTS):
+            run_phase(workload, name, play)
+            workload.check_all_completed()
+            check_no_step_repeated(workload)
+
+
 def main():
     options = parse_options()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
@@ -129,7 +147,8 @@ def main():
     ledger = Ledger(folder)
     with Machine(folder, options.patience) as machine:
         try:
-            run_shop(machine, ledger, options)
+            run = run_shop if options.incidents is None else run_incidents
+            run(machine, ledger, options)
         except AssertionError as error:
             ledger.record("problem", message=str(error))
         except (Exception, KeyboardInterrupt):

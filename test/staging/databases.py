@@ -109,6 +109,25 @@ class Postgres(Database):
         self._containers[self.pooler].signal_program(signal.SIGHUP)
 
 
+class PostgresPair(Postgres):
+    """Engines connect directly, with both hosts in their URL. It can fail over once."""
+
+    def __init__(self, machine):
+        Database.__init__(self, machine, delay_ms=0)  # without a pooler
+        self._url = self.url_format.format(f"{self.primary.port},127.0.0.1:{self._replica.port}")
+
+    def url(self, _clients, _prefers_pooler):
+        return self._url
+
+    def crash_primary(self):
+        """Loses no commit from before the call."""
+        self._wait_for_replica()
+        self._containers[self.primary].stop(self.crash_signal)
+
+    def promote_standby(self):
+        assert self._query(self._replica, "SELECT pg_promote(true, 300)") == "t", "the standby was not promoted"
+
+
 class Valkey(Database):
     name = "valkey"
     url_format = "valkey://127.0.0.1:{}"

@@ -72,17 +72,20 @@ class Pod(Service):
         self._engines = set()
 
     def start(self, release):
+        self.start_shop(release, self.database.url("pods", release.uses_pooler), LEASE_S)
+        self._engines = self._find_engines()
+        assert self._engines, f"{self.name} has no embedded engine of its own"
+
+    def start_shop(self, release, store, lease_s):
         private = Path(tempfile.mkdtemp(dir=self.machine.folder))  # processes with one TMPDIR would share an engine
         commands = {"python": [sys.executable, SHOP / "shop.py"], "node": [release.node, SHOP / "shop.cjs"]}
         environment = release.environment | {
             "TMPDIR": str(private),
             "SHOP_POD": self.name,
-            "SHOP_LEASE_S": str(LEASE_S),
-            "SHOP_STORE": self.database.url("pods", release.uses_pooler),
+            "SHOP_LEASE_S": str(lease_s),
+            "SHOP_STORE": store,
         }
         self.container = self.machine.start(self.name, commands[self.language], (private / "ready").exists, environment)
-        self._engines = self._find_engines()
-        assert self._engines, f"{self.name} has no embedded engine of its own"
 
     def check_running(self):
         """The SDK replaces an engine that has crashed, which would hide the crash."""

@@ -21,6 +21,9 @@ class Gate:
     def wait_until_reached(self):
         self._machine.wait_until((self._machine.folder / f"{self._name}.reached").exists, f"{self._name} to start")
 
+    def forget_arrival(self):
+        (self._machine.folder / f"{self._name}.reached").unlink()
+
     def open(self):
         (self._machine.folder / f"{self._name}.open").touch()
 
