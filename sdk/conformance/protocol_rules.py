@@ -1,10 +1,51 @@
-"""The rules of worker_rules.py for commits that a database failover loses, and for large fan-outs."""
+"""The rules of worker_rules.py for silent servers, for commits that a database failover loses, and for large fan-outs."""
 
 import re
+import threading
 
 from behavior_tables import expect
 from proxy import unchanged
 from rule_case import Case, Entry, branches, rule, step
+
+# ---- silent servers ----
+
+
+async def answer_one_of_three_heartbeats(case: Case, answered: int) -> None:
+    """That heartbeat gets an unknown worker ID, so a worker that accepts the response registers again."""
+    proxy = case.stage.proxy
+    await case.until("the shared worker registers", lambda: proxy.workers)
+    others = set(proxy.workers)
+    connections: list[threading.Thread] = []
+    has_three = threading.Event()
+
+    def hold_heartbeat(request: bytes) -> bytes:
+        if b"/heartbeat " not in request or worker.encode() not in request:
+            return request
+        connections.append(threading.current_thread())
+        position = len(connections) - 1
+        if position == 2:
+            has_three.set()
+        has_three.wait()
+        return request.replace(worker.encode(), b"x" * len(worker)) if position == answered else b""
+
+    await case.start_worker()
+    await case.until("the worker registers", lambda: proxy.workers - others)
+    [worker], registrations = proxy.workers - others, proxy.requests["register"]
+    proxy.edit_request = hold_heartbeat
+    await case.submit(step("long"))  # which brings the next heartbeat forward
+    await case.until("the worker registers again", lambda: proxy.requests["register"] > registrations)
+    expect(len(set(connections[:3])), 3)
+
+
+@rule
+async def unanswered_heartbeat_is_sent_again_on_new_connections(case: Case) -> None:
+    await answer_one_of_three_heartbeats(case, answered=2)
+
+
+@rule
+async def slow_heartbeat_counts_after_it_was_sent_again(case: Case) -> None:
+    await answer_one_of_three_heartbeats(case, answered=0)
+
 
 # ---- failovers ----
 

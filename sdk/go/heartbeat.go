@@ -53,7 +53,8 @@ func (w *Worker) sendHeartbeat(leases []string, running []runningStep) error {
 			Register bool
 		}
 		body := marshal(map[string]any{"worker": w.id, "leases": part, "running": running})
-		err := w.client.call(ctx, request{path: "/v1/worker/heartbeat", body: body, maxDelay: w.config.Lease / 10}, &response)
+		req := request{path: "/v1/worker/heartbeat", body: body, maxDelay: w.config.Lease / 10}
+		err := w.client.callUntilResponse(ctx, req, &response)
 		if err == nil && response.Register {
 			err = w.register(ctx)
 		}

@@ -36,6 +36,7 @@ KILL_AFTER_S = 1.0  # past a timeout, if the worker is too busy to kill the isol
 FROZEN_SIGNAL: int = getattr(signal, "SIGVTALRM", 75)
 BUSY_STEP_LEASES = 20  # how many lease durations a step may block the worker while only other runs are overdue
 MIN_TIMEOUT_S = 2.0
+MAX_TIMEOUT_S = 30.0  # limits the number of unanswered heartbeats
 MAX_LEASES = 10_000  # in one heartbeat
 
 
@@ -47,7 +48,7 @@ class Renewer:
         self._terms = terms
         self._interval_s = terms["lease_ms"] / 3000
         # A request that hangs must not use up the lease.
-        timeout_s = max(self._interval_s, MIN_TIMEOUT_S)
+        timeout_s = min(max(self._interval_s, MIN_TIMEOUT_S), MAX_TIMEOUT_S)
         self._client = Client(place_from(terms["place"]), patience_s=0, timeout_s=timeout_s)
         self._register_again = register_again
         self._table = map_table(terms["steps"])
@@ -158,8 +159,13 @@ class Renewer:
         return self._post(name, fields)  # a proxy may limit the size, and the leases matter more
 
     def _post(self, name: str, fields: dict[str, Any]) -> Any:
-        body = json.dumps(fields).encode()
-        return self._client.request("POST", f"/v1/worker/{name}", body)
+        from flowfabric._embedded.location import Url
+        from flowfabric._transport.resend import post_until_response
+
+        path, body = f"/v1/worker/{name}", json.dumps(fields).encode()
+        if name == "heartbeat" and isinstance(self._client.place, Url):
+            return post_until_response(self._client, path, body)
+        return self._client.request("POST", path, body)
 
 
 def has_stop_signal(pipe: int) -> bool:

@@ -5,6 +5,8 @@ import { RUNNING_STEPS_READER } from "./running-steps.js";
 
 // A step that has run this long brings the next heartbeat forward, and so does at most one step in this time.
 const LONG_STEP_MS = 1000;
+const RESEND_MS = 2000;
+const MAX_TIMEOUT_MS = 30_000; // limits the number of unanswered heartbeats
 
 // The thread's code is a string, so that it still works after a bundler has moved or rewritten this file.
 const THREAD = `
@@ -56,16 +58,27 @@ setInterval(() => {
   const isLong = (since) => clock() - since >= ${LONG_STEP_MS};
   if (timer && !denials && isLong(beganAt) && unreportedSteps().some(({ startedAt }) => isLong(startedAt))) beat();
 }, 200);
-async function post(route, fields) {
+async function post(route, fields, needsNewConnection) {
   const { address, worker, intervalMs } = state;
-  const { request } = require(address.protocol === "https:" ? "node:https" : "node:http");
-  const signal = AbortSignal.timeout(Math.max(intervalMs, 2000)); // leaves time to retry within the lease
+  const { request, globalAgent } = require(address.protocol === "https:" ? "node:https" : "node:http");
+  const signal = AbortSignal.timeout(Math.min(Math.max(intervalMs, 2000), ${MAX_TIMEOUT_MS}));
   const options = { ...address, method: "POST", path: address.path + "/v1/worker/" + route, signal };
   if (address.route) options.agent = state.agent ??= tlsAgent(address.route);
+  const idle = needsNewConnection ? (options.agent ?? globalAgent)?.freeSockets : undefined;
+  for (const socket of Object.values(idle ?? {}).flat()) socket.destroy();
   if (address.localToken) options.createConnection = await provenSocket(address, signal);
   const body = JSON.stringify({ worker, ...fields });
   const response = await new Promise((resolve, reject) => request(options, resolve).on("error", reject).end(body));
   return { status: response.statusCode, body: await require("node:stream/consumers").json(response) };
+}
+// A load balancer may have passed the request to a silent server. The server may also just be slow, so nothing is aborted.
+function postUntilResponse(route, fields) {
+  if (state.address.socketPath || state.address.localToken) return post(route, fields);
+  let resender;
+  return new Promise((resolve, reject) => {
+    post(route, fields).then(resolve, reject);
+    resender = setInterval(() => post(route, fields, true).then(resolve, reject), ${RESEND_MS});
+  }).finally(() => clearInterval(resender));
 }
 async function beat() {
   timer = clearTimeout(timer);
@@ -76,7 +89,7 @@ async function beat() {
     for (let at = 0; at === 0 || at < leases.length; at += ${MAX_LEASES}) {
       const steps = unreportedSteps();
       const fields = { leases: leases.slice(at, at + ${MAX_LEASES}), claims, running: running(steps) };
-      const { status, body } = await post("heartbeat", fields);
+      const { status, body } = await postUntilResponse("heartbeat", fields);
       if (body.register) parentPort.postMessage("register");
       if (status === 422) state.features = []; // an older server has replaced the one that listed them
       denials = status === 401 || status === 403 ? denials + 1 : 0;
@@ -84,7 +97,7 @@ async function beat() {
       if (status !== 200) return beatIn(250);
       for (const step of steps) reported.add(idOf(step));
     }
-    beatIn(intervalMs);
+    beatIn(Math.max(0, beganAt + intervalMs - clock()));
   } catch {
     beatIn(250);
   }
