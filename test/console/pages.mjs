@@ -8,6 +8,7 @@ import './cases/appearance.mjs';
 import './cases/jobs.mjs';
 import './cases/runs.mjs';
 import './cases/run.mjs';
+import './cases/control.mjs';
 import './cases/operations.mjs';
 import './cases/dialogs.mjs';
 import './cases/safety.mjs';

@@ -20,6 +20,10 @@ export interface RetryOptions {
   from_key?: string;
   fresh?: boolean;
   force?: boolean;
+  failed_steps?: boolean;
+  /** Marks a bulk retry, in which the server skips runs that are no longer wanted. */
+  skip_replaced?: boolean;
+  parent_selected?: boolean;
 }
 
 type Parameters = URLSearchParams | Record<string, string>;
@@ -64,6 +68,10 @@ export const retryRun = (id: string, options: RetryOptions = {}) =>
 export const retryNow = (id: string) => post(`${runPath(id)}/retry-now`);
 export const cancelRun = (id: string, reason: string) =>
   post(`${runPath(id)}/cancel`, { reason: reason || 'Cancelled from the console' });
+export const pauseRun = (id: string, reason: string) => post(`${runPath(id)}/pause`, { reason });
+export const unpauseRun = (id: string) => post(`${runPath(id)}/unpause`);
+export const dismissRun = (id: string, reason: string) => post(`${runPath(id)}/dismiss`, { reason });
+export const editRun = (id: string, changes: object | string) => post(`${runPath(id)}/edit`, changes);
 export const changePriority = (id: string, priority: number) =>
   call('change_priority', { execution_id: id, new_priority: priority, source_identity: actor() });
 

@@ -33,6 +33,8 @@ export interface Run extends RunName {
   /** The original exception, if a step or a child caused the failure. */
   cause?: Failure;
   reason?: string;
+  /** Why an unsuccessful run is no longer wanted. */
+  dismissed?: string;
   progress?: { percent?: number; message?: string };
   approvals?: { name: string; key?: string; question: string; asked_at: number; due_at?: number }[];
   created_at: number;
@@ -51,6 +53,9 @@ export interface RunWarning {
 }
 
 export interface RunDetails extends Run {
+  /** The run itself is paused, rather than its task or queue. */
+  paused?: boolean;
+  dismiss_reason?: string;
   warnings?: RunWarning[];
   why?: string;
   unread_signals?: { name: string; count: number };
@@ -107,7 +112,12 @@ export interface Answered {
 }
 
 export interface RetryPlan {
-  replaced?: boolean;
+  /** Absent if an older server got the request during an upgrade. */
+  outcome?: 'retry' | 'skip' | 'reject';
+  reason?: string;
+  message?: string;
+  /** The server recommends that option. */
+  failed_steps?: boolean;
   /** A lease was lost, so a step may have started without being listed. */
   uncertain?: boolean;
   kept?: number;

@@ -15,6 +15,7 @@ export const TERMS = {
   key: 'Exact key',
   limit: 'Runs throttled by a limit',
   parent: 'Children of a run ID',
+  dismissed: 'Whether a run is dismissed: yes or no',
 };
 const NAMES = ['q', ...Object.keys(TERMS), 'children', 'order', 'sort'];
 
@@ -114,6 +115,7 @@ function checkChoice(name: string, value: string | undefined, choices: readonly 
 /** Throws an error that says what to enter if the filter is invalid. */
 export function filterToParameters(filter: Filter): URLSearchParams {
   filter.status?.split(',').forEach((status) => checkChoice('status', status, STATUSES));
+  checkChoice('value of dismissed', filter.dismissed, ['yes', 'no']);
   checkChoice('order', filter.order, ['newest', 'oldest']);
   checkChoice('value of children', filter.children, ['show', 'fold']);
   const { q, status, task, queue, key, order } = filter;
@@ -121,6 +123,7 @@ export function filterToParameters(filter: Filter): URLSearchParams {
   const values = { q, status, task, queue, key, order, parent, error_type: filter.error, throttled_by: filter.limit };
   const parameters = new URLSearchParams();
   for (const [name, value] of Object.entries(values)) if (value) parameters.set(name, value);
+  if (filter.dismissed) parameters.set('dismissed', String(filter.dismissed === 'yes'));
   for (const tag of filter.tag ?? []) {
     if (!/^[^=]+=/.test(tag)) throw new Error(`Invalid tag “${tag}”. Enter a name and a value, such as customer=acme.`);
     parameters.append('tag', tag);
@@ -148,6 +151,7 @@ export function filterToFlags(filter: Filter): string[] | null {
     'error-type': filter.error,
     'throttled-by': filter.limit,
     parent: foldsChildren(filter) ? 'none' : filter.parent,
+    dismissed: filter.dismissed,
     newer: created,
     ended: finished,
   }).flatMap(([flag, value]) => (value ? [`--${flag}`, value] : []));

@@ -26,6 +26,13 @@ export const statusLabel = (status: string) => capitalize(status.replaceAll('_',
 export const displayStatus = ({ status, state, flow }: Run) =>
   flow && status === 'awaiting_children' && state === 'waiting_children' ? 'awaiting_dependencies' : status;
 
+export const DISMISSALS: Record<string, string> = {
+  manual: 'dismissed by a user',
+  cancelled: 'withdrawn by a cancellation',
+  superseded: 'superseded by a newer run',
+  parent: 'part of a cancelled or dismissed run',
+};
+
 export type Tone = 'good' | 'bad' | 'warn' | 'busy' | 'idle';
 
 /** Each status has an icon as well as a color, so that color is never the only signal. */

@@ -9,7 +9,7 @@ const RUNS_EXAMINED = 50;
 
 /** Oldest first, because a parent is older than its children. */
 async function loadFailures(error: string, abort: AbortSignal): Promise<Run[]> {
-  const filter = { status: 'failed', error, finished: '1h', order: 'oldest' };
+  const filter = { status: 'failed', error, finished: '1h', dismissed: 'no', order: 'oldest' };
   return (await listRuns(filterToParameters(filter), RUNS_EXAMINED, abort)).runs;
 }
 

@@ -72,6 +72,7 @@ const filterOf = ({ cause, task, error_type: error }: Incident): Filter => ({
   task,
   error,
   finished: cause === 'retrying' ? undefined : '1h',
+  dismissed: cause === 'retrying' ? undefined : 'no',
   children: 'show',
 });
 
@@ -88,9 +89,16 @@ function errorRow(incident: Incident, children: Incident[] = []): Row {
     incident.children && !isRetrying ? (
       <LinkButton href={runsLink(filter)}>View child runs</LinkButton>
     ) : (
-      <DialogButton scope="operate" subject={title} dialog={dialog}>
-        {isRetrying ? 'Retry now…' : 'Retry…'}
-      </DialogButton>
+      <>
+        {!isRetrying && (
+          <DialogButton scope="submit" subject={title} dialog={<BulkDialog action="dismiss" target={{ filter }} />}>
+            Dismiss…
+          </DialogButton>
+        )}
+        <DialogButton scope="operate" subject={title} dialog={dialog}>
+          {isRetrying ? 'Retry now…' : 'Retry…'}
+        </DialogButton>
+      </>
     );
   const line = withoutModule(reasonLine(message));
   const detail = (

@@ -36,6 +36,7 @@ async function loadValues(abort: AbortSignal): Promise<Record<string, readonly (
   return {
     task: [...tasks.map((task) => task.name), ...runs.map((run) => run.task)],
     status: STATUSES,
+    dismissed: ['yes', 'no'],
     error: [...incidents.map((incident) => incident.error_type), ...runs.map((run) => (run.cause ?? run.error)?.type)],
     tag: runs.flatMap((run) => Object.entries(run.tags ?? {}).map((pair) => pair.join('='))),
     queue: lanes.map((lane) => lane.lane_id),

@@ -46,6 +46,8 @@ const dialogsOf = (ui, [failedFlow, openFlow]) => [
   ['Signal', 'runs/review-1', () => ui.press('Send signal…').then(() => ui.fill('Signal name', 'unknown'))],
   ['Bulk', 'runs/review-2', 'Change priority…'],
   ['Bulk', 'runs/review-2', 'Cancel run…'],
+  ['StartTime', 'runs/review-2', 'Change start time…'],
+  ['EditInput', 'runs/review-2', 'Edit input…'],
   ['Bulk', 'runs?task=refund', () => ui.click(ui.page.getByLabel('Select refund-1')).then(() => ui.press('Retry…'))],
   [
     'Range',

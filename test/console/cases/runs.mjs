@@ -258,7 +258,7 @@ test('a bulk retry handles each family once, and skips runs that need a decision
   assert.equal(await ui.button('Rerun…').count(), 0);
   await ui.press('Retry…');
   await ui.shows('Skips 1 child run', ui.dialog);
-  await ui.shows("Skips 1 run that can't be retried automatically", ui.dialog);
+  await ui.shows('Skips 1 run: later steps followed the failure', ui.dialog);
   await ui.confirm('Retry 2 runs');
   const statuses = () => Promise.all([parent, child, single, refunded, completed].map(({ id }) => server.status(id)));
   assert.deepEqual(await statuses(), ['queued', 'failed', 'queued', 'failed', 'completed']);

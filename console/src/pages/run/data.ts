@@ -19,6 +19,8 @@ export interface Payload {
   /** Null for binary data. */
   text: string | null | undefined;
   isJson: boolean;
+  /** The JSON with which an SDK restores values such as dates. */
+  types?: string;
 }
 
 export interface ExposedValue {
@@ -56,8 +58,15 @@ export async function loadSteps(id: string, abort: AbortSignal): Promise<Step[]>
 
 function inputOf(fields: Map<string, string>): Payload {
   if (fields.has('text')) return { text: JSON.parse(fields.get('text')!) as string, isJson: false };
-  return { text: fields.has('input_base64') ? null : fields.get('input'), isJson: true };
+  return {
+    text: fields.has('input_base64') ? null : fields.get('input'),
+    isJson: true,
+    types: fields.get('input_types'),
+  };
 }
+
+const countEdits = (events: RunEvent[] = []) =>
+  events.filter((event) => event.operator_event === 'input_changed').length;
 
 async function loadRun(subject: string, previous: RunData | undefined, abort: AbortSignal): Promise<RunData> {
   const notFound = new Error(
@@ -84,6 +93,8 @@ async function loadRun(subject: string, previous: RunData | undefined, abort: Ab
     }),
   ]);
   if (!execution) throw notFound;
+  if (knownInput && countEdits(events?.events) !== countEdits(previous?.events))
+    return loadRun(run.id, undefined, abort);
   return {
     run,
     execution,

@@ -10,6 +10,7 @@ import { StatusBadge } from '../../ui/status';
 import { BulkDialog } from '../runs/bulk';
 import { StartRunDialog } from '../tasks/start';
 import { useRun, type RunData } from './data';
+import { EditInputButton } from './edit';
 import { ExposedValues } from './exposed';
 import { History } from './history';
 import { RunInspector, StepInspector } from './inspector';
@@ -33,11 +34,17 @@ function Actions({ data }: { data: RunData }) {
         label="Copy link"
         showLabel
       />
+      <EditInputButton data={data} />
       {isFinished(run.status) ? (
         <>
           {mayCopy && (
             <DialogButton scope="submit" dialog={<StartRunDialog task={run.task!} original={{ run, input }} />}>
               Rerun with edited input…
+            </DialogButton>
+          )}
+          {!isCompleted && !run.dismissed && (
+            <DialogButton scope="submit" dialog={<BulkDialog action="dismiss" target={target} />}>
+              Dismiss…
             </DialogButton>
           )}
           <DialogButton scope="operate" class={isCompleted ? undefined : 'primary'} dialog={<RetryDialog run={run} />}>
@@ -51,9 +58,14 @@ function Actions({ data }: { data: RunData }) {
               Send signal…
             </DialogButton>
           )}
-          {['queued', 'throttled', 'paused', 'scheduled'].includes(run.status) && (
+          {['queued', 'throttled', 'paused', 'scheduled'].includes(run.status) && !run.paused && (
             <DialogButton scope="submit" dialog={<BulkDialog action="priority" target={target} />}>
               Change priority…
+            </DialogButton>
+          )}
+          {!run.paused && (
+            <DialogButton scope="operate" dialog={<BulkDialog action="pause" target={target} />}>
+              Pause…
             </DialogButton>
           )}
           <DialogButton scope="submit" class="danger" dialog={<BulkDialog action="cancel" target={target} />}>

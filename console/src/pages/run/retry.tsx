@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { REFRESH, useQuery } from '../../api/live';
 import { previewRetry, retryRun, type RetryOptions } from '../../api/runs';
 import type { RetryPlan, RunDetails, Step } from '../../api/types';
-import { count, plural, runName, stepName } from '../../lib/format';
+import { capitalize, count, plural, runName, stepName } from '../../lib/format';
 import { runLink } from '../../lib/route';
 import { Dialog } from '../../ui/actions';
 import { Command } from '../../ui/copy';
@@ -156,7 +156,8 @@ export function PlanSummary({ plans }: { plans: RetryPlan[] }) {
   );
 }
 
-const flagsOf = ({ from_step, from_key, fresh, force }: RetryOptions) => [
+const flagsOf = ({ from_step, from_key, fresh, force, failed_steps }: RetryOptions) => [
+  ...(failed_steps ? ['--failed-steps'] : []),
   ...(from_step ? ['--from', from_step] : []),
   ...(from_key ? ['--from-key', from_key] : []),
   ...(fresh ? ['--fresh'] : []),
@@ -165,21 +166,23 @@ const flagsOf = ({ from_step, from_key, fresh, force }: RetryOptions) => [
 
 export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
   const verb = run.status === 'completed' ? 'Rerun' : 'Retry';
-  const [fresh, setFresh] = useState(false);
+  const [mode, setMode] = useState<'fresh' | 'failed_steps'>();
+  const fresh = mode === 'fresh';
   const [force, setForce] = useState<true>();
-  const chosen: RetryOptions = fresh ? { fresh, force } : { from_step: from?.name, from_key: from?.key, force };
-  const preview = useQuery(`${fresh} ${force}`, (abort) => previewRetry(run.id, chosen, abort), REFRESH.onAction);
+  const chosen: RetryOptions = mode ? { [mode]: true, force } : { from_step: from?.name, from_key: from?.key, force };
+  const preview = useQuery(`${mode} ${force}`, (abort) => previewRetry(run.id, chosen, abort), REFRESH.onAction);
   const plan = preview.data;
   // The server chooses a step if the run continued after a failure, and a fresh start after cleanup.
   const suggested = { from_step: plan?.from_step, from_key: plan?.from_key, fresh: plan?.fresh, force };
   const options = (plan?.from_step || plan?.fresh) && !fresh ? suggested : chosen;
+  const needsForce = plan?.outcome === 'reject' && plan.reason !== 'needs_option';
   const fromName = options.from_step && stepName({ name: options.from_step, key: options.from_key });
   const parent = !handledRun(run) && run.ancestors?.at(-1);
   return (
     <Dialog
       title={`${verb} ${runName(run)}${fromName ? ` from step ${fromName}` : ''}?`}
       confirm={verb}
-      disabled={!plan}
+      disabled={!plan || needsForce}
       danger={
         plan &&
         (Boolean(plan.warnings) ||
@@ -188,6 +191,7 @@ export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
       }
       onSubmit={async () => (await retryRun(run.id, options), `${verb} requested`)}
     >
+      {needsForce && <p class="warning">{capitalize(plan.message ?? '')}</p>}
       {plan?.alternative_step ? (
         <p>
           The retry keeps the earlier failure of step{' '}
@@ -208,16 +212,29 @@ export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
           <a href={runLink(parent.id)}>{runName(parent)}</a> to resume both.
         </p>
       )}
+      {!from && !plan?.fresh && verb === 'Retry' && (
+        <label class="checkbox">
+          <input
+            type="checkbox"
+            checked={mode === 'failed_steps'}
+            onChange={() => setMode(mode === 'failed_steps' ? undefined : 'failed_steps')}
+          />
+          Retry only failed steps{plan?.failed_steps && ' (recommended)'}
+        </label>
+      )}
       {!from && !plan?.fresh && (
         <label class="checkbox">
-          <input type="checkbox" checked={fresh} onChange={() => setFresh(!fresh)} />
+          <input type="checkbox" checked={fresh} onChange={() => setMode(fresh ? undefined : 'fresh')} />
           Discard all saved results and start over
         </label>
       )}
-      {(force || preview.error.includes('max_replay_count') || (fresh && preview.error.includes('with force'))) && (
+      {(force ||
+        needsForce ||
+        preview.error.includes('max_replay_count') ||
+        (fresh && preview.error.includes('with force'))) && (
         <label class="checkbox">
           <input type="checkbox" checked={force} onChange={() => setForce(force ? undefined : true)} />
-          Ignore the limit on manual retries{fresh && ' and any failed undo'}
+          {verb} anyway{fresh && ', and skip any failed undo'}
         </label>
       )}
       {plan && <Command args={['retry', run.id, ...flagsOf(options)]} />}

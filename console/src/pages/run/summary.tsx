@@ -1,14 +1,15 @@
 // The top of the run page: one sentence about the run's status, the way forward, and the run's details.
 import { call } from '../../api/http';
 import { REFRESH, useQuery } from '../../api/live';
+import { unpauseRun } from '../../api/runs';
 import { isUnlimited } from '../../api/session';
 import type { RunDetails, Step } from '../../api/types';
 import { now } from '../../lib/clock';
 import { capitalize, count, duration, errorLine, reasonLine, stepName, taskName, workerName } from '../../lib/format';
 import { rewordSentence } from '../../lib/reasons';
 import { link, runLink, runsLink } from '../../lib/route';
-import { appearanceOf, displayStatus, isFinished, summarizeCounts } from '../../lib/status';
-import { DialogButton } from '../../ui/actions';
+import { appearanceOf, DISMISSALS, displayStatus, isFinished, summarizeCounts } from '../../lib/status';
+import { ActionButton, DialogButton } from '../../ui/actions';
 import { CopyButton } from '../../ui/copy';
 import { Facts, type Fact } from '../../ui/layout';
 import { RunId } from '../../ui/run-id';
@@ -18,6 +19,7 @@ import { EditLimitDialog } from '../queues/limits';
 import { attemptLabel } from '../runs/table';
 import { useFailureHandlerLinks } from './after-failure';
 import type { Payload, RunData } from './data';
+import { StartButtons } from './edit';
 import { describeRunning, describeTimeSpent, timeSpent } from './time-spent';
 
 const Due = ({ text, at }: { text: string; at: number | undefined }) =>
@@ -65,6 +67,8 @@ function Sentence({ data }: { data: RunData }) {
   const inStep = run.step ? ` in step ${stepName(run.step)}` : '';
   const approval = run.approvals?.[0];
   const children = steps.filter((step) => step.kind === 'child');
+  if (run.paused && run.status === 'running') return <>Pausing after the running steps have finished</>;
+  if (run.paused) return <>{capitalize(rewordSentence(run.why ?? 'paused'))}</>;
   if (run.status === 'completed') return <>{describeCompletion(data)}</>;
   if (run.status === 'failed')
     return (
@@ -119,6 +123,12 @@ function Remedy({ data: { run, execution, steps, input } }: { data: RunData }) {
     </a>
   );
   const approvers = approversOf(approval, steps);
+  if (run.paused)
+    return (
+      <ActionButton scope="operate" class="primary" action={() => unpauseRun(run.id)} done="The run is unpaused">
+        Unpause
+      </ActionButton>
+    );
   if (approval) return <ApprovalButtons approval={{ run, step: approval, question: approval.question, approvers }} />;
   if (awaitsFlowApproval(execution))
     return <ApprovalButtons approval={{ run, execution, question: flowQuestion(input) }} />;
@@ -164,6 +174,7 @@ export function Summary({ data }: { data: RunData }) {
   const facts: Fact[] = [
     ['Task', run.task && <a href={link('tasks', run.task)}>{taskName(run)}</a>],
     ['Queue', run.queue && run.queue !== run.task && <a href={runsLink({ queue: run.queue })}>{run.queue}</a>],
+    ['Dismissed', run.dismissed && (run.dismiss_reason || capitalize(DISMISSALS[run.dismissed] ?? run.dismissed))],
     ...useFailureHandlerLinks(run),
     ['Subject', run.subject && <a href={link('events', '', { subject: run.subject })}>{run.subject}</a>],
     ['Last event', run.event && <a href={link('events', run.event)}>View event</a>],
@@ -207,6 +218,7 @@ export function Summary({ data }: { data: RunData }) {
           <Sentence data={data} />
         </p>
         <div class="actions">
+          <StartButtons run={run} />
           <Remedy data={data} />
         </div>
       </div>

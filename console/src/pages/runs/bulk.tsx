@@ -1,12 +1,23 @@
 // Applies one action to many runs. The dialog first shows which runs it affects, and for a retry, which steps repeat.
 import { useEffect, useState } from 'preact/hooks';
 import type { ApiError } from '../../api/http';
-import { cancelRun, changePriority, listRuns, previewRetry, retryNow, retryRun } from '../../api/runs';
+import {
+  cancelRun,
+  changePriority,
+  dismissRun,
+  listRuns,
+  pauseRun,
+  previewRetry,
+  retryNow,
+  retryRun,
+  unpauseRun,
+  type RetryOptions,
+} from '../../api/runs';
 import type { Scope } from '../../api/session';
 import type { RetryPlan, Run } from '../../api/types';
 import { filterToFlags, filterToParameters, type Filter } from '../../lib/filter';
 import { count, errorLine, plural, runName } from '../../lib/format';
-import { displayStatus, UNFINISHED, UNSUCCESSFUL, type Status } from '../../lib/status';
+import { DISMISSALS, displayStatus, summarizeCounts, UNFINISHED, UNSUCCESSFUL, type Status } from '../../lib/status';
 import { Dialog, Field, parseWholeNumber } from '../../ui/actions';
 import { Command } from '../../ui/copy';
 import { Alert } from '../../ui/layout';
@@ -28,15 +39,45 @@ interface BulkAction {
   statuses: readonly Status[];
   command?: string[];
   /** Validates the dialog's fields, and returns the function that changes one run. */
-  prepare: (field: (name: string) => string) => (id: string) => Promise<unknown>;
+  prepare: (field: (name: string) => string, target: Target) => (id: string) => Promise<unknown>;
+  takesReason?: boolean;
+  note?: string;
 }
 
-export type BulkActionName = 'retry' | 'rerun' | 'retryNow' | 'priority' | 'cancel';
-const RETRY = { scope: 'operate' as const, command: ['retry'], prepare: () => retryRun };
+export type BulkActionName = 'retry' | 'rerun' | 'retryNow' | 'dismiss' | 'pause' | 'unpause' | 'priority' | 'cancel';
+
+const retryOptionsOf = ({ filter, parent = filter?.parent }: Target): RetryOptions => ({
+  skip_replaced: true,
+  ...(parent && parent !== 'none' && { parent_selected: true }),
+});
+const RETRY: Pick<BulkAction, 'scope' | 'command' | 'prepare'> = {
+  scope: 'operate',
+  command: ['retry'],
+  prepare: (_field, target) => (id) => retryRun(id, retryOptionsOf(target)),
+};
+
+/** The reasons for which the server leaves a run out of a bulk retry. */
+const SKIP_REASONS: Record<string, string> = {
+  ...DISMISSALS,
+  blocked_child: "a child run can't resume",
+  undeclared_undo: "the failure handler didn't declare what it undid",
+  undo_key_mismatch: 'an undo matched no step',
+  handler: 'the failure handler must complete first',
+  key_taken: 'another unfinished run has the key',
+  ancestor: 'the parent must be retried instead',
+  needs_option: 'later steps followed the failure, so choose the steps to repeat on the page of each run',
+};
 
 export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
   retry: { ...RETRY, button: 'Retry…', verb: 'Retry', done: 'Retried', statuses: UNSUCCESSFUL },
-  rerun: { ...RETRY, button: 'Rerun…', verb: 'Rerun', done: 'Reran', statuses: ['completed'] },
+  rerun: {
+    ...RETRY,
+    button: 'Rerun…',
+    verb: 'Rerun',
+    done: 'Reran',
+    statuses: ['completed'],
+    note: 'The current result of each run moves to its list of attempts.',
+  },
   retryNow: {
     button: 'Retry now…',
     verb: 'Retry',
@@ -45,6 +86,38 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
     statuses: ['retrying'],
     command: ['retry', '--now'],
     prepare: () => retryNow,
+  },
+  dismiss: {
+    button: 'Dismiss…',
+    verb: 'Dismiss',
+    done: 'Dismissed',
+    scope: 'submit',
+    statuses: UNSUCCESSFUL,
+    command: ['dismiss'],
+    prepare: (field) => (id) => dismissRun(id, field('reason')),
+    takesReason: true,
+    note: 'A dismissed run keeps its status, but incidents and bulk retries leave it out.',
+  },
+  pause: {
+    button: 'Pause…',
+    verb: 'Pause',
+    done: 'Paused',
+    scope: 'operate',
+    statuses: UNFINISHED,
+    command: ['pause'],
+    prepare: (field) => (id) => pauseRun(id, field('reason')),
+    takesReason: true,
+    note: 'Running steps finish first. Timers, deadlines and started child runs continue.',
+  },
+  unpause: {
+    button: 'Unpause…',
+    verb: 'Unpause',
+    done: 'Unpaused',
+    scope: 'operate',
+    statuses: ['paused'],
+    command: ['unpause'],
+    prepare: () => unpauseRun,
+    note: 'This does not resume a paused task or queue.',
   },
   priority: {
     button: 'Change priority…',
@@ -65,10 +138,12 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
     statuses: UNFINISHED,
     command: ['cancel'],
     prepare: (field) => (id) => cancelRun(id, field('reason')),
+    takesReason: true,
   },
 };
 
-type Target = { filter: Filter; runs?: undefined } | { runs: Run[]; filter?: undefined };
+/** `parent` is the filter of the list from which the runs were selected. */
+type Target = ({ filter: Filter; runs?: undefined } | { runs: Run[]; filter?: undefined }) & { parent?: string };
 
 interface Batch {
   runs: Run[];
@@ -76,8 +151,8 @@ interface Batch {
   truncated: boolean;
   plans?: RetryPlan[];
   resumedByParent?: number;
-  replaced?: number;
-  needDecision?: number;
+  /** The reason for each run that the server would not retry. */
+  skipped?: string[];
 }
 
 async function forEachConcurrently<T>(items: T[], abort: AbortSignal, handle: (item: T) => Promise<unknown>) {
@@ -107,34 +182,40 @@ async function findRuns(target: Target, action: BulkAction, abort: AbortSignal):
   return { runs: [...runs.values()].slice(0, MAX_RUNS), truncated: Boolean(next) || runs.size > MAX_RUNS };
 }
 
-/** A run needs a decision if it, or one of its children, continued after a failed step. */
-const isStraightforward = (plan: RetryPlan) =>
-  !plan.from_step && !plan.fresh && plan.runs.every((run) => run.action !== 'blocked');
-
-/** Leaves out children that their parent will resume, replaced runs, and runs that can't be retried as they are. */
-async function planRetries(batch: Batch, abort: AbortSignal): Promise<Batch> {
+/** Asks the server for the plan of each run, and leaves out the children that a retried parent will resume. */
+async function planRetries(batch: Batch, options: RetryOptions, abort: AbortSignal): Promise<Batch> {
   const plans = new Map<string, RetryPlan>();
+  const skipped = new Map<string, string>();
   await forEachConcurrently(batch.runs, abort, async ({ id }) => {
     try {
-      plans.set(id, await previewRetry(id, {}, abort));
+      const plan = await previewRetry(id, options, abort);
+      if (plan.reason) skipped.set(id, SKIP_REASONS[plan.reason] ?? plan.reason);
+      else plans.set(id, plan);
     } catch (error) {
       if (![400, 404, 409].includes((error as ApiError).status)) throw error;
+      skipped.set(id, 'the server rejects the retry, so open each run for details');
     }
   });
-  const usable = new Map([...plans].filter(([, plan]) => isStraightforward(plan) && !plan.replaced));
-  const descendants = new Set([...usable.values()].flatMap((plan) => plan.runs.slice(1).map((run) => run.id)));
-  const roots = batch.runs.filter((run) => !descendants.has(run.id) && !usable.get(run.parent ?? '')?.more);
-  const runs = roots.filter((run) => usable.has(run.id));
-  const replaced = roots.filter((run) => plans.get(run.id)?.replaced).length;
+  const descendants = new Set([...plans.values()].flatMap((plan) => plan.runs.slice(1).map((run) => run.id)));
+  const roots = batch.runs.filter((run) => !descendants.has(run.id) && !plans.get(run.parent ?? '')?.more);
+  const runs = roots.filter((run) => plans.has(run.id));
   return {
     runs,
     truncated: batch.truncated,
-    plans: runs.map((run) => usable.get(run.id)!),
+    plans: runs.map((run) => plans.get(run.id)!),
     resumedByParent: batch.runs.length - roots.length,
-    replaced,
-    needDecision: roots.length - runs.length - replaced,
+    skipped: roots.flatMap((run) => skipped.get(run.id) ?? []),
   };
 }
+
+function countEach(words: string[]): Record<string, number> {
+  const counts: Record<string, number> = {};
+  for (const word of words) counts[word] = (counts[word] ?? 0) + 1;
+  return counts;
+}
+
+const describeSkips = ({ skipped = [] }: Batch) =>
+  Object.entries(countEach(skipped)).map(([reason, n]) => `${plural(n, 'run')}: ${reason}.`);
 
 function commandFor(action: BulkAction, target: Target, runs: Run[]): string[] | null {
   const { filter } = target;
@@ -146,9 +227,16 @@ function commandFor(action: BulkAction, target: Target, runs: Run[]): string[] |
 }
 
 function BatchPreview({ batch }: { batch: Batch }) {
-  const { runs, plans, resumedByParent, replaced, needDecision } = batch;
+  const { runs, plans, resumedByParent } = batch;
+  const statuses = countEach(runs.map((run) => run.status));
   return (
     <>
+      {plans && runs.length > 0 && <p>By status: {summarizeCounts(statuses)}.</p>}
+      {plans && statuses.cancelled && (
+        <p class="warning">
+          This restarts {plural(statuses.cancelled, 'cancelled run')}. To retry only failures, filter by status:failed.
+        </p>
+      )}
       {plans && runs.length > 0 && <PlanSummary plans={plans} />}
       {runs.length ? (
         <ul class="boxed-list" aria-label="Affected runs">
@@ -172,13 +260,9 @@ function BatchPreview({ batch }: { batch: Batch }) {
       {resumedByParent ? (
         <p>Skips {plural(resumedByParent, 'child run')}, because a parent resumes its children.</p>
       ) : null}
-      {replaced ? <p>Skips {plural(replaced, 'run')} that a submission or retry has replaced.</p> : null}
-      {needDecision ? (
-        <p class="warning">
-          Skips {plural(needDecision, 'run')} that can't be retried automatically, for example because a later step
-          followed the failure. Open each run for details.
-        </p>
-      ) : null}
+      {describeSkips(batch).map((text) => (
+        <p key={text}>Skips {text}</p>
+      ))}
     </>
   );
 }
@@ -191,13 +275,15 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
   const [progress, setProgress] = useState<number>();
   useEffect(() => {
     findRuns(props.target, action, abort.signal)
-      .then((found) => (action.prepare === RETRY.prepare ? planRetries(found, abort.signal) : found))
+      .then((found) =>
+        action.prepare === RETRY.prepare ? planRetries(found, retryOptionsOf(props.target), abort.signal) : found,
+      )
       .then(setBatch, (failure: Error) => setError(failure.message));
     return () => abort.abort();
   }, []);
 
   async function apply(field: (name: string) => string): Promise<string> {
-    const change = action.prepare(field);
+    const change = action.prepare(field, props.target);
     const failures: string[] = [];
     let finished = 0;
     await forEachConcurrently(batch!.runs, abort.signal, async ({ id }) => {
@@ -207,7 +293,8 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
     if (failures.length && failures.length === finished) throw new Error(failures[0]);
     props.onDone?.();
     const failed = failures.length ? ` ${plural(failures.length, 'run')} could not be changed: ${failures[0]}` : '';
-    return `${action.done} ${plural(finished - failures.length, 'run')}.${failed}`;
+    const skipped = describeSkips(batch!).map((text) => ` Skipped ${text}`);
+    return `${action.done} ${plural(finished - failures.length, 'run')}.${skipped.join('')}${failed}`;
   }
 
   const title = `${action.verb} ${batch ? plural(batch.runs.length, 'run') : 'runs'}${props.action === 'retryNow' ? ' now' : ''}`;
@@ -222,13 +309,13 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
       onSubmit={apply}
     >
       {error ? <Alert>{error}</Alert> : batch ? <BatchPreview batch={batch} /> : <p class="muted loading">Loading…</p>}
-      {props.action === 'rerun' && <p>The current result of each run moves to its list of attempts.</p>}
+      {action.note && <p>{action.note}</p>}
       {props.action === 'priority' && (
         <Field label="Priority" hint="0 to 9000, higher starts first">
           <input name="priority" inputMode="numeric" defaultValue="100" />
         </Field>
       )}
-      {isCancel && (
+      {action.takesReason && (
         <Field label="Reason" hint="optional">
           <input name="reason" />
         </Field>

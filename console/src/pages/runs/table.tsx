@@ -182,7 +182,16 @@ export function RunTable(props: RunTableProps) {
   const columns: (Column<Run> | false)[] = [
     selection ? selectColumn(runs, selection) : false,
     { ...RUN_SORTS.key, cell: nameCell, class: 'title' },
-    { ...RUN_SORTS.status, cell: (run) => <StatusBadge status={displayStatus(run)} />, class: 'status' },
+    {
+      ...RUN_SORTS.status,
+      cell: (run) => (
+        <>
+          <StatusBadge status={displayStatus(run)} />
+          {run.dismissed && <small> dismissed</small>}
+        </>
+      ),
+      class: 'status',
+    },
     {
       ...RUN_SORTS.task,
       cell: (run) => <div class="truncate name">{run.tags?.['flow.step'] ? 'Flow step' : run.task}</div>,
