@@ -148,7 +148,7 @@ void engine_dump(struct engine *e, struct buffer *out) {
       INDEX_budget_dedup_expiry, INDEX_limit_by_name, INDEX_walk_queue, INDEX_walk_lane_share,
       INDEX_walk_published_event, INDEX_walk_event_topic, INDEX_walk_event_delivery,
       INDEX_walk_event_receipt, INDEX_walk_event_listener, INDEX_walk_subject_run,
-      INDEX_walk_event_subscription,
+      INDEX_walk_event_subscription, INDEX_walk_incomplete_undo, INDEX_walk_deleted_parent,
       INDEX_walk_registered_task, INDEX_walk_task_definition, INDEX_walk_task_app,
       INDEX_walk_task_backlog};
   const struct op_config *config = engine_config(e);

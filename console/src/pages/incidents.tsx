@@ -162,7 +162,7 @@ function stuckRow(incident: Incident): Row {
   const message = capitalize(incident.message ?? '');
   return {
     status: 'warning',
-    label: 'Stuck',
+    label: incident.cause === 'undo_incomplete' ? 'Not undone' : 'Stuck',
     title: `${runCount(incident)} ${task ? `of ${taskLabel(task)}` : `in queue ${queue}`}`,
     href,
     detail: <span title={message}>{message}</span>,
