@@ -89,7 +89,7 @@ def a_child_is_replaced_only_by_a_child_that_does_its_work(server: Server) -> No
         shop.resume(child("ship", depot if fresh else Shop(server), input=item))
         plan = retry(server, depot.run, fresh=True, dry_run=True)
         assert plan.get("replaced", False) == is_replaced
-        assert warnings(plan) == [("child_discarded", None)]
+        assert warnings(plan) == [("child_discarded", None)] + [("dismissed_run", None)] * is_replaced
 
 
 def a_retry_with_keep_keeps_the_attempts_of_a_step(server: Server) -> None:
