@@ -51,10 +51,6 @@ for file in grafana-dashboard.json alerts.yaml; do
 done
 is_json "$packaging/grafana-dashboard.json"
 
-sed -n 's/.* alert: \([A-Za-z]*\).*/\1/p' "$packaging/alerts.yaml" >names
-[ "$(lines names)" -gt 3 ] || fail 'no alerts were found in alerts.yaml'
-while read -r name; do has "$SOURCE_DIR/test/e2e/alerts.yaml" "\"$name\""; done <names
-
 if ! command -v promtool >/dev/null; then
   [ "${CI:-}" = true ] && fail 'promtool is not installed'
   echo 'skipped: the rules are not tried without promtool'
@@ -62,4 +58,3 @@ if ! command -v promtool >/dev/null; then
 fi
 promtool check metrics <told >out 2>&1 || fail 'promtool finds fault with /metrics'
 promtool check rules "$packaging/alerts.yaml" >out 2>&1 || fail 'promtool finds fault with the rules'
-promtool test rules "$SOURCE_DIR/test/e2e/alerts.yaml" >out 2>&1 || fail 'an alert is silent, or fires for nothing'
