@@ -75,5 +75,21 @@ def direct_and_pooled(work: pathlib.Path) -> None:
             build_index(postgres, url)
 
 
+def build_outlasts_timeouts(work: pathlib.Path) -> None:
+    """The role's timeouts don't end an index build. PostgreSQL has transaction_timeout from version 17."""
+    with running(Postgres(work)) as postgres:
+        ff_output("--url", postgres.url, "schema")
+        postgres.sql(f"{MAKE_OLDER} CREATE ROLE hasty SUPERUSER LOGIN")
+        ff_output("--url", postgres.url, "schema")
+        for name in postgres.sql("SELECT name FROM pg_settings WHERE name ~ '^(lock|transaction)_timeout'").split():
+            postgres.sql(f"ALTER ROLE hasty SET {name} = '3s'")
+        command = [os.environ["FF"], "--url", postgres.url.replace("app@", "hasty@"), "schema", "upgrade"]
+        with writing_to(postgres, "execution"):
+            upgrade = subprocess.Popen(command)
+            until(lambda: postgres.sql(IS_VALID) == "f")
+            postgres.sql("SELECT pg_sleep(3.5)")
+        assert upgrade.wait(120) == 0
+
+
 if __name__ == "__main__":
-    run_cases([direct_and_pooled])
+    run_cases([direct_and_pooled, build_outlasts_timeouts])

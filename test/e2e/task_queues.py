@@ -11,7 +11,7 @@ import json
 from typing import TYPE_CHECKING
 
 from published_events import post
-from servers import FfServer, Postgres, Valkey, ff, run_cases, running, serving, until
+from servers import FfServer, Postgres, Valkey, ff, ff_output, run_cases, running, serving, until
 
 if TYPE_CHECKING:
     import pathlib
@@ -53,8 +53,11 @@ def check_gauge(url: str, work: pathlib.Path) -> None:
             'ff_queue_runs{queue="idle0",state="waiting"}': 1,
             'ff_queue_runs{queue="default",state="waiting"}': 0,
             'ff_wait_to_claim_seconds_count{lane="video"}': 1,
+            'ff_queue_paused_runs{queue="video"}': 0,
         }
         until(lambda: has_metrics(server, expected))
+        ff_output("--url", server.origin, "queues", "pause", "video")
+        until(lambda: has_metrics(server, {**expected, 'ff_queue_paused_runs{queue="video"}': 271}))
 
 
 def case_sqlite(work: pathlib.Path) -> None:

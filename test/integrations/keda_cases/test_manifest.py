@@ -103,6 +103,9 @@ def test_the_query_counts_the_runs_that_need_a_worker(tmp_path: Path) -> None:
         transcode.options(delay="1d").submit()
         app.remote("send_mail").options(queue="mail").submit()
         until(evaluate, [11])
+        for action, demand in ("pause", 0), ("resume", 11):
+            subprocess.run(["ff", "--url", f"http://{address}", "queues", action, "video"], check=True)
+            until(evaluate, [demand])
 
         (tmp_path / "shop.py").write_text(SHOP.format(url=f"http://{address}"))
         for run in runs[1:]:
