@@ -449,6 +449,14 @@ static bool rest(struct client *c, int64_t ms) {
   return false;
 }
 
+static void read_server_error(const struct answer *a, struct ff_error *e) {
+  struct arena arena;
+  arena_init(&arena);
+  wire_error_read(a->status, buffer_text(&a->body), a->retry_after_ms, &arena, e);
+  arena_fini(&arena);
+}
+
+/* With LATE, *e is the error of an earlier attempt, if there was one. */
 static enum outcome ask(struct client *c, struct ff_str request, int64_t until, bool again,
                         struct answer *out, struct ff_error *e) {
   int64_t pause = PAUSE_MS;
@@ -456,6 +464,7 @@ static enum outcome ask(struct client *c, struct ff_str request, int64_t until, 
     enum outcome got = ask_once(c, request, until, again, tries, out, e);
     int64_t wait = pause_before(c, out, got, again, pause);
     if (wait < 0 || tries == TRIES || now_ms() + wait >= until || !rest(c, wait)) return got;
+    if (got == DONE) read_server_error(out, e);
   }
 }
 
@@ -463,7 +472,8 @@ enum ff_rc transport_ask(struct client *c, const char *path, struct ff_str body,
                          int64_t timeout_ms, bool again, struct answer *out, struct ff_error *e) {
   struct buffer request;
   struct ff_error unsent;
-  char late[56];
+  char late[sizeof unsent.detail];
+  unsent.detail[0] = '\0';
   buffer_init(&request);
   write_request(c, path, body, &request);
   enum outcome got =
@@ -472,7 +482,8 @@ enum ff_rc transport_ask(struct client *c, const char *path, struct ff_str body,
   buffer_fini(&request);
   if (got != DONE && out->waits && is_closing(c))
     return error_set(e, FF_CODE_unavailable, "the engine is closing");
-  snprintf(late, sizeof late, "no response within %lld ms", (long long)timeout_ms);
+  snprintf(late, sizeof late, "no response within %lld ms%s%.180s", (long long)timeout_ms,
+           unsent.detail[0] ? "; last error: " : "", unsent.detail);
   switch (got) {
     case DONE: return FF_OK;
     case LATE: return too_late(e, late);
