@@ -143,6 +143,7 @@ static int run_get(struct cli *cli, int argc, char **argv) {
   } else if (cli->format == CLI_TABLE) {
     show_execution(cli, &found.execution, &found.details);
     cli_show_dismissal(&found);
+    cli_show_failure_handler(cli, &found.execution);
     cli_show_warnings(found.warnings);
   } else {
     cli_json_struct(stdout, cli_run_description(),

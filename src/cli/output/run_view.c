@@ -241,7 +241,7 @@ void cli_print_warnings(struct ff_run_warnings warnings) {
             warning_text(&warnings.items[i], text));
 }
 
-static void show_failure_handler(struct cli *cli, const struct ff_execution *x) {
+void cli_show_failure_handler(struct cli *cli, const struct ff_execution *x) {
   struct ff_why_args args = FF_ARGS(why);
   struct ff_why_result why;
   char detail[320], line[400];
@@ -269,7 +269,7 @@ void cli_show_run(struct cli *cli, const struct ff_describe_run_result *run) {
   cli_show_warnings(run->warnings);
   cli_show(stdout, "run", x->execution_id.text);
   show_family(run);
-  show_failure_handler(cli, x);
+  cli_show_failure_handler(cli, x);
   cli_show(stdout, "attempt", attempt_text(x, &run->details, attempt));
   snprintf(progress, sizeof progress, "%" PRIu32 "%% %s", x->progress_percent,
            cli_line(x->progress_message, message, sizeof message));

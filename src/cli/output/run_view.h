@@ -27,6 +27,8 @@ char *cli_console_link(const struct cli *, const char *run);
 void cli_show_time(const char *name, int64_t ms);
 /* As rows of `ff get`. */
 void cli_show_warnings(struct ff_run_warnings warnings);
+/* Shows the ID and status of the after_failure handler, if the run has one. */
+void cli_show_failure_handler(struct cli *cli, const struct ff_execution *run);
 /* On standard error, each with its run's ID. */
 void cli_print_warnings(struct ff_run_warnings warnings);
 

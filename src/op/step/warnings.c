@@ -16,7 +16,7 @@ static const struct {
 } kinds[WARNING_COUNT] = {
     WARNING(undeclared_undo, "The retry keeps the result of step ",
             ", but the after_failure handler has run and may have undone it.",
-            USE_FRESH "Declare what the handler undoes with `undoes`.", false),
+            USE_FRESH "Declare what the handler undoes with `undoes`, which can be empty.", false),
     WARNING(compensation_cleared, "Step ",
             " ran after a failure and may have undone steps whose results the retry keeps.",
             USE_FRESH USE_UNDOES, false),
@@ -25,7 +25,7 @@ static const struct {
             "Check that the cleanup finishes, or move it to the after_failure handler.", true),
     WARNING(undo_key_mismatch, "The retry keeps the result of step ",
             ", but an undo with a different key names that step and may have undone it.",
-            USE_FRESH "Give each undo the key of its step.", false),
+            USE_FRESH "Give each undo the key of its step, or use `undoes_all`.", false),
     WARNING(unknown_undone_name, "An undo names the step ",
             ", but the retried run completed without a step of that name.",
             "If the step was renamed or misspelled, the run has reused a result that was undone. "
