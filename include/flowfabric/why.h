@@ -27,6 +27,7 @@ extern "C" {
  *   dependency   id: an upstream that has not ended as it must; detail: its state, and `edge not applied`
  *                when its edge was only staged
  *   waitpoint    id: the waitpoint; detail: its key; current: the signals it holds
+ *   handler      id: the after_failure handler of a finished run; detail: its status
  *   debounce     current: how many submissions the run has absorbed
  *   attempt      current: how many attempts there were; detail: why the latest one failed */
 struct ff_blocker {

@@ -85,13 +85,17 @@ static enum ff_rc start_undo(struct command_call *c) {
   TRY(undo_require_features(c->tx, c->extras->undoes, c->e));
   TRY(command_begin_step(c, a->name, FF_step_kind_step));
   if (c->step.stored && c->step.stored->saved) return command_report_step(c, a->name);
-  TRY(after_failure_find_run(c->tx, c->x, "undoes", &failed, c->e));
+  /* A step that undoes nothing can still be called after the run has been retried or deleted. */
+  bool needs_run = !undo_names_nothing(c->extras->undoes);
+  enum ff_rc found =
+      after_failure_find_run(c->tx, c->x, "undoes", &failed, needs_run ? c->e : NULL);
+  if (needs_run || found == FF_MISS) TRY(found);
   TRY(undo_is_ready(c->tx, tx_edit_execution(c->tx, c->x), failed, c->extras->undoes, a->key,
                     a->after, &is_ready));
   if (!is_ready) return FF_OK;
   step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
   step_track(c->x, c->step.step);
-  TRY(undo_start(c->tx, failed, c->step.step, c->extras->undoes, c->e));
+  if (found == FF_OK) TRY(undo_start(c->tx, failed, c->step.step, c->extras->undoes, c->e));
   c->result->acquired = true;
   return command_report_step(c, a->name);
 }
