@@ -20,5 +20,5 @@ lines=$(cat "$example"/*.go | wc -l)
 (cd "$example" && go build -o "$worker" . && go vet .)
 
 # The scenarios that are left out need optional features, or take long and exercise no other code of the example.
-scenarios='^(?!values and requests|webhooks|expiry|PostgreSQL|Valkey|1,000 children|.*seed [23])'
+scenarios='^(?!values and requests|webhooks|receive|expiry|PostgreSQL|Valkey|1,000 children|.*seed [23])'
 FLOWFABRIC_SERVER=$FFSERVER python3 -B "$SOURCE_DIR/sdk/conformance/run.py" --name "$scenarios" "$worker"

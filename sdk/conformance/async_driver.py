@@ -4,8 +4,34 @@ import asyncio
 import os
 from typing import Any
 
-from driver import app, deliver, happen, publish, timed_call
+from driver import app, deliver, happen, publish, receive_options, timed_call
 from flowfabric import AsyncTask, StepFailed
+
+
+async def receive(task: AsyncTask, entry: dict[str, Any]) -> Any:
+    received = []
+    for turn in range(entry["count"]):
+        try:
+            message = await task.options(key=turn).receive(entry["receive"], **receive_options(entry))
+        except TimeoutError:
+            return "timeout"
+        received.append([message.name, message.value])
+        if message.name not in entry["requests"]:
+            continue
+        if message.value:
+            await message.reply(2 * message.value)
+        else:
+            await message.reject("zero")
+    return received
+
+
+async def request_with_start(entry: dict[str, Any]) -> list[Any]:
+    receiver = app.tasks["play"].options(key=entry["calls"])
+    call = receiver.call(entry["script"])
+    return [
+        await receiver.arequest_with_start("ask", number, call=call, request_key=key, timeout="1h")
+        for number, key in enumerate(entry["keys"], 1)
+    ]
 
 
 async def do(task: AsyncTask, entry: dict[str, Any]) -> Any:
@@ -26,6 +52,10 @@ async def do(task: AsyncTask, entry: dict[str, Any]) -> Any:
         else:
             await request.reject("zero")
         return request.value
+    if "receive" in entry:
+        return await receive(task, entry)
+    if "calls" in entry:
+        return await task.step(entry["calls"], request_with_start, entry)
     if "webhooks" in entry:
         return await task.step(entry["webhooks"], deliver, entry)
     if "timed_child" in entry:

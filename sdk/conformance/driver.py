@@ -32,6 +32,38 @@ def deliver(entry: dict[str, Any]) -> list[Any]:
     return [receiver.signal_with_start("hook", i, call=call, signal_key=key).result()[0] for i, key in deliveries]
 
 
+def receive_options(entry: dict[str, Any]) -> dict[str, Any]:
+    is_renamed = "renamed" in entry and os.fstat(effects).st_size
+    signals = dict.fromkeys(entry["renamed" if is_renamed else "signals"], int)
+    return {"signals": signals, "requests": dict.fromkeys(entry["requests"], int), "timeout": entry["ms"] / 1000}
+
+
+def receive(task: Task, entry: dict[str, Any]) -> Any:
+    received = []
+    for turn in range(entry["count"]):
+        try:
+            message = task.options(key=turn).receive(entry["receive"], **receive_options(entry))
+        except TimeoutError:
+            return "timeout"
+        received.append([message.name, message.value])
+        if message.name not in entry["requests"]:
+            continue
+        if message.value:
+            message.reply(2 * message.value)
+        else:
+            message.reject("zero")
+    return received
+
+
+def request_with_start(entry: dict[str, Any]) -> list[Any]:
+    receiver = app.tasks["play"].options(key=entry["calls"])
+    call = receiver.call(entry["script"])
+    return [
+        receiver.request_with_start("ask", number, call=call, request_key=key, timeout="1h")
+        for number, key in enumerate(entry["keys"], 1)
+    ]
+
+
 def timed_call(entry: dict[str, Any]) -> Any:
     start_at = datetime.datetime.fromtimestamp(entry["start_at"] / 1000, datetime.timezone.utc)
     child = app.tasks["play"].options(queue=entry["queue"], start_at=start_at, expires=entry["expires_ms"] / 1000)
@@ -74,6 +106,10 @@ def do(task: Task, entry: dict[str, Any]) -> Any:
         else:
             request.reject("zero")
         return request.value
+    if "receive" in entry:
+        return receive(task, entry)
+    if "calls" in entry:
+        return task.step(entry["calls"], request_with_start, entry)
     if "webhooks" in entry:
         return task.step(entry["webhooks"], deliver, entry)
     if "timed_child" in entry:

@@ -10,17 +10,18 @@ class MessageChecks:
     def __init__(self, world: World, scenario: dict[str, Any], run: str) -> None:
         self._world = world
         self._path = f"/v1/runs/{run}"
-        self._requests: list[Any] = scenario.get("requests", [])
+        self._messages: list[Any] = scenario.get("requests", []) + scenario.get("messages", [])
         self._expected: dict[str, int] = scenario.get("values", {})
         self._seen: dict[str, list[int]] = {name: [] for name in self._expected}
         self._run = run
 
-    def send_requests(self) -> list[dict[str, Any]]:
-        """Repeating this returns the replies."""
-        return [
-            self._world.ask(f"{self._path}/requests/{name}?key={key}&wait=0s", json.dumps(value))
-            for key, (name, value, _) in enumerate(self._requests)
-        ]
+    def send_messages(self) -> list[dict[str, Any]]:
+        """Repeating this sends nothing new, and returns the replies."""
+        responses = []
+        for key, (name, value, *reply) in enumerate(self._messages):
+            route = f"requests/{name}?key={key}&wait=0s" if reply else f"signals/{name}?key={key}"
+            responses.append(self._world.ask(f"{self._path}/{route}", json.dumps(value)))
+        return responses
 
     def sample_values(self) -> None:
         if self._expected:
@@ -34,7 +35,7 @@ class MessageChecks:
             for name, seen in self._seen.items()
             if seen != sorted(seen) or seen[-1:] != [self._expected[name]]
         ]
-        for (name, value, expected), reply in zip(self._requests, self.send_requests(), strict=True):
-            if not expected.items() <= reply.items():
-                found.append(f"the request {name} with {value!r} got {reply} instead of {expected}")
+        for (name, value, *expected), reply in zip(self._messages, self.send_messages(), strict=True):
+            if expected and not expected[0].items() <= reply.items():
+                found.append(f"the request {name} with {value!r} got {reply} instead of {expected[0]}")
         return found

@@ -92,7 +92,7 @@ def play(world: World, scenario: dict[str, Any]) -> list[str]:
     for name, value in scenario.get("signals", []):
         world.signal(run, name, value)
     messages = MessageChecks(world, scenario, run)
-    messages.send_requests()
+    messages.send_messages()
     over = time.monotonic() + LONGEST_S
     seen, kills, state = 0, 0, ""
     polls = itertools.count()

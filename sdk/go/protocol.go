@@ -32,7 +32,9 @@ type wireStep struct {
 	Attempts     int             `json:"attempts"`
 	Subject      string          `json:"subject"` // of an open wait for an event
 	InputsDigest string          `json:"inputs_digest"`
-	Digest       string          `json:"digest"`      // of an outcome that may hold messages
+	Digest       string          `json:"digest"` // of an outcome that may hold messages
+	Signal       string          `json:"signal"` // that Receive took
+	Request      string          `json:"request"`
 	Unconfirmed  bool            `json:"unconfirmed"` // a retry of this failed child can still reopen the step
 	Child        string          `json:"child"`
 	Error        *wireError      `json:"error"`
@@ -171,6 +173,8 @@ type command struct {
 	Event        string          `json:"event,omitempty"`
 	Subject      *string         `json:"subject,omitempty"`
 	Request      string          `json:"request,omitempty"`
+	Signals      []string        `json:"signals,omitempty"`
+	Requests     []string        `json:"requests,omitempty"`
 	Wait         string          `json:"wait,omitempty"`
 	DurationMS   *int64          `json:"duration_ms,omitempty"`
 	Until        int64           `json:"until,omitempty"`

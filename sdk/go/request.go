@@ -58,7 +58,8 @@ func (r Request[In, Out]) Send(ctx context.Context, run AnyRun, value In, option
 type ReceivedRequest[In, Out any] struct {
 	Value In
 
-	name, key string
+	wait      stepID
+	replyStep string
 }
 
 // Wait returns the run's oldest unread request of this name, and waits for one if necessary. In a loop, pass [WithKey].
@@ -69,11 +70,12 @@ func (r Request[In, Out]) Wait(ctx context.Context, options ...Option) (*Receive
 		return nil, err
 	}
 	cmd := &command{Type: "take_request", Request: string(r), DurationMS: o.timeoutMS()}
-	value, err := await[In](ctx, commandOperation("signal", requestStep("request", string(r)), o.key, cmd))
+	wait := stepID{requestStep("request", string(r)), o.key}
+	value, err := await[In](ctx, commandOperation("signal", wait.Name, wait.Key, cmd))
 	if err != nil {
 		return nil, err
 	}
-	return &ReceivedRequest[In, Out]{value, string(r), o.key}, nil
+	return &ReceivedRequest[In, Out]{value, wait, requestStep("reply", string(r))}, nil
 }
 
 // Reply saves a reply of up to 64 KiB as a step, and returns it to the sender.
@@ -91,8 +93,8 @@ func (r *ReceivedRequest[In, Out]) Reject(ctx context.Context, reason string) er
 }
 
 func (r *ReceivedRequest[In, Out]) answer(ctx context.Context, cmd *command) error {
-	cmd.Type, cmd.Wait = "reply", requestStep("request", r.name)
-	op := commandOperation("step", requestStep("reply", r.name), r.key, cmd)
+	cmd.Type, cmd.Wait = "reply", r.wait.Name
+	op := commandOperation("step", r.replyStep, r.wait.Key, cmd)
 	op.isShared = true
 	_, err := await[struct{}](Cleanup(ctx), op)
 	return err

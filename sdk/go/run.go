@@ -28,6 +28,7 @@ type runRef struct {
 	client      *Client
 	task        *definition
 	isDuplicate bool
+	startSignal *StartSignal // set if the submission had a request
 
 	mu          sync.Mutex
 	id          string

@@ -72,13 +72,14 @@ func (s Signal[T]) Send(ctx context.Context, run AnyRun, value T, options *Signa
 	return r.call(ctx, request{path: "/signals/" + url.PathEscape(string(s)) + query, body: body}, nil)
 }
 
-// StartSignal is the signal of a submission. See [SubmitOptions].
+// StartSignal is the signal or request of a submission. See [SubmitOptions].
 //
 // For a webhook, set its Key to the ID of the delivery. A repeat within seven days then sends nothing, starts nothing
 // and returns the run that received the first signal, even if that run has finished.
 type StartSignal struct {
-	name  string
-	value any
+	name      string
+	value     any
+	isRequest bool
 	SignalOptions
 }
 

@@ -67,7 +67,8 @@ type SubmitOptions struct {
 	Debounce time.Duration
 	// MaxWait is the longest that Debounce delays the run.
 	MaxWait time.Duration
-	// Signal goes to the unfinished run that has the key. If there is none, the same commit starts one.
+	// Signal goes to the unfinished run that has the key. If there is none, the same commit starts one. Create it with
+	// [Signal.With] or [Request.With].
 	Signal *StartSignal
 }
 
@@ -142,10 +143,12 @@ func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []
 		queued := make([]*submission, 0, len(items))
 		encoder := submissionEncoder{client: client, task: t.def, activity: activity}
 		for i, item := range items {
-			body, err := encoder.encode(&item.Input, item.Options)
+			options, startSignal := item.Options.withRequestKey()
+			body, err := encoder.encode(&item.Input, options)
 			err = cmp.Or(err, checkStrictSubmission(ctx, t.def.name, item.Options))
 			if errs[i] = err; err == nil {
 				s := &submission{ctx: ctx, index: i, body: body, key: orZero(item.Options).Key, done: make(chan struct{})}
+				s.startSignal = startSignal
 				if item.Options != nil && item.Options.Subject != "" {
 					// Unlike the tag, the field is rejected until the store's format is raised.
 					s.body, s.tagOnlyBody = withField(slices.Clone(body), "subject", marshal(item.Options.Subject)), body
@@ -157,12 +160,12 @@ func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []
 		for _, s := range queued {
 			err := s.wait()
 			if e := (*Error)(nil); s.tagOnlyBody != nil && errors.As(err, &e) && e.Code == "invalid_input" && e.Field == "subject" {
-				s = &submission{ctx: ctx, index: s.index, body: s.tagOnlyBody, key: s.key, done: make(chan struct{})}
+				s = &submission{ctx: ctx, index: s.index, body: s.tagOnlyBody, key: s.key, startSignal: s.startSignal, done: make(chan struct{})}
 				client.submissions.add(s)
 				err = s.wait()
 			}
 			if errs[s.index] = err; err == nil {
-				runs[s.index] = &Run[Out]{runRef{client: client, task: t.def, id: s.id, isDuplicate: s.isDuplicate}}
+				runs[s.index] = &Run[Out]{runRef{client: client, task: t.def, id: s.id, isDuplicate: s.isDuplicate, startSignal: s.startSignal}}
 			}
 		}
 		return errs.orNil()
@@ -190,7 +193,7 @@ func (e *submissionEncoder) encode(input any, options *SubmitOptions) ([]byte, e
 		if err != nil {
 			return nil, err
 		}
-		object := withField(marshal(fields), "signal", fields.signal)
+		object := withField(marshal(fields), orZero(options).Signal.wireField(), fields.signal)
 		e.options, e.opening, data = options, object[:len(object)-1], fields.input
 	}
 	requestID := []byte(newRequestID())
@@ -229,6 +232,8 @@ type submission struct {
 	index int
 	body  []byte
 	key   string
+
+	startSignal *StartSignal
 
 	isPinned bool // it may have been stored, so it must keep its request ID
 

@@ -36,6 +36,7 @@ from .failed_run import FailedRun
 from .failure_annotations import annotate_failure
 from .handler import Handler
 from .hooks import Activity, FailedAttempt
+from .message import AsyncTaskMessage, TaskMessage
 from .request import AsyncTaskRequest, TaskRequest
 from .retries import Backoff, NonRetryable, RetryAfter
 from .run import Run
@@ -66,6 +67,7 @@ __all__ = [
     "Approval",
     "AsyncChild",
     "AsyncTask",
+    "AsyncTaskMessage",
     "AsyncTaskRequest",
     "Backoff",
     "BadValue",
@@ -105,6 +107,7 @@ __all__ = [
     "StreamEvent",
     "Task",
     "TaskEnded",
+    "TaskMessage",
     "TaskRequest",
     "TestApp",
     "Worker",

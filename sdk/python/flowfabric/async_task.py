@@ -10,9 +10,11 @@ from typing import Any, Generic, Literal, ParamSpec, TypeVar, cast, overload
 from .call import Call
 from .duration import Duration
 from .errors import StepFailed, TaskEnded
+from .message import AsyncTaskMessage
 from .request import AsyncTaskRequest
 from .runtime.awaited_answer import GuardedApproval
 from .runtime.branches import Branches
+from .runtime.inbox import Inbox, MessageNames
 from .runtime.requests import RequestSteps
 from .runtime.signal_branch import signal_waits
 from .runtime.task_calls import Pending, Withdrawn
@@ -165,6 +167,20 @@ class AsyncTask(BaseTask):
         self._branches.note_signal(pending.operation)
         return AsyncTaskRequest(value, steps, self._wait)
 
+    async def receive(
+        self, name: str, /, *, signals: MessageNames = (), requests: MessageNames = (), timeout: Duration | None = None
+    ) -> AsyncTaskMessage:
+        """Wait for the oldest signal or request with one of these names, and return it. See `Task.receive`.
+
+        Raises:
+            TimeoutError: No message arrived within `timeout`.
+        """
+        inbox = Inbox(self._calls, name, self._options.key, signals, requests)
+        pending = inbox.take(timeout)
+        value = await self._wait(inbox.decode(await self._wait(pending)))
+        self._branches.note_signal(pending.operation)
+        return AsyncTaskMessage(value, inbox, self._wait)
+
     async def approval(
         self, name: str, question: str, *, timeout: Duration | None = None, approvers: Iterable[str] | None = None
     ) -> bool:
@@ -270,3 +286,4 @@ class GuardedAsyncTask(AsyncTask):
 signal_waits.add(AsyncTask.listen.__code__)
 signal_waits.add(AsyncTask.signal.__code__)
 signal_waits.add(AsyncTask.request.__code__)
+signal_waits.add(AsyncTask.receive.__code__)

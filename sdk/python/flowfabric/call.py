@@ -89,6 +89,7 @@ class Call(Generic[R]):
     trace: str | None = None  # a W3C traceparent
     signal_key: str | None = None
     limit_pointers: tuple[str, ...] = ()  # of the task's limit_by, which the server cannot follow in an encrypted input
+    signal_kind: str = "signal"  # "request" if `signal` and `signal_key` describe a request
 
     def __init__(self, submission: Mapping[str, Any] | None = None, returns: Any = None, **attributes: Any) -> None:
         """Takes the attributes by name. `Call(submission, returns)`, with the low-level fields, is a released form."""

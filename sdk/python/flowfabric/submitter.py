@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, Protocol, Ty
 
 from ._client.finding import find_run_id
 from ._client.observed_submission import ObservedSubmission
+from ._client.request_start import StartRequest
 from ._client.submission import submit_calls
 from ._codec.encode import to_json
 from ._codec.signature import Signature
@@ -210,6 +211,52 @@ class Submitter(Generic[P, R]):
     ) -> Run[R]:
         """The async form of `signal_with_start`."""
         return (await self._asubmit([self._call_with_signal(name, value, call, signal_key)]))[0]
+
+    def request_with_start(
+        self,
+        name: str,
+        value: Any = None,
+        *,
+        call: Call[R] | None = None,
+        request_key: str | None = None,
+        kind: Any = Any,
+        timeout: Duration | None = "30s",
+    ) -> Any:
+        """Send a request to the unfinished run with the `key` option, or start one, and return the reply.
+
+        The rules of `signal_with_start` apply, so the next run replies if a run completes with the request unread.
+        The errors are those of `Run.request`.
+
+        Args:
+            name: The name that the task passes to `Task.request` or `Task.receive`.
+            value: The value for the task, at most 64 KiB of JSON.
+            call: The arguments for a new run, as in `call=cart.call(user)`. Omit it if the task takes none.
+            request_key: An idempotency key. For 7 days, a repeat starts nothing. It returns the same reply while the
+                run is stored. Defaults to a random key.
+            kind: The type to convert the reply to. By default, you get the plain JSON value.
+            timeout: How long to wait for the reply. `None` means no limit.
+        """
+        refuse_to_block(f"{self.name}.request_with_start(…)", f"await {self.name}.arequest_with_start(…)")
+        request = StartRequest(name, value, request_key, kind, timeout)
+        [run] = self._submit([request.add_to(self._call_with_signal(name, None, call, None))])
+        with run._waiter() as waiter:
+            return run._client.perform(request.read_reply(run, waiter), waiter)
+
+    async def arequest_with_start(
+        self,
+        name: str,
+        value: Any = None,
+        *,
+        call: Call[R] | None = None,
+        request_key: str | None = None,
+        kind: Any = Any,
+        timeout: Duration | None = "30s",
+    ) -> Any:
+        """The async form of `request_with_start`. Cancelling it does not withdraw the request."""
+        request = StartRequest(name, value, request_key, kind, timeout)
+        [run] = await self._asubmit([request.add_to(self._call_with_signal(name, None, call, None))])
+        with run._waiter() as waiter:
+            return await run._client.aperform(request.read_reply(run, waiter), waiter)
 
     def run(self, *args: P.args, **kwargs: P.kwargs) -> R:
         """Submit a run, wait for it to finish and return its result. This is short for `submit(…).result()`.

@@ -14,9 +14,11 @@ from .call import Call
 from .context import running_step
 from .duration import Duration
 from .errors import StepFailed
+from .message import TaskMessage
 from .request import TaskRequest
 from .retries import Backoff
 from .runtime.history import Step
+from .runtime.inbox import Inbox, MessageNames
 from .runtime.requests import RequestSteps
 from .runtime.session import Session
 from .runtime.task_calls import Calls, Pending, StepOptions, signal_value
@@ -333,6 +335,33 @@ class Task(BaseTask):
         wait = self._replay(steps.wait_name, "signal") or self._wait(steps.take(timeout))
         value = self._wait(steps.decode(wait))
         return TaskRequest(value, steps, lambda reply: self._replay(steps.reply_name, "step") or self._wait(reply))
+
+    def receive(
+        self, name: str, /, *, signals: MessageNames = (), requests: MessageNames = (), timeout: Duration | None = None
+    ) -> TaskMessage:
+        """Return the oldest unread signal or request with one of these names, and suspend the run until there is one.
+
+        Unlike a race, this keeps the order of messages with different names. List 1 to 32 names in total, and use
+        `options(key=…)` in a loop.
+
+        Args:
+            name: Identifies the wait within the run.
+            signals: A list of names, or a mapping from names to types, such as `{"add": Item, "clear": Any}`.
+            requests: The same for requests. A request that does not match its type is rejected, and the run keeps
+                waiting.
+            timeout: How long to wait. With 0, you still get an unread message. Defaults to no limit.
+
+        Raises:
+            TimeoutError: No message arrived within `timeout`.
+            BadValue: A signal does not match its type. If you don't catch this, the signal is set aside.
+        """
+        inbox = Inbox(self._calls, name, self._options.key, signals, requests)
+        wait = self._replay(name, "signal") or self._wait(inbox.take(timeout))
+
+        def answer(reply: Pending) -> object:
+            return (inbox.request and self._replay(inbox.request.reply_name, "step")) or self._wait(reply)
+
+        return TaskMessage(self._wait(inbox.decode(wait)), inbox, answer)
 
     def approval(
         self, name: str, question: str, *, timeout: Duration | None = None, approvers: Iterable[str] | None = None

@@ -6,6 +6,7 @@ export { type BatchTask, type Child, currentStep, currentTask, type Inputs, type
 export type { Lifespan } from "./lifespan.js";
 export { captureLog, type LogContext, logContext } from "./logs.js";
 export type { MemorySize } from "./runtime/recycling.js";
+export type { MessageNames, MessageValues, TaskMessage } from "./runtime/inbox.js";
 export type { TaskRequest } from "./runtime/requests.js";
 export type { Worker, WorkerOptions } from "./worker.js";
 export type { ClientCertificate } from "./tls.js";

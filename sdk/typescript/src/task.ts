@@ -19,6 +19,7 @@ import { prepareGroup, startChild } from "./runtime/children.js";
 import { endSuccessfully, rejectWait, reportHiddenProblems } from "./runtime/ending.js";
 import { ExposedValues } from "./runtime/exposed-values.js";
 import { failureOf, type SavedStep, sha256, valueOf } from "./runtime/history.js";
+import { type MessageNames, type MessageValues, planReceive, type TaskMessage } from "./runtime/inbox.js";
 import type { Invocation, Runs } from "./runtime/invocation.js";
 import { type Operation, type Plan, TaskPromise } from "./runtime/operation.js";
 import { StepEvents } from "./runtime/recent-emits.js";
@@ -150,6 +151,21 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
         this.#open(requestStepName("reply", name), { key, cleanup: true }, [], () => reply),
       ),
     );
+  }
+
+  /**
+   * Waits for the oldest unread message among 1 to 32 signals and requests. Unlike a race, this keeps the order of
+   * messages with different names. Invalid values are handled as in `signal` and `request`. Throws `TimeoutError`.
+   */
+  receive<const S extends MessageNames<SignalName<Signals>> = [], const R extends MessageNames = []>(
+    name: string,
+    options: SignalOptions & { signals?: S; requests?: R },
+  ): Promise<TaskMessage<MessageValues<S, Signals>, MessageValues<R>>> {
+    return this.#open(name, options, ["signals", "requests", "timeout"], (key) =>
+      planReceive(this.#run, options, (reply) =>
+        this.#open(requestStepName("reply", `to ${name}`), { key, cleanup: true }, [], () => reply),
+      ),
+    ) as Promise<never>;
   }
 
   /**

@@ -126,6 +126,21 @@ await submitted.signal("paid");
 await remote.signalWithStart("paid", 1, { key: "a", input: { id: "a", cents: "1" } });
 for await (const event of submitted.stream()) if (!event.reset) expectType<string>()(event.value);
 
+app.task("inbox", async (task) => {
+  const message = await task.receive("inbox", { signals: { add: z.number(), clear: null }, requests: ["total"] });
+  expectType<"add" | "clear" | "total">()(message.name);
+  if (message.name === "add") expectType<number>()(message.value);
+  if (message.name === "clear") expectType<unknown>()(message.value);
+  if (message.name === "total") await message.reply(1);
+  // @ts-expect-error A signal has no reply.
+  if (message.name === "add") void message.reply;
+});
+app.task(contract("declared inbox", { signals: { add: z.number(), note: z.string() } }), async (task) => {
+  expectType<number>()((await task.receive("inbox", { signals: ["add"] })).value);
+  // @ts-expect-error The contract has no such signal.
+  await task.receive("other", { signals: ["remove"] });
+});
+
 const derived = app.task(
   "derived",
   { input: z.string(), result: z.date(), defaults: (key) => ({ key }) },

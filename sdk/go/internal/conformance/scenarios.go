@@ -20,6 +20,7 @@ type script struct {
 type entry struct {
 	script
 	featureEntry
+	inboxEntry
 	Step, Sleep, Signal, Children, Fails string
 	Value                                any
 	Gate                                 bool
@@ -65,6 +66,10 @@ func (e entry) perform(ctx context.Context) (any, error) {
 		return nil, flowfabric.Sleep(ctx, e.Sleep, ms(e.MS))
 	case e.Signal != "":
 		return flowfabric.Signal[any](e.Signal).Wait(ctx, flowfabric.WithTimeout(ms(e.MS)))
+	case e.Receive != "":
+		return e.receiveMessages(ctx)
+	case e.Calls != "":
+		return flowfabric.Step(ctx, e.Calls, e.requestWithStart)
 	case e.Children != "":
 		return playTask.RunChildren(ctx, e.Children, slices.Repeat([]script{e.script}, e.Count))
 	}

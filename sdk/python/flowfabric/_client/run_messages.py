@@ -50,6 +50,7 @@ def send_request(
     key: str | None,
     kind: Any,
     timeout: Duration | None,
+    key_option: str = "key",
 ) -> Exchange[Any]:
     """Each poll sends the whole request, so it is stored again if a database failover has lost it."""
     check_text(name, "name")
@@ -67,7 +68,7 @@ def send_request(
         if reply["status"] == "unanswered":
             raise RequestUnanswered(reply["reason"], code="request_unanswered", field=name)
     problem = f"run {run_id} has not replied to {name!r} yet: {(yield from explain(run_id))}"
-    raise TimeoutError(f"{problem}. To keep waiting, repeat the call with key={key!r}.")
+    raise TimeoutError(f"{problem}. To keep waiting, repeat the call with {key_option}={key!r}.")
 
 
 def deadline_after(timeout: Duration | None) -> float:

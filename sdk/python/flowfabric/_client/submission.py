@@ -67,7 +67,7 @@ def check_options(call: Call[Any], transaction: Any) -> None:
     if options.transaction is not None and options.transaction is not transaction:
         advice = f"use {call.task}.options(transaction=…).submit_many(…)"
         raise BadValue("transaction", "a call has another transaction than the task that submits it", advice)
-    for name in [*options.uniqueness(), *(["signal_with_start"] if call.signal else [])]:
+    for name in [*options.uniqueness(), *([f"{call.signal_kind}_with_start"] if call.signal else [])]:
         if options.key is None:
             raise BadValue("key", f"{name} needs a key", 'add an option such as key="doc-7"')
         if transaction is not None:
@@ -181,7 +181,7 @@ def encode_options(call: Call[Any], *, has_new_fields: bool) -> str:
     if not call.signal:
         return json.dumps(fields)[:-1]
     signal = {"name": call.signal[0]} | ({"key": call.signal_key} if call.signal_key else {})
-    return f'{json.dumps(fields)[:-1]},"signal":{json.dumps(signal)[:-1]},"value":{call.signal[1]}}}'
+    return f'{json.dumps(fields)[:-1]},"{call.signal_kind}":{json.dumps(signal)[:-1]},"value":{call.signal[1]}}}'
 
 
 class RequestIds:

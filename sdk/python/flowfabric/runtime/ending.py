@@ -59,14 +59,15 @@ def reject(
         if result.get("action") == "failed":
             run.host.reports.report_failure(run.claim, None, problem, True)
         elif "action" in result:
-            log_rejection(run, problem, wait[0] if wait else "", result["action"])
+            log_rejection(run, problem, wait, result["action"])
 
     fields = {"message": reason, **({"name": wait[0], "key": wait[1]} if wait else {})}
     end_after_steps(run, lambda: run.end("reject", fields, None, report), limit_s)
 
 
-def log_rejection(run: Invocation, problem: BaseException, wait_name: str, action: str) -> None:
-    if wait_name.startswith("request "):
+def log_rejection(run: Invocation, problem: BaseException, wait: StepId | None, action: str) -> None:
+    wait_name, step = (wait[0], run.history.steps.get(wait)) if wait else ("", None)
+    if wait_name.startswith("request ") or (step and step.request):
         log.warning("run %s cannot decode a request: %.2000s", run.run_id, problem, extra=log_fields(run.claim))
         return
     then = "The run waits for a worker with another version of the task"

@@ -37,8 +37,8 @@ class Step:
     """A step, wait or child as the server last reported it. `seq` is 0 until it has finished."""
 
     __slots__ = (
-        "_scalar", "_text", "attempts", "child", "digest", "error", "id", "inputs_digest", "key_id", "kind", "seq",
-        "state", "unconfirmed",
+        "_scalar", "_text", "attempts", "child", "digest", "error", "id", "inputs_digest", "key_id", "kind",
+        "request", "seq", "signal", "state", "unconfirmed",
     )  # fmt: skip
 
     def __init__(self, fields: Fields, text: str | None = None) -> None:
@@ -52,6 +52,8 @@ class Step:
         self.inputs_digest: str = self.child and fields.get("inputs_digest", "")
         self.unconfirmed = "unconfirmed" in fields  # a retry of the failed child can still reopen the step
         self.digest: str = fields.get("digest", "")  # of an outcome that may hold messages
+        self.signal: str = self.digest and fields.get("signal", "")  # the message that `Task.receive` took
+        self.request: str = self.digest and fields.get("request", "")
         self.key_id: str | None = None  # of the stored value, if that is encrypted
         self.error: Fields | None = fields.get("error")
         self._scalar = read_value(fields, "value") if text is None else None

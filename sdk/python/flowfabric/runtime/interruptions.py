@@ -25,7 +25,7 @@ class Interruptions:
         """An open wait would take the signal that a new operation is meant to get."""
         if not is_handling_error and opened.branch not in self._bystanders:
             return self._take(lambda _operation: True)
-        return self._take(lambda one: one.kind == "signal" and opened.id[0] in (one.id[0], f"signals {one.id[0]}"))
+        return self._take(lambda one: one.kind == "signal" and competes_with(one, opened))
 
     def take_before_suspending(self) -> list[Operation]:
         """An approval that no attempt will wait for must not stay open for as long as the error is handled."""
@@ -38,3 +38,8 @@ class Interruptions:
         due = list(filter(is_due, self._operations))
         self._operations = [operation for operation in self._operations if not is_due(operation)]
         return due
+
+
+def competes_with(wait: Operation, opened: Operation) -> bool:
+    wanted = {opened.id[0], *opened.rival_names}
+    return any(name in wanted or f"signals {name}" in wanted for name in (wait.id[0], *wait.rival_names))

@@ -41,6 +41,7 @@ class Operation:
     handles_saved_error = False  # it started in the handler of an error that every invocation raises
     is_withdrawable = True
     is_ordered = True  # the outcome has a seq
+    rival_names: Collection[str] = ()  # of the other waits that take the same messages
 
     position: float | None = None  # of the outcome among the run's outcomes, once that is known
     error: Exception | None = None  # replaces the outcome

@@ -15,6 +15,15 @@ from .task_calls import Calls, Pending, failure_of, finished
 MAX_REASON_CHARACTERS = 2000
 
 
+def request_label(name: str) -> str:
+    """The part of a step's name that follows "request " or "reply "."""
+    if len(f"request {name}".encode()) <= MAX_NAME_BYTES:
+        return name
+    import hashlib  # slow to import
+
+    return hashlib.sha256(name.encode()).hexdigest()
+
+
 class RequestWait(Request):
     def check_result(self, machine: Machine, result: Fields) -> None:
         if result.get("error", {}).get("field") in ("type", "request"):  # the SDK has checked the name
@@ -43,20 +52,17 @@ class Parked(Operation):
 
 
 class RequestSteps:
-    """One call of `Task.request`."""
+    """One call of `Task.request`, or a request that the `Task.receive` named `inbox` has taken."""
 
-    def __init__(self, calls: Calls, name: str, key: str, kind: Any) -> None:
+    def __init__(self, calls: Calls, name: str, key: str, kind: Any, inbox: str = "") -> None:
         self._calls = calls
-        self._name = label = check_text(name, "name")
+        self._name = check_text(name, "name")
         self._key = key
         self._kind = kind
         if isinstance(kind, str | int | float):
             raise BadValue("kind", f"expected a type, got {kind!r}", f"to limit the wait, pass timeout={kind!r}")
-        if len(f"request {name}".encode()) > MAX_NAME_BYTES:
-            import hashlib  # slow to import
-
-            label = hashlib.sha256(name.encode()).hexdigest()
-        self.wait_name, self.reply_name = f"request {label}", f"reply {label}"
+        self.wait_name = inbox or f"request {request_label(name)}"
+        self.reply_name = "reply " + request_label(f"to {inbox}" if inbox else name)
 
     def take(self, timeout: Duration | None) -> Pending:
         """The outcome is the completed wait, for `decode`."""

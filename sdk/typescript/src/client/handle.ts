@@ -6,13 +6,14 @@ import { withSubject } from "./events.js";
 import { limitPointers } from "./limit-keys.js";
 import type { OrmTransaction, Transaction } from "./orms.js";
 import { findRun, Run } from "./run.js";
+import { MAX_MESSAGE_BYTES } from "./run-messages.js";
 import { DEFAULT_OPTIONS, RUN_OPTIONS, type RunDefaults, type RunOptions, withDefaults } from "./run-options.js";
-import { BadValue, FlowFabricError } from "./errors.js";
+import { BadValue, FlowFabricError, TimeoutError } from "./errors.js";
 import { startPolicy } from "./start-window.js";
 import { restore } from "./stored-values.js";
 import { currentTraceparent } from "./tracing.js";
 import { followTransaction, type ScopedDriver, submitInTransaction } from "./transaction.js";
-import { checkOptions, checkText, durationText, encode, validate, withField } from "./values.js";
+import { checkOptions, checkText, durationText, encode, optionalMs, validate, withField } from "./values.js";
 import type { Duration, Schema } from "./values.js";
 
 /** Options of a submission. */
@@ -22,6 +23,8 @@ export interface SubmitOptions extends RunDefaults {
   /** Aborting it rejects the call with the signal's reason. A run that was already sent may still be created. */
   signal?: AbortSignal;
 }
+
+type StartMessage = { kind: "signal" | "request"; json: string };
 
 const SQL_OPTIONS = [...RUN_OPTIONS, "key", "delay", "transaction", "signal"];
 const SUBMIT_OPTIONS = [...DEFAULT_OPTIONS, "transaction", "signal"];
@@ -83,13 +86,30 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     if (signalKey !== undefined) checkText(signalKey, "signalKey", 1, 256);
     const [packed, schema] = [packFor(this.spec, value, "value"), signalSchema(this.spec, name)];
     if (schema) await validate(schema, restore(packed, "value"), "value");
-    const stored = this.#connection.keys.encryptMessage(packed, "value");
-    const { json, types } = "then" in stored ? await stored : stored;
-    return this.#submit(
-      input,
-      rest,
-      withField(JSON.stringify({ name, key: signalKey, value_types: types }), "value", json),
-    );
+    return this.#submitWithMessage(input, rest, "signal", { name, key: signalKey }, packed);
+  }
+
+  /**
+   * Like `signalWithStart`, but sends a request and returns its reply, with the errors of `run.request`. For 7 days, a
+   * repeat with the same `requestKey` starts nothing. It returns the same reply while the run is stored. `timeout` is
+   * how long to wait for the reply, and defaults to 30 seconds.
+   */
+  async requestWithStart<Reply = unknown>(
+    name: string,
+    value: unknown,
+    options: RunOptions & { key: string; input: Input; requestKey?: string; timeout?: Duration; signal?: AbortSignal },
+  ): Promise<Reply> {
+    const { input, requestKey: key = crypto.randomUUID(), timeout, ...rest } = options;
+    checkText(name, "name", 1, 128);
+    checkText(key, "requestKey", 1, 256);
+    optionalMs(timeout, "timeout");
+    const packed = packFor(this.spec, value, "value", MAX_MESSAGE_BYTES);
+    const run = await this.#submitWithMessage(input, rest, "request", { name, key }, packed);
+    return run.request<Reply>(name, value, { key, timeout, signal: rest.signal }).catch((error: unknown) => {
+      if (!(error instanceof TimeoutError)) throw error;
+      const advice = `to keep waiting, repeat the call with the requestKey "${key}"`;
+      throw new TimeoutError(`the run has not replied to "${name}" yet`, { code: "timeout", field: "timeout", advice });
+    });
   }
 
   /** Returns the newest run of this task with that key or ID, or undefined if there is none. */
@@ -97,15 +117,28 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     return findRun(this.#connection, keyOrId, this.spec);
   }
 
+  async #submitWithMessage(
+    input: Input,
+    options: SubmitOptions,
+    kind: StartMessage["kind"],
+    fields: { name: string; key?: string },
+    value: ReturnType<typeof packFor>,
+  ): Promise<Run<Result, Signals, Event>> {
+    const stored = this.#connection.keys.encryptMessage(value, "value");
+    const { json, types } = "then" in stored ? await stored : stored;
+    const message = withField(JSON.stringify({ ...fields, value_types: types }), "value", json);
+    return this.#submit(input, options, { kind, json: message });
+  }
+
   #submit(
     value: Input,
     ownOptions: SubmitOptions,
-    startSignal?: string,
+    message?: StartMessage,
     inOrder?: (check: Promise<unknown>) => Promise<unknown>,
     driver?: ScopedDriver,
   ): Promise<Run<Result, Signals, Event>> {
     if (ownOptions?.transaction && !driver) {
-      const submit = (driver: ScopedDriver) => this.#submit(value, ownOptions, startSignal, inOrder, driver);
+      const submit = (driver: ScopedDriver) => this.#submit(value, ownOptions, message, inOrder, driver);
       return followTransaction(this.#connection, ownOptions.transaction, submit);
     }
     const { spec } = this;
@@ -132,14 +165,17 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
         key: options.key,
         delay: delayText(options.delay),
         on_conflict: options.onConflict,
-        unique_until: until === "started" || until === "finished" || until === "resolved" ? until : durationText(until, "uniqueUntil"),
+        unique_until:
+          until === "started" || until === "finished" || until === "resolved"
+            ? until
+            : durationText(until, "uniqueUntil"),
         debounce: durationText(options.debounce, "debounce"),
         max_wait: durationText(options.maxWait, "maxWait"),
         request_id: requestId,
         input_types: types,
       });
       signal?.throwIfAborted();
-      const body = withField(withField(JSON.stringify(fields), "signal", startSignal), "input", input);
+      const body = withField(withField(JSON.stringify(fields), message?.kind ?? "", message?.json), "input", input);
       if (driver) return submitInTransaction(this.#connection, driver, { spec, fields, input, body });
       const send = (json: string) => this.#connection.submit(json, options.key, signal);
       const id = await (options.subject ? sendWithSubject(send, body, options.subject) : send(body));

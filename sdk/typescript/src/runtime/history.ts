@@ -61,6 +61,8 @@ export class History {
     if (wire.inputs_digest) step.inputs_digest = wire.inputs_digest;
     if (wire.unconfirmed) step.unconfirmed = true;
     if (wire.digest) step.digest = wire.digest;
+    if (wire.signal) step.signal = wire.signal;
+    if (wire.request) step.request = wire.request;
     if (wire.digest && seq > this.claimed) this.received.push(step);
     if (seq) this.size += STEP_OVERHEAD + (step.json?.length ?? 0) + (error?.message?.length ?? 0);
     if (seq > this.seen) this.#ahead.add(seq);

@@ -13,6 +13,9 @@ export type WireStep = StepFields & {
   unconfirmed?: boolean;
   /** Identifies an outcome that may hold messages. */
   digest?: string;
+  /** The name of the message that `task.receive` took. */
+  signal?: string;
+  request?: string;
 };
 export type StepPage = { last?: number; steps?: WireStep[]; more?: boolean };
 

@@ -37,7 +37,28 @@ export function planRequest<T>(
   openReply: (plan: Plan<void>) => Promise<void>,
 ): Plan<TaskRequest<T>> {
   checkText(name, "name", 1, 128);
-  const answer = (encode: Answer) => openReply(planReply(run, requestStepName("request", name), encode));
+  return {
+    kind: "signal",
+    takes: "request",
+    returnsUnread: true,
+    mayWaitForever: timeout === undefined,
+    perform: async (step) => {
+      const fields = { request: name, duration_ms: optionalMs(timeout, "timeout", true) };
+      return run.request("take_request", step, fields).catch(explainOldServer);
+    },
+    read: (step) => readRequest(run, step, name, schema, openReply),
+  };
+}
+
+/** Returns the request that the wait `step` has taken. */
+export function readRequest<T>(
+  run: Invocation,
+  step: SavedStep,
+  name: string,
+  schema: Schema<unknown, T> | undefined,
+  openReply: (plan: Plan<void>) => Promise<void>,
+): TaskRequest<T> | Promise<TaskRequest<T>> {
+  const answer = (encode: Answer) => openReply(planReply(run, step.name, encode));
   const toRequest = (value: T): TaskRequest<T> => ({
     value,
     reply: (reply) =>
@@ -52,20 +73,9 @@ export function planRequest<T>(
         return [{ error: { message: reason } }];
       }),
   });
-  return {
-    kind: "signal",
-    takes: "request",
-    returnsUnread: true,
-    mayWaitForever: timeout === undefined,
-    perform: async (step) => {
-      const fields = { request: name, duration_ms: optionalMs(timeout, "timeout", true) };
-      return run.request("take_request", step, fields).catch(explainOldServer);
-    },
-    read: (step) =>
-      schema
-        ? validate(schema, valueOf(step), name).then(toRequest, (error) => rejectInvalid(run, step, error))
-        : toRequest(valueOf<T>(step)),
-  };
+  return schema
+    ? validate(schema, valueOf(step), name).then(toRequest, (error) => rejectInvalid(run, step, error))
+    : toRequest(valueOf<T>(step));
 }
 
 function planReply(run: Invocation, wait: string, encode: Answer): Plan<void> {

@@ -1,6 +1,6 @@
 // The driver for the scenarios of sdk/conformance.
 
-import { appendFileSync, existsSync } from "node:fs";
+import { appendFileSync, existsSync, statSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { App, StepFailed, type Task, type TaskHandle, TimeoutError } from "flowfabric";
 import { z } from "zod";
@@ -16,6 +16,8 @@ type Entry =
   | { publish: string; subject?: string; data?: unknown }
   | { listen: string; subject?: string; ms: number }
   | { signal: string; ms: number }
+  | { receive: string; signals: string[]; renamed?: string[]; requests: string[]; count: number; ms: number }
+  | { calls: string; keys: (string | null)[]; script: Entry[] }
   | { webhooks: string; keys: string[] }
   | { timed_child: string; queue: string; start_at: number; expires_ms: number }
   | { children: string; count: number; script: Entry[] };
@@ -34,6 +36,29 @@ async function serve(task: Task, { request: name, key, ms }: Extract<Entry, { re
   const request = await task.request(name, { key, timeout: ms, schema: z.number() });
   await (request.value ? request.reply(2 * request.value) : request.reject("zero"));
   return request.value;
+}
+
+async function receive(task: Task, entry: Extract<Entry, { receive: string }>): Promise<unknown[]> {
+  const withSchemas = (names: string[]) => Object.fromEntries(names.map((name) => [name, z.number()]));
+  const hasEffects = statSync(EFFECTS, { throwIfNoEntry: false })?.size;
+  const signals = withSchemas(hasEffects && entry.renamed ? entry.renamed : entry.signals);
+  const requests = withSchemas(entry.requests);
+  const received = [];
+  for (let key = 0; key < entry.count; key++) {
+    const message = await task.receive(entry.receive, { signals, requests, key, timeout: entry.ms });
+    if ("reply" in message) await (message.value ? message.reply(2 * message.value) : message.reject("zero"));
+    received.push([message.name, message.value]);
+  }
+  return received;
+}
+
+async function requestWithStart({ calls: key, keys, script }: Extract<Entry, { calls: string }>): Promise<unknown[]> {
+  const replies = [];
+  for (const [index, requestKey] of keys.entries()) {
+    const options = { key, input: { script }, requestKey: requestKey ?? undefined, timeout: 3_600_000 };
+    replies.push(await play.requestWithStart("ask", index + 1, options));
+  }
+  return replies;
 }
 
 /** Each receiver finishes before the next delivery. */
@@ -68,6 +93,8 @@ async function perform(task: Task, entry: Entry): Promise<unknown> {
   if ("unschedule" in entry) return task.step(entry.unschedule, () => app.unschedule(entry.name));
   try {
     if ("step" in entry) return await task.step(entry.step, () => happen(entry));
+    if ("receive" in entry) return await receive(task, entry);
+    if ("calls" in entry) return await task.step(entry.calls, () => requestWithStart(entry));
     if ("webhooks" in entry) return await task.step(entry.webhooks, () => deliver(entry.webhooks, entry.keys));
     if ("timed_child" in entry) {
       const options = { queue: entry.queue, startAt: new Date(entry.start_at), expires: entry.expires_ms };
