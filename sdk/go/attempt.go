@@ -64,7 +64,7 @@ func (inv *invocation) startAttempt(op *operation) {
 // prepare reports whether the function may be called. It takes the lock.
 func (a *attempt) prepare(ctx context.Context) bool {
 	inv, function := a.inv, a.op.function
-	if len(function.undoes) > 0 && !a.declareUndo() {
+	if function.isUndo && !a.declareUndo() {
 		return false
 	}
 	if len(function.limits) > 0 && !a.ask(&command{Type: "acquire", runFields: runFields{Limits: function.limits}}).Acquired {

@@ -97,13 +97,14 @@ type claimedRun struct {
 // A redoneStep was undone before the run was retried, so it needs a new idempotency key.
 type redoneStep struct {
 	stepID
+	AllKeys           bool   `json:"all_keys"` // precedes the entries for single keys, which override it
 	IdempotencyPrefix string `json:"idempotency_prefix"`
 }
 
 func (c *claimedRun) idempotencyKey(id stepID) string {
 	prefix := c.IdempotencyPrefix
 	for _, redone := range c.Redone {
-		if redone.stepID == id {
+		if redone.stepID == id || redone.AllKeys && redone.Name == id.Name {
 			prefix = redone.IdempotencyPrefix
 		}
 	}
@@ -200,6 +201,7 @@ type command struct {
 	Running      []runningStep   `json:"running,omitempty"`
 	Cleanup      bool            `json:"cleanup,omitempty"`
 	Undoes       []string        `json:"undoes,omitempty"`
+	UndoesAll    []string        `json:"undoes_all,omitzero"`
 	InputsDigest string          `json:"inputs_digest,omitempty"`
 	CompareInput string          `json:"compare_input,omitempty"`
 	Received     []receivedStep  `json:"received,omitempty"`

@@ -17,12 +17,12 @@ import (
 // returns a [*StepError].
 //
 // The name and the key identify the step within its run. The options are [WithKey], [WithRetries], [WithBackoff],
-// [WithTimeout], [WithLimits], [AtMostOnce] and [Undoes].
+// [WithTimeout], [WithLimits], [AtMostOnce], [Undoes] and [UndoesAll].
 func Step[T any](ctx context.Context, name string, fn func(context.Context) (T, error), options ...Option) (T, error) {
 	var zero T
-	o, err := applyOptions(options, "WithRetries", "WithBackoff", "WithTimeout", "WithLimits", "AtMostOnce", "Undoes")
-	if err == nil && o.undoes != nil {
-		err = checkMayUndo(ctx)
+	o, err := applyOptions(options, "WithRetries", "WithBackoff", "WithTimeout", "WithLimits", "AtMostOnce", "Undoes", "UndoesAll")
+	if err == nil && o.isUndo {
+		err = checkMayUndo(ctx, o.undoesAllField())
 	}
 	switch {
 	case err != nil:

@@ -17,16 +17,39 @@ const handlerSuffix = ".after_failure"
 //
 // The step's function is always called, because a crash can hide that a step has started. It must do nothing if there is
 // nothing to undo.
+//
+// Without names, it declares that the handler undoes nothing, so a retry doesn't warn about the handler.
 func Undoes(names ...string) Option {
-	return Option{"Undoes", func(o *callOptions) (err error) {
-		if o.undoes = append(o.undoes, names...); len(names) == 0 || len(o.undoes) > 32 {
-			return invalid("Undoes", "must name 1 to 32 steps, but names %d", len(o.undoes))
-		}
-		for _, name := range names {
-			err = cmp.Or(err, checkText("Undoes", name, 1, 128))
-		}
-		return err
+	return Option{"Undoes", func(o *callOptions) error {
+		o.isUndo, o.undoes = true, append(o.undoes, names...)
+		return o.checkUndone("Undoes", names)
 	}}
+}
+
+// UndoesAll is like [Undoes], but for the steps or children of these names with any key, as in a loop or a group.
+func UndoesAll(names ...string) Option {
+	return Option{"UndoesAll", func(o *callOptions) error {
+		o.isUndo, o.undoesAll = true, append(o.undoesAll, names...)
+		return o.checkUndone("UndoesAll", names)
+	}}
+}
+
+func (o *callOptions) checkUndone(option string, names []string) (err error) {
+	if count := len(o.undoes) + len(o.undoesAll); count > 32 {
+		return invalid(option, "must name at most 32 steps, but names %d", count)
+	}
+	for _, name := range names {
+		err = cmp.Or(err, checkText(option, name, 1, 128))
+	}
+	return err
+}
+
+// undoesAllField is nil if the command doesn't need the field. Even an empty list makes the command an undo.
+func (o *callOptions) undoesAllField() []string {
+	if len(o.undoes)+len(o.undoesAll) == 0 {
+		return []string{}
+	}
+	return o.undoesAll
 }
 
 // StepResult returns the saved result of a step or child of the failed run. ok is false if the step didn't complete,
@@ -111,10 +134,12 @@ func (inv *invocation) isFailureHandler() bool {
 	return strings.HasSuffix(inv.claim.Task, handlerSuffix)
 }
 
-func checkMayUndo(ctx context.Context) error {
+func checkMayUndo(ctx context.Context, undoesAll []string) error {
 	switch inv := scopeOf(ctx).inv; {
 	case inv == nil || inv.failedRun == nil:
 		return invalid("Undoes", "this step is not in a failure handler; move it to the task's AfterFailure")
+	case inv.replay == nil && undoesAll != nil:
+		return NonRetryable(inv.worker.requireFeature(featureUndoesAll, "UndoesAll or an empty Undoes"))
 	case inv.replay == nil:
 		return NonRetryable(inv.worker.requireFeature(featureCompensation, "Undoes"))
 	}
@@ -123,7 +148,8 @@ func checkMayUndo(ctx context.Context) error {
 
 // declareUndo reports whether the function may be called. It takes the lock.
 func (a *attempt) declareUndo() bool {
-	result := a.ask(&command{Type: "start_step", Undoes: a.op.function.undoes, After: a.inv.failedRun.last})
+	fn := a.op.function
+	result := a.ask(&command{Type: "start_step", Undoes: fn.undoes, UndoesAll: fn.undoesAllField(), After: a.inv.failedRun.last})
 	if !result.Started && result.Step == nil && result.Error == nil {
 		// An undone child is still working, or a late result has made the loaded steps outdated.
 		a.inv.update(func() { a.inv.release(time.Second) })

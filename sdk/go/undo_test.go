@@ -28,7 +28,7 @@ func TestRetryRedoesUndoneStepsWithNewKeys(t *testing.T) {
 		}
 		return nil
 	}).AfterFailure(func(ctx context.Context, run ff.FailedRun) error {
-		matches(t, ff.Do(ctx, "refund", succeed, ff.Undoes()), ff.ErrInvalid, "1 to 32")
+		matches(t, ff.Do(ctx, "refund", succeed, ff.UndoesAll(make([]string, 33)...)), ff.ErrInvalid, "at most 32")
 		_, ok, err := ff.StepResult[string](ctx, "ship")
 		equal(t, must(ok, err), false)
 		for _, key := range must(ff.StepKeys(ctx, "charge")) {
@@ -50,6 +50,50 @@ func TestRetryRedoesUndoneStepsWithNewKeys(t *testing.T) {
 	equal(t, strings.Count(charges.String(), charges.String()[:32]), 1)
 	equal(t, kept.String(), "email")
 	equal(t, strings.Contains(log.String(), "level=WARN"), false)
+}
+
+func TestHandlerUndoesEveryKeyOrNothing(t *testing.T) {
+	for writes, option := range map[int]ff.Option{4: ff.UndoesAll("write"), 2: ff.Undoes()} {
+		var keys journal
+		var isHandled atomic.Bool
+		write := func(ctx context.Context) error { keys.add(ff.CurrentStep(ctx).IdempotencyKey); return nil }
+		task := job("load", nil, func(ctx context.Context) error {
+			for i := range 2 {
+				check(ff.Do(ctx, "write", write, ff.WithKey(i)))
+			}
+			if !isHandled.Load() {
+				return errDeclined
+			}
+			return nil
+		}).AfterFailure(func(ctx context.Context, _ ff.FailedRun) error {
+			isHandled.Store(true)
+			return ff.Do(ctx, "clean up", succeed, option)
+		})
+		env := flowfabrictest.New(t, task)
+		run := must(task.Submit(t.Context(), env.Client, none{}, nil))
+		env.Advance(0)
+		check(run.Retry(t.Context(), nil))
+		reaches(t, run, ff.StatusCompleted)
+		equal(t, strings.Count(keys.String(), ", ")+1, writes)
+		equal(t, strings.Count(keys.String(), keys.String()[:32]), 1)
+		equal(t, len(must(run.Describe(t.Context())).Warnings), 0)
+	}
+}
+
+func TestImmediateHandlerCanStopAHungStep(t *testing.T) {
+	var j journal
+	stopped := make(chan struct{})
+	task := job("render", &ff.TaskOptions{ImmediateAfterFailure: true}, func(ctx context.Context) error {
+		return ff.Do(ctx, "poll", func(context.Context) error { j.add("polling"); <-stopped; return nil })
+	}).AfterFailure(func(context.Context, ff.FailedRun) error { close(stopped); j.add("stopped"); return nil })
+	env := flowfabrictest.New(t)
+	config := workerFor(task)
+	config.Grace = time.Hour
+	env.StartWorker(config)
+	run := must(task.Submit(t.Context(), env.Client, none{}, nil))
+	j.await(t, "polling")
+	check(run.Cancel(t.Context(), "enough"))
+	j.await(t, "stopped")
 }
 
 func TestHandlerWaitsForARunningStepAndReadsItsLateResult(t *testing.T) {

@@ -260,7 +260,7 @@ class AsyncTask(BaseTask):
 
     async def _wait(self, pending: Pending) -> Any:
         if pending.operation:
-            if self._options.cleanup or self._options.undoes:
+            if self._options.cleanup or self._options.declares_undo():
                 self._options.apply_to(pending.operation)
             await self._branches.perform(pending.operation, pending.call, is_repeatable=pending.is_repeatable)
         try:

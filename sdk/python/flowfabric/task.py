@@ -100,6 +100,7 @@ class BaseTask:
         cleanup: bool | None = None,
         at_most_once: bool | None = None,
         undoes: Collection[str] | None = None,
+        undoes_all: Collection[str] | None = None,
     ) -> T:
         """Return a copy of this object whose calls use these options, as in `task.options(key=i).step(…)`.
 
@@ -120,6 +121,9 @@ class BaseTask:
             undoes: In an `after_failure` handler, the names of up to 32 steps or children of the failed run that this
                 step reverses. They have this step's key. A retry of the failed run executes them again, with new
                 idempotency keys. The function is always called, so it must do nothing if there is nothing to undo.
+                An empty list declares that the handler undoes nothing, so a retry doesn't warn about the handler.
+            undoes_all: Like `undoes`, but for the steps or children of these names with any key, as in a loop or
+                `task.all`. The two options can have 32 names in total.
 
         Raises:
             BadValue: An option is invalid.
@@ -137,7 +141,8 @@ class BaseTask:
             old.limits if limits is None else check_limit_names(limits),
             old.cleanup if cleanup is None else check_flag(cleanup, "cleanup"),
             old.at_most_once if at_most_once is None else check_flag(at_most_once, "at_most_once"),
-            old.undoes if undoes is None else check_undoes(undoes),
+            old.undoes if undoes is None else check_undoes(undoes, "undoes"),
+            old.undoes_all if undoes_all is None else check_undoes(undoes_all, "undoes_all"),
         )
         return changed
 
@@ -506,7 +511,7 @@ class Task(BaseTask):
 
     def _wait(self, pending: Pending) -> Any:
         if pending.operation:
-            if self._options.cleanup or self._options.undoes:
+            if self._options.cleanup or self._options.declares_undo():
                 self._options.apply_to(pending.operation)
             threads = Threads.of(self._calls.session, self._thread)
             threads.perform(pending.operation, pending.call, is_repeatable=pending.is_repeatable)

@@ -64,9 +64,45 @@ def test_a_retry_redoes_the_undone_steps_with_new_keys(app):
     assert refunds == charges[:2]
 
 
+@pytest.mark.parametrize(("options", "writes"), [({"undoes_all": ["write"]}, 4), ({"undoes": []}, 2)])
+def test_a_handler_undoes_every_key_or_nothing(app, options, writes):
+    keys, stock = [], []
+
+    @app.task(name=f"load-{writes}")
+    def load(task):
+        for row in range(2):
+            task.options(key=row).step("write", lambda: keys.append(current_step().idempotency_key))
+        task.step("publish", stock.pop)
+
+    load.after_failure(lambda task, _failure: task.options(**options).step("clean up", stock.append, 1))
+    run = load.submit()
+    app.advance()
+    run.retry()
+    run.result(120)
+    assert (len(keys), len(set(keys)), run.describe().warnings) == (writes, writes, [])
+
+
+def test_an_immediate_handler_can_stop_a_hung_step(tmp_path):
+    app, polling, stopped = App(tmp_path / "runs.db"), threading.Event(), threading.Event()
+
+    @app.task
+    def render(task):
+        task.step("poll", lambda: polling.set() or stopped.wait(130))
+
+    @render.after_failure(immediate=True)
+    def stop(task, failure):
+        task.options(undoes=[]).step("stop", stopped.set)
+
+    with contextlib.closing(app), app.worker(grace="1h"):
+        run = render.submit()
+        until(polling.is_set)
+        run.cancel()
+        assert stopped.wait(120)
+
+
 @pytest.mark.parametrize(
     ("undoes", "message"),
-    [("charge", "a list"), ([], "1 to 32"), ([7], "got 7"), (["charge"], "after_failure"), (["a"], "not a step")],
+    [("charge", "a list"), (["a"] * 33, "32"), ([7], "got 7"), (["charge"], "after_failure"), (["a"], "not a step")],
 )
 def test_invalid_uses_are_rejected(app, undoes, message):
     @app.task(name=f"invalid-{len(app.tasks)}")

@@ -45,7 +45,7 @@ export type Inputs<Input> = Iterable<NoInfer<Input>>;
 export type BatchTask = Pick<Task, "emit" | "expose" | "log" | "progress">;
 
 const WAIT_OPTIONS = ["key", "signal", "cleanup"];
-const STEP_OPTIONS = [...RETRY_OPTIONS, "timeout", "limits", "input", "atMostOnce", "schema", "undoes"];
+const STEP_OPTIONS = [...RETRY_OPTIONS, "timeout", "limits", "input", "atMostOnce", "schema", "undoes", "undoesAll"];
 const YES = ["yes", "y", "ok", "true", "approve", "approved"];
 const never = () => new Promise<never>(() => undefined);
 

@@ -54,6 +54,40 @@ test("a retry redoes exactly the undone steps, with new idempotency keys", async
   }
 });
 
+test("a handler undoes every key of a step, or nothing", async (context) => {
+  const { app, clock } = await setUp(context);
+  for (const [options, writes] of [
+    [{ undoesAll: ["write"] }, 4],
+    [{ undoes: [] }, 2],
+  ] as const) {
+    const keys = new Set<string>();
+    let isHandled = false;
+    const load = app.task(`load-${writes}`, async (task) => {
+      for (const key of [1, 2]) await task.step("write", (step) => keys.add(step.idempotencyKey).size, { key });
+      if (!isHandled) await decline();
+    });
+    load.afterFailure((task) => task.step("clean up", () => (isHandled = true), options));
+    await clock.advance();
+    const run = await load.submit();
+    await clock.advance();
+    await run.retry();
+    await run.result();
+    assert.deepEqual([keys.size, (await run.describe()).warnings ?? []], [writes, []]);
+  }
+});
+
+test("an immediate handler can stop a hung step", async (context) => {
+  const { app, clock } = await setUp(context);
+  const [polling, stopped] = [gate(), gate()];
+  const render = app.task("render", (task) => task.step("poll", () => (polling.open(), stopped.opened)));
+  render.afterFailure(() => stopped.open(), { immediate: true });
+  await clock.advance();
+  const run = await render.submit();
+  await polling.opened;
+  await run.cancel();
+  await stopped.opened;
+});
+
 test("the handler of a cancelled run waits for its running steps, and cleanup is not aborted", async (context) => {
   const { app, clock } = await setUp(context);
   const [hasBegun, isAborted, mayReturn] = [gate(), gate(), gate()];

@@ -51,13 +51,13 @@ def unstorable(field: str, text: str, max_bytes: int, advice_if_long: str) -> In
     return InvalidStep(f"{field}: the step {field} {shown} {problem}", code="invalid_input", field=field, advice=advice)
 
 
-def check_undoes(names: object) -> tuple[str, ...]:
+def check_undoes(names: object, option: str) -> tuple[str, ...]:
     advice = 'use a value such as ["charge"]'
     if isinstance(names, str) or not isinstance(names, Collection):
-        raise BadValue("undoes", f"expected a list of step names, got {names!r}", advice)
-    if not 1 <= len(names) <= MAX_UNDONE_NAMES:
-        raise BadValue("undoes", f"expected 1 to {MAX_UNDONE_NAMES} step names, got {len(names)}", advice)
+        raise BadValue(option, f"expected a list of step names, got {names!r}", advice)
+    if len(names) > MAX_UNDONE_NAMES:
+        raise BadValue(option, f"expected at most {MAX_UNDONE_NAMES} step names, got {len(names)}", advice)
     for name in names:
         if not isinstance(name, str) or not 1 <= len(name.encode(errors="replace")) <= MAX_NAME_BYTES:
-            raise BadValue("undoes", f"expected a step name of 1 to {MAX_NAME_BYTES} bytes, got {name!r}", advice)
+            raise BadValue(option, f"expected a step name of 1 to {MAX_NAME_BYTES} bytes, got {name!r}", advice)
     return tuple(dict.fromkeys(names))

@@ -293,8 +293,9 @@ export class Invocation {
   /** A step that was undone has a prefix of its own, which gives it a new idempotency key. */
   keyPrefixOf(step: StepName): string | undefined {
     const { redone, idempotency_prefix } = this.claim;
-    if (redone) this.#keyPrefixes ??= new Map(redone.map((one) => [stepId(one), one.idempotency_prefix]));
-    return this.#keyPrefixes?.get(stepId(step)) ?? idempotency_prefix;
+    if (!redone) return idempotency_prefix;
+    this.#keyPrefixes ??= new Map(redone.map((one) => [one.all_keys ? one.name : stepId(one), one.idempotency_prefix]));
+    return this.#keyPrefixes.get(stepId(step)) ?? this.#keyPrefixes.get(step.name) ?? idempotency_prefix;
   }
 
   noteAbandonedCall(call: Promise<unknown>): void {

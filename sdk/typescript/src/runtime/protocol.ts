@@ -37,7 +37,7 @@ export interface ClaimedRun extends Pick<RunDescription, "task" | "key" | "tags"
   exposed_after?: number;
   idempotency_prefix?: string;
   /** The steps that were undone, and therefore need new idempotency keys. */
-  redone?: (StepName & { idempotency_prefix: string })[];
+  redone?: (StepName & { idempotency_prefix: string; all_keys?: true })[];
   /** The hash that the run was submitted with. */
   definition?: string;
   current_definition?: string;
