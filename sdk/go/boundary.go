@@ -57,8 +57,13 @@ func (inv *invocation) releaseNow(delay time.Duration) {
 // leavesBefore reports whether a stopping worker should hand the run over instead of starting this step.
 func (inv *invocation) leavesBefore(op *operation) bool {
 	if graceEndsAt := inv.worker.graceEndsAt.Load(); graceEndsAt != nil && !inv.isLeaving {
+		missing := slices.Max(inv.durations[:])*5/4 - time.Until(*graceEndsAt)
 		inv.isLeaving = (inv.hasSuccessor && !op.isMarked && !inv.hasCleanedUp) ||
-			time.Until(*graceEndsAt) < slices.Max(inv.durations[:])*5/4
+			(missing > 0 && !inv.worker.config.UseFullGrace)
+		if inv.isLeaving && !inv.hasSuccessor {
+			inv.logger().Warn("the run stays queued until another worker takes it, because its next step may outlast the "+
+				"grace period; raise Grace or set UseFullGrace", "missing_grace", missing.Truncate(time.Second)+time.Second)
+		}
 	}
 	return inv.isLeaving
 }

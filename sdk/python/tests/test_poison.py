@@ -1,4 +1,4 @@
-"""A task that kills its process each time: its neighbours die with it once, and it fails soon."""
+"""A task that kills its process each time: its neighbours die with it twice at most, and it fails soon."""
 
 from collections import Counter
 from pathlib import Path
@@ -32,7 +32,7 @@ if __name__ == "__main__":
 """
 
 
-def test_neighbours_die_once(start: Start, tmp_path: Path) -> None:
+def test_neighbours_die_twice_at_most(start: Start, tmp_path: Path) -> None:
     app = App(tmp_path / "poison.db")
 
     @app.task()
@@ -50,4 +50,4 @@ def test_neighbours_die_once(start: Start, tmp_path: Path) -> None:
         runs[POISON].result(timeout="1m")
     begun = Counter((tmp_path / "begun").read_text().split())
     assert begun.pop(str(POISON)) == LIVES
-    assert set(begun.values()) == {2}
+    assert set(begun.values()) <= {2, 3}

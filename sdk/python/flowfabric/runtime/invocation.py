@@ -447,7 +447,8 @@ class Invocation:
         return True
 
     def _leaves_before_step(self) -> bool:
-        if self.stop_notice and self.stop_notice.rules_out_step(self.recent_steps_ms, self._has_started_cleanup):
+        notice = self.stop_notice if self._release_delay_ms is None else None
+        if notice and notice.rules_out_step(self.run_id, self.recent_steps_ms, self._has_started_cleanup):
             self.leave(0)
         return self._release_delay_ms is not None
 

@@ -89,7 +89,7 @@ export class Invocation {
   readonly hasStepLifecycle: boolean;
   /** The server knows undos and cleanup marks, and delays failure handlers until a lost run's steps are over. */
   readonly hasCompensation: boolean;
-  readonly handover = new Handover();
+  readonly handover = new Handover((text) => this.host.hooks.warn(`run ${this.claim.run} ${text}`));
   /** The calls that have begun and whose outcomes the server doesn't have. */
   readonly unsaved = new Set<RunningStep>();
   abortedSteps?: AbortedSteps;

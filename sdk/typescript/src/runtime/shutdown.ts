@@ -36,6 +36,10 @@ export class Handover {
   #graceEndsAt = Infinity;
   #hasSuccessor = false;
   #isCleaningUp = false;
+  #hasWarned = false;
+
+  /** `warn` gets the rest of a sentence about the run. */
+  constructor(private readonly warn: (text: string) => void) {}
   isPaused = false;
 
   /** Undefined unless the worker is stopping. */
@@ -63,6 +67,14 @@ export class Handover {
     if (this.pausesBefore(step)) return true;
     if (this.#graceEndsAt === Infinity) return false;
     if (this.#hasSuccessor && !this.#isCleaningUp) return true;
-    return this.#graceEndsAt - now() < SAFETY_FACTOR * Math.max(0, ...this.#recentMs);
+    const missingMs = SAFETY_FACTOR * Math.max(0, ...this.#recentMs) - (this.#graceEndsAt - now());
+    if (missingMs > 0 && !this.#hasSuccessor && !this.#hasWarned) {
+      this.#hasWarned = true;
+      this.warn(
+        "stays queued until another worker takes it, because its next step may outlast the grace period. " +
+          `To start such a step, raise grace by at least ${Math.ceil(missingMs / 1000)} s or set useFullGrace.`,
+      );
+    }
+    return missingMs > 0;
   }
 }
