@@ -137,7 +137,7 @@ class Run:
     invocations: int = 0
     is_discarded: bool = False
     is_replaced: bool = False
-    may_be_replaced: bool = False  # after its key could have been forgotten
+    may_be_dismissed: bool = False  # by a later submission or an event
     is_retried: bool = False
     resumes_with_parent: bool = False
     is_deleted: bool = False
@@ -328,7 +328,9 @@ class Model:
             if action.on_conflict == "replace" and (key := self.key_of(request)):
                 previous = run or key.run
                 previous.is_replaced |= bool(run) or not key.may_be_forgotten
-                previous.may_be_replaced = True
+                previous.may_be_dismissed = True
+            if action.debounce and (key := self.key_of(request)):
+                key.run.may_be_dismissed = True
             if run and not run.outcome:
                 self.features.add("replace")
                 self.finish(run, "cancelled")
@@ -386,6 +388,8 @@ class Model:
             return
         require(all(event.id != one.id for one in self.events), "events", f"{action} returned an earlier event")
         self.events.append(event)
+        for run in self.runs if action.name == "stop" and action.subject else ():
+            run.may_be_dismissed |= run.outcome in ("failed", "timed_out") and run.request.action.subject == action.subject
         for run in self.stopped_by(action):
             self.features.add("event")
             run.is_asked, run.unread_when_asked = True, tuple(run.unread)
@@ -431,6 +435,7 @@ class Model:
     # ---- operators, deploys and time ----
 
     def finish(self, run: Run, outcome: str) -> None:
+        run.may_be_dismissed |= run.is_asked and outcome in ("failed", "timed_out")
         run.is_asked = run.is_listening = False
         run.outcome, run.finished_at, run.is_open, run.is_verified = outcome, self.now, False, False
         for child in self.unfinished():
@@ -460,7 +465,7 @@ class Model:
             self.key_of(run.request).return_to(run, self.now)
         run.outcome, run.due_at, run.is_retried, run.is_replaced = None, self.now, True, False
         run.expires_at = None
-        run.is_discarded = run.may_be_replaced = run.is_parked = False
+        run.is_discarded = run.may_be_dismissed = run.is_parked = False
         run.saved = {name: result for name, result in run.saved.items() if name not in run.values_after_step}
         if fresh:
             run.saved, run.unread, run.hands_over = {}, [], True
@@ -482,7 +487,7 @@ class Model:
                 self.features.add("bulk_retry")
                 self.retry(run)
         for run in runs:
-            has_reason = run.may_be_replaced or run.awaits_handler() or self.last_holder(run)
+            has_reason = run.may_be_dismissed or run.awaits_handler() or self.last_holder(run)
             require(not run.outcome or has_reason, "operator", f"a bulk retry skipped {run}")
 
     def toggle_worker(self, version: int, only_default: bool) -> None:
