@@ -71,7 +71,7 @@ def an_undo_blocks_retries_below_many_handlers(server: Server) -> None:
     leases = [bank.resume(child("pay", bank))["lease"] for _ in range(26)]
     leaf = bank.resume(ERROR)["run"]
     bank.handle(DONE)
-    assert warnings(retry(server, leaf, dry_run=True)) == [("child_discarded", None)]
+    assert warnings(retry(server, leaf, dry_run=True)) == [("parent_keeps_failure", None), ("child_discarded", None)]
     for lease in reversed(leases):
         bank.apply(lease, DONE)
     shop.do(ERROR)

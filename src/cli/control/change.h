@@ -1,6 +1,6 @@
 /*
- * What the commands that change runs have in common: selecting runs by ID or filter, asking for confirmation, making the
- * calls concurrently, and printing the outcomes in order.
+ * What the commands that change runs have in common: selecting runs by ID or filter, asking for confirmation, making
+ * the calls concurrently, and printing the outcomes in order.
  */
 #ifndef CLI_CONTROL_CHANGE_H
 #define CLI_CONTROL_CHANGE_H

@@ -1,5 +1,5 @@
 /*
- * ff retry, ff replay and ff dismiss. The server decides what a retry does, and this file counts and prints the outcomes.
+ * ff retry, ff replay and ff dismiss. The server decides what a retry does, and this file reports the outcomes.
  */
 #include "change.h"
 #include "family.h"
@@ -206,7 +206,8 @@ static int check_options(struct change *change) {
   if (!retry->ends_backoff) return CLI_OK;
   if (a->from_step.ptr || a->from_key.ptr || a->fresh || a->keep)
     return cli_usage(change->cli, "--now cannot be combined with --from, --fresh or --keep");
-  if (a->failed_steps) return cli_usage(change->cli, "--now cannot be combined with --failed-steps");
+  if (a->failed_steps)
+    return cli_usage(change->cli, "--now cannot be combined with --failed-steps");
   change->apply = apply_retry_now;
   change->previews = false;
   change->moot = FF_CODE_execution_not_eligible;
@@ -265,21 +266,24 @@ const struct cli_verb cli_verb_retry = {
     .name = "retry",
     .alias = "rerun",
     .summary = "retry failed runs, or rerun completed runs",
-    .usage = "retry RUN... | --stdin | FILTER [--dry-run] [--force]\n"
-             "                [--from STEP [--from-key KEY] | --failed-steps | --fresh |\n"
- "                 --keep | --now]",
-    .examples = "ff retry RUN --dry-run\n"
-                "ff retry --task sync_crm --error-type KeyError --ended 1h --yes",
-    .notes = "By default, completed steps reuse their saved results, failed steps run again\n"
-             "and failed children resume. The run gets its full number of retries again.\n"
-             "Steps that a failure handler has undone run again with new idempotency keys.\n"
-             "After a rerun, `ff get` on a terminal shows the run's earlier result.\n"
-             "\n"
-             "Without --status, a filter matches failed, timed-out, cancelled and skipped\n"
-             "runs, or with --now the runs that are retrying. It skips dismissed runs, such as\n"
-             "those that a later submission has replaced, even with --force.\n"
-"\n"
-"With --fresh, --force also ignores an undo that has failed." BULK_NOTES,
+    .usage =
+        "retry RUN... | --stdin | FILTER [--dry-run] [--force]\n"
+        "                [--from STEP [--from-key KEY] | --failed-steps | --fresh |\n"
+        "                 --keep | --now]",
+    .examples =
+        "ff retry RUN --dry-run\n"
+        "ff retry --task sync_crm --error-type KeyError --ended 1h --yes",
+    .notes =
+        "By default, completed steps reuse their saved results, failed steps run again\n"
+        "and failed children resume. The run gets its full number of retries again.\n"
+        "Steps that a failure handler has undone run again with new idempotency keys.\n"
+        "After a rerun, `ff get` on a terminal shows the run's earlier result.\n"
+        "\n"
+        "Without --status, a filter matches failed, timed-out, cancelled and skipped\n"
+        "runs, or with --now the runs that are retrying. It skips dismissed runs, such as\n"
+        "those that a later submission has replaced, even with --force.\n"
+        "\n"
+        "With --fresh, --force also ignores an undo that has failed." BULK_NOTES,
     .options = retry_options,
     .run = run_retry,
 };
@@ -287,10 +291,12 @@ const struct cli_verb cli_verb_retry = {
 const struct cli_verb cli_verb_replay = {
     .name = "replay",
     .summary = "like retry, but prints low-level states and IDs",
-    .usage = "replay RUN... | --stdin | FILTER\n"
-             "                 [--from STEP [--from-key KEY] | --fresh | --keep]",
-    .examples = "ff replay RUN\n"
-                "ff replay --queue images --state failed --newer 1d --yes",
+    .usage =
+        "replay RUN... | --stdin | FILTER\n"
+        "                 [--from STEP [--from-key KEY] | --fresh | --keep]",
+    .examples =
+        "ff replay RUN\n"
+        "ff replay --queue images --state failed --newer 1d --yes",
     .notes =
         "By default, completed steps reuse their saved results and failed steps run\n"
         "again. The run gets its full number of retries again.\n"

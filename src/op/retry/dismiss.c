@@ -6,12 +6,14 @@
 
 #include "flowfabric/operate.h"
 
+enum { DISMISS_REASON_MAX_BYTES = 1024 };
+
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
                           struct arena *arena, struct ff_error *e) {
   const struct ff_dismiss_run_args *a = args;
   (void)arena;
   TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e));
-  return text_check(a->reason, "reason", CANCEL_REASON_MAX_BYTES, e);
+  return text_check(a->reason, "reason", DISMISS_REASON_MAX_BYTES, e);
 }
 
 static enum ff_rc dismiss_run(struct tx *tx, const void *args, const void *prep, void *result,

@@ -154,8 +154,7 @@ static enum ff_rc add_child(struct planner *p, struct planned_run *parent, uint3
   if (!restarts) parent->child_fates[step] = CHILD_RESUMES;
   struct planned_run *run = ARENA_NEW(tx_arena(p->tx), struct planned_run);
   *run = (struct planned_run){.x = child, .depth = parent->depth + 1};
-  run->plan.request =
-      retry_request_of_parent(plan->phase_flags, restarts ? 0 : plan->retry_mode);
+  run->plan.request = retry_request_of_parent(plan->phase_flags, restarts ? 0 : plan->retry_mode);
   run->plan.request.args.fresh = restarts;
   p->last->next = run;
   p->last = run;
@@ -170,7 +169,7 @@ static enum ff_rc add_children(struct planner *p, struct planned_run *run) {
   for (uint32_t i = 0; i < run->plan.steps.count; i++) {
     p->redoes_step |= run->plan.fates[i] == STEP_REDONE;
     if (!run->plan.fates[i] || uuid_is_nil(run->plan.steps.items[i]->child_id)) continue;
-    if (add_child(p, run, i) == FF_MISS) worst = FF_MISS; /* a corrupt child fails by itself */
+    if (add_child(p, run, i) == FF_MISS) worst = FF_MISS; /* ignores a corrupt child */
   }
   return worst;
 }

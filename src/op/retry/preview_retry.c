@@ -56,8 +56,8 @@ static void add_steps(struct preview *p, const struct planned_run *planned) {
   }
 }
 
-static void begin_run(struct preview *p, const struct planned_run *planned, struct ff_planned_run *run,
-                      bool listed) {
+static void begin_run(struct preview *p, const struct planned_run *planned,
+                      struct ff_planned_run *run, bool listed) {
   struct arena *arena = tx_arena(p->tx);
   const struct execution *x = planned->x;
   const char *action = planned->plan.request.args.fresh ? "restart" : "resume";
@@ -68,7 +68,7 @@ static void begin_run(struct preview *p, const struct planned_run *planned, stru
   *run = (struct ff_planned_run){.task = x->execution_kind,
                                  .key = x->idempotency_key,
                                  .action = ff_text(planned->child_fates ? action : "blocked"),
-.reason = planned->reason,
+                                 .reason = planned->reason,
                                  .kept_steps.items = p->kept,
                                  .repeated_steps.items = p->repeated};
   exec_id_format(execution_id_of(x), &run->execution_id);

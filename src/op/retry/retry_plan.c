@@ -28,7 +28,7 @@ static void clear_withdrawn(struct retry_plan *p, uint64_t first_cleared) {
       p->fates[i] = STEP_RETRIED;
 }
 
-/* With failed_steps, a step that lost a later race stays withdrawn. Only those that were open during a failure rerun. */
+/* With failed_steps, a step that lost a later race stays withdrawn. Only steps open during a failure rerun. */
 static void clear_withdrawn_by_failures(struct retry_plan *p) {
   const struct step **steps = p->steps.items;
   clear_withdrawn(p, 0);
@@ -92,7 +92,8 @@ static enum ff_rc suggest(enum ff_rc rc, struct ff_step_name step, struct ff_err
   return rc;
 }
 
-static enum ff_rc plan_from_step(struct retry_plan *p, struct ff_step_name from, struct ff_error *e) {
+static enum ff_rc plan_from_step(struct retry_plan *p, struct ff_step_name from,
+                                 struct ff_error *e) {
   const struct step *exact = find_step(p->steps, from.name, from.key);
   const struct step *named = exact ? exact : find_first_of_name(p->steps, from.name);
   if (exact || (named && !from.key.len && named->state == FF_step_state_failed)) {
@@ -103,9 +104,9 @@ static enum ff_rc plan_from_step(struct retry_plan *p, struct ff_step_name from,
   }
   enum ff_rc rc = error_field(e, FF_CODE_invalid_input, "from_step",
                               "the run has no step \"" TEXT_FMT "\"%s", TEXT_ARG(from.name),
-                              !named            ? ""
+                              !named         ? ""
                               : from.key.len ? " with that key"
-                                                : " without a key");
+                                             : " without a key");
   return named ? suggest(rc, name_of(named), e) : rc;
 }
 
@@ -148,7 +149,8 @@ static void choose_suggestion(const struct tx *tx, struct retry_plan *p, const s
   if (needs_retry_by_name(tx, p->steps, sibling) && !has_followers(p->steps, sibling, true))
     p->suggestion.from = (struct ff_step_name){.name = cause->name};
   else if (!has_followers(p->steps, cause, false)) p->suggestion.from = name_of(cause);
-  if (!text_equal(p->suggestion.from.name, of_first.name) || !text_equal(p->suggestion.from.key, of_first.key))
+  if (!text_equal(p->suggestion.from.name, of_first.name) ||
+      !text_equal(p->suggestion.from.key, of_first.key))
     p->suggestion.alternative = of_first;
 }
 
@@ -242,7 +244,8 @@ static enum ff_rc plan_without_failures(struct tx *tx, const struct execution *x
                                         struct retry_plan *p, struct ff_error *e) {
   const struct step *first = NULL,
                     *latest = NULL; /* the first failure, and the last other step to start */
-  p->keeps_request = p->phase.cancel == CANCEL_PHASE_CLEANING && run_has_failed(x) && !p->request.revokes;
+  p->keeps_request =
+      p->phase.cancel == CANCEL_PHASE_CLEANING && run_has_failed(x) && !p->request.revokes;
   for (uint32_t i = 0; i < p->steps.count; i++) {
     const struct step *s = p->steps.items[i];
     if (s->state != FF_step_state_failed) continue;
@@ -361,7 +364,8 @@ static enum ff_rc reject_dismissed_child(struct tx *tx, const struct execution *
                    ff_word(FF_WORD_dismissal, (int)reason));
 }
 
-static enum ff_rc check_options(const struct tx *tx, const struct ff_replay_execution_args *a, struct ff_error *e) {
+static enum ff_rc check_options(const struct tx *tx, const struct ff_replay_execution_args *a,
+                                struct ff_error *e) {
   bool from = text_nonempty(a->from_step);
   if (a->fresh + a->keep + from > 1)
     return error_field(e, FF_CODE_invalid_input, "from_step",

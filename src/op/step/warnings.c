@@ -96,7 +96,8 @@ static const struct {
             "If their order matters, list both names in one `receive`.", false),
     WARNING(message_taken_by_older_wait, "The wait ",
             " ended without a message, because an older wait was still open and took it.",
-            "Use `receive` with a timeout instead of a race, or cancel the waits that lose.", false),
+            "Use `receive` with a timeout instead of a race, or cancel the waits that lose.",
+            false),
     WARNING(undecryptable_value, "The value that the wait ", " received cannot be decrypted.",
             "If the worker's key is wrong, correct it and retry. If the sender's key was wrong, "
             "send the value again after a retry with",

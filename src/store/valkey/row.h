@@ -12,7 +12,7 @@
 
 /* ---- row.c ---- */
 #define VALKEY_FIELDS_MAX 252
-/* Releases up to 0.4.0 accept only 224 numbers for a kind. Each field from this number on is therefore wrapped in a byte
+/* Releases up to 0.4.0 accept only 224 numbers for a kind. Each field from this number on is wrapped in a byte
  * string with this number, which those releases preserve as an unknown field. Their own fields are numbered first. */
 #define VALKEY_OVERFLOW 223
 #define VALKEY_OVERFLOW_FORMAT 10
