@@ -235,7 +235,7 @@ if(TARGET ff)
   set(program_driver python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/program_driver.py)
   ff_test(sdk/random_programs "e2e;long" 1200 python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/random_programs.py
     --count ${random_programs} ${program_driver} -- ${program_driver})
-  set(sharded_scenarios "^(steps|lost|server killed between|webhooks)")
+  set(sharded_scenarios "^(steps|lost|server killed between|webhooks|receive in)")
   if(FF_SOAK)
     set(sharded_scenarios .)
   endif()
@@ -354,6 +354,9 @@ if(TARGET ff)
     set(histories postgres=3000 valkey=3000 sqlite=4000 shards=2000)
   endif()
   ff_test(model "e2e;long" 1800 ${CMAKE_CURRENT_SOURCE_DIR}/model/run.sh ${CMAKE_BINARY_DIR} ${histories} --pairs)
+  set(message_order env PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR} python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/model/message_order.py)
+  ff_test(message_order "e2e;long" 1800 ${message_order})
+  ff_test(released/rolling_message_order released 1800 ${message_order} --upgrade)
 endif()
 
 # ---- the scripts, the conformance suite and the model on three shards of a Valkey Cluster with replicas ----

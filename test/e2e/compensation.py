@@ -457,6 +457,22 @@ def a_signal_with_start_does_not_overtake_the_request(server):
     assert shop.run != run and shop.do(PAID)["step"]["value"] == 1
 
 
+def messages_with_start_do_not_overtake_the_request_in_receive(server):
+    inbox = {"type": "wait", "name": "paid", "signals": ["add"], "requests": ["total"]}
+    for survives in False, True:
+        shop = Shop(server, cancellation="once")
+        run = shop.begin(inbox, key="chat")
+        ask(server, run)
+        server.submit(shop.name, key="chat", request={"name": "total", "value": 1, "key": "a"})
+        assert shop.do(inbox)["step"]["state"] == "waiting"
+        deliver(shop, shop.lease, {"name": "other" if survives else "paid"})
+        server.submit(shop.name, key="chat", signal={"name": "add", "value": 2})
+        shop.do(*([{"type": "suspend", "after": 1, "cancel_seen": True}] if survives else [save("archive"), CANCELLED]))
+        shop.resume()
+        values = [shop.do(wait)["step"]["value"] for wait in (inbox, {**inbox, "key": "next"})]
+        assert (shop.run == run, values) == (survives, [1, 2])
+
+
 def a_wait_that_survives_the_request_gets_its_signals_in_order(server):
     for declines in False, True:
         shop = Shop(server, cancellation="once")
@@ -676,6 +692,7 @@ ON_EVERY_STORE = [
     a_retry_resumes_failed_cleanup,
     signals_during_cleanup_reach_a_new_run,
     a_signal_with_start_does_not_overtake_the_request,
+    messages_with_start_do_not_overtake_the_request_in_receive,
     a_wait_that_survives_the_request_gets_its_signals_in_order,
     commands_warn,
     an_unusable_result_is_cleared,

@@ -5,7 +5,7 @@ import json
 import os
 import subprocess
 
-from http_api import Server, receive, run_cases, serving
+from http_api import ALL_SCOPES, Server, receive, run_cases, serving
 from servers import until
 from stores import empty_store
 from worker_protocol import KIB, Worker, problem
@@ -70,6 +70,39 @@ def scopes_and_bad_input(server):
     for command in (EXPOSE, REPLY):
         results = worker.apply(lease, {**command, "value": largest + "v"}, {**command, "value": largest})
         assert list(map(problem, results)) == [("invalid_input", "value"), None]
+
+
+def request_with_start(server, front=None):
+    worker, front = Worker(server), front or server
+    request = {"name": "add", "value": 4, "key": "k" * 256}
+    for fields, field in [
+        ({"request": {"name": "add"}}, "request.key"),
+        ({"request": {**request, "key": "k" * 257}}, "request.key"),
+        ({"request": {**request, "value": "v" * (64 * KIB - 1)}}, "request.value"),
+        ({"request": request, "signal": {"name": "add"}}, "request"),
+        ({"request": request, "key": None}, "request"),
+    ]:
+        response = front.request("POST", "/v1/runs", {"task": worker.name, "key": "ann", **fields})
+        assert response.problem[1:] == ("invalid_input", field), response
+    lease = worker.start(key="ann")
+    run = front.submit(worker.name, key="ann", request=request)
+    waiting = front.send("POST", f"/v1/runs/{run}/requests/add?wait=1h&key={request['key']}")
+    worker.apply(lease, {"type": "finish"})
+    assert worker.apply(worker.claim()["lease"], TAKE, {**REPLY, "value": 8})[0]["step"]["value"] == 4
+    assert receive(waiting).json["value"] == 8
+    command = [os.environ["FF"], "--url", front.origin, "request", run, "add", "--key", request["key"]]
+    assert subprocess.check_output(command, env=os.environ | {"FF_API_TOKEN": ALL_SCOPES}, text=True) == "8\n"
+
+
+def receive_among_many_names(server):
+    """A run stores the positions of at most 64 names."""
+    for count in 64, 65:
+        worker = Worker(server)
+        runs = [{"task": worker.name, "key": "ann", "signal": {"name": f'"{at}\n'}} for at in range(count)]
+        server.ok("POST", "/v1/runs/batch", {"runs": runs})
+        names = [run["signal"]["name"] for run in runs[-32:]]
+        waits = [{"type": "wait", "name": str(turn), "signals": names[::-1]} for turn in range(32)]
+        assert [result["step"]["signal"] for result in worker.apply(worker.claim()["lease"], *waits)] == names
 
 
 def command_line(server):
@@ -138,6 +171,7 @@ def across_servers(kind):
             started.callback(servers[-1].stop)
             until(lambda: servers[-1].request("GET", "/readyz").status == 200)
         waiting_callers(*servers)
+        request_with_start(*servers)
         export_and_move(servers[0])
 
 
@@ -145,4 +179,5 @@ if __name__ == "__main__":
     for store in ("postgres", "valkey"):
         across_servers(store)
     with serving() as single:
-        run_cases(single, [waiting_callers, scopes_and_bad_input, full_mailbox])
+        cases = [waiting_callers, scopes_and_bad_input, request_with_start, receive_among_many_names, full_mailbox]
+        run_cases(single, cases)
