@@ -35,10 +35,15 @@ async function signalWaitpoint(execution: Execution, name: string, payload: stri
   return describeDelivery('Signal sent', delivery);
 }
 
+/** A wait for several messages has a label such as `add | remove | request total`. */
+function signalNames({ signal = '' }: { signal?: string }): string[] {
+  return signal.split(' | ').filter((name) => !name.startsWith('request '));
+}
+
 export function SignalDialog({ data: { execution, steps } }: { data: RunData }) {
   const waits = steps.filter((step) => step.status === 'waiting' && step.signal && !takesRequest(step));
-  const awaited = [...new Set(waits.map((step) => step.signal!))];
-  const [name, setName] = useState(waits.find((step) => !step.question)?.signal ?? '');
+  const awaited = [...new Set(waits.flatMap(signalNames))];
+  const [name, setName] = useState(waits.filter((step) => !step.question).flatMap(signalNames)[0] ?? '');
   const isEarly = name !== '' && !execution.current_waitpoint_id && !awaited.includes(name);
   const send = async (field: (name: string) => string) => {
     const payload = field('payload') ? encodeBase64(field('payload')) : undefined;
