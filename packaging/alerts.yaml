@@ -1,7 +1,7 @@
 # Prometheus alert rules for the metrics that ff-server serves at GET /metrics.
 #
 # `runbook` names the section of the docs that says what to do. While FlowFabricStoreFails is firing, the rules for its
-# symptoms stay silent on that instance. Keep their windows shorter than `for`, or they fire after an outage has ended.
+# symptoms stay silent on that instance. Keep their windows shorter than `for`, or they fire after the recovery.
 groups:
   - name: flowfabric
     rules:

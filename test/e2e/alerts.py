@@ -124,7 +124,7 @@ def dead_servers(incident: Incident) -> None:
 
 
 def database_outages(incident: Incident) -> None:
-    """A failover fires nothing. A longer outage fires one alert for each server, and none after it has ended."""
+    """A failover fires nothing. A longer outage fires one alert for each server, and none after the recovery."""
     postgres = incident.start(Postgres(incident.work))
     incident.serve(postgres.url)
     incident.serve(postgres.url, "b")

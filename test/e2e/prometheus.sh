@@ -13,7 +13,7 @@ start_server --store-url sqlite:a.db
 expect 0 submit letter --lane nobody --url "http://127.0.0.1:$port"
 
 # 15 minutes are 900 s, and 3 s here
-sed 's/\[[0-9]*[mh]\]/[5s]/; s/for: .*/for: 1s/; s/> 900/> 3/' "$SOURCE_DIR/packaging/alerts.yaml" >rules.yaml
+sed 's/\[[0-9]*[mh]\]/[5s]/; s/offset 1m/offset 1s/; s/for: .*/for: 1s/; s/> 900/> 3/' "$SOURCE_DIR/packaging/alerts.yaml" >rules.yaml
 cat >prometheus.yaml <<EOF
 global: {scrape_interval: 500ms, scrape_timeout: 500ms, evaluation_interval: 500ms}
 rule_files: [rules.yaml]

@@ -25,7 +25,7 @@ ARGUMENTS = {
     "why": ["order-7", f"7.{UUID}"],
     "cancel": ["order-7", "--task order"],
     "retry": ["order-7", "--task order"],
-    "edit": ["order-7 --priority 5"],
+    "edit": ["order-7 --now"],
     "open": ["order-7"],
     "search": ["order"],
     "top": ["--once"],

@@ -282,10 +282,12 @@ static void errors_there_and_back(void **state) {
     assert_string_equal(ff_error_context_get(&back, "lease_epoch"), "7");
     assert_int_equal(back.retry_after_ms, e.retry_after_ms);
     bool told = e.rc != FF_TRANSPORT && e.rc != FF_CONFIG;
-    /* A full store has a fixed message, because the store's own may contain its address. */
+    /* Store errors have fixed messages, because the store's own may contain its address. */
     if (code == FF_CODE_store_full)
       assert_ptr_equal(strstr(back.detail, "the store is full;"), back.detail);
+    else if (e.rc == FF_TRANSPORT) assert_ptr_equal(strstr(back.detail, "the store"), back.detail);
     else assert_string_equal(back.detail, told ? e.detail : "");
+    if (!told) assert_null(strstr(back.detail, e.detail));
     buffer_fini(&body);
   }
 }
