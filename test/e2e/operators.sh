@@ -22,6 +22,23 @@ steer() {
   is_json out
   for verb in state input tags; do expect 3 $verb '{fp:7}:550e8400-e29b-41d4-a716-446655440000'; done
 
+  expect 2 edit "$id"
+  expect 2 edit "$id" --start-at soon
+  expect 2 edit "$id" --start-at 2h --now
+  expect 0 edit "$id" --input corrected --start-at 2h
+  expect 0 input "$id"
+  equal "$(cat out)" corrected
+  expect 0 pause --lane held --reason 'fraud review' --yes
+  expect 0 why "$id"
+  has out 'paused: fraud review'
+  expect 1 resume "$id"
+  has err 'ff unpause'
+  expect 0 unpause --status paused --yes
+  has out unpaused
+  expect 0 state "$id"
+  equal "$(cat out)" delayed
+  expect 0 edit --lane held --now --yes
+
   expect 0 hold "$id" --reason 'wrong customer'
   has out held
   expect 0 get "$id"

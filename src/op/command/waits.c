@@ -140,7 +140,7 @@ static enum ff_rc decide_stay(struct command_call *c) {
   bool must_avoid_crash = x->lease_reclaim_count || x->policy_max_reclaim_count >= 0;
   if (x->attempt_timeout_at || holds_capacity || must_avoid_crash) return FF_OK;
   TRY(run_is_paused(c->tx, x, &is_paused));
-  c->result->acquired = !is_paused;
+  c->result->acquired = !is_paused && !x->paused_at;
   return FF_OK;
 }
 

@@ -15,8 +15,10 @@
 #include "op/task/limit_by.h"
 #include "op/value_types.h"
 
+static bool has_delay(const struct ff_edit_run_args *a) { return a->has_delay_ms || a->delay_ms; }
+
 static bool changes_start(const struct ff_edit_run_args *a) {
-  return a->delay_until || a->has_delay_ms;
+  return a->delay_until || has_delay(a);
 }
 
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
@@ -31,7 +33,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
                        "%zu bytes exceeds the limit of %llu; store the input elsewhere and pass "
                        "a reference to it",
                        a->input_payload.len, (unsigned long long)config->max_input_payload_bytes);
-  if (a->delay_until && a->has_delay_ms)
+  if (a->delay_until && has_delay(a))
     return error_field(e, FF_CODE_invalid_input, "delay_ms",
                        "cannot be combined with a start time");
   return FF_OK;
@@ -46,7 +48,7 @@ static enum ff_rc reject_state(struct ff_error *e, const char *problem) {
 static enum ff_rc check_start_is_before(int64_t start_at, int64_t limit_at, const char *limit,
                                         const struct ff_edit_run_args *a, struct ff_error *e) {
   if (!limit_at || start_at < limit_at) return FF_OK;
-  return error_field(e, FF_CODE_invalid_input, a->has_delay_ms ? "delay_ms" : "delay_until",
+  return error_field(e, FF_CODE_invalid_input, has_delay(a) ? "delay_ms" : "delay_until",
                      "the run must start before its %s, but would start %lld ms after it", limit,
                      (long long)(start_at - limit_at));
 }
@@ -77,7 +79,7 @@ static bool has_policy_hold(const struct execution *x) {
 static enum ff_rc change_start(struct tx *tx, struct execution *x, const struct ff_edit_run_args *a,
                                struct ff_error *e) {
   int64_t delay_ms = a->delay_ms < STEP_FOREVER ? (int64_t)a->delay_ms : STEP_FOREVER;
-  int64_t start_at = a->has_delay_ms ? tx_now(tx) + delay_ms : a->delay_until;
+  int64_t start_at = has_delay(a) ? tx_now(tx) + delay_ms : a->delay_until;
   if (x->lifecycle_phase == FF_lifecycle_phase_terminal || expiry_has_passed(tx, x))
     return reject_state(e, "the start time cannot change, because the run has finished");
   if (x->total_attempt_count)
@@ -90,7 +92,7 @@ static enum ff_rc change_start(struct tx *tx, struct execution *x, const struct 
   TRY(check_start_is_before(start_at, x->start_by, "expiry", a, e));
   TRY(check_start_is_before(start_at, x->execution_deadline_at, "deadline", a, e));
   delay_start(tx, x, start_at);
-  if (!a->has_delay_ms) execution_add_date(tx, x, DATE_DELAY);
+  if (!has_delay(a)) execution_add_date(tx, x, DATE_DELAY);
   return FF_OK;
 }
 

@@ -42,7 +42,7 @@ function Actions({ data }: { data: RunData }) {
               Rerun with edited input…
             </DialogButton>
           )}
-          {!isCompleted && !run.dismissed && (
+          {!isCompleted && run.dismissed !== 'manual' && (
             <DialogButton scope="submit" dialog={<BulkDialog action="dismiss" target={target} />}>
               Dismiss…
             </DialogButton>
