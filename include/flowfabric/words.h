@@ -43,8 +43,7 @@ extern "C" {
 #define FF_WORDS_lease_event(X)                                                                                    \
   X(none) X(acquired) X(renewed) X(released) X(expired) X(revoked) X(reclaimed) X(replay_initiated)
 #define FF_WORDS_operator_event(X) \
-  X(none) X(priority_changed) X(replayed) X(flow_cancel_requested) X(times_skipped) \
-  X(paused) X(unpaused) X(start_changed) X(input_changed)
+  X(none) X(priority_changed) X(replayed) X(flow_cancel_requested) X(times_skipped)
 #define FF_WORDS_revoked_by(X) X(none) X(backend) X(operator) X(reconciler)
 /* The operation that released a lease, remembered to answer its repeat (L-40). */
 #define FF_WORDS_receipt_op(X) X(none) X(complete) X(fail) X(cancel) X(delay) X(wait_children)

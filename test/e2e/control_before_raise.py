@@ -37,7 +37,7 @@ def on_valkey(work: pathlib.Path) -> None:
             server.ask("POST", "/v1/runs/mine/pause", "{}")
             paused = server.ask("GET", "/v1/runs?status=paused")[1]["runs"]
             assert sorted(run["key"] for run in paused) == ["exported", "mine"]
-            # An older client can read a history that has the new events.
+            # An older client would reject a history with an unknown kind of event.
             subprocess.run([PREVIOUS / "ff", "--url", f"http://127.0.0.1:{server.port}", "events", "mine"], check=True)
 
 

@@ -76,10 +76,6 @@ static const char *label_of(const struct ff_event *e) {
       [FF_terminal_outcome_skipped] = "Skipped"};
   if (e->completion && e->completion < CLI_COUNT(outcomes)) return outcomes[e->completion];
   if (e->operator_event == FF_operator_event_priority_changed) return "Priority changed";
-  if (e->operator_event == FF_operator_event_paused) return "Paused";
-  if (e->operator_event == FF_operator_event_unpaused) return "Unpaused";
-  if (e->operator_event == FF_operator_event_start_changed) return "Start time changed";
-  if (e->operator_event == FF_operator_event_input_changed) return "Input changed";
   if (e->operator_event == FF_operator_event_replayed) return "Retry or rerun";
   if (e->signal_delivery == FF_signal_delivery_deduped) return "Duplicate signal ignored";
   if (e->signal_delivery) return "Signal received";

@@ -164,14 +164,8 @@ static enum ff_rc edit_run(struct tx *tx, const void *args, const void *prep, vo
   struct execution *x = tx_edit_execution(tx, read);
   TRY(grant_drop(tx, x));
   execution_move_dates(tx, x);
-  if (changes_start(a)) {
-    TRY(change_start(tx, x, a, e));
-    execution_event(tx, x)->operator_event = FF_operator_event_start_changed;
-  }
-  if (a->input_payload.ptr) {
-    TRY(change_input(tx, x, a, e));
-    execution_event(tx, x)->operator_event = FF_operator_event_input_changed;
-  }
+  if (changes_start(a)) TRY(change_start(tx, x, a, e));
+  if (a->input_payload.ptr) TRY(change_input(tx, x, a, e));
   execution_touch(tx, x);
   ((struct ff_edit_run_result *)result)->outcome = FF_outcome_updated;
   return FF_OK;

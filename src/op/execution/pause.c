@@ -43,7 +43,6 @@ enum ff_rc pause_end(struct tx *tx, const struct execution *read, struct ff_erro
   if (x->wait_status == FF_run_status_paused) x->wait_status = x->unpaused_status;
   clear_pause(x);
   execution_touch(tx, x);
-  execution_event(tx, x)->operator_event = FF_operator_event_unpaused;
   return FF_OK;
 }
 
@@ -72,7 +71,6 @@ static enum ff_rc pause_run(struct tx *tx, const void *args, const void *prep, v
   x->paused_at = tx_now(tx);
   if (a->reason.len) x->pause_reason = a->reason;
   execution_touch(tx, x);
-  execution_event(tx, x)->operator_event = FF_operator_event_paused;
   return FF_OK;
 }
 

@@ -13,7 +13,7 @@ test('a running run can be paused and unpaused', async ({ ui, server }) => {
   await send(save('check'), { type: 'release' });
   await ui.shows('Paused: fraud review');
   await ui.press('Unpause');
-  await ui.shows('Unpaused', ui.card('History'));
+  await ui.shows(/waiting for a worker/);
   assert.equal(await server.status(send.id), 'queued');
 });
 

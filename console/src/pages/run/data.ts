@@ -65,17 +65,20 @@ function inputOf(fields: Map<string, string>): Payload {
   };
 }
 
-const countEdits = (events: RunEvent[] = []) =>
-  events.filter((event) => event.operator_event === 'input_changed').length;
+/** An input can be edited only before the run starts and after it finishes. */
+function reusableInput({ run, input, execution }: RunData, latest?: Execution): Payload | undefined {
+  const isUnchanged = latest?.version === execution.version || (run.started_at && !isFinished(run.status));
+  return isUnchanged && (input.text?.length ?? 0) > LARGE_INPUT ? input : undefined;
+}
 
 async function loadRun(subject: string, previous: RunData | undefined, abort: AbortSignal): Promise<RunData> {
   const notFound = new Error(
     `No run has the ID or key “${subject}”. Finished runs are deleted after their retention period.`,
   );
-  const knownInput = (previous?.input.text?.length ?? 0) > LARGE_INPUT ? previous!.input : undefined;
-  const path = runPath(previous?.run.id ?? plainId(subject)) + (knownInput ? '?input=false' : '');
   // Read the version first, so that a change during the other reads causes another reload.
   const known = previous && (await describeRun(previous.run.id, abort));
+  const knownInput = previous && reusableInput(previous, known);
+  const path = runPath(previous?.run.id ?? plainId(subject)) + (knownInput ? '?input=false' : '');
   const response = await request(path, { signal: abort }).catch((error: ApiError) => {
     throw error.status === 404 ? notFound : error;
   });
@@ -93,8 +96,6 @@ async function loadRun(subject: string, previous: RunData | undefined, abort: Ab
     }),
   ]);
   if (!execution) throw notFound;
-  if (knownInput && countEdits(events?.events) !== countEdits(previous?.events))
-    return loadRun(run.id, undefined, abort);
   return {
     run,
     execution,

@@ -26,7 +26,6 @@ const RELEASES: Record<string, string> = {
   auto_reclaimed: 'Worker lost',
 };
 const LABELS: Record<string, string> = {
-  start_changed: 'Start time changed',
   released: 'Released by the worker',
   expired: 'Timed out',
   revoked: 'Lease revoked',
