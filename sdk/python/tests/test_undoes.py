@@ -93,7 +93,7 @@ def test_an_immediate_handler_can_stop_a_hung_step(tmp_path):
     def stop(task, failure):
         task.options(undoes=[]).step("stop", stopped.set)
 
-    with contextlib.closing(app), app.worker(grace="1h"):
+    with app.worker(grace="1h"):
         run = render.submit()
         until(polling.is_set)
         run.cancel()
