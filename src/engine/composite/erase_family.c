@@ -86,8 +86,10 @@ static enum ff_rc load_deleted_relatives(struct engine *e, struct family_search 
       from = *(const struct deleted_parent *)scan.records[i];
       if (from.partition != s->root.partition || !family_has_same_prefix(from.id, s->root.uuid))
         return FF_OK;
-      struct descendant run = {
-          .id = from.id, .starter = from.starter, .created_at = from.created_at, .is_deleted = true};
+      struct descendant run = {.id = from.id,
+                               .starter = from.starter,
+                               .created_at = from.created_at,
+                               .is_deleted = true};
       if (!uuid_is_nil(run.starter) && !uuid_equal(run.id, s->root.uuid))
         VEC_PUSH(&s->arena, s->relatives, run);
     }

@@ -43,8 +43,8 @@ static enum ff_rc find_orphans(struct orphan_search *s, const struct deleted_par
     for (uint32_t i = 0; i < children.count; i++) {
       struct descendant child = children.items[i];
       /* An earlier or later run can have the parent's ID. */
-      bool is_foreign = child.created_at < parent->created_at ||
-                        (!next && child.created_at > parent->deleted_at);
+      bool is_foreign =
+          child.created_at < parent->created_at || (!next && child.created_at > parent->deleted_at);
       if (is_foreign || child.is_erased) continue;
       if (child.is_deleted) VEC_PUSH(&s->arena, s->deleted, child);
       else VEC_PUSH(&s->arena, s->orphans, child);
@@ -99,7 +99,8 @@ enum ff_rc find_orphaned_runs_run(struct engine *e, const void *args, void *resu
                                   struct ff_error *error) {
   const struct ff_find_orphaned_runs_args *a = args;
   struct ff_find_orphaned_runs_result *out = result;
-  struct tag_search t = {.search.engine = e, .tag = {a->tag_key, a->tag_value}, .namespace_ = a->namespace_};
+  struct tag_search t = {
+      .search.engine = e, .tag = {a->tag_key, a->tag_value}, .namespace_ = a->namespace_};
   TRY(text_check(a->namespace_, "namespace", NAME_MAX_BYTES, error));
   TRY(text_check(a->tag_key, "tag_key", TAG_KEY_MAX_BYTES, error));
   TRY(text_check(a->tag_value, "tag_value", TAG_VALUE_MAX_BYTES, error));

@@ -27,9 +27,8 @@ static const struct stuck_cause no_key = {"no_key", CLAIM_MS, "no worker has the
 static const struct stuck_cause no_definition = {"no_definition", CLAIM_MS,
                                                  "no worker can decode the input or a signal",
                                                  "deploy a version of the task that accepts it"};
-static const struct stuck_cause no_undoes = {"no_undoes", CLAIM_MS,
-                                             "no worker supports `undoes` or `undoes_all`",
-                                             "upgrade a worker's SDK"};
+static const struct stuck_cause no_undoes = {
+    "no_undoes", CLAIM_MS, "no worker supports `undoes` or `undoes_all`", "upgrade a worker's SDK"};
 static const struct stuck_cause undo_incomplete = {
     "undo_incomplete", 0, "an undo did not complete",
     "retry the handler's run, or undo the step yourself and dismiss that run"};
