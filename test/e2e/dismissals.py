@@ -67,7 +67,8 @@ def a_caller_dismisses_a_run(server: Server) -> None:
     shop = Shop(server)
     wanted, run = shop.begin(ERROR), shop.begin(save("charge"), ERROR)
     for ineligible in shop.begin(DONE), shop.begin():
-        assert server.request("POST", f"/v1/runs/{ineligible}/dismiss", {}).problem[:2] == (409, "execution_not_eligible")
+        response = server.request("POST", f"/v1/runs/{ineligible}/dismiss", {})
+        assert response.problem[:2] == (409, "execution_not_eligible")
     assert "dismiss" in cancel(server, run).json["detail"]
     path = f"/v1/runs/{run}/dismiss"
     assert server.request("POST", path, {}, "read").status == 403
@@ -219,7 +220,8 @@ def a_handled_failure_stays_saved(server: Server) -> None:
 
 
 def children_are_retried_like_their_parent(server: Server) -> None:
-    for option, history, kept in ("skip_replaced", HANDLED, {"card", "invoice"}), ("failed_steps", LOOP, {"bill2", "mail2"}):
+    rows = ("skip_replaced", HANDLED, {"card", "invoice"}), ("failed_steps", LOOP, {"bill2", "mail2"})
+    for option, history, kept in rows:
         shop, depot = Shop(server), Shop(server)
         run = shop.begin(child("ship", depot))
         depot.resume(*history)
@@ -262,7 +264,8 @@ def ff_counts_by_status_and_reason(server: Server) -> None:
     assert json.loads(server.ff("list", task, "--dismissed=yes", "-o", "jsonl").stdout)["dismissed"] == "manual"
     assert len(server.ff("list", task, "--dismissed=no", "-o", "jsonl").stdout.splitlines()) == 2
     assert "--force" in server.ff("retry", run).stderr and "--force" in server.ff("retry", run, "--dry-run").stdout
-    assert "(1 failed, 1 cancelled; skipped as dismissed: 1 manual; add --status failed" in server.ff("retry", task).stderr
+    question = server.ff("retry", task).stderr
+    assert "(1 failed, 1 cancelled; skipped as dismissed: 1 manual; add --status failed" in question
     for option, total in ("--dry-run", "2 would be retried"), ("--yes", "2 of 3 retried"):
         result = server.ff("retry", task, option)
         notes = total, "1 failed, 1 cancelled; add --status failed", "1 skipped: they were dismissed"

@@ -389,7 +389,8 @@ class Model:
         require(all(event.id != one.id for one in self.events), "events", f"{action} returned an earlier event")
         self.events.append(event)
         for run in self.runs if action.name == "stop" and action.subject else ():
-            run.may_be_dismissed |= run.outcome in ("failed", "timed_out") and run.request.action.subject == action.subject
+            if run.request.action.subject == action.subject:
+                run.may_be_dismissed |= run.outcome in ("failed", "timed_out")
         for run in self.stopped_by(action):
             self.features.add("event")
             run.is_asked, run.unread_when_asked = True, tuple(run.unread)

@@ -60,7 +60,8 @@ static enum ff_rc apply_cancel(struct change *change, size_t index, struct ff_er
   enum ff_rc rc = ff_cancel_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   cli_change_print(change, "cancel_execution", index,
-                   cli_output_status(change->cli, change->ids[index], result.public_state), &result);
+                   cli_output_status(change->cli, change->ids[index], result.public_state),
+                   &result);
   ff_clear(&result);
   return rc;
 }

@@ -159,7 +159,8 @@ static enum ff_rc read_line(const struct valkey_store *s, struct ff_str line, st
   struct ff_str word = next_word(&line);
   uint64_t number;
   bool format = text_equal_c(word, "generation");
-  if (text_equal_c(word, "kind") || text_equal_c(word, "overflow")) return read_kind(s, line, out, e);
+  if (text_equal_c(word, "kind") || text_equal_c(word, "overflow"))
+    return read_kind(s, line, out, e);
   if (text_equal_c(word, "usable") && parse_u64(line, &number)) out->usable = number;
   for (unsigned i = 0; i < INDEX_COUNT && text_equal_c(word, "pending"); i++)
     out->pending[i] |= text_equal_c(line, index_infos[i].name);
