@@ -165,7 +165,7 @@ class Customer:
 
     def read_stream(self):
         """Follows the stream to its end like an EventSource, and returns the values that remain after resets."""
-        path = f"{self._path}/stream?verify=true" if self.workload.is_upgraded else f"{self._path}/stream"
+        path = f"{self._path}/stream?verify=true"
         cursor, began = None, time.monotonic()
         while True:
             for message in self._receive_messages(path, cursor):

@@ -3,7 +3,7 @@
 from .scenarios import scenario
 
 
-@scenario(weight=1, needs_upgrade=True)
+@scenario(weight=1)
 def forgotten(customer):
     """A failover can undo any of these calls, so all of them are repeated together."""
     key, tenant = customer.key, f"tenant:{customer.random.randint(1, 6)}"

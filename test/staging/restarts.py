@@ -12,10 +12,7 @@ def restart_pods(workload):
     def replace(pod):
         status = pod.container.stop()
         assert status == 0, f"{pod.name} exited with status {status} after SIGTERM"
-        has_started = workload.machine.folder / f"{pod.name}.travel"
-        has_started.unlink()
         pod.start(release)
-        workload.machine.wait_until(has_started.exists, f"all workers of {pod.name}")
 
     for half in pods[: len(pods) // 2], pods[len(pods) // 2 :]:
         workload.start_wave()

@@ -46,7 +46,7 @@ def order(customer):
         customer.record("outcome", key=f"{customer.key}/{number}", step="pack", token=token)
 
 
-@scenario(weight=2, needs_upgrade=True)
+@scenario(weight=2)
 def notice(customer):
     """A job without history. It has no key, so only its request ID makes resending safe."""
     request_id = str(uuid.uuid4())
@@ -74,7 +74,7 @@ def chat(customer):
     read_answer(customer, words)
 
 
-@scenario(weight=2, needs_upgrade=True)
+@scenario(weight=2)
 def cart(customer):
     """Each request counts once, and the exposed total is not behind the last reply, unless a failover has lost it."""
     prices = [customer.random.randint(100, 9999) for _ in range(customer.random.randint(1, 3))]
@@ -101,7 +101,7 @@ def receipt(customer):
         customer.record("outcome", step="send", token=customer.wait_for_result())
 
 
-@scenario(weight=3, needs_upgrade=True)
+@scenario(weight=3)
 def trip(customer):
     """Asks a run to cancel before, during or after its bookings."""
     customer.expected_status = "cancelled"
@@ -112,7 +112,7 @@ def trip(customer):
     customer.record("cancellation")
 
 
-@scenario(weight=2, needs_upgrade=True)
+@scenario(weight=2)
 def payout(customer):
     """A step that runs at most once, in a run that then fails and has an `after_failure` handler."""
     customer.expected_status = "failed"
@@ -121,14 +121,14 @@ def payout(customer):
     customer.record("failure")
 
 
-@scenario(weight=2, needs_upgrade=True)
+@scenario(weight=2)
 def ticket(customer):
     """An isolated task. The server derives its limit from the input, and it shares that limit with orders."""
     customer.submit("ticket", {"tenant": customer.random.randint(1, 2)}, queue=f"travel-{customer.language}")
     customer.record("outcome", step="render", token=customer.wait_for_result())
 
 
-@scenario(weight=1, needs_upgrade=True)
+@scenario(weight=1)
 def webhook(customer):
     """Delivers a signal with start three times, the last time after its run has finished."""
 
@@ -142,7 +142,7 @@ def webhook(customer):
     assert len(receivers) == len(runs) == 1, f"one delivery reached {receivers}, and its key has {len(runs)} runs"
 
 
-@scenario(weight=1, needs_upgrade=True)
+@scenario(weight=1)
 def reminder(customer):
     """Its expiry is so short that it races with the claim. An expired run is retried, which drops the expiry."""
     start_at = round(time.time() * 1000) + 2 * CLOCK_ERROR_MS
@@ -159,7 +159,7 @@ def reminder(customer):
     customer.record("outcome", step="send", token=customer.wait_for_result())
 
 
-@scenario(weight=1, needs_upgrade=True)
+@scenario(weight=1)
 def review(customer):
     """Checks an order while it executes. The audit would find a step that the replay has repeated."""
     buyer = customer.workload.new_customer("reviewed-order")
@@ -173,7 +173,7 @@ def review(customer):
     assert (verdict := customer.wait_for_result()) == "ok", f"unchanged code has the verdict {verdict}"
 
 
-@scenario(weight=1, needs_upgrade=True)
+@scenario(weight=1)
 def digest(customer):
     """A schedule of the customer's own. The audit would find a time that has fired twice."""
     name, tag = customer.key, f"schedule={customer.key}"
@@ -184,7 +184,7 @@ def digest(customer):
     customer.wait_for_runs(tag, all_completed)
 
 
-@scenario(weight=2, needs_upgrade=True)
+@scenario(weight=2)
 def member(customer):
     """Published events start a run, wake it twice and ask it to cancel."""
     tag, began = f"ff.subject={customer.key}", time.monotonic()

@@ -36,10 +36,7 @@ class Workload:
         self._loss_ended_at = -math.inf
 
     def use_current_format(self):
-        """The pods start a worker for the tasks that need the format. See `serve_travel` in shop/shop.py."""
-        (self.machine.folder / "upgraded").touch()
-        for pod in self.deployment.pods:
-            self.machine.wait_until((self.machine.folder / f"{pod.name}.travel").exists, f"the new tasks of {pod.name}")
+        """Adds the scenarios that need the format."""
         self.is_upgraded = True
         self._deck.clear()
 

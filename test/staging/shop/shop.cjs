@@ -4,6 +4,7 @@ const { existsSync, writeFileSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { App } = require("flowfabric");
 const { sideEffect } = require("./effects.cjs");
+const { app: travel } = require("./travel.cjs");
 
 const { SHOP_POD: pod, SHOP_LEASE_S: leaseS, SHOP_STORE: store } = process.env;
 
@@ -18,14 +19,10 @@ async function passGate(gate) {
   while (!existsSync(`${gate}.open`)) await sleep(20);
 }
 
-try {
-  app.task("notice-node", { queue: "node", history: false }, (task, { key }) => {
-    writeFileSync(`${key}.noticed`, "");
-    return key;
-  });
-} catch (error) {
-  if (error.name !== "BadValue") throw error; // the previous release lacks the option
-}
+app.task("notice-node", { queue: "node", history: false }, (task, { key }) => {
+  writeFileSync(`${key}.noticed`, "");
+  return key;
+});
 
 const parcel = define("parcel", (task, { key, warehouse }) => sideEffect(task, key, "pack", { limit: warehouse }));
 
@@ -72,25 +69,15 @@ define("digest", (task, { key }) => sideEffect(task, `${key}/${task.tags.schedul
 
 define("receipt", (task, { key, gate }) => sideEffect(task, key, "send", { work: () => passGate(gate) }));
 
-async function serveTravel() {
-  while (!existsSync("upgraded")) await sleep(100, null, { ref: false });
-  const module = require.resolve("./travel.cjs");
-  const travel = require(module).app;
-  const worker = await travel.worker({ module, concurrency: 4, lease: `${leaseS}s` });
-  writeFileSync(`${pod}.travel`, "");
-  await worker.stopped;
-  await travel.close();
-}
-
 async function main() {
   const workers = [
     await app.worker({ queues: ["node"], concurrency: 16, lease: `${leaseS}s` }),
     await app.worker({ queues: [pod], lease: `${2 * leaseS}s` }),
+    await travel.worker({ module: require.resolve("./travel.cjs"), concurrency: 4, lease: `${leaseS}s` }),
   ];
   writeFileSync(`${process.env.TMPDIR}/ready`, "");
-  void serveTravel();
   await Promise.all(workers.map((worker) => worker.stopped));
-  await app.close();
+  await Promise.all([app.close(), travel.close()]);
 }
 
 main();

@@ -1,6 +1,5 @@
 """The shop's tasks in Python. shop.cjs has the same tasks, and both must also load with the previous release's SDK."""
 
-import inspect
 import json
 import os
 import signal
@@ -8,6 +7,7 @@ import sys
 import time
 from pathlib import Path
 
+import travel
 from effects import POD, side_effect
 from flowfabric import App
 
@@ -29,12 +29,10 @@ def pass_gate(gate):
             time.sleep(0.02)
 
 
-if "history" in inspect.signature(app.task).parameters:
-
-    @app.task(name="notice-python", queue="python", history=False)
-    def notice(task, key):
-        Path(f"{key}.noticed").touch()
-        return key
+@app.task(name="notice-python", queue="python", history=False)
+def notice(task, key):
+    Path(f"{key}.noticed").touch()
+    return key
 
 
 @define
@@ -95,24 +93,14 @@ def receipt(task, key, gate=None):
     return side_effect(task, key, "send", work=lambda token: pass_gate(gate))
 
 
-def serve_travel():
-    """The previous release's SDK can't import these tasks, and its store format rejects them."""
-    while not Path("upgraded").exists():
-        time.sleep(0.1)
-    import travel
-
-    with travel.app.worker(module="travel:app", threads=4, lease=f"{LEASE_S}s"):
-        Path(f"{POD}.travel").touch()
-        while True:
-            time.sleep(1)
-
-
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     # The second worker serves a queue that only this pod has. It is mostly idle, and its leases outlast a failover.
     with (
         app.worker(queues=["python"], threads=16, lease=f"{LEASE_S}s"),
         app.worker(queues=[POD], lease=f"{2 * LEASE_S}s"),
+        travel.app.worker(module="travel:app", threads=4, lease=f"{LEASE_S}s"),
     ):
         Path(os.environ["TMPDIR"], "ready").touch()
-        serve_travel()
+        while True:
+            time.sleep(1)

@@ -1,4 +1,4 @@
-// The tasks that need the current store format. travel.py has the same tasks.
+// A second app, which isolated processes can import. travel.py has the same tasks.
 
 const { appendFileSync, existsSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");

@@ -1,4 +1,4 @@
-"""The tasks that need the current store format. travel.cjs has the same tasks."""
+"""A second app, which isolated processes can import. travel.cjs has the same tasks."""
 
 import contextlib
 import os
