@@ -1,4 +1,4 @@
-"""The rules of worker_rules.py for silent servers, for commits that a database failover loses, and for large fan-outs."""
+"""The rules of worker_rules.py for silent servers, commits that a database failover loses, and large fan-outs."""
 
 import re
 import threading

@@ -1,4 +1,4 @@
-"""A deployment whose pods reach two servers through packaging/nginx.conf. The servers' URL lists both database hosts."""
+"""Pods reach two servers through packaging/nginx.conf. The servers' URL lists both database hosts."""
 
 from distance.client import is_ready
 from peers.servers import ROOT
