@@ -221,7 +221,7 @@ struct ff_received_steps {
   size_t count;
 };
 
-/* After a name in `undoes` or in ff_redone_step, this suffix stands for every key. As an item of `undoes` by itself, it
+/* After a name in `undoes` or in ff_redone_step, this suffix stands for every key. Alone in `undoes`, it
  * declares that the handler undoes nothing. */
 #define FF_ALL_KEYS "\n*"
 

@@ -2,8 +2,8 @@
  * The alarm for a failure handler that has finished although one of its undos did not complete.
  *
  * The handler's undo_alarm is decided whenever the handler finishes. While it is open, the handler has an
- * incomplete_undo record, through which count_stuck_runs finds it, and the default retention deletes neither the handler
- * nor its run. A dismissal ends the alarm, but the step doesn't count as undone.
+ * incomplete_undo record, through which count_stuck_runs finds it, and the default retention deletes neither the
+ * handler nor its run. A dismissal ends the alarm, but the step doesn't count as undone.
  */
 #ifndef OP_STEP_INCOMPLETE_UNDO_H
 #define OP_STEP_INCOMPLETE_UNDO_H
