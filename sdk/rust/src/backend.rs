@@ -130,7 +130,7 @@ impl EngineBackend for Engine {
     }
 
     async fn renew(&self, handle: &Handle) -> Result<LeaseRenewal> {
-        let renewed = self.ask("renew", json!({ "handle": self.handle(handle) })).await?.body;
+        let renewed = self.http.renew("renew", json!({ "handle": self.handle(handle) })).await?.body;
         Ok(LeaseRenewal::new(get(&renewed, "expires_at_ms")?, get(&renewed, "lease_epoch")?))
     }
 
@@ -577,7 +577,7 @@ impl EngineBackend for Engine {
     }
 
     async fn renew_lease(&self, args: RenewLeaseArgs) -> Result<RenewLeaseResult> {
-        let renewed = self.ask("renew_lease", with(&args, json!({ "has_attempt_index": true }))).await?.body;
+        let renewed = self.http.renew("renew_lease", with(&args, json!({ "has_attempt_index": true }))).await?.body;
         Ok(RenewLeaseResult::Renewed { expires_at: get(&renewed, "expires_at_ms")? })
     }
 

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use ff_core::EngineError;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use reqwest::header::RETRY_AFTER;
-use reqwest::{Client, RequestBuilder};
+use reqwest::{Client, RequestBuilder, Url};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -19,6 +21,8 @@ use crate::server::FileServer;
 const ANSWER: Duration = Duration::from_secs(30);
 /// How long to keep retrying an unreachable server.
 const PATIENCE: Duration = Duration::from_secs(30);
+/// How long a lease renewal may stay unanswered before it is also sent on a new connection.
+const RESEND: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
 pub(crate) struct Http {
@@ -54,6 +58,24 @@ impl Http {
 
     pub async fn call(&self, op: &'static str, args: Value) -> Result<Answer, EngineError> {
         self.wait(op, args, Duration::ZERO).await
+    }
+
+    /// Renews a lease and returns the first response, so that one silent server behind a balancer costs no lease.
+    pub async fn renew(&self, op: &'static str, args: Value) -> Result<Answer, EngineError> {
+        let send = |http: Self, args: Value| async move { http.call(op, args).await };
+        let mut pending = FuturesUnordered::from_iter([send(self.clone(), args.clone())]);
+        loop {
+            if let Ok(Some(response)) = tokio::time::timeout(RESEND, pending.next()).await {
+                return response;
+            }
+            pending.extend(self.with_new_connections().map(|http| send(http, args.clone())));
+        }
+    }
+
+    /// `None` for a SQLite file, which has only one server.
+    fn with_new_connections(&self) -> Option<Self> {
+        let url = Url::parse(&self.base).ok().filter(|_| self.server.is_none())?;
+        Some(Self { routes: Routes::to(&url).ok()?, ..self.clone() })
     }
 
     /// A call that the server holds for up to `wait`.

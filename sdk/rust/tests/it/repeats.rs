@@ -123,6 +123,18 @@ async fn a_repeat_has_no_second_effect() -> Tried {
 }
 
 #[tokio::test]
+async fn an_unanswered_renewal_is_sent_again() -> Tried {
+    let (_folder, server, _) = serve("silent").await?;
+    let proxy = Proxy::before(&server)?;
+    let (engine, lane) = (flowfabric::connect(&proxy.url).await?, LaneId::new("default"));
+    submit(&engine, &lane, "hello").await?;
+    let handle = claim(&engine, &lane).await?;
+    *proxy.loses.response.lock().expect("not poisoned") = Some(String::new());
+    engine.renew(&handle).await?;
+    Ok(())
+}
+
+#[tokio::test]
 async fn what_reads_or_has_a_key_is_repeated() -> Tried {
     let (_folder, server, _) = serve("repeated").await?;
     let proxy = Proxy::before(&server)?;
