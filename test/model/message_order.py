@@ -271,7 +271,8 @@ def check_import_gate(url: str, work: pathlib.Path) -> None:
         history = History(-1, Fleet([server]))
         history.play(["drain"])
     assert ff("--url", source, "export", history.run, file).returncode == 0
-    assert "uses `receive`" in ff("--url", url, "import", file).stderr
+    imported = ff("--url", url, "import", file)
+    assert "uses `receive`" in imported.stderr, imported
     assert ff("--url", url, "why", history.run).returncode != 0
 
 
@@ -321,6 +322,7 @@ def main() -> None:
     parser.add_argument("--count", type=int, default=200 if os.environ.get("FF_SOAK") else 4, help="for each store")
     parser.add_argument("--seed", type=int, default=int(os.environ.get("FF_SEED", "0")), help="the first seed")
     options, previous = parser.parse_args(), None
+    os.environ["FF_DEV_MODE"] = "1"  # for ff, because the databases are not durable
     if options.upgrade:
         tool = pathlib.Path(__file__).resolve().parents[2] / "tool/previous-release"
         previous = pathlib.Path(subprocess.check_output([tool, "7a71456e"], text=True).strip(), "build/release")
