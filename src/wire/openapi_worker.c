@@ -84,9 +84,9 @@ static const char *const responses[WORKER_ROUTES] = {
     [WORKER_CLAIM] = OBJECT(RUNS),
     [WORKER_STEPS] = OBJECT(HISTORY ",\"more\":" FLAG),
     [WORKER_COMMANDS] = OBJECT("\"results\":" ARRAY(REF("result")) "," RUNS),
-    [WORKER_EVENTS] = OBJECT("\"events\":" ARRAY(
-        OBJECT("\"type\":" TEXT ",\"lease\":" TEXT ",\"paused\":" FLAG
-               ",\"step\":" REF("step") ",\"reason\":" TEXT))),
+    [WORKER_EVENTS] =
+        OBJECT("\"events\":" ARRAY(OBJECT("\"type\":" TEXT ",\"lease\":" TEXT ",\"paused\":" FLAG
+                                          ",\"step\":" REF("step") ",\"reason\":" TEXT))),
     [WORKER_HEARTBEAT] =
         OBJECT("\"lost\":" ARRAY(TEXT) ",\"register\":" FLAG ",\"handover\":" ARRAY(TEXT)),
     [WORKER_LEAVE] = "{\"type\":\"object\"}",
@@ -117,9 +117,9 @@ void openapi_worker_schemas(struct buffer *out) {
                        "\"type\":" TEXT
                        ",\"message\":" TEXT)) ",\"attempts\":" COUNT ",\"child\":" TEXT
                                               ",\"due_at\":" COUNT ",\"subject\":" TEXT
-                                              ",\"unconfirmed\":" FLAG
-                                              ",\"inputs_digest\":" TEXT ",\"digest\":" TEXT
-                                              ",\"signal\":" TEXT ",\"request\":" TEXT));
+                                              ",\"unconfirmed\":" FLAG ",\"inputs_digest\":" TEXT
+                                              ",\"digest\":" TEXT ",\"signal\":" TEXT
+                                              ",\"request\":" TEXT));
   buffer_append_c(
       out,
       ",\"worker_run\":" OBJECT(
@@ -146,7 +146,8 @@ void openapi_worker_schemas(struct buffer *out) {
               ",\"retryable\":" FLAG) ",\"step\":" REF("step") ",\"saved\":" FLAG
                                                                ",\"acquired\":" FLAG
                                                                ",\"started\":" FLAG
-                                                               ",\"stay\":" FLAG ",\"confirmed\":" FLAG
+                                                               ",\"stay\":" FLAG
+                                                               ",\"confirmed\":" FLAG
                                                                ",\"steps\":" ARRAY(REF(
                                                                    "step")) ",\"used\":" COUNT
                                                                             ",\"budget\":" COUNT

@@ -83,7 +83,8 @@ static enum ff_rc prepare_tasks(const struct ff_register_tasks_args *a, struct r
   for (size_t i = 0; i < count; i++) {
     const struct ff_task_options *options = a->options.count ? &a->options.items[i] : NULL;
     uint32_t strict = a->strict.count ? a->strict.items[i].level : 0;
-    if (definition_parse(&a->tasks.items[i], options, strict, arena, &p->definitions[i], e) != FF_OK)
+    if (definition_parse(&a->tasks.items[i], options, strict, arena, &p->definitions[i], e) !=
+        FF_OK)
       return definition_error_at(e, "tasks", i);
     struct task_definition *d = &p->definitions[i];
     d->immediate_after_failure = a->handlers.count && a->handlers.items[i].immediate;
