@@ -40,6 +40,7 @@ from .message import AsyncTaskMessage, TaskMessage
 from .request import AsyncTaskRequest, TaskRequest
 from .retries import Backoff, NonRetryable, RetryAfter
 from .run import Run
+from .run_counts import RunCounts
 from .task import Child, Task
 
 if TYPE_CHECKING:
@@ -94,6 +95,7 @@ __all__ = [
     "RetryPreview",
     "Run",
     "RunCancelled",
+    "RunCounts",
     "RunDescription",
     "RunExpired",
     "RunFailed",

@@ -19,8 +19,10 @@ from ..call import Options
 from ..errors import BadValue, FlowFabricError
 from ..hooks import Middleware
 from ..run import Run
+from ..run_counts import RunCounts
 from ..submitter import Submitter
 from .finding import RunPages, find_run_id
+from .pausing import choose_target, read_paused, set_paused
 from .publishing import publish_event
 
 if TYPE_CHECKING:
@@ -154,6 +156,109 @@ class AppClient:
         while pages.has_more:
             for description in await client.aperform(pages.read_next(client.keys)):
                 yield self._listed_run(client, description)
+
+    def count_runs(
+        self,
+        *,
+        task: str | Submitter[..., Any] | None = None,
+        status: str | Collection[str] | None = None,
+        tags: Mapping[str, str] | None = None,
+        parent: str | Run[Any] | None = None,
+        queue: str | None = None,
+        key: str | None = None,
+        dismissed: bool | None = None,
+    ) -> RunCounts:
+        """Count the runs that match all the filters, by status. The filters are those of `runs`.
+
+        The server examines about 1,000 runs, and `RunCounts.more` names the counts that are incomplete. To measure a
+        larger backlog, use the metric `ff_queue_runs`.
+        """
+        pages = RunPages(text_filters(task, parent, queue, key), status, tags, None, dismissed)
+        return self.connect().perform(pages.count())
+
+    async def acount_runs(
+        self,
+        *,
+        task: str | Submitter[..., Any] | None = None,
+        status: str | Collection[str] | None = None,
+        tags: Mapping[str, str] | None = None,
+        parent: str | Run[Any] | None = None,
+        queue: str | None = None,
+        key: str | None = None,
+        dismissed: bool | None = None,
+    ) -> RunCounts:
+        """The async form of `count_runs`."""
+        pages = RunPages(text_filters(task, parent, queue, key), status, tags, None, dismissed)
+        return await self.connect().aperform(pages.count())
+
+    def pause(
+        self, *, queue: str | None = None, task: str | Submitter[..., Any] | None = None, schedule: str | None = None
+    ) -> None:
+        """Pause one queue, task or schedule. Runs that are executing continue, and submissions are still accepted.
+
+        Args:
+            queue: A queue, whose runs then wait.
+            task: A task or its name, whose runs then wait in every queue.
+            schedule: A schedule, which then skips its times.
+
+        Raises:
+            BadValue: You did not pass exactly one target.
+            FlowFabricError: The target does not exist.
+        """
+        self.connect().perform(set_paused(choose_target(queue, task, schedule), True))
+
+    async def apause(
+        self, *, queue: str | None = None, task: str | Submitter[..., Any] | None = None, schedule: str | None = None
+    ) -> None:
+        """The async form of `pause`."""
+        await self.connect().aperform(set_paused(choose_target(queue, task, schedule), True))
+
+    def resume(
+        self, *, queue: str | None = None, task: str | Submitter[..., Any] | None = None, schedule: str | None = None
+    ) -> None:
+        """Resume one queue, task or schedule. The arguments are those of `pause`."""
+        self.connect().perform(set_paused(choose_target(queue, task, schedule), False))
+
+    async def aresume(
+        self, *, queue: str | None = None, task: str | Submitter[..., Any] | None = None, schedule: str | None = None
+    ) -> None:
+        """The async form of `resume`."""
+        await self.connect().aperform(set_paused(choose_target(queue, task, schedule), False))
+
+    def is_paused(
+        self, *, queue: str | None = None, task: str | Submitter[..., Any] | None = None, schedule: str | None = None
+    ) -> bool:
+        """Return whether one queue, task or schedule is paused. The arguments are those of `pause`."""
+        return self.connect().perform(read_paused(choose_target(queue, task, schedule)))
+
+    async def ais_paused(
+        self, *, queue: str | None = None, task: str | Submitter[..., Any] | None = None, schedule: str | None = None
+    ) -> bool:
+        """The async form of `is_paused`."""
+        return await self.connect().aperform(read_paused(choose_target(queue, task, schedule)))
+
+    def run_schedule(self, name: str) -> Run[Any]:
+        """Start a run of a schedule now, even if the schedule is paused or its previous run is unfinished.
+
+        Args:
+            name: The schedule's name. The first `@app.cron` of a task has the task's name.
+
+        Raises:
+            FlowFabricError: The code is `schedule_not_found` if no schedule has this name.
+        """
+        client = self.connect()
+        return client.perform(self._run_schedule(client, name))
+
+    async def arun_schedule(self, name: str) -> Run[Any]:
+        """The async form of `run_schedule`."""
+        client = self.connect()
+        return await client.aperform(self._run_schedule(client, name))
+
+    def _run_schedule(self, client: Client, name: str) -> Exchange[Run[Any]]:
+        # The read comes first, so that its failure cannot hide a run that has started.
+        task = (yield from call_operation("get_schedule", name=name)).body["schedule"].get("execution_kind", "")
+        started = yield from call_operation("run_schedule", name=name)
+        return Run(client, started.body["execution_id"], lambda: self._result_type(task))
 
     @overload
     def remote(self, name: str, *, returns: type[R]) -> Submitter[..., R]: ...

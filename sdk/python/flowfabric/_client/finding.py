@@ -13,6 +13,7 @@ from .._transport.connection import Request
 from .._transport.exchange import Exchange, call_operation
 from ..call import is_list_of_strings
 from ..errors import BadValue, FlowFabricError, RunNotFound, ServerAway
+from ..run_counts import RunCounts
 
 if TYPE_CHECKING:
     from ..descriptions import RunDescription
@@ -81,6 +82,10 @@ class RunPages:
         self._remaining = limit
         self._after: list[tuple[str, str]] = []
         self.has_more = limit != 0
+
+    def count(self) -> Exchange[RunCounts]:
+        counted = yield Request("GET", f"/v1/counts?{urllib.parse.urlencode(self._query, errors='surrogatepass')}")
+        return RunCounts({status: count for status, count in counted["counts"].items() if count}, counted["more"])
 
     def read_next(self, keys: Keyring) -> Exchange[list[RunDescription]]:
         """A page can be empty even if more follow."""
