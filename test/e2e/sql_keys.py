@@ -114,7 +114,8 @@ def released_keys(work: pathlib.Path) -> None:
         server.call("fail", handle=claim["handle"], reason="down", failure_class="permanent")
         assert uuid_of(by_sql("unresolved")) == uuid_of(unresolved)
         server.call("dismiss_run", execution_id=unresolved)
-        assert uuid_of(successor := by_sql("unresolved")) != uuid_of(unresolved)
+        successor = by_sql("unresolved")
+        assert uuid_of(successor) != uuid_of(unresolved)
         server.call("cancel_execution", execution_id=successor)
 
         started = by_http("started", unique_until="started")

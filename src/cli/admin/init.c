@@ -237,17 +237,15 @@ const struct cli_verb cli_verb_init = {
     .name = "init",
     .summary = "create a starter project in C, Go, Python or TypeScript",
     .usage = "init c|go|python|typescript [DIR]",
-    .examples =
-        "ff init c hello && cd hello && make\nff init python shop\n"
-        "ff init typescript store",
-    .notes =
-        "For C, writes worker.c, Makefile and README.md. The Makefile finds the library\n"
-        "with pkg-config. For Python, writes shop.py, which needs the Python SDK.\n"
-        "For TypeScript, writes shop.mts, which needs the TypeScript SDK.\n"
-        "For Go, writes main.go, which needs the Go SDK.\n"
-        "\n"
-        "The files are written to DIR, or to the current directory. If any of them\n"
-        "already exists, nothing is written.",
+    .examples = "ff init c hello && cd hello && make\nff init python shop\n"
+                "ff init typescript store",
+    .notes = "For C, writes worker.c, Makefile and README.md. The Makefile finds the library\n"
+             "with pkg-config. For Python, writes shop.py, which needs the Python SDK.\n"
+             "For TypeScript, writes shop.mts, which needs the TypeScript SDK.\n"
+             "For Go, writes main.go, which needs the Go SDK.\n"
+             "\n"
+             "The files are written to DIR, or to the current directory. If any of them\n"
+             "already exists, nothing is written.",
     .words = "c go python typescript",
     .storeless = true,
     .run = run_init,

@@ -73,8 +73,10 @@ static enum ff_rc flush(struct import *m, struct ff_error *e) {
   if (m->write_count || m->event_count)
     TRY(apply(m, m->to, m->writes, m->write_count, m->event_count, &there, e));
   if (there)
-    return error_set(e, FF_CODE_config, "%s already contains some of the records in %s",
-                     m->to->shown, m->path);
+    return error_set(e, FF_CODE_config,
+                     "%s already contains some of the records in %s",
+                     m->to->shown,
+                     m->path);
   if (!transfer_progress(&m->phase, RECORD_KIND_execution, m->write_count + m->event_count))
     return error_set(e, FF_CODE_unavailable, "interrupted");
   m->write_count = m->event_count = 0;
@@ -90,7 +92,8 @@ static enum ff_rc same_setting(struct import *m, const struct setting *ours, str
   const struct setting *theirs = get.record;
   if (theirs && text_equal(theirs->value, ours->value)) return FF_OK;
   return error_set(e, FF_CODE_config,
-                   "%s has a different %.*s than the store that %s was exported from", m->to->shown,
+                   "%s has a different %.*s than the store that %s was exported from",
+                   m->to->shown,
                    (int)ours->name.len, ours->name.ptr, m->path);
 }
 

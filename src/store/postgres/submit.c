@@ -124,8 +124,7 @@ static const char find_holder[] =
     "WHEN 1 THEN x.lifecycle_phase<>4 AND x.total_attempt_count=0 "
     "WHEN 2 THEN x.lifecycle_phase<>4 WHEN 3 THEN at<h.unique_at "
     "WHEN 4 THEN x.lifecycle_phase<>4 OR x.terminal_outcome IN (2,4) AND NOT "
-    "coalesce(" COLD_FIELDS
-    " ?| ARRAY['dismissal','replaced','cancel_asked','erasing'],false) "
+    "coalesce(" COLD_FIELDS " ?| ARRAY['dismissal','replaced','cancel_asked','erasing'],false) "
     "ELSE at<h.expires_at OR x.lifecycle_phase<>4 "
     "AND coalesce(p.json,'')!~'\"dedup_window_ms\"[[:space:]]*:[[:space:]]*[1-9]' END "
     "ORDER BY h.rank,h.space LIMIT 1;\n"
@@ -151,8 +150,7 @@ static const char find_newest[] =
     "    END LOOP;\n"
     "    SELECT x.partition,x.id,c.fields->>'key_from_sql' IS NOT NULL AS from_sql INTO newest "
     "FROM @schema.execution x,"
-    "LATERAL (SELECT " COLD_FIELDS
-    " AS fields) c "
+    "LATERAL (SELECT " COLD_FIELDS " AS fields) c "
     "WHERE x.key_mark=((high<<31)|(low>>1)|1) AND x.id=coalesce(latest.execution_id,x.id) AND "
     "x.execution_kind=kind AND coalesce(x.namespace,'')=ANY(namespaces) AND "
     "coalesce(c.fields->>'k',c.fields->>'idempotency_key')="
