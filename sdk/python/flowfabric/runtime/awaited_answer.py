@@ -58,5 +58,6 @@ class GuardedApproval(functools.partial[Any]):
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         task, *rest = args
-        coroutine = super(type(task), task).approval(*rest, **kwargs)  # a test may have patched it
+        base: Any = super(type(task), task)  # not `self.func`, because a test may have patched the method
+        coroutine = base.approval(*rest, **kwargs)
         return AwaitedAnswer(rest[0] if rest else kwargs["name"], coroutine, sys._getframe(1))
