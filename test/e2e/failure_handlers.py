@@ -1,4 +1,4 @@
-"""Undos of every key, incomplete undos, and when and where a failure handler starts, through the worker protocol and ff."""
+"""Undos of every key, incomplete undos, and when and where a failure handler starts."""
 
 import os
 import pathlib
@@ -45,8 +45,8 @@ def exists(server, run):
 def the_latest_undo_of_a_key_decides_its_prefix(server):
     shop, rows = NewShop(server), [save("row", key=key) for key in "12"]
     run = shop.begin(save("open"), *rows, *FAILS)
-    seen = []
-    for declared, kept in (undo_all("row", key="2"), []), (undo("row", key="2"), ["row1"]), (undo_all("row", key="2"), []):
+    seen, every_key = [], undo_all("row", key="2")
+    for declared, kept in (every_key, []), (undo("row", key="2"), ["row1"]), (every_key, []):
         shop.handle(declared, save("refund", key="2"), DONE)
         assert warnings(retry(server, run)) == []
         claimed = shop.resume(*rows, *FAILS)
