@@ -88,7 +88,7 @@ static int run_edit(struct cli *cli, int argc, char **argv) {
 const struct cli_verb cli_verb_edit = {
     .name = "edit",
     .summary = "change the input or start time of runs",
-    .usage = "edit RUN... | --stdin | FILTER [--input DATA] [--start-at WHEN | --now]",
+    .usage = "edit RUN... | --stdin | FILTER [OPTIONS]",
     .examples =
         "ff edit RUN --input '{\"id\":8}'\n"
         "ff edit RUN --start-at 2h\n"

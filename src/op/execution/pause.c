@@ -79,7 +79,7 @@ const struct op_code op_code_pause_run = {sizeof(struct exec_id), pause_prepare,
 
 READ_TAKES_ID(unpause_run);
 
-/* A finished run is no error, because the run can finish before a lost request is repeated. */
+/* A finished run is not an error, because the run can finish before a lost request is repeated. */
 static enum ff_rc unpause_run(struct tx *tx, const void *args, const void *prep, void *result,
                               struct ff_error *e) {
   struct ff_unpause_run_result *out = result;
