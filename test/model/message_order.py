@@ -284,7 +284,6 @@ def upgrade(fleet: Fleet, new: FfServer, histories: list[History], started: cont
     else:
         fleet.servers.append(started.enter_context(running(new)))
         histories[0].play(["check_gates"])
-        check_import_gate(new.store_url, new.log.parent)
         play_phase(histories)
         old.stop()
         until(lambda: ff("--url", new.store_url, "schema", "upgrade").returncode == 0)
@@ -305,6 +304,10 @@ def explore(store: str, seeds: range, previous: pathlib.Path | None) -> None:
         new = dev_server(url, work / "new.log")
         old = dev_server(url, work / "old.log", previous) if previous else None
         fleet = Fleet([started.enter_context(running(old or new))], old)
+        if old and store == "postgres":
+            old.stop()  # an import needs an idle store
+            check_import_gate(url, work)
+            old.start()
         histories = [History(seed, fleet) for seed in seeds]
         play_phase(histories)
         if old:

@@ -18,7 +18,8 @@ struct outcome_digest {
  * `chosen_name` is the name of that message if the wait accepts several, and is otherwise empty. */
 static inline struct outcome_digest outcome_digest_of(enum ff_step_kind kind,
                                                       enum ff_history_state state, uint64_t seq,
-                                                      struct ff_bytes value, struct ff_str chosen_name) {
+                                                      struct ff_bytes value,
+                                                      struct ff_str chosen_name) {
   struct outcome_digest digest = {""};
   uint64_t hash = hash_mix64(2 * seq + (state == FF_history_state_completed));
   if (kind == FF_step_kind_signal && state == FF_history_state_completed && value.len)
