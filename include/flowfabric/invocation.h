@@ -133,7 +133,7 @@ struct ff_command {
   struct ff_str policy FF_POLICY;
   struct ff_strs limits, extra_limits;
   struct ff_str share, definition, trace;
-  bool detached;
+  bool detached; /* for save_step, the protocol's `clock` */
 
   /* charge */
   struct ff_str unit;
@@ -304,6 +304,17 @@ struct ff_input_origins {
   size_t count;
 };
 
+/* Further fields of the claimed run at the same position. */
+struct ff_claim_details {
+  int64_t created_at;
+  uint32_t retries, retries_left;
+  uint64_t replays_before; /* an earlier invocation has seen the outcomes below this seq; 0 = not resumed */
+};
+struct ff_claim_details_list {
+  const struct ff_claim_details *items;
+  size_t count;
+};
+
 /* The command's run is paused. Release the run instead of starting its next step or child. */
 struct ff_paused_command {
   uint32_t command; /* the index in `commands` */
@@ -369,6 +380,7 @@ struct ff_apply_commands_result {
   struct ff_redone_steps redone FF_OMIT_EMPTY;
   struct ff_command_warnings warnings FF_OMIT_EMPTY;
   struct ff_paused_commands paused FF_OMIT_EMPTY;
+  struct ff_claim_details_list details FF_OMIT_EMPTY; /* one for each run */
 };
 FF_OPERATION(apply_commands, .summary = "Applies commands and claims runs in one transaction",
              .class = "composite", .runs_in = "engine", .scopes = "work", .credentials = "work",

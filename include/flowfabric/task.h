@@ -77,6 +77,17 @@ struct ff_handler_starts {
   size_t count;
 };
 
+/* Further settings that the task definition at the same position gives its runs. */
+struct ff_run_settings {
+  uint64_t expires_ms; /* as start_within_ms in a policy, for a run without its own expiry; 0 = none */
+  uint64_t failure_retention_ms; /* of failed and expired runs; 0 = retention_ms */
+  struct ff_strs inherit_tags; /* at most 16 names of tags that the run's children get too */
+};
+struct ff_run_settings_list {
+  const struct ff_run_settings *items;
+  size_t count;
+};
+
 /* As in set_limit. */
 struct ff_limit_definition {
   struct ff_str name;
@@ -128,6 +139,7 @@ struct ff_register_tasks_args {
   struct ff_strs features FF_OMIT_EMPTY; /* that the worker implements; unknown names are ignored */
   struct ff_strict_levels strict FF_OMIT_EMPTY; /* empty, or one for each task */
   struct ff_handler_starts handlers FF_OMIT_EMPTY; /* empty, or one for each task */
+  struct ff_run_settings_list settings FF_OMIT_EMPTY; /* empty, or one for each task */
 };
 struct ff_register_tasks_result {
   struct ff_memory *memory;

@@ -103,6 +103,7 @@ struct acquire_result {
   struct ff_run_timeouts timeouts;
   struct ff_exposed_marks exposed;
   struct ff_input_origins origins;
+  struct ff_claim_details_list details;
   struct ff_redone_steps redone;
   bool more; /* it has blocked as many as it may in one go: who found nothing tries again */
   const struct claim_notes *notes; /* for the engine's history, or NULL */

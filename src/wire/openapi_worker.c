@@ -131,6 +131,8 @@ void openapi_worker_schemas(struct buffer *out) {
                                   TEXT) ",\"batch\":" COUNT ",\"emitted\":" COUNT
                                         ",\"idempotency_prefix\":" TEXT ",\"exposed_after\":" COUNT
                                         ",\"cancel_requested\":" TEXT ",\"retried\":" COUNT
+                                        ",\"created_at\":" COUNT ",\"replays_before\":" COUNT
+                                        ",\"retries\":" COUNT ",\"retries_left\":" COUNT
                                         ",\"from_event\":" FLAG ",\"definition\":" TEXT
                                         ",\"current_definition\":" TEXT ",\"alone_ms\":" COUNT
                                         ",\"timeout_ms\":" COUNT "," REDONE

@@ -47,6 +47,7 @@ struct task_body {
   struct ff_task_options options;
   struct ff_strict_level strict;
   struct ff_handler_start handler;
+  struct ff_run_settings settings;
 };
 #define S struct task_body
 static const struct read_field task_fields[] = {
@@ -62,6 +63,9 @@ static const struct read_field task_fields[] = {
     {"budget", READ_JSON, AT(definition.budget)},
     {"schedules", READ_OBJECTS, AT(definition.schedules), .max = NAMES_MAX, .of = &schedule_object},
     {"retention_ms", READ_U64, AT(definition.retention_ms)},
+    {"failure_retention_ms", READ_U64, AT(settings.failure_retention_ms)},
+    {"expires_ms", READ_U64, AT(settings.expires_ms)},
+    {"inherit_tags", READ_TEXTS, AT(settings.inherit_tags), .max = NAMES_MAX},
     {"batch", READ_OBJECT, .of = &batch_object},
     {"input_schema", READ_JSON, AT(definition.input_schema)},
     {"no_history", READ_BOOL, AT(options.no_history)},
@@ -142,11 +146,16 @@ static enum read_outcome read_register(struct ff_str text, struct arena *arena,
   struct ff_task_options *options = ARENA_ARRAY(arena, struct ff_task_options, count + 1);
   struct ff_handler_start *handlers = ARENA_ARRAY(arena, struct ff_handler_start, count + 1);
   struct ff_strict_level *strict = ARENA_ARRAY(arena, struct ff_strict_level, count + 1);
+  struct ff_run_settings *settings = ARENA_ARRAY(arena, struct ff_run_settings, count + 1);
   for (size_t i = 0; i < count; i++) {
     tasks[i] = body.tasks.items[i].definition;
     options[i] = body.tasks.items[i].options;
     handlers[i] = body.tasks.items[i].handler;
     if (handlers[i].immediate) body.args.handlers = (struct ff_handler_starts){handlers, count};
+    settings[i] = body.tasks.items[i].settings;
+    if (settings[i].expires_ms || settings[i].failure_retention_ms ||
+        settings[i].inherit_tags.count)
+      body.args.settings = (struct ff_run_settings_list){settings, count};
     strict[i] = body.tasks.items[i].strict;
     if (strict[i].level) body.args.strict = (struct ff_strict_levels){strict, count};
   }
@@ -345,6 +354,7 @@ struct command_body {
   X(compare_input, READ_TEXT, AT(extras.compare_input)) \
   X(unusable, READ_OBJECT, AT(extras.unusable), .of = &step_name_object) \
   X(emitted, READ_U64, AT(extras.emitted)) \
+  X(clock, READ_BOOL, AT(command.detached)) \
   X(reopens, READ_BOOL, AT(command.cancel_seen)) \
   X(steps, READ_OBJECTS, AT(command.unused), .max = FF_STEPS_MAX, .of = &step_name_object) \
   X(group_size, READ_U32, AT(extras.group_size), .max = FF_STEPS_MAX) \
@@ -372,7 +382,7 @@ static const struct {
 } command_shapes[FF_command_type_COUNT] = {
     [FF_command_type_save_step] = {{F(name)},
                                    {STEP, F(value), F(took_ms), F(input), F(late), F(value_types),
-                                    F(values), F(emitted)}},
+                                    F(values), F(emitted), F(clock)}},
     [FF_command_type_fail_step] = {{F(name)},
                                    {STEP, F(error), F(attempt), F(retries), F(backoff),
                                     F(retry_after_ms), F(final), F(took_ms), F(input)}},

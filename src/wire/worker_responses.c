@@ -178,6 +178,15 @@ static void add_origin(struct buffer *out, const struct ff_input_origin *origin)
   buffer_append_char(out, '}');
 }
 
+static void add_details(struct buffer *out, const struct ff_claim_details *details) {
+  out->len--; /* reopens the run's object */
+  write_number(out, "created_at", (uint64_t)details->created_at);
+  write_number(out, "retries", details->retries);
+  write_number(out, "retries_left", details->retries_left);
+  write_number(out, "replays_before", details->replays_before);
+  buffer_append_char(out, '}');
+}
+
 /* Adds to the run that was written last, and removes its steps from the list. */
 static void write_redone(struct buffer *out, struct ff_redone_steps *rest, size_t run) {
   if (!rest->count || rest->items->run != run) return;
@@ -208,6 +217,7 @@ static void write_runs(struct buffer *out, const struct ff_apply_commands_result
               has_mark ? r->exposed.items[next_mark++].exposed_after : 0);
     if (next_origin < r->origins.count && r->origins.items[next_origin].run == i)
       add_origin(out, &r->origins.items[next_origin++]);
+    if (i < r->details.count) add_details(out, &r->details.items[i]);
     write_redone(out, &redone, i);
   }
   buffer_append_char(out, ']');

@@ -1,4 +1,4 @@
-"""Strict mode, resolved keys and reopened children wait until version 0.4.0 has stopped serving a store."""
+"""Strict mode, new task options, resolved keys and reopened children wait until version 0.4.0 has stopped serving a store."""
 
 import json
 import os
@@ -16,8 +16,8 @@ def post(server: FfServer, path: str, **body: Any) -> Any:
     return server.ask("POST", f"/v1/{path}", json.dumps(body))[1]
 
 
-def register(server: FfServer, strict: int) -> Any:
-    tasks = [{"name": "order", "strict": strict}]
+def register(server: FfServer, strict: int, **options: Any) -> Any:
+    tasks = [{"name": "order", "strict": strict, **options}]
     return post(server, "worker/register", worker="w", protocol=1, lease_ms=3_600_000, tasks=tasks)
 
 
@@ -27,6 +27,8 @@ def on_valkey(work: pathlib.Path) -> None:
         ff_output("--url", store.url, "schema", "upgrade")
         with serving(store.url, work) as server:
             assert register(server, 1)["code"] == "schema_upgrade_required"
+            for option, value in (("expires_ms", 1), ("failure_retention_ms", 1), ("inherit_tags", ["tenant"])):
+                assert register(server, 0, **{option: value})["code"] == "schema_upgrade_required"
             assert post(server, "runs", **submission)["code"] == "schema_upgrade_required"
             assert "child_reopening" not in register(server, 0)["features"]
             ff_output("--url", store.url, "schema", "upgrade", "--force")

@@ -19,7 +19,7 @@ ROUTES = ["register", "claim", "steps", "commands", "events", "heartbeat", "leav
 FEATURES = ["expiry", "step_lifecycle", "after_failure", "limit_by", "value_types", "exposed_values", "requests"]
 FEATURES += ["events", "encryption", "approvers", "native_concurrency", "compensation", "failover_checks", "fan_out"]
 FEATURES += ["undoes_all"]
-FEATURES += ["inbox", "child_reopening"]
+FEATURES += ["inbox", "child_reopening", "clock"]
 numbers = itertools.count()
 
 

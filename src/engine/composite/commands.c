@@ -250,6 +250,7 @@ enum ff_rc commands_finish(struct engine *e, struct call *call, void *view, stru
       out->timeouts = acquired->timeouts;
       out->exposed = acquired->exposed;
       out->origins = acquired->origins;
+      out->details = acquired->details;
       out->redone = acquired->redone;
     }
     if (r->op == OP_register_lane)

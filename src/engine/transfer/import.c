@@ -130,6 +130,7 @@ static enum ff_rc check_format(const struct import *m, const struct execution *x
                      !store_has_feature(store, FEATURE_resolved_keys)) ||
                     ((x->dismissal || (x->has_subject_run && x->terminal_outcome)) &&
                      !store_has_feature(store, FEATURE_dismissal)) ||
+                    (x->failure_retention_ms && !store_has_feature(store, FEATURE_run_settings)) ||
                     (x->paused_at && !store_has_feature(store, FEATURE_run_control)) ||
                     (x->undone_by_name && !store_has_feature(store, FEATURE_undoes_all)) ||
                     (x->undo_alarm && !store_has_feature(store, FEATURE_incomplete_undos)) ||

@@ -232,7 +232,7 @@ static enum ff_rc check_queue_worker(const struct check *c) {
 static enum ff_rc require_definition(const struct check *c, const struct ff_task_definition *task) {
   const struct registered_task *stored = NULL;
   struct task_definition parsed;
-  TRY(definition_parse(task, NULL, 0, tx_arena(c->tx), &parsed, c->error));
+  TRY(definition_parse(task, NULL, 0, NULL, tx_arena(c->tx), &parsed, c->error));
   TRY(require_task_in_queue(c, task->name, parsed.lane_id));
   TRY(task_find(c->tx, task->name, &stored));
   return !stored || access_sees_task(c->tx, stored) ? FF_OK : deny(c, "use the task", task->name);

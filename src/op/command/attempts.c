@@ -120,6 +120,8 @@ const struct command_code command_start_step = {start_check, start_run};
 
 /* ---- save_step ---- */
 
+static bool saves_clock(const struct ff_command *a) { return a->detached; }
+
 static enum ff_rc save_check(struct command_check *k) {
   const struct ff_command *a = k->args;
   struct ff_save_step_args *save = ARENA_NEW(k->arena, struct ff_save_step_args);
@@ -130,6 +132,9 @@ static enum ff_rc save_check(struct command_check *k) {
                                      .took_ms = a->took_ms};
   TRY(command_value_encoding(k, "value_types", &save->result_encoding));
   TRY(check_input(k));
+  if (saves_clock(a) && (a->value.len || k->options->late))
+    return error_field(k->e, FF_CODE_invalid_input, "clock",
+                       "cannot be combined with value or late");
   if (k->options->late) TRY(run_stream_check_values(a->values, k->e));
   return command_delegate(k, OP_save_step, save);
 }
@@ -138,6 +143,7 @@ static enum ff_rc report_save(struct command_call *c, bool saved) {
   struct ff_step_name step = {c->args->name, c->args->key};
   if (saved) TRY(run_stream_expect_step_events(c->tx, c->x, step, c->extras->emitted));
   TRY(command_report_step(c, c->args->name));
+  if (saves_clock(c->args)) return FF_OK; /* the worker doesn't know the value yet */
   c->result->saved = saved;
   if (saved) c->result->step.value = (struct ff_bytes){NULL, 0};
   return FF_OK;
@@ -189,6 +195,11 @@ static enum ff_rc save_run(struct command_call *c) {
                                          .attempt = stored ? stored->tries : 0,
                                          .values = c->args->values};
     TRY(run_stream_complete_step_events(c->tx, c->x, &events, c->e));
+  }
+  if (saves_clock(c->args)) {
+    struct ff_str time =
+        arena_printf(tx_arena(c->tx), "%lld", (long long)tx_clock(c->tx, tx_now(c->tx)));
+    save.result = (struct ff_bytes){time.ptr, time.len};
   }
   save.behind = command_started_after(c);
   if (stored && !stored->saved) TRY(step_slots_release(c->tx, c->x, tx_edit_step(c->tx, stored)));

@@ -9,6 +9,7 @@
 #include "op/publish/event.h"
 #include "op/task/hold.h"
 #include "op/task/inherit.h"
+#include "op/task/run_settings.h"
 #include "op/task/task.h"
 
 /* Fair scheduling lets other runs take turns with this share, however long its backlog is. */
@@ -39,7 +40,8 @@ enum {
   SHARE = 8,
   CAUSING_EVENT = 16,
   EVENT_POSITION = 32,
-  OPEN_SLOTS = 64 /* unless it is detached */
+  OPEN_SLOTS = 64, /* unless it is detached */
+  TAGS = 128       /* those that the creator's task lists */
 };
 
 static const struct origin_rules {
@@ -52,8 +54,10 @@ static const struct origin_rules {
     [ORIGIN_SUBMIT] = {IF_OMITTED, REJECT, FAIL, 0},
     [ORIGIN_SQL] = {IF_DEFAULT, REJECT, FAIL, 0},
     [ORIGIN_SCHEDULE] = {IF_DEFAULT, REJECT, ADJUST, 0},
-    [ORIGIN_LOW_LEVEL_CHILD] = {IF_REGISTERED, REJECT, FAIL, OWNER | CAUSING_EVENT | OPEN_SLOTS},
-    [ORIGIN_CHILD] = {IF_OMITTED, CREATE, FAIL, OWNER | TRACE | SHARE | CAUSING_EVENT | OPEN_SLOTS},
+    [ORIGIN_LOW_LEVEL_CHILD] = {IF_REGISTERED, REJECT, FAIL,
+                                OWNER | CAUSING_EVENT | OPEN_SLOTS | TAGS},
+    [ORIGIN_CHILD] = {IF_OMITTED, CREATE, FAIL,
+                      OWNER | TRACE | SHARE | CAUSING_EVENT | OPEN_SLOTS | TAGS},
     [ORIGIN_EVENT] = {IF_OMITTED, PARK, ADJUST, TRACE | SHARE | CAUSING_EVENT | EVENT_POSITION},
     [ORIGIN_FAILURE_HANDLER] = {IF_OMITTED, CREATE, ADJUST,
                                 OWNER | PRIORITY | TRACE | CAUSING_EVENT},
@@ -107,6 +111,7 @@ static enum ff_rc inherit_options(struct tx *tx, const struct new_run *run,
     args->namespace_ = run->creator->namespace_;
     args->creator_identity = run->creator->creator_identity;
   }
+  if (inherits & TAGS) TRY(task_inherit_tags(tx, run->creator, &args->tags, e));
   if (inherits & PRIORITY) args->priority = run->creator->priority;
   if (inherits & TRACE && !prep->trace.len)
     prep->trace = run->event ? run->event->trace : run->creator->trace;

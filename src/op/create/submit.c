@@ -12,8 +12,10 @@
 #include "op/create/supersede.h"
 #include "op/execution/expiry.h"
 #include "op/execution/status.h"
+#include "op/execution/task_and_queue.h"
 #include "op/limit/run_status.h"
 #include "op/publish/cancel_on.h"
+#include "op/task/run_settings.h"
 
 static enum ff_rc get_run(struct tx *tx, struct exec_id id, const struct execution **x) {
   return tx_get_execution(tx, &(struct execution){.partition = id.partition, .id = id.uuid}, x);
@@ -175,6 +177,9 @@ static enum ff_rc debounce(const struct submit *s, const struct execution *holde
   restart_delay(s->tx, x, until);
   restart_deadline(s->tx, x);
   expiry_apply(s->tx, x, &s->prep->create.policy);
+  const struct registered_task *task;
+  TRY(task_find(s->tx, x->execution_kind, &task));
+  task_apply_expiry(s->tx, x, task);
   execution_touch(s->tx, x);
   return FF_OK;
 }

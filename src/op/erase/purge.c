@@ -39,7 +39,7 @@ static void purge_declare(struct declare *d, const void *args, const void *prep)
 static bool purge_due(const struct tx *tx, const struct execution *x, int64_t retention_ms) {
   if (x->erasing == HIDDEN_BY_RETENTION) return true;
   if (x->lifecycle_phase != FF_lifecycle_phase_terminal || x->erasing) return false;
-  if (retention_ms < 0 || x->policy_retention_ms >= 0)
+  if (retention_ms < 0 || execution_own_retention_ms(x) >= 0)
     return execution_purge_at(x, tx_config(tx)) <= tx_now(tx);
   return add_saturating(x->completed_at, retention_ms) <= tx_now(tx);
 }
@@ -66,7 +66,8 @@ static enum ff_rc is_in_failed_flow(struct tx *tx, const struct execution *x, in
                                     bool *needed) {
   const struct flow *f = NULL;
   int64_t failed_ms = tx_config(tx)->failed_retention_ms;
-  if (uuid_is_nil(x->flow_id) || !failed_ms || retention_ms >= 0 || x->policy_retention_ms >= 0)
+  if (uuid_is_nil(x->flow_id) || !failed_ms || retention_ms >= 0 ||
+      execution_own_retention_ms(x) >= 0)
     return FF_OK;
   TRY(flow_get(tx, flow_of_member(x), &f));
   *needed = f && f->t_failed + f->t_expired &&

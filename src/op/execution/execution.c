@@ -108,14 +108,23 @@ int64_t execution_auto_reclaim_at(const struct execution *x, const struct op_con
   return at < x->grant_expires_at ? x->grant_expires_at : at;
 }
 
+static bool has_failed_or_expired(const struct execution *x) {
+  return x->terminal_outcome == FF_terminal_outcome_failed ||
+         x->terminal_outcome == FF_terminal_outcome_expired;
+}
+
+int64_t execution_own_retention_ms(const struct execution *x) {
+  bool is_for_failure = x->failure_retention_ms && has_failed_or_expired(x);
+  return is_for_failure ? x->failure_retention_ms : x->policy_retention_ms;
+}
+
 int64_t execution_retention_ms(const struct execution *x, const struct op_config *config) {
   if (run_completed_without_history(x)) return NO_HISTORY_RETENTION_MS;
-  if (x->policy_retention_ms >= 0) return x->policy_retention_ms;
+  int64_t own_ms = execution_own_retention_ms(x);
+  if (own_ms >= 0) return own_ms;
   if (x->undo_alarm && config->failed_retention_ms) /* no retention is configured */
     return x->undo_alarm == UNDO_ALARM_OPEN ? INT64_MAX : config->failed_retention_ms;
-  bool failed = x->terminal_outcome == FF_terminal_outcome_failed ||
-                x->terminal_outcome == FF_terminal_outcome_expired;
-  return failed ? config_failed_retention_ms(config) : config->retention_ms;
+  return has_failed_or_expired(x) ? config_failed_retention_ms(config) : config->retention_ms;
 }
 
 int64_t execution_purge_at(const struct execution *x, const struct op_config *config) {

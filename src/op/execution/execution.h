@@ -50,6 +50,8 @@ enum due_kind execution_due(const struct execution *, const struct op_config *, 
 int64_t execution_auto_reclaim_at(const struct execution *, const struct op_config *);
 /* How long a finished execution is retained: by its policy, else as configured for its outcome. */
 int64_t execution_retention_ms(const struct execution *, const struct op_config *);
+/* The retention that the run's policy or task sets for its outcome, or -1. */
+int64_t execution_own_retention_ms(const struct execution *);
 /* When an ended execution may go: what its policy says, else by the retention configured now, which
  * purge_at as stored need not be any more (L-151). */
 int64_t execution_purge_at(const struct execution *, const struct op_config *);

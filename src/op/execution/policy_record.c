@@ -20,6 +20,12 @@ void policy_record_declare(struct declare *d, const struct create_prep *p) {
   if (key.id) declare_get(d, RECORD_KIND_shared_policy, &key);
 }
 
+static uint32_t summarize_retries(const struct retry_policy *retry) {
+  if (!retry->present) return POLICY_RETRIES_ABSENT;
+  bool fits = retry->names_retries && retry->max_retries <= UINT32_MAX - POLICY_RETRIES_ZERO;
+  return fits ? POLICY_RETRIES_ZERO + retry->max_retries : POLICY_RETRIES_UNKNOWN;
+}
+
 enum ff_rc policy_record_create(struct tx *tx, struct execution *x, const struct create_prep *p,
                                 struct ff_str json) {
   bool may_share = tx_has_feature(tx, FEATURE_shared_policies);
@@ -28,6 +34,8 @@ enum ff_rc policy_record_create(struct tx *tx, struct execution *x, const struct
   if (key.id) TRY(tx_get_shared_policy(tx, &key, &shared));
   if (!key.id || (shared && !text_equal(shared->json, json))) {
     tx_insert_new_policy(tx, EXECUTION_KEY(policy, execution_id_of(x)))->json = json;
+    if (p->kind.len && tx_has_feature(tx, FEATURE_claim_details))
+      x->policy_retries = summarize_retries(&p->policy.retry);
     return FF_OK;
   }
   if (!shared) tx_insert_shared_policy(tx, &key)->json = json;

@@ -18,4 +18,8 @@ enum ff_rc policy_record_create(struct tx *, struct execution *, const struct cr
 /* *json is absent if the run has no policy, or if its record is missing. */
 enum ff_rc policy_record_read(struct tx *, const struct execution *, struct ff_str *json) MUST_USE;
 
+/* execution.policy_retries summarizes a policy that is not shared, and therefore not cached. A policy with N retries
+ * has the value POLICY_RETRIES_ZERO + N. */
+enum { POLICY_RETRIES_UNKNOWN, POLICY_RETRIES_ABSENT, POLICY_RETRIES_ZERO };
+
 #endif

@@ -20,6 +20,7 @@ enum ff_rc execution_rewrite_policy(struct tx *tx, struct execution *x, struct f
   if (current.ptr && text_equal(current, json)) return FF_OK;
   TRY(tx_get_policy(tx, key, &stored));
   x->shared_policy = 0;
+  x->policy_retries = POLICY_RETRIES_UNKNOWN;
   if (stored) tx_delete_policy(tx, stored);
   if (json.len) tx_insert_policy(tx, key)->json = json;
   return FF_OK;

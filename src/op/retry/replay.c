@@ -68,6 +68,7 @@ static void forget_outcome(struct tx *tx, struct execution *x) {
   execution_move_dates(tx, x);
   if (x->execution_deadline_at <= tx_now(tx)) x->execution_deadline_at = 0;
   x->start_by = 0;
+  x->replays_before = 0;
   receipt_erase(x);
 }
 

@@ -74,6 +74,7 @@ enum ff_rc steps_begin_anew(struct tx *tx, struct execution *x, struct ff_error 
   TRY(undone_steps_delete(tx, x));
   x->undone_count = 0;
   x->exposed_after = 0;
+  x->replays_before = 0;
   x->generation++;
   x->history_epoch = x->current_lease_epoch;
   x->step_count = 0;

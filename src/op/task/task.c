@@ -12,6 +12,7 @@
 #include "op/task/inherit.h"
 #include "op/task/limit_by.h"
 #include "op/task/roster.h"
+#include "op/task/run_settings.h"
 
 void task_declare(struct declare *d, struct ff_str name) {
   struct registered_task key = {.name = name};
@@ -96,6 +97,7 @@ static void apply_settings(struct execution *x, const struct registered_task *ta
     x->execution_deadline_at = add_saturating(x->created_at, task->deadline_ms);
     x->inherited |= INHERITS_DEADLINE;
   }
+  x->failure_retention_ms = x->policy_retention_ms < 0 ? task->failure_retention_ms : 0;
   if (x->policy_retention_ms < 0 && task->retention_ms) x->policy_retention_ms = task->retention_ms;
   /* The lease has already run out, or its worker is known to be dead, so there is nothing more to wait for. */
   if (x->policy_auto_reclaim_delay_ms < 0) x->policy_auto_reclaim_delay_ms = 0;
@@ -123,6 +125,7 @@ enum ff_rc task_apply_to_new(struct tx *tx, struct execution *x, const struct cr
   const struct registered_task *task;
   TRY(task_find(tx, p->kind, &task));
   TRY(apply_to_submitted(tx, x, task, p, strict, e));
+  task_apply_expiry(tx, x, task);
   return task && task->batch_size > 1 ? hold_for_batch(tx, x, task) : FF_OK;
 }
 

@@ -15,6 +15,7 @@
 enum {
   BACKOFF_MAX_BYTES = 4096,
   BUDGET_MAX_BYTES = 4096,
+  INHERITED_TAGS_MAX = 16,
   SCHEMA_MAX_BYTES = 256 * 1024,
   BATCH_WAIT_MAX_MS = 86400000
 };
@@ -158,6 +159,10 @@ static struct ff_str hash_definition(struct arena *arena, const struct task_defi
     all = arena_printf(arena, TEXT_FMT "\r" TEXT_FMT, TEXT_ARG(all), TEXT_ARG(d->subscriptions));
   if (d->strict_level)
     all = arena_printf(arena, TEXT_FMT "\rstrict %d", TEXT_ARG(all), d->strict_level);
+  if (d->expires_ms || d->failure_retention_ms || d->inherit_tags.len)
+    all = arena_printf(arena, TEXT_FMT "\rsettings %lld %lld " TEXT_FMT, TEXT_ARG(all),
+                       (long long)d->expires_ms, (long long)d->failure_retention_ms,
+                       TEXT_ARG(d->inherit_tags));
   return arena_printf(arena, "%016llx", (unsigned long long)hash_fnv1a64(all.ptr, all.len));
 }
 
@@ -176,9 +181,26 @@ static enum ff_rc parse_options(const struct ff_task_options *in, struct arena *
                         e);
 }
 
+static enum ff_rc parse_run_settings(const struct ff_run_settings *in, struct arena *arena,
+                                     struct task_definition *out, struct ff_error *e) {
+  TRY(check_at_most(in->expires_ms, INT64_MAX, "expires_ms", e));
+  TRY(check_at_most(in->failure_retention_ms, INT64_MAX, "failure_retention_ms", e));
+  if (in->inherit_tags.count > INHERITED_TAGS_MAX)
+    return error_field(e, FF_CODE_invalid_input, "inherit_tags",
+                       "must have at most %d names, got %zu", INHERITED_TAGS_MAX,
+                       in->inherit_tags.count);
+  for (size_t i = 0; i < in->inherit_tags.count; i++)
+    TRY(definition_check_name(in->inherit_tags.items[i], "inherit_tags", e));
+  out->expires_ms = (int64_t)in->expires_ms;
+  out->failure_retention_ms = (int64_t)in->failure_retention_ms;
+  out->inherit_tags = lines_join(arena, in->inherit_tags);
+  return FF_OK;
+}
+
 enum ff_rc definition_parse(const struct ff_task_definition *in,
                             const struct ff_task_options *options, uint32_t strict_level,
-                            struct arena *arena, struct task_definition *out, struct ff_error *e) {
+                            const struct ff_run_settings *settings, struct arena *arena,
+                            struct task_definition *out, struct ff_error *e) {
   const struct json *schema = NULL;
   TRY(definition_check_name(in->name, "name", e));
   TRY(text_check(in->definition, "definition", DEFINITION_MAX_BYTES, e));
@@ -201,6 +223,7 @@ enum ff_rc definition_parse(const struct ff_task_definition *in,
   TRY(parse_retries(in, arena, &out->retry_policy, e));
   TRY(place_make(in->limits, in->share, arena, &out->place, e));
   if (options) TRY(parse_options(options, arena, out, e));
+  if (settings) TRY(parse_run_settings(settings, arena, out, e));
   TRY(parse_budget(in->budget, arena, &out->budget, e));
   if (in->input_schema.len)
     TRY(parse_json_field(in->input_schema, "input_schema", SCHEMA_MAX_BYTES, arena, &schema, e));

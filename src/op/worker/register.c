@@ -80,13 +80,15 @@ static enum ff_rc prepare_tasks(const struct ff_register_tasks_args *a, struct r
   TRY(check_one_per_task(a->options.count, count, "options", e));
   TRY(check_one_per_task(a->strict.count, count, "strict", e));
   TRY(check_one_per_task(a->handlers.count, count, "handlers", e));
+  TRY(check_one_per_task(a->settings.count, count, "settings", e));
   for (size_t i = 0; i < count; i++) {
     const struct ff_task_options *options = a->options.count ? &a->options.items[i] : NULL;
     uint32_t strict = a->strict.count ? a->strict.items[i].level : 0;
-    if (definition_parse(&a->tasks.items[i], options, strict, arena, &p->definitions[i], e) !=
+    const struct ff_run_settings *settings = a->settings.count ? &a->settings.items[i] : NULL;
+    struct task_definition *d = &p->definitions[i];
+    if (definition_parse(&a->tasks.items[i], options, strict, settings, arena, d, e) !=
         FF_OK)
       return definition_error_at(e, "tasks", i);
-    struct task_definition *d = &p->definitions[i];
     d->immediate_after_failure = a->handlers.count && a->handlers.items[i].immediate;
     if (!d->immediate_after_failure || a->tasks.items[i].definition.len) continue;
     d->definition = arena_printf(arena, TEXT_FMT "i", TEXT_ARG(d->definition));
@@ -350,6 +352,9 @@ static enum ff_rc offer_features(struct registration *r, struct ff_error *e) {
     if (d->immediate_after_failure)
       TRY(tx_require_feature(r->tx, FEATURE_handler_routing, "an immediate failure handler", e));
     if (d->limit_by.len) TRY(tx_require_feature(r->tx, FEATURE_limit_by, "limit_by", e));
+    if (d->expires_ms || d->failure_retention_ms || d->inherit_tags.len)
+      TRY(tx_require_feature(r->tx, FEATURE_run_settings,
+                             "a task with expires, failure_retention or inherit_tags", e));
     if (d->strict_level) TRY(tx_require_feature(r->tx, FEATURE_strict_mode, "strict mode", e));
     if (d->subscriptions.len)
       TRY(tx_require_feature(r->tx, FEATURE_events, "subscribing to an event", e));
