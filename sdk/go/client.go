@@ -53,6 +53,7 @@ type Client struct {
 	store          atomic.Pointer[storeIdentity]
 	testTx         *testTransactions // set by flowfabrictest
 	warnedAt       atomic.Int64      // when an outage was last logged, in Unix seconds
+	warnedTasks    sync.Map          // whose keys have returned a deleted run
 	open           context.Context
 	markClosed     context.CancelFunc
 

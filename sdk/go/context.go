@@ -59,6 +59,8 @@ type RunInfo struct {
 	Attempt              int       // counted from 0
 	ScheduledFor         time.Time // set if a schedule created the run
 	IdempotencyKey       string    // the same on every attempt; for the effect of a job without steps
+	RetriesLeft          int       // 0 in the last attempt; -1 with a server of version 0.4.0 or older
+	CreatedAt            time.Time // zero with such a server
 }
 
 // CurrentRun describes the run of a task or step function, or the first run of a batch. Elsewhere it is zero.
@@ -70,7 +72,7 @@ func CurrentRun(ctx context.Context) RunInfo {
 	c := inv.claim
 	return RunInfo{ID: c.Run, Task: c.Task, Queue: c.Queue, Key: c.Key, Parent: c.Parent, Tags: maps.Clone(c.Tags),
 		Subject: subjectOf(c.Tags), Attempt: c.Attempt, ScheduledFor: timeOf(c.ScheduledFor),
-		IdempotencyKey: c.idempotencyKey(stepID{})}
+		IdempotencyKey: c.idempotencyKey(stepID{}), RetriesLeft: c.knownRetries(c.RetriesLeft), CreatedAt: timeOf(c.CreatedAt)}
 }
 
 // StepInfo describes the step that a context belongs to.
@@ -78,6 +80,7 @@ type StepInfo struct {
 	Name, Key      string
 	Attempt        int    // counted from 0
 	IdempotencyKey string // the same on every attempt; pass it to APIs that deduplicate requests
+	RetriesLeft    int    // 0 in the last attempt; -1 if the server is too old to tell
 }
 
 // CurrentStep describes the step whose function received ctx. If that function passes the task's context instead, its
@@ -91,7 +94,7 @@ func CurrentStep(ctx context.Context) StepInfo {
 	if a == nil {
 		return StepInfo{}
 	}
-	return StepInfo{a.id.Name, a.id.Key, a.number, a.inv.claim.idempotencyKey(a.id)}
+	return StepInfo{a.id.Name, a.id.Key, a.number, a.inv.claim.idempotencyKey(a.id), a.retriesLeft()}
 }
 
 // findCallingStep takes the lock.
@@ -113,6 +116,8 @@ func Logger(ctx context.Context) *slog.Logger {
 	switch s := scopeOf(ctx); {
 	case s.attempt != nil:
 		return s.inv.logger().With("step", s.attempt.id.Name)
+	case s.inv != nil && s.inv.worker.config.OmitReplayedLogs:
+		return slog.New(replayFilter{s.inv.logger().Handler(), s.inv})
 	case s.inv != nil:
 		return s.inv.logger()
 	}

@@ -137,7 +137,10 @@ func (inv *invocation) failureCommand(err error) *command {
 	wouldRepeat := errors.As(err, &step) || errors.Is(err, ErrInvalid) || errors.Is(err, ErrBudgetExceeded) ||
 		hasCode(err, "replay_not_allowed") && inv.failedRun != nil
 	cmd := describeFailure(err)
-	cmd.Type, cmd.Final = "finish", (cmd.Final || wouldRepeat) && !inv.sharesFailure
+	if cmd.RetryAfterMS != nil && inv.claim.knownRetries(inv.claim.Retries) == 0 {
+		cmd.Error.Message = storable(cmd.Error.Message+" (the run has no retries; set Retries on its task)", maxMessageBytes)
+	}
+	cmd.Type, cmd.Final = "finish", (cmd.Final || wouldRepeat || inv.isExcludedFromRetry(&cmd, err)) && !inv.sharesFailure
 	if step != nil && inv.history.steps[stepID{step.Step, step.Key}] != nil {
 		cmd.stepID = stepID{step.Step, step.Key}
 	}

@@ -29,6 +29,8 @@ const (
 //
 // Methods expect mu to be held unless they take it themselves. It may be held while taking the worker's locks.
 type invocation struct {
+	hasCaughtUp atomic.Bool // task code has received an outcome from after the last suspension
+
 	worker *Worker
 	task   *definition
 	claim  *claimedRun
@@ -189,6 +191,7 @@ func (inv *invocation) deliver(op *operation) bool {
 		return false
 	}
 	inv.delivered = max(inv.delivered, position/2)
+	inv.hasCaughtUp.Store(inv.delivered >= inv.claim.ReplaysBefore)
 	for _, s := range op.steps {
 		op.outcomes = append(op.outcomes, s.wireStep)
 	}

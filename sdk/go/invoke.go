@@ -100,7 +100,10 @@ func (inv *invocation) invoke() {
 		return nil
 	}
 	protect(func() error { return client.observe(inv.ctx, activity, next) }, func(err error) {
-		inv.update(func() { inv.beginFailure(err) })
+		inv.update(func() {
+			inv.warnOfIgnoredAdvice(err)
+			inv.beginFailure(err)
+		})
 	})
 }
 
@@ -176,7 +179,7 @@ func batchContext(runs []*invocation) context.Context {
 }
 
 func (inv *invocation) activity(kind ActivityKind) *Activity {
-	return &Activity{Kind: kind, Task: inv.claim.Task, RunID: inv.claim.Run, Attempt: inv.claim.Attempt}
+	return &Activity{Kind: kind, Task: inv.claim.Task, RunID: inv.claim.Run, Attempt: inv.claim.Attempt, Tags: inv.claim.Tags}
 }
 
 func invocationActivity(runs ...*invocation) *Activity {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 )
 
@@ -22,6 +23,9 @@ type Activity struct {
 	Step, StepKey string
 	Attempt       int // counted from 0
 
+	// Tags has the tags of the run. For a submission of a task, it is empty, and the tags that you add are stored with
+	// the run. The submission's own tags take precedence.
+	Tags map[string]string
 	// TraceParents has the W3C traceparent of each submitter of an invocation. For a submission, you can set one.
 	TraceParents []string
 	// FollowsWait is true for an invocation after a sleep, a signal wait or a manual retry.
@@ -58,6 +62,7 @@ func (c *Client) observe(ctx context.Context, activity *Activity, work func(cont
 	if len(c.middleware) == 0 {
 		return work(ctx)
 	}
+	activity.Tags = mergeTags(activity.Tags, nil)
 	result := errors.New("flowfabric: a middleware returned nil without a result from next")
 	next := func(ctx context.Context) error {
 		result = work(ctx)
@@ -71,6 +76,14 @@ func (c *Client) observe(ctx context.Context, activity *Activity, work func(cont
 		return err
 	}
 	return result
+}
+
+// mergeTags returns a new map, which is never nil.
+func mergeTags(defaults, own map[string]string) map[string]string {
+	tags := map[string]string{}
+	maps.Copy(tags, defaults)
+	maps.Copy(tags, own)
+	return tags
 }
 
 // FailedAttempt is the argument of a worker's OnFailure hook.

@@ -77,6 +77,10 @@ type claimedRun struct {
 	Attempt           int               `json:"attempt"`
 	Limits            []string          `json:"limits"`
 	Retried           int               `json:"retried"`
+	CreatedAt         int64             `json:"created_at"`
+	Retries           int               `json:"retries"`
+	RetriesLeft       int               `json:"retries_left"`
+	ReplaysBefore     int               `json:"replays_before"`
 	ScheduledFor      int64             `json:"scheduled_for"`
 	Trace             string            `json:"trace"`
 	Parent            string            `json:"parent"`
@@ -145,12 +149,17 @@ type runFields struct {
 	Policy      runPolicy         `json:"policy,omitzero"`
 }
 
+type retryPolicy struct {
+	MaxRetries *int `json:"max_retries"`
+}
+
 type runPolicy struct {
-	DelayUntil    int64    `json:"delay_until,omitempty"`
-	StartBy       int64    `json:"start_by,omitempty"`
-	StartWithinMS int64    `json:"start_within_ms,omitempty"`
-	Limits        []string `json:"limits,omitzero"`
-	Share         string   `json:"share,omitempty"`
+	Retry         retryPolicy `json:"retry_policy,omitzero"`
+	DelayUntil    int64       `json:"delay_until,omitempty"`
+	StartBy       int64       `json:"start_by,omitempty"`
+	StartWithinMS int64       `json:"start_within_ms,omitempty"`
+	Limits        []string    `json:"limits,omitzero"`
+	Share         string      `json:"share,omitempty"`
 }
 
 // command has the fields of every type of command. Pointers mark the fields for which zero differs from absent.
@@ -163,6 +172,7 @@ type command struct {
 	Attempt      int             `json:"attempt,omitempty"`
 	TookMS       int64           `json:"took_ms,omitempty"`
 	Late         bool            `json:"late,omitempty"`
+	Clock        bool            `json:"clock,omitempty"`
 	Error        *wireError      `json:"error,omitempty"`
 	Final        bool            `json:"final,omitempty"`
 	Retries      *int            `json:"retries,omitempty"`

@@ -26,6 +26,7 @@ func (c *checker) replay(ctx context.Context, run *storedRun) CheckResult {
 		history.Last = max(history.Last, s.Seq)
 	}
 	claim := run.claimedRun
+	claim.CreatedAt = time.Now().UnixMilli() // A history has none, so the function sees the last attempt of a new run.
 	claim.History, history.Complete = &history, true
 	offline := &Client{logger: slog.New(slog.DiscardHandler), codec: c.client.codec}
 	inv := (&Worker{client: offline, tasks: c.tasks, values: context.WithoutCancel(ctx)}).newInvocation(&claim)

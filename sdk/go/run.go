@@ -108,8 +108,7 @@ func (r *Run[Out]) ID() string {
 	return r.r.id
 }
 
-// Existed reports whether [Task.Submit] found a run with its key instead of creating one. That can be the call's own
-// run, if a lost response made the client send the request again.
+// Existed reports whether [Task.Submit] found a run with its key instead of creating one.
 func (r *Run[Out]) Existed() bool { return r.r.isDuplicate }
 
 // Result waits for the run to finish. If the run doesn't complete, the error is a [*RunError]. Ending ctx stops only

@@ -75,6 +75,19 @@ func Do(ctx context.Context, name string, fn func(context.Context) error, option
 	return err
 }
 
+// Now returns the store's time in UTC, which follows the test clock. It is saved as a step, so use [WithKey] in a loop.
+func Now(ctx context.Context, name string, options ...Option) (time.Time, error) {
+	o, err := applyOptions(options)
+	if inv := scopeOf(ctx).inv; err == nil && inv != nil && inv.replay == nil {
+		err = inv.worker.requireFeature("clock", "Now")
+	}
+	if err != nil {
+		return time.Time{}, err
+	}
+	ms, err := await[int64](ctx, commandOperation("step", name, o.key, &command{Type: "save_step", Clock: true}))
+	return timeOf(ms).UTC(), err
+}
+
 // Sleep waits for a duration, which counts from the first invocation that reached it. The wait survives restarts.
 func Sleep(ctx context.Context, name string, duration time.Duration, options ...Option) error {
 	return sleep(ctx, name, &command{Type: "wait", DurationMS: pointer(max(0, milliseconds(duration)))}, options)

@@ -1,6 +1,7 @@
 package flowfabric
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -9,6 +10,7 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"math"
 	"net/http"
 	"slices"
 	"sync"
@@ -31,6 +33,8 @@ type RunOptions struct {
 	ExpiresAt time.Time
 	// ExpiresIn is like ExpiresAt, but counts from when the run is due.
 	ExpiresIn time.Duration
+	// Retries replaces the task's Retries, for the run and for its steps, unless it is nil.
+	Retries *int
 }
 
 func (o *RunOptions) fields(task *definition) (runFields, error) {
@@ -39,6 +43,7 @@ func (o *RunOptions) fields(task *definition) (runFields, error) {
 		Limits: o.Limits, ExtraLimits: o.ExtraLimits, Share: o.Share,
 		Policy: runPolicy{DelayUntil: unixMS(o.StartAt), StartBy: unixMS(o.ExpiresAt), StartWithinMS: milliseconds(o.ExpiresIn)},
 	}
+	fields.Policy.Retry.MaxRetries = o.Retries
 	if o.Subject != "" {
 		fields.Tags = map[string]string{}
 		maps.Copy(fields.Tags, o.Tags)
@@ -48,7 +53,7 @@ func (o *RunOptions) fields(task *definition) (runFields, error) {
 		return fields, invalid("ExpiresAt", "must not be before StartAt or be combined with ExpiresIn, but is %v", o.ExpiresAt)
 	}
 	return fields, cmp.Or(checkRange("Priority", o.Priority, 0, 9000), checkSubject(o.Subject),
-		checkDuration("ExpiresIn", o.ExpiresIn))
+		checkDuration("ExpiresIn", o.ExpiresIn), checkRange("Retries", orZero(o.Retries), 0, math.MaxInt32))
 }
 
 // SubmitOptions configures a submission.
@@ -165,6 +170,7 @@ func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []
 				err = s.wait()
 			}
 			if errs[s.index] = err; err == nil {
+				client.warnOfDeletedRun(t.def.name, s)
 				runs[s.index] = &Run[Out]{runRef{client: client, task: t.def, id: s.id, isDuplicate: s.isDuplicate, startSignal: s.startSignal}}
 			}
 		}
@@ -205,6 +211,9 @@ func (c *Client) encodeInput(task *definition, input any) (json.RawMessage, erro
 }
 
 func (c *Client) prepareSubmission(task *definition, input any, o SubmitOptions, activity *Activity) (*wireSubmission, error) {
+	if len(activity.Tags) > 0 {
+		o.Tags = mergeTags(activity.Tags, o.Tags)
+	}
 	fields, err := o.fields(task)
 	err = cmp.Or(err, checkText("Key", o.Key, 0, 256), checkDuration("Debounce", o.Debounce), checkDuration("MaxWait", o.MaxWait))
 	if err != nil {
@@ -242,6 +251,7 @@ type submission struct {
 	done        chan struct{}
 	id          string
 	isDuplicate bool
+	isDeleted   bool
 	err         error
 }
 
@@ -324,14 +334,32 @@ func (c *Client) submitBatch(batch []*submission, isPostponed bool) {
 type submissionResult struct {
 	ID      string    `json:"id"`
 	Created bool      `json:"created"`
+	Status  string    `json:"status"` // empty for a deleted run
 	Error   errorBody `json:"error"`
 }
 
 func (s *submission) finish(run *submissionResult) {
-	if s.id, s.isDuplicate = run.ID, !run.Created && s.key != ""; run.ID == "" {
+	s.isDuplicate, s.isDeleted = !run.Created && s.key != "" && !s.hasCreated(run.ID), run.Status == ""
+	if s.id = run.ID; run.ID == "" {
 		s.err = run.Error.toError(http.StatusBadRequest)
 	}
 	close(s.done)
+}
+
+// hasCreated recognizes a resend that has found the run of its own first attempt, whose ID is the request ID.
+func (s *submission) hasCreated(runID string) bool {
+	const uuidLength = 36
+	return bytes.Contains(s.body, []byte(`"request_id":"`+runID[max(0, len(runID)-uuidLength):]+`","input":`))
+}
+
+func (c *Client) warnOfDeletedRun(task string, s *submission) {
+	if !s.isDuplicate || !s.isDeleted || s.startSignal != nil {
+		return
+	}
+	if _, isLogged := c.warnedTasks.LoadOrStore(task, true); !isLogged {
+		c.logger.Warn("no run was created, because a deleted run still holds the key; to reuse keys, set UniqueUntil to UntilFinished",
+			"task", task, "run_id", s.id)
+	}
 }
 
 var lastRequestID struct {

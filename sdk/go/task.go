@@ -33,6 +33,15 @@ type TaskOptions struct {
 	Share   string            // the group for fair scheduling
 	Budget  map[string]int64  // the most that a run may Charge of each unit
 
+	// RetryOn reports whether to retry an error of the run or of a step. By default, all errors are retried. It is not
+	// called for NonRetryable, RetryAfter or an attempt that exceeds its timeout. It must not block.
+	RetryOn func(error) bool
+	// FailureRetention is how long failed and timed-out runs are stored. It defaults to Retention.
+	FailureRetention time.Duration
+	// ExpiresIn makes a run time out if it hasn't started this long after it is due. A run's own expiry replaces it.
+	ExpiresIn time.Duration
+	// InheritTags names up to 16 tags that a run passes to its children, unless they set their own.
+	InheritTags []string
 	// Schedules create runs whose input is the zero value.
 	Schedules []Schedule
 	// On names events that each start a run, with the event's value as its input. See Event.
@@ -96,6 +105,10 @@ type wireTask struct {
 	On           []string          `json:"on,omitempty"`
 	CancelOn     []string          `json:"cancel_on,omitempty"`
 	Strict       int               `json:"strict,omitempty"`
+
+	FailureRetentionMS int64    `json:"failure_retention_ms,omitempty"`
+	ExpiresMS          int64    `json:"expires_ms,omitempty"`
+	InheritTags        []string `json:"inherit_tags,omitempty"`
 }
 
 // NewTask defines a task. The options may be nil, and [Client.StartWorker] reports invalid ones.
@@ -193,7 +206,8 @@ type FailedRun struct {
 // Call it before you use the task. It returns t.
 func (t *Task[In, Out]) AfterFailure(fn func(context.Context, FailedRun) error) *Task[In, Out] {
 	o := t.def.options
-	inherited := TaskOptions{Queue: o.Queue, Retries: o.Retries, Backoff: o.Backoff, Retention: o.Retention, Version: o.Version}
+	inherited := TaskOptions{Queue: o.Queue, Retries: o.Retries, Backoff: o.Backoff, Retention: o.Retention, Version: o.Version,
+		RetryOn: o.RetryOn, FailureRetention: o.FailureRetention, InheritTags: o.InheritTags}
 	t.def.afterFailure = NewJob(t.def.name+handlerSuffix, &inherited, fn).def
 	t.def.updateHash()
 	return t
@@ -233,13 +247,15 @@ func (d *definition) registration() (wireTask, error) {
 		TimeoutMS: milliseconds(o.Timeout), DeadlineMS: milliseconds(o.Deadline), RetentionMS: milliseconds(o.Retention),
 		Limits: o.Limits, LimitBy: o.LimitBy, Share: o.Share, Budget: o.Budget, Schedules: o.Schedules, NoHistory: o.NoHistory,
 		Batch: d.batch, InputSchema: d.inputSchema, AfterFailure: d.afterFailure != nil, On: o.On, CancelOn: o.CancelOn,
-		Immediate: o.ImmediateAfterFailure,
+		Immediate: o.ImmediateAfterFailure, InheritTags: o.InheritTags,
+		FailureRetentionMS: milliseconds(o.FailureRetention), ExpiresMS: milliseconds(o.ExpiresIn),
 	}
 	if o.CancelOnce {
 		task.Cancellation = "once"
 	}
 	return task, cmp.Or(err, checkRange("Retries", o.Retries, 0, math.MaxInt32), checkDuration("Timeout", o.Timeout),
-		checkDuration("Deadline", o.Deadline), checkDuration("Retention", o.Retention))
+		checkDuration("Deadline", o.Deadline), checkDuration("Retention", o.Retention),
+		checkDuration("FailureRetention", o.FailureRetention), checkDuration("ExpiresIn", o.ExpiresIn))
 }
 
 // definitionsOf includes the tasks' failure handlers.

@@ -45,6 +45,8 @@ type WorkerConfig struct {
 	// UseFullGrace makes a stopping worker keep starting the steps of a run that no other worker can take, even if the
 	// end of Grace may cut the last one off. By default, it starts no step that is unlikely to finish.
 	UseFullGrace bool
+	// OmitReplayedLogs makes Logger drop its records while IsReplaying is true.
+	OmitReplayedLogs bool
 	// App names the application, so that the server can remove the schedules of tasks that it no longer defines.
 	App string
 	// OnFailure is called in a new goroutine after each failed attempt of a step or a run.
@@ -195,6 +197,9 @@ func (w *Worker) register(ctx context.Context) error {
 	if rejection := (*Error)(nil); errors.As(err, &rejection) {
 		var index uint
 		if _, problem := fmt.Sscanf(rejection.Field, "tasks[%d]", &index); problem == nil && index < uint(len(w.tasks)) {
+			if strings.Contains(rejection.Message, "unknown field") {
+				err = fmt.Errorf("%w; upgrade ff-server, then run `ff schema upgrade`", err)
+			}
 			return fmt.Errorf("task %q: %w", slices.Sorted(maps.Keys(w.tasks))[index], err)
 		}
 	}

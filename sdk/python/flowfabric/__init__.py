@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from ._aliases import MOVED as _MOVED
 from .app import App
 from .call import Call
-from .context import StepInfo, current_step
+from .context import StepInfo, current_step, is_replaying
 from .current import current_task
 from .duration import Duration, milliseconds
 from .errors import (
@@ -116,6 +116,7 @@ __all__ = [
     "annotate_failure",
     "current_step",
     "current_task",
+    "is_replaying",
     "milliseconds",
 ]
 

@@ -18,8 +18,10 @@ from ._definition.definition import (
     check_budget,
     check_cancellation,
     check_flag,
+    check_inherit_tags,
     check_share,
     check_version,
+    nonzero_ms,
     positive_ms,
 )
 from ._definition.events import check_subscriptions
@@ -28,6 +30,7 @@ from ._definition.limits import check_count, check_limit_by, check_limit_names, 
 from ._definition.names import check_name, check_queue, choose_queue, choose_queues, lane_of
 from ._definition.registry import Tasks
 from ._definition.strict import check_strict_level, choose_retries, default_cancellation
+from ._definition.task_defaults import check_task_defaults, with_task_defaults
 from ._transport.client import Client
 from ._util.celery_habits import explain_celery_options
 from .call import Call, Options
@@ -105,6 +108,8 @@ class App(AppClient):
             remove or rename are deleted on the next deploy.
         strict: The level of strict mode, which has safer defaults for retries and cancellation, and turns common
             mistakes into errors. Use 1 in a new app. Defaults to 0, which is off.
+        task_defaults: Options of `task` for all tasks, such as `{"retries": 3}`. A task's own value replaces the
+            default, even if it is 0 or `None`. Names, subscriptions and batch options cannot be defaults.
         encryption_keys: Keys of 64 hex digits by ID, such as `{"k2": new, "k1": old}`. The first key encrypts the
             values that the app stores, and all keys decrypt. Defaults to the environment variable `FF_ENCRYPTION_KEYS`.
         outage_timeout: How long a call such as `submit` waits for an unavailable server before it raises `ServerAway`.
@@ -115,10 +120,11 @@ class App(AppClient):
 
     Raises:
         FlowFabricError: `store` is neither a file name nor a supported URL.
-        BadValue: An encryption key, `strict` or `outage_timeout` is invalid.
+        BadValue: An encryption key, `strict`, `task_defaults` or `outage_timeout` is invalid.
     """
 
     stand_in: StandIn | None = None  # a TestApp, for one app or for the whole class
+    _task_defaults: Mapping[str, Any] = {}
 
     def __init__(
         self,
@@ -127,6 +133,7 @@ class App(AppClient):
         token: str | None = None,
         name: str | None = None,
         strict: int = 0,
+        task_defaults: Mapping[str, Any] | None = None,
         encryption_keys: Mapping[str, str] | None = None,
         outage_timeout: Duration = "30s",
     ) -> None:
@@ -134,6 +141,8 @@ class App(AppClient):
         self.client.patience_s = positive_ms(outage_timeout, "outage_timeout") / 1000
         self.tasks = Tasks(None if name is None else check_app_name(name))
         self._strict = check_strict_level(strict)
+        if task_defaults is not None:
+            self._task_defaults = check_task_defaults(task_defaults, self.task)
 
     @overload
     def task(self, function: Callable[Concatenate["AsyncTask", P], Awaitable[R]], /) -> Handler[P, R]: ...
@@ -148,6 +157,7 @@ class App(AppClient):
         retries: int = 0,
         backoff: Backoff | Sequence[Duration] | None = None,
         no_retry: Collection[type[BaseException]] = (),
+        retry_on: Collection[type[BaseException]] | None = None,
         timeout: Duration | None = None,
         deadline: Duration | None = None,
         budget: Mapping[str, int] | None = None,
@@ -158,6 +168,9 @@ class App(AppClient):
         cancel_on: str | Collection[str] = (),
         cancellation: Literal["once", "all"] | None = None,
         retention: Duration | None = None,
+        failure_retention: Duration | None = None,
+        expires: Duration | None = None,
+        inherit_tags: Collection[str] = (),
         history: bool = True,
         record_inputs: bool = False,
         capture_logs: bool = False,
@@ -176,6 +189,7 @@ class App(AppClient):
         retries: int = 0,
         backoff: Backoff | Sequence[Duration] | None = None,
         no_retry: Collection[type[BaseException]] = (),
+        retry_on: Collection[type[BaseException]] | None = None,
         timeout: Duration | None = None,
         deadline: Duration | None = None,
         budget: Mapping[str, int] | None = None,
@@ -185,12 +199,16 @@ class App(AppClient):
         on: str | Collection[str] = (),
         cancel_on: str | Collection[str] = (),
         retention: Duration | None = None,
+        failure_retention: Duration | None = None,
+        expires: Duration | None = None,
+        inherit_tags: Collection[str] = (),
         capture_logs: bool = False,
         isolation: Literal["process"] | None = None,
         version: str | int | None = None,
         lane: str | None = None,
     ) -> DefineBatch: ...
     @explain_celery_options
+    @with_task_defaults
     def task(
         self,
         function: Callable[..., Any] | None = None,
@@ -200,6 +218,7 @@ class App(AppClient):
         retries: int | None = None,
         backoff: Backoff | Sequence[Duration] | None = None,
         no_retry: Collection[type[BaseException]] = (),
+        retry_on: Collection[type[BaseException]] | None = None,
         timeout: Duration | None = None,
         deadline: Duration | None = None,
         budget: Mapping[str, int] | None = None,
@@ -210,6 +229,9 @@ class App(AppClient):
         cancel_on: str | Collection[str] = (),
         cancellation: Literal["once", "all"] | None = None,
         retention: Duration | None = None,
+        failure_retention: Duration | None = None,
+        expires: Duration | None = None,
+        inherit_tags: Collection[str] = (),
         history: bool = True,
         record_inputs: bool = False,
         capture_logs: bool = False,
@@ -235,6 +257,8 @@ class App(AppClient):
             backoff: The delays between attempts, as a `Backoff` or a list such as `["2s", "10s", "1m"]` whose last
                 entry repeats. Defaults to `Backoff()`, which doubles from 1 second to 1 minute.
             no_retry: Exception classes that fail a step or the run at once, such as `[ValueError]`.
+            retry_on: The only exception classes that are retried, such as `[ConnectionError]`. `no_retry` takes
+                precedence. `RetryAfter` and an attempt that exceeds its `timeout` don't need to be listed.
             timeout: The time limit for one attempt, not counting time spent suspended. Defaults to no limit.
             deadline: The time limit for the whole run, counted from submission. Defaults to no limit.
             budget: The most that `Task.charge` may add up to in one run, by unit, such as `{"tokens": 1000}`.
@@ -253,6 +277,10 @@ class App(AppClient):
                 that outlasts the worker's `grace`. Passing `"once"` lets a child decline its parent's request.
                 In strict mode, the default is `"all"`.
             retention: How long finished runs are stored. Defaults to the server's setting.
+            failure_retention: How long failed and timed-out runs are stored. Defaults to `retention`.
+            expires: A run times out unless it starts within this duration after it is due. A run's own `expires` takes
+                precedence.
+            inherit_tags: The names of up to 16 tags that a run passes to its children, unless they set their own.
             history: With `False`, a run that completes on its first invocation stores no result or history entries,
                 and is deleted after five minutes. `Run.result` then raises an error. A run that fails, or has a step,
                 key, tag or parent, is stored in full.
@@ -282,10 +310,13 @@ class App(AppClient):
         queue = choose_queue(queue, lane)
         retries = choose_retries(retries, is_batch=batch is not None, strict=self._strict)
         settings: dict[str, Any] = {
-            "retry": RetryOptions().updated(check_retries(retries), backoff, no_retry),
+            "retry": RetryOptions().updated(check_retries(retries), backoff, no_retry, retry_on),
             "timeout_ms": positive_ms(timeout, "timeout"),
             "deadline_ms": positive_ms(deadline, "deadline"),
             "retention_ms": positive_ms(retention, "retention"),
+            "failure_retention_ms": nonzero_ms(failure_retention, "failure_retention"),
+            "expires_ms": nonzero_ms(expires, "expires"),
+            "inherit_tags": check_inherit_tags(inherit_tags),
             "history": check_flag(history, "history"),
             "record_inputs": bool(record_inputs),
             "capture_logs": bool(capture_logs),
@@ -402,7 +433,8 @@ class App(AppClient):
             name: The schedule's name, at most 256 bytes, such as `"digest:user-7"`.
             cron: A cron expression such as `"0 9 * * *"`, or an interval such as `"every 90s"`.
             call: The task and its arguments, such as `digest.call(user)`. Its options can set the queue, priority,
-                tags, subject, limits and share. In everything else, the runs follow the task's current definition.
+                tags, subject, limits, share, retries and a duration for `expires`. In everything else, the runs
+                follow the task's current definition.
             zone: The IANA time zone of the expression.
             overlap: What to do if the previous run is unfinished.
             missed: Which times to catch up on after no server was running.

@@ -70,6 +70,8 @@ class AsyncTask(BaseTask):
     Attributes:
         id: The run's ID. It is the same on every attempt.
         attempt: The index of the current attempt, starting at 0.
+        retries_left: As in `Task`.
+        created_at: As in `Task`.
     """
 
     def __init__(self, task: Task, branches: Branches) -> None:
@@ -90,6 +92,10 @@ class AsyncTask(BaseTask):
             StepFailed: The function raised an exception and has no retries left, or its result cannot be saved.
         """
         return await self._wait(self._calls.step(self._options, name, function, args, kwargs))
+
+    async def now(self, name: str) -> datetime.datetime:
+        """Return the store's time in UTC, saved as a step. See `Task.now`."""
+        return cast(datetime.datetime, await self._wait(self._calls.now(self._options.key, name)))
 
     async def sleep(self, name: str, length: Duration | datetime.datetime) -> None:
         """Wait durably for a duration or until a `datetime`, while other branches continue. See `Task.sleep`."""

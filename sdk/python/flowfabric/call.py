@@ -33,6 +33,7 @@ class Options:
     subject: str | None = None
     start_at_ms: int | None = None
     expiry: Expiry | None = None
+    retries: int | None = None
     chosen: frozenset[str] = dataclasses.field(default=frozenset(), compare=False)  # the fields that options() has set
 
     def __post_init__(self) -> None:
@@ -105,6 +106,8 @@ class Call(Generic[R]):
             policy["limits"] = list(dict.fromkeys((*options.limits, *options.extra_limits)))
         if options.share is not None:
             policy["share"] = options.share
+        if options.retries is not None:
+            policy["retry_policy"] = {**policy.get("retry_policy", {}), "max_retries": options.retries}
         if options.start_at_ms:
             policy["delay_until"] = options.start_at_ms
         if options.expiry:

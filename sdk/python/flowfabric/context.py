@@ -18,7 +18,10 @@ class StepInfo:
         name: The step's name.
         key: The key from `Task.options`, or an empty string.
         attempt: The index of the step's current attempt, starting at 0.
+        retries_left: How many more attempts can follow a failure of this one. `None` if the server is too old to tell.
     """
+
+    retries_left: int | None = None
 
     def __init__(self, name: str, key: str, attempt: int, idempotency_prefix: str) -> None:
         self.name = name
@@ -52,6 +55,7 @@ class RunningTask(Protocol):
     def lend_slot(self, is_lent: bool) -> None: ...
     def check_unkeyed_submission(self, task: str) -> None: ...
     def encrypts_values(self) -> bool: ...
+    def is_replaying(self) -> bool: ...
     def run_id(self) -> str | None: ...
     def task_name(self) -> str: ...
 
@@ -73,6 +77,15 @@ def current_step() -> StepInfo:
         advice = "call it from a function that you pass to task.step"
         raise FlowFabricError("current_step() was called outside a step", code="config", advice=advice)
     return step
+
+
+def is_replaying() -> bool:
+    """Return whether the task function is repeating code that it ran before its last wait. Use it in a log filter.
+
+    It is `False` in a step and outside a task. Never let it decide which steps or waits run.
+    """
+    running = running_task.get()
+    return running is not None and running_step.get() is None and running.is_replaying()
 
 
 @contextlib.contextmanager

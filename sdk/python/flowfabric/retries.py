@@ -104,17 +104,20 @@ class RetryOptions(NamedTuple):
     retries: int | None = None
     backoff: dict[str, Any] | None = None
     no_retry: tuple[type[BaseException], ...] | None = None
+    retry_on: tuple[type[BaseException], ...] | None = None
 
     def updated(
         self,
         retries: int | None,
         backoff: Backoff | Sequence[Duration] | None,
         no_retry: Collection[type[BaseException]] | None,
+        retry_on: Collection[type[BaseException]] | None = None,
     ) -> "RetryOptions":
         return RetryOptions(
             self.retries if retries is None else check_retries(retries),
             self.backoff if backoff is None else backoff_policy(backoff),
             self.no_retry if no_retry is None else check_no_retry(no_retry),
+            self.retry_on if retry_on is None else check_retry_on(retry_on),
         )
 
     def fields(self) -> dict[str, Any]:
@@ -137,10 +140,20 @@ def backoff_policy(backoff: object) -> dict[str, Any]:
     return {"type": "list", "delays_ms": [milliseconds(delay, f"backoff[{i}]") for i, delay in enumerate(backoff)]}
 
 
+def check_retry_on(classes: object) -> tuple[type[BaseException], ...]:
+    if checked := check_exception_classes(classes, "retry_on"):
+        return checked
+    raise BadValue("retry_on", "the list is empty", "list at least one exception class, or use retries=0")
+
+
 def check_no_retry(classes: object) -> tuple[type[BaseException], ...]:
+    return check_exception_classes(classes, "no_retry")
+
+
+def check_exception_classes(classes: object, field: str) -> tuple[type[BaseException], ...]:
     if not isinstance(classes, list | tuple | set | frozenset) or not all(
         isinstance(one, type) and issubclass(one, BaseException) for one in classes
     ):
         problem = f"expected a list of exception classes, got {classes!r}"
-        raise BadValue("no_retry", problem, "use a value such as [ValueError, PermissionError]")
+        raise BadValue(field, problem, "use a value such as [ValueError, PermissionError]")
     return tuple(classes)

@@ -64,7 +64,11 @@ class Run(Generic[R]):
         id: The run's unique ID, which `App.find` and the `ff` commands accept.
         snapshot: For a run from `App.runs`, its `RunDescription` at the time of listing, without `why`. It saves a
             request for each run. Otherwise `None`.
+        existed: Whether the submission returned an earlier run with its key. `None` if the run was submitted in a
+            transaction, or was looked up.
     """
+
+    existed: bool | None = None
 
     def __init__(
         self,

@@ -24,6 +24,7 @@ from .call import Call, Options, check_limits
 from .duration import Duration, milliseconds
 from .errors import BadValue
 from .hooks import Middleware
+from .retries import check_retries
 from .run import Run, refuse_to_block
 
 P = ParamSpec("P")
@@ -81,6 +82,7 @@ class Submitter(Generic[P, R]):
         delay: Duration | None = None,
         start_at: datetime.datetime | None = None,
         expires: Duration | datetime.datetime | None = None,
+        retries: int | None = None,
         tags: Mapping[str, str] | None = None,
         limits: Collection[str] | None = None,
         extra_limits: Collection[str] | None = None,
@@ -105,6 +107,7 @@ class Submitter(Generic[P, R]):
             start_at: The earliest time at which the run can start, with a time zone. A past time means now.
             expires: The run times out unless a worker starts it before this time, or within this duration after it is
                 due. It has no effect once the run has started.
+            retries: Replaces the task's `retries`, for the run and for its steps.
             tags: String labels to search and filter by, such as `{"customer": "acme"}`.
             limits: Replaces the task's limits. If a non-empty list leaves out one of them, a warning is logged once.
             extra_limits: Limits that apply in addition to the task's, such as `["tenant:acme"]`.
@@ -143,6 +146,7 @@ class Submitter(Generic[P, R]):
         changes["unique_until"] = release_time(unique_until)
         changes["start_at_ms"] = None if start_at is None else read_time(start_at, "start_at")
         changes["expiry"] = None if expires is None else read_expiry(expires)
+        changes["retries"] = None if retries is None else check_retries(retries)
         changes["subject"] = check_subject(subject)
         changes = {name: value for name, value in changes.items() if value is not None}
         changed = copy.copy(self)

@@ -9,6 +9,7 @@ from ._codec.signature import return_type
 from ._definition.definition import check_flag, positive_ms
 from ._definition.events import subject_of
 from ._definition.limits import check_limit_names
+from ._definition.start_window import utc_time
 from ._definition.step_limits import check_undoes
 from .call import Call
 from .context import running_step
@@ -17,6 +18,7 @@ from .errors import StepFailed
 from .message import TaskMessage
 from .request import TaskRequest
 from .retries import Backoff
+from .runtime.failure import retries_of
 from .runtime.history import Step
 from .runtime.inbox import Inbox, MessageNames
 from .runtime.requests import RequestSteps
@@ -66,6 +68,8 @@ class BaseTask:
         self._claim = claim = calls.session.invocation.claim
         self.id: str = claim["run"]
         self.attempt: int = claim.get("attempt", 0)
+        self.retries_left: int | None = retries_of(claim, "retries_left")
+        self.created_at: datetime.datetime | None = utc_time(claim["created_at"]) if "created_at" in claim else None
 
     @property
     def key(self) -> str | None:
@@ -95,6 +99,7 @@ class BaseTask:
         retries: int | None = None,
         backoff: Backoff | Sequence[Duration] | None = None,
         no_retry: Collection[type[BaseException]] | None = None,
+        retry_on: Collection[type[BaseException]] | None = None,
         timeout: Duration | None = None,
         limits: Collection[str] | None = None,
         cleanup: bool | None = None,
@@ -110,6 +115,7 @@ class BaseTask:
             retries: The number of retries. Defaults to the task's `retries`.
             backoff: The delays between attempts, as a `Backoff` or a list. Defaults to the task's `backoff`.
             no_retry: Exception classes that fail the step at once. Defaults to the task's `no_retry`.
+            retry_on: The only exception classes that are retried. Defaults to the task's `retry_on`.
             timeout: The time limit for one attempt, which then fails with `TimeoutError`. An async function is
                 cancelled. A sync function runs to its end, and its result is dropped. Defaults to no limit.
             limits: The names of up to four concurrency and rate limits. Each attempt waits for a slot in all of them.
@@ -131,12 +137,12 @@ class BaseTask:
         old = self._options
         if cleanup is not None or at_most_once is not None:
             self._calls.session.invocation.has_interrupting_option = True
-        is_same_retry = retries is None and backoff is None and no_retry is None
+        is_same_retry = retries is None and backoff is None and no_retry is None and retry_on is None
         changed = object.__new__(type(self))  # copy.copy takes longer than all the rest
         changed.__dict__.update(self.__dict__)
         changed._options = StepOptions(
             old.key if key is None else str(key),
-            old.retry if is_same_retry else old.retry.updated(retries, backoff, no_retry),
+            old.retry if is_same_retry else old.retry.updated(retries, backoff, no_retry, retry_on),
             old.timeout_ms if timeout is None else positive_ms(timeout, "timeout"),
             old.limits if limits is None else check_limit_names(limits),
             old.cleanup if cleanup is None else check_flag(cleanup, "cleanup"),
@@ -199,6 +205,9 @@ class Task(BaseTask):
         id: The run's ID. It is the same on every attempt.
         attempt: The index of the current attempt. It starts at 0 and increases when the whole task is retried or its
             worker crashes.
+        retries_left: How many more attempts can follow a failure of this one, so it is 0 in the last attempt. A crash
+            doesn't lower it, and a manual retry restores it. `None` with a server of version 0.4.0 or older.
+        created_at: When the run was created, in UTC. `None` with such a server too.
     """
 
     def __init__(self, session: Session, budget: Mapping[str, int]) -> None:
@@ -228,6 +237,14 @@ class Task(BaseTask):
         if saved := self._replay(name, "step"):
             return cast(R, saved.step_result(return_type(function), f"step {name}"))
         return cast(R, self._wait(self._calls.step(self._options, name, function, args, kwargs)))
+
+    def now(self, name: str) -> datetime.datetime:
+        """Return the store's time in UTC, which follows the test clock. It is saved as a step.
+
+        Args:
+            name: The step's name. Use `options(key=…)` in a loop.
+        """
+        return cast(datetime.datetime, self._wait(self._calls.now(self._options.key, name)))
 
     def sleep(self, name: str, length: Duration | datetime.datetime) -> None:
         """Suspend the run for a duration or until a point in time. A suspended run occupies no worker.

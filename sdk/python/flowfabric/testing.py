@@ -74,6 +74,7 @@ class TestApp(App):
     def __init__(self, app: App | None = None, *, start: datetime.datetime | str | None = None) -> None:
         self.tasks = app.tasks if app else Tasks()
         self._strict = app._strict if app else 0
+        self._task_defaults = app._task_defaults if app else {}
         self.client = Client(NotEntered())
         if app:
             self.client.keys = app.client.keys

@@ -66,7 +66,7 @@ def test_invalid_arguments_store_nothing(flowfabric_app: TestApp) -> None:
         with pytest.raises(BadValue) as raised:
             app.schedule(**arguments)
         assert raised.value.field == field
-    cases = [("key", "k"), ("delay", "1h"), ("start_at", app.now), ("expires", "1h")]
+    cases = [("key", "k"), ("delay", "1h"), ("start_at", app.now), ("expires", app.now)]
     for field, value in cases:
         task = report.options(**{field: value})
         with pytest.raises(BadValue, match=field):

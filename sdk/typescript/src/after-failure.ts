@@ -60,8 +60,10 @@ export class DefinedTask<
     }
     const { name, queue, options, strict } = this.#definition;
     const { retries, backoff, noRetry, retention, values, version, captureLogs } = options;
+    const { retryOn, failureRetention, inheritTags } = options;
     const call = (task: unknown, input: unknown) => handler(task as never, readFailure(input as WireFailure));
     const inherited = { queue, retries, backoff, noRetry, retention, values, version, captureLogs };
+    Object.assign(inherited, { retryOn, failureRetention, inheritTags });
     this.#install({
       ...define(`${name}.after_failure`, inherited, call, false, this.#keys, strict),
       isFailureHandler: true,

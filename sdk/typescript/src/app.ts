@@ -16,11 +16,11 @@ import type { FailedAttempt } from "./client/hooks.js";
 import type { RunDefaults } from "./client/run-options.js";
 import { checkOptions, type Duration, encode, milliseconds, type Schema } from "./client/values.js";
 import type { Stored, ValueMode } from "./client/values.js";
-import { checkStrictLevel, define, type Definition } from "./definition.js";
+import { checkStrictLevel, checkTaskDefaults, defaultsOfBatch, define, type Definition } from "./definition.js";
 import { serveIsolated } from "./isolation/host.js";
 import type { Channel } from "./isolation/messages.js";
 import { createLifespan, type Lifespan } from "./lifespan.js";
-import type { BatchOptions, LimitOptions, TaskOptions } from "./options.js";
+import type { BatchOptions, LimitOptions, TaskDefaults, TaskOptions } from "./options.js";
 import { callingModule, Origins } from "./origins.js";
 import { scopes } from "./runtime/scope.js";
 import { checkUnkeyedSubmission } from "./runtime/strict.js";
@@ -35,6 +35,8 @@ export interface AppOptions extends Pick<ClientOptions, "logger" | "encryptionKe
   name?: string;
   /** The level of strict mode, which has safer defaults and turns common mistakes into errors. Use 1 in a new app. */
   strict?: 0 | 1;
+  /** Options for all tasks. A task's own value replaces the default, even if it is 0 or `undefined`. */
+  taskDefaults?: TaskDefaults;
   /** The API token for an `http(s)://` store. Defaults to `FF_API_TOKEN`. */
   token?: string;
   /** Presented to an `https://` store that requires mutual TLS. */
@@ -56,6 +58,7 @@ type BatchHandler<Item, Result> = (task: BatchTask, items: Item[]) => Promise<Re
 export class App extends Client {
   readonly #catalog: Catalog;
   readonly #strict: number;
+  readonly #taskDefaults: TaskDefaults;
   readonly #origins = new Origins();
   readonly #workers = new Set<ReturnType<typeof createWorker>>();
   /** @internal Resolves once the running workers have registered the latest tasks and limits. */
@@ -63,11 +66,12 @@ export class App extends Client {
 
   /** `store` is a SQLite file, a `postgres://` or `valkey://` URL, or the `http(s)://` URL of an ff-server. */
   constructor(store: string, options: AppOptions = {}) {
-    checkOptions(options, ["name", "strict", "token", "clientCertificate", "logger", "encryptionKeys"]);
+    checkOptions(options, ["name", "strict", "taskDefaults", "token", "clientCertificate", "logger", "encryptionKeys"]);
     super(new Server(store, options.token ?? process.env.FF_API_TOKEN, {}, options.clientCertificate), options);
     (this.connection.transport as Server).onWarning = (message) => this.connection.hooks.warn(message);
     this.#catalog = { app: options.name, tasks: new Map(), limits: new Map() };
     this.#strict = checkStrictLevel(options.strict);
+    this.#taskDefaults = options.taskDefaults ? checkTaskDefaults(options.taskDefaults, this.connection.keys) : {};
     this.connection.checkUnkeyedSubmission = checkUnkeyedSubmission;
     this.connection.currentRunId = () => scopes.getStore()?.task.id;
     this.connection.whileWaiting = (wait) => {
@@ -214,7 +218,9 @@ export class App extends Client {
     const repeated = typeof task === "object" && CONTRACT_OPTIONS.find((option) => option in options);
     if (repeated) throw new BadValue(repeated, `the task "${name}" has a contract`, "set this option in the contract");
     const { keys } = this.connection;
-    const definition = define(name, { ...options, ...declared }, handler as never, isBatch, keys, this.#strict);
+    const defaults = isBatch ? defaultsOfBatch(this.#taskDefaults) : this.#taskDefaults;
+    const merged = { ...defaults, ...options, ...declared };
+    const definition = define(name, merged, handler as never, isBatch, keys, this.#strict);
     // eslint-disable-next-line @typescript-eslint/unbound-method -- it only marks a stack frame
     const module = callingModule(App.prototype[isBatch ? "batch" : "task"]);
     const warning = this.#origins.record(name, module, String(handler), this.#workers.size > 0);

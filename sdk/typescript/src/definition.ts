@@ -5,15 +5,26 @@ import { subscriptions } from "./client/events.js";
 import type { Keyring } from "./client/keyring.js";
 import { checkChoice, checkCount, checkOptions, encode, milliseconds, optionalMs } from "./client/values.js";
 import type { Duration, Schema } from "./client/values.js";
-import type { Backoff, BatchOptions, RetryOptions, TaskOptions } from "./options.js";
+import type { Backoff, BatchOptions, RetryOptions, TaskDefaults, TaskOptions } from "./options.js";
 import { sha256 } from "./runtime/history.js";
 
 /** `fields` is the task as a worker registers it. The server checks the values. */
 export type Definition = ReturnType<typeof define>;
 type Handler = (task: unknown, input: unknown) => unknown;
 
-export const RETRY_OPTIONS = ["retries", "backoff", "noRetry"];
-const OPTIONS = [...RETRY_OPTIONS, "queue", "timeout", "deadline", "retention", "limits", "share", "version"];
+export const RETRY_OPTIONS = ["retries", "backoff", "noRetry", "retryOn"];
+const RUN_SETTINGS = ["expires", "failureRetention", "inheritTags"];
+const OPTIONS = [
+  ...RETRY_OPTIONS,
+  ...RUN_SETTINGS,
+  "queue",
+  "timeout",
+  "deadline",
+  "retention",
+  "limits",
+  "share",
+  "version",
+];
 const WORKER_OPTIONS = ["isolation", "captureLogs"];
 
 type AnyOptions = TaskOptions & Partial<BatchOptions> & ContractOptions;
@@ -60,6 +71,9 @@ export function define(
     timeout_ms: optionalMs(options.timeout, "timeout"),
     deadline_ms: optionalMs(options.deadline, "deadline"),
     retention_ms: optionalMs(options.retention, "retention"),
+    failure_retention_ms: nonzeroMs(options.failureRetention, "failureRetention"),
+    expires_ms: nonzeroMs(options.expires, "expires"),
+    inherit_tags: inheritTagsField(options.inheritTags),
     no_history: options.history === false || undefined,
     schedules: [schedule].flat().map((one) => (typeof one === "string" ? { cron: one } : one)),
     batch: isBatch ? batch : undefined,
@@ -104,6 +118,37 @@ export function checkStrictLevel(level: unknown = 0): number {
   throw new BadValue("strict", `${inspect(level)} is not a strict level`, "use 1, or 0 for none");
 }
 
+export function checkTaskDefaults(defaults: TaskDefaults, keys: Keyring): TaskDefaults {
+  checkOptions(defaults, [...OPTIONS, ...WORKER_OPTIONS, "budget", "cancellation", "limitBy", "history"]);
+  define("taskDefaults", defaults, () => undefined, false, keys); // checks the values
+  return { ...defaults };
+}
+
+/** A batch task has no budget or cancellation rule. */
+export function defaultsOfBatch(defaults: TaskDefaults): TaskDefaults {
+  return Object.fromEntries(Object.entries(defaults).filter(([name]) => name !== "budget" && name !== "cancellation"));
+}
+
+function nonzeroMs(duration: Duration | undefined, field: string): number | undefined {
+  const durationMs = optionalMs(duration, field);
+  if (durationMs !== 0) return durationMs;
+  throw new BadValue(field, `"${duration}" is shorter than 1 ms`, 'use a duration such as "10m"');
+}
+
+function inheritTagsField(names: unknown = []): unknown[] | undefined {
+  if (!Array.isArray(names) || names.length > 16 || !names.every((name) => typeof name === "string" && name)) {
+    const problem = `expected an array of up to 16 tag names, got ${inspect(names)}`;
+    throw new BadValue("inheritTags", problem, 'use a value such as ["tenant"]');
+  }
+  return names.length > 0 ? names : undefined;
+}
+
+function checkErrorClasses(classes: unknown, field: string): void {
+  if (!Array.isArray(classes) || !classes.every((kind?: { prototype?: object }) => kind?.prototype)) {
+    throw new BadValue(field, "expected an array of error classes", "use a value such as [TypeError]");
+  }
+}
+
 function limitByField(limitBy: TaskOptions["limitBy"] = {}): object | undefined {
   for (const [name, pointer] of Object.entries(limitBy)) {
     if (typeof pointer === "string" && /^(\/([^~/]|~[01])*)*$/.test(pointer)) continue;
@@ -112,10 +157,10 @@ function limitByField(limitBy: TaskOptions["limitBy"] = {}): object | undefined 
   return Object.keys(limitBy).length > 0 ? limitBy : undefined;
 }
 
-export function retryFields({ retries, backoff, noRetry = [] }: RetryOptions): object {
-  if (!Array.isArray(noRetry) || !noRetry.every((kind?: { prototype?: object }) => kind?.prototype)) {
-    throw new BadValue("noRetry", "expected an array of error classes", "use a value such as [TypeError]");
-  }
+export function retryFields({ retries, backoff, noRetry = [], retryOn }: RetryOptions): object {
+  checkErrorClasses(noRetry, "noRetry");
+  if (retryOn !== undefined) checkErrorClasses(retryOn, "retryOn");
+  if (retryOn?.length === 0) throw new BadValue("retryOn", "the array is empty", "list a class, or use retries: 0");
   if (retries !== undefined) checkCount(retries, "retries", 0);
   if (!backoff) return { retries };
   if (isList(backoff)) {

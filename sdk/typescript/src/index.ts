@@ -4,7 +4,7 @@ export type { CheckOptions, CheckResult } from "./check/types.js";
 export type * from "./options.js";
 export { type BatchTask, type Child, currentStep, currentTask, type Inputs, type Settled, Task } from "./task.js";
 export type { Lifespan } from "./lifespan.js";
-export { captureLog, type LogContext, logContext } from "./logs.js";
+export { captureLog, isReplaying, type LogContext, logContext } from "./logs.js";
 export type { MemorySize } from "./runtime/recycling.js";
 export type { MessageNames, MessageValues, TaskMessage } from "./runtime/inbox.js";
 export type { TaskRequest } from "./runtime/requests.js";

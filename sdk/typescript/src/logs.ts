@@ -16,6 +16,15 @@ export interface LogContext {
   step?: string;
 }
 
+/**
+ * Returns whether the handler is repeating code that it ran before its last wait. It is false in a step and outside a
+ * handler. Use it to filter logs, and never to decide which steps or waits run.
+ */
+export const isReplaying = (): boolean => {
+  const scope = scopes.getStore();
+  return !!scope && !scope.step && scope.run.delivered < (scope.run.claim.replays_before ?? 0);
+};
+
 /** Returns the fields to add to a log record, or an empty object outside a handler. It fits Pino's `mixin` option. */
 export const logContext = (): LogContext => {
   const scope = scopes.getStore();

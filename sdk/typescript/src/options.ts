@@ -14,6 +14,8 @@ export interface RetryOptions {
   backoff?: Backoff;
   /** Errors of these classes are not retried. */
   noRetry?: readonly (abstract new (...args: never[]) => unknown)[];
+  /** Only errors of these classes are retried, as well as timeouts and `RetryAfter`. `noRetry` takes precedence. */
+  retryOn?: readonly (abstract new (...args: never[]) => unknown)[];
 }
 
 /** A cron expression such as `"0 9 * * mon-fri"`, `"@daily"` or `"every 90s"`, in UTC or in an IANA time zone. */
@@ -29,6 +31,12 @@ export interface TaskOptions extends RetryOptions {
   deadline?: Duration;
   /** How long finished runs are stored. */
   retention?: Duration;
+  /** How long failed and timed-out runs are stored. Defaults to `retention`. */
+  failureRetention?: Duration;
+  /** A run times out unless it starts within this duration after it is due. A run's own `expires` takes precedence. */
+  expires?: Duration;
+  /** The names of up to 16 tags that a run passes to its children, unless they set their own. */
+  inheritTags?: readonly string[];
   /**
    * With `false`, a run that completes on its first invocation stores no result or history, and is deleted after five
    * minutes. `result()` then throws. A run that fails, or that has a step, key, tag or parent, is stored in full.
@@ -64,6 +72,9 @@ export interface TaskOptions extends RetryOptions {
   /** Copies what the handler and its steps write with `console` or `captureLog` to the run's log. */
   captureLogs?: boolean;
 }
+
+/** The options that an app can give all of its tasks. */
+export type TaskDefaults = Omit<TaskOptions, "schedule" | "on" | "cancelOn">;
 
 /** Options of a task that handles several runs in one call. */
 export interface BatchOptions extends Omit<TaskOptions, "schedule" | "budget" | "cancellation"> {
@@ -165,6 +176,8 @@ export interface Step {
   readonly key: string;
   /** Counted from 0. */
   readonly attempt: number;
+  /** How many more attempts can follow a failure of this one. Undefined if the server is too old to tell. */
+  readonly retriesLeft?: number;
   /** Stays the same on every attempt of this step. Pass it to APIs that must not act twice. */
   readonly idempotencyKey: string;
   /** Aborted when the attempt times out, the step is abandoned or the worker no longer holds the run. */

@@ -22,6 +22,7 @@ import { failureOf, type SavedStep, sha256, valueOf } from "./runtime/history.js
 import { type MessageNames, type MessageValues, planReceive, type TaskMessage } from "./runtime/inbox.js";
 import type { Invocation, Runs } from "./runtime/invocation.js";
 import { type Operation, type Plan, TaskPromise } from "./runtime/operation.js";
+import { retriesOf } from "./runtime/protocol.js";
 import { StepEvents } from "./runtime/recent-emits.js";
 import { planRequest, requestStepName, type TaskRequest } from "./runtime/requests.js";
 import { NESTED_STEP, type Scope, scopes } from "./runtime/scope.js";
@@ -69,6 +70,10 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
   readonly attempt: number;
   /** The scheduled time, if a schedule created the run. */
   readonly scheduledFor: Date | undefined;
+  /** How many more attempts can follow a failure of this one. Undefined with a server of version 0.4.0 or older. */
+  readonly retriesLeft: number | undefined;
+  /** When the run was created. Undefined with such a server too. */
+  readonly createdAt: Date | undefined;
   readonly #runs: Runs;
   readonly #run: Invocation;
   readonly #scope: Scope;
@@ -80,9 +85,11 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     this.#runs = runs;
     this.#run = runs[0];
     this.#scope = { task: this, run: runs[0], emitted: 0 };
-    const { run, key, tags = {}, attempt = 0, scheduled_for } = runs[0].claim;
+    const { run, key, tags = {}, attempt = 0, scheduled_for, created_at } = runs[0].claim;
     [this.id, this.key, this.tags, this.attempt] = [run, key, tags, attempt];
     this.scheduledFor = scheduled_for ? new Date(scheduled_for) : undefined;
+    this.retriesLeft = retriesOf(runs[0].claim, "retries_left");
+    this.createdAt = created_at ? new Date(created_at) : undefined;
   }
 
   /** @internal */
@@ -113,6 +120,16 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
   step<T>(name: string, work: (step: Step) => T, options?: StepOptions): Promise<Stored<Awaited<T>, Values>>;
   step(name: string, work: (step: Step) => unknown, options: StepOptions = {}): Promise<unknown> {
     return this.#open(name, options, STEP_OPTIONS, () => planStep(this.#scope, work, options));
+  }
+
+  /** Returns the store's time, which follows the test clock. It is saved as a step. */
+  now(name: string, options: WaitOptions = {}): Promise<Date> {
+    const fields = () => {
+      if (!this.#run.host.features.has("clock")) throw needsNewerServer("task.now");
+      return { clock: true };
+    };
+    const read = (step: SavedStep) => new Date(valueOf<number>(step));
+    return this.#open(name, options, [], () => this.#command("step", "save_step", fields, read));
   }
 
   /** Waits for a duration or until a date. The wait survives restarts, and a suspended run holds no memory. */

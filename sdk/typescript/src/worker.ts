@@ -74,6 +74,9 @@ const NEW_OPTIONS: Record<string, string> = {
   on: "on",
   cancel_on: "cancelOn",
   strict: "strict",
+  expires_ms: "expires",
+  failure_retention_ms: "failureRetention",
+  inherit_tags: "inheritTags",
 };
 
 const PROCESS_OPTIONS = ["module", "maxRunsPerProcess", "maxMemoryPerProcess"];

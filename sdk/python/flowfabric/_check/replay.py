@@ -4,6 +4,7 @@ Replaying relies only on what all operations have in common, so a new kind of st
 """
 
 import contextlib
+import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -53,7 +54,8 @@ class Replay(Invocation):
     conflict: tuple[Step, str] | None = None  # a stored step, and the kind that the function used it as
 
     def __init__(self, stored: Fields, host: Host) -> None:
-        super().__init__({**stored, "lease": ""}, host)
+        # A history has no creation time or retries, so the function sees the last attempt of a new run.
+        super().__init__({"created_at": int(time.time() * 1000), **stored, "lease": ""}, host)
         history = stored.get("history", {})
         self.input = self.read_input()  # raises DecryptionFailed before the function is called
         self.steps = [ReplayedStep(decrypt_step(self.keys, fields)) for fields in history.get("steps", ())]

@@ -72,10 +72,11 @@ def check_schedule_name(tasks: Tasks, name: str) -> None:
 def overrides_of(call: Call[Any], tasks: Tasks) -> dict[str, Any]:
     """A schedule outlives many deploys, so it stores only the options that differ from the task's."""
     options = call.options
+    if options.expiry and options.expiry.is_time:
+        raise BadValue("expires", "a scheduled call cannot expire at a fixed time", 'use a duration such as "10m"')
     for name, default in vars(DEFAULT_OPTIONS).items():
-        if name not in (*RUN_OPTIONS, "chosen") and getattr(options, name) != default:
-            option = "expires" if name == "expiry" else name.removesuffix("_ms")
-            raise BadValue(option, "a scheduled call cannot have this option", "remove it")
+        if name not in (*RUN_OPTIONS, "expiry", "retries", "chosen") and getattr(options, name) != default:
+            raise BadValue(name.removesuffix("_ms"), "a scheduled call cannot have this option", "remove it")
     if task := tasks.get(call.task):
         inherited = [name for name in RUN_OPTIONS if getattr(options, name) == getattr(task._defined_options, name)]
         options = dataclasses.replace(options, **{name: getattr(DEFAULT_OPTIONS, name) for name in inherited})

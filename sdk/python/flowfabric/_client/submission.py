@@ -1,6 +1,7 @@
 """Turns calls into runs. Every submission from this SDK passes through `submit_calls`."""
 
 import json
+import logging
 import os
 import threading
 import time
@@ -34,6 +35,8 @@ class Encoding(NamedTuple):
     text: str
 
 
+log = logging.getLogger("flowfabric")
+tasks_warned_of_deleted_runs: set[str] = set()
 last_encodings: dict[str, Encoding] = {}  # by task
 
 
@@ -50,8 +53,20 @@ def submit_calls(client: Client, calls: list[Call[R]], transaction: Any = None) 
         from .transactions import submit_in_transaction  # many programs never need it
 
         return (yield from submit_in_transaction(client, calls, transaction, send_calls))
-    run_ids = yield from send_calls(calls)
-    return [Run(client, run_id, call.returns) for run_id, call in zip(run_ids, calls, strict=True)]
+    ids = list(request_ids.take(len(calls)))
+    responses = yield from send_requests(calls, ids)
+    return [read_run(client, *parts) for parts in zip(calls, ids, responses, strict=True)]
+
+
+def read_run(client: Client, call: Call[R], request_id: str, response: dict[str, Any]) -> Run[R]:
+    run: Run[R] = Run(client, response["id"], call.returns)
+    # A resend finds the run of its own first attempt, whose ID is the request ID.
+    run.existed = bool(call.options.key) and not response.get("created") and not run.id.endswith(request_id)
+    if run.existed and "status" not in response and not call.signal and call.task not in tasks_warned_of_deleted_runs:
+        tasks_warned_of_deleted_runs.add(call.task)
+        message = "no run of %s was created, because the deleted run %s still holds the key. To reuse keys, pass %s."
+        log.warning(message, call.task, run.id, 'unique_until="finished"')
+    return run
 
 
 def encrypt_call(keys: Keyring, call: Call[R]) -> Call[R]:
@@ -76,29 +91,33 @@ def check_options(call: Call[Any], transaction: Any) -> None:
 
 def send_calls(calls: list[Call[Any]]) -> Exchange[list[str]]:
     """Returns the IDs of the runs."""
-    run_ids: list[str] = []
-    ids = list(request_ids.take(len(calls)))
+    responses = yield from send_requests(calls, list(request_ids.take(len(calls))))
+    return [response["id"] for response in responses]
+
+
+def send_requests(calls: list[Call[Any]], ids: list[str]) -> Exchange[list[dict[str, Any]]]:
+    responses: list[dict[str, Any]] = []
     max_runs = KEYED_BATCH_RUNS if any(call.options.key is not None for call in calls) else BATCH_RUNS
     has_new_fields = any(call.options.debounce or call.options.subject for call in calls)
-    while (sent := len(run_ids)) < len(calls):
+    while (sent := len(responses)) < len(calls):
         try:
             for batch in batches(request_bodies(calls[sent:], ids[sent:], has_new_fields=has_new_fields), max_runs):
-                yield from send_batch(batch, run_ids)
+                yield from send_batch(batch, responses)
         except FlowFabricError as problem:
             if has_new_fields and problem.code == "old_server":
                 has_new_fields = False  # 0.3.0 and older reject the field task_defaults
                 continue
             problem.field = RELEASED_FIELDS.get(problem.field, problem.field)
             if len(calls) > 1:
-                problem.args = (f"calls[{len(run_ids)}]: {problem}",)
+                problem.args = (f"calls[{len(responses)}]: {problem}",)
             raise
-    return run_ids
+    return responses
 
 
-def send_batch(batch: list[bytes], run_ids: list[str]) -> Exchange[None]:
-    """Appends to `run_ids`. A batch that exceeds the body limit of a proxy is sent in halves."""
+def send_batch(batch: list[bytes], responses: list[dict[str, Any]]) -> Exchange[None]:
+    """Appends to `responses`. A batch that exceeds the body limit of a proxy is sent in halves."""
     if len(batch) == 1:
-        run_ids.append((yield Request("POST", "/v1/runs", batch[0]))["id"])
+        responses.append((yield Request("POST", "/v1/runs", batch[0])))
         return
     try:
         response = yield Request("POST", "/v1/runs/batch", b'{"runs":[%s]}' % b",".join(batch))
@@ -109,10 +128,10 @@ def send_batch(batch: list[bytes], run_ids: list[str]) -> Exchange[None]:
         for run in response["runs"]:
             if "id" not in run:
                 raise error_of(run["error"], 400)
-            run_ids.append(run["id"])
+            responses.append(run)
         return
-    yield from send_batch(batch[: len(batch) // 2], run_ids)
-    yield from send_batch(batch[len(batch) // 2 :], run_ids)
+    yield from send_batch(batch[: len(batch) // 2], responses)
+    yield from send_batch(batch[len(batch) // 2 :], responses)
 
 
 def batches(bodies: Iterable[bytes], max_runs: int) -> Iterator[list[bytes]]:

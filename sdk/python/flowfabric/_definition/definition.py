@@ -4,19 +4,21 @@ import contextlib
 import dataclasses
 import inspect
 import json
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any
 
 from .._codec.batch_signature import BatchSignature
 from .._codec.decode import is_record
 from .._codec.schema import parameters_schema, schema_of
 from .._codec.signature import Signature
+from ..call import is_list_of_strings
 from ..duration import Duration, milliseconds
 from ..errors import BadValue
 from ..retries import RetryOptions
 from .strict import default_cancellation
 
 MAX_SCHEDULES = 16
+MAX_INHERITED_TAGS = 16
 MAX_BATCH = 1000
 MAX_BATCH_WAIT_MS = 86_400_000
 MAX_SCHEMA_BYTES = 256 << 10
@@ -32,6 +34,9 @@ class Definition:
     timeout_ms: int = 0
     deadline_ms: int = 0
     retention_ms: int = 0
+    failure_retention_ms: int = 0
+    expires_ms: int = 0
+    inherit_tags: tuple[str, ...] = ()
     history: bool = True
     limits: tuple[str, ...] = ()
     share: str | None = None
@@ -62,6 +67,7 @@ class Definition:
         handler = Definition(signature.name, self.queue, signature, self.retry, retention_ms=self.retention_ms)
         handler.record_inputs, handler.capture_logs = self.record_inputs, self.capture_logs
         handler.key_ids = self.key_ids
+        handler.failure_retention_ms, handler.inherit_tags = self.failure_retention_ms, self.inherit_tags
         handler.strict, handler.version = self.strict, self.version
         handler.cancellation = default_cancellation(self.strict)
         self.failure_handler, self._fields = handler, None
@@ -114,6 +120,9 @@ class Definition:
                 "timeout_ms": self.timeout_ms,
                 "deadline_ms": self.deadline_ms,
                 "retention_ms": self.retention_ms,
+                "failure_retention_ms": self.failure_retention_ms,
+                "expires_ms": self.expires_ms,
+                "inherit_tags": list(self.inherit_tags),
                 "no_history": not self.history,
                 "limits": sorted(self.limits),
                 "share": self.share,
@@ -159,6 +168,21 @@ class Definition:
 def positive_ms(value: Duration | None, field: str) -> int:
     """Returns 0 for None."""
     return 0 if value is None else max(1, milliseconds(value, field))
+
+
+def check_inherit_tags(names: Collection[str]) -> tuple[str, ...]:
+    if not is_list_of_strings(names) or not all(names) or len(names) > MAX_INHERITED_TAGS:
+        problem = f"expected a list of up to {MAX_INHERITED_TAGS} tag names, got {names!r}"
+        raise BadValue("inherit_tags", problem, 'use a value such as ["tenant"]')
+    return tuple(sorted(names))
+
+
+def nonzero_ms(value: Duration | None, field: str) -> int:
+    """Returns 0 for None. A duration of 0 is rejected, because it could mean either "at once" or "never"."""
+    duration_ms = 0 if value is None else milliseconds(value, field)
+    if value is not None and not duration_ms:
+        raise BadValue(field, f"{value!r} is shorter than 1 ms", 'use a duration such as "10m", or None')
+    return duration_ms
 
 
 def check_flag(value: object, field: str) -> bool:

@@ -26,6 +26,10 @@ def read_time(value: object, field: str) -> int:
     return max(1, rounded_up)  # the server reads 0 as absent
 
 
+def utc_time(time_ms: int) -> datetime.datetime:
+    return EPOCH + datetime.timedelta(milliseconds=time_ms)
+
+
 def read_expiry(expires: Duration | datetime.datetime) -> Expiry:
     if isinstance(expires, datetime.datetime):
         return Expiry(read_time(expires, "expires"), is_time=True)

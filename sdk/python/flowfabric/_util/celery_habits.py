@@ -9,7 +9,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 OPTION_ADVICE = {
     "bind": "remove it, because the first parameter of a task function is always the Task",
     "max_retries": "use @app.task(retries=…)",
-    "autoretry_for": "use @app.task(retries=…), and list the exceptions that must not be retried in no_retry",
+    "autoretry_for": "use @app.task(retries=…), and list the exceptions in retry_on",
     "retry_backoff": "use @app.task(backoff=…)",
     "time_limit": "use @app.task(timeout=…)",
     "countdown": "use .options(delay=…).submit(…)",

@@ -21,7 +21,21 @@ from .results import Enqueued, import_task, read_result
 
 SHARED_TASK = "django.task"
 OPTIONS = ("STORE", "STRICT", "TOKEN", "ENCRYPTION_KEYS", "TASK_DEFAULTS", "TASK_OPTIONS")
-TASK_OPTIONS = ("retries", "backoff", "no_retry", "timeout", "deadline", "limits", "share", "retention", "isolation")
+TASK_OPTIONS = (
+    "retries",
+    "backoff",
+    "no_retry",
+    "timeout",
+    "deadline",
+    "limits",
+    "share",
+    "retention",
+    "isolation",
+    "retry_on",
+    "expires",
+    "failure_retention",
+    "inherit_tags",
+)
 
 
 class Project:

@@ -45,6 +45,7 @@ class StepOptions(TypedDict, total=False):
     retries: int
     backoff: Backoff | Sequence[Duration]
     no_retry: Collection[type[BaseException]]
+    retry_on: Collection[type[BaseException]]
     timeout: Duration
     limits: Collection[str]
 

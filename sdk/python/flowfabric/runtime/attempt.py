@@ -13,11 +13,21 @@ from .._telemetry.log_context import log_fields
 from ..context import running_task
 from ..errors import BadValue, CancelAsked, DecryptionFailed, TaskEnded
 from ..hooks import Outcome
+from ..retries import RetryAfter
 from ..task import Task
 from .cancellation import is_caused_by_request
 from .commands import error_of
 from .ending import end_after_steps, reject
-from .failure import failed_step_fields, failure_fields, is_final, members_of, reason_of, unusable_step_fields
+from .failure import (
+    explain_missing_retries,
+    failed_step_fields,
+    failure_fields,
+    is_final,
+    members_of,
+    reason_of,
+    retries_of,
+    unusable_step_fields,
+)
 from .history import Fields
 from .invocation import Invocation
 from .observation import Observation, is_observed
@@ -270,7 +280,10 @@ class Attempt:
                     run.claim, None, problem, is_over, session.sentry_scope, has_traceback=is_over or not is_repeat
                 )
 
-        fields = failure_fields(problem, session.definition.retry.no_retry or (), is_permanent)
+        retry = session.definition.retry
+        fields = failure_fields(problem, retry.no_retry or (), is_permanent, retry.retry_on)
+        if isinstance(problem, RetryAfter) and retries_of(run.claim, "retries") == 0:
+            explain_missing_retries(fields["error"])
         if is_shared and not session.violation:
             fields.pop("final", None)
         if run.has_lifecycle:

@@ -15,7 +15,12 @@ CATEGORY_MAX = 256
 FINAL = (StepFailed, BadValue, BudgetExceeded, InvalidStep)
 
 
-def failure_fields(problem: BaseException, no_retry: tuple[type[BaseException], ...], is_permanent: bool) -> Fields:
+def failure_fields(
+    problem: BaseException,
+    no_retry: tuple[type[BaseException], ...],
+    is_permanent: bool,
+    retry_on: tuple[type[BaseException], ...] | None = None,
+) -> Fields:
     """The fields that `fail_step` and `finish` have in common."""
     members = members_of(problem)
     fields: Fields = {"error": {"type": category_of(problem), "message": reason_of(problem)}}
@@ -28,11 +33,24 @@ def failure_fields(problem: BaseException, no_retry: tuple[type[BaseException], 
     delays_ms = [member.delay_ms for member in members if isinstance(member, RetryAfter)]
     delays_ms += [one["retry_after_ms"] for one in annotations if "retry_after_ms" in one]
     others = [member for member in members if not isinstance(member, RetryAfter)]
+    if retry_on and "retry_after_ms" not in annotations[0]:
+        unlisted = [member for member in others if not isinstance(member, retry_on)]
+        is_permanent = is_permanent or any("retry_after_ms" not in annotations_of(member) for member in unlisted)
     if is_permanent or any(isinstance(member, (NonRetryable, *no_retry)) for member in others):
         fields["final"] = True
     elif delays_ms:
         fields["retry_after_ms"] = max(delays_ms)
     return fields
+
+
+def retries_of(claim: Fields, field: str) -> int | None:
+    """Reads `retries` or `retries_left`. Zero is omitted, and an older server also omits `created_at`."""
+    return int(claim.get(field, 0)) if "created_at" in claim else None
+
+
+def explain_missing_retries(error: Fields) -> None:
+    first, separator, rest = error["message"].partition("\n")
+    error["message"] = f"{first} (the run has no retries; set retries= on its task){separator}{rest}"
 
 
 def failed_step_fields(problem: BaseException) -> Fields:

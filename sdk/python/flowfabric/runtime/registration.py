@@ -17,7 +17,18 @@ log = logging.getLogger("flowfabric")
 
 PROTOCOL = 1
 FEATURES = ("compensation", "undoes_all", "child_reopening")
-NEWER_OPTIONS = ("strict", "immediate_after_failure", "cancellation", "limit_by", "after_failure", "cancel_on", "on")
+NEWER_OPTIONS = (
+    "expires_ms",
+    "failure_retention_ms",
+    "inherit_tags",
+    "strict",
+    "immediate_after_failure",
+    "cancellation",
+    "limit_by",
+    "after_failure",
+    "cancel_on",
+    "on",
+)
 
 
 def new_worker_id() -> str:
@@ -68,8 +79,9 @@ def explain_unsupported_option(problem: FlowFabricError, tasks: Tasks) -> FlowFa
         for option in NEWER_OPTIONS:
             is_unknown = f"{option}: unknown field" in str(problem)
             if option in task.definition.fields() and (is_old_store or is_unknown):
-                message = f"the task {task.name!r} uses {option}, which the server does not support"
-                return FlowFabricError(message, code="config", field=option, advice=UPGRADE_ADVICE)
+                name = option.removesuffix("_ms")
+                message = f"the task {task.name!r} uses {name}, which the server does not support"
+                return FlowFabricError(message, code="config", field=name, advice=UPGRADE_ADVICE)
     return None
 
 

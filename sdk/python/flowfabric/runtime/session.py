@@ -77,6 +77,9 @@ class Session:
     def encrypts_values(self) -> bool:
         return self.invocation.keys.encrypts
 
+    def is_replaying(self) -> bool:
+        return bool(self.invocation.delivered < self.invocation.claim.get("replays_before", 0))
+
     def task_name(self) -> str:
         return self.definition.name
 

@@ -11,7 +11,7 @@ from ..errors import BadValue
 from ..retries import RetryOptions
 from .backoff_wait import MAX_BACKOFF_S, BackoffWait, backoff_s
 from .cause import saved_fields_line
-from .failure import failure_fields
+from .failure import failure_fields, retries_of
 from .history import Fields
 from .observation import Observation, is_observed
 from .operations import FunctionStep
@@ -49,6 +49,10 @@ class StepAttempt:
         operation = call.operation
         operation.must_execute = False
         self.info = StepInfo(*operation.id, operation.attempt, session.invocation.idempotency_prefix(operation.id))
+        retries = 0 if operation.at_most_once else call.retry.retries
+        if retries is None:
+            retries = retries_of(session.invocation.claim, "retries")
+        self.info.retries_left = None if retries is None else max(0, retries - operation.attempt)
         self.limits = operation.limits
         self.timeout_ms = None if session.services.supervise_step else call.timeout_ms  # for the driver to enforce
         self._session = session
@@ -212,10 +216,12 @@ class StepAttempt:
     def is_running(self) -> bool:
         return self in self._session.running or bool(self.info._threads)
 
-    def _failure_fields(self, problem: BaseException, is_final: bool) -> Fields:
+    def _failure_fields(self, problem: BaseException, is_final: bool, is_timeout: bool = False) -> Fields:
         retry = self._call.retry
         no_retry = self._session.definition.retry.no_retry if retry.no_retry is None else retry.no_retry
-        fields = failure_fields(problem, no_retry or (), is_final or self._call.operation.at_most_once)
+        is_timeout = is_timeout or problem is self._timeout
+        retry_on = None if is_timeout else retry.retry_on or self._session.definition.retry.retry_on
+        fields = failure_fields(problem, no_retry or (), is_final or self._call.operation.at_most_once, retry_on)
         fields["error"]["message"] += saved_fields_line(problem)
         return {**retry.fields(), **fields, "took_ms": self._took_ms()}
 
@@ -224,8 +230,8 @@ class StepAttempt:
         operation, timeout_ms = self._call.operation, self._call.timeout_ms
         if not timeout_ms:
             return {}
-        fields = self._failure_fields(timeout_error(self.info.name, timeout_ms), False) | operation.recorded
-        fields |= self._session.invocation.mark_fields(operation.id)
+        fields = self._failure_fields(timeout_error(self.info.name, timeout_ms), False, is_timeout=True)
+        fields |= operation.recorded | self._session.invocation.mark_fields(operation.id)
         return fields | {"attempt": self.info.attempt, "started_after": operation.started_after, "took_ms": timeout_ms}
 
     def _remove_entry(self) -> None:

@@ -15,7 +15,7 @@ from .._codec.values import ENCODER, dump_json
 from .._definition.approvers import check_approvers
 from .._definition.events import check_event_name, check_subject, listen_step_name
 from .._definition.limits import check_count
-from .._definition.start_window import unsupported_expiry_error
+from .._definition.start_window import unsupported_expiry_error, utc_time
 from .._encryption.commands import LIMIT_POINTERS, MAX_TEXT_BYTES
 from .._telemetry.log_capture import capture_print_and_logging
 from .._telemetry.log_context import log_fields
@@ -126,6 +126,13 @@ class Calls:
 
         call = StepCall(operation, function, args, kwargs, returns, options.retry, options.timeout_ms)
         return Pending(operation, read, call)
+
+    def now(self, key: str, name: str) -> Pending:
+        if self._check_place(name, key) and not self.session.invocation.has_feature("clock"):
+            problem = "the server or its store is too old for task.now"
+            raise FlowFabricError(problem, code="config", field=name, advice=UPGRADE_ADVICE)
+        clock = Request("step", name, key, "save_step", {"clock": True})
+        return Pending(clock, lambda: utc_time(finished(clock.step).step_result(int, f"step {name}")))
 
     def sleep(self, key: str, name: str, length: Duration | datetime.datetime) -> Pending:
         fields = {}

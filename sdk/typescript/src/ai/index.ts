@@ -14,7 +14,7 @@ import { isStep, streamParts, type Tool, type ToolCall, toSaved, toStepError } f
 import { chargeKey, countDiscarded, noteResponse } from "./unusable-response.js";
 
 /** How the steps of model calls or tool calls are retried and limited. */
-export type CallStepOptions = Pick<StepOptions, "retries" | "backoff" | "noRetry" | "timeout" | "limits">;
+export type CallStepOptions = Pick<StepOptions, "retries" | "backoff" | "noRetry" | "retryOn" | "timeout" | "limits">;
 
 export type { ApprovalRule, ToolApproval };
 
@@ -49,7 +49,7 @@ type Steps = Pick<Task, "step" | "approval" | "charge"> & { emit(text: never): v
 const OPTIONS = "model tools name key stream approvals toolApproval approvalTimeout modelOptions toolOptions".split(
   " ",
 );
-const STEP_OPTIONS = ["retries", "backoff", "noRetry", "timeout", "limits"];
+const STEP_OPTIONS = ["retries", "backoff", "noRetry", "retryOn", "timeout", "limits"];
 const EVENT_TEXT = /.{1,10000}/gsu; // fits into an event even if every character is escaped
 
 /** How many conversations with each name an invocation has started. */

@@ -42,7 +42,8 @@ export class Replay extends Invocation {
     readonly stored: StoredRun,
     definition: Definition,
   ) {
-    super({ ...stored, lease: "" }, { ...definition }, HOST);
+    // A history has no creation time or retries, so the handler sees the last attempt of a new run.
+    super({ created_at: Date.now(), ...stored, lease: "" }, { ...definition }, HOST);
     for (const step of stored.history?.steps ?? []) this.history.record({ ...step, unconfirmed: false });
     this.history.markSeen(stored.history?.last);
   }

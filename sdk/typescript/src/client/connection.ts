@@ -56,7 +56,9 @@ export interface Transport {
 }
 
 export type ErrorBody = { error?: string; code?: string; detail?: string; context?: Record<string, string> };
-type Created = { id: string } | { error: ErrorBody };
+/** A deleted run has no `status`. */
+type Accepted = { id: string; created?: boolean; status?: string };
+type Created = Accepted | { error: ErrorBody };
 /** `elapsedMs` is set if an unhealthy shard made the whole batch fail. */
 type BatchReply = ErrorBody & { runs?: Created[]; elapsedMs?: number };
 type Submission = {
@@ -65,7 +67,7 @@ type Submission = {
   /** An earlier batch contained it, so it must keep its request ID. */
   isPinned?: boolean;
   signal?: AbortSignal;
-  resolve(id: string): void;
+  resolve(run: Accepted): void;
   reject(error: unknown): void;
 };
 
@@ -106,9 +108,9 @@ export class Connection {
     readonly keys: Keyring,
   ) {}
 
-  /** Resolves with the run's ID. Submissions that share a batch succeed or fail on their own. */
-  submit(body: string, key: unknown, signal?: AbortSignal): Promise<string> {
-    const sent = new Promise<string>((resolve, reject) =>
+  /** Submissions that share a batch succeed or fail on their own. */
+  submit(body: string, key: unknown, signal?: AbortSignal): Promise<Accepted> {
+    const sent = new Promise<Accepted>((resolve, reject) =>
       this.#submissions.add({ body, key, signal, resolve, reject }),
     );
     if (this.#submissions.queue.length === FIRST_BATCH && this.transport.writesImmediately) this.#submissions.flush();
@@ -196,7 +198,7 @@ export class Connection {
       const again: Submission[] = [];
       batch.forEach((submission, at) => {
         const run = reply.runs?.[at] ?? { error: reply };
-        if ("id" in run) return submission.resolve(run.id);
+        if ("id" in run) return submission.resolve(run);
         if (!postpone || run.error.code !== "transport") return submission.reject(toError(run.error));
         if (reply.elapsedMs === undefined) return postpone(submission);
         const elapsedMs = submission.isPinned ? Infinity : reply.elapsedMs;

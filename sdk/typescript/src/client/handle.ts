@@ -9,11 +9,20 @@ import { findRun, Run } from "./run.js";
 import { MAX_MESSAGE_BYTES } from "./run-messages.js";
 import { DEFAULT_OPTIONS, RUN_OPTIONS, type RunDefaults, type RunOptions, withDefaults } from "./run-options.js";
 import { BadValue, FlowFabricError, TimeoutError } from "./errors.js";
-import { startPolicy } from "./start-window.js";
+import { type StartPolicy, startPolicy } from "./start-window.js";
 import { restore } from "./stored-values.js";
 import { currentTraceparent } from "./tracing.js";
 import { followTransaction, type ScopedDriver, submitInTransaction } from "./transaction.js";
-import { checkOptions, checkText, durationText, encode, optionalMs, validate, withField } from "./values.js";
+import {
+  checkCount,
+  checkOptions,
+  checkText,
+  durationText,
+  encode,
+  optionalMs,
+  validate,
+  withField,
+} from "./values.js";
 import type { Duration, Schema } from "./values.js";
 
 /** Options of a submission. */
@@ -36,6 +45,7 @@ export type Submission<Input> = { input: Input; options?: Omit<SubmitOptions, "t
 /** A task that you can submit. `app.task` and `app.remote` return it. */
 export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnySignals, out Event = unknown> {
   readonly #connection: Connection;
+  #hasWarnedOfDeletedRun = false;
   /** @internal */
   readonly spec: TaskSpec;
   readonly name: string;
@@ -178,14 +188,24 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
       const body = withField(withField(JSON.stringify(fields), message?.kind ?? "", message?.json), "input", input);
       if (driver) return submitInTransaction(this.#connection, driver, { spec, fields, input, body });
       const send = (json: string) => this.#connection.submit(json, options.key, signal);
-      const id = await (options.subject ? sendWithSubject(send, body, options.subject) : send(body));
-      return new Run<Result, Signals, Event>(this.#connection, id, { spec });
+      const run = await (options.subject ? sendWithSubject(send, body, options.subject) : send(body));
+      // A resend finds the run of its own first attempt, whose ID is the request ID.
+      const existed = Boolean(options.key) && !run.created && !run.id.endsWith(requestId);
+      if (existed && !run.status && !message) this.#warnOfDeletedRun(run.id);
+      return new Run<Result, Signals, Event>(this.#connection, run.id, { spec, existed });
     });
+  }
+
+  #warnOfDeletedRun(id: string): void {
+    if (this.#hasWarnedOfDeletedRun) return;
+    this.#hasWarnedOfDeletedRun = true;
+    const problem = `no run of ${this.name} was created, because the deleted run ${id} still holds the key`;
+    this.#connection.hooks.warn(`${problem}. To reuse keys, pass uniqueUntil: "finished".`);
   }
 }
 
 /** Unlike the tag, the field `subject` is rejected until the store's format is raised. 0.2.0 accepts only the tag. */
-async function sendWithSubject(send: (body: string) => Promise<string>, body: string, subject: string) {
+async function sendWithSubject<T>(send: (body: string) => Promise<T>, body: string, subject: string) {
   try {
     return await send(withField(body, "subject", JSON.stringify(subject)));
   } catch (error) {
@@ -218,11 +238,16 @@ export function childFields(spec: TaskSpec, input: unknown, options: RunOptions)
 /** The fields that a submission and a child run have in common. */
 function runFields(spec: TaskSpec, options: RunOptions) {
   const { queue, priority, tags, limits, extraLimits, share } = options;
-  const policy = startPolicy(options);
+  const policy = runPolicy(options);
   if (priority !== undefined) encode(priority, "priority"); // rejects NaN, which would be sent as null
   const { name: task, hash: definition } = spec;
   const trace = currentTraceparent();
   return { task, queue, priority, tags, limits, extra_limits: extraLimits, share, policy, definition, trace };
+}
+
+export function runPolicy(options: RunOptions): (StartPolicy & { retry_policy?: object }) | undefined {
+  if (options.retries === undefined) return startPolicy(options);
+  return { retry_policy: { max_retries: checkCount(options.retries, "retries", 0) }, ...startPolicy(options) };
 }
 
 /** A time in the past means no delay. */

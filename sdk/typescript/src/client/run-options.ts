@@ -21,6 +21,8 @@ export interface RunOptions {
   startAt?: Date;
   /** The run times out unless a worker starts it before this time, or within this duration after it is due. */
   expires?: Duration | Date;
+  /** Replaces the task's `retries`, for the run and for its steps. */
+  retries?: number;
 }
 
 /** The options that a task's `defaults` can derive from the input. A child run gets only the `RunOptions`. */
@@ -49,6 +51,7 @@ export const RUN_OPTIONS = [
   "share",
   "startAt",
   "expires",
+  "retries",
 ];
 export const DEFAULT_OPTIONS = [...RUN_OPTIONS, "key", "delay", "onConflict", "uniqueUntil", "debounce", "maxWait"];
 

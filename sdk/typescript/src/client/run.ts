@@ -35,7 +35,12 @@ const LAST_RESPONSE_MS = 2000; // how long after a timeout the last response may
 const ENDINGS = { failed: "failed", cancelled: "cancelled", skipped: "cancelled", timed_out: "expired" };
 
 /** `token` is a run token. `uncommitted` is set for a run from a transaction, which may not exist yet. */
-type Origin = { spec?: TaskSpec; token?: TokenSource; uncommitted?: { key?: string; previous?: string } };
+type Origin = {
+  existed?: boolean;
+  spec?: TaskSpec;
+  token?: TokenSource;
+  uncommitted?: { key?: string; previous?: string };
+};
 
 type Limits = Pick<Request, "signal" | "giveUpAt" | "persist">;
 
@@ -78,6 +83,11 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     this.#connection = connection;
     this.#origin = origin;
     if (origin.token) this.#token = new RunToken(origin.token, this.id);
+  }
+
+  /** Whether the submission returned an earlier run with its key. Undefined in a transaction, and after a lookup. */
+  get existed(): boolean | undefined {
+    return this.#origin.existed;
   }
 
   /** Waits for the run to finish. Throws `RunFailed` if it did not complete, and `TimeoutError` after `timeout`. */

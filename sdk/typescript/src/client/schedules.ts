@@ -3,7 +3,7 @@
 import type { Connection } from "./connection.js";
 import { packFor, type TaskSpec } from "./contract.js";
 import { BadValue, FlowFabricError } from "./errors.js";
-import { childFields } from "./handle.js";
+import { childFields, runPolicy } from "./handle.js";
 import { limitPointers } from "./limit-keys.js";
 import type { RunOptions } from "./run-options.js";
 import { restore } from "./stored-values.js";
@@ -12,7 +12,7 @@ import { checkOptions, checkText, type Duration, durationText, validate, withFie
 /** Options of `app.schedule`. The runs follow the task's current definition in everything that you don't set here. */
 export interface ScheduleOptions extends Pick<
   RunOptions,
-  "queue" | "priority" | "tags" | "limits" | "extraLimits" | "share" | "subject"
+  "queue" | "priority" | "tags" | "limits" | "extraLimits" | "share" | "subject" | "retries"
 > {
   /** The IANA time zone of the expression. Defaults to UTC. */
   zone?: string;
@@ -22,6 +22,8 @@ export interface ScheduleOptions extends Pick<
   missed?: "latest" | "all" | "none";
   /** Delays each run by up to this duration. */
   jitter?: Duration;
+  /** Each run times out unless it starts within this duration. */
+  expires?: Duration;
 }
 
 /** A schedule, as `app.schedules` lists it. */
@@ -38,7 +40,17 @@ export interface ScheduleDescription {
 type WireSchedule = { name: string; expression: string; zone?: string; execution_kind?: string };
 type Page = { schedules: (WireSchedule & { paused_at?: number; next_at?: number })[]; next_cursor?: string };
 
-const OPTIONS_OF_RUNS = ["queue", "priority", "tags", "limits", "extraLimits", "share", "subject"];
+const OPTIONS_OF_RUNS = [
+  "queue",
+  "priority",
+  "tags",
+  "limits",
+  "extraLimits",
+  "share",
+  "subject",
+  "retries",
+  "expires",
+];
 const OPTIONS = [...OPTIONS_OF_RUNS, "zone", "overlap", "missed", "jitter"];
 
 export async function putSchedule(
@@ -52,7 +64,11 @@ export async function putSchedule(
   if (spec.input) await validate(spec.input, restore(packed, "input"), "input");
   const { task, queue, priority, tags, limits, extra_limits, share } = childFields(spec, input, options);
   const { zone, overlap, missed } = options;
-  const policy = limits === undefined && share === undefined ? undefined : { limits, share };
+  const { expires, retries } = options;
+  if (typeof expires === "object")
+    throw new BadValue("expires", "a schedule needs a duration", 'use a value such as "10m"');
+  const own = runPolicy({ expires, retries });
+  const policy = limits === undefined && share === undefined ? own : { ...own, limits, share };
   const timing = { cron, zone, overlap, missed, jitter: durationText(options.jitter, "jitter") };
   const { json, types } = await connection.keys.encrypt(packed, limitPointers(spec));
   const fields = { name, ...timing, task, queue, priority, tags, policy, extra_limits, input_types: types };

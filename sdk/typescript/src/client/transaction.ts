@@ -114,7 +114,7 @@ async function deferSubmission<R, S, E>(
   await submitAfterCommit(driver.query, watchCommit, driver.scope, {
     async submit() {
       try {
-        [run.id, origin.uncommitted] = [await connection.submit(body, fields.key), undefined];
+        [run.id, origin.uncommitted] = [(await connection.submit(body, fields.key)).id, undefined];
       } catch (error) {
         const advice = "The run may be lost, so submit it again.";
         connection.hooks.warn(`the transaction committed, but ${lost} failed to submit: ${String(error)}\n${advice}`);

@@ -2,9 +2,11 @@
 
 import { inInput, inStep } from "../client/encrypted-parts.js";
 import { BadValue, BudgetExceeded, CancelRequested, FlowFabricError, hasCode, StepFailed } from "../client/errors.js";
+import { RetryAfter } from "../retries.js";
 import type { DecryptionFailed } from "../client/errors.js";
 import { pack } from "../client/stored-values.js";
-import { describeError, failureFields, reportFailure } from "./failure.js";
+import { describeError, failureFields, reportFailure, isUnlisted } from "./failure.js";
+import { retriesOf } from "./protocol.js";
 import { failedSteps } from "./history.js";
 import { type Invocation, RELEASE_DELAY_MS } from "./invocation.js";
 import type { Operation } from "./operation.js";
@@ -71,7 +73,12 @@ async function reportError(run: Invocation, error: unknown, isShared: boolean): 
   const open = mayReopen ? run.abortedSteps?.toReopen(error) : undefined;
   // Another attempt of the handler would throw these errors again.
   const isFinal = [StepFailed, BadValue, BudgetExceeded].some((kind) => error instanceof kind);
-  const fields = failureFields(error, run.definition.options.noRetry, isFinal || hasCode(error, "payload_too_large"));
+  const { noRetry, retryOn } = run.definition.options;
+  const isExcluded = hasCode(error, "payload_too_large") || isUnlisted(error, retryOn);
+  const fields = failureFields(error, noRetry, isFinal || isExcluded);
+  if (error instanceof RetryAfter && retriesOf(run.claim, "retries") === 0) {
+    fields.error.message = fields.error.message.replace(/$/m, " (the run has no retries; set retries on its task)");
+  }
   const step = error instanceof StepFailed && run.hasStepLifecycle ? failedSteps.get(error) : undefined;
   await fail(
     run,

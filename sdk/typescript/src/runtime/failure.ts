@@ -10,6 +10,12 @@ import { callAsHook } from "./scope.js";
 
 const MAX_REASONS = 10;
 
+/** Whether `retryOn` rules out a retry after this error. */
+export function isUnlisted(error: unknown, retryOn: RetryOptions["retryOn"]): boolean {
+  if (!retryOn || annotationsOf(error).retryAfterMs !== undefined) return false;
+  return ![...retryOn, RetryAfter, TimeoutError].some((kind) => isInstance(error, kind));
+}
+
 /** The fields that `fail_step` and `finish` have in common. */
 export function failureFields(error: unknown, noRetry: RetryOptions["noRetry"] = [], isFinal = false) {
   const annotations = annotationsOf(error);

@@ -31,6 +31,7 @@ export class StepArgument implements Step {
     readonly name: string,
     readonly key: string,
     readonly attempt: number,
+    readonly retriesLeft: number | undefined,
     keyPrefix: string | undefined,
     controller: AbortController,
   ) {

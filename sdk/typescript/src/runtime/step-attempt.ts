@@ -8,7 +8,8 @@ import { retryFields } from "../definition.js";
 import type { Step, StepOptions } from "../options.js";
 import { restoreCause, savedFieldsLine } from "./cause.js";
 import { expectedBackoffMs, noteCleanupBackoff } from "./cleanup-backoff.js";
-import { failureFields, reportFailure, stepTimeoutError } from "./failure.js";
+import { failureFields, reportFailure, stepTimeoutError, isUnlisted } from "./failure.js";
+import { retriesOf } from "./protocol.js";
 import { failureOf, type SavedStep, stepId, valueOf } from "./history.js";
 import type { Operation, Plan } from "./operation.js";
 import { clock, type RunningStep } from "./running-steps.js";
@@ -34,6 +35,8 @@ export function planStep<T>(
   }
   const { hooks, stragglers, runningSteps, settings } = run.host;
   const { noRetry = run.definition.options.noRetry, limits = [], atMostOnce = false, schema } = options;
+  const { retryOn = run.definition.options.retryOn } = options;
+  const retries = atMostOnce ? 0 : (options.retries ?? retriesOf(run.claim, "retries"));
   const timeoutMs = optionalMs(options.timeout, "timeout");
   const input = decode(encode(options.input, "input", 65_536));
   const retry = retryFields(options);
@@ -96,7 +99,8 @@ export function planStep<T>(
     } catch (error) {
       if (!run.pending.has(operation)) return;
       cause = error;
-      const fields = { ...retry, ...failureFields(error, noRetry, hasReturned || atMostOnce), ...record(), attempt };
+      const isFinal = hasReturned || atMostOnce || isUnlisted(error, retryOn);
+      const fields = { ...retry, ...failureFields(error, noRetry, isFinal), ...record(), attempt };
       fields.error.message += savedFieldsLine(error);
       const state = (await run.request("fail_step", step, fields)).step?.state;
       if (!state) return;
@@ -120,7 +124,8 @@ export function planStep<T>(
   ): Promise<unknown> {
     const { name, key } = call;
     const controller = new AbortController();
-    const step = new StepArgument(name, key, activity.attempt, run.keyPrefixOf(call), controller);
+    const retriesLeft = retries && Math.max(0, retries - activity.attempt);
+    const step = new StepArgument(name, key, activity.attempt, retriesLeft, run.keyPrefixOf(call), controller);
     const scope: Scope = (latest = { task, run, step, emitted: 0 });
     let timer: NodeJS.Timeout | undefined;
     call.startedAt = clock();

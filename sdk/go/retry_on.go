@@ -1,0 +1,50 @@
+package flowfabric
+
+// This file decides which errors are retried, and reports how many retries are left.
+
+const unknownRetries = -1
+
+// isExcludedFromRetry applies RetryOn to a failure that has no advice of its own. A panic excludes nothing.
+func (inv *invocation) isExcludedFromRetry(failure *command, err error) bool {
+	retryOn := inv.task.options.RetryOn
+	if retryOn == nil || failure.Final || failure.RetryAfterMS != nil {
+		return false
+	}
+	defer func() {
+		if value := recover(); value != nil {
+			inv.logger().Error("RetryOn panicked, so the error counts as retryable", "panic", value)
+		}
+	}()
+	return !retryOn(err)
+}
+
+// knownRetries interprets a count of the claim. Zero is omitted, and an older server also omits the creation time.
+func (c *claimedRun) knownRetries(count int) int {
+	if c.CreatedAt == 0 {
+		return unknownRetries
+	}
+	return count
+}
+
+func (a *attempt) retriesLeft() int {
+	function, claim := a.op.function, a.inv.claim
+	switch {
+	case function.atMostOnce:
+		return 0
+	case function.retries != nil:
+		return max(0, *function.retries-a.number)
+	}
+	return claim.knownRetries(max(0, claim.Retries-a.number))
+}
+
+// warnOfIgnoredAdvice takes the error that middleware returned for an invocation.
+func (inv *invocation) warnOfIgnoredAdvice(err error) {
+	if err == nil || inv.outcome != OutcomeFailed || inv.failure == nil {
+		return
+	}
+	reported, wanted := describeFailure(inv.failure), describeFailure(err)
+	if reported.Final != wanted.Final || orZero(reported.RetryAfterMS) != orZero(wanted.RetryAfterMS) {
+		inv.warnOnce("middleware changed the error of an invocation, but its outcome was already reported; " +
+			"use TaskOptions.RetryOn to choose which errors are retried")
+	}
+}
