@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -30,6 +31,9 @@ func (c codec) decodeStored(field string, stored json.RawMessage, target any) er
 	data, err := c.decrypt(field, stored)
 	if err != nil {
 		return err
+	}
+	if bytes.Contains(data, unstorableMarker) {
+		return decodeSalvaged(field, data, target)
 	}
 	return c.decode(field, data, target)
 }
@@ -75,6 +79,10 @@ func (codec) decode(field string, data json.RawMessage, target any) error {
 		return nil
 	}
 	if err := json.Unmarshal(data, target); err != nil {
+		if mismatch := (*json.UnmarshalTypeError)(nil); errors.As(err, &mismatch) && mismatch.Type != nil && mismatch.Type.Kind() == reflect.Interface {
+			err = fmt.Errorf("%w; give the field a concrete type and retry the run, which repeats no completed step; "+
+				"for new values, %s", err, protojsonAdvice)
+		}
 		return invalid(field, "cannot decode the stored value: %v", err)
 	}
 	return nil

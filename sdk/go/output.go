@@ -100,13 +100,15 @@ func Log(ctx context.Context, line string) error {
 	})
 }
 
-// Progress reports how far the run is, as a percentage and an optional message.
+// Progress reports how far the run is, as a percentage and an optional message. A percentage outside 0 to 100 is
+// clamped, with a warning.
 func Progress(ctx context.Context, percent int, message string) error {
-	if err := checkRange("percent", percent, 0, 100); err != nil {
-		return err
-	}
 	return withOutput(ctx, "Progress", false, func(inv *invocation, _ *attempt) {
-		inv.post(&command{Type: "progress", Percent: &percent, Message: message}, inv.warnIfRejected)
+		clamped := min(max(percent, 0), 100)
+		if clamped != percent {
+			inv.warnOnce("the progress was clamped; use a number from 0 to 100", "percent", percent)
+		}
+		inv.post(&command{Type: "progress", Percent: &clamped, Message: storable(message, math.MaxInt)}, inv.warnIfRejected)
 	})
 }
 

@@ -44,28 +44,31 @@ func Step[T any](ctx context.Context, name string, fn func(context.Context) (T, 
 
 func encodeStepResult[T any](ctx context.Context, name string, result T) (json.RawMessage, error) {
 	data, err := encodeResult(ctx, name, result)
-	if err == nil {
-		if (string(data) == "{}" || bytes.HasPrefix(data, []byte("[{}"))) && hasOnlyHiddenData(reflect.ValueOf(result)) {
-			Logger(ctx).Warn("the step's result has no exported fields, so it is saved empty; export its fields, or use Do",
-				"type", fmt.Sprintf("%T", result))
-		}
-		return data, nil
+	if (string(data) == "{}" || bytes.HasPrefix(data, []byte("[{}"))) && hasOnlyHiddenData(reflect.ValueOf(result)) {
+		Logger(ctx).Warn("the step's result has no exported fields, so it is saved empty; export its fields, or use Do",
+			"type", fmt.Sprintf("%T", result))
 	}
-	s := salvager{visited: map[pointee]any{}}
-	rest := s.salvage(reflect.ValueOf(pointer(result)), "result")
-	if len(s.lost) == 0 {
-		return nil, err
-	}
-	Logger(ctx).Warn("parts of the step's result cannot be stored as JSON and were omitted; return only plain data", "paths", s.lost)
-	return encodeResult(ctx, name, rest)
+	return data, err
 }
 
-// encodeResult fails permanently, because the function has had its effect.
+// encodeResult omits what JSON can't hold. Other errors are permanent, because the function has had its effect.
 func encodeResult[T any](ctx context.Context, field string, result T) (json.RawMessage, error) {
 	if _, isEmpty := any(result).(struct{}); isEmpty {
 		return nil, nil
 	}
-	data, err := scopeOf(ctx).codec().encode(field, &result, maxValueBytes)
+	if name := findNewOneof(reflect.TypeFor[T]()); name != "" {
+		Logger(ctx).Warn(oneofWarning, "field", name)
+	}
+	codec := scopeOf(ctx).codec()
+	data, err := codec.encode(field, &result, maxValueBytes)
+	if err == nil {
+		return data, nil
+	}
+	s := salvager{visited: map[pointee]any{}}
+	if rest := s.salvage(reflect.ValueOf(&result), "result"); len(s.lost) > 0 {
+		Logger(ctx).Warn("parts of the result cannot be stored as JSON and were omitted; return only plain data", "paths", s.lost)
+		data, err = codec.encode(field, &rest, maxValueBytes)
+	}
 	return data, NonRetryable(err)
 }
 

@@ -110,7 +110,6 @@ func TestMistakesAreRejectedBeforeTheEffect(t *testing.T) {
 			"belong to a run":    ff.Do(context.Background(), "a", effect),
 			"limit is 10000":     errorOf(ff.Remote[int, int]("child").RunChildren(ctx, "all", make([]int, 10_000))),
 			"limit is 65536":     ff.Emit(ctx, strings.Repeat("x", 65_535)),
-			"percent":            ff.Progress(ctx, 101, ""),
 			"futures":            errorOf(ff.Race[int](ctx)),
 		} {
 			matches(t, err, ff.ErrInvalid, text)

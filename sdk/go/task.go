@@ -71,6 +71,7 @@ type definition struct {
 	options      TaskOptions
 	batch        *wireBatch
 	inputSchema  map[string]any
+	oneofInput   string // a field of the input that cannot be decoded
 	afterFailure *definition
 	decodeInput  func(codec, json.RawMessage) (any, error)
 	call         func(context.Context, any) (json.RawMessage, error)
@@ -226,6 +227,7 @@ func (t *Task[In, Out]) definition() *definition {
 func newDefinition[In any](name string, options TaskOptions, batch *wireBatch) *definition {
 	options.Queue = cmp.Or(options.Queue, name)
 	def := &definition{name: name, options: options, batch: batch, inputSchema: schemaOf(reflect.TypeFor[In]())}
+	def.oneofInput = findOneof(reflect.TypeFor[In](), map[reflect.Type]bool{})
 	def.decodeInput = func(c codec, data json.RawMessage) (any, error) {
 		input := new(In)
 		return input, c.decode("input", data, input)

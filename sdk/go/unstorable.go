@@ -1,6 +1,6 @@
 package flowfabric
 
-// This file saves as much as possible of a step's result that JSON can't hold, because the step's effect has happened.
+// This file saves as much as possible of a result that JSON can't hold, because the function's effect has happened.
 
 import (
 	"bytes"
@@ -24,14 +24,14 @@ const (
 var unstorableMarker = []byte(`[0,{"` + unstorableField + `":"`)
 
 // decodeSalvaged fails if the target has a place for a replaced part.
-func decodeSalvaged(step string, data json.RawMessage, target any) error {
+func decodeSalvaged(field string, data json.RawMessage, target any) error {
 	if (codec{}).isReadable(data, target) {
 		return nil
 	}
 	_, rest, _ := bytes.Cut(data, unstorableMarker)
 	reason, _, _ := bytes.Cut(rest, []byte(`"`))
-	return invalid(step, "the step has completed, but its result could not be stored (%s); "+
-		"change the result's type or use Do, and retry the run", reason)
+	return invalid(field, "the function has completed, but its result could not be stored (%s); "+
+		"change the result's type or use Do or NewJob, and retry the run", reason)
 }
 
 func (c codec) isReadable(data json.RawMessage, target any) bool {

@@ -154,6 +154,7 @@ func (c *Client) newWorker(ctx context.Context, config WorkerConfig) (*Worker, e
 	w.senders[0].send, w.senders[1].send = w.sendCommands, w.sendCommands
 	w.retries.send = w.retryCommands
 	w.initDispatcher()
+	w.warnOfOneofInputs()
 	w.registration, err = w.encodeRegistration(host)
 	return w, err
 }
