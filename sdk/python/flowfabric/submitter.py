@@ -103,7 +103,7 @@ class Submitter(Generic[P, R]):
             queue: The queue to use instead of the task's. A worker must list it in `queues`, unless it is the queue of
                 one of the worker's tasks.
             priority: Runs with a higher priority leave their queue first. Defaults to 0.
-            delay: How long to wait before the run can start. Defaults to no delay.
+            delay: How long to wait before the run can start. Defaults to no delay. A negative delay means "now".
             start_at: The earliest time at which the run can start, with a time zone. A past time means now.
             expires: The run times out unless a worker starts it before this time, or within this duration after it is
                 due. It has no effect once the run has started.
@@ -140,7 +140,7 @@ class Submitter(Generic[P, R]):
             self._warn_of_dropped_limits({*limits, *extra})
         changes: dict[str, Any] = {"key": key, "lane": queue, "priority": priority, "tags": tags}
         changes |= {"limits": limits, "extra_limits": extra, "share": share}
-        changes["delay_ms"] = None if delay is None else milliseconds(delay, "delay")
+        changes["delay_ms"] = None if delay is None else milliseconds(delay, "delay", may_be_negative=True)
         changes |= {"on_conflict": on_conflict, "debounce": duration_text(debounce, "debounce")}
         changes |= {"max_wait": duration_text(max_wait, "max_wait"), "transaction": transaction}
         changes["unique_until"] = release_time(unique_until)

@@ -482,7 +482,8 @@ class Task(BaseTask):
         """Report the run's progress, which `ff get` and the console show.
 
         Args:
-            percent: A number from 0 to 100. A fraction is rounded down.
+            percent: A number from 0 to 100. A fraction is rounded down. A number outside that range is clamped, and NaN
+                is ignored, with a warning.
             message: A short description of the current work.
         """
         sent = threading.Event()

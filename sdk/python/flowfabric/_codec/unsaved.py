@@ -1,6 +1,6 @@
-"""Step results that JSON cannot hold, such as an HTTP response.
+"""Results of steps and runs that JSON cannot hold, such as an HTTP response.
 
-The step's effect has happened, so the step is saved with a marker in place of each such part. Only using one fails.
+The effect has happened, so the result is saved with a marker in place of each such part. Only using one fails.
 """
 
 import contextlib
@@ -15,12 +15,12 @@ from typing import Any, NoReturn
 from ..errors import BadValue, WouldChange
 from .decode import from_json
 from .encode import Json, to_json
-from .values import dump_step, json_text
+from .values import dump_json, dump_step, json_text
 
 MARKER = "$flowfabric.unsaved"
 MAX_DEPTH = 8  # a part that is nested more deeply is replaced together with its container
 LAZY_TYPES = (types.CoroutineType, types.GeneratorType, types.AsyncGeneratorType)
-ADVICE = "return a supported type from the step, and retry the run from that step"
+ADVICE = "return a supported type from the step or task, and run it again"
 USES = (
     "bool str format len iter contains getitem setitem call enter exit eq ne lt le gt ge hash int float index "
     "add radd sub rsub mul rmul truediv rtruediv or ror fspath"
@@ -30,7 +30,7 @@ log = logging.getLogger("flowfabric")
 
 
 class Unsaved:
-    """Stands for a part of a step's result that was not saved. Any use of it raises `BadValue`."""
+    """Stands for a part of a result that was not saved. Any use of it raises `BadValue`."""
 
     __slots__ = ("_problem", "_where")
     _advice = ADVICE
@@ -54,10 +54,10 @@ for use in USES.split():
     setattr(Unsaved, f"__{use}__", reject)
 
 
-def dump_result(value: Any, where: str, annotation: Any) -> str:
+def dump_result(value: Any, where: str, annotation: Any, *, ends_run: bool = False) -> str:
     """Still rejects a value that its annotation would change, and a lazy one, whose effect has not happened."""
     try:
-        return dump_step(value, where, annotation)
+        return (dump_json if ends_run else dump_step)(value, where, annotation)
     except WouldChange:
         raise
     except Exception as error:
@@ -65,7 +65,9 @@ def dump_result(value: Any, where: str, annotation: Any) -> str:
         written = mark_unsavable(value, where, omitted)
         if not omitted or any(kind in LAZY_TYPES for _, kind in omitted) or has_unawaited_coroutine(value):
             raise
-        warn_of_omission(omitted[0][0], str(error))
+        if ends_run and any(kind in (map, filter) or hasattr(kind, "add_done_callback") for _, kind in omitted):
+            raise  # completing would abandon the work, as after `return asyncio.gather(…)` without await
+        warn_of_omission(omitted[0][0].removeprefix("result of "), str(error))
         return json_text(written, where)
 
 
@@ -119,8 +121,16 @@ def describe_problem(error: Exception) -> str:
 
 @functools.lru_cache(maxsize=1024)  # a step that always returns a response would otherwise flood the log
 def warn_of_omission(path: str, problem: str) -> None:
-    advice = "If it is lazy, such as a map or a future, consume it inside the step."
+    advice = "If it is lazy, such as a map or a future, consume it before you return."
     log.warning("the result of %s was not saved, and using it raises BadValue (%s). %s", path, problem, advice)
+
+
+def has_marker(written: Json, depth: int = 0) -> bool:
+    if depth > MAX_DEPTH or not isinstance(written, dict | list):
+        return False
+    if isinstance(written, list):
+        return any(has_marker(item, depth + 1) for item in written)
+    return MARKER in written or any(has_marker(item, depth + 1) for item in written.values())
 
 
 def load_partly(written: Json, annotation: Any, where: str) -> Any:

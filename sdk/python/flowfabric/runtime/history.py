@@ -66,6 +66,8 @@ class Step:
         return STEP_OVERHEAD_BYTES + len(self._scalar if isinstance(self._scalar, str) else self._text or "")
 
     def value(self, annotation: Any, where: str) -> Any:
+        if self.kind == "child" and MARKER in (self._text or ""):
+            return self.step_result(annotation, where)
         return from_json(self._scalar if self._text is None else loads(self._text), annotation, where)
 
     def step_result(self, annotation: Any, where: str) -> Any:

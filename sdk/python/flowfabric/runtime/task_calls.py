@@ -30,6 +30,7 @@ from .exposed_values import ExposedValues
 from .history import Fields, Step, StepId
 from .invocation import Invocation
 from .operations import Charge, Children, ChildResult, ChildStart, FunctionStep, Listen, Operation, Request, UndoStep
+from .progress import progress_fields
 from .session import Session
 from .step_attempt import StepCall
 from .stream_items import StreamItems
@@ -328,12 +329,12 @@ class Calls:
             self._post("log", {"text": piece, "id": self._line_id(piece)}, on_sent if number == len(pieces) else None)
 
     def progress(self, percent: float | None, message: str | None, on_sent: Callable[[], None] | None = None) -> None:
-        if percent is not None and (not isinstance(percent, int | float) or not 0 <= percent < 101):
-            raise BadValue("percent", f"{percent!r} is not a valid percentage", "use a number from 0 to 100")
-        if not isinstance(message, str | None):
-            raise BadValue("message", f"expected a string, got {message!r}", "convert it with str(…)")
-        fields = {"percent": None if percent is None else int(percent), "message": message}
-        self._post("progress", {name: value for name, value in fields.items() if value is not None}, on_sent)
+        fields, correction = progress_fields(percent, message)
+        if correction and self._count("progress", "corrected") == 1:
+            run = self.session.invocation
+            warning = "run %s reported the progress %.60r, which %s. Use a number from 0 to 100."
+            log.warning(warning, run.run_id, percent, correction, extra=log_fields(run.claim))
+        self._post("progress", fields, on_sent)
 
     def _post(self, kind: str, fields: Fields, on_sent: Callable[[], None] | None = None) -> None:
         def check(result: Fields) -> None:
