@@ -225,6 +225,10 @@ export class App extends Client {
     const module = callingModule(App.prototype[isBatch ? "batch" : "task"]);
     const warning = this.#origins.record(name, module, String(handler), this.#workers.size > 0);
     if (warning) this.connection.hooks.warn(warning);
+    if (definition.fields.on && definition.spec.defaults) {
+      const problem = `task ${name} has both "on" and "defaults", but defaults don't apply to the runs that events start`;
+      this.connection.hooks.warn(`${problem}. Subscribe another task that submits ${name} in a step.`);
+    }
     this.#install(definition);
     return new DefinedTask(definition, this.connection, (changed) => this.#install(changed));
   }

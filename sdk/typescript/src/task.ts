@@ -22,6 +22,7 @@ import { failureOf, type SavedStep, sha256, valueOf } from "./runtime/history.js
 import { type MessageNames, type MessageValues, planReceive, type TaskMessage } from "./runtime/inbox.js";
 import type { Invocation, Runs } from "./runtime/invocation.js";
 import { type Operation, type Plan, TaskPromise } from "./runtime/operation.js";
+import { progressFields } from "./runtime/progress.js";
 import { retriesOf } from "./runtime/protocol.js";
 import { StepEvents } from "./runtime/recent-emits.js";
 import { planRequest, requestStepName, type TaskRequest } from "./runtime/requests.js";
@@ -331,10 +332,9 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     }
   }
 
-  /** Reports the run's progress as a percentage, a message or both. */
+  /** Reports the run's progress as a percentage, a message or both. It clamps the percentage, and ignores NaN. */
   progress(percent?: number, message?: string): void {
-    const rounded = percent === undefined ? undefined : checkCount(Math.floor(percent), "percent", 0, 100);
-    this.#report(this.#runs, "progress", { percent: rounded, message });
+    this.#report(this.#runs, "progress", progressFields(this.#run, percent, message));
   }
 
   /** Reads the value of a signal or a published event. */

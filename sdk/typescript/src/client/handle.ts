@@ -23,7 +23,7 @@ import {
   validate,
   withField,
 } from "./values.js";
-import type { Duration, Schema } from "./values.js";
+import { checkKeyLength, type Duration, type Schema } from "./values.js";
 
 /** Options of a submission. */
 export interface SubmitOptions extends RunDefaults {
@@ -164,6 +164,7 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
       const { json: input, types } = "then" in stored ? await stored : stored; // an await slows a bulk submission
       const options = spec.defaults ? withDefaults(spec.defaults(value), ownOptions) : ownOptions;
       checkOptions(options, transaction ? SQL_OPTIONS : SUBMIT_OPTIONS);
+      checkKeyLength(options.key);
       if (!options.key) this.#connection.checkUnkeyedSubmission?.(this.name);
       if (options.startAt && (options.delay || options.debounce)) {
         throw new BadValue("startAt", "cannot be combined with delay or debounce", "remove one of the options");
@@ -250,11 +251,11 @@ export function runPolicy(options: RunOptions): (StartPolicy & { retry_policy?: 
   return { retry_policy: { max_retries: checkCount(options.retries, "retries", 0) }, ...startPolicy(options) };
 }
 
-/** A time in the past means no delay. */
+/** A negative duration or a time in the past means no delay. */
 function delayText(delay: Duration | Date | undefined): string | undefined {
-  if (!(delay instanceof Date)) return durationText(delay, "delay");
+  if (!(delay instanceof Date)) return durationText(delay, "delay", true);
   encode(delay, "delay"); // rejects an invalid Date
-  return durationText(Math.max(0, delay.getTime() - Date.now()), "delay");
+  return durationText(delay.getTime() - Date.now(), "delay", true);
 }
 
 let lastMs = 0;

@@ -13,14 +13,14 @@ export interface EditOptions {
   input?: unknown;
   /** The new start time. A past time means now. */
   startAt?: Date;
-  /** The new start time as a duration from now. Zero means now. */
+  /** The new start time as a duration from now. Zero or less means now. */
   delay?: Duration;
 }
 
 export async function editBody({ keys }: Connection, spec: TaskSpec | undefined, options: EditOptions) {
   checkOptions(options, ["input", "startAt", "delay"]);
   const startMs = startPolicy({ startAt: options.startAt })?.delay_until;
-  const start = { start_at: startMs ? new Date(startMs) : null, delay: durationText(options.delay, "delay") };
+  const start = { start_at: startMs ? new Date(startMs) : null, delay: durationText(options.delay, "delay", true) };
   if (options.input === undefined) return JSON.stringify(start);
   const packed = packFor(spec, options.input, "input");
   if (spec?.input) await validate(spec.input, restore(packed, "input"), "input");

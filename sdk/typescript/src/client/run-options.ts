@@ -29,7 +29,7 @@ export interface RunOptions {
 export interface RunDefaults extends RunOptions {
   /** Submitting the same task and key again returns the existing run. */
   key?: string;
-  /** How long to wait before the run can start, or the time at which it can. */
+  /** How long to wait before the run can start, or the time at which it can. A negative duration means now. */
   delay?: Duration | Date;
   /** What to do if another run holds the key. `"reject"` throws `DuplicateRun`. */
   onConflict?: "use_existing" | "replace" | "reject";

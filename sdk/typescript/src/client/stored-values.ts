@@ -209,7 +209,7 @@ function placesOf(root: { value: unknown }, path: Path, type: string): [parent: 
 }
 
 function notStored(place: string, reason = "this part of the result could not be stored"): never {
-  const advice = 'return only JSON from the step, or use values: "rich" for dates, BigInts, maps, sets and bytes';
+  const advice = 'return only JSON, or use values: "rich" for dates, BigInts, maps, sets and bytes';
   throw new BadValue(place, reason, advice);
 }
 

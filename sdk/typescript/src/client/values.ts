@@ -92,6 +92,7 @@ export function withField(object: string, name: string, json: string | undefined
   return json === undefined ? object : `${object.slice(0, -1)},"${name}":${json}}`;
 }
 
+const MAX_KEY_BYTES = 256;
 const byteLength = (text: string) => new TextEncoder().encode(text).length;
 
 /** The server stores UTF-8 without NUL, and its limits count bytes. */
@@ -100,6 +101,13 @@ export function checkText(text: unknown, field: string, least = 0, most = 65_536
   if (isText && text.length >= least && (text.length * 3 <= most || byteLength(text) <= most)) return;
   const problem = `${JSON.stringify(String(text).slice(0, 60))} is not valid`;
   throw new BadValue(field, problem, `use ${least} to ${most} bytes of text`);
+}
+
+/** The server rejects a long key with the same code, but its message doesn't name the option. */
+export function checkKeyLength(key: unknown): void {
+  if (typeof key !== "string" || key.length * 3 <= MAX_KEY_BYTES || byteLength(key) <= MAX_KEY_BYTES) return;
+  const problem = `${JSON.stringify(key.slice(0, 60))}… is ${byteLength(key)} bytes, and the limit is ${MAX_KEY_BYTES}`;
+  throw new BadValue("key", problem, "use a hash of the value, such as its SHA-256 in hex", "invalid_input");
 }
 
 function check(value: unknown, path: string, parents: unknown[], visit?: Visitor): void {
@@ -164,8 +172,8 @@ export function optionalMs(duration: Duration | undefined, field: string, mayBeN
 }
 
 /** The form that `/v1/runs` takes. */
-export function durationText(duration: Duration | undefined, field: string): string | undefined {
-  return duration === undefined ? undefined : `${milliseconds(duration, field)}ms`;
+export function durationText(duration: Duration | undefined, field: string, mayBeNegative = false): string | undefined {
+  return duration === undefined ? undefined : `${milliseconds(duration, field, mayBeNegative)}ms`;
 }
 
 /** Rejects misspelled options, which the compiler misses in JavaScript and in objects that are not literals. */

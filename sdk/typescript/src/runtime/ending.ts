@@ -4,9 +4,9 @@ import { inInput, inStep } from "../client/encrypted-parts.js";
 import { BadValue, BudgetExceeded, CancelRequested, FlowFabricError, hasCode, StepFailed } from "../client/errors.js";
 import { RetryAfter } from "../retries.js";
 import type { DecryptionFailed } from "../client/errors.js";
-import { pack } from "../client/stored-values.js";
 import { describeError, failureFields, reportFailure, isUnlisted } from "./failure.js";
 import { retriesOf } from "./protocol.js";
+import { packResult } from "./results.js";
 import { failedSteps } from "./history.js";
 import { type Invocation, RELEASE_DELAY_MS } from "./invocation.js";
 import type { Operation } from "./operation.js";
@@ -20,10 +20,7 @@ export function complete(run: Invocation, result: unknown): void {
     const unused = unusedSteps(run);
     if (run.outcome) return;
     reportHiddenProblems(run);
-    const { json, types } = pack(result, "result", {
-      values: run.definition.options.values,
-      warn: (text) => run.host.hooks.warn(text),
-    });
+    const { json, types } = packResult(run, result);
     void endSuccessfully(run, "finish", { unused, value_types: types }, json);
   } catch (error) {
     void endWithError(run, error);

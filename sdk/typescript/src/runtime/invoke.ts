@@ -3,8 +3,8 @@
 import { inInput } from "../client/encrypted-parts.js";
 import { BadValue } from "../client/errors.js";
 import type { Activity } from "../client/activity.js";
-import { packFor, type TaskSpec } from "../client/contract.js";
-import { restore, unpack } from "../client/stored-values.js";
+import type { TaskSpec } from "../client/contract.js";
+import { pack, restore, unpack } from "../client/stored-values.js";
 import { validate } from "../client/values.js";
 import { captureConsole } from "../logs.js";
 import { connectSentry } from "../sentry.js";
@@ -104,8 +104,9 @@ export async function callHandler(all: Runs): Promise<void> {
 /** Callers parse the saved form of the result, so that form must fit. A result that doesn't fails only its own run. */
 async function checkResult(spec: TaskSpec, result: unknown): Promise<unknown> {
   try {
-    if (!(result instanceof Error))
-      await validate(spec.result!, restore(packFor(spec, result, "result"), "result"), "result");
+    if (result instanceof Error) return result;
+    const packed = pack(result, "result", { values: spec.values, onOmit: () => undefined });
+    await validate(spec.result!, restore(packed, "result"), "result");
     return result;
   } catch (error) {
     return error;

@@ -2,7 +2,7 @@ import { AsyncResource } from "node:async_hooks";
 import { isGeneratorFunction } from "node:util/types";
 import { BadValue, needsNewerServer } from "../client/errors.js";
 import type { Activity } from "../client/activity.js";
-import { type Packed, pack } from "../client/stored-values.js";
+import type { Packed } from "../client/stored-values.js";
 import { decode, encode, optionalMs, type Schema, validate } from "../client/values.js";
 import { retryFields } from "../definition.js";
 import type { Step, StepOptions } from "../options.js";
@@ -12,6 +12,7 @@ import { failureFields, reportFailure, stepTimeoutError, isUnlisted } from "./fa
 import { retriesOf } from "./protocol.js";
 import { failureOf, type SavedStep, stepId, valueOf } from "./history.js";
 import type { Operation, Plan } from "./operation.js";
+import { packResult } from "./results.js";
 import { clock, type RunningStep } from "./running-steps.js";
 import { type Scope, scopes } from "./scope.js";
 import { StepArgument } from "./step-argument.js";
@@ -88,7 +89,7 @@ export function planStep<T>(
       const { json, types } = await hooks.observe(activity, async () => {
         const value = await callFunction(operation, activity, call, saveLate);
         hasReturned = true;
-        return packResult(value, name);
+        return packResult(run, value, name);
       });
       if (activity.outcome === "interrupted") return;
       let fields: object = types ? { ...record(), value_types: types } : record();
@@ -139,7 +140,7 @@ export function planStep<T>(
         resolve(undefined);
         const mayHaveStoppedEarly = abortCall(step, controller, abortDelayMs, timeout);
         const isComplete = () => !timeout && !mayHaveStoppedEarly() && wantsLateResult(operation);
-        const finishLate = async (value: unknown) => (isComplete() ? saveLate(packResult(value, name)) : undefined);
+        const finishLate = async (value: unknown) => (isComplete() ? saveLate(packResult(run, value, name)) : undefined);
         void Promise.resolve().then(() => holdBackRetry(step, running.then(finishLate)));
       };
       operation.abort = abandon;
@@ -170,23 +171,6 @@ export function planStep<T>(
     else abort();
     return () =>
       (StepArgument.hasReadSignal(step) && mayHaveNoticed?.()) || (run.hasAbortSignal && run.mayHaveNoticedAbort?.());
-  }
-
-  /** The effect has happened, so the step is saved without the parts that cannot be stored, if the server allows. */
-  function packResult(value: unknown, name: string): Packed {
-    const omitted: Error[] = [];
-    const onOmit = run.host.features.has("value_types") ? (error: Error) => void omitted.push(error) : undefined;
-    const packed = pack(value, name, {
-      values: run.definition.options.values,
-      warn: (text) => hooks.warn(text),
-      onOmit,
-    });
-    if (omitted.length === 0) return packed;
-    const parts = omitted.length > 1 ? `${omitted.length} parts` : "a part";
-    const { message } = omitted[0]!;
-    const advice = /instance of (Promise|\w*Generator)/.test(message) ? " Await or consume it inside the step." : "";
-    hooks.warn(`a step of run ${task.id} is saved without ${parts} of its result. ${message}${advice}`);
-    return packed;
   }
 
   /** The invocation was cut short without the result, and the handler has neither cancelled the step nor returned. */

@@ -1,0 +1,36 @@
+// Converts the result of a step or a run. The work is done, so parts that cannot be stored are omitted with a warning.
+
+import { BadValue } from "../client/errors.js";
+import { pack, type Packed } from "../client/stored-values.js";
+import { pathPart } from "../client/values.js";
+import type { Invocation } from "./invocation.js";
+
+const LAZY = /(instance of|\[object) (Promise|\w*Generator)/;
+
+/** Without `step`, the value is the run's result. An older server cannot store omissions, so they throw `BadValue`. */
+export function packResult({ host, definition, claim }: Invocation, value: unknown, step?: string): Packed {
+  const omitted: Error[] = [];
+  const onOmit = host.features.has("value_types") ? (error: Error) => void omitted.push(error) : undefined;
+  const warn = (text: string) => host.hooks.warn(text);
+  const packed = pack(value, step ?? "result", { values: definition.options.values, warn, onOmit });
+  if (omitted.length === 0) return packed;
+  if (!step && omitted.some(({ message }) => LAZY.test(message))) rejectUnfinishedWork(value, "result", new Set());
+  const parts = omitted.length > 1 ? `${omitted.length} parts` : "a part";
+  const { message } = omitted[0]!;
+  const advice = step && LAZY.test(message) ? " Await or consume it inside the step." : "";
+  warn(`${step ? "a step of " : ""}run ${claim.run} is saved without ${parts} of its result. ${message}${advice}`);
+  return packed;
+}
+
+/** Completing after `return items.map(async …)` would abandon that work. Class instances are not searched. */
+function rejectUnfinishedWork(value: unknown, path: string, seen: Set<unknown>): void {
+  if (typeof value !== "object" || value === null || seen.has(value)) return;
+  seen.add(value);
+  const kind = LAZY.exec(Object.prototype.toString.call(value))?.[2];
+  if (kind) throw new BadValue(path, `an instance of ${kind} cannot be stored as JSON`, "await or consume it first");
+  const isArray = Array.isArray(value);
+  if (!isArray && Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value)) return;
+  for (const [name, field] of Object.entries(Object.getOwnPropertyDescriptors(value))) {
+    rejectUnfinishedWork(field.value, path + pathPart(isArray ? Number(name) : name), seen);
+  }
+}
