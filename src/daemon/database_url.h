@@ -18,5 +18,7 @@ enum database_url_outcome { DATABASE_URL_OTHER, DATABASE_URL_INVALID, DATABASE_U
 /* An invalid URL sets only `scheme`. The strings are allocated in the arena. */
 enum database_url_outcome database_url_parse(struct ff_str url, struct arena *,
                                              struct database_url *out) MUST_USE;
+/* The same for a PostgreSQL connection string such as `host=db dbname=shop`. Returns false for anything else. */
+bool connection_string_parse(const char *text, struct arena *, struct database_url *out) MUST_USE;
 
 #endif

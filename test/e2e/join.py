@@ -19,7 +19,7 @@ from flowfabric import App, FlowFabricError
 from flowfabric._embedded.database_urls import parse_database_url
 from flowfabric._transport.connection import Connection
 from flowfabric.version import VERSION
-from servers import Valkey, running
+from servers import Valkey, postgres, running
 from test_database_urls import TRANSLATIONS
 
 SERVER = os.environ["FFSERVER"]
@@ -206,6 +206,24 @@ def test_memory_stores_are_private_and_leave_no_files(join: Callable[..., Joiner
     assert [path.name for path in tmp_path.glob("flowfabric-*/*")] == ["salt"]
 
 
+def test_a_connection_string_opens_its_database(caplog: pytest.LogCaptureFixture) -> None:
+    with postgres() as database:
+        store = f"host=127.0.0.1 port = {database.port} user=app password='a \\'&b' dbname=postgres TimeZone=UTC"
+        run = App(store).remote("job").options(key="7").submit()
+        assert App(database.url).find("7").id == run.id
+    assert not list(Path().glob("host=*"))
+
+    store = f"host=127.0.0.1 port={database.port} dbname=shop"
+    Path(store).touch()
+    App(store)
+    joiner = Joiner(store).read()
+    assert joiner.line["warning"] in caplog.text
+    joiner.leave()
+    for name in ("host=127.0.0.1", "dbname=shop.db"):
+        App(name).count_runs()
+        assert Path(name).exists()
+
+
 def test_errors(tmp_path: Path) -> None:
     Path("notes.txt").write_text("not a database" * 100)
     cases = [
@@ -213,7 +231,7 @@ def test_errors(tmp_path: Path) -> None:
         (":memory:", "not a file name"),
         ("localhost:9090", "not a file name"),
         ("mysql://app:hunter2@db/shop", "not a file name"),
-        ("host=db password=hunter2", "not a file name"),
+        ("user=app password=hunter2", "not a file name"),
         ("app:hunter2@db/shop", "not a file name"),
         (f"postgres://:hunter2/shop?host={tmp_path}", "URL is not valid"),
         (".", "is a directory"),

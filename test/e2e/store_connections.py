@@ -260,6 +260,7 @@ def pasted_urls(work):
             "sslmode=require&supa=base-pooler.x&workaround=supabase-pooler.vercel",
             "pgbouncer=true&connection_limit=5&pool_timeout=2&socket_timeout=5&sslaccept=accept_invalid_certs",
             f"sslaccept=strict&sslcert={certificate}",
+            "pool_max_conns=10&default_query_exec_mode=exec&timezone=UTC&search_path=app&schema=flowfabric",
             "sslmode=no-verify&pool_mode=transaction",
         ):
             ff_output("--url", f"{url}?{query}", "submit", "mail")
@@ -268,6 +269,7 @@ def pasted_urls(work):
             "sslaccept=strict": "certificate",
             f"sslmode=require&sslcert={certificate}": "add sslaccept=strict",
             "sslaccept=yes": 'sslaccept must be strict or accept_invalid_certs, got "yes"',
+            "search_path=app": "add schema=flowfabric",
             "listen_url=5432": "listen_url must be",
             "options=-csynchronous_commit%3Dlocal": "requires_dev_mode",
         }.items():

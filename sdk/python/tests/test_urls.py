@@ -203,7 +203,7 @@ def test_a_failing_proxy_is_bypassed(serve: Serve, monkeypatch: pytest.MonkeyPat
         "https://app:hunter2#x@127.0.0.1",
         "http://127.0.0.1:1/?token=hunter2",
         "app:hunter2@127.0.0.1/shop",
-        "host=127.0.0.1 password=hunter2 dbname=shop",
+        "user=app password=hunter2",
         Path("mysql://app:hunter2@127.0.0.1/shop"),
         b"postgres://app:hunter2@127.0.0.1/shop",
     ],

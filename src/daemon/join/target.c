@@ -124,10 +124,24 @@ static bool find_file(struct arena *arena, const char *store, struct join_target
   return t->url != NULL;
 }
 
+/* Earlier releases took a connection string for a file name, so the file may have runs. */
+static bool find_misnamed_file(struct arena *arena, const char *store, struct join_target *t,
+                               struct join_failure *failure) {
+  if (!find_file(arena, store, t, failure)) return false;
+  t->warning =
+      "the store is a PostgreSQL connection string, but a SQLite file with that name exists and is "
+      "used instead; to use the database, transfer the runs with `ff move` and delete the file";
+  return true;
+}
+
 bool join_target_find(struct arena *arena, const char *store, struct join_target *t,
                       struct join_failure *failure) {
   struct database_url url;
   enum database_url_outcome outcome = database_url_parse(ff_text(store), arena, &url);
+  if (outcome == DATABASE_URL_OTHER && connection_string_parse(store, arena, &url)) {
+    if (access(store, F_OK) == 0) return find_misnamed_file(arena, store, t, failure);
+    outcome = DATABASE_URL_OK;
+  }
   if (outcome == DATABASE_URL_INVALID) {
     *failure =
         config_failure(arena_printf(arena, "the %s:// URL is not valid", url.scheme),
@@ -176,7 +190,7 @@ static char *read_log(struct arena *arena, const char *path) {
 }
 
 const char *join_warning(struct arena *arena, const struct join_target *t) {
-  if (t->kind != JOIN_DATABASE) return NULL;
+  if (t->kind != JOIN_DATABASE) return t->warning;
   char *warning = strstr(read_log(arena, t->log), "creating the store in schema ");
   if (warning) warning[strcspn(warning, "\n")] = '\0';
   return warning;

@@ -13,6 +13,7 @@ struct join_target {
   const char *name;                /* has no secrets */
   const char *url;                 /* for the server's environment */
   const char *socket, *users, *log;
+  const char *warning; /* NULL = none */
 };
 
 struct join_failure {

@@ -28,6 +28,11 @@ static bool is_foreign_parameter(struct ff_str key) {
       /* asyncpg, psycopg and JDBC */
       "async_fallback", "command_timeout", "prepare_threshold", "prepareThreshold",
       "prepared_statement_cache_size", "statement_cache_size", "max_cached_statement_lifetime",
+      /* pgx and GORM */
+      "pool_max_conns", "pool_min_conns", "pool_min_idle_conns", "pool_max_conn_lifetime",
+      "pool_max_conn_lifetime_jitter", "pool_max_conn_idle_time", "pool_health_check_period",
+      "default_query_exec_mode", "statement_cache_capacity", "description_cache_capacity",
+      "statement_cache_mode", "prefer_simple_protocol", "timezone", "TimeZone",
       /* Django */
       "conn_max_age", "conn_health_checks", "disable_server_side_cursors", "atomic_requests"};
   for (size_t i = 0; i < ARRAY_LEN(names); i++)
@@ -151,8 +156,14 @@ static enum ff_rc take_query(struct ff_str url, struct postgres_target *t, struc
   char glue = '?';
   struct ff_str query = mark ? text_of(mark + 1, url.len - base - 1) : text_of(NULL, 0);
   struct ff_str pair, key, value;
+  bool has_schema = false, has_search_path = false;
   while (url_parameter(&query, &pair, &key, &value)) {
     bool ours;
+    has_schema |= text_equal_c(key, "schema");
+    if (text_equal_c(key, "search_path")) {
+      has_search_path = true;
+      continue;
+    }
     enum ff_rc rc = take_parameter(key, value, t, &ours, e);
     if (rc) return rc;
     if (ours) continue;
@@ -161,6 +172,11 @@ static enum ff_rc take_query(struct ff_str url, struct postgres_target *t, struc
     buffer_append_text(rest, pair);
     glue = '&';
   }
+  /* Applications that differ only in their search_path must not share a store by accident. */
+  if (has_search_path && !has_schema)
+    return error_field(e, FF_CODE_config, "url",
+                       "postgres: search_path does not select the schema of the store; add "
+                       "schema=flowfabric or another name");
   return FF_OK;
 }
 

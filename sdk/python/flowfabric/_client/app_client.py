@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, TypeVar, overload
 
 from .._codec.remote import RemoteSignature
 from .._definition.names import check_name
-from .._embedded.database_urls import is_database_url, parse_database_url
+from .._embedded.database_urls import is_connection_string, is_database_url, parse_database_url
 from .._embedded.location import Place, Url, uses_join
 from .._encryption.keyring import load_keyring
 from .._transport.client import Client
@@ -316,6 +316,15 @@ def joined_place(name: str, store: str) -> Place:
     return Joined(name, store)
 
 
+def warn_about_misnamed_file() -> None:
+    import logging  # slow to import
+
+    logging.getLogger("flowfabric").warning(
+        "the store is a PostgreSQL connection string, but a SQLite file with that name exists and is used instead; "
+        "to use the database, transfer the runs with `ff move` and delete the file"
+    )
+
+
 def place_of(store: str | os.PathLike[str], token: str | None) -> Place:
     if not isinstance(store, str | os.PathLike):
         problem = f"expected a file name or a URL, got {type(store).__name__}"  # its repr may contain a password
@@ -327,6 +336,10 @@ def place_of(store: str | os.PathLike[str], token: str | None) -> Place:
         from .._embedded.database import Database
 
         return Database(url)
+    if isinstance(store, str) and is_connection_string(store) and not os.path.exists(store):
+        return joined_place("the PostgreSQL database", store)
+    if isinstance(store, str) and is_connection_string(store):
+        warn_about_misnamed_file()
     if is_meant_as_url(store):
         return Url(os.fspath(store), token)
     if store == ":memory:":

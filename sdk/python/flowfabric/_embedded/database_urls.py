@@ -9,6 +9,7 @@ from ..errors import FlowFabricError
 SCHEME = re.compile(r"(?:jdbc:)?(postgres|postgresql|pgsql|postgis|valkeys?|rediss?)(?:\+\w+)?://", re.IGNORECASE)
 HOST = r"(?:\[[\w:.%]+\]|[\w.%-]*)(?::\d+)?"
 ADDRESS = re.compile(rf"({HOST}(?:,{HOST})*)(/[^?]*)?(?:\?(.*))?", re.DOTALL)
+KEYWORD = re.compile(r"(\w+)\s*=\s*(?:'(?:\\.|[^\\'])*'|(?:\\.|\S)*)\s*", re.ASCII)
 
 # Parameters that only configure another client library. The PostgreSQL store drops such parameters itself.
 VALKEY_IGNORED = {
@@ -30,6 +31,14 @@ class DatabaseUrl(NamedTuple):
 
 def is_database_url(url: str) -> bool:
     return SCHEME.match(url.strip()) is not None
+
+
+def is_connection_string(store: str) -> bool:
+    """Whether it has the form `host=db dbname=shop`. src/daemon/connection_string.c translates it."""
+    keys = [] if KEYWORD.sub("", store).strip() else KEYWORD.findall(store)
+    if len(keys) > 1:
+        return "host" in keys or "dbname" in keys
+    return keys == ["dbname"] and not re.search(r"[./\\]", store)
 
 
 def parse_database_url(url: str) -> DatabaseUrl:
