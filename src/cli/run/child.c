@@ -87,15 +87,18 @@ static int start_shell(struct command *c, struct arena *arena, struct ff_bytes c
   static char name[] = "sh", script_path[] = "/dev/fd/3", option[] = "-c", ends_options[] = "--";
   struct interpreter *interpreter = &c->attempt->run->shell;
   /* Under the name "sh", bash would switch to POSIX mode. */
-  char *argv[] = {interpreter->chosen ? interpreter->path : name, script_path, NULL, NULL, NULL};
+  char *argv[INTERPRETER_OPTIONS_MAX + 5] = {interpreter->chosen ? interpreter->path : name};
+  char **rest = argv + 1 + interpreter->option_count;
+  memcpy(argv + 1, interpreter->options, interpreter->option_count * sizeof *argv);
+  rest[0] = script_path;
   int script = -1;
   if (command.len <= ARGUMENT_MAX) {
     char *text = arena_zalloc(arena, command.len + 1);
     memcpy(text, command.ptr, command.len);
     text[command.len] = '\0';
-    argv[1] = option;
-    argv[2] = ends_options; /* a command may begin with '-' */
-    argv[3] = text;
+    rest[0] = option;
+    rest[1] = ends_options; /* a command may begin with '-' */
+    rest[2] = text;
   } else {
     script = script_file(command);
     if (script < 0) return errno;

@@ -35,33 +35,51 @@ static bool find_program(const char *name, char path[PATH_MAX]) {
   return false;
 }
 
-int interpreter_choose(const struct cli *cli, struct interpreter *shell, const char *name) {
-  shell->chosen = name;
-  if (find_program(name, shell->path)) return CLI_OK;
-  return cli_usage(cli, "--shell expects the name or path of an installed shell, got '%s'", name);
-}
-
 static int64_t never_wake(void *user) {
   (void)user;
   return INT64_MAX;
 }
 
-static bool script_succeeds(char *shell_path, const char *script) {
+static bool script_succeeds(struct interpreter *shell, const char *script) {
   static char option[] = "-c";
   char quiet[200];
   snprintf(quiet, sizeof quiet, "exec >/dev/null 2>&1\n%s", script);
-  char *const argv[] = {shell_path, option, quiet, NULL};
-  struct child_program program = {shell_path, argv, environ, {-1, -1, -1, -1}, false};
+  char *argv[INTERPRETER_OPTIONS_MAX + 4] = {shell->path};
+  memcpy(argv + 1, shell->options, shell->option_count * sizeof *argv);
+  argv[shell->option_count + 1] = option;
+  argv[shell->option_count + 2] = quiet;
+  struct child_program program = {shell->path, argv, environ, {-1, -1, -1, -1}, false};
   struct child_care care = {.wake = {-1, -1}, .look = never_wake};
   struct child child;
   return child_start(&child, NULL, &program) == 0 && child_watch(&child, &care) == 0;
 }
 
+int interpreter_choose(const struct cli *cli, struct interpreter *shell, const char *name) {
+  shell->chosen = name;
+  shell->option_count = 0;
+  if (find_program(name, shell->path)) return CLI_OK;
+  snprintf(shell->words, sizeof shell->words, "%s", name);
+  char *rest = strstr(shell->words, " -");
+  if (rest) *rest++ = '\0';
+  if (!rest || !find_program(shell->words, shell->path))
+    return cli_usage(cli, "--shell expects the name or path of an installed shell, got '%s'", name);
+  while (*rest && shell->option_count < INTERPRETER_OPTIONS_MAX) {
+    shell->options[shell->option_count++] = rest;
+    for (rest += strcspn(rest, " "); *rest == ' ';) *rest++ = '\0';
+  }
+  /* With an option such as -n, every line would complete without running. */
+  if (!*rest && script_succeeds(shell, "exit 0") && !script_succeeds(shell, "exit 1"))
+    return CLI_OK;
+  return cli_usage(cli,
+                   "--shell expects a shell and up to %d words of options with which it runs "
+                   "commands, such as 'bash -o pipefail', got '%s'",
+                   INTERPRETER_OPTIONS_MAX, name);
+}
+
 static bool has_feature(struct interpreter *shell, enum bashism which) {
   if (shell->features[which] == FEATURE_UNKNOWN)
-    shell->features[which] = script_succeeds(shell->path, bashism_rules[which].probe)
-                                 ? FEATURE_PRESENT
-                                 : FEATURE_MISSING;
+    shell->features[which] =
+        script_succeeds(shell, bashism_rules[which].probe) ? FEATURE_PRESENT : FEATURE_MISSING;
   return shell->features[which] == FEATURE_PRESENT;
 }
 

@@ -11,17 +11,22 @@
 
 #define INTERPRETER_DEFAULT "/bin/sh"
 
+enum { INTERPRETER_OPTIONS_MAX = 8 };
+
 struct run_reader;
 
 struct interpreter {
   const char *chosen; /* the value of --shell; NULL = the default */
   const char *remedy; /* how to select bash, for messages; NULL = "use --shell bash" */
   char path[PATH_MAX];
+  char words[PATH_MAX]; /* the storage of `options` */
+  char *options[INTERPRETER_OPTIONS_MAX];
+  size_t option_count;
   enum { FEATURE_UNKNOWN, FEATURE_PRESENT, FEATURE_MISSING } features[BASHISM_COUNT];
   bool warned[BASHISM_COUNT];
 };
 
-/* Handles --shell: finds the program in $PATH. Returns the exit code. */
+/* Handles --shell: finds the program in $PATH, and checks any options after its name. Returns the exit code. */
 int interpreter_choose(const struct cli *cli, struct interpreter *shell, const char *name);
 /* Reports the bash syntax in `command` that the shell would misread. The command is written at `offset` in the
  * reader's text, possibly quoted or indented. Returns false if it reported an error, and not just a warning. */

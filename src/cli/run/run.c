@@ -462,6 +462,7 @@ const struct cli_verb cli_verb_run = {
              "\n"
              "The whole file is checked first. Bash syntax that /bin/sh would silently misread,\n"
              "such as &> or [[ ]], is rejected unless you use --shell bash.\n"
+             "With --shell 'bash -o pipefail', a pipeline fails if any of its commands fails.\n"
              "\n"
              "Exit status 0 completes a line. Statuses 64 to 78 (except 75), 126 and 127 fail it\n"
              "permanently. Other statuses, timeouts and signals are retried. The last 64 KiB of\n"
