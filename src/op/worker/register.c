@@ -7,7 +7,7 @@
 #include "op/limit/limit.h"
 #include "op/schedule/schedule.h"
 #include "op/task/task.h"
-#include "op/worker/added_limit.h"
+#include "op/worker/changed_limits.h"
 #include "op/worker/definition.h"
 #include "op/worker/deploy.h"
 #include "op/worker/limits.h"
@@ -206,6 +206,8 @@ static enum ff_rc store_definition(struct registration *r, const struct task_def
   TRY(worst);
   struct ff_str warning;
   TRY(added_limit_warning(tx, read, given, &warning));
+  if (warning.len) add_warning(r, warning);
+  TRY(removed_limit_warning(tx, read, given, &warning));
   if (warning.len) add_warning(r, warning);
   struct registered_task key = {.name = given->name};
   struct registered_task *task =
