@@ -50,6 +50,9 @@ struct ff_runtime_options {
   /* Receives the warning that a handler completed without using some of its saved steps, with log_user as `user`.
    * NULL = pass the warning to `log`. Any thread. */
   void (*log_unused_steps)(void *user, const char *message);
+  /* Stops the runtime once it has held no run and its claims have returned nothing for this long. Time in which the
+   * store is unreachable doesn't count. 0 = never. */
+  uint64_t exit_when_idle_ms;
 };
 #ifdef __cplusplus
 #define FF_RUNTIME_OPTIONS_INIT \

@@ -50,6 +50,15 @@ static uint64_t claim_wait_ms(const struct ff_runtime *r) {
   return wait_ms < IDLE_WAIT_MS && !r->busy ? IDLE_WAIT_MS : wait_ms;
 }
 
+/* A claim counts for at most its wait, because any further time may have been an outage. */
+static void count_idle_time(struct ff_runtime *r, bool is_idle, int64_t since_us,
+                            uint64_t wait_ms) {
+  uint64_t waited_us = (uint64_t)(clock_boot_us() - since_us);
+  if (waited_us > wait_ms * 1000) waited_us = wait_ms * 1000;
+  r->idle_us = is_idle ? r->idle_us + waited_us : 0;
+  if (r->idle_us / 1000 >= r->options.exit_when_idle_ms) ff_runtime_stop(r, UINT32_MAX);
+}
+
 static void claim(struct ff_job *job) {
   struct ff_runtime *r = job->runtime;
   const struct ff_runtime_options *o = &r->options;
@@ -63,6 +72,7 @@ static void claim(struct ff_job *job) {
   args.max_wait_ms = claim_wait_ms(r);
   args.request_id = job_next_request(job);
   args.apart = o->apart || !r->busy;
+  bool was_idle = !r->busy;
   int64_t begun_us = 0; /* when the store did not answer for the first time */
   for (int64_t pause = 50;; pause = pause < PAUSE_MAX_MS / 2 ? 2 * pause : PAUSE_MAX_MS) {
     struct ff_error error;
@@ -73,6 +83,8 @@ static void claim(struct ff_job *job) {
     if (rc == FF_OK) {
       if (job->claimed.outcome == FF_outcome_claimed) job->task = &job->claimed.task;
       job_hold(job, since_us);
+      if (o->exit_when_idle_ms)
+        count_idle_time(r, was_idle && !job->task, since_us, args.max_wait_ms);
       return;
     }
     if (!begun_us) begun_us = clock_monotonic_us();

@@ -81,6 +81,7 @@ struct ff_runtime {
   pthread_mutex_t lock;
   pthread_cond_t turn; /* who may look for work, or that it is over */
   bool looking;        /* one idle job waits for work in the engine, the others for their turn */
+  uint64_t idle_us;    /* for exit_when_idle_ms; only the job that is looking uses it */
   bool over;           /* nothing new is begun */
   uint32_t at_work;    /* threads that have not ended */
   struct apart {       /* apart.c */

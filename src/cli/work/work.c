@@ -74,11 +74,12 @@ static int work_on(struct work *work, const struct ff_runtime_options *options) 
 
 /* ---- the command line ---- */
 
-enum { JOBS, CAPABILITY, LEASE, RAW };
+enum { JOBS, CAPABILITY, LEASE, EXIT_WHEN_IDLE, RAW };
 static const struct cli_option options_of_work[] = {
     {"jobs", 'j', "N", "number of concurrent commands (default: 1)"},
     {"capability", 'c', "NAME", "a capability of this worker; can be repeated"},
     {"lease", 0, "DURATION", "how long a lease lasts unless renewed (default: 30s)"},
+    {"exit-when-idle", 0, "DURATION", "exit with 0 after this long without a run"},
     CLI_RAW_OPTION,
     {NULL, 0, NULL, NULL}};
 
@@ -91,6 +92,10 @@ static int take(struct cli *cli, struct ff_runtime_options *o, struct ff_str *ca
   if (option == LEASE && (!cli_parse_duration(value, &n) || n < 1000))
     return cli_usage(cli, "--lease expects a duration of at least 1s, got '%s'", value);
   if (option == LEASE) o->lease_ttl_ms = (uint64_t)n;
+  if (option == EXIT_WHEN_IDLE && (!cli_parse_duration(value, &n) || n < 1))
+    return cli_usage(cli, "--exit-when-idle expects a positive duration such as 30s, got '%s'",
+                     value);
+  if (option == EXIT_WHEN_IDLE) o->exit_when_idle_ms = (uint64_t)n;
   if (option == CAPABILITY) capabilities[o->capabilities.count++] = ff_text(value);
   return CLI_OK;
 }
