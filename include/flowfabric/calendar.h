@@ -28,7 +28,8 @@ struct ff_calendar_time {
  *
  * The expression has the five cron fields: minute, hour, day of month, month and day of week. Month and day names are
  * accepted, and 7 also means Sunday. A day matches if either day field matches. If one of the two starts with `*`, both
- * must match. A step can be of any size, and `5/20` runs from 5 to the end of its field.
+ * must match. A step can be of any size, and `5/20` runs from 5 to the end of its field. `L` is the last day of the
+ * month, `L-2` is two days earlier, `fri#2` is the second Friday, and `fri#L` or `5L` is the last Friday.
  *
  * `@yearly`, `@monthly`, `@weekly`, `@daily` and `@hourly` have their usual cron meanings. An interval such as `every
  * 90s` (units `s`, `m`, `h`, `d`) is counted from the Unix epoch, so every machine computes the same times. See
@@ -68,13 +69,17 @@ FF_API FF_MUST_USE enum ff_rc ff_calendar_next(struct ff_str expression, struct 
  * Each run is delayed by up to jitter_ms. The delay is derived from the schedule and the time. Jitter is reduced to
  * less than the shortest gap between two times, and get_schedule returns the value in effect.
  *
+ * Only the times from start_at to end_at fire, including both. After its last time, a schedule has ended: it stays
+ * listed, and its next_at is 0.
+ *
  * Set `dynamic` for the schedules that an application creates in large numbers, such as one for each user. Deploys, the
  * overview and the doctor don't read them. A dynamic schedule needs a task, and cannot replace a schedule that a task's
  * definition declares.
  *
  * Outcomes: created; updated; already_set (the definition is unchanged).
  *
- * Errors: invalid_input (names the field and its valid values), invalid_policy_json, payload_too_large.
+ * Errors: invalid_input (names the field and its valid values), invalid_policy_json, payload_too_large,
+ * schema_upgrade_required (for start_at, end_at, `L` and `#`).
  */
 struct ff_put_schedule_args {
   uint32_t size;
@@ -93,6 +98,7 @@ struct ff_put_schedule_args {
   struct ff_str source; /* origin of the definition, such as a file, for callers that sync many schedules */
   struct ff_strs extra_limits FF_OMIT_EMPTY; /* as in submit */
   bool dynamic FF_OMIT_EMPTY;
+  int64_t start_at, end_at; /* 0 = no bound */
 };
 struct ff_put_schedule_result {
   struct ff_memory *memory;
@@ -152,6 +158,7 @@ struct ff_get_schedule_result {
   struct ff_schedule_skips skips; /* the last 20, newest first; retained as long as events */
   struct ff_strs extra_limits FF_OMIT_EMPTY;
   bool dynamic FF_OMIT_EMPTY;
+  int64_t start_at, end_at; /* 0 = no bound */
 };
 FF_OPERATION(get_schedule, .summary = "Returns a schedule and its skipped occurrences",
              .class = "read", .scopes = "read", .required = "name", .route = "schedule");

@@ -162,6 +162,9 @@ FF_OPERATION(dismiss_run, .summary = "Marks an unsuccessful run as no longer wan
 /*
  * Ends the backoff of a run whose status is `retrying`, and of its steps. The attempt counts as usual.
  *
+ * With `end_delay`, the call also ends the delay or debounce of a run that has not started, and succeeds without a
+ * change if the run is ready. Pauses and limits still apply.
+ *
  * Outcome: promoted.
  *
  * Errors: execution_not_found; execution_not_eligible (the run has another status).
@@ -169,6 +172,7 @@ FF_OPERATION(dismiss_run, .summary = "Marks an unsuccessful run as no longer wan
 struct ff_retry_now_args {
   uint32_t size;
   struct ff_str execution_id;
+  bool end_delay FF_OMIT_EMPTY;
 };
 struct ff_retry_now_result {
   struct ff_memory *memory;

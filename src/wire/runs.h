@@ -67,6 +67,7 @@ struct run_request {
   uint64_t wait_ms;   /* 0: it does not */
   bool plain;         /* its input is plain text: the result is, too, unless the worker says otherwise */
   struct ff_str start_at, expires, signal_key; /* of a submission, as written */
+  struct ff_str end_at;                        /* of a schedule, which has start_at too */
   struct ff_strs task_defaults;
   bool has_priority;
   bool has_request; /* the signal fields of the submission describe a request */
@@ -87,6 +88,8 @@ bool run_request_read(const struct op_config *, const struct run_route *, struct
                       int *status, struct ff_error *) MUST_USE;
 /* Checks `start_at`, and adds it to the arguments of an edit. */
 enum ff_rc run_request_apply_edit(const struct run_request *, struct ff_error *) MUST_USE;
+/* Checks `start_at` and `end_at`, and adds them to the arguments of a schedule. */
+enum ff_rc run_request_apply_bounds(const struct run_request *, struct ff_error *) MUST_USE;
 /* Checks `start_at` and `expires`, and adds them to the arguments of a submission. */
 enum ff_rc run_request_apply_start(const struct run_request *, struct arena *,
                                    struct ff_error *) MUST_USE;

@@ -171,6 +171,7 @@ static bool set_time(const struct reading *r, const struct run_member *m, struct
 
 static bool set_when(const struct reading *r, const struct run_member *m, const struct value *v) {
   struct ff_str *text = strcmp(m->name, "expires") == 0 ? &r->out->expires : &r->out->start_at;
+  if (strcmp(m->name, "end_at") == 0) text = &r->out->end_at;
   *text = v->type == JSON_STRING && v->text.len ? v->text : v->raw;
   return true;
 }
@@ -646,6 +647,7 @@ bool run_request_read(const struct op_config *config, const struct run_route *ro
   if (route->name == RUN_edit) return run_request_apply_edit(out, e) == FF_OK;
   if (route->name == RUN_histories) complete_histories(out->args, arena);
   if (route->name == RUN_schedule || route->name == RUN_unschedule) run_complete_schedule(out);
+  if (route->name == RUN_schedule) return run_request_apply_bounds(out, e) == FF_OK;
   if (route->name == RUN_steps && out->without_input)
     *(struct ff_str *)argument_at(&r, "omit") = TEXT_LIT("results");
   if (route->name != RUN_submit || choose_kind(&r)) return true;

@@ -75,6 +75,15 @@ enum ff_rc run_request_apply_edit(const struct run_request *request, struct ff_e
   return reject_value("start_at", TIME_FORMS, request->start_at, e);
 }
 
+enum ff_rc run_request_apply_bounds(const struct run_request *request, struct ff_error *e) {
+  struct ff_put_schedule_args *put = request->args;
+  if (request->start_at.ptr && !parse_time(request->start_at, &put->start_at))
+    return reject_value("start_at", TIME_FORMS, request->start_at, e);
+  if (request->end_at.ptr && !parse_time(request->end_at, &put->end_at))
+    return reject_value("end_at", TIME_FORMS, request->end_at, e);
+  return FF_OK;
+}
+
 enum ff_rc run_request_apply_debounce(const struct run_request *request, struct arena *arena,
                                       struct ff_error *e) {
   struct ff_submit_args *submit = request->args;

@@ -78,3 +78,35 @@ printf '0 3 * * * root ./backup.sh\n0 4 * * * sync -f .\n' >system
 expect 0 schedule apply system --task cron
 has err 'system:1:11: "root" looks like a user name'
 hasnt err 'system:2'
+
+# A copy in another directory gets a warning, and a named copy takes the schedule over.
+mkdir one two
+printf '0 2 L * * ./invoices\n' | tee one/tab >two/tab
+expect 0 schedule apply one/tab --task moved
+first=$(sed 's/ .*//' out)
+expect 0 schedule apply two/tab --task moved
+has err "ff schedule delete $first"
+expect 0 schedule delete "$(sed 's/ .*//' out)"
+expect 0 schedule pause "$first"
+expect 0 schedule apply two/tab --task moved --name shop
+hasnt err warning
+printf 'A=1\n0 3 L * * ./invoices\n' >one/tab
+expect 0 schedule apply one/tab --task moved --name shop
+hasnt out ' created'
+expect 0 schedule get "$first"
+has out paused
+has out '0 3 L'
+expect 0 schedule apply two/tab --task moved --name other
+has out ' created'
+echo '# nothing' >two/tab
+expect 0 schedule apply two/tab --task moved --name shop
+has out ' deleted'
+expect 2 schedule apply two/tab --task moved --name task
+
+# A schedule can have a start and an end.
+expect 0 schedule put trial @daily remind --start-at 2999-06-15T00:00:00Z
+has out 2999-06
+printf 'schedules:\n  trial: {times: every 1h, task: remind, end_at: "2020-01-01T00:00:00Z"}\n' >plan.yaml
+expect 0 schedule apply plan.yaml
+expect 0 schedule list --task remind
+has out ended

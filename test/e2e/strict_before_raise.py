@@ -1,4 +1,4 @@
-"""Strict mode, new task options, resolved keys and reopened children wait until version 0.4.0 has stopped serving a store."""
+"""Strict mode, new task options, resolved keys, reopened children and calendars wait until version 0.4.0 has stopped serving a store."""
 
 import json
 import os
@@ -23,6 +23,8 @@ def register(server: FfServer, strict: int, **options: Any) -> Any:
 
 def on_valkey(work: pathlib.Path) -> None:
     submission = {"task": "order", "key": "7", "unique_until": "resolved"}
+    calendars = [{"cron": "0 0 L * *"}, {"cron": "0 0 * * 5#2"}]
+    calendars += [{"cron": "@daily", bound: "2099-01-01T00:00:00Z"} for bound in ("start_at", "end_at")]
     with running(Valkey(work)) as store, running(dev_server(store.url, work / "previous.log", PREVIOUS)):
         ff_output("--url", store.url, "schema", "upgrade")
         with serving(store.url, work) as server:
@@ -30,10 +32,16 @@ def on_valkey(work: pathlib.Path) -> None:
             for option, value in (("expires_ms", 1), ("failure_retention_ms", 1), ("inherit_tags", ["tenant"])):
                 assert register(server, 0, **{option: value})["code"] == "schema_upgrade_required"
             assert post(server, "runs", **submission)["code"] == "schema_upgrade_required"
+            for calendar in calendars:
+                assert post(server, "schedule", name="s", task="t", **calendar)["code"] == "schema_upgrade_required"
+            tasks = [{"name": "bill", "schedules": calendars[:1]}]
+            declared = post(server, "worker/register", worker="c", protocol=1, lease_ms=1000, tasks=tasks)
+            assert declared["code"] == "schema_upgrade_required"
             assert "child_reopening" not in register(server, 0)["features"]
             ff_output("--url", store.url, "schema", "upgrade", "--force")
             until(lambda: "child_reopening" in register(server, 1).get("features", ()))
             assert post(server, "runs", **submission)["created"]
+            assert all(post(server, "schedule", name="s", task="t", **calendar)["next_at"] for calendar in calendars)
 
 
 run_cases([on_valkey])

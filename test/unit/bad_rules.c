@@ -76,6 +76,9 @@ static const struct rule rules[] = {
     {"list_schedules.task", TEXT, 256, NULL, 0},
     {"list_schedules.omit", CHOICE, 0, "dynamic", 0},
     {"put_schedule.dynamic", ANY, 0, NULL, 0}, /* dynamic_schedules.ff */
+    {"put_schedule.start_at", ANY, 0, NULL, 0}, /* calendars.ff */
+    {"put_schedule.end_at", ANY, 0, NULL, 0},
+    {"retry_now.end_delay", ANY, 0, NULL, 0}, /* start_now.ff */
     {"delete_schedule.keep_declared", ANY, 0, NULL, 0},
     {"note", TEXT, 1024, NULL, 0},
     {"make_up", ANY, 0, NULL, 0},

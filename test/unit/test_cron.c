@@ -178,14 +178,19 @@ static void refused_says_why(void **state) {
   } bad[] = {{"60 * * * *", "minute '60': expected a number from 0 to 59"},
              {"* 24 * * *", "hour '24': expected a number from 0 to 23"},
              {"* * 0 * *", "day of month '0': expected a number from 1 to 31"},
-             {"* * L * *", "day of month 'L': the Quartz extensions"},
-             {"* * 15W * *", "day of month '15W': the Quartz extensions"},
+             {"* * L-31 * *", "day of month 'L-31': expected L for the last day, or L-1 to L-30"},
+             {"* * LW * *", "day of month 'LW': expected L"},
+             {"* * 15W * *", "day of month '15W': W is not supported"},
              {"* * ? * *", "day of month '?': '?' is not supported; use *"},
              {"* * * 13 *", "month '13': expected a number from 1 to 12 or a name from jan to dec"},
              {"* * * januaryx *", "month 'januaryx': expected"},
              {"* * * ju *", "month 'ju': expected"},
              {"* * * * 8", "week '8': expected a number from 0 to 7 or a name from sun to sat"},
-             {"* * * * 5#3", "day of week '5#3': the Quartz extensions"},
+             {"* * * * 5#6", "day of week '5#6': expected one day followed by #1 to #5 or #L"},
+             {"* * * * 5#0", "expected one day"},
+             {"* * * * 5#", "expected one day"},
+             {"* * * * L", "expected one day"},
+             {"* * * * 1-5#2", "expected one day"},
              {"5-2 * * * *", "minute '5-2': a range must not end before it starts"},
              {"0~30 * * * *", "minute '0~30': random values are not supported"},
              {"H/5 * * * *", "minute 'H/5': random values are not supported"},
@@ -199,7 +204,11 @@ static void refused_says_why(void **state) {
              {"1-2-3 * * * *", "minute '1-2-3': expected a number"},
              {"", "must not be empty"},
              {"* * * *", "but '* * * *' has 4"},
-             {"0 0 12 * * 1", "has 6; seconds, years and commands are not supported"},
+             {"0 0 12 * * 1", "the seconds, use '0 12 * * 1'"},
+             {"every 30 minutes", "use 'every 30m'"},
+             {"every 2 months", "interval '2': expected"},
+             {"@every 5m", "use 'every 5m'"},
+             {"5 0 12 * * 1", "has 6; seconds, years and commands are not supported"},
              {"@reboot", "@reboot is not supported"},
              {"@daily 5", "unknown shortcut '@daily 5'; use @yearly"},
              {"every", "interval '': expected one whole number followed by s, m, h or d, from 1s"},
@@ -262,18 +271,40 @@ static void add_item(struct buffer *text, unsigned low, unsigned high, uint64_t 
     if (!step || (value - from) % step == 0) *values |= (uint64_t)1 << value;
 }
 
+/* Appends `L-n,` and returns its bit. */
+static uint64_t add_last_day(struct buffer *text) {
+  unsigned before = below(31);
+  buffer_append_char(text, "Ll"[below(2)]);
+  if (before) buffer_printf(text, "-%u", before);
+  buffer_append_char(text, ',');
+  return UINT64_C(1) << before;
+}
+
+/* Appends `weekday#n,` or a last weekday, and returns its bit. */
+static uint64_t add_nth_weekday(struct buffer *text) {
+  unsigned weekday = below(8), nth = below(6);
+  if (nth) buffer_printf(text, "%u#%u,", weekday, nth);
+  else buffer_printf(text, "%u%sL,", weekday, below(2) ? "#" : "");
+  return UINT64_C(1) << (weekday % 7 * 8 + nth);
+}
+
 static void fields_mean_the_values_they_were_made_from(void **state) {
   (void)state;
   static const unsigned low[] = {0, 0, 1, 1, 0}, high[] = {59, 23, 31, 12, 6};
   for (unsigned i = 0; i < 5000; i++) {
-    uint64_t values[ARRAY_LEN(low)] = {0};
+    uint64_t values[ARRAY_LEN(low)] = {0}, last_days = 0, nth_weekdays = 0;
     struct buffer text;
     buffer_init(&text);
-    for (size_t f = 0; f < ARRAY_LEN(low); f++)
+    for (size_t f = 0; f < ARRAY_LEN(low); f++) {
+      while (f == 2 && !below(3)) last_days |= add_last_day(&text);
+      while (f == 4 && !below(3)) nth_weekdays |= add_nth_weekday(&text);
       for (unsigned left = 1 + below(3); left--; buffer_append_char(&text, left ? ',' : ' '))
         add_item(&text, low[f], high[f], &values[f]);
+    }
     buffer_append_char(&text, '\0');
     struct cron cron = read_cron(buffer_text(&text).ptr);
+    assert_int_equal(cron.days_before_last, last_days);
+    assert_int_equal(cron.nth_weekdays, nth_weekdays);
     uint64_t read[] = {cron.minutes, cron.hours, cron.days, cron.months, cron.weekdays};
     if (memcmp(read, values, sizeof read) != 0) fail_msg("misread: %s", buffer_text(&text).ptr);
     buffer_fini(&text);
@@ -294,6 +325,13 @@ static bool names(const struct cron *c, int64_t minute) {
   struct tm tm;
   gmtime_r(&at, &tm);
   bool day = c->days >> tm.tm_mday & 1, weekday = c->weekdays >> tm.tm_wday & 1;
+  if (c->days_before_last || c->nth_weekdays) {
+    struct tm last = {.tm_year = tm.tm_year, .tm_mon = tm.tm_mon + 1};
+    (void)timegm(&last); /* day 0 becomes the last day of the previous month */
+    day |= c->days_before_last >> (last.tm_mday - tm.tm_mday) & 1;
+    weekday |= c->nth_weekdays >> (8 * tm.tm_wday + 1 + (tm.tm_mday - 1) / 7) & 1;
+    weekday |= tm.tm_mday + 7 > last.tm_mday && c->nth_weekdays >> 8 * tm.tm_wday & 1;
+  }
   return c->minutes >> tm.tm_min & 1 && c->hours >> tm.tm_hour & 1 &&
          c->months >> (tm.tm_mon + 1) & 1 && (c->either_day ? day || weekday : day && weekday);
 }
@@ -365,6 +403,8 @@ static void like_a_walk_through_real_time(void **state) {
     make_field(day, sizeof day, 1, 31, 7);
     make_field(month, sizeof month, 1, 12, 8);
     make_field(weekday, sizeof weekday, 0, 7, 7);
+    if (!below(8)) snprintf(day, sizeof day, "L,L-%u", below(7));
+    if (!below(8)) snprintf(weekday, sizeof weekday, "sun#%c,6L", "12345L"[below(6)]);
     snprintf(text, sizeof text, "%s %s %s %s %s", minute, hour, day, month, weekday);
     setenv("TZ", place, 1);
     tzset();

@@ -209,7 +209,7 @@ const columnsFor = (all: Schedule[]): Column<Schedule>[] => [
     name: 'Next run',
     cell: ({ paused_at, next_at, zone = 'UTC', note }) => (
       <div class="stacked">
-        {paused_at ? <StatusBadge status="paused" /> : next_at ? <RelativeTime at={next_at} /> : <None />}
+        {paused_at ? <StatusBadge status="paused" /> : next_at ? <RelativeTime at={next_at} /> : 'Ended'}
         <small class={paused_at ? 'truncate name' : undefined}>
           {paused_at ? note : next_at > 0 && absoluteTime(next_at, 'zoned', zone)}
         </small>

@@ -1,7 +1,7 @@
 /*
  * The parser of cron expressions: see cron.h.
  *
- * It accepts the syntax of Vixie cron and cronie, and `0/5`. Quartz extensions (`L`, `W`, `#`, `?`) and random ranges
+ * It accepts the syntax of Vixie cron and cronie, `0/5`, and Quartz's `L` and `#`. Its `W` and `?` and random ranges
  * (`~`) are rejected with an error that names them.
  */
 #include "base/time/cron.h"
@@ -90,19 +90,48 @@ static bool read_value(const struct field *f, struct ff_str text, unsigned *out)
 
 /* Why `value` is not a value of the field. Syntax of other schedulers gets advice of its own. */
 static const char *explain_bad_value(const struct field *f, struct ff_str value) {
-  bool is_day = f == &fields[DAY] || f == &fields[WEEKDAY];
   char last = value.len ? value.ptr[value.len - 1] : '\0';
-  bool quartz = last == 'L' || last == 'W' || contains(value, '#');
   if (contains(value, '~') || text_equal_c(value, "H"))
     return "random values are not supported; use a fixed value and give the schedule a jitter";
   if (text_equal_c(value, "?")) return "'?' is not supported; use *";
-  return is_day && quartz ? "the Quartz extensions L, W and # are not supported" : f->expected;
+  if (f == &fields[DAY] && last == 'W')
+    return "W is not supported; list the candidate days, and check the date in the task";
+  return f->expected;
+}
+
+static bool is_letter_l(char c) { return c == 'L' || c == 'l'; }
+
+/* `L` or `L-2`. Returns NULL, or why the item is invalid. */
+static const char *read_last_day(struct ff_str item, struct cron *out) {
+  unsigned before = 0;
+  struct ff_str letter = cut(&item, '-');
+  if (letter.len != 1 || (text_present(item) && (!read_number(item, &before) || before > 30)))
+    return "expected L for the last day, or L-1 to L-30 for the days before it";
+  out->days_before_last |= UINT32_C(1) << before;
+  return NULL;
+}
+
+/* `fri#2`, `fri#L` or `5L`. Returns NULL, or why the item is invalid. */
+static const char *read_nth_weekday(struct ff_str item, struct cron *out) {
+  unsigned weekday = 0, nth = 0;
+  struct ff_str week = item, day = cut(&week, '#');
+  if (!text_present(week)) week = text_of(day.ptr + --day.len, 1);
+  bool is_last = week.len == 1 && is_letter_l(*week.ptr);
+  if (!read_value(&fields[WEEKDAY], day, &weekday) ||
+      !(is_last || (read_number(week, &nth) && nth >= 1 && nth <= 5)))
+    return "expected one day followed by #1 to #5 or #L, such as fri#2";
+  out->nth_weekdays |= UINT64_C(1) << (weekday % 7 * 8 + nth);
+  return NULL;
 }
 
 /* One item of a list: `*`, `2` or `2-5`, with an optional step. Returns NULL, or why the item is invalid. */
-static const char *read_item(const struct field *f, struct ff_str item, uint64_t *bits) {
+static const char *read_item(const struct field *f, struct ff_str item, uint64_t *bits,
+                             struct cron *out) {
   unsigned low = f->low, high = f->high, step = 1;
   if (!item.len) return "the list has an empty item";
+  if (f == &fields[DAY] && is_letter_l(*item.ptr)) return read_last_day(item, out);
+  if (f == &fields[WEEKDAY] && (contains(item, '#') || is_letter_l(item.ptr[item.len - 1])))
+    return read_nth_weekday(item, out);
   struct ff_str step_text = item, to = cut(&step_text, '/');
   if (!text_equal_c(to, "*")) {
     struct ff_str from = cut(&to, '-');
@@ -121,11 +150,11 @@ static const char *read_item(const struct field *f, struct ff_str item, uint64_t
 }
 
 static enum ff_rc read_field(const struct field *f, struct ff_str text, uint64_t *bits,
-                             struct ff_error *e) {
+                             struct cron *out, struct ff_error *e) {
   *bits = 0;
   for (struct ff_str rest = text; text_present(rest);) {
     struct ff_str item = cut(&rest, ','), quoted = item.len ? item : text;
-    const char *problem = read_item(f, item, bits);
+    const char *problem = read_item(f, item, bits, out);
     if (problem)
       return error_field(e, FF_CODE_invalid_input, "expression",
                          "expression: invalid %s '%.*s': %s", f->name, shown(quoted), quoted.ptr,
@@ -139,6 +168,7 @@ static enum ff_rc read_field(const struct field *f, struct ff_str text, uint64_t
 static enum ff_rc read_fields(struct ff_str text, struct cron *out, struct ff_error *e) {
   struct ff_str words[FIELDS], rest = text;
   uint64_t bits[FIELDS];
+  struct cron relative = {0};
   unsigned count = 0;
   for (struct ff_str word; (word = next_word(&rest)).len; count++)
     if (count < FIELDS) words[count] = word;
@@ -146,6 +176,14 @@ static enum ff_rc read_fields(struct ff_str text, struct cron *out, struct ff_er
     return error_field(e, FF_CODE_invalid_input, "expression",
                        "must not be empty; use a cron expression such as '30 2 * * *' or an "
                        "interval such as 'every 90s'");
+  if (count == FIELDS + 1 && text_equal_c(words[0], "0")) {
+    rest = text_of(words[1].ptr, text.len - (size_t)(words[1].ptr - text.ptr));
+    if (read_fields(rest, &relative, NULL) == FF_OK)
+      return error_field(e, FF_CODE_invalid_input, "expression",
+                         "expression: expected 5 fields, but '%.*s' has 6; if its first field is "
+                         "the seconds, use '" TEXT_FMT "'",
+                         shown(text), text.ptr, TEXT_ARG(rest));
+  }
   if (count != FIELDS)
     return error_field(e, FF_CODE_invalid_input, "expression",
                        "expression: expected 5 fields (minute, hour, day of month, month, day of "
@@ -153,14 +191,32 @@ static enum ff_rc read_fields(struct ff_str text, struct cron *out, struct ff_er
                        shown(text), text.ptr, count,
                        count > FIELDS ? "seconds, years and commands are not supported"
                                       : "you can also use @daily or 'every 90s'");
-  for (unsigned i = 0; i < FIELDS; i++) TRY(read_field(&fields[i], words[i], &bits[i], e));
+  for (unsigned i = 0; i < FIELDS; i++)
+    TRY(read_field(&fields[i], words[i], &bits[i], &relative, e));
   *out = (struct cron){.minutes = bits[MINUTE],
+                       .nth_weekdays = relative.nth_weekdays,
+                       .days_before_last = relative.days_before_last,
                        .hours = (uint32_t)bits[HOUR],
                        .days = (uint32_t)bits[DAY],
                        .months = (uint32_t)bits[MONTH],
                        .weekdays = (uint32_t)(bits[WEEKDAY] | bits[WEEKDAY] >> 7) & 0x7f,
                        .any_hour = text_equal_c(words[HOUR], "*"),
                        .either_day = *words[DAY].ptr != '*' && *words[WEEKDAY].ptr != '*'};
+  return FF_OK;
+}
+
+/* Fails with the equivalent of an interval that other schedulers write as `30 minutes` or `5m`. */
+static enum ff_rc suggest_interval(struct ff_str written, struct ff_str rest, struct ff_error *e) {
+  static const char *const units[] = {"seconds", "minutes", "hours", "days"};
+  struct ff_str number = next_word(&rest), unit = next_word(&rest);
+  uint64_t count = 0;
+  if (!unit.len && number.len) unit = text_of(number.ptr + --number.len, 1);
+  if (!parse_u64(number, &count) || !count || next_word(&rest).len) return FF_OK;
+  for (size_t i = 0; i < ARRAY_LEN(units); i++)
+    if (unit.len <= strlen(units[i]) && memcmp(unit.ptr, units[i], unit.len) == 0)
+      return error_field(e, FF_CODE_invalid_input, "expression",
+                         "expression: invalid interval '%.*s'; use 'every %llu%c'", shown(written),
+                         written.ptr, (unsigned long long)count, *unit.ptr);
   return FF_OK;
 }
 
@@ -234,6 +290,10 @@ enum ff_rc cron_parse(struct ff_str text, struct cron *out, struct ff_error *e) 
                        "expression: must be at most %d bytes, got %zu", TEXT_MAX_BYTES, text.len);
   if (!text.len) text = ff_text("");
   struct ff_str rest = text, first = next_word(&rest);
+  struct ff_str unit = rest;
+  (void)next_word(&unit);
+  if (text_equal_c(first, "@every") || (text_equal_c(first, "every") && next_word(&unit).len))
+    TRY(suggest_interval(text, rest, e));
   if (text_equal_c(first, "every")) return read_every(rest, out, e);
   return first.len && *first.ptr == '@' ? read_nickname(text, out, e) : read_fields(text, out, e);
 }

@@ -14,6 +14,8 @@
 struct cron {
   int64_t every_s; /* 0: the fields, a bit for each value */
   uint64_t minutes;
+  uint64_t nth_weekdays;                  /* bit 8 * weekday + n for `weekday#n`; 0 is the last */
+  uint32_t days_before_last;              /* bit n for `L-n` */
   uint32_t hours, days, months, weekdays; /* bit 0 of weekdays is Sunday */
   bool any_hour;                          /* the bare `*` */
   bool either_day;                        /* the day of the month or that of the week is enough */

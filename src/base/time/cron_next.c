@@ -7,10 +7,21 @@
 #define GAP_MAX_S (3 * 3600)  /* a longer one is a day that a country left out */
 #define FAR_S (3 * DAY_S)     /* more than clocks of two places can differ */
 
+static unsigned days_left_in_month(struct date date, int64_t days) {
+  struct date next = {date.year + (date.month == 12), date.month % 12 + 1, 1};
+  return (unsigned)(date_to_days(next) - 1 - days);
+}
+
 static bool day_matches(const struct cron *c, int64_t days) {
   struct date date = date_of_days(days);
   if (!(c->months >> date.month & 1)) return false;
   bool day = c->days >> date.day & 1, weekday = c->weekdays >> date_weekday(days) & 1;
+  if (c->days_before_last || c->nth_weekdays) {
+    unsigned left = days_left_in_month(date, days);
+    uint64_t weeks = c->nth_weekdays >> 8 * date_weekday(days);
+    day = day || c->days_before_last >> left & 1;
+    weekday = weekday || weeks >> (date.day + 6) / 7 & 1 || (left < 7 && weeks & 1);
+  }
   return c->either_day ? day || weekday : day && weekday;
 }
 

@@ -1,8 +1,8 @@
 /*
  * The format of crontab(5): see crontab.h.
  *
- * A line has no name, so its schedule is named after a hash of the file's path and the command. Editing the times of a
- * line or moving it therefore updates its schedule.
+ * A line has no name, so its schedule is named after a hash of the file's name or path and the command. Editing the
+ * times of a line or moving it therefore updates its schedule.
  */
 #include "crontab.h"
 
@@ -134,7 +134,8 @@ static bool is_name_taken(const struct crontab *tab, const char *name) {
 }
 
 static const char *name_schedule(const struct crontab *tab, struct ff_str command) {
-  const char *path = tab->reader->file->path;
+  struct ff_str source = tab->defaults.source;
+  const char *path = source.len ? source.ptr : tab->reader->file->path;
   char name[32];
   for (uint64_t seed[] = {run_hash(path, strlen(path)), run_hash(command.ptr, command.len), 0};;
        seed[2]++) {

@@ -13,5 +13,9 @@ bool crontab_recognize(struct ff_str text);
 struct ff_put_schedule_args *crontab_read(struct run_reader *reader,
                                           const struct ff_put_schedule_args *defaults,
                                           size_t *count);
+/* Gives the lines of a named crontab the names of the stored schedules that they take over, and warns about schedules
+ * of other files that duplicate a line. `source` is the crontab's name or path. Returns the exit code. */
+int crontab_match_stored(struct cli *cli, struct arena *arena, struct ff_str source,
+                         struct ff_put_schedule_args *lines, size_t count);
 
 #endif

@@ -55,6 +55,15 @@ static bool take_jitter(struct run_reader *r, const struct json *m, uint64_t *ou
   return true;
 }
 
+static bool take_time(struct run_reader *r, const struct json *m, int64_t *out) {
+  struct ff_str text = {0};
+  char copy[64];
+  if (!take_text(r, m, &text)) return false;
+  if (cli_parse_time(cli_str(text, copy, sizeof(copy)), out)) return true;
+  return run_wrong(r, m->offset, "\"%.*s\" expects a time such as 2031-05-06T09:00:00Z, got '%s'",
+                   (int)m->key.len, m->key.ptr, copy);
+}
+
 static bool take_tags(struct run_reader *r, const struct json *m, struct ff_pairs *out) {
   if (m->type != JSON_OBJECT) return run_wrong_type(r, m, "a mapping of KEY: VALUE");
   struct ff_pair *items = arena_zalloc(&r->file->arena, (m->count + 1) * sizeof(*items));
@@ -80,6 +89,8 @@ static bool take_member(struct run_reader *r, struct ff_put_schedule_args *s,
   if (text_equal_c(m->key, "policy")) return take_text(r, m, &s->policy);
   if (text_equal_c(m->key, "tags")) return take_tags(r, m, &s->tags);
   if (text_equal_c(m->key, "jitter")) return take_jitter(r, m, &s->jitter_ms);
+  if (text_equal_c(m->key, "start_at")) return take_time(r, m, &s->start_at);
+  if (text_equal_c(m->key, "end_at")) return take_time(r, m, &s->end_at);
   if (text_equal_c(m->key, "priority")) return run_take_integer(r, m, 9000, &s->priority);
   if (text_equal_c(m->key, "missed"))
     return take_word(r, m, FF_WORD_schedule_missed, "latest, all or none", &s->missed);
@@ -93,7 +104,7 @@ static bool take_member(struct run_reader *r, struct ff_put_schedule_args *s,
   return run_wrong(
       r, m->key_offset,
       "unknown field \"%.*s\"; expected times, task, zone, queue, payload, missed, overlap, "
-      "jitter, priority, tags or policy",
+      "jitter, start_at, end_at, priority, tags or policy",
       (int)m->key.len, m->key.ptr);
 }
 
@@ -212,7 +223,7 @@ static int read_file(const struct cli *cli, struct run_file *file,
   struct interpreter shell = {.path = INTERPRETER_DEFAULT, .remedy = "set SHELL=/bin/bash"};
   struct run_reader reader = {.file = file, .text = file->data, .len = file->size, .shell = &shell};
   size_t len = strlen(file->name);
-  plan->source = ff_text(file->path);
+  plan->source = options->source.len ? options->source : ff_text(file->path);
   if (options->execution_kind.len) plan->items = crontab_read(&reader, options, &plan->count);
   else if (crontab_recognize((struct ff_str){file->data, file->size}))
     run_wrong(&reader, 0,
@@ -244,6 +255,8 @@ int cli_schedule_apply(struct cli *cli, const char *name,
   const char *problem = code == CLI_OK ? cli_text_decode(&file.data, &file.size) : NULL;
   if (problem) code = cli_error(CLI_USAGE, "config: cannot read %s: %s", name, problem);
   if (code == CLI_OK) code = read_file(cli, &file, options, &plan);
+  if (code == CLI_OK && options->execution_kind.len)
+    code = crontab_match_stored(cli, &file.arena, plan.source, plan.items, plan.count);
   if (code == CLI_OK) code = bring_in_line(cli, &plan);
   if (code == CLI_OK && options->execution_kind.len) note_default_zone(cli, &plan);
   run_file_fini(&file);

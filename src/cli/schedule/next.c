@@ -36,15 +36,25 @@ static const struct ff_field row_fields[] = {
 static const struct ff_struct row_struct = {"row", sizeof(struct row), CLI_COUNT(row_fields),
                                             row_fields};
 
-static void print(const struct cli *cli, const struct ff_calendar_time *times, size_t count) {
+/* Such an expression often comes from Quartz, where 5 is Thursday. */
+static bool has_nth_weekday(const char *expression) {
+  for (const char *at = expression; *at; at++)
+    if (*at == '#' || (*at >= '0' && *at <= '7' && (at[1] == 'L' || at[1] == 'l'))) return true;
+  return false;
+}
+
+static void print(const struct cli *cli, const struct ff_calendar_time *times, size_t count,
+                  bool shows_day) {
   struct cli_list list;
-  char utc[DATE_SIZE], there[DATE_SIZE];
+  char utc[DATE_SIZE], there[DATE_SIZE], day[DATE_SIZE] = "";
   if (cli->format != CLI_TABLE) cli_list_begin(&list, cli);
   for (size_t i = 0; i < count; i++) {
     memcpy(put_date(utc, times[i].at_ms, 0), "Z", 2);
     put_offset(put_date(there, times[i].at_ms, times[i].offset_s), times[i].offset_s);
     struct row row = {times[i].at_ms, ff_text(utc), ff_text(there)};
-    if (cli->format == CLI_TABLE) printf("%s  %s\n", utc, there);
+    time_t local = (time_t)(times[i].at_ms / 1000) + times[i].offset_s;
+    if (shows_day) strftime(day, sizeof day, "  %A", gmtime_r(&local, &(struct tm){0}));
+    if (cli->format == CLI_TABLE) printf("%s  %s%s\n", utc, there, day);
     else cli_list_item(&list, &row_struct, &row);
   }
   if (cli->format != CLI_TABLE) cli_list_end(&list);
@@ -58,7 +68,7 @@ int cli_schedule_next(const struct cli *cli, const char *expression, const char 
   while (found < count && ff_calendar_next(ff_text(expression), ff_text(zone), after_ms,
                                            &times[found], &error) == FF_OK)
     after_ms = times[found++].at_ms;
-  if (found) print(cli, times, (size_t)found);
+  if (found) print(cli, times, (size_t)found, has_nth_weekday(expression));
   free(times);
   return found == count ? CLI_OK : cli_fail(cli, &error);
 }

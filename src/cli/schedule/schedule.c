@@ -25,13 +25,16 @@ enum {
   MISSED,
   OVERLAP,
   DYNAMIC,
+  START_AT,
+  END_AT,
   JITTER,
   NOTE,
   MAKE_UP,
   FROM,
   UNTIL,
   COUNT,
-  TASK
+  TASK,
+  NAME
 };
 static const struct cli_option options[] = {
     [ZONE] = {"zone", 0, "ZONE", "time zone, such as Europe/Berlin (default: UTC)"},
@@ -46,6 +49,8 @@ static const struct cli_option options[] = {
     [OVERLAP] = {"overlap", 0, "HOW",
                  "put: if a run is unfinished: skip (default), queue, allow or cancel"},
     [DYNAMIC] = {"dynamic", 0, NULL, "put: create a dynamic schedule, as app.schedule does"},
+    [START_AT] = {"start-at", 0, "WHEN", "put: fire no earlier than this time"},
+    [END_AT] = {"end-at", 0, "WHEN", "put: fire no later than this time"},
     [JITTER] = {"jitter", 0, "DURATION", "put: delay each run by a varying amount up to this"},
     [NOTE] = {"note", 0, "TEXT", "pause: the reason to record"},
     [MAKE_UP] = {"make-up", 0, NULL, "resume: also start the runs missed while paused"},
@@ -53,6 +58,7 @@ static const struct cli_option options[] = {
     [UNTIL] = {"until", 0, "WHEN", "backfill: the end time (default: now)"},
     [COUNT] = {"count", 'n', "N", "next: number of times to show (default: 5)"},
     [TASK] = {"task", 0, "TASK", "list: only this task; apply: read FILE as its crontab"},
+    [NAME] = {"name", 0, "NAME", "apply: identify the crontab by this name instead of its path"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -81,6 +87,7 @@ int cli_schedule_put(struct cli *cli, const struct ff_put_schedule_args *args) {
                      : result.outcome == FF_outcome_updated ? "changed"
                                                             : "unchanged";
   snprintf(text, sizeof(text), "%s, next at %s", done, cli_time_text(result.next_at, at));
+  if (!result.next_at && args->end_at) snprintf(text, sizeof(text), "%s, ended", done);
   cli_print_outcome(cli, "put_schedule", &result, name, text);
   ff_clear(&result);
   return CLI_OK;
@@ -91,6 +98,8 @@ static int put(struct cli *cli, char **words, struct wishes *w) {
   w->put.expression = ff_text(words[1]);
   w->put.execution_kind = ff_text(words[2]);
   w->put.tags = (struct ff_pairs){w->tags.items, w->tags.count};
+  if (w->lengths & WITH(START_AT)) w->put.start_at += cli_now_ms();
+  if (w->lengths & WITH(END_AT)) w->put.end_at += cli_now_ms();
   return cli_schedule_put(cli, &w->put);
 }
 
@@ -118,19 +127,25 @@ static const char *skipped_line(const struct ff_schedule *s, char *line, size_t 
   return s->missed_count + s->overlap_count + s->paused_count + s->refused_count ? line : "";
 }
 
+static const char *next_time_text(const struct ff_schedule *s, char text[32]) {
+  return s->next_at ? cli_time_text(s->next_at, text) : "ended";
+}
+
 static void show(const struct ff_get_schedule_result *r) {
   const struct ff_schedule *s = &r->schedule;
   char line[400], at[32], until[32];
   cli_show(stdout, "schedule", cli_line(s->name, line, sizeof(line)));
   cli_show(stdout, "times", cli_line(s->expression, line, sizeof(line)));
   cli_show(stdout, "zone", cli_line(s->zone, line, sizeof(line)));
+  cli_show(stdout, "start", cli_time_text(r->start_at, at));
+  cli_show(stdout, "end", cli_time_text(r->end_at, at));
   cli_show(stdout, "task", cli_line(s->execution_kind, line, sizeof(line)));
   cli_show(stdout, "queue", cli_line(s->lane_id, line, sizeof(line)));
   cli_show(stdout, "missed", ff_word(FF_WORD_schedule_missed, s->missed));
   cli_show(stdout, "overlap", ff_word(FF_WORD_schedule_overlap, s->overlap));
   cli_show(stdout, "jitter", s->jitter_ms ? cli_span_text((int64_t)s->jitter_ms, at) : "");
   cli_show(stdout, "file", cli_line(s->source, line, sizeof(line)));
-  cli_show(stdout, "next", s->paused_at ? "" : cli_time_text(s->next_at, at));
+  cli_show(stdout, "next", s->paused_at ? "" : next_time_text(s, at));
   cli_show(stdout, "paused", cli_time_text(s->paused_at, at));
   cli_show(stdout, "note", cli_line(s->note, line, sizeof(line)));
   cli_show(stdout, "last", cli_time_text(s->run_at, at));
@@ -168,7 +183,7 @@ static int get(struct cli *cli, char **words, struct wishes *w) {
 static void add_row(struct cli_table *table, const struct ff_schedule *s) {
   char name[300], times[300], kind[300], next[32], last[32];
   const char *cells[] = {cli_line(s->name, name, sizeof(name)),
-                         s->paused_at ? "paused" : cli_time_text(s->next_at, next),
+                         s->paused_at ? "paused" : next_time_text(s, next),
                          cli_time_text(s->run_at, last),
                          cli_line(s->execution_kind, kind, sizeof(kind)),
                          cli_line(s->expression, times, sizeof(times))};
@@ -181,7 +196,7 @@ static void add_row_for_people(struct cli *cli, struct cli_table *table,
   char name[300], times[300], zone[80], kind[300], next[48] = "paused", last[32];
   struct ff_describe_run_result run = {0};
   struct tm parts;
-  if (!s->paused_at) cli_time_text(s->next_at, next);
+  if (!s->paused_at) snprintf(next, sizeof(next), "%s", next_time_text(s, last));
   if (!s->paused_at && s->next_at && localtime_r(&(time_t){(time_t)(s->next_at / 1000)}, &parts))
     strftime(next, sizeof(next), "%Y-%m-%d %H:%M %Z", &parts);
   bool known = s->execution_id.text[0] && cli_describe_run(cli, s->execution_id.text, false, &run,
@@ -260,9 +275,10 @@ static int64_t time_back(const struct wishes *w, int option, int64_t ms) {
 static int64_t first_fired_time(const struct ff_get_schedule_result *r, int64_t from) {
   const struct ff_schedule *s = &r->schedule;
   struct ff_calendar_time next;
+  if (from < r->start_at) from = r->start_at;
   int64_t after = from > s->created_at ? from - 1 : s->created_at;
   while (s->run_count && ff_calendar_next(s->expression, s->zone, after, &next, NULL) == FF_OK &&
-         next.at_ms < s->next_at) {
+         next.at_ms < (s->next_at ? s->next_at : r->end_at + 1)) {
     for (size_t i = 0; i < r->skips.count; i++) {
       const struct ff_schedule_skip *skip = &r->skips.items[i];
       if (skip->from <= next.at_ms && next.at_ms <= skip->until) after = skip->until;
@@ -333,7 +349,7 @@ static const struct action {
     {"run", "NAME", 1, WRITES, run_now, 0},
     {"backfill", "NAME", 1, WRITES, backfill, WITH(FROM) | WITH(UNTIL)},
     {"delete", "NAME", 1, WRITES, delete, 0},
-    {"apply", "FILE", 1, WRITES, apply, WITH(TASK) | WITH(LANE) | WITH(ZONE)},
+    {"apply", "FILE", 1, WRITES, apply, WITH(TASK) | WITH(LANE) | WITH(ZONE) | WITH(NAME)},
 };
 
 static int run_words(struct cli *cli, const struct cli_args *args, struct wishes *w) {
@@ -364,8 +380,8 @@ static int take_word(struct cli *cli, int option, const char *value, uint8_t *ou
   return CLI_OK;
 }
 
-static int take_time(struct cli *cli, struct wishes *w, int option, const char *value) {
-  int64_t *out = option == FROM ? &w->from_ms : &w->until_ms;
+static int take_time(struct cli *cli, struct wishes *w, int option, const char *value,
+                     int64_t *out) {
   w->lengths |= WITH(option);
   if (cli_parse_duration(value, out)) return CLI_OK;
   w->lengths &= ~WITH(option);
@@ -417,8 +433,15 @@ static int take(struct cli *cli, struct wishes *w, int option, const char *value
     case DYNAMIC: w->put.dynamic = true; return CLI_OK;
     case NOTE: w->note = value; return CLI_OK;
     case MAKE_UP: w->make_up = true; return CLI_OK;
-    case FROM:
-    case UNTIL: return take_time(cli, w, option, value);
+    case NAME:
+      w->put.source = ff_text(value);
+      if (*value && !strpbrk(value, "/\\") && strcmp(value, "task") != 0) return CLI_OK;
+      return cli_usage(cli, "--name expects a name other than 'task', without slashes, got '%s'",
+                       value);
+    case FROM: return take_time(cli, w, option, value, &w->from_ms);
+    case UNTIL: return take_time(cli, w, option, value, &w->until_ms);
+    case START_AT: return take_time(cli, w, option, value, &w->put.start_at);
+    case END_AT: return take_time(cli, w, option, value, &w->put.end_at);
     default:
       return cli_parse_number(value, 1, TIMES_MAX, &w->count)
                  ? CLI_OK
@@ -463,9 +486,11 @@ const struct cli_verb cli_verb_schedule = {
         "week. If daylight saving time (DST) skips a scheduled time, the run starts at the\n"
         "end of the gap. If DST repeats a time, the run starts at the first occurrence.\n"
         "Expressions with * as the hour follow elapsed time instead.\n"
+        "The day of month can be L (the last day) or L-2. The day of week can be fri#2 (the\n"
+        "second Friday) or fri#L (the last one).\n"
         "\n"
         "WHEN is a time (2027-03-28T00:00:30Z or @MILLISECONDS) or a duration such as 2h,\n"
-        "which means \"from now\" for next and \"ago\" for backfill.\n"
+        "which means \"from now\" for put and next, and \"ago\" for backfill.\n"
         "\n"
         "next previews an expression without opening a store. run starts a run now, even if\n"
         "the schedule is paused. apply creates and updates the schedules in a YAML or JSON\n"
@@ -473,7 +498,7 @@ const struct cli_verb cli_verb_schedule = {
         "\n"
         "apply --task cron reads a crontab instead. Each line becomes a schedule, and\n"
         "`ff work cron -- sh` runs the commands. Times are in UTC unless you set --zone or\n"
-        "CRON_TZ. See doc/guides/shell-jobs.md.",
+        "CRON_TZ. Set --name if the file's path can change. See doc/guides/shell-jobs.md.",
     .options = options,
     .words = "put list get pause resume run backfill delete apply next",
     .run = run_schedule,

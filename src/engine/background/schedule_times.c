@@ -32,7 +32,9 @@ struct walk {
 
 int64_t calendar_next(const struct calendar *c, int64_t after) {
   int64_t next;
-  return cron_next(&c->cron, &c->zone, after, &next) ? next : 0;
+  if (c->start_at && after < c->start_at) after = c->start_at - 1;
+  if (!cron_next(&c->cron, &c->zone, after, &next)) return 0;
+  return c->end_at && next > c->end_at ? 0 : next;
 }
 
 /* An unreadable expression is left out, because replacing it must repair the schedule. */
@@ -45,6 +47,7 @@ static void read_earlier_times(struct walk *w, struct arena *arena) {
     struct ff_pair until = line_pair(after.value);
     struct ff_pair zone = line_pair(until.value);
     struct ff_error ignored;
+    *p = (struct period){0};
     w->earlier_count += parse_i64(after.key, &p->after) && parse_i64(until.key, &p->until) &&
                         cron_parse(zone.value, &p->calendar.cron, &ignored) == FF_OK &&
                         zone_load(zone.key, arena, &p->calendar.zone, &ignored) == FF_OK;

@@ -11,6 +11,7 @@
 struct calendar {
   struct cron cron;
   struct zone zone;
+  int64_t start_at, end_at; /* inclusive; 0 = no bound */
 };
 /* The first time behind `after`; 0 = none. */
 int64_t calendar_next(const struct calendar *, int64_t after);

@@ -111,6 +111,8 @@ static enum ff_rc get_run(struct tx *tx, const void *args, const void *prep, voi
   r->schedule.policy = s->policy;
   r->extra_limits = lines_split(tx_arena(tx), s->extra_limits);
   r->dynamic = s->is_dynamic;
+  r->start_at = schedule_shown(tx, s->start_at);
+  r->end_at = schedule_shown(tx, s->end_at);
   return FF_OK;
 }
 

@@ -73,7 +73,8 @@ static enum ff_rc store_prepare(const struct op_config *config, const void *args
 }
 
 static bool same_times(const struct schedule *s, const struct ff_put_schedule_args *a) {
-  return text_equal(s->expression, a->expression) && text_equal(s->zone, a->zone);
+  return text_equal(s->expression, a->expression) && text_equal(s->zone, a->zone) &&
+         s->start_at == a->start_at && s->end_at == a->end_at;
 }
 
 static bool same(const struct schedule *s, const struct ff_put_schedule_args *a,
@@ -93,6 +94,8 @@ static void define(struct schedule *s, const struct ff_put_schedule_args *a,
                    const struct put_prep *p) {
   s->expression = a->expression;
   s->zone = a->zone;
+  s->start_at = a->start_at;
+  s->end_at = a->end_at;
   s->lane_id = p->lane;
   s->execution_kind = a->execution_kind;
   s->payload = a->input_payload;

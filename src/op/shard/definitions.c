@@ -106,6 +106,8 @@ static bool is_task_schedule(const struct op_config *config, const void *row) {
 static struct schedule with_definition(struct schedule s, const struct schedule *from) {
   s.expression = from->expression;
   s.zone = from->zone;
+  s.start_at = from->start_at;
+  s.end_at = from->end_at;
   s.lane_id = from->lane_id;
   s.execution_kind = from->execution_kind;
   s.payload = from->payload;
@@ -144,8 +146,9 @@ static enum ff_rc apply_schedule(struct tx *tx, const void *copy, const void *or
   struct schedule *s = tx_edit_schedule(tx, copy);
   s->orphaned = wanted->orphaned;
   if (schedules_equal(s, wanted)) return FF_OK;
-  bool has_same_times =
-      text_equal(s->expression, wanted->expression) && text_equal(s->zone, wanted->zone);
+  bool has_same_times = text_equal(s->expression, wanted->expression) &&
+                        text_equal(s->zone, wanted->zone) && s->start_at == wanted->start_at &&
+                        s->end_at == wanted->end_at;
   if (s->withdrawn_at && !wanted->withdrawn_at) {
     schedule_reinstate(s, has_same_times, 0, wanted->updated_at);
   } else if (!has_same_times) {
