@@ -12,6 +12,7 @@ from .runtime.reload import Sources, load
 from .runtime.supervised import (
     DRAINING,
     EXITING,
+    IDLE,
     REPORTS,
     STARTED,
     Supervised,
@@ -92,6 +93,9 @@ def main(words: list[str]) -> int:
         help="if no other worker can take a run, keep starting its steps until the grace period ends",
     )
     parser.add_argument(
+        "--exit-when-idle", metavar="DURATION", help="exit with status 0 after this long without a run (default: never)"
+    )
+    parser.add_argument(
         "--max-runs-per-process",
         type=int,
         metavar="N",
@@ -155,7 +159,7 @@ def run(
 ) -> bool:
     report = supervisor.report if supervisor else lambda _event: None
     queues = [name for name in ",".join([*options.queues, options.lanes]).split(",") if name]
-    names = ["threads", "concurrency", "lease", "grace", "use_full_grace"]
+    names = ["threads", "concurrency", "lease", "grace", "use_full_grace", "exit_when_idle"]
     names += ["max_runs_per_process", "max_memory_per_process"]
     worker = app.worker(queues=queues, module=options.app, **{name: getattr(options, name) for name in names})
     worker._make_replaceable(can_be_killed=supervisor is not None, restart_pipes=restart_pipes)
@@ -178,6 +182,9 @@ def run(
                 say(f"{changed} has changed, restarting")
                 worker.stop(grace="1s")
                 return True
+    if worker._is_idle:
+        say(f"a worker process was idle for {options.exit_when_idle}, exiting")
+        report(IDLE)
     return False
 
 

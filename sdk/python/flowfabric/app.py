@@ -1,6 +1,7 @@
 """The app: a store, and the tasks that are defined for it."""
 
 import contextlib
+import datetime
 import os
 import sys
 import threading
@@ -424,6 +425,8 @@ class App(AppClient):
         overlap: Literal["skip", "queue", "allow", "cancel"] = "skip",
         missed: Literal["latest", "all", "none"] = "latest",
         jitter: Duration | None = None,
+        start_at: datetime.datetime | None = None,
+        end_at: datetime.datetime | None = None,
     ) -> None:
         """Create or replace a schedule at run time, such as one for each user. Deploys never change it.
 
@@ -439,6 +442,8 @@ class App(AppClient):
             overlap: What to do if the previous run is unfinished.
             missed: Which times to catch up on after no server was running.
             jitter: Delays each run by up to this duration, so that many schedules don't fire at once.
+            start_at: No earlier time fires. It needs a time zone.
+            end_at: No later time fires. The schedule then stays listed, and its `next_at` is `None`.
 
         Raises:
             BadValue: An argument is invalid, the name belongs to an `@app.cron`, or the call has another option, such
@@ -447,7 +452,7 @@ class App(AppClient):
         from ._client.schedules import put_schedule
 
         client, words = self.connect(), {"cron": cron, "zone": zone, "overlap": overlap, "missed": missed}
-        client.perform(put_schedule(client.keys, self.tasks, name, call, jitter, **words))
+        client.perform(put_schedule(client.keys, self.tasks, name, call, jitter, start_at, end_at, **words))
 
     async def aschedule(
         self,
@@ -459,12 +464,14 @@ class App(AppClient):
         overlap: Literal["skip", "queue", "allow", "cancel"] = "skip",
         missed: Literal["latest", "all", "none"] = "latest",
         jitter: Duration | None = None,
+        start_at: datetime.datetime | None = None,
+        end_at: datetime.datetime | None = None,
     ) -> None:
         """The async form of `schedule`."""
         from ._client.schedules import put_schedule
 
         client, words = self.connect(), {"cron": cron, "zone": zone, "overlap": overlap, "missed": missed}
-        await client.aperform(put_schedule(client.keys, self.tasks, name, call, jitter, **words))
+        await client.aperform(put_schedule(client.keys, self.tasks, name, call, jitter, start_at, end_at, **words))
 
     def unschedule(self, name: str) -> bool:
         """Delete a schedule, and return whether it existed. Its runs are not affected.
@@ -625,6 +632,7 @@ class App(AppClient):
         lease: Duration = "15s",
         grace: Duration = "30s",
         use_full_grace: bool = False,
+        exit_when_idle: Duration | None = None,
         loop: "asyncio.AbstractEventLoop | None" = None,
         module: str | None = None,
         max_runs_per_process: int | None = None,
@@ -645,6 +653,8 @@ class App(AppClient):
                 Defaults to 30 seconds.
             use_full_grace: If no other worker can take a run, keep starting its steps until `grace` ends, even if the
                 last one may be cut off. By default, a stopping worker starts no step that is unlikely to finish.
+            exit_when_idle: After this long without a run, stop claiming runs and make `Worker.wait` return. Time in
+                which the server is unreachable doesn't count.
             loop: The event loop for async tasks. By default, the worker runs its own loop in a thread.
             module: Where the processes of isolated tasks import this app from, such as `"shop:app"`. Each of those
                 processes takes one of the `threads`.
@@ -661,6 +671,8 @@ class App(AppClient):
         processes = module, max_runs_per_process, max_memory_per_process
         queues = choose_queues(queues, lanes)
         options = worker_options(queues, threads, concurrency, lease, grace, *processes, use_full_grace)
+        if exit_when_idle is not None:
+            options["exit_when_idle_ms"] = positive_ms(exit_when_idle, "exit_when_idle")
         return Worker(self.connect(), self.tasks, loop=loop, **options)
 
     @overload

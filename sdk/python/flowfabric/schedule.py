@@ -14,7 +14,7 @@ class Schedule:
         zone: The IANA time zone of the expression.
         task: The name of the task that it runs.
         paused: Whether an operator has paused it.
-        next_at: The next scheduled time without jitter, or `None` if there is none.
+        next_at: The next scheduled time without jitter, or `None` if the schedule has ended.
     """
 
     name: str

@@ -24,6 +24,7 @@ from .runtime import sigterm
 from .runtime.claims import Slots
 from .runtime.dispatcher import Dispatcher
 from .runtime.handover import Handover
+from .runtime.idle_exit import IdleExit
 from .runtime.leases import Leases
 from .runtime.link import Link
 from .runtime.registration import new_worker_id, register
@@ -61,6 +62,7 @@ class Worker:
         lease_ms: int = 15_000,
         grace_ms: int = 30_000,
         use_full_grace: bool = False,
+        exit_when_idle_ms: int = 0,
         loop: "asyncio.AbstractEventLoop | None" = None,
         lanes: Collection[str] = (),
         process_options: ProcessOptions | None = ProcessOptions(),  # noqa: B008 (it is immutable)
@@ -76,6 +78,8 @@ class Worker:
         self._asks_once = Client(client.place, patience_s=0, timeout_s=RELEASE_S)
         self._leases = Leases(client.place, new_worker_id(), lease_ms, self._register_again)
         self._dispatcher = Dispatcher(client, tasks, self._leases, self._slots, self._grace_s, loop, process_options)
+        self._dispatcher.idle_exit = IdleExit(exit_when_idle_ms, self._note_idle) if exit_when_idle_ms else None
+        self._is_idle = False
         self._process_options = process_options
         self._reason_to_replace = ""
         self._registration = threading.Lock()
@@ -125,7 +129,7 @@ class Worker:
             timeout: How long to block. Defaults to no limit.
 
         Returns:
-            `True` after SIGTERM, or `False` if the timeout passed first.
+            `True` after SIGTERM or once `exit_when_idle` has passed, or `False` if the timeout passed first.
         """
         self._waits = True
         deadline = math.inf if timeout is None else time.monotonic() + milliseconds(timeout, "timeout") / 1000
@@ -178,6 +182,10 @@ class Worker:
         self._wakeups.put(None)
         if not self._waits:
             raise SystemExit(128 + signal.SIGTERM)
+
+    def _note_idle(self) -> None:
+        self._is_idle = self._is_terminated = True
+        self._wakeups.put(None)
 
     def _check_isolation(self) -> None:
         if importing.is_set():

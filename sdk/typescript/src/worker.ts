@@ -12,6 +12,7 @@ import { processIdentity } from "./platform.js";
 import { Dispatcher, type Settings } from "./runtime/dispatcher.js";
 import { Pulse } from "./runtime/health.js";
 import { startHeartbeat } from "./runtime/heartbeat.js";
+import { IdleExit } from "./runtime/idle-exit.js";
 import { joinProcess } from "./runtime/process.js";
 import { type Call, type Registration, WAIT_MS } from "./runtime/protocol.js";
 import { type MemorySize, processLimits, Retirement, type Supervision } from "./runtime/recycling.js";
@@ -36,6 +37,8 @@ export interface WorkerOptions {
   grace?: Duration;
   /** If no other worker can take a run, `stop` keeps starting its steps until `grace` ends, and may cut the last one off. */
   useFullGrace?: boolean;
+  /** Stops the worker after this long without a run. Time in which the server is unreachable doesn't count. */
+  exitWhenIdle?: Duration;
   /** Set it to false to keep SIGTERM and SIGINT from stopping the worker. */
   handleSignals?: boolean;
   /** The path or file URL of the module that exports the app as `app`. The processes of isolated tasks import it. */
@@ -45,7 +48,7 @@ export interface WorkerOptions {
   /** Replaces an isolated process, between invocations, once its resident memory has reached this size. */
   maxMemoryPerProcess?: MemorySize;
   /** @internal */
-  [SUPERVISED]?: Supervision;
+  [SUPERVISED]?: Supervision & { onIdle?: () => void };
   /** @internal */
   [NO_ISOLATION]?: true;
 }
@@ -80,7 +83,8 @@ const NEW_OPTIONS: Record<string, string> = {
 };
 
 const PROCESS_OPTIONS = ["module", "maxRunsPerProcess", "maxMemoryPerProcess"];
-const OPTIONS = ["concurrency", "queues", "lease", "grace", "useFullGrace", "handleSignals", ...PROCESS_OPTIONS];
+const STOP_OPTIONS = ["grace", "useFullGrace", "exitWhenIdle", "handleSignals"];
+const OPTIONS = ["concurrency", "queues", "lease", ...STOP_OPTIONS, ...PROCESS_OPTIONS];
 
 export type Catalog = { app?: string; tasks: Map<string, Definition>; limits: Map<string, object> };
 
@@ -91,6 +95,8 @@ export type Catalog = { app?: string; tasks: Map<string, Definition>; limits: Ma
 export function workerSettings(options: WorkerOptions): Settings {
   checkOptions(options, OPTIONS);
   const { concurrency = 100, lease = "15s", grace = "30s" } = options;
+  const idleMs = options.exitWhenIdle === undefined ? undefined : milliseconds(options.exitWhenIdle, "exitWhenIdle");
+  if (idleMs === 0) throw new BadValue("exitWhenIdle", "it is shorter than 1 ms", 'use a duration such as "30s"');
   const limits = processLimits(options.maxRunsPerProcess, options.maxMemoryPerProcess);
   const module = options.module === undefined ? undefined : findModule(String(options.module));
   return {
@@ -100,6 +106,7 @@ export function workerSettings(options: WorkerOptions): Settings {
     leaseMs: checkCount(milliseconds(lease, "lease"), "lease", 1000, 86_400_000),
     graceMs: milliseconds(grace, "grace"),
     useFullGrace: options.useFullGrace,
+    exitWhenIdleMs: idleMs,
   };
 }
 
@@ -188,6 +195,12 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
       stop,
       cleanupMs,
     });
+    if (settings.exitWhenIdleMs) {
+      dispatcher.idleExit = new IdleExit(settings.exitWhenIdleMs, () => {
+        supervision?.onIdle?.();
+        void stop();
+      });
+    }
     if (supervision) {
       dispatcher.stragglers.maxOverdue = 0;
       dispatcher.retirement = new Retirement(supervision, settings.processes!.limits, () => void stop({ grace: 0 }));

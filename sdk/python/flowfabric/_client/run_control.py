@@ -1,4 +1,4 @@
-"""The requests that pause, unpause, edit and dismiss a run."""
+"""The requests that pause, unpause, edit, start and dismiss a run."""
 
 import datetime
 import json
@@ -15,6 +15,15 @@ from ..errors import BadValue
 EARLIEST_TIME_MS = 100_000_000_000  # the server rejects a smaller number, which may be meant as seconds
 
 FindId = Callable[[float | None], Exchange[str]]
+
+
+def time_field(time: object, field: str) -> int:
+    return max(EARLIEST_TIME_MS, read_time(time, field))
+
+
+def send_start_now(find_id: FindId) -> Exchange[None]:
+    run_id = yield from find_id(None)
+    yield Request("POST", f"/v1/runs/{run_id}/retry-now", json_body({"end_delay": True}))
 
 
 def send_action(find_id: FindId, action: str, reason: object = None) -> Exchange[None]:
@@ -34,7 +43,7 @@ def send_edit(
     elif call is not None:
         raise BadValue("call", f"expected a call of the run's task, got {call!r}", "use a value such as order.call(…)")
     if start_at is not None:
-        fields["start_at"] = str(max(EARLIEST_TIME_MS, read_time(start_at, "start_at")))
+        fields["start_at"] = str(time_field(start_at, "start_at"))
     if delay is not None:
         fields["delay"] = f'"{milliseconds(delay, "delay")}ms"'
     body = ",".join(f'"{name}":{value}' for name, value in fields.items())

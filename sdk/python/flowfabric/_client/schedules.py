@@ -1,6 +1,7 @@
 """Creates, deletes and lists schedules at run time."""
 
 import dataclasses
+import datetime
 import json
 import re
 from typing import Any
@@ -15,6 +16,7 @@ from ..duration import Duration, milliseconds
 from ..errors import BadValue, FlowFabricError
 from ..schedule import Schedule
 from ..submitter import Submitter
+from .run_control import time_field
 
 PAGE_SCHEDULES = 500
 RUN_OPTIONS = ("lane", "priority", "tags", "limits", "extra_limits", "share", "subject")  # the others are for one run
@@ -22,7 +24,14 @@ DEFAULT_OPTIONS = Options(lane="")
 
 
 def put_schedule(
-    keys: Keyring, tasks: Tasks, name: str, call: Call[Any], jitter: Duration | None, **words: str
+    keys: Keyring,
+    tasks: Tasks,
+    name: str,
+    call: Call[Any],
+    jitter: Duration | None,
+    start_at: datetime.datetime | None,
+    end_at: datetime.datetime | None,
+    **words: str,
 ) -> Exchange[None]:
     check_schedule_name(tasks, name)
     for field, word in words.items():
@@ -32,6 +41,9 @@ def put_schedule(
     fields = {"name": name, **words, **overrides_of(call, tasks)}
     if jitter is not None:
         fields["jitter"] = f"{milliseconds(jitter, 'jitter')}ms"
+    for field, bound in (("start_at", start_at), ("end_at", end_at)):
+        if bound is not None:
+            fields[field] = time_field(bound, field)
     stored_input = keys.encrypt(call.input, pointers=call.limit_pointers)
     yield from post("/v1/schedule", f'{json.dumps(fields)[:-1]},"input":{stored_input}}}')
 

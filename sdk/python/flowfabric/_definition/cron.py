@@ -11,6 +11,9 @@ SHORTCUTS = {"@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midnight
 ZONE_PREFIX = re.compile(r"""\s*(?:CRON_)?TZ=(["']?)(\S*?)\1(?:\s+|$)""")
 INTERVAL = re.compile(r"(\d+)([smhd])", re.ASCII)
 ITEM = re.compile(r"(?:\*|(\w+)(?:-(\w+))?)(?:/(\d+))?", re.ASCII)
+LAST_DAY = re.compile(r"L(?:-0*([12]?\d|30))?", re.ASCII | re.IGNORECASE)
+NTH_WEEKDAY = re.compile(r"(\w+)(?:#0*[1-5]|#?L)", re.ASCII | re.IGNORECASE)
+FOREIGN_INTERVAL = re.compile(r"@?every ([1-9]\d*) ?([smhd]|(?:sec|second|min|minute|hour|day)s?)", re.ASCII)
 UNITS_S = {"s": 1, "m": 60, "h": 3600, "d": 86_400}
 MAX_INTERVAL_S = 2920 * 86_400
 MAX_BYTES = 256
@@ -43,6 +46,7 @@ def check_schedule(expression: str, zone: str) -> None:
         if zone not in ("", "UTC", prefix[2]):
             raise BadValue("zone", f"{zone!r} conflicts with {prefix[2]!r} in the expression", "set only one of them")
     words = expression[prefix.end() if prefix else 0 :].split()
+    suggest_equivalent(expression, words)
     if words[:1] == ["every"]:
         interval = INTERVAL.fullmatch(" ".join(words[1:]))
         if not interval or not 1 <= int(interval[1]) * UNITS_S[interval[2]] <= MAX_INTERVAL_S:
@@ -56,9 +60,24 @@ def check_schedule(expression: str, zone: str) -> None:
         raise invalid(expression, "expected 5 fields (minute, hour, day of month, month, day of week)")
 
 
+def suggest_equivalent(expression: str, words: list[str]) -> None:
+    """Rejects the forms of other schedulers that have a simple translation."""
+    interval = FOREIGN_INTERVAL.fullmatch(" ".join(words))
+    if len(words) == len(FIELDS) + 1 and words[0] == "0":
+        advice = f'if its first field is the seconds, use "{" ".join(words[1:])}"'
+        raise invalid(expression, "expected 5 fields, got 6", advice)
+    if interval and interval[0] != (equivalent := f"every {interval[1]}{interval[2][0]}"):
+        raise invalid(expression, "this form of interval is not supported", f'use "{equivalent}"')
+
+
 def read_field(expression: str, text: str, field: Field) -> set[int]:
     values: set[int] = set()
     for item in text.split(","):
+        if field.name == "day of month" and (last := LAST_DAY.fullmatch(item)):
+            values.add(int(last[1] or 0) + 1)  # it exists in the same months as this day
+            continue
+        if field.names == DAYS and (nth := NTH_WEEKDAY.fullmatch(item)) and 0 <= read_value(nth[1], field) <= 7:
+            continue
         found = ITEM.fullmatch(item)
         low, high = field.low, field.high
         if found and found[1]:
@@ -98,6 +117,6 @@ def is_known_zone(zone: str) -> bool:
     return True
 
 
-def invalid(expression: object, cause: str) -> BadValue:
-    advice = 'use a value such as "0 9 * * mon-fri", "@daily" or "every 90s"'
+def invalid(expression: object, cause: str, advice: str = "") -> BadValue:
+    advice = advice or 'use a value such as "0 9 * * mon-fri", "@daily" or "every 90s"'
     return BadValue("expression", f"{expression!r} is not a valid cron expression: {cause}", advice)

@@ -20,6 +20,7 @@ from .ending import release
 from .health import Health
 from .history import Fields
 from .host import BaseHost, is_failure_handler
+from .idle_exit import IdleExit
 from .invocation import Invocation
 from .job import IsolatedRun, Job
 from .leases import Leases
@@ -57,6 +58,7 @@ class Dispatcher(BaseHost):
         """Without `process_options`, isolated tasks run like any others."""
         super().__init__(client, tasks.hooks, leases.worker_id, leases.running_steps, grace_s, loop)
         self.health = Health(self, {*slots.values()}, leases.running_steps)
+        self.idle_exit: IdleExit | None = None
         self._tasks = tasks
         self._process_options = process_options
         self._processes: Processes | None = None
@@ -214,13 +216,16 @@ class Dispatcher(BaseHost):
     def _wait_for_capacity(self, source: Source) -> Claim | None:
         with self._lock:
             self._has_capacity.wait_for(lambda: source.is_retired or (source.free() > 0 and self._may_start_runs()))
+            if self.idle_exit and not self._held:
+                self.idle_exit.note_idle_claim(source)
             return None if source.is_retired else source.claim(self._leases.lease_ms, not self._by_run)
 
     def _claim(self, claim: Claim, link: Link) -> list[Fields]:
         fields = {"worker": self._leases.worker_id, **claim.fields}
+        wait_ms = self.idle_exit.wait_ms if self.idle_exit else CLAIM_WAIT_MS
         try:
             try:
-                response = link.request("claim", {**fields, "wait_ms": CLAIM_WAIT_MS}, CLAIM_WAIT_MS)
+                response = link.request("claim", {**fields, "wait_ms": wait_ms}, wait_ms)
             except HungUp:  # the server may have handed out runs at the last moment, and a repeat returns them
                 self._release_unstarted(self._link.request("claim", fields).get("runs", ()))
                 return []
@@ -228,7 +233,16 @@ class Dispatcher(BaseHost):
             log.warning("cannot claim runs, and will keep retrying: %s", problem)
             time.sleep(RETRY_S)
             return []
+        if self.idle_exit and not response.get("runs"):
+            self._stop_if_idle(self.idle_exit, claim.source)
         return list(response.get("runs", ()))
+
+    def _stop_if_idle(self, idle_exit: IdleExit, source: Source) -> None:
+        with self._lock:
+            idle_exit.note_empty_response(source)
+            if idle_exit.is_due(self._claimers) and not self._is_stopping:
+                self._is_stopping = True
+                idle_exit.on_idle()
 
     def _release_unstarted(self, runs: Iterable[Fields]) -> None:
         """The server also releases the runs of a closed claim, so these leases may be stale. Starting such a run would
@@ -260,6 +274,8 @@ class Dispatcher(BaseHost):
             self._held.update((run.lease, (run, None)) for run in unknown)
             if invocations:
                 self._leases.update(self._held, added=[run.lease for run in invocations])
+                if self.idle_exit:
+                    self.idle_exit.reset()
             is_stopping = self._is_stopping
             if not is_stopping:
                 self._queued.extend(jobs)

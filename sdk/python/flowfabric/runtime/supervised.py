@@ -13,6 +13,7 @@ REPORTS = "FLOWFABRIC_REPORTS"  # in a worker process: its supervisor's pid, and
 STARTED = b"s"
 DRAINING = b"d"  # start the replacement now, but let this process finish its runs
 EXITING = b"e"  # replace this process when it has exited
+IDLE = b"i"  # this process exits because of --exit-when-idle, and needs no replacement
 REPLACED_SUFFIX = ".replaced"  # on Windows, this file beside the reports shows that the replacement has started
 CHECK_S = 0.5
 REPEAT_S = 0.5  # a signal to the process group arrives twice, because the supervisor passes it on

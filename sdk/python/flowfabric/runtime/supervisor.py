@@ -16,7 +16,7 @@ from collections import deque
 from typing import Any
 
 from .renewer import FROZEN_SIGNAL
-from .supervised import DRAINING, EXITING, REPEAT_S, REPLACED_SUFFIX, REPORTS, STARTED, say, work_command
+from .supervised import DRAINING, EXITING, IDLE, REPEAT_S, REPLACED_SUFFIX, REPORTS, STARTED, say, work_command
 
 CHECK_S = 0.25
 EXIT_S = 5.0  # for exit handlers; an abandoned call on another thread can keep a process from exiting
@@ -137,6 +137,9 @@ class Supervisor:
             return
         self._running.remove(worker)
         if worker.is_replaced:
+            return
+        if IDLE in worker.events:
+            self._statuses.append(status)
             return
         is_planned = DRAINING in worker.events or EXITING in worker.events
         self._handle_signals(REPEAT_S if sys.platform == "win32" and not is_planned else 0)  # Ctrl-C reaches it first

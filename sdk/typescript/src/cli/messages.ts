@@ -18,6 +18,8 @@ export type Report =
   | { type: "started"; tasks: string[]; consoleUrl?: string; embedded?: { store: string; env: NodeJS.ProcessEnv } }
   /** The process has loaded this source file. Without `file`, the runtime can't report which files it loads. */
   | { type: "source"; file?: string; modified?: number }
+  /** The process exits because of `--exit-when-idle`, and needs no replacement. */
+  | { type: "idle" }
   /** The process claims no more runs, and exits when its runs have finished. */
   | { type: "retiring"; reason: string };
 

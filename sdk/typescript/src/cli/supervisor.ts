@@ -14,7 +14,7 @@ import { Sources } from "./sources.js";
 
 export type WorkPlan = { job: Job; processes: number; graceMs: number };
 
-type Ending = { status: number | null; signal: string | null; hasStarted: boolean; isRetired: boolean };
+type Ending = { status: number | null; signal: string | null; hasStarted: boolean; isRetired: boolean; isIdle?: true };
 
 const POLL_MS = 300;
 const RELOAD_GRACE_MS = 1000;
@@ -33,6 +33,7 @@ export class Supervisor {
   #status?: number;
   #firstSignalAt?: number;
   #hasWorked = false;
+  #idleProcesses = 0;
   #consoleUrl?: string;
   /** Keeps the embedded server and its console running while a worker process is replaced. */
   #embedded?: Server;
@@ -48,6 +49,7 @@ export class Supervisor {
     while (this.#status === undefined) {
       const { signal } = (this.#generation = new AbortController());
       this.#sources.clear();
+      this.#idleProcesses = 0;
       const places = Array.from({ length: this.plan.processes }, () => this.#keepRunning(signal));
       await Promise.all([...places, this.plan.job.reload && this.#watchSources(signal)]);
       await Promise.all(this.#children.values());
@@ -61,6 +63,11 @@ export class Supervisor {
     if (performance.now() - this.#firstSignalAt < REPEAT_WINDOW_MS) return this.#exit(0);
     this.#status = 1;
     for (const child of this.#children.keys()) child.kill("SIGKILL");
+  }
+
+  #onIdle(): void {
+    say(`a worker process was idle for ${this.plan.job.options.exitWhenIdle}, exiting`);
+    if (++this.#idleProcesses === this.plan.processes) this.#exit(0);
   }
 
   #exit(status: number): void {
@@ -96,8 +103,9 @@ export class Supervisor {
   async #keepRunning(stopping: AbortSignal): Promise<void> {
     while (!stopping.aborted) {
       const earliestRestart = performance.now() + RESTART_INTERVAL_MS;
-      const { status, signal, hasStarted, isRetired } = await this.#runProcess();
+      const { status, signal, hasStarted, isRetired, isIdle } = await this.#runProcess();
       if (stopping.aborted || isRetired) continue;
+      if (isIdle) return this.#onIdle();
       if (!hasStarted && !signal && !this.#hasWorked) {
         if (!this.plan.job.reload || status === CONFIG_STATUS) return this.#exit(1);
         this.#watchProject();
@@ -131,6 +139,7 @@ export class Supervisor {
       child.on("message", (report: Report) => {
         if (report.type === "source" && report.file) this.#sources.add(report.file, report.modified);
         else if (report.type === "source") this.#watchProject();
+        else if (report.type === "idle") ending.isIdle = true;
         else if (report.type === "started") {
           ending.hasStarted = true;
           this.#onStart(report);

@@ -24,6 +24,7 @@ Options:
   --lease DURATION               how long after a crash other workers can take over the runs (default: 15s)
   --grace DURATION               how long active runs get to finish after SIGTERM (default: 30s)
   --use-full-grace               if no other worker can take a run, keep starting its steps until --grace ends
+  --exit-when-idle DURATION      exit with status 0 after this long without a run
   --max-runs-per-process N       replace a worker process or an isolated process after this many invocations
   --max-memory-per-process SIZE  replace a process once its resident memory reaches this size, such as 500MB
   --reload, --no-reload          restart when a source file changes (default: on if stderr is a terminal)
@@ -42,6 +43,7 @@ const FLAGS = {
   lease: { type: "string" },
   grace: { type: "string" },
   "use-full-grace": { type: "boolean" },
+  "exit-when-idle": { type: "string" },
   "max-runs-per-process": { type: "string" },
   "max-memory-per-process": { type: "string" },
   reload: { type: "boolean" },
@@ -66,6 +68,7 @@ function planWork(words: string[]): WorkPlan {
     lease: values.lease as Duration | undefined,
     grace: values.grace as Duration | undefined,
     useFullGrace: values["use-full-grace"],
+    exitWhenIdle: values["exit-when-idle"] as Duration | undefined,
     maxRunsPerProcess: integer(values["max-runs-per-process"]),
     maxMemoryPerProcess: values["max-memory-per-process"] as MemorySize | undefined,
   };

@@ -7,6 +7,7 @@ import { publish, type PublishOptions } from "./events.js";
 import { childSpec, type ChildTask, TaskHandle } from "./handle.js";
 import { Hooks, type Logger, type Middleware } from "./hooks.js";
 import { type EncryptionKeys, loadKeyring } from "./keyring.js";
+import { type PauseTarget, readPaused, setPaused } from "./pausing.js";
 import { relay } from "./relay.js";
 import { findRun, Run } from "./run.js";
 import type { TokenSource } from "./run-token.js";
@@ -49,6 +50,21 @@ export interface RunFilter {
   dismissed?: boolean;
   /** The most runs to return. By default there is no limit. */
   limit?: number;
+}
+
+/** The result of `countRuns`. */
+export interface RunCounts {
+  /** Statuses without runs are omitted. */
+  byStatus: Partial<Record<RunStatus, number>>;
+  /** The statuses whose count is a lower bound, because the server stopped counting. */
+  more: RunStatus[];
+}
+
+const FILTERS = ["task", "status", "tags", "parent", "queue", "key", "dismissed"];
+
+function filterQuery({ status, tags = {}, dismissed, ...rest }: Omit<RunFilter, "limit">) {
+  const tag = Object.entries(tags).map((pair) => pair.join("="));
+  return { ...rest, tag, dismissed: dismissed?.toString(), status: status && [status].flat().join(",") };
 }
 
 /** Submits, signals and reads runs. It needs only `fetch`. Import it from `flowfabric/client` outside Node. */
@@ -102,10 +118,9 @@ export class Client {
 
   /** Yields the matching runs, newest first. */
   async *runs(filter: RunFilter = {}): AsyncGenerator<RunDescription> {
-    checkOptions(filter, ["task", "status", "tags", "parent", "queue", "key", "dismissed", "limit"]);
-    const { status, tags = {}, limit = Infinity, ...rest } = filter;
-    const tag = Object.entries(tags).map((pair) => pair.join("="));
-    const query = { ...rest, tag, dismissed: rest.dismissed?.toString(), status: status && [status].flat().join(",") };
+    checkOptions(filter, [...FILTERS, "limit"]);
+    const { limit = Infinity, ...rest } = filter;
+    const query = filterQuery(rest);
     let after: string | undefined;
     for (let left = limit; left !== 0;) {
       const path = `/v1/runs${queryString({ ...query, after, limit: String(Math.min(left, 200)) })}`;
@@ -114,6 +129,35 @@ export class Client {
       if (!page.next) return;
       [after, left] = [page.next, left - page.runs.length];
     }
+  }
+
+  /** Counts the matching runs by status. For a backlog of more than 1,000 runs, use the metric `ff_queue_runs`. */
+  async countRuns(filter: Omit<RunFilter, "limit"> = {}): Promise<RunCounts> {
+    checkOptions(filter, FILTERS);
+    const path = `/v1/counts${queryString(filterQuery(filter))}`;
+    const { counts, more } = await this.connection.call<{ counts: RunCounts["byStatus"]; more: RunStatus[] }>({ path });
+    return { byStatus: counts, more };
+  }
+
+  /** Pauses a queue, task or schedule. Runs that are executing continue, and submissions are still accepted. */
+  pause(target: PauseTarget): Promise<void> {
+    return setPaused(this.connection, target, true);
+  }
+
+  /** Resumes a queue, task or schedule. */
+  resume(target: PauseTarget): Promise<void> {
+    return setPaused(this.connection, target, false);
+  }
+
+  /** Returns whether a queue, task or schedule is paused. */
+  isPaused(target: PauseTarget): Promise<boolean> {
+    return readPaused(this.connection, target);
+  }
+
+  /** Starts a run of a schedule now, even if the schedule is paused or its previous run is unfinished. */
+  async runSchedule<Result = unknown>(name: string): Promise<Run<Result>> {
+    const started = await this.connection.post<{ execution_id: string }>("/v1/ops/run_schedule", { name });
+    return this.run<Result>(started.execution_id);
   }
 
   /**

@@ -1,6 +1,7 @@
 // The entry point flowfabric/client. Nothing in this directory may use an API that only Node has.
 
-export { Client, type ClientOptions, type RunAccess, type RunFilter } from "./client.js";
+export { Client, type ClientOptions, type RunAccess, type RunCounts, type RunFilter } from "./client.js";
+export type { PauseTarget } from "./pausing.js";
 export {
   type Contract,
   contract,

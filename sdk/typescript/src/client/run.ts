@@ -200,6 +200,14 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     await this.#connection.post(await this.#path("/pause"), { reason });
   }
 
+  /**
+   * Ends the run's delay, debounce or backoff. Pauses and limits still apply, and a ready run is unchanged. For any
+   * other run, such as a sleeping one, it throws `execution_not_eligible`.
+   */
+  async startNow(): Promise<void> {
+    await this.#connection.post(await this.#path("/retry-now"), { end_delay: true });
+  }
+
   /** Lets a paused run continue. If the run isn't paused, this changes nothing. */
   async unpause(): Promise<void> {
     await this.#connection.post(await this.#path("/unpause"), {});

@@ -6,6 +6,7 @@ import { BadValue, FlowFabricError } from "./errors.js";
 import { childFields, runPolicy } from "./handle.js";
 import { limitPointers } from "./limit-keys.js";
 import type { RunOptions } from "./run-options.js";
+import { epochMs } from "./start-window.js";
 import { restore } from "./stored-values.js";
 import { checkOptions, checkText, type Duration, durationText, validate, withField } from "./values.js";
 
@@ -22,6 +23,10 @@ export interface ScheduleOptions extends Pick<
   missed?: "latest" | "all" | "none";
   /** Delays each run by up to this duration. */
   jitter?: Duration;
+  /** No earlier time fires. */
+  startAt?: Date;
+  /** No later time fires. The schedule then stays listed, without `nextAt`. */
+  endAt?: Date;
   /** Each run times out unless it starts within this duration. */
   expires?: Duration;
 }
@@ -51,7 +56,7 @@ const OPTIONS_OF_RUNS = [
   "retries",
   "expires",
 ];
-const OPTIONS = [...OPTIONS_OF_RUNS, "zone", "overlap", "missed", "jitter"];
+const OPTIONS = [...OPTIONS_OF_RUNS, "zone", "overlap", "missed", "jitter", "startAt", "endAt"];
 
 export async function putSchedule(
   connection: Connection,
@@ -69,7 +74,8 @@ export async function putSchedule(
     throw new BadValue("expires", "a schedule needs a duration", 'use a value such as "10m"');
   const own = runPolicy({ expires, retries });
   const policy = limits === undefined && share === undefined ? own : { ...own, limits, share };
-  const timing = { cron, zone, overlap, missed, jitter: durationText(options.jitter, "jitter") };
+  const bounds = { start_at: checkBound(options.startAt, "startAt"), end_at: checkBound(options.endAt, "endAt") };
+  const timing = { cron, ...bounds, zone, overlap, missed, jitter: durationText(options.jitter, "jitter") };
   const { json, types } = await connection.keys.encrypt(packed, limitPointers(spec));
   const fields = { name, ...timing, task, queue, priority, tags, policy, extra_limits, input_types: types };
   const body = withField(JSON.stringify(fields), "input", json);
@@ -93,6 +99,10 @@ export async function* listSchedules(connection: Connection, task?: string): Asy
     }
     cursor = page.next_cursor;
   } while (cursor);
+}
+
+function checkBound(time: Date | undefined, field: string): Date | undefined {
+  return time === undefined ? undefined : new Date(epochMs(time, field));
 }
 
 function throwAsBadValue(error: unknown): never {

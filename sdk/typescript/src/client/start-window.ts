@@ -30,7 +30,7 @@ export function unsupportedExpiry(): FlowFabricError {
 const isDate = (value: unknown): value is Date => Object.prototype.toString.call(value) === "[object Date]";
 
 /** The server reads 0 as absent. */
-function epochMs(time: unknown, field: string): number {
+export function epochMs(time: unknown, field: string): number {
   if (isDate(time) && !Number.isNaN(time.getTime())) return Math.max(1, time.getTime());
   throw new BadValue(field, `"${String(time)}" is not a valid Date`, 'use a value such as new Date("2031-05-06")');
 }

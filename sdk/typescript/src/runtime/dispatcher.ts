@@ -8,6 +8,7 @@ import { type PoolOptions, ProcessPool } from "../isolation/pool.js";
 import { endUndecryptable } from "./ending.js";
 import { type Pulse, SlotHealth } from "./health.js";
 import { HistoryCache } from "./history.js";
+import type { IdleExit } from "./idle-exit.js";
 import { type Host, Invocation, RELEASE_DELAY_MS, type Runs } from "./invocation.js";
 import { invoke } from "./invoke.js";
 import { delayUndos, handleLostLease, warnAboutUnsavedSteps } from "./lost-lease.js";
@@ -35,6 +36,7 @@ export interface Settings {
   leaseMs: number;
   graceMs: number;
   useFullGrace?: boolean;
+  exitWhenIdleMs?: number;
   /** Without it, isolated tasks run like any others. */
   processes?: PoolOptions;
 }
@@ -55,6 +57,7 @@ export class Dispatcher implements Host {
   features: ReadonlySet<string> = new Set();
   /** Set if a supervisor can replace this process. */
   retirement?: Retirement;
+  idleExit?: IdleExit;
   readonly #secondSender = new Sender(this);
   readonly #staying = new Set<Invocation>();
   /** The first run of a batch holds the slot. */
@@ -252,7 +255,9 @@ export class Dispatcher implements Host {
   async #sendClaim(claim: Claim): Promise<void> {
     const { signal } = (this.#waitingClaim = new AbortController());
     const send = (fields: object, signal?: AbortSignal) => this.call<{ runs?: ClaimedRun[] }>("claim", fields, signal);
-    const response = await send({ ...claim.fields, wait_ms: WAIT_MS }, signal).catch(async (error: unknown) => {
+    const waitMs = this.idleExit?.waitMs ?? WAIT_MS;
+    if (this.held.size === 0) this.idleExit?.noteIdleClaim();
+    const response = await send({ ...claim.fields, wait_ms: waitMs }, signal).catch(async (error: unknown) => {
       // The server may have handed out runs at the last moment, and repeating the request returns them.
       // Their leases may be stale, so they are released and never started.
       if (signal.aborted) return send(claim.fields).catch(() => undefined);
@@ -261,9 +266,11 @@ export class Dispatcher implements Host {
     });
     this.#waitingClaim = undefined;
     claim.accept(response?.runs ?? [], signal.aborted);
+    if (response && !response.runs?.length && !signal.aborted) this.idleExit?.noteEmptyResponse();
   }
 
   #accept(claimed: ClaimedRun[], isUnwanted: boolean, bySecondSender: boolean): void {
+    this.idleExit?.reset();
     const calls = new Map<unknown, Runs>();
     for (const claim of claimed) {
       const definition = this.tasks.get(claim.task);
