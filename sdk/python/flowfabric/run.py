@@ -716,9 +716,10 @@ class Run(Generic[R]):
             if state == "cancelled" and problem._was_resent:
                 return
             said = f"cannot cancel run {self.id} because it has already finished ({state})"
-            raise FlowFabricError(
-                said, code=problem.code, field="run", advice="call run.result() to get its outcome"
-            ) from None
+            advice = "call run.result() to get its outcome"
+            if state in ("failed", "expired"):
+                advice += ", or run.dismiss() to exclude it from retries"
+            raise FlowFabricError(said, code=problem.code, field="run", advice=advice) from None
 
     def _erase(self) -> Exchange[None]:
         yield from call_operation("erase_run", waiting_ms=ERASE_WAIT_MS, execution_id=self.id)
