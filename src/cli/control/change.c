@@ -180,6 +180,11 @@ static void add_id(struct change *change, const char *id) {
   snprintf(change->ids[change->count++], FF_ID_MAX, "%s", id);
 }
 
+void cli_change_repeat(struct change *change, size_t index) {
+  char id[FF_ID_MAX]; /* add_id can move the array */
+  add_id(change, memcpy(id, change->ids[index], sizeof id));
+}
+
 static void show_chosen(struct change *change, const struct ff_execution *e) {
   if (change->cli->format == CLI_TABLE)
     printf("%s  %s\n", cli_id(e->execution_id.text, (char[FF_ID_MAX]){0}),
@@ -196,7 +201,7 @@ static bool collect(void *user, const struct ff_execution *execution) {
     return true;
   }
   if (change->dry_run && !change->previews) show_chosen(change, execution);
-  if (change->count_selected) change->count_selected(change);
+  if (change->count_selected) change->count_selected(change, execution);
   add_id(change, execution->execution_id.text);
   return true;
 }
@@ -293,16 +298,26 @@ static void *apply_some(void *user) {
 }
 
 /* This thread is one of the callers, and the only one when others cannot be had. */
-static void apply_all(struct change *change) {
+static void apply_remaining(struct change *change) {
   pthread_t others[CALLERS_MAX];
-  size_t count = 0, wanted = change->count / EACH_AT_LEAST;
-  pthread_mutex_init(&change->lock, NULL);
-  for (int i = 0; i < CALLERS_MAX; i++) pthread_cond_init(&change->turns[i], NULL);
-  if (change->before_applying) change->before_applying(change);
+  size_t count = 0, wanted = (change->count - change->next) / EACH_AT_LEAST;
   if (wanted >= CALLERS_MAX) wanted = CALLERS_MAX - 1;
   while (count < wanted && !os_thread_create(&others[count], NULL, apply_some, change)) count++;
   apply_some(change);
   while (count) pthread_join(others[--count], NULL);
+}
+
+static void apply_all(struct change *change) {
+  size_t selected = change->count;
+  pthread_mutex_init(&change->lock, NULL);
+  for (int i = 0; i < CALLERS_MAX; i++) pthread_cond_init(&change->turns[i], NULL);
+  if (change->before_applying) change->before_applying(change);
+  apply_remaining(change);
+  if (change->add_second_pass && !change->stopped) {
+    change->add_second_pass(change);
+    apply_remaining(change);
+    change->count = selected;
+  }
   for (int i = 0; i < CALLERS_MAX; i++) pthread_cond_destroy(&change->turns[i]);
   pthread_mutex_destroy(&change->lock);
   change->changed -= change->unchanged;

@@ -47,9 +47,10 @@ struct change {
   void *own;
   int (*take_option)(struct change *, const char *name, const char *value); /* except --reason */
   int (*check_options)(struct change *);
-  void (*count_selected)(struct change *); /* for each run that a filter selects */
+  void (*count_selected)(struct change *, const struct ff_execution *); /* for a filter's runs */
   void (*describe_selection)(const struct change *, struct buffer *); /* extends the question */
   void (*before_applying)(struct change *);
+  void (*add_second_pass)(struct change *); /* may call cli_change_repeat */
   void (*print_summary)(const struct change *);
 
   struct cli_selection selection;
@@ -70,6 +71,8 @@ struct change {
 
 /* Parses the arguments and runs the command. A filter without --state or --status selects `states`. */
 int cli_change_run(struct change *, const char *states, int argc, char **argv);
+/* Calls `apply` again, under a new index, for a run that it left unchanged. */
+void cli_change_repeat(struct change *, size_t index);
 /* Waits for the runs before this index. Afterwards, `apply` may print and change shared data. */
 void cli_change_await_turn(struct change *, size_t index);
 /* Waits likewise, and prints the run's ID with the text `now`, or the operation's result as JSON. */

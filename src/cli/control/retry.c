@@ -13,6 +13,8 @@
 #define UNSUCCESSFUL_STATES "failed,expired,cancelled,skipped"
 #define CANCELLED_HINT "add --status failed,timed_out to leave out cancelled runs"
 
+enum { HANDLER_PATIENCE_MS = 30000, HANDLER_POLL_MS = 100 };
+
 /* The last row stands for the reasons of later releases. */
 static const struct {
   const char *reason, *explanation;
@@ -22,7 +24,9 @@ static const struct {
     {"superseded", "newer runs have replaced them"},
     {"parent", "an ancestor was cancelled or dismissed"},
     {"ancestor", "only the retry of an ancestor can resume them"},
-    {"handler", "their after_failure handlers must complete first"},
+    {"handler",
+     "their after_failure handlers must complete first; retry those that failed, and then repeat "
+     "this command"},
     {"blocked_child", "they would repeat an undone step while a child run is blocked"},
     {"undeclared_undo", "their strict tasks have after_failure handlers without `undoes`"},
     {"undo_key_mismatch", "their strict tasks have undos whose keys match no step"},
@@ -30,37 +34,64 @@ static const struct {
     {"", "use `ff retry RUN --dry-run` to see why"},
 };
 
+struct selected_run {
+  uint8_t status;
+  bool is_handler, is_retried;
+  size_t *awaited_skips; /* the counter of its skip, if a failure handler may be the cause */
+};
+
 struct retry {
   struct ff_replay_execution_args args;
   bool ends_backoff;
   struct cli_family family;
   atomic_size_t left_to_parent;
-  struct buffer statuses; /* a byte for each run that the filter selected */
+  struct selected_run *runs; /* parallel to the IDs, and empty without a filter */
+  size_t run_count, run_capacity;
   size_t selected[FF_run_status_COUNT], retried[FF_run_status_COUNT];
   size_t dismissed[FF_dismissal_COUNT], skipped[CLI_COUNT(skips)], rejected;
 };
 
 /* ---- counting ---- */
 
-static void count_selected(struct change *change) {
+static void add_run(struct retry *retry, struct selected_run run) {
+  if (retry->run_count == retry->run_capacity) {
+    retry->run_capacity = retry->run_capacity ? 2 * retry->run_capacity : 64;
+    retry->runs = cli_grow(retry->runs, retry->run_capacity * sizeof run);
+  }
+  retry->runs[retry->run_count++] = run;
+}
+
+static bool is_handler_task(struct ff_str task) {
+  struct ff_str suffix = TEXT_LIT(".after_failure");
+  return task.len > suffix.len &&
+         text_equal(text_of(task.ptr + task.len - suffix.len, suffix.len), suffix);
+}
+
+static void count_selected(struct change *change, const struct ff_execution *execution) {
   struct retry *retry = change->own;
   const struct ff_run_details *run = change->selection.details;
   uint8_t status = run && run->status < FF_run_status_COUNT ? run->status : 0;
   uint8_t reason = run && run->dismissed < FF_dismissal_COUNT ? run->dismissed : 0;
-  buffer_append_char(&retry->statuses, (char)status);
+  add_run(retry, (struct selected_run){.status = status,
+                                       .is_handler = is_handler_task(execution->execution_kind)});
   if (reason == FF_dismissal_parent && retry->args.parent_selected) reason = FF_dismissal_none;
   if (reason) retry->dismissed[reason]++;
   else retry->selected[status]++;
 }
 
 static void count_retried(struct retry *retry, size_t index) {
-  if (index < retry->statuses.len) retry->retried[(uint8_t)retry->statuses.ptr[index]]++;
+  if (index >= retry->run_count) return;
+  retry->retried[retry->runs[index].status]++;
+  retry->runs[index].is_retried = true;
 }
 
-static void count_skipped(struct retry *retry, struct ff_str reason) {
+static void count_skipped(struct retry *retry, size_t index, struct ff_str reason) {
   size_t row = 0;
   while (row + 1 < CLI_COUNT(skips) && !text_equal_c(reason, skips[row].reason)) row++;
   retry->skipped[row]++;
+  if (index < retry->run_count &&
+      (text_equal_c(reason, "handler") || text_equal_c(reason, "blocked_child")))
+    retry->runs[index].awaited_skips = &retry->skipped[row];
 }
 
 /* NULL if the error is not a skip. Servers up to 0.4.0 send no reason. */
@@ -128,7 +159,8 @@ static enum ff_rc preview_run(struct change *change, size_t index, struct ff_err
                                            : a->skip_replaced && plan.replaced;
   bool is_rejected = text_equal_c(plan.retry_outcome, "reject");
   cli_change_await_turn(change, index);
-  if (is_skipped) count_skipped(retry, plan.reason.len ? plan.reason : ff_text("superseded"));
+  if (is_skipped)
+    count_skipped(retry, index, plan.reason.len ? plan.reason : ff_text("superseded"));
   else if (change->cli->format == CLI_TABLE) cli_show_retry_plan(change->cli, &plan);
   else cli_change_print(change, "preview_retry", index, "", &plan);
   retry->rejected += is_rejected;
@@ -165,7 +197,7 @@ static enum ff_rc apply_retry(struct change *change, size_t index, struct ff_err
   rc = change->dry_run ? preview_run(change, index, error) : retry_run(change, index, error);
   if (rc == FF_OK || !retry->args.skip_replaced || !skip_reason_of(error)) return rc;
   cli_change_await_turn(change, index);
-  count_skipped(retry, ff_text(skip_reason_of(error)));
+  count_skipped(retry, index, ff_text(skip_reason_of(error)));
   change->unchanged++;
   return FF_OK;
 }
@@ -178,6 +210,54 @@ static enum ff_rc apply_retry_now(struct change *change, size_t index, struct ff
   cli_change_print(change, "retry_now", index, "queued", &result);
   ff_clear(&result);
   return rc;
+}
+
+/* ---- runs whose failure handlers had failed too ---- */
+
+static bool is_final(uint8_t state) {
+  return state == FF_public_state_completed || state == FF_public_state_failed ||
+         state == FF_public_state_cancelled || state == FF_public_state_expired;
+}
+
+/* Returns false if the handler is still unfinished after HANDLER_PATIENCE_MS. */
+static bool await_handler(struct change *change, size_t index) {
+  struct ff_read_execution_state_args args =
+      *FF_WITH(read_execution_state, .execution_id = ff_text(change->ids[index]));
+  for (int64_t until = cli_monotonic_ms() + HANDLER_PATIENCE_MS; cli_monotonic_ms() < until;
+       cli_sleep_ms(HANDLER_POLL_MS)) {
+    struct ff_read_execution_state_result read;
+    struct ff_error error = {0};
+    if (ff_read_execution_state(change->cli->engine, &args, &read, &error) != FF_OK) break;
+    bool is_finished = read.outcome == FF_outcome_none || is_final(read.public_state);
+    ff_clear(&read);
+    if (is_finished) return true;
+  }
+  return false;
+}
+
+/* A long outage fails both a run and its handler, and one command should recover both. */
+static void repeat_after_handlers(struct change *change) {
+  struct retry *retry = change->own;
+  size_t count = retry->run_count, handlers = 0, waiting = 0;
+  for (size_t i = 0; i < count; i++) {
+    handlers += retry->runs[i].is_handler && retry->runs[i].is_retried;
+    waiting += retry->runs[i].awaited_skips != NULL;
+  }
+  if (!handlers || !waiting) return;
+  fflush(stdout);
+  cli_note(change->cli,
+           "ff: note: %s for %zu failure handler%s before trying %zu skipped run%s again",
+           change->dry_run ? "the retry would wait" : "waiting", handlers, handlers == 1 ? "" : "s",
+           waiting, waiting == 1 ? "" : "s");
+  if (change->dry_run) return;
+  for (size_t i = 0; i < count; i++)
+    if (retry->runs[i].is_handler && retry->runs[i].is_retried && !await_handler(change, i)) break;
+  for (size_t i = 0; i < count; i++) {
+    if (!retry->runs[i].awaited_skips) continue;
+    --*retry->runs[i].awaited_skips;
+    add_run(retry, retry->runs[i]);
+    cli_change_repeat(change, i);
+  }
 }
 
 /* ---- ff retry and ff replay ---- */
@@ -233,15 +313,15 @@ static int run_retry(struct cli *cli, int argc, char **argv) {
                           .describe_selection = describe_selection,
                           .before_applying = index_families,
                           .apply = apply_retry,
+                          .add_second_pass = repeat_after_handlers,
                           .print_summary = print_summary,
                           .previews = is_retry,
                           .done = is_retry ? "retried" : "replayed",
                           .moot = FF_CODE_execution_not_terminal,
                           .why = is_retry ? "they have not finished or were already retried"
                                           : "they have not finished or were already replayed"};
-  buffer_init(&retry.statuses);
   int code = cli_change_run(&change, UNSUCCESSFUL_STATES, argc, argv);
-  buffer_fini(&retry.statuses);
+  free(retry.runs);
   cli_family_fini(&retry.family);
   return code;
 }
@@ -282,6 +362,8 @@ const struct cli_verb cli_verb_retry = {
         "Without --status, a filter matches failed, timed-out, cancelled and skipped\n"
         "runs, or with --now the runs that are retrying. It skips dismissed runs, such as\n"
         "those that a later submission has replaced, even with --force.\n"
+        "If it matches both a run and its failure handler, ff retries the handler, waits\n"
+        "up to 30 seconds for it, and then retries the run.\n"
         "\n"
         "With --fresh, --force also ignores an undo that has failed." BULK_NOTES,
     .options = retry_options,
