@@ -1,21 +1,27 @@
 """Takes one saga through its episodes as an operator would, and adds the outcomes to the saga's ledger."""
 
+import copy
 from collections import Counter
 from pathlib import Path
 from typing import Any
 
-from ledger import Ledger
-from recovery_generator import FAULT, OUTAGES, SIGNAL, Episode, Program
+from ledger import Ledger, Violation
+from recovery_generator import AFTER_EDIT, FAULT, OUTAGES, SIGNAL, Episode, Program
 from recovery_rounds import TIME_LIMIT_MS, Rounds
 from saga_programs import FINAL_STATUSES, Stuck, submission
 from stage import RequestFailed, Stage
 
 Run = dict[str, Any]
 
+BULK: dict[str, object] = {"skip_replaced": True}  # what `ff retry` and the console send for a filter
 TIME_LIMITS = {
     "timeout": {"attempt_timeout_ms": TIME_LIMIT_MS},
     "deadline": {"execution_deadline_ms": TIME_LIMIT_MS},
 }
+
+
+class WrongResponse(Exception):
+    """Has the arguments of a Violation."""
 
 
 def is_handler(run: Run) -> bool:
@@ -27,13 +33,14 @@ class Operator:
         self.program = program
         self.entries = ledger.entries[program.name]
         self.counts: Counter[str] = Counter()
-        self.problem = ""  # why the program could not be finished
+        self.problem: Violation | None = None  # why the program could not be finished
         self._stage = stage
         self._ledger = ledger
         self._rounds = rounds
         self._id = ""
         self._family: list[Run] = []  # the run and, once it has finished, its descendants and their handlers
         self._old_handlers: set[str] = set()
+        self._accepted: set[str] = set()  # the cancellations, dismissals and pauses since the last retry
 
     async def perform(self) -> None:
         try:
@@ -47,9 +54,12 @@ class Operator:
                 if not self._may_retry():
                     break
         except Stuck:
-            self.problem = ", ".join(f"{run['task']} is {run['status']} {run.get('why', '')}" for run in self._family)
+            runs = (f"{run['task']} is {run['status']} {run.get('why', '')}" for run in self._family)
+            self.problem = Violation("stuck", ", ".join(runs))
         except RequestFailed as error:
-            self.problem = str(error)
+            self.problem = Violation("stuck", str(error))
+        except WrongResponse as error:
+            self.problem = Violation(*error.args)
 
     def _may_retry(self) -> bool:
         return self._status != "completed" if self.program.has_undoes else self._status == "failed"
@@ -66,6 +76,8 @@ class Operator:
             for action in episode.actions:
                 await self._act(action, episode, self._id)
         await self._release(episode.point)
+        if "pause" in self._accepted:
+            await self._observe_pause()
         if episode.undo_point and await self._reach(episode.undo_point):
             [*_, handler] = (entry["run"] for entry in self.entries if entry["id"] == episode.undo_point)
             await self._act(episode.undo_action, episode, handler)
@@ -88,7 +100,13 @@ class Operator:
             await self._rounds.wait_for_outage(episode.round)
         elif action == "fault":
             self._file(FAULT["id"]).touch()
+        elif action == "pause":
+            if not await self._try(run_id, "pause", {}):
+                return  # the run has finished
+            self._accepted.add(action)
         elif await self._try(run_id, "cancel", {"reason": "not needed", "ask": action == "ask"}):
+            if run_id == self._id:
+                self._accepted.add(action)
             await self._rounds.wait_for_tick()  # gives a faulty compensation the time to overtake the held step
         self._note(action, "")
         self.counts[action] += 1
@@ -103,9 +121,82 @@ class Operator:
         if SIGNAL in self.program.body[0]["body"]:
             await self._try(self._id, f"signals/{SIGNAL['id']}", 1)
 
+    async def _observe_pause(self) -> None:
+        while (status := (await self._stage.request(f"runs/{self._id}"))["status"]) not in ("paused", *FINAL_STATUSES):
+            await self._rounds.wait_for_tick()
+        if status == "paused":
+            self._note("paused", self._id)
+            await self._rounds.wait_for_tick()
+            self._note("unpause", "")
+        await self._stage.request(f"runs/{self._id}/unpause", {})
+
+    # ---- withdrawn work ----
+
+    async def _apply_control(self, control: str) -> None:
+        if not control or (control == "cancel" and not self.program.is_strict):
+            return
+        body = {}
+        if control == "edit":
+            await self._repair_handler()
+            [top] = copy.deepcopy(self.program.body)
+            next(node for node in top["body"] if node.get("version") == AFTER_EDIT).pop("version")
+            body = {"input": {"program": self.program.name, "body": [top]}}
+        await self._stage.request(f"runs/{self._id}/{control}", body)
+        self._accepted.add(control)
+        self._note(control, "")
+        self.counts[control] += 1
+
+    def _is_withdrawn(self) -> bool:
+        """See "Dismissed runs" in doc/reference/retries.md."""
+        if "dismiss" in self._accepted:
+            return True
+        if "ask" in self._accepted and self._status != "cancelled":
+            # The task may have declined the request or begun its cleanup, which the ledger doesn't show.
+            return "dismissed" in self._family[0]
+        return self.program.is_strict and bool(self._accepted & {"ask", "cancel"})
+
+    async def _offer_withdrawn_runs(self) -> None:
+        """Gives a bulk retry each run whose work is no longer wanted."""
+        runs = self._family[:1] if self._is_withdrawn() else []
+        if (runs or self._status == "cancelled") and not any(entry["event"] == "ask" for entry in self.entries):
+            runs += self._family[1:]  # a child that was asked to cancel could resume its cleanup
+        for run in runs:
+            if not is_handler(run) and run["status"] != "completed":
+                self.counts["withdrawn runs"] += 1
+                if await self._try(run["id"], "retry", BULK):
+                    raise WrongResponse("withdrawn work revived", f"a bulk retry restarted {run}")
+
+    async def _accepts_bulk_retry(self) -> bool:
+        preview = await self._try(self._id, "retry", BULK | {"dry_run": True}) or {"outcome": "skip"}
+        if preview.get("outcome", "retry") == "retry":  # servers up to 0.4.0 report no outcome
+            return True
+        has_obstacle = any(is_handler(run) and run["status"] != "completed" for run in self._family)
+        if preview["outcome"] == "skip" and not has_obstacle:
+            raise WrongResponse("wanted work skipped", str(preview))
+        if await self._try(self._id, "retry", BULK):
+            raise WrongResponse("wrong preview", f"a bulk retry succeeded after {preview}")
+        self.counts[f"bulk retries stopped by {preview.get('reason')}"] += 1
+        return False
+
     # ---- retries ----
 
     async def _prepare_retry(self, episode: Episode) -> dict[str, object]:
+        await self._apply_control(episode.control)
+        await self._is_finished()
+        await self._offer_withdrawn_runs()
+        if episode.tries_bulk and not self._is_withdrawn() and await self._accepts_bulk_retry():
+            self._note("bulk", "")
+            self.counts["bulk retries"] += 1
+            return BULK
+        if self.program.delegates:
+            await self._repair_handler()
+        options = await self._choose_options(episode)
+        needs_force = "dismiss" in self._accepted or (self.program.is_strict and self._is_withdrawn())
+        if needs_force and await self._try(self._id, "retry", options | {"force": False}):
+            raise WrongResponse("withdrawn work revived", f"a retry with {options} needed no force")
+        return options | {"force": True} if needs_force else options
+
+    async def _choose_options(self, episode: Episode) -> dict[str, object]:
         """Returns options that the server accepts. If it rejects the episode's choice, this follows its advice."""
         choices: dict[str, dict[str, object]] = {"plain": {}, "from": {"from_step": episode.from_step}}
         kind, options = episode.retry, choices.get(episode.retry, {episode.retry: True})
@@ -130,6 +221,7 @@ class Operator:
     async def _retry(self, options: dict[str, object]) -> None:
         stale = self._handler()
         await self._stage.request(f"runs/{self._id}/retry", options)
+        self._accepted.clear()
         if stale:
             self._old_handlers.add(stale["id"])
             if stale["status"] != "completed":  # as a bulk retry would; it must not undo the retried run
@@ -137,7 +229,8 @@ class Operator:
 
     async def _repair_handler(self) -> None:
         while handler := self._unsuccessful_handler():  # the server's limit on retries ends a hopeless loop
-            await self._stage.request(f"runs/{handler['id']}/retry", {})
+            is_dismissed = self.program.is_strict and handler["status"] == "cancelled"
+            await self._stage.request(f"runs/{handler['id']}/retry", {"force": is_dismissed})
             self.counts["handler retries"] += 1
             await self._record_outcome()
 
@@ -152,6 +245,8 @@ class Operator:
         return next((run for run in handlers if run["id"] not in self._old_handlers), None)
 
     def _unsuccessful_handler(self) -> Run | None:
+        if self.program.delegates:
+            return next((run for run in self._family if is_handler(run) and run["status"] != "completed"), None)
         handler = self._handler()
         return handler if handler and handler["status"] != "completed" else None
 

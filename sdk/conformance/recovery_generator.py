@@ -8,11 +8,14 @@ from typing import NamedTuple
 from saga_generator import Block, Node, walk
 
 UNDOING = "undoing_"  # starts the names of the tasks that have a handler with `undoes`
+STRICT = f"{UNDOING}strict_"
+AFTER_EDIT = "edited"  # the version of a node that no driver runs until an edit removes the version
 OUTAGES = ("", "expiry", "crash", "deploy", "")  # one for each round
 SIGNAL: Node = {"op": "signal", "id": "confirmed"}
 FAULT: Node = {"op": "fault", "id": "fault"}
 RETRIES = ("plain", "from", "keep", "fresh", "force")
 MAX_DEPTH = 2
+DELEGATING_EVERY = 10  # seeds
 
 
 class Episode(NamedTuple):
@@ -22,10 +25,12 @@ class Episode(NamedTuple):
     retry: str
     from_step: str
     point: str  # the step or wait at which the harness holds the run
-    actions: tuple[str, ...]  # taken at that point: fault, ask, cancel and outage
+    actions: tuple[str, ...]  # taken at that point: fault, ask, cancel, outage and pause
     undo_point: str
     undo_action: str  # taken at undo_point: cancel (the handler), outage or nothing
     repairs_handler: bool  # whether an unsuccessful handler is retried before the run is
+    control: str = ""  # applied to the unsuccessful run before its retry: dismiss, cancel, edit or nothing
+    tries_bulk: bool = False  # `retry` then applies only if a bulk retry skips the run
 
 
 class Program(NamedTuple):
@@ -35,6 +40,11 @@ class Program(NamedTuple):
     episodes: list[Episode]
     time_limit: str  # timeout, deadline or nothing
     loses_responses: bool  # whether the provider applies the calls that don't return successfully
+    delegates: bool = False  # whether the last step is a child that only its own handler undoes
+
+    @property
+    def is_strict(self) -> bool:
+        return self.task.startswith(STRICT)
 
     @property
     def has_undoes(self) -> bool:
@@ -65,9 +75,43 @@ class Generator:
         first = chance.randrange(len(OUTAGES) - 1)
         rounds = range(first, len(OUTAGES))[: chance.choice([2, 2, 3])]
         episodes = [self._episode(top, number, is_last=number == rounds[-1]) for number in rounds]
-        task = f"{'concurrent' if self._is_concurrent else 'sequential'}_{chance.choice(['once', 'all'])}"
+        task = self._task()
         time_limit = chance.choice(["timeout", "deadline"]) if self._has_undoes and self._happens(0.2) else ""
         return Program(self._seed, UNDOING * self._has_undoes + task, [top], episodes, time_limit, self._happens(0.5))
+
+    def delegating_program(self) -> Program:
+        """The child fails, and often its handler too. Nothing ends the parent after the child has completed."""
+        chance = self._chance
+        failing = self._effect() | {"failures": 1, "retries": 0, "undo_failures": chance.choice([0, 2, 2])}
+        child, top = self._saga_of([self._effect(), failing]), self._saga_of([self._effect()])
+        top["body"][0].pop("version", None)
+        top["body"].append(self._new_node("children", branches=[[child]]))
+        first = chance.randrange(len(OUTAGES) - 2)
+        episodes = [
+            Episode(number, "plain", "", failing["id"], chance.choice([(), (), ("cancel",)]), "", "", False, "", True)
+            for number in range(first, first + 3)
+        ]
+        return Program(self._seed, UNDOING + self._task(), [top], episodes, "", self._happens(0.5), delegates=True)
+
+    def add_controls(self, program: Program) -> Program:
+        """Adds strict mode, pauses, edits, dismissals and bulk retries."""
+        episodes = [
+            episode._replace(
+                actions=episode.actions + ("pause",) * self._happens(0.2 if "cancel" in episode.actions else 0.5),
+                control=self._chance.choice(["", "", "", "dismiss", "cancel", "edit"]),
+                tries_bulk=episode.tries_bulk or self._happens(0.25),
+            )
+            for episode in program.episodes
+        ]
+        if any(episode.control == "edit" for episode in episodes[1:]):
+            [top], added = program.body, self._saga_of([self._effect() | {"version": AFTER_EDIT}])
+            top["body"][1:1] = added["body"]
+            top["undos"] += added["undos"]
+        task = program.task.replace(UNDOING, STRICT) if self._happens(0.4) else program.task
+        return program._replace(task=task, episodes=episodes)
+
+    def _task(self) -> str:
+        return f"{'concurrent' if self._is_concurrent else 'sequential'}_{self._chance.choice(['once', 'all'])}"
 
     def _happens(self, probability: float) -> bool:
         return self._chance.random() < probability
@@ -78,6 +122,9 @@ class Generator:
     def _saga(self, depth: int) -> Node:
         body = [self._effect(), *(self._node(depth) for _ in range(self._chance.randint(0, 1) + (not depth)))]
         self._chance.shuffle(body)
+        return self._saga_of(body)
+
+    def _saga_of(self, body: Block) -> Node:
         undos = [
             {"op": node["op"], "id": node["id"], "undo_failures": node.get("undo_failures", 0)}
             for node, parents in walk(body)
@@ -134,4 +181,7 @@ class Generator:
 
 
 def random_program(seed: int, has_undoes: bool) -> Program:
-    return Generator(seed, has_undoes).program()
+    generator = Generator(seed, has_undoes)
+    if not has_undoes:
+        return generator.program()
+    return generator.add_controls(generator.program() if seed % DELEGATING_EVERY else generator.delegating_program())

@@ -1,6 +1,6 @@
 """Applies a program's ledger to a provider that deduplicates by key, and checks that each outcome is truthful.
 
-The harness adds its own entries to those of the drivers: `episode`, `outcome`, `abandon` and the outages. The two
+The harness adds its own entries to those of the drivers: `episode`, `outcome`, `abandon` and its actions. The two
 exemptions cite their rows in the table of exceptions in doc/reference/guarantees.md.
 """
 
@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from ledger import Entry, Violation
-from recovery_generator import OUTAGES, Program
+from recovery_generator import AFTER_EDIT, OUTAGES, Program
 from saga_generator import walk
 
 UNDO = "undo "
@@ -30,6 +30,10 @@ class Audit:
         self._exempt: set[str] = set()  # effects
         self._versions: dict[str, str] = {}  # of the code that completed each saga
         self._has_compensated = False
+        self._is_edited = False
+        self._paused_run = ""
+        self._last_outcome = ""
+        self._is_retry_futile = False  # a bulk retry has started although an undo in the family had failed
         self._episode: Counter[tuple[str, str, str]] = Counter()  # entries by event, run and step
         self._has_lost_lease = False  # in this episode
         self._is_losing_lease = False  # the outage happens between its `await` entry and its own
@@ -46,6 +50,12 @@ class Audit:
                 yield from self._check_outcome(entry["id"])
             elif event == "commit":
                 self._versions[entry["id"]] = entry["version"]
+            elif event == "edit":
+                self._is_edited = True
+            elif event in ("paused", "unpause"):
+                self._paused_run = entry["id"]
+            elif event == "bulk":
+                self._is_retry_futile = self._last_outcome == "undo failed"
             elif event == "episode":
                 self._episode.clear()
                 self._has_lost_lease = False
@@ -62,6 +72,10 @@ class Audit:
     def _start_call(self, call: Entry) -> Iterator[Violation]:
         name = call["id"].removeprefix(UNDO)
         if name == call["id"]:
+            if call["run"] == self._paused_run and not self._has_lost_lease:
+                yield Violation("started while paused", name)
+            if self._is_retry_futile:
+                yield Violation("redone before an undo was repaired", name)
             if self._nodes[name]["at_most_once"] and self._episode["start", call["run"], name] > 1:
                 yield Violation("started twice", name)
         else:
@@ -111,6 +125,7 @@ class Audit:
 
     def _check_outcome(self, outcome: str) -> Iterator[Violation]:
         self.counts[outcome] += 1
+        self._last_outcome, self._is_retry_futile = outcome, False
         standing = Counter(effect["id"] for effect in self._standing.values())
         if outcome == "completed" and self._has_compensated and not self._program.has_undoes:
             yield Violation("request forgotten", "the run", "completed after it had begun to compensate")
@@ -132,5 +147,7 @@ class Audit:
         """Whether the code that completed the run has this step, and doesn't ignore its failure."""
         if self._parents[name][-1]["op"] == "catch":
             return False
+        if self._nodes[name].get("version") == AFTER_EDIT:
+            return self._is_edited
         saga = next(parent["id"] for parent in reversed(self._parents[name]) if parent["op"] == "saga")
         return self._nodes[name].get("version") in (None, self._versions.get(saga))

@@ -48,8 +48,7 @@ class Suite:
         failures = []
         for operator in operators:
             audit = Audit(operator.program, operator.entries)
-            stuck = [Violation("stuck", operator.problem)] if operator.problem else []
-            if violations := stuck or list(audit.violations()):
+            if violations := [operator.problem] if operator.problem else list(audit.violations()):
                 failures.append(Failure(operator.program, operator.entries, violations))
             self.counts += audit.counts + operator.counts
         return sorted(failures, key=lambda failure: len(failure.entries))

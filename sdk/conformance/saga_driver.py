@@ -22,11 +22,14 @@ Block = list[Node]
 HAS_LIFECYCLE = "cleanup" in inspect.signature(Task.options).parameters
 HAS_UNDOES = "undoes" in inspect.signature(Task.options).parameters
 VERSION = os.environ.get("CODE_VERSION", "")
+HAS_STRICT = bool(VERSION) and "strict" in inspect.signature(App).parameters  # only saga recovery needs it
 POLL_S = 0.01
 MAX_POLL_S = 0.3
 
 app = App(os.environ["FF_URL"])
 app.limit("single", each=True, running=1)
+strict_app = App(os.environ["FF_URL"], name="strict", strict=1) if HAS_STRICT else app
+tasks: dict[str, Any] = {}
 ledger = os.open(os.environ["LEDGER"], os.O_WRONLY | os.O_APPEND)
 call_numbers = itertools.count()
 calls: Counter[tuple[str, str]] = Counter()
@@ -127,14 +130,14 @@ class Interpreter:
                 options = {"at_most_once": True}
             return task.options(**options).step(name, self.function_of(node), name, node["ms"], node["failures"])
         if node["op"] == "start":
-            return task.start(name, app.tasks[self.name].call(self.program, node["body"]))
+            return task.start(name, tasks[self.name].call(self.program, node["body"]))
         if node["op"] == "signal":
             task = task.options(cleanup=True) if node.get("cleanup") else task
             return task.options(key=name).signal(node.get("name", name))
         if node["op"] == "approval":
             return task.approval(name, "Proceed?")
         if node["op"] == "children":
-            return task.all(name, [app.tasks[self.name].call(self.program, body) for body in node["branches"]])
+            return task.all(name, [tasks[self.name].call(self.program, body) for body in node["branches"]])
         return task.sleep(name, node["ms"] / 1000)
 
     def throw(self, node: Node) -> None:
@@ -289,24 +292,26 @@ def define(prefix: str, cancellation: str) -> None:
     is_explicit = cancellation == "all" or (prefix and HAS_LIFECYCLE)  # the option lets a request interrupt steps
     options: dict[str, Any] = {"cancellation": cancellation} if is_explicit else {}
     queue = "hasty_sagas" if prefix == "hasty_" else "sagas"
+    owner = strict_app if "strict" in prefix else app
     for function, handler in ((sequential, undo_sequential), (concurrent, undo_concurrent)):
         name = f"{prefix}{function.__name__}_{cancellation}"
-        defined = app.task(name=name, queue=queue, retries=1, backoff=["20ms"], **options)(function)
-        if prefix == "undoing_":
-            defined.after_failure(handler)
+        tasks[name] = owner.task(name=name, queue=queue, retries=1, backoff=["20ms"], **options)(function)
+        if prefix.startswith("undoing_"):
+            tasks[name].after_failure(handler)
 
 
 if __name__ == "__main__":
     logging.disable(logging.CRITICAL)  # many programs fail on purpose, and ignore the errors of their other branches
-    prefixes = ["", "hasty_", *["undoing_"] * HAS_UNDOES]
+    prefixes = ["", "hasty_", *["undoing_"] * HAS_UNDOES, *["undoing_strict_"] * HAS_STRICT]
     for variant in itertools.product(prefixes, ["once", "all"] if HAS_LIFECYCLE else ["once"]):
         define(*variant)
     settings: dict[str, Any] = {"threads": int(os.environ["SLOTS"]), "lease": int(os.environ["LEASE_S"])}
-    with (
-        app.worker(queues=["sagas"], grace="1h", **settings) as worker,
-        app.worker(queues=["hasty_sagas"], grace="20ms", **settings),
-    ):
-        if sys.stdin.readline():
+    with contextlib.ExitStack() as stack:
+        apps = [strict_app] * HAS_STRICT + [app]  # the harness waits only for the last one
+        workers = [stack.enter_context(each.worker(queues=["sagas"], grace="1h", **settings)) for each in apps]
+        if not VERSION:
+            stack.enter_context(app.worker(queues=["hasty_sagas"], grace="20ms", **settings))
+        for worker in workers if sys.stdin.readline() else ():
             threading.Thread(target=worker.stop).start()
         sys.stdin.read()
         os._exit(0)  # the harness is gone, so running steps would wait for the whole grace period

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Shows that saga recovery (sdk/conformance) finds four planted bugs, and two known bugs of release de5a5557."""
+"""Shows that saga recovery (sdk/conformance) finds four planted bugs, and three known bugs of releases."""
 
 import os
 import pathlib
@@ -11,7 +11,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 SUITE = ROOT / "sdk/conformance"
 sys.path[:0] = [str(SUITE), str(ROOT / "test"), str(ROOT / "bench")]
 
-from recovery_generator import random_program  # noqa: E402
+from recovery_generator import Generator, random_program  # noqa: E402
 from recovery_programs import Suite, programs_of  # noqa: E402
 from staging.releases import run_tool  # noqa: E402
 
@@ -50,6 +50,7 @@ RELEASED_BUGS = {
     "the retry of a failed refund ships the cancelled order": "request forgotten",
     "an error outside steps drops the refund": "not compensated",
 }
+BULK_RETRY_BUGS = {"a bulk retry charges again although a child is blocked": "redone before an undo was repaired"}
 
 
 def find_bugs(bugs, generate):
@@ -75,12 +76,18 @@ def find_planted_bug(bug, kind, file, correct, faulty):
         find_bugs({bug: kind}, programs_of)
 
 
+def use_release(commit):
+    release = run_tool("previous-release", commit)
+    os.environ.update(PYTHONPATH=f"{release}/sdk/python", FLOWFABRIC_SERVER=f"{release}/build/release/ff-server")
+
+
 def main():
     for bug, details in PLANTED_BUGS.items():
         find_planted_bug(bug, *details)
-    release = run_tool("previous-release", "de5a5557")
-    os.environ.update(PYTHONPATH=f"{release}/sdk/python", FLOWFABRIC_SERVER=f"{release}/build/release/ff-server")
+    use_release("de5a5557")
     find_bugs(RELEASED_BUGS, lambda seeds: [random_program(seed, has_undoes=False) for seed in seeds])
+    use_release("7a71456e")
+    find_bugs(BULK_RETRY_BUGS, lambda seeds: [Generator(seed, has_undoes=True).delegating_program() for seed in seeds])
 
 
 if __name__ == "__main__":

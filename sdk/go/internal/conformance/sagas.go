@@ -48,6 +48,7 @@ func serveSagas() {
 	ctx, stop := context.WithCancel(context.Background())
 	for prefix, grace := range map[string]time.Duration{"": time.Hour, "hasty_": ms(20)} {
 		config := flowfabric.WorkerConfig{Grace: grace, Limits: []flowfabric.Limit{{Name: "single", Each: true, Running: 1}}}
+		strict := flowfabric.WorkerConfig{Grace: grace, Strict: 1}
 		for _, style := range []string{"concurrent_", "sequential_"} {
 			for _, rule := range []string{"all", "once"} {
 				options := &flowfabric.TaskOptions{Queue: prefix + "sagas", Retries: 1, CancelOnce: rule == "once",
@@ -56,8 +57,13 @@ func serveSagas() {
 				if prefix == "" {
 					undoing := flowfabric.NewJob("undoing_"+style+rule, options, runSaga).AfterFailure(runDeclaredUndos)
 					config.Tasks = append(config.Tasks, undoing)
+					undoing = flowfabric.NewJob("undoing_strict_"+style+rule, options, runSaga).AfterFailure(runDeclaredUndos)
+					strict.Tasks = append(strict.Tasks, undoing)
 				}
 			}
+		}
+		if prefix == "" && codeVersion != "" { // only saga recovery needs strict tasks
+			startWorker(ctx, strict)
 		}
 		startWorker(ctx, config)
 	}

@@ -35,7 +35,10 @@ type Saga = { eager: boolean; effects: Effect[] };
 type Input = { program: string; body: unknown };
 
 const { FF_URL = "", LEDGER = "", SLOTS, LEASE_S, CODE_VERSION } = process.env;
-const app = new App(FF_URL, { logger: { warn: () => undefined } });
+const logger = { warn: () => undefined };
+const app = new App(FF_URL, { logger });
+// Only saga recovery sets CODE_VERSION and needs strict tasks.
+const strictApp = CODE_VERSION ? new App(FF_URL, { logger, name: "strict", strict: 1 }) : undefined;
 const isReleased = process.argv.includes("--released");
 const ledger = openSync(LEDGER, "a");
 const calls = new Map<string, number>();
@@ -168,7 +171,7 @@ class Interpreter {
   }
 }
 
-function define(name: string): void {
+function define(owner: App, name: string): void {
   const options = {
     queue: name.startsWith("hasty_") ? "hasty_sagas" : "sagas",
     retries: 1,
@@ -176,7 +179,7 @@ function define(name: string): void {
     ...(name.startsWith("hasty_") && !isReleased && { cancellation: "all" as const }), // so that steps are interrupted
     ...(name.endsWith("once") && { cancellation: "once" as const }),
   };
-  const defined = app.task(name, options, (task, { program, body }: Input) => {
+  const defined = owner.task(name, options, (task, { program, body }: Input) => {
     const [top] = body as [SagaNode];
     return new Interpreter(task, name, program, top.id).saga(top);
   });
@@ -191,12 +194,16 @@ function define(name: string): void {
 app.limit("single", { each: true, running: 1 });
 for (const prefix of ["", "hasty_", ...(isReleased ? [] : ["undoing_"])]) {
   for (const cancellation of isReleased ? ["all"] : ["all", "once"]) {
-    for (const style of ["concurrent", "sequential"]) define(`${prefix}${style}_${cancellation}`);
+    for (const style of ["concurrent", "sequential"]) {
+      define(app, `${prefix}${style}_${cancellation}`);
+      if (strictApp && prefix === "undoing_") define(strictApp, `${prefix}strict_${style}_${cancellation}`);
+    }
   }
 }
 
 const settings = { concurrency: Number(SLOTS), lease: Number(LEASE_S) * 1000 };
+const strictWorker = await strictApp?.worker({ queues: ["sagas"], grace: "1h", ...settings });
 const worker = await app.worker({ queues: ["sagas"], grace: "1h", ...settings });
 await app.worker({ queues: ["hasty_sagas"], grace: "20ms", ...settings });
-process.stdin.once("data", () => void worker.stop());
+process.stdin.once("data", () => void Promise.all([worker.stop(), strictWorker?.stop()]));
 process.stdin.on("end", () => process.exit()).resume(); // Running steps would wait for the whole grace period.
