@@ -13,8 +13,9 @@ const calls = {
   schedule: (name, cron, task, input, options) => client.schedule(name, cron, client.remote(task), input, options),
   unschedule: (name) => client.unschedule(name).then(() => []),
   publish: async (name, value, options) => [{ id: await client.publish(name, value, options) }],
-  cancel: (id) => client.run(id).cancel(),
-  retry: (id, fresh) => client.run(id).retry({ fresh }),
+  control: (id, command) => client.run(id)[command](),
+  retry: (id, fresh, force) => client.run(id).retry({ fresh, force }),
+  edit: (id, options) => client.run(id).edit(options),
 };
 
 createInterface({ input: process.stdin }).on("line", async (line) => {

@@ -36,6 +36,13 @@ def poll(timeout_s: float) -> Iterator[None]:
 
 class Deployment(contextlib.ExitStack):
     def start(self, store: str, server: str, typescript_sdk: str) -> None:
+        store_url = self.start_server(store, server)
+        command = ["node", str(pathlib.Path(__file__).with_name("client.cjs")), typescript_sdk, self.url]
+        self.node = self.spawn(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.database = self.connect_database(store_url) if store == "postgres" else None
+
+    def start_server(self, store: str, server: str) -> str:
+        """Returns the URL of the store."""
         store_url, self.now = self.start_store(store, self.enter_context(temporary_folder())), START
         self.shards = SHARDS if store in ("shards", "cluster") else 1
         self.prefixes = (f"h{number}-" for number in itertools.count())
@@ -46,9 +53,7 @@ class Deployment(contextlib.ExitStack):
         daemon = self.enter_context(running(FfServer(f"memory:model:{store_url}", log, settings, program=server)))
         self.server, self.url = daemon.process, daemon.origin
         until(lambda: self.connect(daemon.port))
-        command = ["node", str(pathlib.Path(__file__).with_name("client.cjs")), typescript_sdk, self.url]
-        self.node = self.spawn(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        self.database = self.connect_database(store_url) if store == "postgres" else None
+        return store_url
 
     def start_store(self, store: str, work: pathlib.Path) -> str:
         if store == "sqlite":

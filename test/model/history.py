@@ -112,6 +112,27 @@ class Retry(Action):
 @dataclass(frozen=True)
 class BulkRetry(Action):
     task: str = "job"
+    only_failed: bool = False  # leaves out cancelled runs, and includes children
+
+
+@dataclass(frozen=True)
+class Dismiss(Action):
+    target: int = 0
+    route: str = "http"
+    by_cancelling: bool = False  # which only a strict task accepts
+
+
+@dataclass(frozen=True)
+class Edit(Action):
+    target: int = 0
+    route: str = "http"
+    delay: int | None = None  # without it, the edit replaces the input
+
+
+@dataclass(frozen=True)
+class ToggleRunPause(Action):
+    target: int = 0
+    route: str = "http"
 
 
 @dataclass(frozen=True)
@@ -154,6 +175,7 @@ class Generator:
         self.routes = routes
         self.timing_random = random.Random(f"timing {seed}")
         self.extra_random = random.Random(f"extra {seed}")
+        self.control_random = random.Random(f"control {seed}")
 
     def sometimes(self, probability: float, *choices: Any) -> Any:
         return self.random.choice(choices) if self.random.random() < probability else None
@@ -232,6 +254,35 @@ class Generator:
             **self.timing_options(options),
         )
 
+    def incident(self) -> list[Action]:
+        """A run fails and may be withdrawn before a bulk retry. Independent actions rarely come in this order."""
+        choice = self.control_random.choice
+        program = choice((("fail",), ("child",), ("child", "receive"), ("continue", "fail")))
+        submit, route = Submit((program,), key=9, subject="cy"), choice(CLIENT_ROUTES)
+        reactions: list[list[Action]] = [
+            [Publish("stop", "cy")],
+            [Dismiss(choice((0, 1)), route)],
+            [Dismiss(choice((0, 1)), route, by_cancelling=True)],
+            [dataclasses.replace(submit, debounce=2)],
+            [TogglePause(), Retry(), Cancel(), TogglePause()],
+            [Edit(route=route)],
+        ]
+        return [submit, *choice(reactions), BulkRetry(only_failed=True)]
+
+    def add_controls(self, actions: list[Action]) -> None:
+        """Puts each control where it is likely to have a target."""
+        choice = self.control_random.choice
+
+        def insert(controls: list[Action], kind: type[Action], offset: int) -> None:
+            position = choice([index for index, one in enumerate(actions) if isinstance(one, kind)] or [0]) + offset
+            actions[position:position] = controls
+
+        insert([Dismiss(choice((0, 0, 1)), choice(CLIENT_ROUTES))], Retry, 0)
+        insert([Edit(choice((0, 0, 1)), choice(CLIENT_ROUTES), choice((None, None, 0, 2)))], Submit, 1)
+        for _ in range(2):
+            insert([ToggleRunPause(choice((0, 1, 2)), choice(CLIENT_ROUTES))], Submit, 1)
+        insert(self.incident(), Action, 0)
+
     def history(self, length: int) -> list[Action]:
         choice = self.random.choice
 
@@ -264,4 +315,5 @@ class Generator:
         drain, start = ToggleDrain(choice(("old", "new", "default"))), self.random.randrange(len(actions))
         event = choice((self.publish, self.publish_to_subscribers))()
         actions[start : start + 4] = [drain, event, *actions[start : start + 4], drain]
+        self.add_controls(actions)
         return actions

@@ -24,7 +24,9 @@ SIGNAL_KEY_WINDOW = 7 * 24 * HOUR
 NO_HISTORY_RETENTION = HOUR // 12
 SCHEDULE_PERIOD = 12 * HOUR
 BATCH_SIZE = 3
-FINISHED = ("completed", "failed", "cancelled", "timed_out")
+FAILED = ("failed", "timed_out")
+UNSUCCESSFUL = (*FAILED, "cancelled")
+FINISHED = (*UNSUCCESSFUL, "completed")
 Listing = dict[str, dict[str, Any]]  # the runs of GET /v1/runs by ID, without the prefix of their names
 
 PROMISES = {
@@ -52,7 +54,10 @@ PROMISES = {
     "requests": "Requests are taken once and in order, and the first answer is final (reference/waits.md).",
     "definition": "Settings follow the current definition (reference/tasks.md).",
     "check": "A check replays the started, unfinished runs and changes nothing (guides/changing-code.md).",
-    "operator": "A valid signal, cancellation or retry succeeds (reference/http.md).",
+    "operator": "A valid signal, cancellation, pause, edit, dismissal or retry succeeds (reference/http.md).",
+    "rejected": "A call that the run's state doesn't allow is rejected (reference/retries.md, guides/operations.md).",
+    "dismissed": "A run is dismissed exactly if its work was withdrawn (reference/retries.md).",
+    "withdrawn": "A bulk retry never revives withdrawn work (reference/retries.md).",
 }
 
 
@@ -136,8 +141,12 @@ class Run:
     is_open: bool = False  # invoked since it was created or retried
     invocations: int = 0
     is_discarded: bool = False
-    is_replaced: bool = False
-    may_be_dismissed: bool = False  # by a later submission or an event
+    dismissal: str | None = None  # counts only after an unsuccessful ending
+    may_be_superseded: bool = False  # Exception: "A key is reused after its window"
+    is_paused: bool = False
+    has_left_line: bool = False  # a pause or an edit may have changed its turn
+    edited_label: int | None = None
+    has_edited_start: bool = False
     is_retried: bool = False
     resumes_with_parent: bool = False
     is_deleted: bool = False
@@ -147,6 +156,18 @@ class Run:
     def task(self) -> str:
         return self.request.action.task
 
+    @property
+    def label(self) -> int:
+        """The label in the input. An edit doesn't change the tag."""
+        return self.edited_label or self.request.label
+
+    def is_dismissed(self) -> bool:
+        is_abandoned = self.parent and (self.parent.outcome == "cancelled" or self.parent.is_dismissed())
+        return self.outcome in UNSUCCESSFUL and bool(self.dismissal or is_abandoned)
+
+    def dismiss(self, reason: str) -> None:
+        self.dismissal = self.dismissal or reason
+
     def set_expiry(self, due_at: int) -> None:
         hours = self.request.action.expires
         self.expires_at = due_at + hours * HOUR if hours else None
@@ -154,6 +175,7 @@ class Run:
     def debounce(self, request: Request) -> None:
         """The run keeps the options that the submission omits. Every submission has tags, which include its subject."""
         action, earlier = request.action, self.request
+        self.edited_label, self.has_edited_start = None, False
         self.request = request._replace(action=replace(action, limited=action.limited or earlier.action.limited))
         if earlier.queue and not action.queue and not (request.queue and self.has_default_queue):
             self.request = self.request._replace(queue=earlier.queue, inherits_queue=earlier.queue == request.queue)
@@ -234,7 +256,7 @@ class Model:
         return self.fleet.serves(run.task, bool(run.request.queue))
 
     def is_paused(self, run: Run) -> bool:
-        return run.is_parked or bool(self.paused & {run.task, self.queue_of(run)})
+        return run.is_paused or run.is_parked or bool(self.paused & {run.task, self.queue_of(run)})
 
     def is_draining(self, request: Request) -> bool:
         queues = {request.queue} if request.queue else {"default", self.fleet.queue_of(request.action.task)}
@@ -325,12 +347,11 @@ class Model:
                 run.set_expiry(max(run.due_at, self.now))
         else:
             require(not self.find(response.run_id), "key", f"expected a new run, got {self.find(response.run_id)}")
-            if action.on_conflict == "replace" and (key := self.key_of(request)):
-                previous = run or key.run
-                previous.is_replaced |= bool(run) or not key.may_be_forgotten
-                previous.may_be_dismissed = True
-            if action.debounce and (key := self.key_of(request)):
-                key.run.may_be_dismissed = True
+            if (action.on_conflict == "replace" or action.debounce) and (key := self.key_of(request)):
+                if run or not key.may_be_forgotten:
+                    (run or key.run).dismiss("superseded")
+                else:
+                    (self.find(key.run.id) or key.run).may_be_superseded = True
             if run and not run.outcome:
                 self.features.add("replace")
                 self.finish(run, "cancelled")
@@ -364,8 +385,8 @@ class Model:
 
     # ---- published events ----
 
-    def stopped_by(self, action: Publish) -> list[Run]:
-        runs = [run for run in self.unfinished() if run.request.action.subject == action.subject]
+    def stopped_by(self, action: Publish, outcomes: tuple[str | None, ...] = (None,)) -> list[Run]:
+        runs = [run for run in self.runs if run.outcome in outcomes and run.request.action.subject == action.subject]
         return [run for run in runs if run.task != "batch"] if action.name == "stop" and action.subject else []
 
     def twins_of(self, action: Publish) -> list[Event]:
@@ -388,11 +409,11 @@ class Model:
             return
         require(all(event.id != one.id for one in self.events), "events", f"{action} returned an earlier event")
         self.events.append(event)
-        for run in self.runs if action.name == "stop" and action.subject else ():
-            if run.request.action.subject == action.subject:
-                run.may_be_dismissed |= run.outcome in ("failed", "timed_out")
+        for run in self.stopped_by(action, FAILED):
+            run.dismiss("cancelled")
         for run in self.stopped_by(action):
             self.features.add("event")
+            self.dismiss_if_strict(run)
             run.is_asked, run.unread_when_asked = True, tuple(run.unread)
             if not run.has_started:
                 self.finish(run, "cancelled")
@@ -436,14 +457,36 @@ class Model:
     # ---- operators, deploys and time ----
 
     def finish(self, run: Run, outcome: str) -> None:
-        run.may_be_dismissed |= run.is_asked and outcome in ("failed", "timed_out")
-        run.is_asked = run.is_listening = False
+        if run.is_asked and outcome in FAILED:
+            run.dismiss("cancelled")
+        run.is_asked = run.is_listening = run.is_paused = False
         run.outcome, run.finished_at, run.is_open, run.is_verified = outcome, self.now, False, False
         for child in self.unfinished():
             if child.parent is run:
                 self.finish(child, "cancelled")
         if run.task == "batch" and outcome != "completed":
             run.handler = self.create(Request(Submit(task=HANDLER), run.request.label, ()))
+
+    def dismiss_if_strict(self, run: Run) -> None:
+        if self.fleet.is_strict(run.task):
+            self.features.add("strict")
+            run.dismiss("cancelled")
+
+    def needs_force(self, run: Run) -> bool:
+        return run.is_dismissed() and (run.dismissal == "manual" or self.fleet.is_strict(run.task))
+
+    def can_edit(self, run: Run, delay: int | None) -> bool:
+        is_waiting = not run.has_started and not run.outcome
+        if delay is None:
+            return not run.parent and (is_waiting or run.outcome in UNSUCCESSFUL)
+        return is_waiting and not (run.expires_at and self.now + delay * HOUR >= run.expires_at)
+
+    def edit(self, run: Run, label: int, delay: int | None) -> None:
+        self.features.add("edit")
+        if delay is None:
+            run.edited_label = label
+        else:
+            run.due_at, run.has_edited_start, run.has_left_line = self.now + delay * HOUR, True, True
 
     def last_holder(self, run: Run) -> Run | None:
         """The unfinished run that last had the key that a retry of the run would need. The retry may be rejected."""
@@ -464,9 +507,9 @@ class Model:
         require(not run.awaits_handler(), "handler", f"{run} was retried before its handler finished")
         if run.needs_key():
             self.key_of(run.request).return_to(run, self.now)
-        run.outcome, run.due_at, run.is_retried, run.is_replaced = None, self.now, True, False
+        run.outcome, run.due_at, run.is_retried, run.dismissal = None, self.now, True, None
         run.expires_at = None
-        run.is_discarded = run.may_be_dismissed = run.is_parked = False
+        run.is_discarded = run.may_be_superseded = run.is_parked = False
         run.saved = {name: result for name, result in run.saved.items() if name not in run.values_after_step}
         if fresh:
             run.saved, run.unread, run.hands_over = {}, [], True
@@ -477,10 +520,24 @@ class Model:
             if child.parent is run:
                 child.resumes_with_parent = child in run.saved.values() and child.outcome != "completed"
 
-    def retry_all(self, task: str, listing: Listing) -> None:
+    def resume_child(self, child: Run) -> None:
+        """A child with its own dismissal is blocked, and fails its parent again."""
+        if child.resumes_with_parent and not child.dismissal:
+            self.retry(child)
+            child.edited_label = child.parent.label
+
+    def has_child_to_retry_alone(self) -> bool:
+        """The model doesn't follow the retry of a child without its parent."""
+        children = [run for run in self.stored() if run.parent and run.outcome in FAILED]
+        return any(run.parent.is_deleted or not (run.is_dismissed() or run.parent.outcome in FAILED) for run in children)
+
+    def retry_all(self, task: str, outcomes: tuple[str, ...], listing: Listing) -> None:
         """If several selected runs need the same key, any of them may get it."""
-        runs = [run for run in self.stored() if run.task == task and not run.parent and not run.is_replaced]
-        runs = [run for run in runs if run.outcome in ("failed", "cancelled", "timed_out")]
+        runs = [run for run in self.stored() if run.task == task and run.outcome in outcomes]
+        for run in filter(Run.is_dismissed, runs):
+            self.features.add("withdrawn")
+            require(listing[run.id]["status"] == run.outcome, "withdrawn", f"{run} was retried")
+        runs = [run for run in runs if not run.parent and not run.is_dismissed()]
         # The server may retry these runs in any order, so assume the order that blocks the fewest: first the runs that
         # hold their key until they finish, then those that hold it until they start, then those that don't need it.
         for run in sorted(runs, key=lambda run: (not run.needs_key(), unique_until(run.request.action) == "started")):
@@ -488,7 +545,7 @@ class Model:
                 self.features.add("bulk_retry")
                 self.retry(run)
         for run in runs:
-            has_reason = run.may_be_dismissed or run.awaits_handler() or self.last_holder(run)
+            has_reason = run.awaits_handler() or self.last_holder(run)
             require(not run.outcome or has_reason, "operator", f"a bulk retry skipped {run}")
 
     def toggle_worker(self, version: int, only_default: bool) -> None:
@@ -547,7 +604,7 @@ class Model:
             run = failed and failed.handler
             require(run and not run.id, "handler", f"{failed} has an unexpected handler: {seen}")
         elif parent := self.find(seen.get("parent")):
-            run = self.create(Request(Submit(), parent.request.label, (), queue=seen["queue"]))
+            run = self.create(Request(Submit(), parent.label, (), queue=seen["queue"]))
             run.parent = parent
         else:
             expected = [run for run in self.runs if not run.id and run.task == seen.get("task")]
@@ -557,10 +614,9 @@ class Model:
         return run
 
     def on_invoke(self, run: Run, label: int, start: int) -> None:
-        if run.resumes_with_parent:
-            self.retry(run)  # another worker can invoke a resumed child before its parent has reported it
+        self.resume_child(run)  # another worker can invoke a resumed child before its parent has reported it
         require(not run.outcome, "stays-finished", f"{run} was invoked although it is {run.outcome}")
-        require((label, start) == (run.request.label, run.start), "last-input", f"{run} got {label=}, {start=}")
+        require((label, start) == (run.label, run.start), "last-input", f"{run} got {label=}, {start=}")
         require(self.now >= run.due_at, "held", f"{run} started {run.due_at - self.now} ms early")
         require(not self.is_paused(run), "held", f"{run} started while paused")
         require(self.is_served(run), "held", f"{run} started although no worker serves its queue")
@@ -582,7 +638,7 @@ class Model:
 
     def is_in_line(self, run: Run) -> bool:
         action = run.request.action
-        is_held = action.delay or action.debounce or action.limited or action.route in SQL_ROUTES
+        is_held = action.delay or action.debounce or action.limited or action.route in SQL_ROUTES or run.has_left_line
         return len(action.programs) > 1 and not (is_held or run.has_started or run.outcome or run.is_retried)
 
     def is_limit_full(self, *tasks: str) -> bool:
@@ -631,8 +687,7 @@ class Model:
         self.features.add("child")
         child = self.identify(child_id)
         require(run.saved.setdefault(name, child) is child, "saved-step", f"{run} started {name} twice")
-        if child.resumes_with_parent:
-            self.retry(child)
+        self.resume_child(child)
 
     def on_continue(self, run: Run, start: int) -> None:
         self.features.add("continue_as_new")
@@ -666,6 +721,7 @@ class Model:
             successor.next_start = successor.next_start or latest
             if not holder and messages[-1] in stopped and latest.action.subject == run.request.action.subject:
                 self.finish(successor, "cancelled")
+                self.dismiss_if_strict(successor)
 
     # ---- the state in which the workers have nothing to do ----
 
@@ -689,6 +745,7 @@ class Model:
             if run.id in listing:
                 self.check_status(run, listing[run.id])
                 self.check_options(run, listing[run.id])
+                self.check_dismissal(run, listing[run.id])
             else:
                 self.check_deletion(run)
 
@@ -710,6 +767,7 @@ class Model:
             require(status == run.outcome, promise, f"{run} should be {run.outcome or 'unfinished'}: {seen}")
             return
         require(not run.is_asked, "events", f"{run} was not cancelled: {seen}")
+        require(status == "paused" or not run.is_paused, "held", f"{run} should be paused: {seen}")
         has_timer = self.now < seen.get("resumes_at", 0) <= self.now + 2 * HOUR
         reasons = {
             "scheduled": seen.get("resumes_at") == max(run.due_at, self.now + 1),
@@ -723,10 +781,17 @@ class Model:
         }
         promise = ("events" if run.is_listening else "signals") if status == "awaiting_signal" else "progress"
         require(reasons.get(status), promise, f"{run} has no reason to be {status} at {self.now}: {seen}")
-        if status == "scheduled":
+        if status == "scheduled" and not run.has_edited_start:
             run.set_expiry(seen["resumes_at"])  # moving a debounced run to another queue delays it by 1 ms
-        if status == "paused":
+        if status == "paused" and not run.is_paused:
             self.features.add("pause")
+
+    def check_dismissal(self, run: Run, seen: dict[str, Any]) -> None:
+        if run.may_be_superseded and seen.get("dismissed") == "superseded":
+            run.dismiss("superseded")
+        if run.parent and run not in run.parent.saved.values():
+            return  # a fresh retry of the parent supersedes this child only by starting the same work again
+        require(("dismissed" in seen) == run.is_dismissed(), "dismissed", f"{run} has {run.dismissal=}: {seen}")
 
     def check_options(self, run: Run, seen: dict[str, Any]) -> None:
         request = run.request
@@ -751,7 +816,7 @@ class Model:
             return
         require(not may_discard, "no-history", f"{run} has a result: {seen}")
         result = seen["result"]
-        require(result["label"] == run.request.label, "outcome", f"{run} has the result {result}")
+        require(result["label"] == run.label, "outcome", f"{run} has the result {result}")
         hours = (seen["retained_until"] - seen["finished_at"]) / HOUR
         allowed = [VERSIONS[version].retention_hours for version in run.definitions]
         require(hours in allowed, "definition", f"{run} is retained for {hours} hours instead of {allowed}")

@@ -4,12 +4,13 @@ import contextlib
 import dataclasses
 import functools
 import itertools
+import re
 from collections.abc import Iterator
 
 import history
 from application import Application
 from deployment import Deployment, Rejected, poll
-from model import FINISHED, HOUR, SCHEDULE_PERIOD, Listing, Message, Model, Request, Response, Run, Violation
+from model import FAILED, FINISHED, HOUR, SCHEDULE_PERIOD, UNSUCCESSFUL, Listing, Message, Model, Request, Response, Run, Violation
 from routes import ROUTES, input_of, plain_ids
 from versions import HANDLER, VERSIONS
 
@@ -27,6 +28,17 @@ def must_succeed(run: Run) -> Iterator[None]:
         yield
     except Rejected as error:
         raise Violation("operator", f"{run}: {error}") from error
+
+
+@contextlib.contextmanager
+def must_fail(run: Run, pattern: str) -> Iterator[None]:
+    try:
+        yield
+    except Rejected as error:
+        if not re.search(pattern, str(error)):
+            raise Violation("rejected", f"{run}: expected {pattern!r}, got {error}") from error
+    else:
+        raise Violation("rejected", f"the call succeeded for {run}")
 
 
 class Player:
@@ -84,6 +96,7 @@ class Player:
         for run in model.unfinished():
             yield from [] if model.is_served(run) else [history.ToggleWorker(model.fleet.version_of(run.task))]
         yield from map(history.TogglePause, sorted(model.paused))
+        yield from [history.ToggleRunPause() for run in model.unfinished() if run.is_paused]
         for _ in range(200):
             if not model.unfinished():
                 model.features = features
@@ -107,7 +120,7 @@ class Player:
             self.perform(history.ToggleDrain("default"))
         for run_id, seen in self.list_runs().items():
             if seen["status"] not in FINISHED and "parent" not in seen:
-                self.routes["http"].cancel(run_id)
+                self.routes["http"].control(run_id, "cancel")
         for app in self.application.apps.values():
             app.client.close()
 
@@ -296,28 +309,74 @@ class Player:
     def _(self, action: history.Cancel) -> None:
         if run := choose(self.model.unfinished(), action.target):
             with must_succeed(run):
-                self.routes[action.route].cancel(run.id)
+                self.routes[action.route].control(run.id, "cancel")
             self.model.finish(run, "cancelled")
+            self.model.dismiss_if_strict(run)
             self.model.features.add("cancel")
 
     @perform.register
+    def _(self, action: history.Dismiss) -> None:
+        outcomes = FAILED if action.by_cancelling else UNSUCCESSFUL
+        if not (run := choose([run for run in self.model.stored() if run.outcome in outcomes], action.target)):
+            return
+        if action.by_cancelling:
+            with must_succeed(run) if self.model.fleet.is_strict(run.task) else must_fail(run, "dismiss"):
+                self.routes[action.route].control(run.id, "cancel")
+            self.model.dismiss_if_strict(run)
+        else:
+            with must_succeed(run):
+                self.routes[action.route].control(run.id, "dismiss")
+            run.dismissal = "manual"
+            self.model.features.add("dismiss")
+
+    @perform.register
+    def _(self, action: history.ToggleRunPause) -> None:
+        runs = self.model.unfinished()
+        if run := choose([run for run in runs if run.is_paused] or runs, action.target):
+            with must_succeed(run):
+                self.routes[action.route].control(run.id, "unpause" if run.is_paused else "pause")
+            run.is_paused, run.has_left_line = not run.is_paused, True
+            self.model.features.add("pause_run")
+
+    @perform.register
+    def _(self, action: history.Edit) -> None:
+        runs = [run for run in self.model.stored() if run.task == "job"]
+        valid = [run for run in runs if self.model.can_edit(run, action.delay)]
+        if not (run := choose(valid or runs, action.target)):
+            return
+        label = next(self.labels)
+        new_input = input_of(run.request) | {"label": label, "start": run.start}
+        changes = {"input": new_input} if action.delay is None else {"delay": f"{action.delay}h"}
+        with must_succeed(run) if valid else must_fail(run, "cannot change|from its parent|must start before"):
+            self.routes[action.route].edit(run.id, changes)
+        if valid:
+            self.model.edit(run, label, action.delay)
+
+    @perform.register
     def _(self, action: history.Retry) -> None:
-        outcomes = ("completed",) if action.completed else ("failed", "cancelled", "timed_out")
+        outcomes = ("completed",) if action.completed else UNSUCCESSFUL
         runs = [run for run in self.model.stored() if run.task in ("job", "batch") and not run.parent]
         if run := choose([run for run in runs if run.outcome in outcomes], action.target):
             is_blocked = self.model.last_holder(run) or run.awaits_handler()
+            if force := self.model.needs_force(run):
+                self.model.features.add("force")
+                with must_fail(run, "" if is_blocked else "needs force"):
+                    self.routes[action.route].retry(run.id, action.fresh, force=False)
             with contextlib.suppress(Rejected) if is_blocked else must_succeed(run):
-                self.routes[action.route].retry(run.id, action.fresh)
+                self.routes[action.route].retry(run.id, action.fresh, force)
                 self.model.retry(run, action.fresh)
                 self.model.features.add("fresh" if action.fresh else "rerun" if action.completed else "retry")
 
     @perform.register
     def _(self, action: history.BulkRetry) -> None:
         """Pauses the task meanwhile, because the command would otherwise race with the runs that it restarts."""
+        filters = ["--status", ",".join(FAILED)] if action.only_failed else []
+        if not action.only_failed or self.model.has_child_to_retry_alone():
+            filters += ["--parent", "none"]
         with self.pausing(action.task):
             with contextlib.suppress(Rejected):  # the model checks which runs were retried
-                self.deployment.ff("retry", "--task", self.prefix + action.task, "--parent", "none", "--yes")
-            self.model.retry_all(action.task, self.list_runs())
+                self.deployment.ff("retry", "--task", self.prefix + action.task, *filters, "--yes")
+            self.model.retry_all(action.task, FAILED if action.only_failed else UNSUCCESSFUL, self.list_runs())
 
     @perform.register
     def _(self, action: history.TogglePause) -> None:

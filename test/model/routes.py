@@ -5,13 +5,15 @@ import datetime
 import json
 import re
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, Literal
 
 from application import Application
 from deployment import Deployment, Rejected
 from flowfabric import FlowFabricError
 from history import INVALID_OPTIONS
 from model import HOUR, Request
+
+Command = Literal["cancel", "dismiss", "pause", "unpause"]
 
 
 def plain_ids(text: str) -> str:
@@ -70,11 +72,14 @@ class Http(Route):
     def signal(self, run_id: str, value: int) -> None:
         self.deployment.request(f"/v1/runs/{run_id}/signals/message", value)
 
-    def cancel(self, run_id: str) -> None:
-        self.deployment.request(f"/v1/runs/{run_id}/cancel", {})
+    def control(self, run_id: str, command: Command) -> None:
+        self.deployment.request(f"/v1/runs/{run_id}/{command}", {})
 
-    def retry(self, run_id: str, fresh: bool) -> None:
-        self.deployment.request(f"/v1/runs/{run_id}/retry", {"fresh": fresh})
+    def edit(self, run_id: str, changes: dict[str, Any]) -> None:
+        self.deployment.request(f"/v1/runs/{run_id}/edit", changes)
+
+    def retry(self, run_id: str, fresh: bool, force: bool) -> None:
+        self.deployment.request(f"/v1/runs/{run_id}/retry", {"fresh": fresh, "force": force})
 
     def schedule(self, name: str, cron: str, task: str, request: Request) -> None:
         fields = {"name": name, "cron": cron, "task": task, "input": input_of(request), "overlap": "allow"}
@@ -104,11 +109,17 @@ class CommandLine(Route):
     def signal(self, run_id: str, value: int) -> None:
         self.deployment.ff("send", run_id, "message", str(value))
 
-    def cancel(self, run_id: str) -> None:
-        self.deployment.ff("cancel", run_id)
+    def control(self, run_id: str, command: Command) -> None:
+        self.deployment.ff(command, run_id)
 
-    def retry(self, run_id: str, fresh: bool) -> None:
-        self.deployment.ff("retry", run_id, *(["--fresh"] if fresh else []))
+    def edit(self, run_id: str, changes: dict[str, Any]) -> None:
+        flags = [f"--input={json.dumps(changes['input'])}"] if "input" in changes else []
+        if delay := changes.get("delay"):
+            flags.append("--now" if delay == "0h" else f"--start-at={delay}")
+        self.deployment.ff("edit", run_id, *flags)
+
+    def retry(self, run_id: str, fresh: bool, force: bool) -> None:
+        self.deployment.ff("retry", run_id, *["--fresh"] * fresh, *["--force"] * force)
 
     def schedule(self, name: str, cron: str, task: str, request: Request) -> None:
         flags = [f"--payload={json.dumps(input_of(request))}", f"--tag=app.label={request.label}"]
@@ -149,12 +160,17 @@ class Python(Route):
         self.application.apps[1].find(run_id).signal("message", value)
 
     @rejecting(FlowFabricError)
-    def cancel(self, run_id: str) -> None:
-        self.application.apps[1].find(run_id).cancel()
+    def control(self, run_id: str, command: Command) -> None:
+        getattr(self.application.apps[1].find(run_id), command)()
 
     @rejecting(FlowFabricError)
-    def retry(self, run_id: str, fresh: bool) -> None:
-        self.application.apps[1].find(run_id).retry(fresh=fresh)
+    def edit(self, run_id: str, changes: dict[str, Any]) -> None:
+        call = self.application.tasks[1]["job"].call(**changes["input"]) if "input" in changes else None
+        self.application.apps[1].find(run_id).edit(call=call, delay=changes.get("delay"))
+
+    @rejecting(FlowFabricError)
+    def retry(self, run_id: str, fresh: bool, force: bool) -> None:
+        self.application.apps[1].find(run_id).retry(fresh=fresh, force=force)
 
     def schedule(self, name: str, cron: str, task: str, request: Request) -> None:
         app = self.application.apps[1]
@@ -189,11 +205,14 @@ class TypeScript(Route):
     def signal(self, run_id: str, value: int) -> None:
         self.call("signal", run_id, value)
 
-    def cancel(self, run_id: str) -> None:
-        self.call("cancel", run_id)
+    def control(self, run_id: str, command: Command) -> None:
+        self.call("control", run_id, command)
 
-    def retry(self, run_id: str, fresh: bool) -> None:
-        self.call("retry", run_id, fresh)
+    def edit(self, run_id: str, changes: dict[str, Any]) -> None:
+        self.call("edit", run_id, changes)
+
+    def retry(self, run_id: str, fresh: bool, force: bool) -> None:
+        self.call("retry", run_id, fresh, force)
 
     def schedule(self, name: str, cron: str, task: str, request: Request) -> None:
         self.call("schedule", name, cron, task, input_of(request), {"overlap": "allow", **self.options(request)})

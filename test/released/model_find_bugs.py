@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Shows that the model's random histories find four known bugs in the server of release de5a5557.
+"""Shows that the model's random histories find known bugs in the servers of releases de5a5557 and 7a71456e.
 
 Run it with `test/model/run.sh BUILD --find-bugs`.
 """
 
 import argparse
+import contextlib
 import itertools
 import os
 import pathlib
@@ -15,6 +16,8 @@ from unittest import mock
 from deployment import TIMEOUT_S, Deployment
 from explore import LENGTH, configure_sdk, play
 from history import CLIENT_ROUTES, SQL_ROUTES, Burst, Generator, Publish, ToggleDrain, ToggleWorker
+from model import Model
+from versions import VERSIONS
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 MAX_HISTORIES = 50  # for each bug, because two of them depend on timing
@@ -48,6 +51,13 @@ BUGS = {
     ),
 }
 
+# For each bug of 7a71456e: a word that its incidents contain.
+RETRY_BUGS = {
+    "retries a failed run that an event has cancelled": "stop",
+    "retries the failed child of a cancelled run": "Cancel",
+    "retries a failed run that a debounced run has superseded": "debounce",
+}
+
 
 def link_model_server(release):
     """Repeats the release's command for linking ff-server, with the file that allows a test clock on any store."""
@@ -61,11 +71,20 @@ def link_model_server(release):
     return program
 
 
-def find_bug(deployment, bug):
+def find_event_bug(deployment, bug):
     promise, is_relevant = BUGS[bug]
     histories = (Generator(seed, CLIENT_ROUTES + SQL_ROUTES).history(LENGTH) for seed in itertools.count())
     histories = (list(filter(is_relevant, history)) for history in histories)
-    histories = (history for history in histories if has_all(history, "Publish"))
+    return find_bug(deployment, bug, promise, (history for history in histories if has_all(history, "Publish")))
+
+
+def find_retry_bug(deployment, bug):
+    incidents = (Generator(seed, CLIENT_ROUTES).incident() for seed in itertools.count())
+    relevant = (actions for actions in incidents if any(has_all(action, RETRY_BUGS[bug]) for action in actions))
+    return find_bug(deployment, bug, "withdrawn", relevant)
+
+
+def find_bug(deployment, bug, promise, histories):
     for count, history in enumerate(itertools.islice(histories, MAX_HISTORIES), 1):
         player, violation = play(deployment, history, TIMEOUT_S)
         if violation and violation.promise == promise:
@@ -74,16 +93,30 @@ def find_bug(deployment, bug):
     raise AssertionError(f"no history shows that the release {bug}")
 
 
+@contextlib.contextmanager
+def released_deployment(commit, typescript_sdk):
+    """These releases have no strict mode, and their descriptions of runs have no `dismissed`."""
+    release = pathlib.Path(subprocess.check_output([ROOT / "tool/previous-release", commit], text=True).strip())
+    with (
+        mock.patch.dict(os.environ, FF_MODULE_DIR=str(release / "build/release"), FF=str(release / "build/release/ff")),
+        mock.patch.dict(VERSIONS, {number: version._replace(strict=0) for number, version in VERSIONS.items()}),
+        mock.patch.object(Model, "check_dismissal"),
+        Deployment() as deployment,
+    ):
+        deployment.start("postgres", link_model_server(release), typescript_sdk)
+        yield deployment
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--server", required=True)
     parser.add_argument("--typescript-sdk", required=True)
     options = parser.parse_args()
     configure_sdk()
-    release = pathlib.Path(subprocess.check_output([ROOT / "tool/previous-release", "de5a5557"], text=True).strip())
-    with mock.patch.dict(os.environ, FF_MODULE_DIR=str(release / "build/release")), Deployment() as deployment:
-        deployment.start("postgres", link_model_server(release), options.typescript_sdk)
-        examples = {bug: find_bug(deployment, bug) for bug in BUGS}
+    with released_deployment("de5a5557", options.typescript_sdk) as deployment:
+        examples = {bug: find_event_bug(deployment, bug) for bug in BUGS}
+    with released_deployment("7a71456e", options.typescript_sdk) as deployment:
+        examples |= {bug: find_retry_bug(deployment, bug) for bug in RETRY_BUGS}
     with Deployment() as deployment:
         deployment.start("postgres", options.server, options.typescript_sdk)
         for bug, history in examples.items():
