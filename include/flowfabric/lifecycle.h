@@ -602,7 +602,7 @@ struct ff_replay_execution_args {
   bool force;
   size_t reserved2;                   /* leave it 0 */
   bool failed_steps FF_OMIT_EMPTY;    /* clears only failed, interrupted and undone steps, also in children */
-  bool parent_selected FF_OMIT_EMPTY; /* the filter of this bulk retry names the run's parent */
+  bool skip_abandoned FF_OMIT_EMPTY; /* also skip a child of a cancelled or dismissed run */
 };
 struct ff_replay_execution_result {
   struct ff_memory *memory;

@@ -118,7 +118,7 @@ struct ff_preview_retry_args {
   size_t reserved; /* leave it 0 */
   bool force;
   size_t reserved2; /* leave it 0 */
-  bool failed_steps FF_OMIT_EMPTY, skip_replaced FF_OMIT_EMPTY, parent_selected FF_OMIT_EMPTY;
+  bool failed_steps FF_OMIT_EMPTY, skip_replaced FF_OMIT_EMPTY, skip_abandoned FF_OMIT_EMPTY;
 };
 struct ff_preview_retry_result {
   struct ff_memory *memory;

@@ -13,7 +13,7 @@ from stage import RequestFailed, Stage
 
 Run = dict[str, Any]
 
-BULK: dict[str, object] = {"skip_replaced": True}  # what `ff retry` and the console send for a filter
+BULK: dict[str, object] = {"skip_replaced": True, "skip_abandoned": True}  # as from `ff retry` with a filter
 TIME_LIMITS = {
     "timeout": {"attempt_timeout_ms": TIME_LIMIT_MS},
     "deadline": {"execution_deadline_ms": TIME_LIMIT_MS},

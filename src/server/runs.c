@@ -159,7 +159,7 @@ static void preview_retry(struct connection *c) {
                                        .force = retry->force,
                                        .failed_steps = retry->failed_steps,
                                        .skip_replaced = retry->skip_replaced,
-                                       .parent_selected = retry->parent_selected};
+                                       .skip_abandoned = retry->skip_abandoned};
   call(c, ACTING, "preview_retry", &args);
 }
 

@@ -44,7 +44,7 @@ def attempt(server: Server, run: str, **options: Any) -> str:
 
 
 def bulk(server: Server, run: str, **options: Any) -> str:
-    return attempt(server, run, skip_replaced=True, **options)
+    return attempt(server, run, **{"skip_replaced": True, "skip_abandoned": True, **options})
 
 
 def dismissed(server: Server, run: str) -> Any:
@@ -166,7 +166,7 @@ def a_cancelled_parent_dismisses_its_children(server: Server) -> None:
         shop.do({"type": "settle", "final": True})
         assert bulk(server, detached) == bulk(server, shop.handle(ERROR)["run"]) == "retry"
         check_hazard(server, first, "parent", mode)
-        assert bulk(server, second, parent_selected=True) == ("skip parent" if mode else "retry")
+        assert bulk(server, second, skip_abandoned=False) == ("skip parent" if mode else "retry")
 
 
 def a_parent_does_not_resume_a_dismissed_child(server: Server) -> None:

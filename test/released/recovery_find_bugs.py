@@ -11,6 +11,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 SUITE = ROOT / "sdk/conformance"
 sys.path[:0] = [str(SUITE), str(ROOT / "test"), str(ROOT / "bench")]
 
+from recovery_episodes import BULK  # noqa: E402
 from recovery_generator import Generator, random_program  # noqa: E402
 from recovery_programs import Suite, programs_of  # noqa: E402
 from staging.releases import run_tool  # noqa: E402
@@ -87,6 +88,7 @@ def main():
     use_release("de5a5557")
     find_bugs(RELEASED_BUGS, lambda seeds: [random_program(seed, has_undoes=False) for seed in seeds])
     use_release("7a71456e")
+    del BULK["skip_abandoned"]  # which this release would reject
     find_bugs(BULK_RETRY_BUGS, lambda seeds: [Generator(seed, has_undoes=True).delegating_program() for seed in seeds])
 
 

@@ -23,7 +23,7 @@ export interface RetryOptions {
   failed_steps?: boolean;
   /** Marks a bulk retry, in which the server skips runs that are no longer wanted. */
   skip_replaced?: boolean;
-  parent_selected?: boolean;
+  skip_abandoned?: boolean;
 }
 
 type Parameters = URLSearchParams | Record<string, string>;

@@ -74,7 +74,7 @@ static void count_selected(struct change *change, const struct ff_execution *exe
   uint8_t reason = run && run->dismissed < FF_dismissal_COUNT ? run->dismissed : 0;
   add_run(retry, (struct selected_run){.status = status,
                                        .is_handler = is_handler_task(execution->execution_kind)});
-  if (reason == FF_dismissal_parent && retry->args.parent_selected) reason = FF_dismissal_none;
+  if (reason == FF_dismissal_parent && !retry->args.skip_abandoned) reason = FF_dismissal_none;
   if (reason) retry->dismissed[reason]++;
   else retry->selected[status]++;
 }
@@ -151,7 +151,7 @@ static enum ff_rc preview_run(struct change *change, size_t index, struct ff_err
       *FF_WITH(preview_retry, .execution_id = ff_text(change->ids[index]),
                .from_step = a->from_step, .from_key = a->from_key, .fresh = a->fresh,
                .keep = a->keep, .force = a->force, .failed_steps = a->failed_steps,
-               .skip_replaced = a->skip_replaced, .parent_selected = a->parent_selected);
+               .skip_replaced = a->skip_replaced, .skip_abandoned = a->skip_abandoned);
   struct ff_preview_retry_result plan;
   enum ff_rc rc = ff_preview_retry(change->cli->engine, &args, &plan, error);
   if (rc != FF_OK) return rc;
@@ -281,7 +281,8 @@ static int check_options(struct change *change) {
   change->cli->wide |= change->previews; /* no script expects the released words from ff retry */
   a->source_identity = ff_text(change->by);
   a->skip_replaced = selection->given != 0;
-  a->parent_selected = selection->args.parent.len && !text_equal_c(selection->args.parent, "none");
+  a->skip_abandoned = a->skip_replaced &&
+                      (!selection->args.parent.len || text_equal_c(selection->args.parent, "none"));
   selection->args.with_details = !retry->ends_backoff;
   if (!retry->ends_backoff) return CLI_OK;
   if (a->from_step.ptr || a->from_key.ptr || a->fresh || a->keep)

@@ -80,7 +80,8 @@ static enum ff_rc check_dismissal(struct planner *p) {
   if (p->x->has_subject_run) tx_note(cancel_on_find_pending(p->tx, p->x, &undelivered), &worst);
   TRY(worst);
   p->out->is_replaced = p->dismissal.is_replaced;
-  if (*reason == FF_dismissal_parent && p->args->parent_selected && !p->strict_level)
+  /* A filter may name the cancelled parent, and clients up to 0.4.0 don't report whether it does. */
+  if (*reason == FF_dismissal_parent && p->is_bulk && !p->args->skip_abandoned && !p->strict_level)
     *reason = FF_dismissal_none;
   if (!*reason && undelivered.first) *reason = FF_dismissal_cancelled;
   if (!*reason && p->is_bulk && p->dismissal.is_replaced) *reason = FF_dismissal_superseded;

@@ -48,7 +48,7 @@ export type BulkActionName = 'retry' | 'rerun' | 'retryNow' | 'dismiss' | 'pause
 
 const retryOptionsOf = ({ filter, parent = filter?.parent }: Target): RetryOptions => ({
   skip_replaced: true,
-  ...(parent && parent !== 'none' && { parent_selected: true }),
+  skip_abandoned: !parent || parent === 'none',
 });
 const RETRY: Pick<BulkAction, 'scope' | 'command' | 'prepare'> = {
   scope: 'operate',
