@@ -236,7 +236,7 @@ type savedStep struct {
 }
 
 func (c *command) encode() []byte {
-	if c.Type == "save_step" && !c.Late && c.Received == nil && c.Emitted == 0 {
+	if c.Type == "save_step" && !c.Late && !c.Clock && c.Received == nil && c.Emitted == 0 {
 		return withField(marshal(&savedStep{c.Type, c.Lease, c.stepID, c.StartedAfter, c.TookMS, c.Cleanup}), "value", c.value)
 	}
 	return withField(withField(withField(marshal(c), "value", c.value), "values", c.values), "input", c.input)

@@ -75,6 +75,8 @@ def life_of_a_run(server: Server) -> None:
     assert worker.post("claim", **fields)["runs"] == [run]
     lease = run.pop("lease")
     assert run.pop("idempotency_prefix")
+    assert run.pop("created_at")
+    assert (run.pop("retries"), run.pop("retries_left")) == (1, 1)
     names = {"run": run_id, "task": worker.name, "queue": worker.name, "key": "order-7"}
     assert run == {**names, "tags": {"shop": "a"}, "input": {"cents": 42}}
 

@@ -138,6 +138,7 @@ static const struct rule rules[] = {
     {"retire_worker.running", ANY, 0, NULL, 0},
     {"renew_worker.running", ANY, 0, NULL, 0},
     {"register_tasks.strict", ANY, 0, NULL, 0},
+    {"register_tasks.settings", ANY, 0, NULL, 0}, /* run_settings.ff */
     {"register_tasks.handlers", ANY, 0, NULL, 0},
     {"register_tasks.options", ANY, 0, NULL, 0},
     {"apply_commands.options", ANY, 0, NULL, 0},
