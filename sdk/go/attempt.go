@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"sync/atomic"
 	"time"
 )
 
@@ -29,6 +30,8 @@ type attempt struct {
 	startedAfter int
 	ctx          context.Context // ends at the latest when the function has returned
 	cancel       context.CancelCauseFunc
+
+	hasCalledExactlyOnce atomic.Bool
 
 	// The invocation's lock guards these.
 	startedAt   time.Time

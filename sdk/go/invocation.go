@@ -43,6 +43,8 @@ type invocation struct {
 
 	postponed atomic.Int32 // how many of its commands are in Worker.retries
 
+	hasCalledExactlyOnce atomic.Bool // outside steps
+
 	mu               sync.Mutex
 	history          history
 	pending          []*operation // not delivered yet, oldest first

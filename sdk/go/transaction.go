@@ -3,9 +3,11 @@ package flowfabric
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,7 +19,7 @@ const (
 	expiryFormat     = 8
 )
 
-// Tx is an open transaction on the PostgreSQL database of the store. Create it with [SQLTx] or [PgxTx].
+// Tx is an open PostgreSQL transaction, for [Task.SubmitTx] and [ExactlyOnce]. Create it with [SQLTx] or [PgxTx].
 type Tx struct {
 	queryRow   func(ctx context.Context, query string, args ...any) Row
 	checkedFor *Client
@@ -26,14 +28,30 @@ type Tx struct {
 // Row is the result of a query, such as a *sql.Row or a pgx.Row.
 type Row interface{ Scan(dest ...any) error }
 
-// SQLTx adapts a *sql.Tx, or a type that embeds one.
+// SQLTx adapts a *sql.Tx, or a type that embeds one, such as the Tx of sqlx or Bun.
 func SQLTx[R Row](tx interface {
 	QueryRowContext(context.Context, string, ...any) R
 	Commit() error
 }) *Tx {
+	inner := unwrapBunTx(tx)
 	return &Tx{queryRow: func(ctx context.Context, query string, args ...any) Row {
+		if inner != nil {
+			return inner.QueryRowContext(ctx, query, args...)
+		}
 		return tx.QueryRowContext(ctx, query, args...)
 	}}
+}
+
+// unwrapBunTx returns tx.Tx for Bun, whose own methods don't support placeholders such as $1. It returns nil for other
+// wrappers, which may trace or log their queries.
+func unwrapBunTx(tx any) (inner *sql.Tx) {
+	v := reflect.Indirect(reflect.ValueOf(tx))
+	if v.Kind() == reflect.Struct && v.Type().PkgPath() == "github.com/uptrace/bun" {
+		if field := v.FieldByName("Tx"); field.IsValid() {
+			inner, _ = field.Interface().(*sql.Tx)
+		}
+	}
+	return inner
 }
 
 // PgxTx adapts a pgx.Tx.
@@ -44,8 +62,8 @@ func PgxTx[R Row](tx interface {
 	return &Tx{queryRow: func(ctx context.Context, query string, args ...any) Row { return tx.QueryRow(ctx, query, args...) }}
 }
 
-// SubmitTx creates a run if, and only if, the transaction commits. Neither an existing key nor an invalid option
-// aborts the transaction. Use the returned run only after the commit.
+// SubmitTx creates a run if, and only if, the transaction commits. The transaction must be on the store's database.
+// Neither an existing key nor an invalid option aborts it. Use the returned run only after the commit.
 //
 // The input can have up to 1 MiB. The options may be nil, and can have Key, Delay and RunOptions.
 //

@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from .schedule import Schedule
     from .testing import TestApp
     from .worker import Worker
+    from .writes import aexactly_once, exactly_once
 
 __all__ = [
     "Activity",
@@ -113,9 +114,11 @@ __all__ = [
     "TaskRequest",
     "TestApp",
     "Worker",
+    "aexactly_once",
     "annotate_failure",
     "current_step",
     "current_task",
+    "exactly_once",
     "is_replaying",
     "milliseconds",
 ]
@@ -138,6 +141,7 @@ _DEFERRED = {
     "schedule": ("Schedule",),
     "testing": ("TestApp",),
     "worker": ("Worker",),
+    "writes": ("aexactly_once", "exactly_once"),
 }
 
 

@@ -3,6 +3,7 @@ export type { DefinedTask } from "./after-failure.js";
 export type { CheckOptions, CheckResult } from "./check/types.js";
 export type * from "./options.js";
 export { type BatchTask, type Child, currentStep, currentTask, type Inputs, type Settled, Task } from "./task.js";
+export { exactlyOnce } from "./exactly-once.js";
 export type { Lifespan } from "./lifespan.js";
 export { captureLog, isReplaying, type LogContext, logContext } from "./logs.js";
 export type { MemorySize } from "./runtime/recycling.js";

@@ -5,6 +5,7 @@ import contextvars
 import inspect
 from typing import Any
 
+from .._codec.unsaved import Unsaved
 from .event_loop import EventLoop
 from .session import Session
 from .step_attempt import StepAttempt, StepCall
@@ -107,7 +108,7 @@ class StepExecution:
         value, problem = await returned
         if problem is not None:
             raise problem
-        if not inspect.isawaitable(value) or attempt.is_unwanted():
+        if type(value) is Unsaved or not inspect.isawaitable(value) or attempt.is_unwanted():
             return value
         self._cancellable = task
         return await value
