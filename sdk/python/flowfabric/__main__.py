@@ -1,6 +1,7 @@
 """The command `python -m flowfabric work MODULE:APP`, which runs a worker. `check` and `debug` start here too."""
 
 import argparse
+import io
 import os
 import signal
 import sys
@@ -139,6 +140,8 @@ def main(words: list[str]) -> int:
 
 def work(options: argparse.Namespace, supervisor: Supervised | None, restart_pipes: list[int]) -> bool:
     """Runs until SIGTERM. Returns True if this process must be replaced instead."""
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(line_buffering=True)  # a kill must not lose what a task has printed
     sources = Sources()
     if options.reload:
         sources.watch_imports()

@@ -7,6 +7,7 @@ import math
 import os
 import queue
 import signal
+import sys
 import threading
 import time
 import types
@@ -100,6 +101,9 @@ class Worker:
                 field="tasks",
                 advice="define one with @app.task()",
             )
+        if log.disabled:
+            advice = 'Set "disable_existing_loggers" to False in your logging configuration.'
+            print(f"flowfabric: this logger is disabled, so failed runs are not logged. {advice}", file=sys.stderr)
         try:
             self._check_isolation()
             self._register_unless_unavailable()

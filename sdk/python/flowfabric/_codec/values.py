@@ -10,6 +10,7 @@ from ..errors import BadValue, WouldChange
 from .decode import from_json
 from .deep_json import loads_compact
 from .encode import PLAIN, Json, to_json
+from .lost_types import has_type_variable, warn_of_lost_type
 from .renamed import Read, has_model, renamed_member, without_ignored
 
 ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
@@ -41,6 +42,9 @@ def dump_and_read(value: Any, where: str, annotation: Any) -> tuple[str, Any]:
         raise
     except Exception:  # its reader is told: the value is kept, and a mended annotation can read it
         read = None
+    if annotation is not Any and type(annotation) is not type and has_type_variable(annotation):
+        advice = "Type variables are not resolved, so wrap the call in a function with a concrete return annotation."
+        warn_of_lost_type(value, read, where, advice)
     return data, read
 
 
