@@ -17,6 +17,7 @@ from .app import App, apps_with_schedules
 from .duration import Duration, milliseconds
 from .errors import BadValue, FlowFabricError
 from .run import epoch_ms, is_on_worker_loop
+from .runtime.inline import InlineClient
 from .worker import DEFAULT_THREADS, Worker
 
 log = logging.getLogger("flowfabric")
@@ -64,6 +65,10 @@ class TestApp(App):
         app: The app to test. By default, every `App` in the process is redirected.
         start: The initial time, as a `datetime` or a string such as `"2027-03-28T00:55:00Z"`. Defaults to the current
             time.
+        inline: Run sync tasks on the thread that enters the block, with its database connections and a copy of its
+            context variables. Each sync call of that thread, such as `submit`, executes all due runs and skips their
+            backoffs. If a run without a parent fails permanently, the call raises the original exception. The pytest
+            fixture `flowfabric_inline` sets this option.
 
     Raises:
         BadValue: `start` is not a valid date and time.
@@ -71,7 +76,9 @@ class TestApp(App):
 
     __test__ = False  # pytest would take it for a test
 
-    def __init__(self, app: App | None = None, *, start: datetime.datetime | str | None = None) -> None:
+    def __init__(
+        self, app: App | None = None, *, start: datetime.datetime | str | None = None, inline: bool = False
+    ) -> None:
         self.tasks = app.tasks if app else Tasks()
         self._strict = app._strict if app else 0
         self._task_defaults = app._task_defaults if app else {}
@@ -80,6 +87,7 @@ class TestApp(App):
             self.client.keys = app.client.keys
         self._start_ms = None if start is None else epoch_ms(moment(start))
         self._stands_for = app
+        self._is_inline = inline
         self._open = contextlib.ExitStack()
         self._workers: list[tuple[Tasks, Worker]] = []
         self._lock = threading.Lock()
@@ -115,7 +123,11 @@ class TestApp(App):
             elif app.tasks:
                 # The clock takes a waiting claim to mean that its worker is idle. `threads` makes it the only claim.
                 worker = Worker(self.client, app.tasks, threads=DEFAULT_THREADS, process_options=None)
+                if isinstance(self.client, InlineClient):
+                    self.client.attach(worker._dispatcher)
                 self._open.enter_context(worker)
+                if self._is_inline:
+                    self._open.callback(worker.stop, 0)  # no thread is left to execute its queued runs
                 self._workers.append((app.tasks, worker))
         return self.client
 
@@ -168,6 +180,10 @@ class TestApp(App):
                 self.work_for(app)
         for _, worker in list(self._workers):
             worker._update()
+        with self.client.executing_due_runs() if isinstance(self.client, InlineClient) else contextlib.nullcontext():
+            self._move_clock(to)
+
+    def _move_clock(self, to: int) -> None:
         self.client.call("advance_clock", waiting_ms=ADVANCE_MS, to=to, has_wait_ms=True, wait_ms=HANDLER_MS)
 
     async def aadvance(
@@ -183,7 +199,8 @@ class TestApp(App):
         """The async form of `advance`. Use it inside `app.lifespan()`, where async tasks need the test's event loop."""
         from ._util.in_thread import in_thread  # imports asyncio, which is slow
 
-        await in_thread(lambda: self.advance(length, days=days, hours=hours, minutes=minutes, seconds=seconds))
+        moving = in_thread(lambda: self.advance(length, days=days, hours=hours, minutes=minutes, seconds=seconds))
+        await (self.client.aexecute_during(moving) if isinstance(self.client, InlineClient) else moving)
 
     def _redirect_to_newest_test(self) -> None:
         newest = next((test for test in reversed(open_tests) if test._stands_for is self._stands_for), None)
@@ -200,7 +217,8 @@ class TestApp(App):
     def _serve(self, opened: contextlib.ExitStack) -> Client:
         settings = {"FF_TEST_CLOCK": str(self._start_ms or 1), "FF_DEV_MODE": "1", "FF_RETENTION_MS": str(KEEP_MS)}
         start_server = start_memory_server if sys.platform == "linux" else join_memory_server
-        client = Client(start_server(opened, settings))
+        place = start_server(opened, settings)
+        client = InlineClient(place, lambda: self._move_clock(self._now_ms())) if self._is_inline else Client(place)
         client.clock_stands = True
         client.keys = self.client.keys
         opened.callback(client.close)

@@ -13,6 +13,7 @@ from .._transport.client import Client
 from .._transport.connection import Request
 from .._transport.exchange import Exchange
 from .._transport.responses import error_of, is_too_large
+from .._util.django_transactions import count_atomic_blocks, warn_of_test_transaction
 from .._util.forks import begin_anew_in_children
 from ..call import Call
 from ..errors import BadValue, FlowFabricError
@@ -47,6 +48,8 @@ def submit_calls(client: Client, calls: list[Call[R]], transaction: Any = None) 
         if call.options is not checked or call.signal:
             check_options(call, transaction)
             checked = call.options
+    if client.clock_stands and calls and transaction is None and not client.is_inline and count_atomic_blocks():
+        warn_of_test_transaction(calls[0].task)
     if client.keys.encrypts:
         calls = [encrypt_call(client.keys, call) for call in calls]
     if transaction is not None:

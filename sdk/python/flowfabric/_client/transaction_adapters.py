@@ -139,7 +139,7 @@ class SqlAlchemy(Transaction):
             if is_async:
                 wait(client.aperform(exchange))
             else:
-                client.perform(exchange)
+                Client.perform(client, exchange)  # an inline test must not run tasks while the session is committing
 
         if commits_each_statement(connection):
             if flush := getattr(self._sync_handle(), "flush", None):  # the run may read a session's new objects

@@ -85,6 +85,8 @@ def time_left_s(deadline: float) -> float:
 class Client:
     """Safe to use from any thread and event loop. A request may be sent twice, so it has to be idempotent."""
 
+    is_inline = False  # sync tasks run on the thread of a test
+
     def __init__(self, place: Place, patience_s: float = 30.0, timeout_s: float = ANSWER_S) -> None:
         self.place = place
         self.timeout_s = timeout_s

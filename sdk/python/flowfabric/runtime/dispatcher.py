@@ -80,6 +80,7 @@ class Dispatcher(BaseHost):
         self._queued: deque[Job] = deque()  # claimed, but their kind of slots is full
         self._alone: Job | None = None  # a run that has crashed a worker before
         self._is_stopping = False
+        self.start_functions: Callable[..., None] = self.pool.run  # an inline test replaces it
         self.send = self._sender.send
         self.send_event = self._sender.send_event
 
@@ -161,6 +162,10 @@ class Dispatcher(BaseHost):
     def active_runs(self) -> list[Invocation]:
         with self._lock:
             return [run for run, _ in self._held.values() if not run.is_ended]
+
+    def has_unconfirmed_endings(self) -> bool:
+        with self._lock:
+            return any(run.is_ended for run, _ in self._held.values())
 
     def wait_until_idle(self, timeout_s: float) -> list[str]:
         """Returns the task names of the runs that are still active."""
@@ -404,7 +409,7 @@ class Dispatcher(BaseHost):
             else:
                 in_threads.append(Attempt(job).run)
         if in_threads:
-            self.pool.run(*in_threads)
+            self.start_functions(*in_threads)
 
     def _note_timeout(self, job: Job, timeout_ms: int) -> None:
         """Lets the renewer tell a frozen worker from one whose code may take as long as it likes."""

@@ -27,7 +27,8 @@ class Reports:
 
     def __init__(self, hooks: Hooks, pool: Pool, event_loop: Callable[[], "EventLoop"]) -> None:
         self._hooks = hooks
-        self._pool = pool
+        self.start_report: Callable[..., None] = pool.run  # an inline test sets these two
+        self.observer: Callable[[Fields, FailedAttempt], None] | None = None
         self._event_loop = event_loop
         self._lock = threading.Lock()
         self._latest: dict[str, threading.Event] = {}  # by run ID, and set when that report is done
@@ -53,6 +54,8 @@ class Reports:
             will_retry=not is_permanent,
             attempt=step.attempt if step else claim.get("attempt", 0),
         )
+        if self.observer:
+            self.observer(claim, failure)
         done = threading.Event()
         with self._lock:
             previous, self._latest[failure.run_id] = self._latest.get(failure.run_id), done
@@ -71,7 +74,7 @@ class Reports:
                         del self._latest[failure.run_id]
                 done.set()
 
-        self._pool.run(report)
+        self.start_report(report)
 
     def wait(self, timeout_s: float) -> None:
         """Lets reports finish before the process exits."""

@@ -1,7 +1,7 @@
 """One call of a step's function, and the report of its outcome."""
 
-import inspect
 import time
+import types
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
@@ -128,7 +128,7 @@ class StepAttempt:
 
     def complete(self, value: Any) -> None:
         where = f"step {self.info.name}"
-        if inspect.iscoroutine(value):
+        if type(value) is types.CoroutineType:  # `isinstance` would count as a use of an unsaved value
             value.close()
             advice = "define the task with `async def` and annotate its first parameter as AsyncTask"
             mistake = "the step function is async, but the task is not"
@@ -158,6 +158,8 @@ class StepAttempt:
 
         def recorded(is_permanent: bool) -> None:
             session.services.reports.report_failure(run.claim, self.info, problem, is_permanent)
+            if session.services.client.is_inline:  # only the backoff of a suspended run can be skipped
+                return
             if operation.id in run.marked and not (is_permanent or operation.handles_saved_error):
                 wait = run.backoff_wait = run.backoff_wait or BackoffWait(session.services.grace_s)
                 delay_s = backoff_s(fields, session.definition.retry.backoff, self.info.attempt)

@@ -8,6 +8,7 @@ import traceback
 from collections.abc import Collection
 from typing import Any
 
+from .._util.django_transactions import is_in_task_transaction, warn_of_step_in_transaction
 from ..errors import TaskEnded
 from .cancel_delivery import CancelDelivery
 from .cancellation import is_caused_by_request
@@ -166,8 +167,17 @@ class Threads:
             time.sleep(seconds)
         if not attempt.may_begin():
             return
+        if "django.db" in sys.modules and is_in_task_transaction():
+            warn_of_step_in_transaction(self._session.definition.name, attempt.info.name)
         if attempt.timeout_ms is None:
             call_function(attempt, call)
+            return
+        if self._session.services.client.is_inline:  # another thread would have another database connection
+            timer = threading.Timer(min(attempt.timeout_ms / 1000, threading.TIMEOUT_MAX), attempt.time_out)
+            timer.daemon = True
+            timer.start()
+            contextvars.copy_context().run(call_function, attempt, call)
+            timer.cancel()
             return
         context, started, returned = contextvars.copy_context(), threading.Event(), threading.Event()
 

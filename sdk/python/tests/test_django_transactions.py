@@ -1,0 +1,40 @@
+"""The warnings about Django's transactions. Django has one configuration in a process, so these run in another."""
+
+import pytest
+from conftest import Start
+
+pytest.importorskip("django")
+
+PROGRAM = """
+import logging, sys
+from django.conf import settings
+from django.db import connection, transaction
+from flowfabric import App, TestApp
+
+settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "app.db"}})
+logging.basicConfig(stream=sys.stdout, format="%(message)s")
+app = App("unused.db")
+
+@app.task
+def order(task):
+    task.step("safe", transaction.atomic(lambda: None))
+    with transaction.atomic():
+        task.step("unsafe", int)
+
+with TestApp(app, inline=INLINE) as test:
+    order.run()
+    with transaction.atomic():
+        order.options(transaction=connection).submit()
+        print("without transaction=")
+        order.run()
+        order.run()
+"""
+
+
+@pytest.mark.parametrize("is_inline", [False, True])
+def test_each_misplaced_transaction_is_reported_once(start: Start, is_inline: bool) -> None:
+    program = start(PROGRAM.replace("INLINE", str(is_inline)))
+    step, marker, *others = program.communicate()[0].splitlines()
+    assert (program.returncode, marker) == (0, "without transaction=")
+    assert step.startswith("step 'unsafe' of task order starts inside transaction.atomic()")
+    assert ["inline=True" in line for line in others] == ([] if is_inline else [True])
