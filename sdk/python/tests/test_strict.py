@@ -101,7 +101,7 @@ def test_changed_inputs_start_no_further_child(app: App, clock: TestApp) -> None
     assert len(list(app.runs(task="echo"))) == 1
 
 
-def test_inputs_may_change_after_an_undo_or_edit(app: App, clock: TestApp) -> None:
+def test_inputs_may_change_after_an_undo_but_not_after_an_edit(app: App, clock: TestApp) -> None:
     receipts = iter([0, 5])
 
     @app.task
@@ -122,12 +122,20 @@ def test_inputs_may_change_after_an_undo_or_edit(app: App, clock: TestApp) -> No
     def refund(task: Task, _failure: FailedRun) -> None:
         task.options(undoes=["charge"]).step("refund", lambda: None)
 
-    undone, edited = order.submit(), parcels.submit(0)
+    @app.task
+    def wrapper(task: Task, receipt: int) -> list[int]:
+        return task.run("parcels", parcels.call(receipt))
+
+    undone, edited, nested = order.submit(), parcels.submit(0), wrapper.submit(0)
     clock.advance("1s")
     edited.edit(call=parcels.call(5))
-    for run in (undone, edited):
+    nested.edit(call=wrapper.call(5))
+    undone.retry()
+    assert undone.result() == [1, 5]
+    for run in (edited, nested):
         run.retry()
-        assert run.result() == [1, 5]
+        with pytest.raises(RunFailed, match="strict"):
+            run.result()
 
 
 @pytest.mark.parametrize(("rule", "status"), [(None, "cancelled"), ("once", "completed")])

@@ -133,6 +133,18 @@ static enum ff_rc derive_limits_again(struct tx *tx, struct execution *x, struct
   return FF_OK;
 }
 
+/* Only the run's own retry passes the new input on, so its children must not be retried without it. */
+static enum ff_rc mark_child_inputs_stale(struct tx *tx, const struct execution *x) {
+  struct step_list steps;
+  TRY(steps_load_all(tx, x, &steps));
+  for (uint32_t i = 0; i < steps.count; i++) {
+    const struct step *s = steps.items[i];
+    if (!uuid_is_nil(s->child_id) && s->state != FF_step_state_done)
+      tx_edit_step(tx, s)->has_stale_input = 1;
+  }
+  return FF_OK;
+}
+
 static enum ff_rc change_input(struct tx *tx, struct execution *x, const struct ff_edit_run_args *a,
                                struct ff_error *e) {
   struct ff_bytes previous = {0};
@@ -144,7 +156,8 @@ static enum ff_rc change_input(struct tx *tx, struct execution *x, const struct 
   TRY(execution_replace_input(tx, x, a->input_payload));
   x->payload_encoding = a->payload_encoding;
   x->definition = a->definition;
-  if (x->total_attempt_count) x->phase_flags |= RUN_HAS_NEW_INPUT;
+  if (x->total_attempt_count) x->phase_flags |= RUN_HAS_NEW_INPUT | RUN_WAS_EDITED;
+  if (x->child_count) TRY(mark_child_inputs_stale(tx, x));
   return derive_limits_again(tx, x, e);
 }
 

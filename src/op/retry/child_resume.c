@@ -212,7 +212,7 @@ static enum ff_rc renew_input(struct tx *tx, const struct execution *parent,
                               const struct execution *read, const struct ff_start_child_args *a) {
   if (!may_have_passed_stale_input(parent) || has_own_input(read)) return FF_OK;
   struct execution *child = tx_edit_execution(tx, read);
-  child->phase_flags |= RUN_HAS_NEW_INPUT;
+  child->phase_flags |= RUN_HAS_NEW_INPUT | (parent->phase_flags & RUN_WAS_EDITED);
   child->payload_encoding = a->payload_encoding;
   return execution_replace_input(tx, child, a->input_payload);
 }
@@ -271,7 +271,7 @@ static enum ff_rc reject_stale_input(struct tx *tx, const struct execution *chil
   if (!own || own->has_stale_input)
     return error_set(e, FF_CODE_replay_not_allowed,
                      "wait for run %s or retry it instead, because this child's input may contain "
-                     "the result of an undone step",
+                     "the result of an undone step, or a value that an edit has replaced",
                      id.text);
   TRY(undone_step_find_before(tx, parent, own, &stale));
   if (!stale) return FF_OK;

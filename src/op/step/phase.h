@@ -21,6 +21,7 @@ enum {
   RUN_HAD_LOST_LEASE = 8, /* before a retry reset lease_reclaim_count */
   RUN_HAS_NEW_INPUT = 16, /* its parent resumed it after an ancestor's step was undone */
   RUN_HAD_BUSY_CHILD = 32, /* a finished child or its descendants may still call steps */
+  RUN_WAS_EDITED = 64,     /* its new input comes from an edit of the run or of an ancestor */
 };
 
 enum cancel_phase {
