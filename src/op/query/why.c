@@ -19,6 +19,7 @@
 #include "op/query/why_isolation.h"
 #include "op/signal/suspension.h"
 #include "op/step/cause.h"
+#include "op/step/dismissal.h"
 #include "op/step/open_steps.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
@@ -137,6 +138,12 @@ static enum ff_rc why_ended(struct inquiry *q) {
                           : TEXT_LIT("");
   SAY(q, ended, 0, "the run %s%s%.*s%.*s", past_tense(q->r->public_state),
       why.len ? ": " : "", TEXT(why), TEXT(how));
+  enum ff_dismissal dismissal = FF_dismissal_none;
+  if (run_has_failed(q->x)) TRY(run_own_dismissal(q->tx, q->x, &dismissal));
+  if (dismissal)
+    q->r->sentence =
+        arena_printf(tx_arena(q->tx), "%.*s; it is dismissed (%s), so a bulk retry skips it",
+                     TEXT(q->r->sentence), ff_word(FF_WORD_dismissal, (int)dismissal));
   return FF_OK;
 }
 
