@@ -80,13 +80,14 @@ static enum ff_rc is_in_failed_flow(struct tx *tx, const struct execution *x, in
 static enum ff_rc is_needed_by_retry(struct tx *tx, const struct execution *x, int64_t retention_ms,
                                      bool *needed) {
   enum { ANCESTORS_MAX = 16 }; /* each costs a load; deeper ones wait until the top is purged */
+  enum ff_rc worst = FF_OK;
   for (int depth = 0; x && !*needed; depth++) {
     TRY(is_in_failed_flow(tx, x, retention_ms, needed));
     TRY(child_reader(tx, x, &x));
     *needed |= x && (depth == ANCESTORS_MAX || !purge_due(tx, x, retention_ms));
-    if (x && !*needed && retention_ms < 0) TRY(incomplete_undo_retains(tx, x, needed));
+    if (x && !*needed && retention_ms < 0) tx_note(incomplete_undo_retains(tx, x, needed), &worst);
   }
-  return FF_OK;
+  return worst;
 }
 
 struct attachments {

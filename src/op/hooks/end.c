@@ -38,7 +38,7 @@ enum ff_rc hook_run_ending(struct tx *tx, struct execution *x, enum ff_terminal_
   *out = ending;
   TRY(after_failure_load(tx, x, outcome, &ending->handler));
   if (x->has_restart) TRY(signal_start_should_hand_over(tx, x, outcome, &ending->hands_over));
-  if (!uuid_is_nil(x->detached_from)) TRY(incomplete_undo_decide(tx, x));
+  if (!uuid_is_nil(x->detached_from)) TRY(incomplete_undo_decide(tx, x, outcome));
   TRY(grant_drop(tx, x));
   TRY(suspension_abandon(tx, x, abandon_reason(outcome)));
   TRY(waitpoints_close_pending(tx, x, TEXT_LIT("execution_terminal")));

@@ -73,7 +73,7 @@ enum ff_rc run_view_details(struct tx *tx, const struct execution *x, struct ff_
   enum ff_rc worst = run_status(tx, x, &out->status);
   tx_note(run_queue(tx, x, &out->queue), &worst);
   bool awaits_undo = false;
-  if (x->undone_count) tx_note(incomplete_undo_retains(tx, x, &awaits_undo), &worst);
+  tx_note(incomplete_undo_retains(tx, x, &awaits_undo), &worst);
   if (awaits_undo) out->retained_until = 0;
   if (out->status == FF_run_status_throttled)
     tx_note(run_throttled_by(tx, x, &out->throttled_by), &worst);

@@ -12,6 +12,7 @@
 #include "op/retry/family_plan.h"
 #include "op/retry/replay_steps.h"
 #include "op/retry/retry_key.h"
+#include "op/step/incomplete_undo.h"
 #include "op/step/step_log.h"
 #include "op/step/warnings.h"
 #include "op/task/inherit.h"
@@ -143,6 +144,7 @@ enum ff_rc execution_replay(struct tx *tx, const struct execution *read,
   if (!uuid_is_nil(read->flow_id)) TRY(replay_member(tx, read, &member, e));
   struct execution *x = tx_edit_execution(tx, read);
   if (!plan->request.by_parent) TRY(child_reopen_step(tx, read));
+  TRY(incomplete_undo_waive(tx, x));
   TRY(task_lengthen_timeout(tx, x, e));
   TRY(drop_result(tx, x)); /* first, because the cleared steps can fill the step log */
   TRY(replay_steps(tx, x, plan, e));

@@ -6,6 +6,7 @@
 #include "op/child/reopen_child.h"
 #include "op/step/cause.h"
 #include "op/step/dismissal.h"
+#include "op/step/incomplete_undo.h"
 #include "op/step/running.h"
 #include "op/step/warnings.h"
 #include "op/task/strict.h"
@@ -318,14 +319,21 @@ enum ff_rc retry_check_limit(struct tx *tx, const struct execution *x, bool forc
                    x->replay_count, (long long)most);
 }
 
-static enum ff_rc check_handler(const struct execution *x, const struct retry_plan *p,
-                                struct ff_error *e) {
+static enum ff_rc check_handler(struct tx *tx, const struct execution *x,
+                                const struct retry_plan *p, struct ff_error *e) {
+  const struct execution *handler = NULL;
   enum ff_rc rc = FF_OK;
   struct ff_id id;
+  TRY(after_failure_find(tx, x, &handler));
   exec_id_format_plain((struct exec_id){x->partition, x->after_failure_id}, &id);
   if (p->phase.handler == HANDLER_PHASE_UNFINISHED)
     rc = error_set(e, FF_CODE_replay_not_allowed,
                    "the run's after_failure handler has not finished; wait for run %s or cancel it",
+                   id.text);
+  if (undo_is_incomplete(handler) && !p->phase.incomplete && !p->request.args.force)
+    rc = error_set(e, FF_CODE_replay_not_allowed,
+                   "first retry the after_failure handler, run %s (or use force), because it has "
+                   "failed and the task is strict",
                    id.text);
   bool skips_undo = p->request.args.fresh && p->request.args.force;
   if (p->phase.handler == HANDLER_PHASE_UNDO_INCOMPLETE && !skips_undo)
@@ -399,7 +407,7 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   p->request.retries_cause |= p->strict_level > 0;
   p->retry_mode = mode_after_retry(tx, &p->request);
   if (is_retried && request->by_parent) TRY(reject_dismissed_child(tx, x, request, e));
-  if (is_retried) TRY(check_handler(x, p, e));
+  if (is_retried) TRY(check_handler(tx, x, p, e));
   p->fates = arena_zalloc(tx_arena(tx), p->steps.count + 1);
   if (a->fresh) memset(p->fates, STEP_REPEATED, p->steps.count);
   if (!a->fresh && !a->keep) {

@@ -5,6 +5,7 @@
 
 #include "op/execution/task_and_queue.h"
 #include "op/step/phase.h"
+#include "op/task/strict.h"
 
 static enum ff_rc set_record(struct tx *tx, const struct execution *handler, bool is_wanted) {
   struct incomplete_undo key = {.partition = handler->partition, .execution_id = handler->id};
@@ -24,20 +25,26 @@ static enum ff_rc set_alarm(struct tx *tx, const struct execution *read, enum un
   return FF_OK;
 }
 
-static enum ff_rc update_alarm(struct tx *tx, const struct execution *handler) {
+static enum ff_rc update_alarm(struct tx *tx, const struct execution *handler, bool has_failed) {
   struct execution key = {.partition = handler->partition, .id = handler->detached_from};
   const struct execution *failed = NULL;
   struct undone_steps undone = {0};
+  uint8_t strict_level = 0;
   TRY(tx_get_execution(tx, &key, &failed));
-  if (failed && uuid_equal(failed->after_failure_id, handler->id))
-    TRY(undone_steps_load_pending(tx, failed, &undone));
-  return set_alarm(tx, handler, undone_steps_find_open(undone) ? UNDO_ALARM_OPEN : UNDO_ALARM_NONE);
+  if (!failed || !uuid_equal(failed->after_failure_id, handler->id))
+    return set_alarm(tx, handler, UNDO_ALARM_NONE);
+  TRY(undone_steps_load_pending(tx, failed, &undone));
+  bool undoes_nothing = !undone.count && failed->nothing_undone_in > failed->replay_count;
+  if (has_failed && !undoes_nothing) TRY(task_strict_level(tx, failed, &strict_level));
+  bool is_incomplete = strict_level || undone_steps_find_open(undone);
+  return set_alarm(tx, handler, is_incomplete ? UNDO_ALARM_OPEN : UNDO_ALARM_NONE);
 }
 
-enum ff_rc incomplete_undo_decide(struct tx *tx, const struct execution *x) {
+enum ff_rc incomplete_undo_decide(struct tx *tx, const struct execution *x,
+                                  enum ff_terminal_outcome outcome) {
   if (!task_is_failure_handler(x->execution_kind) || !tx_has_feature(tx, FEATURE_incomplete_undos))
     return FF_OK;
-  enum ff_rc rc = update_alarm(tx, x);
+  enum ff_rc rc = update_alarm(tx, x, outcome == FF_terminal_outcome_failed);
   return rc == FF_UNREADABLE ? FF_OK : rc; /* a corrupt record must not keep the run from ending */
 }
 
@@ -47,7 +54,7 @@ enum ff_rc incomplete_undo_dismiss(struct tx *tx, const struct execution *x) {
 
 enum ff_rc incomplete_undo_waive(struct tx *tx, const struct execution *failed) {
   const struct execution *handler = NULL;
-  if (failed->undone_count) TRY(after_failure_find(tx, failed, &handler));
+  TRY(after_failure_find(tx, failed, &handler));
   return handler ? set_alarm(tx, handler, UNDO_ALARM_NONE) : FF_OK;
 }
 
@@ -57,7 +64,7 @@ enum ff_rc incomplete_undo_delete(struct tx *tx, const struct execution *x) {
 
 enum ff_rc incomplete_undo_retains(struct tx *tx, const struct execution *failed, bool *retains) {
   const struct execution *handler = NULL;
-  if (failed->undone_count) TRY(after_failure_find(tx, failed, &handler));
+  TRY(after_failure_find(tx, failed, &handler));
   *retains = handler && handler->undo_alarm == UNDO_ALARM_OPEN &&
              execution_retention_ms(handler, tx_config(tx)) == INT64_MAX;
   return FF_OK;

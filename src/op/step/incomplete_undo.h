@@ -1,5 +1,6 @@
 /*
- * The alarm for a failure handler that has finished although one of its undos did not complete.
+ * The alarm for a failure handler that has finished although one of its undos did not complete. In strict mode, it
+ * also covers a handler that failed outside an undo, because the server can't know which undos would have followed.
  *
  * The handler's undo_alarm is decided whenever the handler finishes. While it is open, the handler has an
  * incomplete_undo record, through which count_stuck_runs finds it, and the default retention deletes neither the
@@ -16,7 +17,8 @@ static inline bool undo_is_incomplete(const struct execution *handler) {
 }
 
 /* A detached run, which may be a handler, is about to finish. */
-enum ff_rc incomplete_undo_decide(struct tx *, const struct execution *) MUST_USE;
+enum ff_rc incomplete_undo_decide(struct tx *, const struct execution *,
+                                  enum ff_terminal_outcome) MUST_USE;
 /* Does nothing unless the run is a handler with an open alarm. */
 enum ff_rc incomplete_undo_dismiss(struct tx *, const struct execution *) MUST_USE;
 /* The failed run restarts without the undo. */

@@ -181,7 +181,7 @@ enum ff_rc undone_steps_delete(struct tx *tx, const struct execution *x) {
   struct undone_steps all;
   TRY(load_all(tx, x, &all));
   for (uint32_t i = 0; i < all.count; i++) tx_delete_undone_step(tx, all.items[i]);
-  return incomplete_undo_waive(tx, x);
+  return all.count ? incomplete_undo_waive(tx, x) : FF_OK;
 }
 
 /* ---- undoing ---- */
