@@ -46,8 +46,7 @@ type RetryPreview struct {
 	Fresh    bool
 
 	FailedSteps bool   `json:"failed_steps"` // that option is a better choice than FromStep
-	Outcome     string // "retry" or "reject"; empty if the server is too old to report it
-	Reason      string // why the retry would be rejected, such as "needs_option" or "manual"
+	Reason      string // why the retry needs Force, such as "manual"; otherwise empty
 }
 
 // PreviewRetry describes what [Run.Retry] would do with these options, and changes nothing.
@@ -55,5 +54,8 @@ func (r *Run[Out]) PreviewRetry(ctx context.Context, options *RetryOptions) (pre
 	fields := orZero(options).fields()
 	fields["dry_run"] = true
 	err = r.r.post(ctx, "/retry", fields, &preview)
+	if preview.Reason == "needs_option" { // FromStep or Fresh already reports this.
+		preview.Reason = ""
+	}
 	return preview, err
 }
