@@ -70,8 +70,7 @@ func (inv *invocation) leavesBefore(op *operation) bool {
 
 // pausesBefore reports whether a paused run should be released instead of starting this step or child.
 func (inv *invocation) pausesBefore(op *operation) bool {
-	return (op.function != nil || op.kind == "child") && !op.isMarked && !inv.hasCleanedUp &&
-		len(op.dueSteps()) > 0 && inv.mayStart(op)
+	return (op.function != nil || op.kind == "child") && !op.isMarked && len(op.dueSteps()) > 0 && inv.mayStart(op)
 }
 
 func (inv *invocation) noteDuration(d time.Duration) {

@@ -20,6 +20,9 @@ func TestAPauseSavesTheRunningStepAndStartsNothing(t *testing.T) {
 			var effects journal
 			paused := make(chan struct{})
 			_, run := start(t, nil, func(ctx context.Context) error {
+				if err := ff.Do(ff.Cleanup(ctx), "tidy", succeed); err != nil {
+					return err
+				}
 				if err := ff.Do(ctx, "first", func(context.Context) error { effects.add("first"); <-paused; return nil }); err != nil {
 					return err
 				}
@@ -29,7 +32,7 @@ func TestAPauseSavesTheRunningStepAndStartsNothing(t *testing.T) {
 			check(run.Pause(t.Context(), "review"))
 			close(paused)
 			reaches(t, run, ff.StatusPaused)
-			equal(t, stepStatuses(t, run), map[string]string{"first": "completed"})
+			equal(t, stepStatuses(t, run), map[string]string{"tidy": "completed", "first": "completed"})
 			check(run.Unpause(t.Context()))
 			equal(t, reaches(t, run, ff.StatusCompleted).Attempt, 0)
 			equal(t, effects.String(), "first")
@@ -69,7 +72,7 @@ func TestADismissedRunNeedsForceToRetryItsFailedSteps(t *testing.T) {
 		}
 		equal(t, reasons, want)
 	}
-	equal(t, must(run.PreviewRetry(ctx, &ff.RetryOptions{FailedSteps: true})).Outcome, "reject")
+	equal(t, must(run.PreviewRetry(ctx, &ff.RetryOptions{FailedSteps: true})).Reason, "manual")
 	check(run.Retry(ctx, &ff.RetryOptions{FailedSteps: true, Force: true}))
 	must(run.Result(ctx))
 	equal(t, effects.String(), "report")

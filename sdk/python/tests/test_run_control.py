@@ -27,7 +27,7 @@ def test_a_pause_saves_the_running_step_and_starts_nothing(test: TestApp, then: 
 
     @test.task(name=f"parent-{then}")
     def parent(task: Task) -> int:
-        task.step("first", first, task.id)
+        task.options(cleanup=True).step("first", first, task.id)  # earlier cleanup must not defeat the pause
         if then == "step":
             task.step("second", effects.append, "second")
         elif then == "run":
@@ -100,3 +100,16 @@ def test_a_dismissed_run_needs_force_to_retry_its_failed_steps(test: TestApp) ->
     run.retry(failed_steps=True, force=True)
     run.result(timeout=120)
     assert charged == ["visa", "amex"]
+
+
+def test_a_child_is_not_retried_with_the_input_that_an_edit_replaced(test: TestApp) -> None:
+    divide = test.task(name="divide")(lambda task, divisor: 6 // divisor)
+    report = test.task(name="report")(lambda task, divisor: task.run("divide", divide.call(divisor)))
+    run = report.submit(0)
+    test.advance()
+    run.edit(call=report.call(2))
+    [child] = test.runs(task=divide)
+    with pytest.raises(FlowFabricError, match="an edit has replaced"):
+        child.retry()
+    run.retry()
+    assert run.result(timeout=120) == 3

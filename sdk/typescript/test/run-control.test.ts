@@ -14,6 +14,7 @@ for (const next of ["step", "run", "start"]) {
     const effects: string[] = [];
     const child = app.task(`child-${next}`, () => effects.push("second"));
     const parent = app.task(`parent-${next}`, async (task) => {
+      await task.step("tidy", () => null, { cleanup: true });
       await task.step("first", async () => {
         await (await app.find(task.id))!.pause("review");
         effects.push("first");
@@ -25,7 +26,7 @@ for (const next of ["step", "run", "start"]) {
     });
     const run = await parent.submit(undefined);
     await until(async () => ["paused", "completed"].includes((await run.describe()).status));
-    assert.equal((await run.steps()).length, 1);
+    assert.equal((await run.steps()).length, 2);
     await run.unpause();
     assert.equal(await run.result(), 0);
     assert.deepEqual(effects, ["first", "second"]);

@@ -441,7 +441,7 @@ class Invocation:
     def _pauses_before(self, operation: Operation) -> bool:
         """Cleanup continues, because the error that caused it may not occur again in the next invocation."""
         has_effect = isinstance(operation, FunctionStep) or operation.kind == "child"
-        if not has_effect or operation.is_cleanup or self._has_started_cleanup:
+        if not has_effect or operation.is_cleanup:
             return False
         self.leave(0)
         return True

@@ -58,7 +58,7 @@ export class Handover {
   }
 
   pausesBefore(operation: { isCleanup: boolean }): boolean {
-    return this.isPaused && !operation.isCleanup && !this.#isCleaningUp;
+    return this.isPaused && !operation.isCleanup;
   }
 
   /** Cleanup stays while it fits, because a replay may not meet the error that caused it. */
