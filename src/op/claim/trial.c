@@ -141,6 +141,11 @@ static enum ff_rc look_at_others(struct tx *tx, const struct entries *all,
   return worst;
 }
 
+/* After only one crash, there is too little reason to execute every run of the worker in turn. */
+static bool has_used_up_its_crashes(const struct execution *x) {
+  return x->lease_reclaim_count >= 2 && x->lease_reclaim_count >= reclaim_cap(x, false, 0);
+}
+
 enum ff_rc trial_judge(const struct candidates *c, const struct execution *x, enum trial *out) {
   const struct setting *stored;
   struct entries all;
@@ -149,7 +154,8 @@ enum ff_rc trial_judge(const struct candidates *c, const struct execution *x, en
   TRY(load(c->tx, &stored, &all));
   const struct entry *first = find(&all, x);
   TRY(look_at_others(c->tx, &all, x, &killed, &any_goes_on));
-  if (killed || (first && tx_now(c->tx) >= first->since + TRIAL_MS)) *out = TRIAL_NONE;
+  if (killed || (first && tx_now(c->tx) >= first->since + TRIAL_MS))
+    *out = has_used_up_its_crashes(x) ? TRIAL_ALONE : TRIAL_NONE;
   else if (any_goes_on) *out = c->apart ? TRIAL_ALONE : TRIAL_WAITS;
   else TRY(find_likelier(c, x, &other));
   if (other) *out = TRIAL_WAITS;

@@ -4,7 +4,8 @@
  * Most crashes have another cause, so trials begin with the second crash.
  * Of all that a dead worker had, one at a time is tried: its worker gets nothing beside it. When that one kills it
  * again, it was the cause, and the others come back together; so they do after TRIAL_MS. Other workers step over what
- * waits for its trial, and go on with the rest.
+ * waits for its trial, and go on with the rest. A run that has crashed repeatedly and can't survive another crash
+ * is always isolated.
  */
 #ifndef OP_CLAIM_TRIAL_H
 #define OP_CLAIM_TRIAL_H
