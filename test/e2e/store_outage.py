@@ -7,7 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from subprocess import PIPE
 
-from servers import Postgres, ff_output, run_cases, running, serving
+from alert_recording import scrape, total
+from servers import Postgres, ff_output, run_cases, running, serving, until
 
 MESSAGE = "the store is unavailable; check that the database is running and reachable"
 UNREACHABLE = 5
@@ -79,7 +80,7 @@ def find_problem(url: str, line: str, work: Path) -> str | None:
         output = process.communicate(MCP_CALL if name == "mcp" else "")[0]
     status, message = UNREACHABLE, MESSAGE
     if name == "mcp":  # the tool's result has the error
-        status, message = 0, "cannot connect" if is_direct else MESSAGE
+        status = 0
     elif name == "doctor" and not is_direct:
         status = 1
     elif line.startswith(KNOWN_TO_THE_SERVER) and not is_direct:
@@ -102,5 +103,15 @@ def every_command(work: Path) -> None:
     assert not problems, "\n".join(problems)
 
 
+def submission_outlasts_an_outage(work: Path) -> None:
+    with running(Postgres(work)) as postgres, serving(postgres.url, work) as server, ThreadPoolExecutor() as pool:
+        postgres.stop()
+        submission = pool.submit(ff_output, "--url", server.origin, "submit", "order")
+        until(lambda: total(scrape(server), 'ff_operation_errors_total.*"submit"'), "a rejected submission")
+        postgres.start()
+        submission.result()
+        assert len(server.ask("GET", "/v1/runs")[1]["runs"]) == 1
+
+
 if __name__ == "__main__":
-    run_cases([every_command])
+    run_cases([every_command, submission_outlasts_an_outage])

@@ -1,6 +1,7 @@
 /*
  * ff submit: stores one execution.
  */
+#include "base/base.h"
 #include "cli/args.h"
 #include "cli/control/unknown_task.h"
 #include "cli/flow/build.h"
@@ -183,6 +184,18 @@ static int apply_expires(struct cli *cli, struct submission *s) {
   return CLI_OK;
 }
 
+/* A request ID lets the client repeat the call during a failover. Servers from before store format 8 may ignore the ID.
+ * On Valkey it would select the shard, whereas a run without one avoids unhealthy shards. */
+static bool can_repeat_submission(struct cli *cli) {
+  struct ff_capabilities_args args = FF_ARGS(capabilities);
+  struct ff_capabilities_result server;
+  if (!cli->url || strncmp(cli->url, "http", 4) != 0) return false;
+  if (ff_capabilities(cli->engine, &args, &server, NULL) != FF_OK) return false;
+  bool can_repeat = server.store_format && text_equal_c(server.family, "postgres");
+  ff_clear(&server);
+  return can_repeat;
+}
+
 /* submit mints an id, create_execution takes one: the same answer either way. */
 static enum ff_rc store(struct cli *cli, const struct submission *s,
                         struct ff_submit_result *result, struct ff_error *error) {
@@ -221,6 +234,11 @@ static enum ff_rc store(struct cli *cli, const struct submission *s,
   args.key_by_kind = !s->flow;
   args.offer_by_kind = true;
   if (s->has_unique) return cli_submit_with_options(cli, &args, result, error);
+  struct ff_id request_id;
+  if (!args.idempotency_key.len && !s->flow && can_repeat_submission(cli)) {
+    ff_new_uuid(&request_id);
+    args.request_id = ff_text(request_id.text);
+  }
   return ff_submit(cli->engine, &args, result, error);
 }
 

@@ -170,7 +170,13 @@ static void write_error(struct buffer *out, struct mcp_call *call) {
   write_open(out, "error", '{');
   write_text(out, "code", ff_text(ff_code_name(e->code)));
   write_text(out, "field", ff_text(e->field));
-  write_text(out, "message", ff_text(e->detail));
+  struct ff_str message = ff_text(e->detail);
+  if (e->code == FF_CODE_transport && !strstr(e->detail, "ff doctor"))
+    message = arena_printf(call->arena,
+                           "%s; the store is unavailable; check that the database is running and "
+                           "reachable, and also the server if you use one",
+                           e->detail);
+  write_text(out, "message", message);
   buffer_append_char(out, '}');
 }
 
