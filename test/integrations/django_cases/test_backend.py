@@ -242,7 +242,7 @@ def test_a_worker_that_is_killed() -> None:
     result = tasks.crash_once.enqueue()
     with worker_process("flowfabric", "work", "flowfabric.django.worker:app") as worker:
         assert worker.wait(WAIT_S) == -signal.SIGKILL
-    with worker_process("django", "flowfabric_worker") as worker:
+    with worker_process("django", "flowfabric_worker", "--use-full-grace") as worker:
         assert (finish(result).return_value, len(set(result.worker_ids)), result.errors) == (2, 2, [])
         assert finish(lazy.unlisted.enqueue()).return_value == "unlisted"
         worker.terminate()

@@ -37,6 +37,11 @@ class Command(BaseCommand):
             help="how long running tasks get to finish after SIGTERM (default: %(default)s)",
         )
         parser.add_argument(
+            "--use-full-grace",
+            action="store_true",
+            help="if no other worker can take a task, keep starting its steps until the grace period ends",
+        )
+        parser.add_argument(
             "--max-runs-per-process",
             type=int,
             metavar="N",
@@ -65,7 +70,7 @@ class Command(BaseCommand):
             raise CommandError(f"Unknown queue {min(unknown)!r}. Use {', '.join(sorted(backend.queues))}.")
         queues = queues or sorted(backend.queues or {handler.queue for handler in app.tasks.values()})
         module = f"flowfabric.django.worker:app_{options['backend']}"
-        names = "threads", "lease", "grace", "max_runs_per_process", "max_memory_per_process"
+        names = "threads", "lease", "grace", "use_full_grace", "max_runs_per_process", "max_memory_per_process"
         with app.worker(queues=queues, module=module, **{name: options[name] for name in names}) as worker:
             self.stdout.write(f"Worker started for the queues: {', '.join(queues)}")
             if options["console"]:
