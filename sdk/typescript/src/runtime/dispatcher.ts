@@ -1,5 +1,4 @@
 import { AsyncResource } from "node:async_hooks";
-import type { Worker as Thread } from "node:worker_threads";
 import { pause } from "../client/connection.js";
 import type { Hooks } from "../client/hooks.js";
 import type { Definition } from "../definition.js";
@@ -7,6 +6,7 @@ import { IsolatedRun, type Job } from "../isolation/isolated-run.js";
 import { type PoolOptions, ProcessPool } from "../isolation/pool.js";
 import { endUndecryptable } from "./ending.js";
 import { type Pulse, SlotHealth } from "./health.js";
+import type { Heartbeat } from "./heartbeat.js";
 import { HistoryCache } from "./history.js";
 import type { IdleExit } from "./idle-exit.js";
 import { type Host, Invocation, RELEASE_DELAY_MS, type Runs } from "./invocation.js";
@@ -86,7 +86,7 @@ export class Dispatcher implements Host {
     readonly keys: WorkerKeys,
     private readonly tasks: ReadonlyMap<string, Definition>,
     readonly settings: Settings,
-    private readonly heartbeat: Thread,
+    private readonly heartbeat: Heartbeat,
     private readonly pulse: Pulse,
   ) {
     const { slots, processes } = settings;

@@ -34,7 +34,7 @@ const CHECK_MS = 200;
 const BUSY_STEP_LEASES = 20; // how many lease durations a step may block the worker while only other runs are overdue
 const hasGivenUp = () => Atomics.load(state.pulse, 1) !== 0;
 let [lastPulse, unresponsiveMs] = [0, 0];
-setInterval(() => {
+const freezeCheck = setInterval(() => {
   const pulse = Atomics.load(state.pulse, 0);
   unresponsiveMs = pulse === lastPulse ? unresponsiveMs + CHECK_MS : 0;
   lastPulse = pulse;
@@ -58,7 +58,7 @@ async function giveUp(overdue) {
   const fields = state.features?.includes("step_lifecycle") ? { frozen: true, overdue } : { crashed: true };
   await attempt(() => post("leave", { ...fields, running: running(steps) })); // otherwise, the leases expire
   if (state.isSupervised) process.kill(process.pid, "SIGKILL");
-  parentPort.postMessage("gave up");
+  notify("gave up");
 }
 `;
 

@@ -1,3 +1,4 @@
+import { EventEmitter } from "node:events";
 import { Worker as Thread } from "node:worker_threads";
 import { FREEZE_DETECTOR, type Pulse } from "./health.js";
 import { MAX_LEASES } from "./protocol.js";
@@ -9,11 +10,10 @@ const RESEND_MS = 2000;
 const MAX_TIMEOUT_MS = 30_000; // limits the number of unanswered heartbeats
 
 // The thread's code is a string, so that it still works after a bundler has moved or rewritten this file.
-const THREAD = `
-const { parentPort, workerData: state } = require("node:worker_threads");
+// This part is the body of a function that serves one worker.
+const SERVE_WORKER = `
 const pages = [];
-parentPort.on("message", (update) => (update.page ? pages.push(update.page) : Object.assign(state, update)));
-${RUNNING_STEPS_READER}
+let isStopped = false;
 async function provenSocket({ hostname, port, localToken }, signal) {
   const { createHmac, randomBytes } = require("node:crypto");
   const challenge = randomBytes(16).toString("hex");
@@ -52,13 +52,14 @@ function running(steps = unreportedSteps()) {
   return steps.length > 0 ? steps.map(runningEntry) : undefined;
 }
 function beatIn(ms) {
-  timer = setTimeout(beat, ms);
+  if (!isStopped) timer = setTimeout(beat, ms);
 }
-setInterval(() => {
+const longStepCheck = setInterval(() => {
   const isLong = (since) => clock() - since >= ${LONG_STEP_MS};
   if (timer && !denials && isLong(beganAt) && unreportedSteps().some(({ startedAt }) => isLong(startedAt))) beat();
 }, 200);
 async function post(route, fields, needsNewConnection) {
+  if (isStopped) throw new Error("the worker has stopped");
   const { address, worker, intervalMs } = state;
   const { request, globalAgent } = require(address.protocol === "https:" ? "node:https" : "node:http");
   const signal = AbortSignal.timeout(Math.min(Math.max(intervalMs, 2000), ${MAX_TIMEOUT_MS}));
@@ -90,7 +91,7 @@ async function beat() {
       const steps = unreportedSteps();
       const fields = { leases: leases.slice(at, at + ${MAX_LEASES}), claims, running: running(steps) };
       const { status, body } = await postUntilResponse("heartbeat", fields);
-      if (body.register) parentPort.postMessage("register");
+      if (body.register) notify("register");
       if (status === 422) state.features = []; // an older server has replaced the one that listed them
       denials = status === 401 || status === 403 ? denials + 1 : 0;
       if (denials) return beatIn(Math.min(250 * 2 ** denials, intervalMs));
@@ -104,14 +105,71 @@ async function beat() {
 }
 ${FREEZE_DETECTOR}
 beatIn(state.intervalMs / 2);
+return {
+  update: (fields) => (fields.page ? pages.push(fields.page) : Object.assign(state, fields)),
+  stop() {
+    isStopped = true;
+    clearTimeout(timer);
+    clearInterval(longStepCheck);
+    clearInterval(freezeCheck);
+    state.agent?.destroy();
+  },
+};
 `;
 
+const THREAD = `
+const { parentPort } = require("node:worker_threads");
+${RUNNING_STEPS_READER}
+function serveWorker(state, notify) {${SERVE_WORKER}}
+const workers = new Map();
+parentPort.on("message", ({ worker, start, update }) => {
+  if (start) return workers.set(worker, serveWorker(start, (message) => parentPort.postMessage([worker, message])));
+  if (update) return workers.get(worker)?.update(update);
+  workers.get(worker)?.stop();
+  workers.delete(worker);
+});
+`;
+
+/** One worker's connection to the thread. It emits `message` and `error`. */
+export interface Heartbeat extends EventEmitter {
+  postMessage(update: object): void;
+  terminate(): Promise<void>;
+}
+
+type SharedThread = { thread: Thread; workers: Map<string, Heartbeat> };
+
+/** Exists while the process has a worker. */
+let current: SharedThread | undefined;
+
+function startThread(): SharedThread {
+  const thread = new Thread(THREAD, { eval: true, execArgv: [], env: {} });
+  const workers = new Map<string, Heartbeat>();
+  thread.on("message", ([worker, message]: [string, string]) => workers.get(worker)?.emit("message", message));
+  thread.on("error", (error) => {
+    if (current?.thread === thread) current = undefined;
+    for (const heartbeat of workers.values()) heartbeat.emit("error", error);
+  });
+  return { thread, workers };
+}
+
 /**
- * Renews leases from a thread of its own, so that a blocked event loop doesn't lose them. Post it the current
+ * Renews leases from a shared thread, so that a blocked event loop doesn't lose them. Post it the current
  * `address`, `leases`, `claims` and isolated `processes`. It posts "register" if the server has forgotten the worker.
  * After it has given up the runs of a frozen worker, it kills a supervised process, and otherwise posts "gave up".
  */
-export function startHeartbeat(worker: string, leaseMs: number, pulse: Pulse, isSupervised: boolean): Thread {
-  const workerData = { worker, leaseMs, intervalMs: Math.ceil(leaseMs / 3), pulse: pulse.words, isSupervised };
-  return new Thread(THREAD, { eval: true, workerData, execArgv: [], env: {} });
+export function startHeartbeat(worker: string, leaseMs: number, pulse: Pulse, isSupervised: boolean): Heartbeat {
+  const { thread, workers } = (current ??= startThread());
+  const heartbeat = Object.assign(new EventEmitter(), {
+    postMessage: (update: object) => thread.postMessage({ worker, update }),
+    async terminate() {
+      workers.delete(worker);
+      if (workers.size > 0) return thread.postMessage({ worker });
+      if (current?.thread === thread) current = undefined;
+      await thread.terminate();
+    },
+  });
+  workers.set(worker, heartbeat);
+  const start = { worker, leaseMs, intervalMs: Math.ceil(leaseMs / 3), pulse: pulse.words, isSupervised };
+  thread.postMessage({ worker, start });
+  return heartbeat;
 }

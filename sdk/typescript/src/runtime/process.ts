@@ -26,6 +26,19 @@ const GATE = Symbol.for("flowfabric.signalGate");
 const shared = globalThis as Record<symbol, unknown>;
 const members = (shared[Symbol.for("flowfabric.workers")] ??= new Set()) as Set<Member>;
 
+/** Wraps `listen` so that the first worker adds the listeners, and the last one removes them. */
+function shareListeners(listen: () => () => void): () => () => void {
+  let users = 0;
+  let remove: () => void;
+  return () => {
+    if (users++ === 0) remove = listen();
+    return () => (--users === 0 ? remove() : undefined);
+  };
+}
+
+const listenForRejections = shareListeners(containRejections);
+let listenForSignals = shareListeners(stopOnSignal);
+
 /** Adds a worker, and stops those that it replaces. Returns a function that removes it again. */
 export function joinProcess(member: Member): () => void {
   for (const other of members) {
@@ -33,7 +46,7 @@ export function joinProcess(member: Member): () => void {
     if (other.source === member.source && sharesTask) void other.stop();
   }
   members.add(member);
-  const removers = [containRejections(), member.handleSignals ? stopOnSignal() : undefined];
+  const removers = [listenForRejections(), member.handleSignals ? listenForSignals() : undefined];
   return () => {
     members.delete(member);
     for (const remove of removers) remove?.();
@@ -64,6 +77,7 @@ function stopOnSignal(): () => void {
   const onSignal = markAsOurs((signal: NodeJS.Signals) => {
     if (hasFired) return;
     hasFired = true;
+    listenForSignals = shareListeners(stopOnSignal); // a worker that starts later needs a new listener
     setTimeout(remove, REPEAT_WINDOW_MS).unref();
     const isDefault = process.listeners(signal).filter((listener) => !isOurs(listener)).length <= signalExitListeners();
     const stopping = [...members].filter(({ handleSignals }) => handleSignals);
