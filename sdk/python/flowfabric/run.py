@@ -19,6 +19,7 @@ from ._client.run_control import send_action, send_edit
 from ._client.run_messages import read_value, send_request
 from ._client.run_stream import StreamCursor, aread_stream, read_stream
 from ._codec.decode import from_foreign_json
+from ._codec.unsaved import MARKER, has_marker, load_partly
 from ._codec.values import dump_json, load_json
 from ._encryption.responses import decrypt_description, decrypt_input, decrypt_step
 from ._transport.client import Client
@@ -348,7 +349,7 @@ class Run(Generic[R]):
         Args:
             call: A call of the run's task with the new arguments, such as `order.call(…)`. Its options are ignored.
             start_at: The new start time, with a time zone. A past time means now.
-            delay: The new start time as a duration from now. Zero means now.
+            delay: The new start time as a duration from now. Zero or less means now.
 
         Raises:
             FlowFabricError: The code is `execution_not_eligible` if the run's state doesn't allow the change.
@@ -647,7 +648,11 @@ class Run(Generic[R]):
         raise FlowFabricError(said, code="config", field="run", advice=advice)
 
     def _decode_result(self, payload: str | None, field: str) -> R:
-        result = self._client.keys.decrypt(load_json(base64.b64decode(payload or "")), "result")
+        raw = base64.b64decode(payload or "")
+        stored = load_json(raw)
+        result = self._client.keys.decrypt(stored, "result")
+        if (result is not stored or MARKER.encode() in raw) and has_marker(result):
+            return cast(R, load_partly(result, self._returns(), field))
         return cast(R, from_foreign_json(result, self._returns(), field))
 
     def _result_of(self, ended: dict[str, Any], payload: str | None) -> Exchange[R]:

@@ -424,8 +424,8 @@ def unkept(task: Task) -> Any:
 
 
 def test_a_result_without_json_runs_once() -> None:
-    with pytest.raises(RunFailed, match="object is not JSON serializable"):
-        unkept.run()
+    with pytest.raises(BadValue, match="object is not JSON serializable"):
+        str(unkept.run())
     assert done == ["happened"]
 
 

@@ -45,7 +45,7 @@ def send_edit(
     if start_at is not None:
         fields["start_at"] = str(time_field(start_at, "start_at"))
     if delay is not None:
-        fields["delay"] = f'"{milliseconds(delay, "delay")}ms"'
+        fields["delay"] = f'"{milliseconds(delay, "delay", may_be_negative=True)}ms"'
     body = ",".join(f'"{name}":{value}' for name, value in fields.items())
     run_id = yield from find_id(None)
     yield Request("POST", f"/v1/runs/{run_id}/edit", f"{{{body}}}".encode())
