@@ -540,10 +540,11 @@ endif()
 # ---- the Python applications in examples/, and a stream, with processes that are killed ----
 if(TARGET ff)
   ff_test(examples/document_service e2e 1200 sh ${CMAKE_CURRENT_SOURCE_DIR}/examples/document_service.sh)
+  ff_test(examples/django_shop e2e 1200 sh ${CMAKE_CURRENT_SOURCE_DIR}/examples/django_shop.sh)
   ff_test(examples/chat e2e 1200 sh ${CMAKE_CURRENT_SOURCE_DIR}/examples/chat.sh)
   ff_test(crash/streams "e2e;long" 1200 python3 -m pytest -q -p no:cacheprovider
     ${CMAKE_CURRENT_SOURCE_DIR}/examples/test_stream_kills.py)
-  set_property(TEST examples/document_service examples/chat crash/streams APPEND PROPERTY ENVIRONMENT
+  set_property(TEST examples/document_service examples/django_shop examples/chat crash/streams APPEND PROPERTY ENVIRONMENT
     "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python:${CMAKE_CURRENT_SOURCE_DIR}" "PYTHONDONTWRITEBYTECODE=1" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>"
     "CONSOLE_BUILD=${CMAKE_BINARY_DIR}/console")
   set_tests_properties(examples/document_service examples/chat sdk/python_libraries PROPERTIES # one virtualenv
