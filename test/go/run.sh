@@ -58,6 +58,8 @@ case $part in
   lint) lint ;;
   tests) go -C "$sdk" test -count=1 -vet=off -timeout=25m "$@" ./... ;;
   integration)
+    go -C "$here/integration" build -o "$folder/exactlyonce" ./exactlyonce
+    python3 "$SOURCE_DIR/test/exactly_once/check.py" pgx,sql,bun "$folder/exactlyonce"
     "$SOURCE_DIR/test/servers/serve" POSTGRES_URL=postgres VALKEY_URL=valkey -- \
       go -C "$here/integration" test -count=1 -vet=off -timeout=25m "$@" ./... ;;
   scenarios)
