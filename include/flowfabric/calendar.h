@@ -98,7 +98,7 @@ struct ff_put_schedule_args {
   struct ff_str source; /* origin of the definition, such as a file, for callers that sync many schedules */
   struct ff_strs extra_limits FF_OMIT_EMPTY; /* as in submit */
   bool dynamic FF_OMIT_EMPTY;
-  int64_t start_at, end_at; /* 0 = no bound */
+  int64_t start_at FF_OMIT_EMPTY, end_at FF_OMIT_EMPTY; /* 0 = no bound */
 };
 struct ff_put_schedule_result {
   struct ff_memory *memory;
@@ -158,7 +158,7 @@ struct ff_get_schedule_result {
   struct ff_schedule_skips skips; /* the last 20, newest first; retained as long as events */
   struct ff_strs extra_limits FF_OMIT_EMPTY;
   bool dynamic FF_OMIT_EMPTY;
-  int64_t start_at, end_at; /* 0 = no bound */
+  int64_t start_at FF_OMIT_EMPTY, end_at FF_OMIT_EMPTY; /* 0 = no bound */
 };
 FF_OPERATION(get_schedule, .summary = "Returns a schedule and its skipped occurrences",
              .class = "read", .scopes = "read", .required = "name", .route = "schedule");

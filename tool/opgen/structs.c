@@ -22,7 +22,7 @@ static const struct annotation {
     {"FF_SECRET", "FF_FIELD_SECRET", "TEXT", "a struct ff_str"},
     {"FF_ENCODED", "FF_FIELD_ENCODED", "BYTES", "a struct ff_bytes"},
     {"FF_DURATION", "FF_FIELD_LENGTH", "I64", "an int64_t"},
-    {"FF_OMIT_EMPTY", "FF_FIELD_RARE", "LIST STRS U64 BOOL", "a list, bool or uint64_t"},
+    {"FF_OMIT_EMPTY", "FF_FIELD_RARE", "LIST STRS U64 I64 BOOL", "a list, bool or 64-bit integer"},
     {NULL, NULL, NULL, NULL}};
 
 void index_types(struct model *model, const struct token *first) {

@@ -12,6 +12,7 @@ READ_TAKES_ID(retry_now);
 static uint8_t status_without_pause(const struct execution *x) {
   struct execution unpaused = *x;
   unpaused.paused_at = 0;
+  if (x->wait_status == FF_run_status_paused) unpaused.wait_status = x->unpaused_status;
   return (uint8_t)run_stored_status(&unpaused);
 }
 

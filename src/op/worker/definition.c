@@ -22,6 +22,7 @@ enum {
 
 enum ff_rc definition_error_at(struct ff_error *e, const char *list, size_t index) {
   if (!e) return error_set(NULL, FF_CODE_invalid_input, NULL);
+  if (e->code == FF_CODE_schema_upgrade_required) return e->rc;
   struct ff_error inner = *e;
   char path[2 * sizeof e->field];
   snprintf(path, sizeof path, "%s[%zu].%s", list, index, inner.field);
