@@ -32,10 +32,7 @@ type EditOptions struct {
 // for the next [Run.Retry]. For any other run, the error has the code execution_not_eligible.
 func (r *Run[Out]) Edit(ctx context.Context, options *EditOptions) (err error) {
 	o, client := orZero(options), r.r.client
-	fields := map[string]any{"start_at": nil}
-	if !o.StartAt.IsZero() {
-		fields["start_at"] = time.UnixMilli(unixMS(o.StartAt)).UTC().Format(time.RFC3339Nano)
-	}
+	fields := map[string]any{"start_at": timeText(o.StartAt)}
 	var input []byte
 	if o.Input != nil {
 		fields["definition"] = client.codec.definitionHash(r.r.task.hash)
@@ -44,4 +41,18 @@ func (r *Run[Out]) Edit(ctx context.Context, options *EditOptions) (err error) {
 		}
 	}
 	return r.r.call(ctx, request{path: "/edit", body: withField(marshalFields(fields), "input", input)}, nil)
+}
+
+// StartNow ends the run's delay, debounce or backoff. Pauses and limits still apply, and a ready run is unchanged. For
+// any other run, such as a sleeping one, the error has the code execution_not_eligible.
+func (r *Run[Out]) StartNow(ctx context.Context) error {
+	return r.r.post(ctx, "/retry-now", map[string]any{"end_delay": true}, nil)
+}
+
+// timeText returns nil for the zero time.
+func timeText(t time.Time) any {
+	if t.IsZero() {
+		return nil
+	}
+	return time.UnixMilli(unixMS(t)).UTC().Format(time.RFC3339Nano)
 }

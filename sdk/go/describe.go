@@ -165,13 +165,12 @@ type RunFilter struct {
 	Dismissed        *bool // true selects only dismissed runs, and false omits them
 }
 
-// Runs iterates over the matching runs, newest first. The iteration ends after an error.
-func (c *Client) Runs(ctx context.Context, filter RunFilter) iter.Seq2[RunDescription, error] {
+func (filter RunFilter) query() []string {
 	var statuses []string
 	for _, status := range filter.Statuses {
 		statuses = append(statuses, string(status))
 	}
-	query := []string{"limit", "200", "task", filter.Task, "queue", filter.Queue, "key", filter.Key,
+	query := []string{"task", filter.Task, "queue", filter.Queue, "key", filter.Key,
 		"parent", filter.Parent, "status", strings.Join(statuses, ",")}
 	if filter.Dismissed != nil {
 		query = append(query, "dismissed", strconv.FormatBool(*filter.Dismissed))
@@ -179,6 +178,12 @@ func (c *Client) Runs(ctx context.Context, filter RunFilter) iter.Seq2[RunDescri
 	for name, value := range filter.Tags {
 		query = append(query, "tag", name+"="+value)
 	}
+	return query
+}
+
+// Runs iterates over the matching runs, newest first. The iteration ends after an error.
+func (c *Client) Runs(ctx context.Context, filter RunFilter) iter.Seq2[RunDescription, error] {
+	query := append(filter.query(), "limit", "200")
 	return paginate(func(after string) (runs []RunDescription, next string, err error) {
 		var page struct {
 			Runs []wireRun

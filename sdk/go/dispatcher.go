@@ -27,6 +27,8 @@ type dispatcher struct {
 	queueOrder   queueOrder
 	soloRuns     int
 	hasBacklog   bool
+	idleFor      time.Duration // the waits of the empty claims since the worker last held a run
+	wasIdle      bool          // the worker has held no run since its waiting claim was sent
 }
 
 // A slot is shared by the runs of a batch.
@@ -53,6 +55,7 @@ func (w *Worker) claimRuns() {
 	for w.claiming.Err() == nil {
 		w.mu.Lock()
 		claim := w.reserve()
+		w.wasIdle = len(w.held) == 0
 		w.mu.Unlock()
 		if claim != nil {
 			w.accept(claim, w.sendClaim(claim), 0)
@@ -67,8 +70,12 @@ func (w *Worker) claimRuns() {
 
 func (w *Worker) sendClaim(claim *claimRequest) []*claimedRun {
 	var response struct{ Runs []*claimedRun }
-	claim.Worker, claim.WaitMS = w.id, milliseconds(longPoll)
-	req := request{path: "/v1/worker/claim", body: marshal(claim), wait: longPoll, persist: true}
+	wait, sentAt := longPoll, time.Now()
+	if w.config.ExitWhenIdle > 0 {
+		wait = min(w.config.ExitWhenIdle, time.Second)
+	}
+	claim.Worker, claim.WaitMS = w.id, milliseconds(wait)
+	req := request{path: "/v1/worker/claim", body: marshal(claim), wait: wait, persist: true}
 	err := w.client.call(w.claiming, req, &response)
 	if err != nil && w.claiming.Err() != nil {
 		// The server may have handed out runs at the last moment. Repeating the claim returns them for release.
@@ -77,8 +84,21 @@ func (w *Worker) sendClaim(claim *claimRequest) []*claimedRun {
 	} else if err != nil {
 		w.client.logger.Error("cannot claim runs, and will keep retrying", "error", err)
 		pause(w.claiming, time.Second)
+	} else if len(response.Runs) == 0 && w.config.ExitWhenIdle > 0 {
+		w.countIdleTime(min(time.Since(sentAt), wait)) // any further time may have been an outage
 	}
 	return response.Runs
+}
+
+func (w *Worker) countIdleTime(waited time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.wasIdle {
+		w.idleFor += waited
+	}
+	if w.idleFor >= w.config.ExitWhenIdle {
+		w.stopClaiming()
+	}
 }
 
 // reserve returns a claim for the free slots, if there are any. It needs the lock.
@@ -115,6 +135,9 @@ func (w *Worker) accept(claim *claimRequest, runs []*claimedRun, sender int) {
 	w.reserved -= claim.Max
 	w.queueOrder.noteServed(runs)
 	w.hasBacklog = len(groups) >= claim.Max
+	if len(runs) > 0 {
+		w.wasIdle, w.idleFor = false, 0
+	}
 	for index, group := range groups {
 		s := &slot{}
 		w.changeSlot(s, len(group), 1)

@@ -3,6 +3,7 @@ package flowfabric
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"iter"
 	"time"
 )
@@ -15,14 +16,16 @@ type ScheduleOptions struct {
 	Overlap string        // if the previous run is unfinished: "skip" (the default), "queue", "allow" or "cancel"
 	Missed  string        // which times to catch up on after downtime: "latest" (the default), "all" or "none"
 	Jitter  time.Duration // delays each run by up to this duration
+	StartAt time.Time     // no earlier time fires
+	EndAt   time.Time     // no later time fires; the schedule then stays listed, with a zero NextAt
 	RunOptions
 }
 
 // Schedule creates or replaces a schedule that submits t with this input. Repeating the call keeps the next time and
 // any pause. Deploys don't affect such a schedule, unlike those in [TaskOptions].
 func (t *Task[In, Out]) Schedule(ctx context.Context, client *Client, input In, o ScheduleOptions) error {
-	if !o.StartAt.IsZero() || !o.ExpiresAt.IsZero() {
-		return invalid("options", "StartAt and ExpiresAt don't apply to a schedule; remove them")
+	if !o.RunOptions.StartAt.IsZero() || !o.ExpiresAt.IsZero() {
+		return invalid("options", "StartAt and ExpiresAt don't apply to a schedule's runs; use the StartAt and EndAt of ScheduleOptions")
 	}
 	run, problem := o.fields(t.def)
 	data, err := client.codec.encodeStored("input", &input, maxValueBytes, t.def.options.LimitBy)
@@ -35,6 +38,9 @@ func (t *Task[In, Out]) Schedule(ctx context.Context, client *Client, input In, 
 		"jitter": durationText(o.Jitter), "task": run.Task, "queue": run.Queue, "priority": run.Priority,
 		"tags": run.Tags, "extra_limits": run.ExtraLimits, "policy": run.Policy,
 	}
+	if !o.StartAt.IsZero() || !o.EndAt.IsZero() { // an older server rejects even null
+		fields["start_at"], fields["end_at"] = timeText(o.StartAt), timeText(o.EndAt)
+	}
 	return client.call(ctx, request{path: "/v1/schedule", body: withField(marshalFields(fields), "input", data)}, nil)
 }
 
@@ -46,6 +52,19 @@ func (c *Client) Unschedule(ctx context.Context, name string) (bool, error) {
 	var response struct{ Deleted bool }
 	err := c.post(ctx, "/v1/unschedule", map[string]any{"name": name}, &response)
 	return response.Deleted, err
+}
+
+// RunSchedule starts a run of a schedule now, even if the schedule is paused or its previous run is unfinished.
+func (c *Client) RunSchedule(ctx context.Context, name string) (*Run[json.RawMessage], error) {
+	var response struct {
+		Created struct {
+			ID string `json:"execution_id"`
+		}
+	}
+	if err := c.post(ctx, "/v1/ops/run_schedule", map[string]any{"name": name}, &response); err != nil {
+		return nil, err
+	}
+	return &Run[json.RawMessage]{runRef{client: c, task: Remote[any, json.RawMessage]("").def, id: shortID(response.Created.ID)}}, nil
 }
 
 // ScheduleDescription is a schedule at one moment.

@@ -45,6 +45,9 @@ type WorkerConfig struct {
 	// UseFullGrace makes a stopping worker keep starting the steps of a run that no other worker can take, even if the
 	// end of Grace may cut the last one off. By default, it starts no step that is unlikely to finish.
 	UseFullGrace bool
+	// ExitWhenIdle stops the worker after this long without a run, which closes [Worker.Stopped]. Time in which the
+	// server is unreachable doesn't count. Zero means never.
+	ExitWhenIdle time.Duration
 	// OmitReplayedLogs makes Logger drop its records while IsReplaying is true.
 	OmitReplayedLogs bool
 	// App names the application, so that the server can remove the schedules of tasks that it no longer defines.
@@ -141,7 +144,8 @@ func (c *Client) newWorker(ctx context.Context, config WorkerConfig) (*Worker, e
 	config.Lease, config.Grace = cmp.Or(config.Lease, 15*time.Second), cmp.Or(config.Grace, 30*time.Second)
 	tasks, err := definitionsOf(config.Tasks)
 	err = cmp.Or(err, checkRange("Concurrency", config.Concurrency, 1, 10_000), checkRange("Strict", config.Strict, 0, maxStrictLevel),
-		checkRange("Lease", config.Lease, time.Second, 24*time.Hour), checkDuration("Grace", config.Grace))
+		checkRange("Lease", config.Lease, time.Second, 24*time.Hour), checkDuration("Grace", config.Grace),
+		checkDuration("ExitWhenIdle", config.ExitWhenIdle))
 	if err != nil {
 		return nil, err
 	}

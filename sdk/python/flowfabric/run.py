@@ -15,7 +15,7 @@ import uuid
 from collections.abc import AsyncGenerator, Callable, Generator
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
-from ._client.run_control import send_action, send_edit
+from ._client.run_control import send_action, send_edit, send_start_now
 from ._client.run_messages import read_value, send_request
 from ._client.run_stream import StreamCursor, aread_stream, read_stream
 from ._codec.decode import from_foreign_json
@@ -361,6 +361,18 @@ class Run(Generic[R]):
     ) -> None:
         """The async form of `edit`."""
         await self._aperform(send_edit(self._client.keys, self._created_id, call, start_at, delay))
+
+    def start_now(self) -> None:
+        """End the run's delay, debounce or backoff. Pauses and limits still apply, and a ready run is unchanged.
+
+        Raises:
+            FlowFabricError: The code is `execution_not_eligible` for any other run, such as a sleeping one.
+        """
+        self._perform(send_start_now(self._created_id))
+
+    async def astart_now(self) -> None:
+        """The async form of `start_now`."""
+        await self._aperform(send_start_now(self._created_id))
 
     def dismiss(self, reason: str = "") -> None:
         """Mark an unsuccessful run as no longer wanted, so that bulk retries and incidents omit it.

@@ -36,6 +36,7 @@ def test_a_pause_holds_a_run_that_starts_now(flowfabric_app: TestApp, target: di
 
 
 def test_invalid_targets(flowfabric_app: TestApp) -> None:
+    assert not flowfabric_app.is_paused(queue="missing")
     for target in ({}, {"queue": "a", "task": "b"}, {"queue": ""}):
         with pytest.raises(BadValue):
             flowfabric_app.pause(**target)

@@ -21,6 +21,7 @@ void test("an application counts, pauses and starts its work", async (context) =
     assert.equal(await app.isPaused(target), false);
     assert.equal(await run.result(), 1);
   }
+  assert.equal(await app.isPaused({ queue: "missing" }), false);
   await assert.rejects(app.pause({ queue: "mail", task: "send" }), BadValue);
 
   await app.schedule("monthly", "0 0 L * *", send, 2, { startAt: new Date("2032-02-01") });

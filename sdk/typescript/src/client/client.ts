@@ -156,8 +156,9 @@ export class Client {
 
   /** Starts a run of a schedule now, even if the schedule is paused or its previous run is unfinished. */
   async runSchedule<Result = unknown>(name: string): Promise<Run<Result>> {
-    const started = await this.connection.post<{ execution_id: string }>("/v1/ops/run_schedule", { name });
-    return this.run<Result>(started.execution_id);
+    type Started = { Created: { execution_id: string } };
+    const started = await this.connection.post<Started>("/v1/ops/run_schedule", { name });
+    return this.run<Result>(started.Created.execution_id);
   }
 
   /**
