@@ -27,7 +27,8 @@ CREATE TABLE effects (id serial, name text);
 CREATE TABLE results (id int, name text);
 CREATE FUNCTION pass_gate() RETURNS trigger LANGUAGE plpgsql AS
   'BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN NULL; END';
-CREATE TRIGGER in_write AFTER INSERT ON effects FOR EACH ROW WHEN (NEW.name LIKE 'before%') EXECUTE FUNCTION pass_gate();
+CREATE TRIGGER in_write AFTER INSERT ON effects
+  FOR EACH ROW WHEN (NEW.name LIKE 'before%') EXECUTE FUNCTION pass_gate();
 CREATE CONSTRAINT TRIGGER in_commit AFTER INSERT ON effects INITIALLY DEFERRED
   FOR EACH ROW WHEN (NEW.name LIKE 'during%') EXECUTE FUNCTION pass_gate();
 """
@@ -46,7 +47,9 @@ class Stage:
 
     def submit(self, case: str, adapter: str = "", place: str = "step") -> Run[None]:
         adapter = adapter or self.adapters[0]
-        return self.app.remote("write").submit(case=case, adapter=adapter, place=place, name=f"{case} {adapter} {place}")
+        return self.app.remote("write").submit(
+            case=case, adapter=adapter, place=place, name=f"{case} {adapter} {place}"
+        )
 
     def count(self, rows: str) -> int:
         return int(run_sql(self.url, f"SELECT count(*) FROM {rows}"))

@@ -105,7 +105,7 @@ def write(task: Task, case: str, adapter: str, place: str, name: str) -> None:
             execute(f"INSERT INTO results VALUES ({effect}, '{name}')")
 
 
-@app.task(batch=2, batch_wait="1ms")
+@app.task(batch=2, batch_wait="1ms", retries=0)
 def batch(task: Task, items: list[int]) -> None:
     commit("plain", "psycopg", "SELECT 1")
 

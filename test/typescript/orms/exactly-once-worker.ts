@@ -42,7 +42,9 @@ const ADAPTERS: Record<string, (work: Work) => Promise<unknown>> = {
   drizzle: (work) => drizzle(pool).transaction((tx) => work(tx, async (text) => (await tx.execute(text)).rows)),
   drizzle_postgres: (work) => drizzleOnPostgresJs(drizzleSql).transaction((tx) => work(tx, (text) => tx.execute(text))),
   kysely: (work) =>
-    kysely.transaction().execute((tx) => work(tx, async (text) => (await tx.executeQuery(CompiledQuery.raw(text))).rows)),
+    kysely
+      .transaction()
+      .execute((tx) => work(tx, async (text) => (await tx.executeQuery(CompiledQuery.raw(text))).rows)),
   prisma: (work) =>
     prisma.$transaction((tx) => work(tx, (text) => tx.$queryRawUnsafe(text)), { maxWait: 600_000, timeout: 600_000 }),
   postgres: (work) => sql.begin((tx) => work(tx, (text) => tx.unsafe(text))),
@@ -75,5 +77,9 @@ app.task("write", { retries: 2, values: "rich" }, async (task, input: Input) => 
   if (typeof effect !== (input.place === "step" ? "bigint" : "number")) return;
   await pool.query("INSERT INTO results VALUES ($1, $2)", [effect, input.name]);
 });
-app.batch("batch", { size: 2, wait: "1ms" }, async () => void (await withPg((tx) => exactlyOnce(tx, () => 1))));
+app.batch(
+  "batch",
+  { size: 2, wait: "1ms", retries: 0 },
+  async () => void (await withPg((tx) => exactlyOnce(tx, () => 1))),
+);
 await app.worker();

@@ -7,7 +7,10 @@ class Migration(migrations.Migration):
     operations = (
         migrations.CreateModel(
             "Product",
-            [("name", models.CharField(primary_key=True, serialize=False, max_length=100)), ("stock", models.PositiveIntegerField())],
+            [
+                ("name", models.CharField(primary_key=True, serialize=False, max_length=100)),
+                ("stock", models.PositiveIntegerField()),
+            ],
         ),
         migrations.CreateModel(
             "Order",
