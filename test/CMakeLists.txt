@@ -271,6 +271,14 @@ if(TARGET ff)
     ${CMAKE_CURRENT_SOURCE_DIR}/integrations/test_django.py)
 endif()
 
+# ---- the rows of the migration guide, on the original libraries and on FlowFabric ----
+if(TARGET ff)
+  ff_test(migration/rows e2e 300 ${CMAKE_CURRENT_SOURCE_DIR}/migration/rows.py)
+  foreach(library celery bullmq river)
+    ff_test(migration/${library} e2e 1800 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/migration/run.py ${library})
+  endforeach()
+endif()
+
 # ---- values just below, at and just above each limit, through every client ----
 if(TARGET ff)
   add_executable(c_client boundaries/c_client.c)

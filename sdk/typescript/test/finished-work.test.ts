@@ -26,7 +26,7 @@ test("only reading an omitted part of a run's result fails", async () => {
     assert.equal(result.id, 7);
     assert.throws(() => result.response, { name: "BadValue", field: "result.response" });
   }
-  assert.match(warnings.at(-1)!, /^run .* is saved without a part of its result/);
+  assert.match(warnings.at(-1)!, /: run .* is saved without a part of its result/);
   const whole = await app.task("whole", (task) => task.step("post", () => new Response())).run();
   assert.throws(() => whole.status, { name: "BadValue" });
 });
