@@ -272,6 +272,14 @@ def ff_counts_by_status_and_reason(server: Server) -> None:
         assert result.returncode == 0 and all(note in result.stderr for note in notes), result
 
 
+def ff_cancel_reports_the_failed_runs_of_a_tag(server: Server) -> None:
+    run, selection = Shop(server, **STRICT).begin(ERROR, tags={"customer": "ann"}), ("--tag=customer=ann", "--yes")
+    assert "ff dismiss" in server.ff("cancel", *selection).stderr
+    assert server.ff("dismiss", *selection).returncode == 0
+    assert "ff dismiss" not in server.ff("cancel", *selection).stderr
+    assert "dismissed (manual)" in server.ff("why", run).stdout
+
+
 CASES = [
     a_caller_dismisses_a_run,
     an_event_dismisses_a_failed_run,
@@ -291,6 +299,7 @@ CASES = [
 if __name__ == "__main__":
     with serving() as started:
         run_cases(started, [*CASES, ff_suggests_failed_steps, ff_counts_by_status_and_reason])
+        run_cases(started, [ff_cancel_reports_the_failed_runs_of_a_tag])
     with serving("memory:?shards=3", FF_DEV_MODE="1") as started:
         run_cases(started, CASES)
     for kind in "postgres", "valkey":

@@ -299,4 +299,22 @@ def start_order(work: pathlib.Path) -> None:
         assert started == list(range(80)), started
 
 
-run_cases([both_orders, start_order, released_keys, waiting_row, races, released_store])
+def superseding(work: pathlib.Path) -> None:
+    """In a strict app, a SQL submission with the key and the input of a failed run dismisses that run."""
+    postgres = Postgres(work)
+    with running(postgres), serving(postgres.url, work) as server:
+        app = App(f"http://127.0.0.1:{server.port}", strict=1)
+
+        @app.task()
+        def charge(task: Task, order: int) -> None:
+            raise ConnectionError
+
+        runs = [charge.options(key=f"order-{order}", unique_until="finished").submit(order) for order in (1, 2)]
+        with app.worker():
+            until(lambda: all(run.status == "failed" for run in runs))
+        postgres.sql(sql_submit("order-1") + sql_submit("order-2"))
+        assert count_runs(postgres) == 4
+        assert [run.describe().dismissed for run in runs] == ["superseded", None]
+
+
+run_cases([both_orders, superseding, start_order, released_keys, waiting_row, races, released_store])

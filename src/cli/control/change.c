@@ -359,6 +359,26 @@ static int confirm_found(struct change *change) {
   return code == CLI_OK ? cli_open(cli, CLI_WRITE) : code;
 }
 
+static bool find_undismissed(void *user, const struct ff_execution *execution) {
+  struct change *change = user;
+  (void)execution;
+  if (!change->selection.details || change->selection.details->dismissed) return true;
+  cli_note(change->cli, "ff: note: the filter also matches failed runs, which a bulk retry would "
+                        "restart; to prevent that, run `ff dismiss` with the same filter");
+  return false;
+}
+
+/* A tag or a key usually names a customer's work, and cancelling by filter misses its failed runs. */
+static void warn_about_failed_runs(struct change *change) {
+  struct cli_selection *selection = &change->selection;
+  if (!(selection->given & (1U << CLI_SELECT_TAG | 1U << CLI_SELECT_KEY)) ||
+      selection->given & (1U << CLI_SELECT_STATE | 1U << CLI_SELECT_STATUS))
+    return;
+  selection->args.public_state = ff_text("failed,expired");
+  selection->args.with_details = true;
+  (void)cli_select(change->cli, selection, INT64_MAX, find_undismissed, change, NULL);
+}
+
 /* The store is open, and the ids are known unless a filter finds them. */
 static int change_open(struct change *change) {
   bool filter = change->selection.given;
@@ -413,6 +433,7 @@ static int change_selected(struct change *change, struct cli_args *args) {
   for (size_t i = 0; i < change->count && code == CLI_OK; i++) code = take_key(change, i);
   if (code != CLI_OK) return code;
   code = change_open(change);
+  if (code == CLI_OK && change->apply == apply_cancel) warn_about_failed_runs(change);
   end_list(change, code);
   return code;
 }
@@ -492,7 +513,8 @@ const struct cli_verb cli_verb_cancel = {
                 "ff cancel --queue images --older 2h --dry-run   list the matching runs\n"
                 "ff cancel --queue images --older 2h             confirm, then cancel them",
     .notes = "Cancelling a run twice is harmless. If its task is strict, the run is also\n"
-             "dismissed, even if it has already failed. See `ff help dismiss`.\n"
+             "dismissed, even if it has already failed. See `ff help dismiss`. Without\n"
+             "--status, a filter selects only unfinished runs.\n"
              "\n"
              "With --ask, the run's next step reports the cancellation, so the task can run\n"
              "cleanup steps before it stops. See `ff help step`." BULK_NOTES,
