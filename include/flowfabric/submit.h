@@ -21,7 +21,7 @@ extern "C" {
  * With this prefix instead, the signal fields describe a request (message.h), and the request_id carries the request's
  * key. The same rules apply. Pass the returned run, the name and the key to read_reply.
  */
-#define FF_REQUEST_KEY_PREFIX "request_with_start:"
+#define FF_REQUEST_KEY_PREFIX "flowfabric.request_key:"
 
 /*
  * Works like create_execution, but generates and returns a run ID in the partition of the queue or flow (U-10).
