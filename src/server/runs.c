@@ -11,6 +11,7 @@
  */
 #include "base/ids/ids.h"
 #include "flowfabric/flowfabric.h"
+#include "op/create/submit.h"
 #include "op/values.h"
 #include "server/impl.h"
 #include "wire/json_writer.h"
@@ -545,6 +546,28 @@ void runs_failed(struct connection *c, const struct ff_error *e) {
   }
 }
 
+/* A caller that cannot read the reply would get an error after its request had taken effect. The SDKs batch unrelated
+ * submissions, so the other items proceed. */
+static void reject_batched_requests(struct run_call *run) {
+  struct ff_submit_many_args *args = run->request.args;
+  const struct ff_submit_args *item = args->items.items;
+  struct ff_submit_args *accepted =
+      ARENA_ARRAY(&run->arena, struct ff_submit_args, args->items.count + 1);
+  struct ff_error e = {.retry_after_ms = -1};
+  size_t count = 0;
+  for (size_t i = 0; i < run->request.batch_count; i++) {
+    if (run->request.rejected[i]) continue;
+    if (submit_request_key(item).ptr) {
+      e.rc = error_field(&e, FF_CODE_forbidden, "request", "requires a token with the scope read");
+      run->request.rejected[i] = arena_copy(&run->arena, &e, sizeof e);
+    } else {
+      accepted[count++] = *item;
+    }
+    item++;
+  }
+  args->items = (struct ff_submit_list){accepted, count};
+}
+
 void runs_begin(struct connection *c, struct ff_str body) {
   struct run_call *run = c->run = heap_zalloc(sizeof *run);
   struct ff_str path = text_of(c->target.ptr, c->request.path_len), query = request_query(c);
@@ -562,7 +585,8 @@ void runs_begin(struct connection *c, struct ff_str body) {
   /* Only the body tells a retry from its preview. */
   unsigned asks = run->request.dry_run ? SCOPE_READ : access_of(c->request.op).asks;
   const char *lacks = request_require(c, asks, text, sizeof text);
-  bool waits = is_valid && (run->request.wait_ms || run->request.route->name == RUN_request);
+  bool waits = is_valid && (run->request.wait_ms || run->request.has_request ||
+                            run->request.route->name == RUN_request);
   run->sees = !lacks && !(waits ? request_require(c, SCOPE_READ, text, sizeof text)
                                 : request_lacks(c, SCOPE_READ, text, sizeof text));
   if (lacks) {
@@ -574,6 +598,7 @@ void runs_begin(struct connection *c, struct ff_str body) {
     runs_close(c);
     answer_refuse(c, 403, "waiting for a run requires a token with the scope read", "");
   } else if (!run->request.run.ptr) {
+    if (!run->sees && run->request.batch_count) reject_batched_requests(run);
     act(c);
   } else if (exec_id_parse(run->request.run, "run", UINT16_MAX + 1, &id, NULL) == FF_OK) {
     exec_id_format(id, &usual);

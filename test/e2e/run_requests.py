@@ -84,6 +84,12 @@ def request_with_start(server, front=None):
     ]:
         response = front.request("POST", "/v1/runs", {"task": worker.name, "key": "ann", **fields})
         assert response.problem[1:] == ("invalid_input", field), response
+    unreadable = {"task": worker.name, "key": "bob", "request": request}
+    assert front.request("POST", "/v1/runs", unreadable, token="submit").status == 403
+    batch = {"runs": [{"key": 1}, unreadable, {"task": "unrelated"}]}
+    _, rejected, accepted = front.request("POST", "/v1/runs/batch", batch, token="submit").json["runs"]
+    assert (rejected["error"]["code"], accepted["created"]) == ("forbidden", True)
+    assert not front.ok("GET", f"/v1/runs?task={worker.name}")["runs"]
     lease = worker.start(key="ann")
     run = front.submit(worker.name, key="ann", request=request)
     waiting = front.send("POST", f"/v1/runs/{run}/requests/add?wait=1h&key={request['key']}")
