@@ -9,6 +9,7 @@
 #include "op/message/requests.h"
 #include "op/reclaim/reclaim.h"
 #include "op/retry/replay_steps.h"
+#include "op/step/race_warnings.h"
 #include "op/step/step_log.h"
 #include "op/stream/run_stream.h"
 #include "op/task/hold.h"
@@ -221,6 +222,10 @@ static enum ff_rc follow_up_finish(struct command_call *c) {
   if (is_failure(c->args)) TRY(warn_of_failure(c, x));
   if (x->undone_count && x->terminal_outcome == FF_terminal_outcome_success)
     TRY(warn_of_unknown_undo(c, x));
+  /* A race warning can arise while no worker has the run, so the last worker logs it. */
+  if (x->warnings.len && x->lifecycle_phase == FF_lifecycle_phase_terminal &&
+      !c->result->warnings.count)
+    c->result->warnings = race_stored_warning(tx_arena(c->tx), x);
   return mark_unused(c, x);
 }
 

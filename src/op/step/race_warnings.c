@@ -15,6 +15,17 @@ static void store_warning(struct tx *tx, struct execution *x, enum warning_code 
   warning_store(tx_arena(tx), x, added.items);
 }
 
+struct ff_run_warnings race_stored_warning(struct arena *arena, const struct execution *x) {
+  struct ff_run_warnings stored = warnings_view(arena, x);
+  for (size_t i = 0; i < stored.count; i++) {
+    const struct ff_run_warning *warning = &stored.items[i];
+    if (text_equal_c(warning->code, "message_overtaken") ||
+        text_equal_c(warning->code, "message_taken_by_older_wait"))
+      return (struct ff_run_warnings){warning, 1};
+  }
+  return (struct ff_run_warnings){0};
+}
+
 /* ---- message_taken_by_older_wait ---- */
 
 /* Waits that started together are meant to share the messages. */

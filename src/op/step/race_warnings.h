@@ -19,4 +19,7 @@ enum ff_rc race_check_returned_message(struct tx *, struct execution *,
 /* The run has completed. Warns if it received a message that is newer than an unread one. */
 enum ff_rc race_check_unread_messages(struct tx *, struct execution *) MUST_USE;
 
+/* The first of these warnings that the run has, if any. */
+struct ff_run_warnings race_stored_warning(struct arena *, const struct execution *);
+
 #endif
