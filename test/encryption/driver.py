@@ -73,7 +73,7 @@ def order(task: Task, text: str, tenant: str) -> list[str]:
         task.run("refund", refund.call(""))
     except StepFailed as failure:
         seen += [failure.error_type, failure.message]
-    request = task.request("add")
+    request = task.receive("inbox", requests=["add"])
     request.reply(mark("reply"))
     task.request("remove").reject(mark("rejection"))
     return [*seen, request.value, task.signal("start"), *task.signals("note"), task.listen("paid"), mark("result")]
@@ -102,7 +102,7 @@ def call() -> list[Any]:
     keyed = order.options(key=key, subject=key)
     run = keyed.signal_with_start("start", mark("startsignal"), call=order.call(mark("input"), "first"))
     run.signal("note", mark("signal"))
-    seen = [run.request("add", mark("request"), timeout="2m")]
+    seen = [keyed.request_with_start("add", mark("request"), call=order.call(mark("input"), "first"), timeout="2m")]
     try:
         run.request("remove", "", timeout="2m")
     except RequestRejected as rejection:

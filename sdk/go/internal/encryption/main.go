@@ -80,7 +80,7 @@ var order = ff.NewTask("order", byTenant, func(ctx context.Context, in input) ([
 	if _, err := refund.RunChild(ctx, "refund", input{}); errors.As(err, &failure) && errors.As(err, new(NonRetryable)) {
 		seen = append(seen, failure.Type, failure.Message)
 	}
-	request := must(add.Wait(ctx))
+	request, _ := add.From(must(ff.Receive(ctx, "inbox", []ff.AnyMessage{add})))
 	check(request.Reply(ctx, mark("reply")))
 	check(must(remove.Wait(ctx)).Reject(ctx, mark("rejection")))
 	seen = append(append(seen, request.Value, must(start.Wait(ctx))), must(note.Drain(ctx))...)
@@ -116,7 +116,9 @@ func call(ctx context.Context, client *ff.Client) []string {
 	options := &ff.SubmitOptions{Key: key, RunOptions: ff.RunOptions{Subject: key}, Signal: start.With(mark("startsignal"))}
 	run := must(order.Submit(ctx, client, input{mark("input"), "first"}, options))
 	check(note.Send(ctx, run, mark("signal"), nil))
-	seen := []string{key, must(add.Send(ctx, run, mark("request"), nil))}
+	options.Signal = add.With(mark("request"))
+	run = must(order.Submit(ctx, client, input{mark("input"), "first"}, options))
+	seen := []string{key, must(add.Result(ctx, run))}
 	_, err := remove.Send(ctx, run, "", nil)
 	seen = append(seen, strings.TrimPrefix(err.Error(), ff.ErrRequestRejected.Error()+": "))
 	must(paid.Publish(ctx, client, mark("event"), &ff.PublishOptions{Subject: key}))

@@ -73,7 +73,8 @@ def read_run(client: Client, call: Call[R], request_id: str, response: dict[str,
 
 
 def encrypt_call(keys: Keyring, call: Call[R]) -> Call[R]:
-    signal = call.signal and (call.signal[0], keys.encrypt_message(call.signal[1], f"signal {call.signal[0]}"))
+    kind = call.signal_kind
+    signal = call.signal and (call.signal[0], keys.encrypt_message(call.signal[1], f"{kind} {call.signal[0]}"))
     stored: Call[R] = object.__new__(Call)  # the constructor would copy the attributes twice more
     vars(stored).update(vars(call), input=keys.encrypt(call.input, pointers=call.limit_pointers), signal=signal)
     return stored

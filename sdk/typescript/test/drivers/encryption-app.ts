@@ -41,10 +41,11 @@ export const order = app.task("order", { limitBy, values: "rich" }, async (task,
   await task
     .run("refund", refund, { text: "" })
     .catch((error: StepFailed) => seen.push(error.errorType, error.message));
-  const request = await task.request<string>("add");
+  const request = await task.receive("inbox", { requests: ["add"] });
   await request.reply(mark("reply"));
   await (await task.request("remove")).reject(mark("rejection"));
-  seen.push(request.value, await task.signal<string>("start"), ...(await task.signals<string>("note")));
+  seen.push(request.value as string);
+  seen.push(await task.signal<string>("start"), ...(await task.signals<string>("note")));
   return [...seen, await task.listen<string>("paid"), mark("result")];
 });
 

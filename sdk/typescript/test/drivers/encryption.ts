@@ -9,7 +9,7 @@ async function call(): Promise<unknown[]> {
   const input = { text: mark("input"), tenant: "first" };
   const run = await order.signalWithStart("start", mark("startsignal"), { key, subject: key, input });
   await run.signal("note", mark("signal"));
-  const seen = [key, await run.request("add", mark("request"), { timeout: "2m" })];
+  const seen = [key, await order.requestWithStart("add", mark("request"), { key, input, timeout: "2m" })];
   await run.request("remove", "", { timeout: "2m" }).catch((error: Error) => seen.push(error.message));
   await app.publish("paid", mark("event"), { subject: key });
   seen.push(...(await run.result()), await run.value("state"));
