@@ -52,7 +52,8 @@ struct ff_history_step {
   struct ff_id child_execution_id;
   struct ff_str signal, question; /* a failed child has the signal `unconfirmed` if it needs confirm_failures */
   /* The limit that a throttled step waits for. For a child, its inputs_digest. For a completed wait for several
-   * messages, "signal" or "request", and the field `signal` then has the name of the message. */
+   * messages, "signal" or "request", and the field `signal` then has the name of the message. While that wait is open,
+   * a JSON object with the lists `signals` and `requests`. */
   struct ff_str limit;
   int64_t began_at, ended_at;
   int64_t due_at; /* when an open step's sleep ends, its wait times out or its retry is due; 0 = never */

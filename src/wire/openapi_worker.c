@@ -110,16 +110,17 @@ void openapi_worker(struct buffer *out) {
 
 void openapi_worker_schemas(struct buffer *out) {
   buffer_append_c(
-      out, ",\"worker_step\":" OBJECT(
-               "\"name\":" TEXT ",\"key\":" TEXT ",\"kind\":" TEXT ",\"state\":" TEXT
-               ",\"seq\":" COUNT "," VALUE("value") ",\"error\":" OBJECT(
-                   "\"type\":" TEXT ",\"message\":" TEXT ",\"details\":{},\"original\":" OBJECT(
-                       "\"type\":" TEXT
-                       ",\"message\":" TEXT)) ",\"attempts\":" COUNT ",\"child\":" TEXT
-                                              ",\"due_at\":" COUNT ",\"subject\":" TEXT
-                                              ",\"unconfirmed\":" FLAG ",\"inputs_digest\":" TEXT
-                                              ",\"digest\":" TEXT ",\"signal\":" TEXT
-                                              ",\"request\":" TEXT));
+      out,
+      ",\"worker_step\":" OBJECT(
+          "\"name\":" TEXT ",\"key\":" TEXT ",\"kind\":" TEXT ",\"state\":" TEXT ",\"seq\":" COUNT
+          "," VALUE("value") ",\"error\":" OBJECT(
+              "\"type\":" TEXT ",\"message\":" TEXT ",\"details\":{},\"original\":" OBJECT(
+                  "\"type\":" TEXT
+                  ",\"message\":" TEXT)) ",\"attempts\":" COUNT ",\"child\":" TEXT
+                                         ",\"due_at\":" COUNT ",\"subject\":" TEXT
+                                         ",\"unconfirmed\":" FLAG ",\"inputs_digest\":" TEXT
+                                         ",\"digest\":" TEXT ",\"signal\":" TEXT
+                                         ",\"request\":" TEXT ",\"inbox\":{\"type\":\"object\"}"));
   buffer_append_c(
       out,
       ",\"worker_run\":" OBJECT(

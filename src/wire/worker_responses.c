@@ -101,6 +101,13 @@ static void add_digest(struct buffer *out, const struct ff_history_step *s) {
   buffer_append_char(out, '}');
 }
 
+static void write_inbox(struct buffer *out, const struct ff_history_step *s) {
+  struct ff_str names;
+  if (s->kind != FF_step_kind_signal || !json_scan_all(s->limit, &names, NULL)) return;
+  write_name(out, "inbox");
+  buffer_append_text(out, names);
+}
+
 static void write_step(struct buffer *out, const struct ff_history_step *s) {
   buffer_append_char(out, '{');
   write_text(out, "name", s->name);
@@ -116,6 +123,7 @@ static void write_step(struct buffer *out, const struct ff_history_step *s) {
   if (s->kind == FF_step_kind_child) write_flag(out, "unconfirmed", s->signal.len > 0);
   if (!s->seq && s->due_at > 0) write_number(out, "due_at", (uint64_t)s->due_at);
   if (!s->seq) write_text(out, "subject", awaited_event_of(s->signal).subject);
+  if (!s->seq && s->limit.len) write_inbox(out, s);
   buffer_append_char(out, '}');
   if (s->kind == FF_step_kind_signal) add_digest(out, s);
 }

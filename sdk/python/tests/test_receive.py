@@ -40,6 +40,28 @@ def test_values_have_their_types_and_a_signal_has_no_reply(app: TestApp) -> None
     assert typed.options(key="ann").request_with_start("total") == 450
 
 
+@pytest.mark.parametrize("kind", ["signals", "requests"])
+def test_check_reports_an_added_name_until_the_next_receive(app: TestApp, kind: str) -> None:
+    names = {"signals": ["add", "clear"], "requests": ["total"]}
+
+    @app.task(name=f"cart-{kind}")
+    def cart(task: Task) -> None:
+        for turn in range(2):
+            task.options(key=turn).receive("inbox", signals=names["signals"], requests=names["requests"])
+
+    run = cart.submit()
+    app.advance()
+    names["signals"].remove("clear")
+    assert app.check(run=run.id)[0].verdict == "ok"
+    names[kind].append("coupon")
+    [result] = app.check(run=run.id)
+    assert result.verdict == "changed"
+    assert '"coupon"' in result.message
+    run.signal("add")
+    app.advance()
+    assert app.check(run=run.id)[0].verdict == "ok"
+
+
 def test_names_are_checked(app: TestApp) -> None:
     @app.task
     def poll(task: Task, signals: Any, requests: Any) -> str:
@@ -99,7 +121,9 @@ def test_a_request_with_start_can_be_resumed_after_a_timeout(app: TestApp) -> No
 
 
 @pytest.mark.parametrize(("sent", "warnings"), [("abc", []), ("bac", ["message_overtaken"])])
-def test_a_race_warns_only_if_its_winner_is_not_the_oldest(app: TestApp, sent: str, warnings: list[str]) -> None:
+def test_a_race_warns_only_if_its_winner_is_not_the_oldest(
+    app: TestApp, caplog: pytest.LogCaptureFixture, sent: str, warnings: list[str]
+) -> None:
     @app.task(name=f"race-{sent}")
     async def race(task: AsyncTask) -> None:
         waits = [asyncio.create_task(task.signal(name)) for name in "abc"]
@@ -112,3 +136,5 @@ def test_a_race_warns_only_if_its_winner_is_not_the_oldest(app: TestApp, sent: s
         run.signal(name)
     app.advance("1m")
     assert warnings_of(run) == warnings
+    app.advance("1d")
+    assert caplog.text.count("list both names in one `receive`") == len(warnings)

@@ -43,6 +43,22 @@ void test("the subject of an open listen", async (context) => {
   assert.equal(await verdictWith("user-7"), "ok");
 });
 
+void test("the names of an open receive", async (context) => {
+  const { app, next, clock } = await setUp(context);
+  const version = (signals: string[], requests: string[]) => async (task: Task) => {
+    await task.receive("inbox", { signals, requests });
+  };
+  const verdictWith = async (signals: string[], requests: string[]) => {
+    next.task("cart", version(signals, requests));
+    return (await next.check())[0]?.verdict;
+  };
+  await app.task("cart", version(["add", "clear"], ["total"])).submit();
+  await clock.advance();
+  assert.equal(await verdictWith(["add"], ["total"]), "ok");
+  assert.equal(await verdictWith(["add", "coupon"], []), "changed");
+  assert.equal(await verdictWith([], ["add"]), "changed");
+});
+
 void test("verdicts, with no step, hook or write", async (context) => {
   const { next, orders, clock } = await setUp(context);
   const run = await orders.submit();

@@ -96,6 +96,7 @@ enum ff_rc history_view_step(struct history_reader *r, const struct execution *x
   if (child_failure_is_unconfirmed(x, s)) out->signal = TEXT_LIT("unconfirmed");
   if (s->inbox.len && state == FF_history_state_completed)
     out->limit = s->takes_request ? TEXT_LIT("request") : TEXT_LIT("signal");
+  if (s->inbox.len && state == FF_history_state_waiting) out->limit = s->inbox;
   if (state == FF_history_state_waiting) out->due_at = s->due_at;
   if (state == FF_history_state_retrying) out->due_at = s->next_try_at;
   if (!uuid_is_nil(s->child_id))

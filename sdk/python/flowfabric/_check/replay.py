@@ -13,6 +13,7 @@ from .._encryption.responses import decrypt_step
 from ..errors import FlowFabricError
 from ..runtime.cancel_delivery import CancelDelivery
 from ..runtime.history import Fields, Step, StepId
+from ..runtime.inbox import Receive
 from ..runtime.invocation import Host, Invocation
 from ..runtime.operations import Listen, Operation
 from ..runtime.requests import RequestWait
@@ -27,6 +28,7 @@ class ReplayedStep(Step):
         super().__init__(fields)
         self.unconfirmed = False
         self.subject: str = fields.get("subject", "")  # of an open wait for an event
+        self.inbox: dict[str, list[str]] = fields.get("inbox", {})  # the names of an open receive
 
     def value(self, annotation: Any, where: str) -> Any:
         with self._decoding():
@@ -62,6 +64,7 @@ class Replay(Invocation):
         self.ending_fields: Fields = {}
         self.stopped_at: list[StepId] = []
         self.subjects: dict[StepId, str] = {}  # that the code listens for
+        self.receives: dict[StepId, Receive] = {}
         self.request_waits: set[StepId] = set()
         for step in self.steps:
             self.history.record(step)
@@ -79,6 +82,8 @@ class Replay(Invocation):
         if isinstance(operation, Listen):
             default = subject_of(self.claim.get("tags", {}))
             self.subjects[operation.id] = default if operation.subject is None else operation.subject
+        elif isinstance(operation, Receive):
+            self.receives[operation.id] = operation
         elif isinstance(operation, RequestWait):
             self.request_waits.add(operation.id)
         try:

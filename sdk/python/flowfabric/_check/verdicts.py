@@ -12,7 +12,7 @@ Finding: TypeAlias = tuple[Verdict, str | None, str]  # with the step and the me
 
 
 def result_of(replay: Replay) -> CheckResult:
-    finding = find_error(replay) or find_change(replay) or find_changed_subject(replay)
+    finding = find_error(replay) or find_change(replay) or find_changed_subject(replay) or find_added_name(replay)
     finding = find_undecodable(replay, has_diverged=bool(finding)) or finding or ("ok", None, "")
     return CheckResult(replay.run_id, replay.claim["task"], *finding)
 
@@ -56,6 +56,14 @@ def find_changed_subject(replay: Replay) -> Finding | None:
         if step.state == "waiting" and subject != step.subject:
             stored = f'the open step {label_of(step.id)} still waits for "{step.subject}"'
             return "changed", step.id[0], f'the code listens for the subject "{subject}", but {stored}'
+    return None
+
+
+def find_added_name(replay: Replay) -> Finding | None:
+    for step in replay.steps:
+        if step.id in replay.receives and (added := replay.receives[step.id].names_missing_from(step.inbox)):
+            problem = f"the open step {label_of(step.id)} does not wait for that name"
+            return "changed", step.id[0], f'the code receives "{added[0]}", but {problem}'
     return None
 
 

@@ -15,6 +15,10 @@ MessageNames = Iterable[str] | Mapping[str, Any]
 
 
 class Receive(Request):
+    def names_missing_from(self, stored: Mapping[str, list[str]]) -> list[str]:
+        """`stored` has the signals and requests that the wait was opened with."""
+        return [name for kind, names in stored.items() for name in self._fields[kind] if name not in names]
+
     def check_result(self, machine: Machine, result: Fields) -> None:
         if "unknown field" in result.get("error", {}).get("message", ""):
             problem = "the server does not support task.receive"

@@ -9,7 +9,12 @@ import type { CheckResult } from "./types.js";
 type Finding = Pick<CheckResult, "verdict" | "step" | "message">;
 
 export function resultOf(replay: Replay): CheckResult {
-  const finding = findUndecodable(replay) ?? findError(replay) ?? findChange(replay) ?? findChangedSubject(replay);
+  const finding =
+    findUndecodable(replay) ??
+    findError(replay) ??
+    findChange(replay) ??
+    findChangedSubject(replay) ??
+    findAddedName(replay);
   return { runId: replay.stored.run, task: replay.definition.name, ...(finding ?? { verdict: "ok", message: "" }) };
 }
 
@@ -38,6 +43,20 @@ function findChangedSubject({ stored, history, reached }: Replay): Finding | und
     if (state !== "waiting" || wanted === subject) continue;
     const problem = `the open step ${labelOf({ name, key })} still waits for "${subject}"`;
     return { verdict: "changed", step: name, message: `the code listens for the subject "${wanted}", but ${problem}` };
+  }
+  return undefined;
+}
+
+function findAddedName({ stored, history, reached }: Replay): Finding | undefined {
+  for (const { name, key = "", inbox } of stored.history?.steps ?? []) {
+    const wanted = reached.get(history.step(name, key))?.inbox;
+    if (!inbox || !wanted) continue;
+    const added =
+      wanted.signals.find((signal) => !inbox.signals.includes(signal)) ??
+      wanted.requests.find((request) => !inbox.requests.includes(request));
+    if (!added) continue;
+    const problem = `the open step ${labelOf({ name, key })} does not wait for that name`;
+    return { verdict: "changed", step: name, message: `the code receives "${added}", but ${problem}` };
   }
   return undefined;
 }

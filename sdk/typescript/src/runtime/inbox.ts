@@ -34,13 +34,14 @@ export function planReceive(
   const signals = schemasByName(options.signals ?? [], "signals");
   const requests = schemasByName(options.requests ?? [], "requests");
   for (const [name, schema] of signals) signals.set(name, schema ?? signalSchema(run.definition.spec, name));
+  const inbox = { signals: [...signals.keys()], requests: [...requests.keys()] };
   return {
     kind: "signal",
+    inbox,
     returnsUnread: true,
     mayWaitForever: options.timeout === undefined,
     perform: async (step) => {
-      const names = { signals: [...signals.keys()], requests: [...requests.keys()] };
-      const fields = { ...names, duration_ms: optionalMs(options.timeout, "timeout", true) };
+      const fields = { ...inbox, duration_ms: optionalMs(options.timeout, "timeout", true) };
       return run.request("wait", step, fields).catch(explainOldServer);
     },
     read: (step) => {

@@ -27,6 +27,8 @@ export interface Plan<T = unknown> {
   takes?: "event" | "request";
   /** The subject of that event. */
   subject?: string;
+  /** The names that `task.receive` waits for. */
+  inbox?: { signals: string[]; requests: string[] };
 }
 
 /**

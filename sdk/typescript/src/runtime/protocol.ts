@@ -7,6 +7,7 @@ export type WireStep = StepFields & {
   kind?: string;
   state: string;
   subject?: string;
+  inbox?: { signals: string[]; requests: string[] };
   value_types?: unknown;
   inputs_digest?: string;
   /** A retry of this failed child can still reopen the step. */
