@@ -78,7 +78,9 @@ func TestTaskExpiryAndFailureRetention(t *testing.T) {
 	options := &ff.TaskOptions{ExpiresIn: time.Minute, Retention: time.Minute, FailureRetention: day}
 	scan := job("scan", options, func(context.Context) error { return nil })
 	env, log := newLoggedEnv(t, scan)
-	existed := func() bool { return must(scan.Submit(t.Context(), env.Client, none{}, &ff.SubmitOptions{Key: "k"})).Existed() }
+	existed := func() bool {
+		return must(scan.Submit(t.Context(), env.Client, none{}, &ff.SubmitOptions{Key: "k"})).Existed()
+	}
 	equal(t, existed(), false)
 	run := must(scan.Submit(t.Context(), env.Client, none{}, &ff.SubmitOptions{RunOptions: ff.RunOptions{Queue: "unserved"}}))
 	env.Advance(time.Hour)

@@ -1,4 +1,4 @@
-"""Strict mode, new task options, resolved keys, reopened children and calendars wait until version 0.4.0 has stopped serving a store."""
+"""Strict mode and other features of format 10 wait until version 0.4.0 has stopped serving a store."""
 
 import json
 import os

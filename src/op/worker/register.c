@@ -86,8 +86,7 @@ static enum ff_rc prepare_tasks(const struct ff_register_tasks_args *a, struct r
     uint32_t strict = a->strict.count ? a->strict.items[i].level : 0;
     const struct ff_run_settings *settings = a->settings.count ? &a->settings.items[i] : NULL;
     struct task_definition *d = &p->definitions[i];
-    if (definition_parse(&a->tasks.items[i], options, strict, settings, arena, d, e) !=
-        FF_OK)
+    if (definition_parse(&a->tasks.items[i], options, strict, settings, arena, d, e) != FF_OK)
       return definition_error_at(e, "tasks", i);
     d->immediate_after_failure = a->handlers.count && a->handlers.items[i].immediate;
     if (!d->immediate_after_failure || a->tasks.items[i].definition.len) continue;
