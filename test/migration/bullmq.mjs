@@ -198,7 +198,8 @@ row("Job schedulers", async (system) => {
   const handler = (task) => task.step("start", isFirst).then(() => task.sleep("busy", "150m"));
   await system.start({ task: { schedule: "every 1h" }, handler });
   const counts = [];
-  for (const duration of [0, "1h", "1h", "1h", "1h", "1h"]) counts.push(await system.pass(duration).then(() => started));
+  for (const duration of [0, "1h", "1h", "1h", "1h", "1h"])
+    counts.push(await system.pass(duration).then(() => started));
   deepEqual(counts, [0, 1, 2, 2, 2, 3]);
 });
 

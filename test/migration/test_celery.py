@@ -249,7 +249,8 @@ def test_singleton(system: System, name: str) -> None:
         """Celery releases its lock after it has stored the result."""
         return until(lambda: [run for run in [submit()] if run.id != previous.id])[0]
 
-    assert system.outcome(failed := submit()) == "ConnectionError"
+    failed = submit()
+    assert system.outcome(failed) == "ConnectionError"
     second = submit_after(failed)
     until(lambda: len(read(name)) == 2)
     assert submit().id == second.id

@@ -140,7 +140,8 @@ export function planStep<T>(
         resolve(undefined);
         const mayHaveStoppedEarly = abortCall(step, controller, abortDelayMs, timeout);
         const isComplete = () => !timeout && !mayHaveStoppedEarly() && wantsLateResult(operation);
-        const finishLate = async (value: unknown) => (isComplete() ? saveLate(packResult(run, value, name)) : undefined);
+        const finishLate = async (value: unknown) =>
+          isComplete() ? saveLate(packResult(run, value, name)) : undefined;
         void Promise.resolve().then(() => holdBackRetry(step, running.then(finishLate)));
       };
       operation.abort = abandon;
