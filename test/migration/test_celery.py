@@ -28,6 +28,7 @@ from ledger import read, release
 from servers import Daemon, free_port, running, until
 
 django.conf.settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}})
+django.setup()
 CELERY = ["celery", "-A", "with_celery"]
 HANG_S = 240
 
