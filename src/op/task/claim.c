@@ -40,6 +40,7 @@ void task_claim_prefetch(struct tx *tx, const struct execution *x) {
   const struct task_backlog *backlog;
   struct ff_str policy;
   enum task_pause pause;
+  if (x->shared_policy) (void)!policy_record_read(tx, x, &policy); /* for claim_details_view */
   if (find_task_of(tx, x, &task) != FF_OK || !task) return;
   if (hold_find_pause(tx, task, x, &pause) != FF_OK || pause || hold_needs_definition(x))
     (void)!tx_get_task_backlog(tx, &(struct task_backlog){.name = task->name}, &backlog);
