@@ -5,7 +5,6 @@
 
 #include "op/execution/task_and_queue.h"
 #include "op/step/phase.h"
-#include "op/task/strict.h"
 
 static enum ff_rc set_record(struct tx *tx, const struct execution *handler, bool is_wanted) {
   struct incomplete_undo key = {.partition = handler->partition, .execution_id = handler->id};
@@ -29,14 +28,14 @@ static enum ff_rc update_alarm(struct tx *tx, const struct execution *handler, b
   struct execution key = {.partition = handler->partition, .id = handler->detached_from};
   const struct execution *failed = NULL;
   struct undone_steps undone = {0};
-  uint8_t strict_level = 0;
+  const struct registered_task *task = NULL;
   TRY(tx_get_execution(tx, &key, &failed));
   if (!failed || !uuid_equal(failed->after_failure_id, handler->id))
     return set_alarm(tx, handler, UNDO_ALARM_NONE);
   TRY(undone_steps_load_pending(tx, failed, &undone));
   bool undoes_nothing = !undone.count && failed->nothing_undone_in > failed->replay_count;
-  if (has_failed && !undoes_nothing) TRY(task_strict_level(tx, failed, &strict_level));
-  bool is_incomplete = strict_level || undone_steps_find_open(undone);
+  if (has_failed && !undoes_nothing) TRY(task_find(tx, failed->execution_kind, &task));
+  bool is_incomplete = (task && task->strict_level) || undone_steps_find_open(undone);
   return set_alarm(tx, handler, is_incomplete ? UNDO_ALARM_OPEN : UNDO_ALARM_NONE);
 }
 
