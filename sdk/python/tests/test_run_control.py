@@ -107,6 +107,8 @@ def test_a_child_is_not_retried_with_the_input_that_an_edit_replaced(test: TestA
     report = test.task(name="report")(lambda task, divisor: task.run("divide", divide.call(divisor)))
     run = report.submit(0)
     test.advance()
+    with pytest.raises(BadValue, match="expected a call of report"):
+        run.edit(call=divide.call(2))
     run.edit(call=report.call(2))
     [child] = test.runs(task=divide)
     with pytest.raises(FlowFabricError, match="an edit has replaced"):

@@ -48,4 +48,8 @@ def send_edit(
         fields["delay"] = f'"{milliseconds(delay, "delay", may_be_negative=True)}ms"'
     body = ",".join(f'"{name}":{value}' for name, value in fields.items())
     run_id = yield from find_id(None)
+    if call is not None:
+        task = (yield Request("GET", f"/v1/runs/{run_id}?input=false")).get("task")
+        if task != call.task:
+            raise BadValue("call", f"expected a call of {task}, got a call of {call.task}", "call the run's own task")
     yield Request("POST", f"/v1/runs/{run_id}/edit", f"{{{body}}}".encode())
