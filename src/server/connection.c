@@ -462,7 +462,9 @@ void connection_answered(struct connection *c, struct exchange *x) {
 static void answer_without(struct connection *c) {
   struct exchange none = {.op = c->request.op, .rc = FF_TIMEOUT};
   c->exchange->connection = NULL;
-  c->loop->server->late++;
+  c->exchange->is_late_scrape = c->request.route == ROUTE_METRICS;
+  if (c->exchange->is_late_scrape) c->loop->server->late_scrapes++;
+  else c->loop->server->late++;
   connection_answered(c, &none);
 }
 

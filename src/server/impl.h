@@ -34,6 +34,7 @@ struct exchange {
   struct audited_call *audit; /* audit_log.h; NULL: the call is not audited */
   enum ff_rc rc;
   struct ff_error error;
+  bool is_late_scrape;
   union {
     struct ff_memory *memory;
     max_align_t align;
@@ -183,6 +184,7 @@ struct server {
   _Atomic uint32_t denials; /* in the current window (audit_log.c) */
   _Atomic int64_t denials_since_ms;
   _Atomic uint32_t late;      /* exchanges whose connection has been answered without */
+  _Atomic uint32_t late_scrapes; /* the same for /metrics, which doesn't affect readiness */
   _Atomic int64_t asked_ms;   /* when a request came last */
   _Atomic bool leaving, draining, stopping; /* one after the other */
   struct server *next; /* of all */

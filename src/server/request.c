@@ -17,6 +17,7 @@
 #include <stdlib.h>
 
 #define READY_MS 1000 /* a store that takes longer is not ready */
+#define SCRAPE_MS 4000 /* by default, Prometheus reports a server as down after 10 seconds */
 #define OPS "/v1/ops/"
 #define OPS_PATH "/v1/ops/{operation}"
 #define PAGES_SEND "last-event-id,traceparent,tracestate,x-request-id" /* what we read besides */
@@ -454,6 +455,14 @@ static void run_operation(struct connection *c, struct ff_str body) {
   else if (request_admit(c, args, ignored)) request_call(c, args);
 }
 
+static void call_with_timeout(struct connection *c, const void *args, int64_t timeout_ms) {
+  struct loop *loop = c->loop;
+  request_call(c, args);
+  if (c->state != CONNECTION_CALL) return;
+  c->deadline_ms = loop->now_ms + timeout_ms;
+  if (c->deadline_ms < loop->tick_ms) loop->tick_ms = c->deadline_ms;
+}
+
 /* U-70. While the store has not answered an earlier question it is not asked another one. */
 static void run_ready(struct connection *c) {
   static const struct ff_ping_args args = {sizeof args, .commits = true};
@@ -463,18 +472,16 @@ static void run_ready(struct connection *c) {
   } else if (loop->server->late) {
     answer_not_ready(c, "store");
   } else {
-    request_call(c, &args);
-    if (c->state != CONNECTION_CALL) return;
-    c->deadline_ms = loop->now_ms + READY_MS;
-    if (c->deadline_ms < loop->tick_ms) loop->tick_ms = c->deadline_ms;
+    call_with_timeout(c, &args, READY_MS);
   }
 }
 
 /* The engine looks at what it does not count; its answer is not needed. */
 static void run_metrics(struct connection *c) {
   static const struct ff_engine_stats_args args = {sizeof args};
-  if (c->loop->server->metrics) request_call(c, &args);
-  else answer_refuse(c, 404, "metrics are disabled (FF_METRICS=0)", "");
+  if (!c->loop->server->metrics) answer_refuse(c, 404, "metrics are disabled (FF_METRICS=0)", "");
+  else if (c->loop->server->late_scrapes) answer_metrics(c);
+  else call_with_timeout(c, &args, SCRAPE_MS);
 }
 
 static void run_openapi(struct connection *c) {

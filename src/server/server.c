@@ -104,15 +104,16 @@ static void take_answers(struct loop *loop) {
   for (struct exchange *next; first; first = next) {
     next = first->next;
     if (first->connection) connection_answered(first->connection, first);
+    else if (first->is_late_scrape) loop->server->late_scrapes--;
     else loop->server->late--;
     if (first->rc == FF_OK) ff_clear(first->result);
     free(first);
   }
 }
 
-/* Calls have no deadline, but for the one that /readyz makes. */
+/* Calls have no deadline, but for those that /readyz and /metrics make. */
 static void look_at_call(struct loop *loop, struct connection *c) {
-  if (c->request.route != ROUTE_READY) return;
+  if (c->request.route != ROUTE_READY && c->request.route != ROUTE_METRICS) return;
   if (c->deadline_ms <= loop->now_ms) connection_expired(c);
   else if (c->deadline_ms < loop->tick_ms) loop->tick_ms = c->deadline_ms;
 }
@@ -157,7 +158,8 @@ static void look_at(struct loop *loop, const struct os_event *event) {
 static void *loop_run(void *user) {
   struct loop *loop = user;
   struct os_event events[OS_POLLER_EVENTS_MAX];
-  while (!loop->server->stopping || loop->count || loop->server->late) {
+  while (!loop->server->stopping || loop->count || loop->server->late ||
+         loop->server->late_scrapes) {
     bool timed = loop->count || !loop->accepting || loop->server->denials;
     int64_t left_ms = loop->tick_ms > loop->now_ms ? loop->tick_ms - loop->now_ms : 0;
     size_t n = os_poller_wait(loop->poller, events, timed ? (int)left_ms : -1);
