@@ -19,9 +19,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not responded for 5 minutes."
           runbook: doc/reference/metrics.md#a-server-is-down
-      - alert: FlowFabricStoreFails # unlike increase(), the offset also works with one scrape a minute
+      # Unlike increase(), the offset also works with one scrape a minute. An outage is over once there were commits,
+      # but no errors, between two scrapes.
+      - alert: FlowFabricStoreFails
         expr: >-
           sum by (instance, kind) (ff_store_errors_total - ff_store_errors_total offset 1m) > 0
+          unless on (instance, kind) (
+          irate(ff_store_errors_total{kind="transport"}[3m]) == 0
+          and on (instance) irate(ff_store_call_seconds_count{op="apply"}[3m]) > 0)
         for: 90s
         labels: {severity: critical}
         annotations:

@@ -129,7 +129,7 @@ def database_outages(incident: Incident) -> None:
     incident.serve(postgres.url)
     incident.serve(postgres.url, "b")
     incident.phase(2, incident.complete_runs)
-    for minutes in 0.25, 2, 17:
+    for minutes in 1, 2, 17:
         postgres.stop()
         incident.phase(minutes, incident.reject_runs, "StoreFails@a StoreFails@b" if minutes > 1 else "")
         postgres.start()
@@ -156,6 +156,19 @@ def frozen_store(incident: Incident) -> None:
         incident.phase(20, incident.reject_runs, "StoreFails@a")
     incident.await_recovery()
     incident.phase(2, incident.complete_runs)
+
+
+def scrape_of_silent_store(incident: Incident) -> None:
+    """If a scrape waited for the store's timeout, Prometheus would report the server as down."""
+    valkey = incident.start(Valkey(incident.work))
+    server = incident.serve(f"{valkey.url}?timeout_ms=600000")
+    with paused(valkey):
+        until(lambda: not server.ready())
+        assert scrape(server)["up"] and scrape(server)["up"]
+    incident.await_recovery()
+    submit(server)
+    await_gauge(server, "ff_work_oldest_waiting_seconds", bool)
+    incident.phase(2)
 
 
 def slow_store(incident: Incident) -> None:
@@ -323,6 +336,7 @@ CASES = [
     database_outages,
     outage_without_traffic,
     frozen_store,
+    scrape_of_silent_store,
     slow_store,
     full_store,
     dead_shard,
