@@ -46,8 +46,6 @@ def exactly_once(transaction: Any, function: Callable[P, R], /, *args: P.args, *
     Args:
         transaction: A psycopg connection, a SQLAlchemy session or connection, or a Django connection.
         function: Makes the write in that transaction, and must not commit. Its result is stored like a step's.
-        *args: Positional arguments for the function.
-        **kwargs: Keyword arguments for the function.
 
     Raises:
         BadValue: No PostgreSQL transaction is open, the table is missing, the step has already made its write, or the
