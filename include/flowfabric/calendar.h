@@ -69,7 +69,7 @@ FF_API FF_MUST_USE enum ff_rc ff_calendar_next(struct ff_str expression, struct 
  * Each run is delayed by up to jitter_ms. The delay is derived from the schedule and the time. Jitter is reduced to
  * less than the shortest gap between two times, and get_schedule returns the value in effect.
  *
- * Only the times from start_at to end_at fire, including both. After its last time, a schedule has ended: it stays
+ * Only the times from start_at to end_at fire, including both. After its last time, a schedule stays
  * listed, and its next_at is 0.
  *
  * Set `dynamic` for the schedules that an application creates in large numbers, such as one for each user. Deploys, the

@@ -19,7 +19,7 @@ from flowfabric import App, FlowFabricError
 from flowfabric._embedded.database_urls import parse_database_url
 from flowfabric._transport.connection import Connection
 from flowfabric.version import VERSION
-from servers import Valkey, postgres, running
+from servers import Postgres, Valkey, running, temporary_folder
 from test_database_urls import TRANSLATIONS
 
 SERVER = os.environ["FFSERVER"]
@@ -206,11 +206,17 @@ def test_memory_stores_are_private_and_leave_no_files(join: Callable[..., Joiner
     assert [path.name for path in tmp_path.glob("flowfabric-*/*")] == ["salt"]
 
 
-def test_a_connection_string_opens_its_database(caplog: pytest.LogCaptureFixture) -> None:
-    with postgres() as database:
-        store = f"host=127.0.0.1 port = {database.port} user=app password='a \\'&b' dbname=postgres TimeZone=UTC"
-        run = App(store).remote("job").options(key="7").submit()
-        assert App(database.url).find("7").id == run.id
+@pytest.fixture(scope="module")
+def database() -> Iterator[Postgres]:
+    """The server's user cannot enter the folder of a test."""
+    with temporary_folder() as work, running(Postgres(work)) as server:
+        yield server
+
+
+def test_a_connection_string_opens_its_database(database: Postgres, caplog: pytest.LogCaptureFixture) -> None:
+    store = f"host=127.0.0.1 port = {database.port} user=app password='a \\'&b' dbname=postgres TimeZone=UTC"
+    run = App(store).remote("job").options(key="7").submit()
+    assert App(database.url).find("7").id == run.id
     assert not list(Path().glob("host=*"))
 
     store = f"host=127.0.0.1 port={database.port} dbname=shop"
