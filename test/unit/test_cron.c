@@ -178,7 +178,7 @@ static void refused_says_why(void **state) {
   } bad[] = {{"60 * * * *", "minute '60': expected a number from 0 to 59"},
              {"* 24 * * *", "hour '24': expected a number from 0 to 23"},
              {"* * 0 * *", "day of month '0': expected a number from 1 to 31"},
-             {"* * L-31 * *", "day of month 'L-31': expected L for the last day, or L-1 to L-30"},
+             {"* * l-31 * *", "day of month 'l-31': expected L for the last day"},
              {"* * LW * *", "day of month 'LW': expected L"},
              {"* * 15W * *", "day of month '15W': W is not supported"},
              {"* * ? * *", "day of month '?': '?' is not supported; use *"},

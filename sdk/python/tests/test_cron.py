@@ -62,11 +62,11 @@ def test_decorators_in_the_wrong_order() -> None:
 
 def test_relative_days_and_the_forms_of_other_schedulers() -> None:
     other = App("never-opened.db")
-    for expression in ("0 0 L,l-30 * *", "0 0 L-28 2 *", "0 0 * * fri#2,5L,7#l"):
+    for expression in ("0 0 L,l-30 * *", "0 0 l-28 2 *", "0 0 * * fri#2,5L,7#l"):
         other.cron(expression)
     for expression, message in {
-        "0 0 L-31 * *": "day of month",
-        "0 0 L-29 2 *": "does not exist",
+        "0 0 l-31 * *": "day of month",
+        "0 0 l-29 2 *": "does not exist",
         "0 0 * * fri#6": "day of week",
         "0 0 * * 8L": "day of week",
         "0 30 9 * * 1": r'use "30 9 \* \* 1"',
