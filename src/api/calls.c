@@ -131,7 +131,7 @@ static const uint32_t released_result_size[OP_COUNT] = {
     [OP_read_run_stream] = 32,  [OP_apply_commands] = 48,
     [OP_doctor] = 24,           [OP_renew_worker] = 32,
     [OP_preview_retry] = 72,    [OP_replay_execution] = 16,
-    [OP_register_tasks] = 56};
+    [OP_register_tasks] = 56,   [OP_read_reply] = 64};
 
 #define X(op, ...) \
   _Static_assert(FF_SIZES(op) >> 16 == sizeof(struct ff_##op##_result), "too large");
