@@ -94,8 +94,8 @@ static void an_old_primary_is_left(void **state) {
   for (int i = 0; i < 3; i++) assert_fine(submit(engine, NULL)); /* these will be lost */
   /* A frozen primary is a permanent error, but clients must retry while the primary is down. */
   assert_open_fails(server.port[0], standby.port[0],
-                    "&options=-cdefault_transaction_read_only%3Don",
-                    FF_CODE_store_read_only, "no host in the URL accepts writes");
+                    "&options=-cdefault_transaction_read_only%3Don", FF_CODE_store_read_only,
+                    "no host in the URL accepts writes");
   server_signal(&server, 0, SIGKILL);
   assert_open_fails(server.port[0], standby.port[0], "", FF_CODE_transport, "promote a standby");
   assert_open_fails(standby.port[0], server.port[0], "", FF_CODE_transport, "promote a standby");

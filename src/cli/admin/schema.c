@@ -200,8 +200,9 @@ static void fall_back_to_server_store(struct cli *cli) {
   const char *url = getenv("FF_STORE_URL");
   if (cli->url || !url || !*url) return;
   if (cli_has_default_store()) {
-    cli_note(cli, "ff: note: FF_STORE_URL is ignored because a default store exists; set FF_URL "
-                  "to select another store");
+    cli_note(cli,
+             "ff: note: FF_STORE_URL is ignored because a default store exists; set FF_URL "
+             "to select another store");
     return;
   }
   cli->url = url;

@@ -182,11 +182,10 @@ static int get(struct cli *cli, char **words, struct wishes *w) {
 
 static void add_row(struct cli_table *table, const struct ff_schedule *s) {
   char name[300], times[300], kind[300], next[32], last[32];
-  const char *cells[] = {cli_line(s->name, name, sizeof(name)),
-                         s->paused_at ? "paused" : next_time_text(s, next),
-                         cli_time_text(s->run_at, last),
-                         cli_line(s->execution_kind, kind, sizeof(kind)),
-                         cli_line(s->expression, times, sizeof(times))};
+  const char *cells[] = {
+      cli_line(s->name, name, sizeof(name)), s->paused_at ? "paused" : next_time_text(s, next),
+      cli_time_text(s->run_at, last), cli_line(s->execution_kind, kind, sizeof(kind)),
+      cli_line(s->expression, times, sizeof(times))};
   cli_table_add(table, cells);
 }
 

@@ -142,10 +142,9 @@ static void save_earlier_times(struct arena *arena, struct schedule *s, int64_t 
   if (lines_split(arena, lines).count >= CHANGES_MAX) (void)lines_next(&lines, &oldest);
   int64_t after = s->start_at > s->starts_after ? s->start_at - 1 : s->starts_after;
   int64_t last = s->end_at && s->end_at < until ? s->end_at : until;
-  s->earlier_times =
-      arena_printf(arena, TEXT_FMT "%s%lld\t%lld\t" TEXT_FMT "\t" TEXT_FMT, TEXT_ARG(lines),
-                   lines.len ? "\n" : "", (long long)after, (long long)last, TEXT_ARG(s->zone),
-                   TEXT_ARG(s->expression));
+  s->earlier_times = arena_printf(arena, TEXT_FMT "%s%lld\t%lld\t" TEXT_FMT "\t" TEXT_FMT,
+                                  TEXT_ARG(lines), lines.len ? "\n" : "", (long long)after,
+                                  (long long)last, TEXT_ARG(s->zone), TEXT_ARG(s->expression));
   s->starts_after = until;
 }
 

@@ -33,7 +33,8 @@ static enum ff_rc demand_consent(struct postgres_store *s, const char *what, str
   if (s->dev_mode || (environment && strcmp(environment, "1") == 0)) return FF_OK;
   if (strcmp(what, TORN_PAGES) == 0)
     return error_set(e, FF_CODE_requires_dev_mode,
-                     "%.64s: " TORN_PAGES " requires FF_DEV_MODE=1, because a crash can corrupt "
+                     "%.64s: " TORN_PAGES
+                     " requires FF_DEV_MODE=1, because a crash can corrupt "
                      "data; turn it on, or add atomic_page_writes=1 to the URL if the storage "
                      "prevents torn pages, as ZFS does",
                      s->target.shown);
