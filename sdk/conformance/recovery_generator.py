@@ -82,7 +82,7 @@ class Generator:
     def delegating_program(self) -> Program:
         """The child fails, and often its handler too. Nothing ends the parent after the child has completed."""
         chance = self._chance
-        failing = self._effect() | {"failures": 1, "retries": 0, "undo_failures": chance.choice([0, 2, 2])}
+        failing: Node = self._effect() | {"failures": 1, "retries": 0, "undo_failures": chance.choice([0, 2, 2])}
         child, top = self._saga_of([self._effect(), failing]), self._saga_of([self._effect()])
         top["body"][0].pop("version", None)
         top["body"].append(self._new_node("children", branches=[[child]]))

@@ -529,7 +529,9 @@ class Model:
     def has_child_to_retry_alone(self) -> bool:
         """The model doesn't follow the retry of a child without its parent."""
         children = [run for run in self.stored() if run.parent and run.outcome in FAILED]
-        return any(run.parent.is_deleted or not (run.is_dismissed() or run.parent.outcome in FAILED) for run in children)
+        return any(
+            run.parent.is_deleted or not (run.is_dismissed() or run.parent.outcome in FAILED) for run in children
+        )
 
     def retry_all(self, task: str, outcomes: tuple[str, ...], listing: Listing) -> None:
         """If several selected runs need the same key, any of them may get it."""

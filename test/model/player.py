@@ -10,7 +10,20 @@ from collections.abc import Iterator
 import history
 from application import Application
 from deployment import Deployment, Rejected, poll
-from model import FAILED, FINISHED, HOUR, SCHEDULE_PERIOD, UNSUCCESSFUL, Listing, Message, Model, Request, Response, Run, Violation
+from model import (
+    FAILED,
+    FINISHED,
+    HOUR,
+    SCHEDULE_PERIOD,
+    UNSUCCESSFUL,
+    Listing,
+    Message,
+    Model,
+    Request,
+    Response,
+    Run,
+    Violation,
+)
 from routes import ROUTES, input_of, plain_ids
 from versions import HANDLER, VERSIONS
 

@@ -55,7 +55,6 @@ BUGS = {
 RETRY_BUGS = {
     "retries a failed run that an event has cancelled": "stop",
     "retries the failed child of a cancelled run": "Cancel",
-    "retries a failed run that a debounced run has superseded": "debounce",
 }
 
 
