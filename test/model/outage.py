@@ -17,16 +17,15 @@ from dataclasses import dataclass
 from typing import Any
 from unittest import mock
 
-from deployment import Deployment
+from deployment import TIMEOUT_S, Deployment, poll
 from explore import configure_sdk
 from flowfabric import FlowFabricError, Run
 
 GUIDE = (pathlib.Path(__file__).resolve().parents[2] / "doc/guides/cancellation.md").read_text()
 ORDERS = 200
-ROUND_MINUTES = 15  # the guide's longest backoff
+ROUND_STOPS_S = (0, 5, 65, 900)  # a round takes 15 minutes, and the clock stops for the guide's backoff
 OUTAGE = range(1, 13)  # in rounds
 RETRIES = 5
-WORKER_WAIT_MS = 60_000
 WISHES = ("wait", "wait", "cancel", "resubmit", "reorder", "move", "edit")
 
 
@@ -101,10 +100,22 @@ class Shop:
             exec(re.sub(r"retries=\d+", f"retries={RETRIES}", source), module)
         self.app, self.order = module["app"], module["order"]
 
-    def advance(self, minutes: int) -> None:
-        """Stops at each due time until the worker is idle."""
-        self.deployment.now += minutes * 60_000
-        self.deployment.call("advance_clock", to=self.deployment.now, wait_ms=WORKER_WAIT_MS)
+    def settle(self) -> None:
+        """Waits until the worker is idle. A list need not be a snapshot, so one empty list is not enough."""
+        was_idle = False
+        for _ in poll(TIMEOUT_S):
+            self.deployment.set_time(self.deployment.now)
+            busy = self.deployment.request("/v1/runs?status=queued,running&limit=1")["runs"]
+            if was_idle and not busy:
+                return
+            was_idle = not busy
+        raise AssertionError(f"the worker does not finish {busy}")
+
+    def advance_round(self) -> None:
+        start = self.deployment.now
+        for seconds in ROUND_STOPS_S:
+            self.deployment.set_time(start + 1000 * seconds)
+            self.settle()
 
     def submit(self, customer: Customer) -> Run[str]:
         return self.order.options(key=customer.key).submit(customer.cents, customer.address)
@@ -135,13 +146,13 @@ class Shop:
             for customer in self.customers:
                 if customer.orders_in == number:
                     self.submit(customer)
-            self.advance(0)
+            self.settle()
             for customer in self.customers:
                 if customer.returns_in == number:
                     self.serve(customer)
-            self.advance(ROUND_MINUTES)
+            self.advance_round()
         self.carrier.is_down = False
-        self.advance(ROUND_MINUTES)
+        self.advance_round()
 
     def edit_addresses(self) -> None:
         """A failed order can be corrected in place once its handler has completed."""
@@ -167,7 +178,7 @@ class Shop:
         """Runs the guide's command, and returns the charges that it caused, including any that were refunded."""
         earlier = len(self.payments.requests)
         self.deployment.ff(*shlex.split(find_in_guide(r"```sh\nff (retry [^\n]*)\n```")))
-        self.advance(ROUND_MINUTES)
+        self.advance_round()
         return [cents for _, cents in self.payments.requests.values()][earlier:]
 
 
