@@ -200,7 +200,7 @@ class TestApp(App):
         from ._util.in_thread import in_thread  # imports asyncio, which is slow
 
         moving = in_thread(lambda: self.advance(length, days=days, hours=hours, minutes=minutes, seconds=seconds))
-        await (self.client.aexecute_during(moving) if isinstance(self.client, InlineClient) else moving)
+        await self.client.await_for_run(moving)
 
     def _redirect_to_newest_test(self) -> None:
         newest = next((test for test in reversed(open_tests) if test._stands_for is self._stands_for), None)

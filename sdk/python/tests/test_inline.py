@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from flowfabric import App, AsyncTask, FailedRun, RunFailed, StepFailed, Task, TestApp, current_step
+from flowfabric import App, AsyncTask, FailedRun, FlowFabricError, RunFailed, StepFailed, Task, TestApp, current_step
 from helpers import until
 
 tenant = contextvars.ContextVar("tenant", default="")
@@ -149,6 +149,36 @@ def test_other_threads_only_queue_work(app: TestApp) -> None:
         assert threads == []
         assert (run.status, threads) == ("completed", [threading.get_ident()])
         pool.submit(job.submit).result()  # is still queued when the block ends
+
+
+def test_a_wait_on_another_thread_fails_instead_of_hanging(app: TestApp, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("flowfabric.runtime.inline.MAX_STALL_S", 0.05)
+
+    @app.task
+    def job(task: Task) -> None:
+        pass
+
+    with ThreadPoolExecutor() as pool:
+        streaming = pool.submit(lambda: list(job.submit().stream()))
+        for waiting in pool.submit(job.run), pool.submit(asyncio.run, job.arun()), streaming:
+            with pytest.raises(FlowFabricError, match="without inline=True"):
+                waiting.result()
+    assert app.count_runs().by_status == {"completed": 3}
+
+
+def test_streaming_a_queued_run_executes_it(app: TestApp) -> None:
+    @app.task
+    def speak(task: Task) -> None:
+        task.emit("hello")
+
+    @app.task
+    def relay(task: Task) -> object:
+        return task.step("read", lambda: [event.value for event in speak.submit().stream()])
+
+    async def read() -> object:
+        return [event.value async for event in (await speak.asubmit()).astream()]
+
+    assert relay.run() == asyncio.run(read()) == ["hello"]
 
 
 def test_async_tasks_and_async_tests(app: TestApp) -> None:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from .._encryption.keyring import NO_KEYS, Keyring
 from .._transport.client import Client
-from .._transport.connection import Request, complete
+from .._transport.connection import Connection, Request, complete
 from .._transport.reconnect import backoff_delays
 from .._transport.responses import error_of
 from ..errors import FlowFabricError
@@ -74,6 +74,10 @@ class StreamCursor:
                 yield event
 
 
+def read_part(client: Client, connection: Connection) -> bytes:
+    return client.wait_for_run(lambda: complete(connection.read_part()))
+
+
 def read_stream(client: Client, cursor: StreamCursor) -> Generator[StreamEvent, None, None]:
     while True:
         try:
@@ -82,7 +86,7 @@ def read_stream(client: Client, cursor: StreamCursor) -> Generator[StreamEvent, 
             connection = client.send(cursor.fallback_request(error)).connection
         try:
             with contextlib.suppress(OSError):
-                while not cursor.has_ended and (part := complete(connection.read_part())):
+                while not cursor.has_ended and (part := read_part(client, connection)):
                     yield from cursor.parse(part)
         finally:
             client.discard(connection)
@@ -104,7 +108,7 @@ async def aread_stream(client: Client, cursor: StreamCursor) -> AsyncGenerator[S
         try:
             with contextlib.suppress(OSError):
                 while not cursor.has_ended and (
-                    part := await acomplete(connection, connection.read_part(), client.timeout_s)
+                    part := await client.await_for_run(acomplete(connection, connection.read_part(), client.timeout_s))
                 ):
                     for event in cursor.parse(part):
                         yield event

@@ -39,7 +39,7 @@ class Unsaved:
         self._where, self._problem = where, problem
 
     def __repr__(self) -> str:
-        return f"<unsaved result of {self._where}>"
+        return f"<unsaved result of {self._where.removeprefix('result of ')}>"
 
     def __getattribute__(self, name: str) -> Any:
         """`isinstance` reads `__class__`, so it is a use too. asyncio and debuggers probe other private names."""

@@ -4,6 +4,7 @@ import contextlib
 import math
 import threading
 import time
+from collections.abc import Awaitable, Callable
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
 from .._embedded.location import InUse, Place, Url
@@ -153,6 +154,13 @@ class Client:
             except StopIteration as finished:
                 value: T = finished.value
                 return value
+
+    def wait_for_run(self, wait: Callable[[], T]) -> T:
+        """Makes a call that blocks until a run progresses. An inline test executes its tasks in the meantime."""
+        return wait()
+
+    def await_for_run(self, waiting: Awaitable[T]) -> Awaitable[T]:
+        return waiting
 
     def _with_deadline(self, request: Request, waiter: Waiter | None) -> Request:
         """Low-level calls get no deadline, because some take long. A client that never retries has `timeout_s`."""

@@ -9,6 +9,7 @@ import concurrent.futures
 import contextlib
 import contextvars
 import functools
+import math
 import queue
 import threading
 import time
@@ -30,6 +31,7 @@ from .history import Fields
 T = TypeVar("T")
 
 MAX_SKIPPED_BACKOFFS = 100  # for each run in one call, so that endless retries don't hang a test
+MAX_STALL_S = 5  # for which another thread waits while the test's thread executes nothing
 POLL_S = 0.02
 RESPONSE_POLL_S = 0.001
 
@@ -46,6 +48,8 @@ class InlineClient(Client):
         self._dispatchers: list[Dispatcher] = []
         self._jobs: queue.SimpleQueue[Callable[[], object] | None] = queue.SimpleQueue()  # None only wakes the thread
         self._executed = 0
+        self._executed_at = 0.0
+        self._queued_at: collections.deque[float] = collections.deque()  # of each job that has not started
         self._context: contextvars.Context | None = None  # of the test's current call
         self._failures: list[BaseException] = []
         self._skipped: collections.Counter[str] = collections.Counter()
@@ -61,23 +65,36 @@ class InlineClient(Client):
 
     def send(self, request: Request, waiter: Waiter | None = None) -> Any:
         send = functools.partial(super().send, request, waiter)
+        if request.waiting_ms and waiter:  # only a wait for a run has a waiter
+            return self.wait_for_run(send)
         if not request.waiting_ms or threading.current_thread() is not self._thread:
             return send()
-        # Only a wait for a run has a waiter. A moving clock ends backoffs itself, and skipping them would race with it.
-        return self._execute_during(send, skips_backoffs=waiter is not None)
+        # A moving clock ends backoffs itself, and skipping them would race with it.
+        return self._execute_during(send, skips_backoffs=False)
+
+    def wait_for_run(self, wait: Callable[[], T]) -> T:
+        if threading.current_thread() is self._thread:
+            return self._execute_during(wait, skips_backoffs=True)
+        outcome = self._start_waiting(wait)
+        while not concurrent.futures.wait([outcome], timeout=POLL_S).done:
+            self._reject_stalled_wait()
+        return outcome.result()
 
     async def asend(self, request: Request, waiter: Waiter | None = None) -> Any:
         sending = super().asend(request, waiter)
-        return await (self.aexecute_during(sending) if request.waiting_ms else sending)
+        return await (self.await_for_run(sending) if request.waiting_ms else sending)
 
-    async def aexecute_during(self, waiting: Awaitable[T]) -> T:
+    async def await_for_run(self, waiting: Awaitable[T]) -> T:
         """Without this, an async test would wait forever for a sync task."""
         import asyncio
 
         future = asyncio.ensure_future(waiting)
         try:
-            while threading.current_thread() is self._thread and not future.done():
-                self._execute_queued()
+            while not future.done():
+                if threading.current_thread() is self._thread:
+                    self._execute_queued()
+                else:
+                    self._reject_stalled_wait()
                 await asyncio.wait([future], timeout=POLL_S)
             return await future
         finally:
@@ -104,7 +121,19 @@ class InlineClient(Client):
 
     def _enqueue(self, *jobs: Callable[[], object]) -> None:
         for job in jobs:
+            self._queued_at.append(time.monotonic())
             self._jobs.put(job)
+
+    def _reject_stalled_wait(self) -> None:
+        """The test's thread may be waiting for this one, as it does in the test client of an ASGI application."""
+        queued_at = min(self._queued_at.copy(), default=math.inf)
+        if self._context is None and time.monotonic() - max(queued_at, self._executed_at) > MAX_STALL_S:
+            raise FlowFabricError(
+                "this thread is waiting for a run, but an inline test executes sync tasks only on the test's thread",
+                code="config",
+                field="inline",
+                advice="wait on the test's thread, or use TestApp without inline=True",
+            )
 
     def _note_failure(self, claim: Fields, failure: FailedAttempt) -> None:
         problem = failure.exception
@@ -142,7 +171,7 @@ class InlineClient(Client):
                         raise
         return self._skipped.total() > before
 
-    def _execute_during(self, wait: Callable[[], T], *, skips_backoffs: bool) -> T:
+    def _start_waiting(self, wait: Callable[[], T]) -> concurrent.futures.Future[T]:
         outcome: concurrent.futures.Future[T] = concurrent.futures.Future()
 
         def wait_and_wake() -> None:
@@ -153,6 +182,10 @@ class InlineClient(Client):
             self._jobs.put(None)
 
         threading.Thread(target=wait_and_wake, name="flowfabric-inline", daemon=True).start()
+        return outcome
+
+    def _execute_during(self, wait: Callable[[], T], *, skips_backoffs: bool) -> T:
+        outcome = self._start_waiting(wait)
         while not outcome.done():
             job = None
             with contextlib.suppress(queue.Empty):
@@ -172,9 +205,11 @@ class InlineClient(Client):
         name, outer = self._thread.name, self._context  # an attempt renames its thread
         self._context = contextvars.copy_context() if outer is None else outer
         self._executed += 1
+        self._queued_at.popleft()
         context = self._context.copy()
         try:
             context.run(note_outer_transactions)
             context.run(job)
         finally:
+            self._executed_at = time.monotonic()
             self._thread.name, self._context = name, outer
