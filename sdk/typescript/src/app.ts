@@ -229,6 +229,10 @@ export class App extends Client {
       const problem = `task ${name} has both "on" and "defaults", but defaults don't apply to the runs that events start`;
       this.connection.hooks.warn(`${problem}. Subscribe another task that submits ${name} in a step.`);
     }
+    if (definition.fields.retention_ms === 0) {
+      const problem = `task ${name} has a retention of 0, which selects the server's default`;
+      this.connection.hooks.warn(`${problem}. To delete runs sooner, use a duration such as "1s".`);
+    }
     this.#install(definition);
     return new DefinedTask(definition, this.connection, (changed) => this.#install(changed));
   }

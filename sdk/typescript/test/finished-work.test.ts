@@ -67,3 +67,9 @@ test("a task whose events bypass its defaults causes a warning", async () => {
   assert.match(warnings.at(-1)!, /task index has both "on" and "defaults"/);
   await clock.advance();
 });
+
+test("a retention of zero causes a warning", async () => {
+  app.task("brief", { retention: 0 }, () => undefined);
+  assert.match(warnings.at(-1)!, /task brief has a retention of 0/);
+  await clock.advance();
+});
