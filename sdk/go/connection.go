@@ -15,6 +15,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"flowfabric/internal/embedded"
@@ -78,6 +79,9 @@ func (b *errorBody) toError(status int) *Error {
 	message := cmp.Or(b.Detail, b.Error, fmt.Sprint("unexpected response with HTTP status ", status)) + adviceByStatus[status]
 	if b.Error == "no such route" {
 		message += "; correct the URL, or upgrade ff-server"
+	}
+	if strings.Contains(message, "unknown field") { // the SDK chooses the fields
+		message += "; upgrade ff-server, then run `ff schema upgrade`"
 	}
 	return &Error{cmp.Or(b.Code, fmt.Sprint("http_", status)), b.Context.Field, message, b.Context.RunID, status}
 }

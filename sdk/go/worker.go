@@ -202,9 +202,6 @@ func (w *Worker) register(ctx context.Context) error {
 	if rejection := (*Error)(nil); errors.As(err, &rejection) {
 		var index uint
 		if _, problem := fmt.Sscanf(rejection.Field, "tasks[%d]", &index); problem == nil && index < uint(len(w.tasks)) {
-			if strings.Contains(rejection.Message, "unknown field") {
-				err = fmt.Errorf("%w; upgrade ff-server, then run `ff schema upgrade`", err)
-			}
 			return fmt.Errorf("task %q: %w", slices.Sorted(maps.Keys(w.tasks))[index], err)
 		}
 	}
