@@ -171,10 +171,20 @@ bool postgres_shape_alike(const struct postgres_shape *s, const void *a, const v
   return true;
 }
 
+/* Most fields of a changed run are bit for bit copies, and no field is wider than this comparison. */
+static bool is_copied(const struct field *f, size_t record_size, const char *a, const char *b) {
+  enum { WIDEST = 16 };
+  static_assert(sizeof(struct ff_bytes) <= WIDEST && sizeof(struct uuid) <= WIDEST, "field sizes");
+  return (size_t)f->offset + WIDEST <= record_size &&
+         memcmp(a + f->offset, b + f->offset, WIDEST) == 0;
+}
+
 bool postgres_cold_equal(enum record_kind kind, const void *a, const void *b) {
   const struct record_info *info = &record_infos[kind];
-  for (unsigned i = 0; i < info->field_count; i++)
-    if (info->fields[i].flags & FIELD_COLD && !field_equal(&info->fields[i], a, b)) return false;
+  for (const struct field *f = info->fields; f < info->fields + info->field_count; f++) {
+    if (!(f->flags & FIELD_COLD) || is_copied(f, info->size, a, b)) continue;
+    if (!field_equal(f, a, b)) return false;
+  }
   return bytes_equal(((const struct record_head *)a)->unknown,
                      ((const struct record_head *)b)->unknown);
 }
@@ -185,14 +195,6 @@ static bool holds(const struct postgres_shape *s, const struct field *f) {
   for (unsigned i = 0; i < s->count; i++)
     if (s->fields[i] == f) return !(s->empty >> i & 1);
   return false;
-}
-
-/* Most fields of a changed run are bit for bit copies, and no field is wider than this comparison. */
-static bool is_copied(const struct field *f, size_t record_size, const char *a, const char *b) {
-  enum { WIDEST = 16 };
-  static_assert(sizeof(struct ff_bytes) <= WIDEST && sizeof(struct uuid) <= WIDEST, "field sizes");
-  return (size_t)f->offset + WIDEST <= record_size &&
-         memcmp(a + f->offset, b + f->offset, WIDEST) == 0;
 }
 
 bool postgres_shape_covers(const struct postgres_shape *s, enum record_kind kind,
