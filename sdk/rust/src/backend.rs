@@ -135,6 +135,7 @@ impl EngineBackend for Engine {
     }
 
     async fn progress(&self, handle: &Handle, percent: Option<u8>, message: Option<String>) -> Result<()> {
+        let percent = percent.map(|value| value.min(100)); // a miscounted report must not fail the work
         let args = json!({ "handle": self.handle(handle), "has_percent": percent.is_some(), "percent": percent, "message": message });
         self.ask("progress", args).await.map(drop)
     }

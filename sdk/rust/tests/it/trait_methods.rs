@@ -38,6 +38,7 @@ async fn executions() -> Tried {
     assert_eq!(engine.get_execution_tag(&id, "app.colour").await?.as_deref(), Some("red"));
     let handle = claim(&engine, &lane).await?;
     engine.renew(&handle).await?;
+    engine.progress(&handle, Some(110), None).await?;
     engine.progress(&handle, Some(50), Some("half".into())).await?;
     engine.append_frame(&handle, Frame::new(b"line".to_vec(), FrameKind::Stdout)).await?;
     let described = engine.describe_execution(&id).await?.ok_or("nothing")?;
