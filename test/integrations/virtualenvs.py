@@ -137,6 +137,7 @@ class Virtualenv:
     def pytest(self, path: str, *options: str) -> int:
         """Runs the tests at a path in this directory, and returns their number. All must pass, and none may skip."""
         self.check_versions_are_pinned()
+        options = ("-o", f"pythonpath={HERE}", *options)  # for three_ways.py
         output = self.run(self.python, "-m", "pytest", "-q", "-rs", "-p", "no:cacheprovider", HERE / path, *options)
         summary = re.search(r"^(\d+) passed(, \d+ warnings?)? in ", output, re.MULTILINE)
         assert summary, output

@@ -38,6 +38,16 @@ def test_an_unsupported_version(version: str, tmp_path: Path, monkeypatch: pytes
         require_package("fake-library", at_least="2.9", below="3", extra="fake")
 
 
+@pytest.mark.parametrize(("version", "is_tested"), [("2.9", True), ("2.11.9", True), ("2.12", False), ("3.0", False)])
+def test_an_untested_version_only_warns(
+    version: str, is_tested: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, recwarn: pytest.WarningsRecorder
+) -> None:
+    install_fake_package(tmp_path, version, monkeypatch)
+    require_package("fake-library", at_least="2.9", tested="2.11", extra="fake")
+    expected = f"tested with fake-library 2.9 to 2.11, but version {version} is installed"
+    assert any(expected in str(warning.message) for warning in recwarn) != is_tested
+
+
 def test_importing_the_sdk_does_not_even_look_for_the_libraries_of_integrations() -> None:
     program = """
 import sys

@@ -2,23 +2,33 @@
 
 import importlib.metadata
 import re
+import warnings
 
 
-def require_package(package: str, *, at_least: str, below: str, extra: str) -> None:
+def require_package(package: str, *, at_least: str, below: str = "", tested: str = "", extra: str) -> None:
     """Raises ImportError with the command to run, unless `at_least <= installed version < below`.
 
     `package` is the name on PyPI, and `extra` is the extra of `flowfabric` that installs a supported version.
+    A minor release after `tested` causes a warning.
     """
     try:
         installed = importlib.metadata.version(package)
     except importlib.metadata.PackageNotFoundError:
         problem = "it is not installed"
     else:
-        if release_numbers(at_least) <= release_numbers(installed) < release_numbers(below):
+        release = release_numbers(installed)
+        if release_numbers(at_least) <= release and (not below or release < release_numbers(below)):
+            if tested and release[:2] > release_numbers(tested)[:2]:
+                warnings.warn(
+                    f"FlowFabric is tested with {package} {at_least} to {tested}, but version {installed} is "
+                    f'installed. If the integration fails, run: pip install "{package}=={tested}.*"',
+                    stacklevel=3,
+                )
             return
         problem = f"version {installed} is installed"
+    supported = f">={at_least},<{below}" if below else f">={at_least}"
     raise ImportError(
-        f"This FlowFabric integration needs {package}>={at_least},<{below}, but {problem}. "
+        f"This FlowFabric integration needs {package}{supported}, but {problem}. "
         f'Run: pip install "flowfabric[{extra}]"',
         name=package,
     )

@@ -2,9 +2,9 @@
 
 from .._util.extras import require_package
 
-require_package("pydantic-ai-slim", at_least="2.82", below="2.83", extra="pydantic-ai")
+require_package("pydantic-ai-slim", at_least="2.82", tested="2.85", extra="pydantic-ai")
 
-from .backend import StepOptions  # noqa: E402
+from .._agents.steps import StepOptions  # noqa: E402
 from .capability import FlowFabricDurability  # noqa: E402
 
 __all__ = ["FlowFabricDurability", "StepOptions"]

@@ -1,10 +1,10 @@
 """Runs each of Pydantic AI's durable operations as a step, and charges the tokens that it used."""
 
 import contextlib
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Any, Literal, TypedDict, cast
+from typing import Any, Literal, cast
 
 from pydantic_ai import ModelResponse, RunContext, ToolsetTool, UserError
 from pydantic_ai.durable_exec import (
@@ -21,33 +21,12 @@ from pydantic_ai.durable_exec import (
 )
 from pydantic_ai.exceptions import ModelRequestRejectedError
 
-from .. import (
-    AsyncTask,
-    Backoff,
-    BadValue,
-    Duration,
-    FlowFabricError,
-    StepFailed,
-    annotate_failure,
-    current_step,
-    current_task,
-)
+from .. import AsyncTask, BadValue, FlowFabricError, StepFailed, annotate_failure, current_step
+from .._agents.names import MAX_NAME_BYTES, charge_key, model_step_name, shorten, step_key, tool_step_name
+from .._agents.steps import MAX_RETRY_AFTER_S, StepOptions, async_task, check_options, is_nesting_error
 from .saved_errors import decode_error, encode_error
-from .step_keys import MAX_KEY_BYTES, MAX_NAME_BYTES, keys_of, shorten
+from .step_keys import keys_of
 from .tool_usage import ToolUsage, add_saved_usage
-
-MAX_RETRY_AFTER_S = 3600
-
-
-class StepOptions(TypedDict, total=False):
-    """The arguments of `Task.options` that apply to a model call or a tool call."""
-
-    retries: int
-    backoff: Backoff | Sequence[Duration]
-    no_retry: Collection[type[BaseException]]
-    retry_on: Collection[type[BaseException]]
-    timeout: Duration
-    limits: Collection[str]
 
 
 @dataclass
@@ -56,30 +35,6 @@ class TokenCount:
 
 
 step_tokens: ContextVar[TokenCount | None] = ContextVar("flowfabric.step_tokens", default=None)
-
-
-def is_in_step() -> bool:
-    try:
-        current_step()
-    except FlowFabricError:
-        return False
-    return True
-
-
-def is_in_task() -> bool:
-    try:
-        current_task()
-    except FlowFabricError:
-        return False
-    return True
-
-
-def async_task() -> AsyncTask:
-    task = current_task()
-    if not isinstance(task, AsyncTask):
-        advice = "define the task with `async def`, and call `await agent.run(…)`"
-        raise FlowFabricError("a durable agent was run in a task that is not async", code="config", advice=advice)
-    return task
 
 
 @dataclass
@@ -96,20 +51,14 @@ class StepBackend(DurableOperationBackend[StepOptions]):
         self, operation: DurableOperation[Any, Any, Any], *, tool: object | None, tool_name: str
     ) -> StepOptions | Literal[False]:
         metadata = tool.tool_def.metadata if isinstance(tool, ToolsetTool) else None
-        return self.tool_options | check_options((metadata or {}).get("flowfabric", {}), f"tool {tool_name!r}")
+        options = (metadata or {}).get("flowfabric", {})
+        return self.tool_options | check_options(options, f"tool {tool_name!r}", UserError)
 
     def registrations(self) -> Sequence[Callable[..., object]]:
         return ()
 
     def execution_attempt(self) -> int:
         return current_step().attempt + 1
-
-
-def check_options(options: object, owner: str) -> StepOptions:
-    if not isinstance(options, dict) or not options.keys() <= StepOptions.__optional_keys__:
-        known = ", ".join(StepOptions.__annotations__)
-        raise UserError(f"Invalid step options for {owner}: {options!r}. Use a dict with any of these keys: {known}.")
-    return cast(StepOptions, options)
 
 
 class BoundStep:
@@ -138,7 +87,7 @@ class BoundStep:
             return await execute_operation(operation, params)
 
         try:
-            saved = await task.options(key=shorten(key, MAX_KEY_BYTES), **options).step(name, execute)
+            saved = await task.options(key=step_key(key), **options).step(name, execute)
         except StepFailed as failure:
             record_durable_unit(executed=was_executed)
             details = failure.details.get("pydantic_ai_error") if isinstance(failure.details, dict) else None
@@ -148,18 +97,18 @@ class BoundStep:
             raise
         record_durable_unit(executed=was_executed)
         if isinstance(operation.operation_id, ModelRequestId) and (ctx := context_of(params)):
-            keys_of(task).last_model_steps[ctx.run_id] = name, shorten(key, MAX_KEY_BYTES)
+            keys_of(task).last_model_steps[ctx.run_id] = name, step_key(key)
         add_saved_usage(params, saved)
         if tokens := saved.get("tokens"):
-            await task.options(key=shorten(f"{name}:{key}", MAX_KEY_BYTES)).charge("tokens", tokens)
+            await task.options(key=charge_key(name, key)).charge("tokens", tokens)
         return operation.result_codec.load(saved["result"])
 
     def _step_name(self, params: Any) -> str:
         agent, operation_id = self._backend.agent, self._operation.operation_id
         if isinstance(operation_id, ModelRequestId):
-            return f"{agent}.model"
+            return model_step_name(agent)
         if isinstance(operation_id, ToolsetCallToolId):
-            return f"{agent}.tool.{params.name}"
+            return tool_step_name(agent, params.name)
         if isinstance(operation_id, EventStreamHandlerId):
             return f"{agent}.event.{params.event.event_kind}"
         return JournalOperationNamer(agent).operation_name(operation_id).replace("__", ".")
@@ -187,7 +136,7 @@ async def execute_operation(operation: DurableOperation[Any, Any, Any], params: 
             result = await operation.handler(usage.params if usage else params)
             encoded = operation.result_codec.dump(result)
     except Exception as error:
-        if usage and isinstance(error, FlowFabricError) and "was called inside another step" in str(error):
+        if usage and isinstance(error, FlowFabricError) and is_nesting_error(error):
             problem = f"Tool {params.name!r} is a step, so it cannot contain the step, wait or child {error.field!r}"
             advice = "Define the async tool with durable=False."
             raise annotate_failure(UserError(f"{problem}. {advice}"), retryable=False) from error

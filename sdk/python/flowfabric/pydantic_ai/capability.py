@@ -1,7 +1,6 @@
 """The capability that connects an agent to the running task."""
 
 import asyncio
-import json
 from collections.abc import AsyncIterable, AsyncIterator, Mapping
 from typing import Any
 
@@ -34,16 +33,15 @@ from pydantic_ai.durable_exec import JSON_CODEC, BaseDurabilityCapability, Durab
 from pydantic_ai.models import Model, ModelRequestContext
 from pydantic_ai.tools import AgentDepsT
 
-from .. import Duration, current_task, milliseconds
-from ..context import running_task
+from .. import Duration, milliseconds
+from .._agents.approvals import TIMEOUT_MESSAGE, approval_question
+from .._agents.names import approval_name
+from .._agents.steps import DEFAULT_MODEL_RETRIES, StepOptions, async_task, check_options, is_in_step, is_in_task
+from .._agents.stream import emit_text
 from ..failure_annotations import blame_saved_result
-from .backend import StepBackend, StepOptions, async_task, check_options, is_in_step, is_in_task, step_tokens
+from .backend import StepBackend, step_tokens
 from .past_calls import PastCall
-from .step_keys import MAX_NAME_BYTES, calling_tool, keys_of, shorten
-
-DEFAULT_MODEL_RETRIES = 3
-MAX_QUESTION_BYTES = 4096
-MAX_EVENT_CHARACTERS = 10_000  # a stream item holds 64 KiB of JSON, in which a character takes up to 6 bytes
+from .step_keys import calling_tool, keys_of
 
 
 class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
@@ -87,8 +85,9 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
     ) -> None:
         super().__init__(models=models, event_stream_handler=self._handle_events, name=name)
         self._is_streaming = stream
-        self._model_options = StepOptions(retries=DEFAULT_MODEL_RETRIES) | check_options(model_options or {}, "models")
-        self._tool_options = check_options(tool_options or {}, "tools")
+        model_options = check_options(model_options or {}, "models", UserError)
+        self._model_options = StepOptions(retries=DEFAULT_MODEL_RETRIES) | model_options
+        self._tool_options = check_options(tool_options or {}, "tools", UserError)
         self._handles_approvals = approvals
         if approval_timeout is not None:  # fails now, not in the first run that needs an approval
             milliseconds(approval_timeout, "approval_timeout")
@@ -164,41 +163,28 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         if PastCall(self.name, ctx, call).finished_without_approval():
             return True
         task, tool = async_task(), f"{self.name}.{call.tool_name}"
-        # An answer is addressed by name alone, so the key is part of the name.
         key = keys_of(task).take(tool, keys_of(task).position(self.name, ctx, call.tool_call_id))
-        name = shorten(f"{tool}:{key}", MAX_NAME_BYTES)
+        name = approval_name(self.name, call.tool_name, key)
         question = approval_question(call.tool_name, call.args_as_dict() if arguments is None else arguments)
         try:
             return await task.approval(name, question, timeout=self._approval_timeout)
         except TimeoutError:
-            return ToolDenied("The tool call was not approved in time.")
+            return ToolDenied(TIMEOUT_MESSAGE)
 
     async def _handle_events(self, ctx: RunContext[AgentDepsT], events: AsyncIterable[AgentStreamEvent]) -> None:
-        forwarded = emit_text(events)
+        forwarded = emit_text_events(events)
         if self._user_event_handler:
             await self._user_event_handler(ctx, forwarded)
         async for _ in forwarded:  # the user's handler may have stopped early
             pass
 
 
-async def emit_text(events: AsyncIterable[AgentStreamEvent]) -> AsyncIterator[AgentStreamEvent]:
+async def emit_text_events(events: AsyncIterable[AgentStreamEvent]) -> AsyncIterator[AgentStreamEvent]:
     async for event in events:
         text = ""
         if isinstance(event, PartStartEvent) and isinstance(event.part, TextPart):
             text = event.part.content
         elif isinstance(event, PartDeltaEvent) and isinstance(event.delta, TextPartDelta):
             text = event.delta.content_delta
-        if is_in_step():
-            for start in range(0, len(text), MAX_EVENT_CHARACTERS):
-                current_task().emit(text[start : start + MAX_EVENT_CHARACTERS])
+        emit_text(text)
         yield event
-
-
-def approval_question(tool: str, arguments: dict[str, Any]) -> str:
-    if (running := running_task.get()) and running.encrypts_values():  # a question is stored as plain text
-        return f"Call {tool}? Its arguments are encrypted in the run's steps."
-    question = f"Call {tool} with {json.dumps(arguments, ensure_ascii=False)}?".encode(errors="backslashreplace")
-    if len(question) <= MAX_QUESTION_BYTES:
-        return question.decode()
-    warning = "… (truncated: the saved model response has all the arguments)"
-    return question[: MAX_QUESTION_BYTES - len(warning.encode())].decode(errors="ignore") + warning

@@ -4,9 +4,10 @@ from typing import Any
 
 from pydantic_ai import RunContext, ToolCallPart
 
+from .._agents.names import approval_name, step_key
+from .._agents.steps import async_task
 from ..runtime.history import Step
-from .backend import async_task
-from .step_keys import MAX_KEY_BYTES, MAX_NAME_BYTES, keys_of, shorten
+from .step_keys import keys_of
 
 UNSHORTENED_BYTES = 100  # `shorten` leaves at least this much of a name unchanged
 
@@ -18,7 +19,7 @@ class PastCall:
         self._keys = keys_of(task)
         self._steps = task._calls.session.invocation.history.steps
         self._position = self._keys.position(agent, ctx, call.tool_call_id)
-        self._was_asked = (shorten(f"{agent}.{call.tool_name}:{self._position}", MAX_NAME_BYTES), "") in self._steps
+        self._was_asked = (approval_name(agent, call.tool_name, self._position), "") in self._steps
 
     def was_stopped_by_approval(self) -> bool:
         return self._was_asked and self._find_tool_step() is None
@@ -30,7 +31,7 @@ class PastCall:
 
     def _find_tool_step(self) -> Step | None:
         """A toolset can rename a tool, so the step may not have the name that the model has called."""
-        prefix, wanted = f"{self._agent}.tool.".encode()[:UNSHORTENED_BYTES], shorten(self._position, MAX_KEY_BYTES)
+        prefix, wanted = f"{self._agent}.tool.".encode()[:UNSHORTENED_BYTES], step_key(self._position)
         for (name, key), step in self._steps.copy().items():
             if key == wanted and name.encode().startswith(prefix):
                 return step

@@ -4,7 +4,6 @@ A key such as `1.2.call_7` means the agent's first run in this task, its second 
 The ID is stable because it is part of a saved model response. Keys are stored, so their format must not change.
 """
 
-import hashlib
 import weakref
 from collections import Counter
 from contextvars import ContextVar
@@ -13,9 +12,6 @@ from typing import Any
 from pydantic_ai import RunContext
 
 from .. import AsyncTask
-
-MAX_NAME_BYTES = 128
-MAX_KEY_BYTES = 256
 
 calling_tool: ContextVar[str] = ContextVar("flowfabric.calling_tool", default="")  # set in tools that aren't steps
 
@@ -60,11 +56,3 @@ keys_by_invocation: weakref.WeakKeyDictionary[AsyncTask, StepKeys] = weakref.Wea
 def keys_of(task: AsyncTask) -> StepKeys:
     """Each invocation has its own task object."""
     return keys_by_invocation.setdefault(task, StepKeys())
-
-
-def shorten(text: str, max_bytes: int) -> str:
-    """Replaces the end of a long name or key with a hash, so that it stays unique."""
-    encoded = text.encode(errors="backslashreplace").replace(b"\0", b"\\0")
-    if len(encoded) <= max_bytes:
-        return encoded.decode()
-    return f"{encoded[: max_bytes - 17].decode(errors='ignore')}~{hashlib.sha256(encoded).hexdigest()[:16]}"
