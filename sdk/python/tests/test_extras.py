@@ -60,4 +60,5 @@ print(*wanted)
     root = Path(flowfabric.__file__).parents[1]
     wanted = set(subprocess.check_output([sys.executable, "-c", program], cwd=root, text=True).split())
     assert "flowfabric" in wanted
-    assert not wanted & {"agents", "django", "django_tasks", "langgraph", "mcp", "openai", "pydantic", "pydantic_ai"}
+    assert not wanted & {"agents", "langchain", "langgraph", "mcp", "openai", "pydantic", "pydantic_ai"}
+    assert not wanted & {"django", "django_tasks"}

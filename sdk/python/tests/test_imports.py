@@ -63,7 +63,7 @@ from flowfabric import *
 """
     imported = set(subprocess.check_output([sys.executable, "-c", program], cwd=ROOT, text=True).split())
     assert "flowfabric" in imported
-    assert not imported & {"django", "django_tasks", "pydantic_ai", "mcp", "agents", "langgraph"}
+    assert not imported & {"django", "django_tasks", "pydantic_ai", "mcp", "agents", "langchain", "langgraph"}
 
 
 def test_released_module_paths_give_the_modules_that_the_sdk_uses() -> None:
