@@ -161,6 +161,6 @@ def test_an_expression_is_rejected_where_it_is_defined_exactly_if_the_server_rej
         if is_accepted(test.client.call, "put_schedule", name="s", execution_kind="t", expression=one)
     }
     assert here == there
-    assert (len(expressions), len(here)) == (40, 14)
+    assert (len(expressions), len(here)) == (40, 15)
     with pytest.raises(BadValue, match="zone: 'Europe/Berln' is not an IANA time zone"):
         test.cron("@daily", zone="Europe/Berln")

@@ -37,7 +37,7 @@ def test_programs(name: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("ending", ["timeout", "request", "cancel"])
-def test_a_refunded_order_is_charged_again_without_warnings(
+def test_a_refunded_order_is_charged_again_without_undo_warnings(
     ending: str, flowfabric_app: TestApp, capsys: pytest.CaptureFixture[str]
 ) -> None:
     program = runpy.run_path(str(EXAMPLES / "order.py"))
@@ -47,12 +47,14 @@ def test_a_refunded_order_is_charged_again_without_warnings(
         run.cancel("not needed", ask=ending == "request")
     flowfabric_app.advance("14d" if ending == "timeout" else "1s")
     assert not run.describe().warnings
-    assert not run.preview_retry().warnings
+    is_dismissed = ending != "timeout"  # the example is strict
+    expected = ["dismissed_run"] if is_dismissed else []
+    assert [warning.code for warning in run.preview_retry().warnings] == expected
 
-    run.retry()
+    run.retry(force=is_dismissed)
     run.signal("shipped", program["Shipment"]("42"))
     assert run.result() == "shipped"
-    assert not run.describe().warnings
+    assert [warning.code for warning in run.describe().warnings] == expected
     first_charge, refund, second_charge, _ = capsys.readouterr().out.splitlines()
     assert refund == "refunded receipt 7"
     assert first_charge != second_charge  # in their idempotency keys

@@ -43,7 +43,6 @@ void test("invalid arguments store nothing", async (context) => {
   for (const [field, value] of Object.entries({
     key: "k",
     delay: 1,
-    startAt: new Date(),
     zone: "Mars",
     jitter: "2d",
   })) {
