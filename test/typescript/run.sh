@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the TypeScript SDK in a copy that all parts share. FF and FFSERVER name the programs.
-# usage: run.sh FOLDER build|lint|tests|loopback|[client_]scenarios|programs|sagas|saga_recovery|behavior_tables|worker_rules|package|stacks|frameworks|nextjs|orms|docs|release [ARGS]
+# usage: run.sh FOLDER build|lint|tests|loopback|[client_]scenarios|programs|sagas|saga_recovery|behavior_tables|worker_rules|package|stacks|frameworks|nextjs|orms|ai-releases|docs|release [ARGS]
 set -eu
 SOURCE_DIR=$(cd "$(dirname "$0")/../.." && pwd)
 source=$SOURCE_DIR/sdk/typescript conformance=$SOURCE_DIR/sdk/conformance part=$2
@@ -61,6 +61,6 @@ case $part in
     node scripts/pack.js "$SOURCE_DIR/build/npm" "$@"
     exec python3 "$SOURCE_DIR/test/typescript/package.py" "$SOURCE_DIR/build/npm" ;;
   package | docs) exec python3 "$SOURCE_DIR/test/typescript/$part.py" "$@" ;;
-  stacks | nextjs | orms) exec "$SOURCE_DIR/test/typescript/$part.sh" "$@" ;;
+  stacks | nextjs | orms | ai-releases) exec "$SOURCE_DIR/test/typescript/$part.sh" "$@" ;;
   *) echo "run.sh: unknown part '$part'" >&2; exit 2 ;;
 esac

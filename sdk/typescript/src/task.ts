@@ -301,6 +301,17 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     });
   }
 
+  /**
+   * Calls `callback` when this invocation ends for any reason, including a suspension. Use it to close a client that
+   * several steps share. The callback is not awaited and cannot run steps. Its error is only logged.
+   */
+  onInvocationEnd(callback: () => unknown): void {
+    if (typeof callback !== "function") throw new BadValue("callback", "it is not a function", "pass () => close()");
+    const call = () => void this.#run.host.hooks.callSafely("an onInvocationEnd callback", callback);
+    if (this.#run.outcome) call();
+    else (this.#run.endCallbacks ??= []).unshift(call);
+  }
+
   /** Appends a value of up to 64 KiB to the run's stream. Concurrent branches must emit inside steps. */
   emit(value: Event): void {
     const json = encode(value, "event", 65_536) ?? "null";

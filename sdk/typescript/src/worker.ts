@@ -126,11 +126,13 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
   setMaxListeners(0, closed.signal);
 
   const call: Call = (route, fields, signal = closed.signal, commands) => {
-    const worker = route === "steps" ? undefined : id;
+    const isFullPath = route.startsWith("/");
+    const worker = route === "steps" || isFullPath ? undefined : id;
     const body = withField(JSON.stringify({ worker, ...fields }), "commands", commands);
     const waitMs = "wait_ms" in fields ? WAIT_MS : 0;
     const hasResults = route === "commands";
-    return connection.call({ path: `/v1/worker/${route}`, body, signal, waitMs, persist: true, hasResults });
+    const path = isFullPath ? route : `/v1/worker/${route}`;
+    return connection.call({ path, body, signal, waitMs, persist: true, hasResults });
   };
   const pulse = new Pulse();
   const heartbeat = startHeartbeat(id, leaseMs, pulse, supervision !== undefined);

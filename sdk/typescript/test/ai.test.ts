@@ -1,7 +1,9 @@
 // Runs `flowfabric/ai` against each supported version of the AI SDK, with a scripted model.
 
 import assert from "node:assert/strict";
-import { join } from "node:path";
+import { cpSync, mkdirSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { dirname, join } from "node:path";
 import { describe, test, type TestContext } from "node:test";
 import type * as AiSdk from "ai";
 import { MockLanguageModelV4 } from "ai/test";
@@ -405,6 +407,79 @@ for (const [name, version] of Object.entries({ ai6: "v3", ai: "v4" })) {
       await ai.generateText({ ...durable(task, { model, tools, approvals }), prompt });
     });
     await assert.rejects(run.result(), /approvals.refund returned a value of type object/);
+  });
+
+  for (const prompts of ["ABBA", "ABCD", "AAAA"]) {
+    test(`conversations without keys warn only if they swap prompts: ${prompts}`, async (context) => {
+      const [model, unused] = [scriptedModel(version, [says("one"), says("two")]), [...prompts]];
+      const { run, store, warnings } = await submit(context, async (task) => {
+        for (const prompt of unused.splice(0, 2)) await ai.generateText({ ...durable(task, { model }), prompt });
+        await task.sleep("pause", "1h");
+      });
+      await store.advance("1h");
+      await run.result();
+      assert.match(warnings.join(), prompts === "ABBA" ? /Pass a key to each call of durable/ : /^$/);
+    });
+  }
+
+  test("a model call with fewer retries than its task names the option", async (context) => {
+    const model = scriptedModel(version, Array(4).fill(apiError(529)));
+    const converse = async (task: Task) => void (await ai.generateText({ ...durable(task, { model }), prompt }));
+    const { store, warnings } = await submit(context, converse, { retries: 4 });
+    await store.advance("1h");
+    assert.match(warnings.join(), /Set modelOptions\.retries/);
+  });
+
+  test("a plain model from prepareStep is reported when it calls a tool", async (context) => {
+    const model = scriptedModel(version, [[calls("find", { order: 1 })]]);
+    const tools = { find: ai.tool({ inputSchema, execute: () => "found" }) };
+    const { run, warnings } = await submit(context, async (task) => {
+      await ai.generateText({ ...durable(task, { model, tools }), prompt, prepareStep: () => ({ model }) });
+    });
+    await run.result();
+    assert.match(warnings.join(), /return the model of another durable/);
+  });
+
+  test("each invocation closes its clients, even if a callback throws", async (context) => {
+    const closed: string[] = [];
+    const { run, store, warnings } = await submit(context, async (task) => {
+      task.onInvocationEnd(() => closed.push("first"));
+      task.onInvocationEnd(async () => (closed.push("second"), assert.fail("already closed")));
+      await task.sleep("pause", "1h");
+    });
+    await store.advance("1h");
+    await run.result();
+    assert.deepEqual(closed, ["second", "first", "second", "first"]);
+    assert.match(warnings.join(), /onInvocationEnd.*already closed/);
+  });
+
+  test("a newer AI SDK causes one warning, and an older one can't stream a chat", async (context) => {
+    const load = createRequire(import.meta.url);
+    const useRelease = async (release: string) => {
+      const folder = temporaryFolder(context);
+      cpSync(dirname(load.resolve("flowfabric")), folder, { recursive: true });
+      mkdirSync(join(folder, "node_modules/ai"), { recursive: true });
+      writeFileSync(join(folder, "node_modules/ai/package.json"), JSON.stringify({ version: release }));
+      const copy = load(join(folder, "ai/index.js")) as { durable: typeof durable };
+      const { run, warnings } = await submit(context, async (task) => {
+        for (const stream of [true, "chat"] as const) copy.durable(task, { model: scriptedModel(version, []), stream });
+      });
+      return run.result().then(() => warnings.join("\n"), String);
+    };
+    assert.equal(await useRelease("7.1.999"), "");
+    assert.match(await useRelease("7.10.0"), /^.*AI SDK 7.10.0 is newer than the tested releases.*$/);
+    assert.match(await useRelease("7.0.137"), /needs AI SDK 7.0.138 or later/);
+  });
+
+  test("approvers restrict a tool's approval", async (context) => {
+    const model = scriptedModel(version, [[calls("refund", { order: 7 })]]);
+    const tools = { refund: ai.tool({ inputSchema, needsApproval: true, execute: () => "sent" }) };
+    const { run } = await submit(context, async (task) => {
+      assert.throws(() => durable(task, { model, approvers: [] }), { field: "approvers" });
+      await ai.generateText({ ...durable(task, { model, tools, approvers: ["group:finance"] }), prompt });
+    });
+    await openApprovals(run, 1);
+    assert.deepEqual((await run.steps()).at(-1)!.approvers, ["group:finance"]);
   });
 
   test("mistakes are rejected with the name of the option", async (context) => {

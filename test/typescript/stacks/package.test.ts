@@ -45,7 +45,7 @@ test("the declarations compile for Node without skipLibCheck", () => {
 test("the client's declarations compile for a browser without skipLibCheck", () => {
   const options = { module: "esnext", moduleResolution: "bundler", lib: ["es2022", "dom"], types: [] };
   compile(
-    entryPoints.filter((name) => /\/(client|react)$/.test(name)),
+    entryPoints.filter((name) => /\/(client|react|chat)$/.test(name)),
     ["page.ts"],
     options,
   );

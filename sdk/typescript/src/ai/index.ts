@@ -1,17 +1,22 @@
 // The entry point `flowfabric/ai`. It recognizes models and tools by their shape, and never imports the AI SDK.
 
+import { checkApprovers } from "../approvers.js";
 import { BadValue, StepFailed, TimeoutError } from "../client/errors.js";
 import { checkOptions, checkText, type Duration, optionalMs } from "../client/values.js";
-import type { StepOptions } from "../options.js";
+import type { Step, StepOptions } from "../options.js";
 import { HiddenProblems } from "../runtime/hidden-problems.js";
 import { sha256, stepId } from "../runtime/history.js";
 import { scopes } from "../runtime/scope.js";
 import type { Task } from "../task.js";
 import { type ApprovalRule, Approvals, DENIED, type ToolApproval, truncateQuestion } from "./approvals.js";
+import { ChatWriter, uniqueCallId } from "./chat-writer.js";
+import { readComment } from "./comments.js";
 import { codeModeGuard, explainNesting, isMisuse } from "./misuse.js";
 import { type CallOptions, collect, countTokens, fromSaved, type Model, type Response } from "./model.js";
-import { isStep, streamParts, type Tool, type ToolCall, toSaved, toStepError } from "./model.js";
+import { EVENT_TEXT, isStep, type Part, streamParts, type Tool, type ToolCall, toSaved, toStepError } from "./model.js";
+import { digestPrompt, ReplayChecks } from "./replay-checks.js";
 import { chargeKey, countDiscarded, noteResponse } from "./unusable-response.js";
+import { checkVersion } from "./version.js";
 
 /** How the steps of model calls or tool calls are retried and limited. */
 export type CallStepOptions = Pick<StepOptions, "retries" | "backoff" | "noRetry" | "retryOn" | "timeout" | "limits">;
@@ -27,33 +32,40 @@ export interface DurableOptions<LanguageModel, Tools> {
   name?: string;
   /** Tells conversations with the same name apart. Defaults to the order of the calls of `durable`. */
   key?: string | number;
-  /** Makes `generateText` stream the model's text to the run's stream. `streamText` always does. */
-  stream?: boolean;
+  /**
+   * Makes `generateText` stream the model's text to the run's stream. `streamText` always does. `"chat"` adds the tool
+   * calls, approvals and other parts that `useChat` shows.
+   */
+  stream?: boolean | "chat";
   /** The tools that wait for a person's approval. Tools with `needsApproval` also do. */
   approvals?: { [Name in keyof NoInfer<Tools>]?: ApprovalRule<NoInfer<Tools>[Name]> };
   /** The AI SDK's option of that name. Here, the status `user-approval` becomes an approval of the run. */
   toolApproval?: ToolApproval<NoInfer<Tools>>;
   /** How long to wait for an approval before the tool call is denied. Defaults to no limit. */
   approvalTimeout?: Duration;
-  /** `retries` defaults to 3. */
+  /** Restricts the callers that can answer the approvals, as in `task.approval`. */
+  approvers?: string[];
+  /** Gives the model the comment of a rejection. Defaults to true only with `stream: "chat"`. */
+  approvalComments?: boolean;
+  /** `retries` defaults to 3, regardless of the task's `retries`. */
   modelOptions?: CallStepOptions;
   /** Defaults to the task's options. */
   toolOptions?: CallStepOptions;
 }
 
-/** `discarded` counts the earlier responses to the same call. */
-type SavedResponse = Response & { discarded?: number };
+/** `discarded` counts the earlier responses to the same call. Only a first response has `promptDigest`. */
+type SavedResponse = Response & { discarded?: number; promptDigest?: string };
 type Options = DurableOptions<Model, Record<string, Tool>>;
 type Steps = Pick<Task, "step" | "approval" | "charge"> & { emit(text: never): void };
 
-const OPTIONS = "model tools name key stream approvals toolApproval approvalTimeout modelOptions toolOptions".split(
-  " ",
-);
+const OPTIONS = `model tools name key stream approvals toolApproval approvalTimeout approvers approvalComments
+  modelOptions toolOptions`.split(/\s+/);
 const STEP_OPTIONS = ["retries", "backoff", "noRetry", "retryOn", "timeout", "limits"];
-const EVENT_TEXT = /.{1,10000}/gsu; // fits into an event even if every character is escaped
+const MODEL_RETRIES = 3;
 
 /** How many conversations with each name an invocation has started. */
 const started = new WeakMap<object, Map<string, number>>();
+const replayChecks = new WeakMap<object, ReplayChecks>();
 
 /**
  * Returns a model and tools for one conversation, whose calls are steps of `task`. Spread the result into the options
@@ -74,12 +86,15 @@ export function durable<LanguageModel extends { doGenerate: unknown }, Tools ext
 class Conversation {
   readonly approvals: Approvals;
   readonly #problems: HiddenProblems;
+  readonly #run = scopes.getStore()?.run;
+  readonly #checks: ReplayChecks;
+  readonly #chat?: ChatWriter;
   readonly #outsideCallKey = Symbol();
   readonly #name: string;
   readonly #key: string;
   #turn = 0;
   #isModelBusy = false;
-  /** How often each tool call ID has occurred in this turn. Some providers give all calls the same ID. */
+  /** How often each tool call ID has occurred in this turn. */
   readonly #callIds = new Map<string, number>();
   /** The tools that the latest response has called and that the AI SDK has not executed. */
   #skippedTools: string[] = [];
@@ -91,7 +106,11 @@ class Conversation {
     private readonly options: Options,
   ) {
     checkDurableOptions(options);
-    const run = scopes.getStore()?.run;
+    const run = this.#run;
+    checkVersion(options.stream === "chat", (text) => run?.host.hooks.warn(text));
+    if (options.stream === "chat") this.#chat = new ChatWriter((item) => task.emit(item as never), options.tools);
+    this.#checks = replayChecks.get(task) ?? new ReplayChecks((text) => this.#warn(text));
+    replayChecks.set(task, this.#checks);
     this.#problems = run ? (run.hiddenProblems ??= new HiddenProblems()) : new HiddenProblems();
     this.approvals = new Approvals(options, (error) => this.#failRun(error));
     this.#name = options.name ?? "agent";
@@ -105,10 +124,11 @@ class Conversation {
     const { specificationVersion, provider, modelId, supportedUrls } = model as unknown as Record<string, unknown>;
     const doGenerate = (call: CallOptions) => {
       this.#problems.delete(this.#fatal); // `generateText` throws it to the handler
-      return this.#callModel(call, stream);
+      return this.#callModel(call, Boolean(stream));
     };
     // A stream that fails makes the promises of `streamText` reject. A rejection here would only be logged.
     const doStream = (call: CallOptions) => {
+      if (this.#run) this.#run.hasLateCallbacks = true; // `result.text` resolves before `onFinish` has returned
       const start = async (controller: ReadableStreamDefaultController) => {
         const response = await this.#callModel(call, true).catch((error: unknown) => {
           if (!isMisuse(error) && !wasAborted(error, call)) this.#noteFailedStream(error);
@@ -124,14 +144,39 @@ class Conversation {
 
   tools(): Record<string, Tool> {
     const wrap = (name: string, tool: Tool): Tool => {
-      const execute = (input: unknown, call: ToolCall) =>
-        this.#callTool(name, tool, input, call).catch((error: unknown) => {
-          if (error instanceof Denied || (error instanceof StepFailed && !isMisuse(error))) throw error;
-          return this.#failRun(error, call);
-        });
+      const execute = async (input: unknown, call: ToolCall) => {
+        const callId = uniqueCallId(this.#callIds, call.toolCallId);
+        try {
+          const output = await this.#callTool(name, tool, input, call, callId);
+          this.#chat?.completeCall(callId, output);
+          return output;
+        } catch (error) {
+          if (error instanceof Denied) this.#chat?.denyCall(callId);
+          else if (error instanceof StepFailed && !isMisuse(error)) this.#chat?.failCall(callId);
+          else this.#failRun(error, call);
+          throw error;
+        }
+      };
       return tool.execute ? { ...tool, ...codeModeGuard(name, tool), needsApproval: undefined, execute } : tool;
     };
     return Object.fromEntries(Object.entries(this.options.tools ?? {}).map(([name, tool]) => [name, wrap(name, tool)]));
+  }
+
+  #warn(text: string): void {
+    this.#run?.host.hooks.warn(`in run ${this.#run.claim.run}, ${text}`);
+  }
+
+  #emitPart(part: Part): void {
+    if (this.#chat) return this.#chat.streamPart(part);
+    const text = part.type === "text-delta" ? (part.delta as string | undefined) : undefined;
+    text?.match(EVENT_TEXT)?.forEach((piece) => this.task.emit(piece as never));
+  }
+
+  #explainLastAttempt({ name, attempt }: Step): void {
+    const retries = this.#run?.claim.retries ?? 0;
+    if (attempt !== MODEL_RETRIES || retries <= attempt || this.options.modelOptions?.retries !== undefined) return;
+    const problem = `"${name}" failed after ${attempt} retries, because model calls don't use the task's ${retries}`;
+    this.#warn(`${problem}. Set modelOptions.retries in durable().`);
   }
 
   #failRun(error: unknown, call: CallOptions = {}): never {
@@ -152,6 +197,12 @@ class Conversation {
     if (names.length === 0) return void this.#problems.delete(this);
     const advice = "If the call needs approval, pass toolApproval to durable() instead of the AI SDK.";
     this.#problems.set(this, { warning: `the model's call of tool "${names[0]}" was never executed. ${advice}` });
+  }
+
+  #noteExecuted(tool: string): void {
+    const position = this.#skippedTools.indexOf(tool);
+    if (position < 0) this.#problems.delete(this.#outsideCallKey);
+    this.#setSkippedTools(this.#skippedTools.filter((_, index) => index !== position));
   }
 
   /** The adapter can't see whether a tool outside `durable` ran, unless the model is called with its result. */
@@ -175,26 +226,33 @@ class Conversation {
     const { model, modelOptions } = this.options;
     const [name, key] = [`${this.#name}.model`, `${this.#key}.${++this.#turn}`];
     const callId = `${this.#name}:${key}`;
-    const emit = (text: string) => text.match(EVENT_TEXT)?.forEach((piece) => this.task.emit(piece as never));
-    const work = async ({ signal: abortSignal }: { signal: AbortSignal }): Promise<unknown> => {
+    const promptDigest = this.#turn === 1 && this.options.key === undefined ? digestPrompt(call.prompt) : undefined;
+    const work = async (step: Step): Promise<unknown> => {
+      const abortSignal = step.signal;
       try {
         const response = isStreamed
-          ? await collect((await model.doStream({ ...call, abortSignal })).stream, emit)
+          ? await collect((await model.doStream({ ...call, abortSignal })).stream, (part) => this.#emitPart(part))
           : await model.doGenerate({ ...call, abortSignal });
-        return { ...toSaved(response), discarded: countDiscarded(callId) || undefined };
+        return { ...toSaved(response), discarded: countDiscarded(callId) || undefined, promptDigest };
       } catch (error) {
+        this.#explainLastAttempt(step);
         throw toStepError(error);
       }
     };
+    this.#chat?.startTurn(call.prompt);
     this.#callIds.clear();
     this.#isModelBusy = true;
     try {
-      const stepOptions = { retries: 3, ...modelOptions, key, signal: call.abortSignal };
-      const { discarded = 0, ...saved } = (await this.task.step(name, work, stepOptions)) as SavedResponse;
+      const stepOptions = { retries: MODEL_RETRIES, ...modelOptions, key, signal: call.abortSignal };
+      const result = (await this.task.step(name, work, stepOptions)) as SavedResponse;
+      const { discarded = 0, promptDigest: savedDigest, ...saved } = result;
+      if (promptDigest) this.#checks.noteFirstPrompt(promptDigest, savedDigest);
       for (let count = 0; count <= discarded; count++) {
         await this.task.charge("tokens", count < discarded ? 0 : countTokens(saved), { key: chargeKey(callId, count) });
       }
       noteResponse({ name, key }, saved);
+      this.#checks.noteResponse(saved, (tool) => this.#noteExecuted(tool));
+      this.#chat?.finishResponse(saved);
       const called = saved.content.flatMap(({ type, toolName }) => (type === "tool-call" ? String(toolName) : []));
       this.#setSkippedTools(called.filter((tool) => isStep(this.options.tools?.[tool])));
       this.#noteOutsideCall(saved.content);
@@ -204,13 +262,10 @@ class Conversation {
     }
   }
 
-  async #callTool(name: string, tool: Tool, input: unknown, call: ToolCall): Promise<unknown> {
-    const position = this.#skippedTools.indexOf(name);
-    this.#setSkippedTools(this.#skippedTools.filter((_, index) => index !== position));
-    const occurrence = (this.#callIds.get(call.toolCallId) ?? 0) + 1;
-    this.#callIds.set(call.toolCallId, occurrence);
-    const id = shorten(occurrence > 1 ? `${call.toolCallId}#${occurrence}` : call.toolCallId, 64);
-    const key = `${this.#key}.${this.#turn}.${id}`;
+  async #callTool(name: string, tool: Tool, input: unknown, call: ToolCall, callId: string): Promise<unknown> {
+    if (this.#skippedTools.includes(name)) this.#noteExecuted(name);
+    else this.#checks.noteUnexpectedCall(name, call);
+    const key = `${this.#key}.${this.#turn}.${shorten(callId, 64)}`;
     const stepOptions = { ...this.options.toolOptions, key, signal: call.abortSignal };
     const stepName = (kind: string) => shorten(`${this.#name}.${kind}.${name}`, 128);
     const saved = (kind: string) => scopes.getStore()?.run.history.steps.get(stepId({ name: stepName(kind), key }));
@@ -233,19 +288,35 @@ class Conversation {
     else if (saved("tool")?.seq) rule = undefined;
     const decision = rule && (await step("check", rule, { ...stepOptions, limits: [] }).catch(failCheck));
     if (decision && typeof decision === "object") throw new Denied(decision.denial);
-    if (decision)
-      await this.#requireApproval(shorten(`${this.#name}.${name}:${key}`, 128), truncateQuestion(decision), call);
+    if (decision) {
+      const approval = shorten(`${this.#name}.${name}:${key}`, 128);
+      const commentOptions = { key: `${key}#comment`, signal: call.abortSignal };
+      const getComment = () => step("check", (signal) => readComment(approval, signal), commentOptions);
+      await this.#requireApproval(approval, truncateQuestion(decision), { ...call, toolCallId: callId }, getComment);
+    }
 
     return step("tool", async (abortSignal) => lastValue(tool.execute!(input, { ...call, abortSignal })), stepOptions);
   }
 
   /** Each call has an approval name of its own, so that an answer can never apply to another call. */
-  async #requireApproval(name: string, question: string, { abortSignal: signal }: ToolCall): Promise<void> {
-    const options = { timeout: this.options.approvalTimeout, signal };
+  async #requireApproval(name: string, question: string, call: ToolCall, getComment: () => Promise<string>) {
+    const { approvalTimeout: timeout, approvers, approvalComments = Boolean(this.#chat) } = this.options;
+    const { toolCallId, abortSignal: signal } = call;
+    const isRestricted = approvers && true;
+    const deny = (message: string, reason?: string): never => {
+      this.#chat?.write({ type: "tool-approval-response", approvalId: name, approved: false, reason });
+      this.#chat?.denyCall(toolCallId, true);
+      throw new Denied(message);
+    };
+    this.#chat?.write({ type: "tool-approval-request", approvalId: name, toolCallId, reason: question, isRestricted });
+    const options = { timeout, approvers, signal };
     const isApproved = await this.task.approval(name, question, options).catch((error: unknown) => {
-      throw error instanceof TimeoutError ? new Denied("The tool call was not approved in time.") : error;
+      if (error instanceof TimeoutError) deny("The tool call was not approved in time.");
+      throw error;
     });
-    if (!isApproved) throw new Denied(DENIED);
+    if (isApproved) return this.#chat?.write({ type: "tool-approval-response", approvalId: name, approved: true });
+    const comment = approvalComments && (await getComment());
+    return comment ? deny(`${DENIED} ${comment}`, comment) : deny(DENIED);
   }
 }
 
@@ -263,6 +334,7 @@ function checkDurableOptions(options: Options): void {
   }
   checkText(name, "name", 1, 64);
   checkText(String(key), "key", 0, 128);
+  if (options.approvers !== undefined) checkApprovers(options.approvers);
   optionalMs(options.approvalTimeout, "approvalTimeout");
   checkOptions(options.modelOptions ?? {}, STEP_OPTIONS);
   checkOptions(options.toolOptions ?? {}, STEP_OPTIONS);

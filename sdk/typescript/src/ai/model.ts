@@ -4,14 +4,16 @@
 import { NonRetryable, RetryAfter } from "../retries.js";
 
 const LONGEST_RETRY_AFTER_MS = 3_600_000;
+export const EVENT_TEXT = /.{1,10000}/gsu; // fits into an event even if every character is escaped
 
-export type CallOptions = { abortSignal?: AbortSignal };
+export type CallOptions = { abortSignal?: AbortSignal; prompt?: unknown };
 export type ToolCall = CallOptions & { toolCallId: string; messages?: unknown };
 export type Tool = {
+  type?: string;
   execute?(input: unknown, call: ToolCall): unknown;
   needsApproval?: boolean | ((input: unknown, call: ToolCall) => boolean | PromiseLike<boolean>);
 };
-type Part = { type: string; [field: string]: unknown };
+export type Part = { type: string; [field: string]: unknown };
 type TokenCount = number | { total?: number } | undefined;
 
 export interface Response {
@@ -27,12 +29,14 @@ export interface Model {
   doStream(options: CallOptions): PromiseLike<{ stream: ReadableStream<Part> }>;
 }
 
-/** Reads a streamed response to its end, and passes each piece of text to `onText`. */
-export async function collect(stream: ReadableStream<Part>, onText: (text: string) => void): Promise<Response> {
+/** Reads a streamed response to its end, and passes each part to `onPart`. */
+export async function collect(stream: ReadableStream<Part>, onPart: (part: Part) => void): Promise<Response> {
   const response: Response = { content: [], warnings: [] };
   const blocks = new Map<string, Part & { text: string }>();
   let isFinished = false;
-  for await (const { type, ...fields } of stream) {
+  for await (const part of stream) {
+    onPart(part);
+    const { type, ...fields } = part;
     const [, kind, phase] = /^(text|reasoning)-(start|delta|end)$/.exec(type) ?? [];
     if (kind) {
       const { id, delta = "", ...rest } = fields as Record<string, string | undefined>;
@@ -42,7 +46,6 @@ export async function collect(stream: ReadableStream<Part>, onText: (text: strin
       blocks.set(name, block);
       block.text += delta;
       for (const [field, value] of Object.entries(rest)) block[field] = value ?? block[field];
-      if (kind === "text") onText(delta);
       if (phase === "end") blocks.delete(name);
     } else if (type === "error") {
       throw fields.error;

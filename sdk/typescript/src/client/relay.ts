@@ -7,7 +7,7 @@ import type { Keyring } from "./keyring.js";
 
 const TOKEN_ROUTE = /\/v1\/runs\/\d+\.[\da-f-]{36}(\/stream)?$/;
 /** `no-transform` and `X-Accel-Buffering` stop compression and proxies from holding stream items back. */
-const HEADERS = { "cache-control": "no-store, no-transform", "x-accel-buffering": "no" };
+export const HEADERS = { "cache-control": "no-store, no-transform", "x-accel-buffering": "no" };
 
 /**
  * The transport has this process's own credentials. Only requests with a run token are forwarded, because the server
@@ -57,7 +57,7 @@ function errorResponse(status: number, error: string, code?: string): Response {
 }
 
 /** A broken connection ends the stream without its `end` event, which makes the browser reconnect. */
-function toStream(chunks: Chunks, cancel: () => void): ReadableStream<Uint8Array> {
+export function toStream(chunks: Chunks, cancel: () => void): ReadableStream<Uint8Array> {
   const iterator = chunks[Symbol.asyncIterator]();
   return new ReadableStream({
     async pull(controller) {

@@ -277,6 +277,13 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     return watchRun(source, optionalMs(options.interval, "interval") ?? 1000, options.signal);
   }
 
+  /** @internal */
+  async hasStreamItemsAfter(after: number): Promise<boolean> {
+    const fields = { execution_id: this.id, after, limit: 1 };
+    const { events = [] } = await this.#connection.post<{ events?: unknown[] }>("/v1/ops/read_run_stream", fields);
+    return events.length > 0;
+  }
+
   async #describe(limits: Limits): Promise<RunDescription> {
     const run = await this.#read<object>("", this.#token ? {} : { input: "false" }, limits);
     return describeRun(await decryptDescription(this.#connection.keys, run));
@@ -445,7 +452,7 @@ export async function findRun<R, S, E>(
 }
 
 /** Ends when the connection does, for whatever reason. */
-async function* serverSentEvents(chunks: Chunks) {
+export async function* serverSentEvents(chunks: Chunks) {
   const decoder = new TextDecoder();
   let unread = "";
   try {

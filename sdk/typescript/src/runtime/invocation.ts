@@ -114,6 +114,10 @@ export class Invocation {
   /** What the handler threw, if the outcome is a failure. */
   failure: unknown;
   onEnd?: () => void;
+  /** The callbacks of `task.onInvocationEnd`. */
+  endCallbacks?: (() => void)[];
+  /** A library may run steps in a callback that the handler's last `await` doesn't cover. */
+  hasLateCallbacks?: true;
   readonly controller = new AbortController();
   /** The highest seq that the handler has received. */
   delivered = 0;
@@ -408,6 +412,7 @@ export class Invocation {
     this.#ending?.timers.forEach(clearTimeout);
     clearTimeout(this.#suspendTimer);
     this.#onUnwound?.();
+    this.endCallbacks?.splice(0).forEach((callback) => callback());
     this.onEnd?.();
   }
 

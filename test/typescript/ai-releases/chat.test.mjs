@@ -1,0 +1,193 @@
+// Drives `flowfabric/chat` with the class behind `useChat`. ../nextjs/browser.mjs uses the hook itself, in Chromium.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import * as ai from "ai";
+import { App, TestApp } from "flowfabric";
+import { durable } from "flowfabric/ai";
+import { allApprovalsAnswered, DurableChatTransport, serveChat } from "flowfabric/chat";
+import { z } from "zod";
+import { calls, fakeModel, says, until } from "./support.mjs";
+
+const api = "http://127.0.0.1/chat"; // the transport's `fetch` calls the route directly
+const inputSchema = z.object({ order: z.number() });
+const REFUND = [[says("One moment."), calls("refund", 1)], [says("Done: $")]];
+const REFUNDED = ["One moment.", "output-available", "data-receipt", "Done: sent 1"];
+
+class ChatState {
+  status = "ready";
+  messages = [];
+  snapshot = (value) => structuredClone(value);
+  pushMessage = (message) => (this.messages = [...this.messages, structuredClone(message)]);
+  replaceMessage = (index, message) => (this.messages = this.messages.with(index, structuredClone(message)));
+}
+
+async function start(context, model, options = {}) {
+  const app = new App("unused.db", { strict: 1, logger: { warn() {} }, encryptionKeys: [["k1", "1a".repeat(32)]] });
+  const reply = app.task("reply", { retries: 0 }, async (task, messages) => {
+    const refund = ({ order }) => (task.emit({ type: "data-receipt", data: order }), `sent ${order}`);
+    const tools = {
+      refund: { inputSchema, needsApproval: true, execute: refund },
+      read: { inputSchema, execute: ({ order }) => "😀".repeat(order) },
+      broken: { inputSchema, execute: () => assert.fail("a secret") },
+      locate: { inputSchema },
+    };
+    task.emit("not a part of the reply");
+    const agent = durable(task, { model, tools, stream: "chat", modelOptions: { backoff: [0] }, ...options });
+    await ai.generateText({
+      ...agent,
+      messages: await ai.convertToModelMessages(messages),
+      stopWhen: ai.stepCountIs(5),
+    });
+  });
+  const store = await TestApp.start(app);
+  context.after(() => store.close());
+  const route = (url, init, settings) =>
+    serveChat(new Request(url, init), reply, { id: "1", input: (body) => body.messages, answerAs: "ann", ...settings });
+  function open({ settings, network = (response) => response, ...init } = {}) {
+    const transport = new DurableChatTransport({
+      api,
+      fetch: (...request) => route(...request, settings).then(network),
+    });
+    return new ai.AbstractChat({
+      state: new ChatState(),
+      transport,
+      sendAutomaticallyWhen: allApprovalsAnswered,
+      ...init,
+    });
+  }
+  return { open, route, store, latestRun: () => reply.find("chat:1") };
+}
+
+const parts = (chat) => chat.lastMessage.parts.filter(({ type }) => type !== "step-start");
+const shown = (chat) => parts(chat).map(({ text, state, type }) => text ?? state ?? type);
+const ask = (chat) => chat.sendMessage({ text: "Hi" }).then(() => chat);
+
+async function answer(chat, ...answers) {
+  const requests = parts(chat).filter(({ state }) => state === "approval-requested");
+  assert.equal(requests.length, answers.length);
+  for (const [at, { approval }] of requests.entries())
+    await chat.addToolApprovalResponse({ id: approval.id, ...answers[at] });
+  await until(() => chat.error || (chat.status === "ready" && !allApprovalsAnswered(chat)));
+}
+
+test("two rounds of approvals survive reloads, with the AI SDK's own predicate", async (context) => {
+  const replies = [
+    [calls("refund", 1, "same"), calls("refund", 2, "same"), calls("read", 1)],
+    [calls("refund", 3)],
+    [says("$")],
+  ];
+  const { open, latestRun } = await start(context, fakeModel(replies));
+  const chat = await ask(open({ sendAutomaticallyWhen: ai.lastAssistantMessageIsCompleteWithApprovalResponses }));
+  await answer(chat, { approved: true }, { approved: false, reason: "Too old." });
+  const firstRound = ["output-available", "output-denied", "output-available", "data-receipt"];
+  assert.deepEqual(shown(chat), [...firstRound, "approval-requested"]);
+  const reloaded = open();
+  await reloaded.resumeStream();
+  assert.deepEqual(shown(reloaded), shown(chat));
+  await answer(reloaded, { approved: true });
+  const text = "The tool call was denied. Too old.,sent 1,sent 3,😀";
+  assert.deepEqual(shown(reloaded), [...firstRound, "output-available", "data-receipt", text]);
+  await answer(chat, { approved: false }); // the other tab was first
+  assert.deepEqual(shown(chat), shown(reloaded));
+  await chat.resumeStream();
+  assert.deepEqual([chat.messages.length, shown(chat)], [2, shown(reloaded)]);
+  await ai.validateUIMessages({ messages: chat.messages });
+  assert.equal((await (await latestRun()).steps()).filter(({ by }) => by === "ann").length, 3);
+});
+
+test("a retried model call and a connection that keeps breaking duplicate nothing", async (context) => {
+  let [attempts, requests] = [0, 0];
+  const { open } = await start(
+    context,
+    fakeModel(REFUND, () => assert.ok(++attempts % 2 === 0)),
+  );
+  async function network(response) {
+    if (++requests === 2) return response.body.cancel().then(() => new Response("", { status: 502 }));
+    let count = 0;
+    const transform = (bytes, controller) =>
+      ++count > 3 ? controller.error(new TypeError("lost")) : controller.enqueue(bytes);
+    return new Response(response.body.pipeThrough(new TransformStream({ transform })), response);
+  }
+  const chat = await ask(open({ network }));
+  await answer(chat, { approved: true });
+  assert.deepEqual([shown(chat), attempts, requests > 5], [REFUNDED, 4, true]);
+});
+
+test("reasoning, sources, large outputs and failed calls arrive, without error messages", async (context) => {
+  const source = { type: "source", sourceType: "url", id: "1", url: "urn:policy" };
+  const toolCalls = [calls("read", 40_000), calls("broken", 1), calls("read", "invalid"), calls("refund", 1)];
+  const { open } = await start(
+    context,
+    fakeModel([[{ type: "reasoning", text: "Hmm." }, source, ...toolCalls], [says("OK")]]),
+  );
+  const chat = await ask(open());
+  await answer(chat, { approved: false });
+  assert.deepEqual(shown(chat), [
+    "Hmm.",
+    "source-url",
+    "output-available",
+    "output-error",
+    "output-error",
+    "output-denied",
+    "OK",
+  ]);
+  assert.equal(parts(chat)[2].output, "😀".repeat(40_000));
+  assert.doesNotMatch(JSON.stringify(chat.messages), /secret/);
+});
+
+test("a tool in the browser continues the same message", async (context) => {
+  const { open } = await start(context, fakeModel([[calls("locate", 1)], [says("In $")]]));
+  const chat = await ask(open());
+  await chat.addToolOutput({ tool: "locate", toolCallId: "locate1", output: "Oslo" });
+  await chat.sendMessage();
+  await chat.resumeStream();
+  assert.deepEqual([chat.messages.length, shown(chat)], [2, ["output-available", "In Oslo"]]);
+});
+
+for (const approvers of [undefined, ["group:finance"]]) {
+  test(`the chat waits for a reviewer ${approvers ? "with approvers" : "without answerAs"}`, async (context) => {
+    const { open, latestRun } = await start(context, fakeModel(REFUND), { approvers });
+    const chat = open({ settings: { answerAs: approvers && "ann" } });
+    const finished = ask(chat);
+    await until(async () => (await (await latestRun())?.describe())?.approvals?.length);
+    await until(() => shown(chat).includes("approval-requested"));
+    await (await latestRun()).approve("agent.refund:1.1.refund1");
+    assert.deepEqual(shown(await finished), REFUNDED);
+  });
+}
+
+test("regenerating cancels the unfinished reply, and an approval can time out", async (context) => {
+  const { open, latestRun, store } = await start(context, fakeModel(REFUND), { approvalTimeout: "1h" });
+  const chat = await ask(open());
+  const first = await latestRun();
+  await chat.regenerate();
+  assert.equal((await first.describe()).status, "cancelled");
+  await store.advance("1h");
+  await answer(chat, { approved: true });
+  assert.deepEqual(shown(chat), ["One moment.", "output-denied", "Done: The tool call was not approved in time."]);
+});
+
+test("a failed run is an error of the chat", async (context) => {
+  const { open } = await start(context, fakeModel([]));
+  assert.equal((await ask(open())).error.message, "The reply did not complete (failed).");
+});
+
+test("the route rejects bad requests, and leaves the approval open", async (context) => {
+  const { open, route, latestRun } = await start(context, fakeModel(REFUND));
+  assert.equal((await route(api)).status, 204);
+  const chat = await ask(open({ sendAutomaticallyWhen: undefined }));
+  await chat.addToolApprovalResponse({ id: parts(chat)[1].approval.id, approved: true });
+  const post = (body, settings, type = "application/json") =>
+    route(api, { method: "POST", headers: { "content-type": type }, body }, settings);
+  const [body, run] = [JSON.stringify({ messages: chat.messages }), await latestRun()];
+  for (const invalid of ["{", "null", '{"messages":[]}', '{"messages":[null]}'])
+    assert.equal((await post(invalid)).status, 400);
+  assert.equal((await post(body, {}, "text/plain")).status, 415);
+  assert.equal((await post(body, { answerAs: undefined })).status, 403);
+  assert.equal((await post(body, { id: "2" })).status, 404);
+  assert.equal((await route(`${api}?run=${run.id}`, {}, { id: "2" })).status, 404);
+  assert.equal((await route(api, {}, { id: "x".repeat(200) })).status, 204);
+  await assert.rejects(route(api, {}, { id: "x".repeat(201) }), { field: "id" });
+  await (await post(body.replace("agent.refund:", "other:"))).text();
+  assert.equal((await run.describe()).status, "awaiting_approval");
+});
