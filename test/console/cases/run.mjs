@@ -403,6 +403,22 @@ test("an agent's timeline names its calls and folds its bookkeeping", async ({ u
   await ui.link(/Approval check for refund/).waitFor();
 });
 
+test('the steps of handoffs and nested agents have the same labels', async ({ ui, server }) => {
+  const name = 'Billing desk.refund:1.2.call_8f';
+  const steps = [
+    save('Triage.model', { key: '1.1' }),
+    save('research.model', { key: '1.2.tools.0/1.1#2' }),
+    save('research.tool.find', { key: '1.2.tools.0/1.1.call_7e' }),
+    save('Billing desk.model', { key: '1.2' }),
+    save('charge tokens', { key: 'Billing desk.model:1.2' }),
+  ];
+  const { id } = await server.work('handoff', {}, ...steps, ask('Refund?', { name, signal: name }), suspend(5));
+  await ui.open(`runs/${id}`);
+  for (const label of ['Model call 1 (research)', 'Tool find (research)', 'Approval for refund (Billing desk)'])
+    await ui.shows(label);
+  await ui.press('Show 1 bookkeeping step');
+});
+
 test("a killed worker's attempt is described in words", async ({ ui, page, server }) => {
   const id = await server.submit('killed-job');
   await server.claimMany('killed-job', 1);
