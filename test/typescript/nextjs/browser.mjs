@@ -17,6 +17,7 @@ const project = createRequire(`${process.cwd()}/`);
 
 const GREETING = 'Thanks for getting in touch. Let me look up your order.';
 const REST_OF_OFFER = " qualifies for a full refund, which a colleague has to approve.";
+const REFUND_SENT = 'Your refund is on its way. Expect it within five business days.';
 const startOfOffer = (item) => `I found your ${item}. I'm sorry that it let you down. It`;
 
 const folder = mkdtempSync(`${tmpdir()}/ff-nextjs-`);
@@ -130,6 +131,50 @@ async function checkFinished(paragraphs, isRefunded) {
   assert.deepEqual(resetKeys, ['1.2']);
 }
 
+async function expectChat(...lines) {
+  const read = () => page.locator('[role=log] :is(p, small, strong)').allInnerTexts();
+  await until('the chat is shown', async () => isDeepStrictEqual(await read(), lines)).catch(async () =>
+    assert.deepEqual(await read(), lines),
+  );
+}
+
+async function chatThroughCrash(origin) {
+  const question = 'Can I get a refund?';
+  const ask = async () => {
+    await page.getByLabel('Message').fill(question);
+    await page.getByRole('button', { name: 'Send' }).click();
+  };
+  const expectAcrossReload = async (...lines) => {
+    await expectChat(...lines);
+    await openHydratedForm(page.url());
+    await expectChat(...lines);
+  };
+  const stalling = start(['flowfabric', 'work', 'src/agent/stalling-tasks.ts']);
+  await openHydratedForm(`${origin}/chat/1004`);
+  await ask();
+  const lookup = [question, GREETING, 'readOrder: done'];
+  const offer = startOfOffer('cast iron skillet for $54.00');
+  await expectAcrossReload(...lookup, offer);
+
+  await kill(stalling);
+  start(['npm', 'run', 'worker']);
+  const offered = [...lookup, offer + REST_OF_OFFER];
+  const approval = 'Refund $54.00 for order 1004?';
+  await expectAcrossReload(...offered, approval);
+  await screenshot('chat');
+  await page.getByRole('button', { name: 'Reject' }).click();
+  const rejected = [...offered, 'refund: not done', "I'm sorry, but we can't refund this order."];
+  await expectChat(...rejected);
+
+  await ask();
+  await expectChat(...rejected, ...offered, approval);
+  await page.getByRole('button', { name: 'Approve' }).click();
+  await page.getByText('Refunded', { exact: true }).waitFor();
+  await (await store.find('chat:1004')).result();
+  await expectAcrossReload(...rejected, ...offered, 'refund: done', REFUND_SENT);
+  assert.ok((await (await fetch(page.url())).text()).includes(REFUND_SENT), 'the reply must be saved');
+}
+
 async function checkEdgeRoute(origin) {
   const call = async () => (await fetch(`${origin}/edge`, { method: 'POST' })).json();
   for (const outcome of await Promise.all(Array.from({ length: 5 }, call))) {
@@ -194,13 +239,16 @@ async function useStandaloneBuild() {
   await openTicket(origin, 9999);
   await page.getByText('There is no order 9999.').waitFor();
   await screenshot('home');
-  const { paragraphs } = await answerThroughCrash(origin, 1001, 'ceramic teapot for $42.00', () => page.reload());
+  const item = 'ceramic teapot for $42.00';
+  const { worker, paragraphs } = await answerThroughCrash(origin, 1001, item, () => page.reload());
   await page.getByRole('button', { name: 'Approve' }).click();
-  await checkFinished([...paragraphs, 'Your refund is on its way. Expect it within five business days.'], true);
+  await checkFinished([...paragraphs, REFUND_SENT], true);
   await screenshot('answered');
   assert.equal((await runs()).length, before + 1, "the rejected ticket's run must be rolled back");
   await checkEdgeRoute(origin);
   await checkWebhooks(origin);
+  await kill(worker);
+  await chatThroughCrash(origin);
 }
 
 const database = spawn(`${process.env.SOURCE_DIR}/test/servers/serve`, ['postgres'], { stdio: ['ignore', 'pipe', 2] });

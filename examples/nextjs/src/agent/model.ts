@@ -18,7 +18,8 @@ const USAGE = {
 };
 
 function chooseReply(prompt: Prompt): Reply {
-  const parts = prompt.flatMap((message) => (message.role === "tool" ? message.content : []));
+  const [request, ...replies] = prompt.slice(prompt.findLastIndex(({ role }) => role === "user"));
+  const parts = replies.flatMap((message) => (message.role === "tool" ? message.content : []));
   const [lookup, refund] = parts.flatMap((part) => (part.type === "tool-result" ? part.output : []));
   if (!lookup) return { text: "Thanks for getting in touch. Let me look up your order.", toolName: "readOrder" };
   if (lookup.type !== "json") return { text: "I can't read your order right now. Please try again later." };
@@ -27,7 +28,7 @@ function chooseReply(prompt: Prompt): Reply {
 
   const order = lookup.value as Order;
   const found = `I found your ${order.item.toLowerCase()} for ${formatPrice(order.cents)}.`;
-  const question = JSON.stringify(prompt.find(({ role }) => role === "user")?.content);
+  const question = JSON.stringify(request.content);
   if (order.refunded) return { text: `${found} It has already been refunded.` };
   if (!/refund|money back/i.test(question)) return { text: `${found} If anything is wrong, ask me for a refund.` };
   return {

@@ -1,11 +1,12 @@
 // The worker's module. The web app never imports it.
 
-import { generateText, isStepCount, tool } from "ai";
+import { convertToModelMessages, generateText, isStepCount, streamText, tool, toUIMessageStream } from "ai";
 import { eq } from "drizzle-orm";
 import { durable } from "flowfabric/ai";
 import { z } from "zod";
-import { AnswerTicket } from "@/contracts";
+import { AnswerTicket, ReplyInChat } from "@/contracts";
 import { db } from "@/db";
+import { saveChat } from "@/db/chats";
 import { orders, tickets } from "@/db/schema";
 import { app } from "@/flowfabric";
 import { formatPrice } from "@/money";
@@ -13,11 +14,9 @@ import { model } from "./model";
 
 export { app };
 
-app.task(AnswerTicket, { retries: 5 }, async (task, { ticketId }) => {
-  const [{ message, orderId }] = await task.step("load", () =>
-    db.select({ message: tickets.message, orderId: tickets.orderId }).from(tickets).where(eq(tickets.id, ticketId)),
-  );
+const instructions = "You answer the customers of a kitchen shop. Read the order first, and be brief.";
 
+function orderTools(orderId: number) {
   // The tools take no order number, so a customer's message can't direct the model to another order.
   const isThisOrder = eq(orders.id, orderId);
   const readOrder = async () => (await db.select().from(orders).where(isThisOrder))[0];
@@ -34,12 +33,19 @@ app.task(AnswerTicket, { retries: 5 }, async (task, { ticketId }) => {
     }),
   };
   const askBeforeRefund = async () => `Refund ${formatPrice((await readOrder()).cents)} for order ${orderId}?`;
+  return { tools, approvals: { refund: askBeforeRefund } };
+}
+
+app.task(AnswerTicket, { retries: 5 }, async (task, { ticketId }) => {
+  const [{ message, orderId }] = await task.step("load", () =>
+    db.select({ message: tickets.message, orderId: tickets.orderId }).from(tickets).where(eq(tickets.id, ticketId)),
+  );
 
   // Each model call and tool call is a step, and the model's text goes to the run's stream.
-  const agent = durable(task, { model, tools, approvals: { refund: askBeforeRefund }, stream: true });
+  const agent = durable(task, { model, ...orderTools(orderId), stream: true });
   const { steps } = await generateText({
     ...agent,
-    instructions: "You answer the support tickets of a kitchen shop. Read the order first, and be brief.",
+    instructions,
     prompt: message,
     stopWhen: isStepCount(10),
   });
@@ -48,4 +54,20 @@ app.task(AnswerTicket, { retries: 5 }, async (task, { ticketId }) => {
   await task.step("save", async () => {
     await db.update(tickets).set({ answer }).where(eq(tickets.id, ticketId));
   });
+});
+
+app.task(ReplyInChat, { retries: 5 }, async (task, { orderId, messages }) => {
+  const result = streamText({
+    ...durable(task, { model, ...orderTools(orderId), stream: "chat" }),
+    instructions,
+    messages: await convertToModelMessages(messages, { ignoreIncompleteToolCalls: true }),
+    stopWhen: isStepCount(10),
+  });
+  await result.text; // throws if the conversation has failed
+  await toUIMessageStream({
+    stream: result.stream,
+    originalMessages: messages,
+    generateMessageId: () => task.id,
+    onEnd: (chat) => task.step("save", () => saveChat(orderId, chat.messages)),
+  }).pipeTo(new WritableStream());
 });

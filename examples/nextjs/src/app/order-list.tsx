@@ -1,3 +1,4 @@
+import Link from "next/link";
 import type { Order } from "@/db/schema";
 import { formatPrice } from "@/money";
 
@@ -9,7 +10,7 @@ export function OrderList({ title, orders }: { title: string; orders: Order[] })
         {orders.map(({ id, item, cents, refunded }) => (
           <li key={id}>
             <span>
-              {item}
+              <Link href={`/chat/${id}`}>{item}</Link>
               <small className="muted">Order {id}</small>
             </span>
             {refunded ? <span className="badge completed">Refunded</span> : formatPrice(cents)}

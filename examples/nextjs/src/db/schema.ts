@@ -1,4 +1,5 @@
-import { boolean, integer, pgTable, text, timestamp, uuid } from "drizzle-orm/pg-core";
+import type { UIMessage } from "ai";
+import { boolean, integer, json, pgTable, text, timestamp, uuid } from "drizzle-orm/pg-core";
 
 export const orders = pgTable("orders", {
   id: integer().primaryKey(),
@@ -17,6 +18,13 @@ export const tickets = pgTable("tickets", {
   /** The paragraphs of the finished answer. They outlive the run, which is deleted after its retention period. */
   answer: text().array(),
   createdAt: timestamp("created_at", { withTimezone: true }).notNull().defaultNow(),
+});
+
+export const chats = pgTable("chats", {
+  orderId: integer("order_id")
+    .primaryKey()
+    .references(() => orders.id),
+  messages: json().$type<UIMessage[]>().notNull(),
 });
 
 export type Order = typeof orders.$inferSelect;
