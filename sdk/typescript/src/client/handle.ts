@@ -90,7 +90,7 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
   async signalWithStart<Name extends SignalName<Signals>>(
     name: Name,
     value: SignalInput<Signals, Name>,
-    options: RunOptions & { key: string; input: Input; signalKey?: string },
+    options: RunOptions & Pick<RunDefaults, "uniqueUntil"> & { key: string; input: Input; signalKey?: string },
   ) {
     const { input, signalKey, ...rest } = options;
     if (signalKey !== undefined) checkText(signalKey, "signalKey", 1, 256);
@@ -107,7 +107,14 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
   async requestWithStart<Reply = unknown>(
     name: string,
     value: unknown,
-    options: RunOptions & { key: string; input: Input; requestKey?: string; timeout?: Duration; signal?: AbortSignal },
+    options: RunOptions &
+      Pick<RunDefaults, "uniqueUntil"> & {
+        key: string;
+        input: Input;
+        requestKey?: string;
+        timeout?: Duration;
+        signal?: AbortSignal;
+      },
   ): Promise<Reply> {
     const { input, requestKey: key = crypto.randomUUID(), timeout, ...rest } = options;
     checkText(name, "name", 1, 128);
