@@ -312,7 +312,7 @@ endif()
 # ---- the TypeScript SDK; its conformance tests alternate between a Node and a Python worker ----
 if(TARGET ff)
   set(typescript ${CMAKE_CURRENT_SOURCE_DIR}/typescript/run.sh ${CMAKE_BINARY_DIR}/typescript)
-  foreach(part lint tests scenarios client_scenarios package stacks nextjs frameworks orms docs)
+  foreach(part lint tests scenarios client_scenarios package stacks nextjs frameworks orms ai-releases docs)
     ff_test(typescript/${part} e2e 1800 ${typescript} ${part})
   endforeach()
   # CI runs only this part on the debug build, so it borrows the compiled SDK of the other parts.
