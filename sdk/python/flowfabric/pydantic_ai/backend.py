@@ -22,8 +22,10 @@ from pydantic_ai.durable_exec import (
 from pydantic_ai.exceptions import ModelRequestRejectedError
 
 from .. import AsyncTask, BadValue, FlowFabricError, StepFailed, annotate_failure, current_step
+from .._agents.context_changes import ContextChanges
 from .._agents.names import MAX_NAME_BYTES, charge_key, model_step_name, shorten, step_key, tool_step_name
 from .._agents.steps import MAX_RETRY_AFTER_S, StepOptions, async_task, check_options, is_nesting_error
+from .lost_deps import warning_of_changes
 from .saved_errors import decode_error, encode_error
 from .step_keys import keys_of
 from .tool_usage import ToolUsage, add_saved_usage
@@ -43,6 +45,7 @@ class StepBackend(DurableOperationBackend[StepOptions]):
     model_options: StepOptions
     tool_options: StepOptions
     has_event_handler: bool
+    saves_deps: bool | None
 
     def bind(self, operation: DurableOperation[Any, Any, Any]) -> "BoundStep":
         return BoundStep(self, operation)
@@ -79,12 +82,17 @@ class BoundStep:
         key = keys_of(task).take(name, self._position(task, params))
         defaults = {"model": backend.model_options, "tool": backend.tool_options}.get(operation.config_role, {})
         options = cast(StepOptions, config or defaults)
+        deps = params.ctx.deps if isinstance(operation.operation_id, ToolsetCallToolId) else None
+        changes = ContextChanges(deps)
         was_executed = False
 
         async def execute() -> Any:
             nonlocal was_executed
             was_executed = True
-            return await execute_operation(operation, params)
+            if backend.saves_deps:
+                return await changes.record(lambda: execute_operation(operation, params))
+            with warning_of_changes(deps if backend.saves_deps is None else None, name):
+                return await execute_operation(operation, params)
 
         try:
             saved = await task.options(key=step_key(key), **options).step(name, execute)
@@ -98,6 +106,7 @@ class BoundStep:
         record_durable_unit(executed=was_executed)
         if isinstance(operation.operation_id, ModelRequestId) and (ctx := context_of(params)):
             keys_of(task).last_model_steps[ctx.run_id] = name, step_key(key)
+        changes.restore(saved)
         add_saved_usage(params, saved)
         if tokens := saved.get("tokens"):
             await task.options(key=charge_key(name, key)).charge("tokens", tokens)

@@ -54,6 +54,7 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         tool_options: The step options of tool calls. A tool's `metadata={"flowfabric": {…}}` overrides them.
         approvals: If `False`, tool calls that need approval don't become approvals of the run.
         approval_timeout: How long to wait for an approval before the tool call is denied. Defaults to no limit.
+        save_deps: If `True`, a tool's changes to `deps` are saved with its step. By default, they cause a warning.
         models: Other model instances that the agent may use, by an ID of your choice.
         event_stream_handler: Receives the agent's events inside steps, so it isn't called again for saved steps.
         name: The prefix of the step names. Defaults to the agent's name.
@@ -79,6 +80,7 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         tool_options: StepOptions | None = None,
         approvals: bool = True,
         approval_timeout: Duration | None = None,
+        save_deps: bool | None = None,
         models: Mapping[str, Model] | None = None,
         event_stream_handler: EventStreamHandler[AgentDepsT] | None = None,
         name: str | None = None,
@@ -92,6 +94,7 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         if approval_timeout is not None:  # fails now, not in the first run that needs an approval
             milliseconds(approval_timeout, "approval_timeout")
         self._approval_timeout = approval_timeout
+        self._saves_deps = save_deps
         self._user_event_handler = event_stream_handler
 
     @property
@@ -104,7 +107,8 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         return self._user_event_handler is not None or (self._is_streaming and is_in_task())
 
     def get_durable_operation_backend(self) -> StepBackend:
-        return StepBackend(self.name, self._model_options, self._tool_options, self._user_event_handler is not None)
+        has_event_handler = self._user_event_handler is not None
+        return StepBackend(self.name, self._model_options, self._tool_options, has_event_handler, self._saves_deps)
 
     async def wrap_run(self, ctx: RunContext[AgentDepsT], *, handler: WrapRunHandler) -> AgentRunResult[Any]:
         if not self.in_durable_context:
