@@ -1,0 +1,171 @@
+"""Runs an agent to its end, through any number of approvals."""
+
+import contextlib
+import copy
+from collections.abc import AsyncIterator, Collection, Iterator
+from typing import Any, cast
+
+from agents import (
+    Agent,
+    ModelBehaviorError,
+    RunConfig,
+    Runner,
+    RunResult,
+    RunResultStreaming,
+    RunState,
+    StreamEvent,
+    TResponseInputItem,
+    UserError,
+)
+
+from .. import Duration, milliseconds
+from .._agents.names import model_step_name, step_key
+from .._agents.steps import DEFAULT_MODEL_RETRIES, StepOptions, check_options, is_in_step, is_in_task
+from ..failure_annotations import blame_saved_result
+from .agent_copies import AgentCopies, original_of
+from .agent_run import AgentRun, Settings, usage_error
+from .approvals import ask_for_approvals
+from .guardrails import durable_guardrails
+from .models import DurableProvider, durable_model
+from .sessions import DurableSession
+from .tools import NESTED_APPROVAL
+
+Input = str | list[TResponseInputItem]
+
+
+class DurableRunner:
+    """Replaces `agents.Runner`. In an async task, model calls and tool calls become steps, and calls that need approval
+    become approvals of the run. Outside a task or inside a step, the agent runs without steps.
+
+    Args:
+        stream: If `True`, `run` streams its model calls, so that their text reaches the run's stream. The text of
+            `run_streamed` always does.
+        model_options: The step options of model calls. `retries` defaults to 3.
+        tool_options: The step options of tool calls.
+        approval_timeout: How long to wait for an approval before the tool call is rejected. Defaults to no limit.
+        plain_tools: The names of async tools that aren't steps, and can therefore contain steps and waits.
+        handoff_targets: The agents that you pass to `agents.handoff`.
+    """
+
+    def __init__(
+        self,
+        *,
+        stream: bool = False,
+        model_options: StepOptions | None = None,
+        tool_options: StepOptions | None = None,
+        approval_timeout: Duration | None = None,
+        plain_tools: Collection[str] = (),
+        handoff_targets: Collection[Agent[Any]] = (),
+    ) -> None:
+        if approval_timeout is not None:  # fails now, not in the first run that needs an approval
+            milliseconds(approval_timeout, "approval_timeout")
+        if isinstance(plain_tools, str) or not all(isinstance(name, str) for name in plain_tools):
+            raise UserError(f'Invalid plain_tools: {plain_tools!r}. Use a list of names, such as ["remind"].')
+        targets = {agent.name: agent for agent in handoff_targets if isinstance(agent, Agent)}
+        if len(targets) != len(handoff_targets):
+            names = [getattr(agent, "name", agent) for agent in handoff_targets]
+            raise UserError(f"Invalid handoff_targets: {names!r}. Use a list of Agent objects with different names.")
+        self._is_streaming = stream
+        self._settings = Settings(
+            StepOptions(retries=DEFAULT_MODEL_RETRIES) | check_options(model_options or {}, "models", UserError),
+            check_options(tool_options or {}, "tools", UserError),
+            approval_timeout,
+            frozenset(plain_tools),
+            targets,
+        )
+
+    async def run(
+        self, starting_agent: Agent[Any], input: Input, *, key: str | int | None = None, **options: Any
+    ) -> RunResult:
+        """Like `Runner.run`. Calls in one task are identified by their order, so pass a `key` if that can vary."""
+        if is_in_step() or not is_in_task():
+            plain = await Runner.run(original_of(starting_agent), input, **options)
+            if plain.interruptions and is_in_step():
+                raise usage_error(NESTED_APPROVAL)
+            return plain
+        result = DurableResult(AgentRun(self._settings, starting_agent.name, key), starting_agent, input, options)
+        if self._is_streaming:
+            result.start_stream()
+            async for _ in result.stream_events():
+                pass
+        else:
+            await result.run_to_end()
+        return cast(RunResult, result)
+
+    def run_streamed(
+        self, starting_agent: Agent[Any], input: Input, *, key: str | int | None = None, **options: Any
+    ) -> RunResultStreaming:
+        """Like `Runner.run_streamed`. `stream_events` yields the events of a response after it has been saved."""
+        if is_in_step() or not is_in_task():
+            return Runner.run_streamed(original_of(starting_agent), input, **options)
+        result = DurableResult(AgentRun(self._settings, starting_agent.name, key), starting_agent, input, options)
+        result.start_stream()
+        return cast(RunResultStreaming, result)
+
+
+class DurableResult:
+    """The library returns a new result after each approval. This object has the attributes of the latest one."""
+
+    _latest: Any = None
+
+    def __init__(self, run: AgentRun, agent: Agent[Any], input: object, options: dict[str, Any]) -> None:
+        if isinstance(input, RunState):
+            raise usage_error("DurableRunner waits for approvals itself. Pass the prompt instead of a RunState.")
+        self._run = run
+        self._agent = AgentCopies(run).copy_of(agent)
+        self._input: Any = input
+        self._options: dict[str, Any] = {**options, "run_config": durable_config(run, options.get("run_config"))}
+        if options.get("session") is not None:
+            self._options["session"] = DurableSession(run, options["session"])
+
+    def __getattr__(self, name: str) -> Any:
+        value = getattr(self._latest, name)
+        return original_of(value) if isinstance(value, Agent) else value
+
+    def __str__(self) -> str:
+        return str(self._latest)
+
+    async def run_to_end(self) -> None:
+        with self._translating_errors():
+            self._latest = await Runner.run(self._agent, self._input, **self._options)
+            while self._latest.interruptions:
+                state = await ask_for_approvals(self._run, self._latest)
+                self._latest = await Runner.run(self._agent, state, **self._options)
+
+    def start_stream(self) -> None:
+        self._latest = Runner.run_streamed(self._agent, self._input, **self._options)
+
+    async def stream_events(self) -> AsyncIterator[StreamEvent]:
+        with self._translating_errors():
+            while True:
+                async for event in self._latest.stream_events():
+                    yield event
+                if not self._latest.interruptions:
+                    return
+                self._input = await ask_for_approvals(self._run, self._latest)
+                self.start_stream()
+
+    @contextlib.contextmanager
+    def _translating_errors(self) -> Iterator[None]:
+        run = self._run
+        try:
+            yield
+        except UserError:
+            if run.error:
+                raise run.error  # noqa: B904 (`from` would replace the cause of a StepFailed)
+            raise
+        except ModelBehaviorError as error:  # a retry of the task would parse the same saved response again
+            blame_saved_result(error, (model_step_name(run.agent), step_key(run.position())))
+            raise
+
+
+def durable_config(run: AgentRun, given: RunConfig | dict[str, Any] | None) -> RunConfig:
+    config = copy.copy(given) if isinstance(given, RunConfig) else RunConfig(**(given or {}))
+    for name in "sandbox", "input_queue":
+        if getattr(config, name, None) is not None:
+            raise usage_error(f"The state of RunConfig.{name} cannot be saved. Run this agent inside one task.step.")
+    config.model = durable_model(run, config.model)
+    config.model_provider = DurableProvider(run, config.model_provider)
+    config.input_guardrails = durable_guardrails(run, config.input_guardrails)
+    config.output_guardrails = durable_guardrails(run, config.output_guardrails)
+    return config

@@ -1,0 +1,65 @@
+"""A skipped step leaves an agent's context as the executed step did."""
+
+import datetime
+import decimal
+import enum
+import json
+from collections import defaultdict, deque
+from dataclasses import dataclass
+
+import pytest
+from flowfabric import BadValue
+from flowfabric._agents.context_changes import ContextChanges, Snapshot
+from flowfabric._agents.typed_values import decode, encode
+from pydantic import BaseModel
+
+
+class Seat(BaseModel, extra="allow"):
+    class Side(enum.Enum):
+        WINDOW = 1
+
+    side: Side | None = None
+    _holds: int = 0
+
+
+@dataclass(slots=True)
+class Trip:
+    seats: list[Seat]
+    chosen: Seat | None = None
+
+
+class Context:
+    def __init__(self):
+        self.trip, self.token, self.draft = Trip([Seat(), Seat(row=2)]), "secret", "x"
+        self.tags, self.recent, self.prices = {1}, deque([1, 2], maxlen=2), defaultdict(list)
+
+
+def change(context):
+    seat = context.trip.chosen = context.trip.seats[1]
+    seat.side, seat.row, seat._holds = Seat.Side.WINDOW, 3, 1
+    context.trip.seats.reverse()
+    context.tags.add(0)
+    context.recent.append(Trip([Seat(row=float("inf"))]))
+    context.prices[datetime.date(2027, 1, 1)].append(decimal.Decimal("1.10"))
+    del context.draft
+
+
+def test_changes_are_restored_and_rolled_back():
+    first, second = Context(), Context()
+    snapshot = Snapshot(first)
+    change(first)
+    stored = json.dumps(encode(snapshot.changes(), "context", snapshot.paths), allow_nan=False)
+    assert "secret" not in stored
+    ContextChanges(second).restore({"context": json.loads(stored)})
+    assert vars(second) == vars(first)
+    assert second.trip.chosen is second.trip.seats[0]
+    snapshot.roll_back()
+    assert vars(first) == vars(Context())
+    with pytest.raises(BadValue, match="same context in every invocation"):
+        ContextChanges({}).restore({"context": json.loads(stored)})
+
+
+@pytest.mark.parametrize("path", ["shop.Removed", "json.JSONDecoder"])
+def test_only_loaded_records_are_rebuilt(path):
+    with pytest.raises(BadValue, match="is not loaded"):
+        decode({"$type": path, "value": {}})
