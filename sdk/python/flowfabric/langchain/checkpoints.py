@@ -1,0 +1,159 @@
+"""Lets a graph that is replayed from the top use a checkpointer.
+
+One step reads the thread, so every invocation starts from the same checkpoint. New checkpoints stay in memory until the
+graph has finished, and another step then writes them. If that step is interrupted, the next invocation writes a newer
+branch from the same checkpoint.
+"""
+
+# LangGraph always sets "configurable" in a config.
+# pyright: reportTypedDictNotRequiredAccess=false
+
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any
+
+from langchain_core.runnables import RunnableConfig
+from langgraph.checkpoint.base import (
+    BaseCheckpointSaver,
+    ChannelVersions,
+    Checkpoint,
+    CheckpointMetadata,
+    CheckpointTuple,
+)
+from langgraph.checkpoint.memory import InMemorySaver
+
+from .._agents.names import MAX_NAME_BYTES, shorten, step_key
+from .._agents.steps import is_in_step
+from .graph_run import GraphRun
+from .saved_values import decode, encode
+from .steps import NOT_A_STEP
+
+ADDRESS_FIELDS = "thread_id", "checkpoint_ns", "checkpoint_id"
+
+
+class BufferedCheckpointer(BaseCheckpointSaver[Any]):
+    def __init__(self, run: GraphRun, target: BaseCheckpointSaver[Any] | None) -> None:
+        super().__init__(serde=target.serde if target else None)
+        self._run = run
+        self._target = target
+        self._memory = InMemorySaver(serde=self.serde)
+        self._loaded: dict[str, RunnableConfig] = {}  # by namespace
+        self._checkpoints: list[tuple[RunnableConfig, RunnableConfig, ChannelVersions]] = []  # each with its parent
+        self._writes: list[tuple[RunnableConfig, list[tuple[str, Any]], str, str]] = []
+
+    def get_next_version(self, current: Any, channel: None) -> Any:
+        return (self._target or self._memory).get_next_version(current, channel)
+
+    def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        if is_persistent(config):
+            raise self._run.fail(f"A subgraph with checkpointer=True must be awaited outside steps. {NOT_A_STEP}")
+        return self._memory.get_tuple(config)
+
+    async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        if is_in_step() or not is_persistent(config):
+            return self.get_tuple(config)
+        found, target = self._memory.get_tuple(config), self._target
+        namespace = config["configurable"].get("checkpoint_ns", "")
+        if found or not target:
+            return found
+
+        async def read() -> Any:
+            self._check_thread_is_present(config)
+            stored = await target.aget_tuple(config)
+            return stored and encode(list(stored._replace(config=address(stored.config))))
+
+        if not (saved := await self._step("load", namespace, read)):
+            return None
+        loaded = CheckpointTuple(*decode(saved))
+        parent = loaded.parent_config or address(loaded.config, checkpoint_id=None)
+        self._memory.put(parent, loaded.checkpoint, loaded.metadata, loaded.checkpoint["channel_versions"])
+        self._loaded[namespace] = loaded.config
+        if not namespace:
+            self._note_stored(config, loaded.checkpoint["id"])
+        return loaded
+
+    async def aget_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]) -> Any:
+        """Continues the buffered history with the stored one, which is read in a single step."""
+        history = dict(self._memory.get_delta_channel_history(config=config, channels=channels))
+        namespace, target = config["configurable"].get("checkpoint_ns", ""), self._target
+        if not target or not (start := self._loaded.get(namespace)):
+            return history
+
+        async def read() -> Any:
+            return encode(dict(await target.aget_delta_channel_history(config=start, channels=channels)))
+
+        for name, stored in decode(await self._step("history", namespace, read)).items():
+            if "seed" not in history[name]:
+                history[name] = stored | {"writes": stored["writes"] + history[name]["writes"]}
+        return history
+
+    def put(
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        new_versions: ChannelVersions,
+    ) -> RunnableConfig:
+        saved = self._memory.put(config, checkpoint, metadata, new_versions)
+        self._checkpoints.append((saved, config, dict(new_versions)))
+        return saved
+
+    def put_writes(
+        self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
+    ) -> None:
+        self._memory.put_writes(config, writes, task_id, task_path)
+        self._writes.append((config, list(writes), task_id, task_path))
+
+    async def aput(self, *args: Any, **kwargs: Any) -> RunnableConfig:
+        return self.put(*args, **kwargs)
+
+    async def aput_writes(self, *args: Any, **kwargs: Any) -> None:
+        self.put_writes(*args, **kwargs)
+
+    async def save(self, config: RunnableConfig) -> RunnableConfig | None:
+        """Returns the address of the last stored checkpoint, which may be from an earlier invocation."""
+        if not (target := self._target) or not self._checkpoints:
+            return None
+
+        async def write() -> Any:
+            self._check_thread_is_present(config)
+            for saved, parent, versions in self._checkpoints:
+                if buffered := self._memory.get_tuple(saved):
+                    await target.aput(parent, buffered.checkpoint, buffered.metadata, versions)
+            for arguments in self._writes:
+                await target.aput_writes(*arguments)
+            return self._checkpoints[-1][0]["configurable"]["checkpoint_id"]
+
+        checkpoint_id = await self._step("save", "", write)
+        self._note_stored(config, checkpoint_id)
+        return address(config, checkpoint_id=checkpoint_id)
+
+    def _note_stored(self, config: RunnableConfig, checkpoint_id: str) -> None:
+        if isinstance(self._target, InMemorySaver):
+            self._run.invocation.saved_checkpoints[self._target, config["configurable"]["thread_id"]] = checkpoint_id
+
+    def _check_thread_is_present(self, config: RunnableConfig) -> None:
+        if not isinstance(self._target, InMemorySaver):
+            return
+        thread = config["configurable"]["thread_id"]
+        expected = self._run.invocation.saved_checkpoints.get((self._target, thread))
+        if expected and not self._target.get_tuple(address(config, checkpoint_ns="", checkpoint_id=expected)):
+            raise self._run.fail(
+                f"The run has resumed with an InMemorySaver that lacks the earlier turns of thread {thread!r}. "
+                "Use a persistent checkpointer, such as AsyncPostgresSaver."
+            )
+
+    async def _step(self, action: str, namespace: str, function: Callable[[], Awaitable[Any]]) -> Any:
+        run = self._run
+        name = shorten(f"{run.name}.thread.{action}", MAX_NAME_BYTES)
+        key = run.take(name, f"{run.position}/{namespace}" if namespace else run.position)
+        return await run.task.options(key=step_key(key)).step(name, function)
+
+
+def is_persistent(config: RunnableConfig) -> bool:
+    """A subgraph that starts afresh in each call has a task ID in its namespace."""
+    return ":" not in config["configurable"].get("checkpoint_ns", "")
+
+
+def address(config: RunnableConfig, **changes: str | None) -> RunnableConfig:
+    fields = {"checkpoint_ns": "", **config["configurable"], **changes}
+    return {"configurable": {name: fields.get(name) for name in ADDRESS_FIELDS}}
