@@ -1,7 +1,6 @@
 /*
  * ff submit: stores one execution.
  */
-#include "base/base.h"
 #include "cli/args.h"
 #include "cli/control/unknown_task.h"
 #include "cli/flow/build.h"
@@ -190,8 +189,9 @@ static bool can_repeat_submission(struct cli *cli) {
   struct ff_capabilities_args args = FF_ARGS(capabilities);
   struct ff_capabilities_result server;
   if (!cli->url || strncmp(cli->url, "http", 4) != 0) return false;
+  if (strcmp(ff_backend_label(cli->engine), "postgres") != 0) return false;
   if (ff_capabilities(cli->engine, &args, &server, NULL) != FF_OK) return false;
-  bool can_repeat = server.store_format && text_equal_c(server.family, "postgres");
+  bool can_repeat = server.store_format != 0;
   ff_clear(&server);
   return can_repeat;
 }
