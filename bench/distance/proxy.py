@@ -20,14 +20,18 @@ KEEPALIVE_S = 60  # until the database notices that a silent connection is dead
 
 
 class Proxy:
-    """`protocol` is "postgres" or "valkey", or empty to count no statements. Use a proxy from one thread."""
+    """`protocol` is "postgres" or "valkey", or empty to count no statements. Use a proxy from one thread.
 
-    def __init__(self, target_port: int, protocol: str = "", delay_ms: float = 0) -> None:
+    Data that contains `uncounted` is relayed without counting its statements.
+    """
+
+    def __init__(self, target_port: int, protocol: str = "", delay_ms: float = 0, *, uncounted: bytes = b"") -> None:
         spawn = multiprocessing.get_context("spawn")
         self._control, remote = spawn.Pipe()
         with remote, socket.create_server(("127.0.0.1", 0)) as listener:
             self.port: int = listener.getsockname()[1]
-            self._process = spawn.Process(target=serve, args=(Relay(target_port, protocol), listener, remote))
+            relay = Relay(target_port, protocol, uncounted)
+            self._process = spawn.Process(target=serve, args=(relay, listener, remote))
             self._process.start()
         self.set_delay(delay_ms)
 
@@ -84,8 +88,9 @@ class Link:
 class Relay:
     """The part of a Proxy that runs in the child process."""
 
-    def __init__(self, target_port: int | None, protocol: str) -> None:
+    def __init__(self, target_port: int | None, protocol: str, uncounted: bytes = b"") -> None:
         self._target_port = target_port
+        self._uncounted = uncounted
         self._parser = PARSERS[protocol] if protocol else None
         self._one_way_s = 0.0
         self._statements = 0
@@ -140,7 +145,8 @@ class Relay:
                 return await asyncio.sleep(due - loop.time())
             if self._parser and receiver is link.database:
                 count, incomplete = count_statements(self._parser, incomplete + data)
-                self._statements += count
+                if not self._uncounted or self._uncounted not in data:
+                    self._statements += count
 
 
 def serve(relay: Relay, listener: socket.socket, control: Connection) -> None:

@@ -1,4 +1,7 @@
-"""A wait for 32 names costs no more statements than a wait for one, and reads no messages with other names."""
+"""A wait for 32 names costs no more statements than a wait for one, and reads no messages with other names.
+
+The notification to other engines isn't counted, because it can be sent before or after the response.
+"""
 
 import contextlib
 import itertools
@@ -76,14 +79,14 @@ def compare_waits(database: Postgres | Valkey, proxy: Proxy, url: str, work: pat
 
 def on_postgres(work: pathlib.Path) -> None:
     database = Postgres(work, "--fsync=off", "--autovacuum=off")
-    with running(database), contextlib.closing(Proxy(database.port, "postgres")) as proxy:
+    with running(database), contextlib.closing(Proxy(database.port, "postgres", uncounted=b"pg_notify")) as proxy:
         url = f"postgres://app@127.0.0.1:{proxy.port}/postgres?sslmode=disable&gssencmode=disable"
         compare_waits(database, proxy, url, work)
 
 
 def on_valkey(work: pathlib.Path) -> None:
     database = Valkey(work, "--appendonly", "no")
-    with running(database), contextlib.closing(Proxy(database.port, "valkey")) as proxy:
+    with running(database), contextlib.closing(Proxy(database.port, "valkey", uncounted=b"PUBLISH")) as proxy:
         compare_waits(database, proxy, f"valkey://127.0.0.1:{proxy.port}", work)
 
 
