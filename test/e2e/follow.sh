@@ -56,7 +56,7 @@ until_true 60 grep -q "$id" feed.out || fail 'the end is not in the feed'
 # ---- a server whose store can only be read: no advice about files here, and its log says why ----
 start_server --store-url "$store?mode=ro"
 expect 5 --url "http://127.0.0.1:$port" submit k
-has err 'see the server log'
+has err 'the store is not accepting writes'
 hasnt err hint:
 has log 'mode=ro"'
 expect 2 move "$url" sqlite:b.db

@@ -341,7 +341,8 @@ def counts(server: Server) -> None:
     server.submit("last", queue="z-short-queue")
     short = {"queue": "z-short-queue", "counts": {"queued": 1}}
     assert until(lambda: (backlog := get(server, "overview")["backlog"]).get("more") and short in backlog["queues"])
-    assert server.request("GET", "/v1/counts?status=failed").problem == (400, "invalid_input", "status")
+    assert get(server, "counts", task=worker.name, status="failed") == {"counts": {"failed": 1}, "more": []}
+    assert server.request("GET", "/v1/counts?status=broken").problem == (400, "invalid_input", "status")
 
 
 def behind_a_backlog(server: Server) -> None:

@@ -82,6 +82,7 @@ def old_sdk(release, work):
     sdk = released_sdk(release, work)
     run_examples(sdk, sdk, work)
     suite = work / "sdk/conformance"
+    (work / "test").symlink_to(check.HERE.parent)  # since 0.4.0, the suite imports test/servers
     python(sdk, suite / "run.py", sys.executable, suite / "driver.py", cwd=work)
     # The released SDK waits for a server that is shutting down only if the error has these words.
     if b"the engine is closing" not in pathlib.Path(os.environ["FFSERVER"]).read_bytes():
