@@ -25,23 +25,3 @@ def test_waiting_for_a_branch_in_a_generator(flowfabric_app: TestApp, caplog: py
     run.approve("ship")
     assert run.result(120) is True
     assert "was suspended while a branch" not in caplog.text
-
-
-def test_waiting_for_a_subclass_of_queue(flowfabric_app: TestApp, caplog: pytest.LogCaptureFixture) -> None:
-    class Parts(asyncio.Queue[str]):
-        async def wait(self) -> None:
-            await asyncio.Future()
-
-    @App("never-opened.db").task
-    async def release(task: AsyncTask) -> bool:
-        waiter = asyncio.create_task(Parts().wait())
-        try:
-            return await task.approval("ship", "Ship it?")
-        finally:
-            waiter.cancel()
-
-    run = release.submit()
-    until(lambda: run.state == "delayed")
-    run.approve("ship")
-    assert run.result(120) is True
-    assert "was suspended while a branch" not in caplog.text

@@ -137,7 +137,9 @@ class DurableGraph(Runnable[Any, Any]):
         run, graph, config = self._prepare(config)
         check_arguments(run, input, modes)
         run.emits_text, run.yields_messages = self._emits_text, "messages" in modes
-        needed = [*modes, "updates", "custom", *(["messages"] if self._emits_text else [])]  # it makes models stream
+        needed = [*modes, "updates"]
+        if run.emits_text or run.yields_messages:  # LangGraph's waiter for these modes delays a suspension
+            needed += ["messages", "custom"]  # the first makes models stream, and the second carries saved messages
         while True:
             is_paused = False
             async with contextlib.aclosing(graph.astream(input, config, stream_mode=needed, **options)) as items:

@@ -368,8 +368,6 @@ class Branches:
             module, function = frame.f_globals.get("__name__", ""), frame.f_code.co_name
             if module == ANYIO_MODULE and function in ("receive", "send"):
                 return True  # its sockets wait for an asyncio.Event
-            if function == "wait" and isinstance(frame.f_locals.get("self"), asyncio.Queue):
-                module = "asyncio.queues"  # a subclass, such as the one that LangGraph streams through
         if (module, function) == (ANYIO_MODULE, "__aexit__"):
             return False
         return module not in COORDINATING_MODULES or function == "sleep"
