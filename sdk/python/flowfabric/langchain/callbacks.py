@@ -79,7 +79,7 @@ class GraphObserver(BaseCallbackHandler):
         if (output := model_output.get()) and isinstance(message, AIMessage):
             output.tokens += message.usage_metadata["total_tokens"] if message.usage_metadata else 0
             if metadata and self._run.yields_messages:
-                fields = dict(message) | {"type": "AIMessageChunk", "chunk_position": "last"}
+                fields: dict[str, Any] = dict(message) | {"type": "AIMessageChunk", "chunk_position": "last"}
                 output.messages.append((AIMessageChunk(**fields), metadata))
 
     def _emit(self, run_id: UUID, text: str) -> None:

@@ -41,7 +41,7 @@ def durable(
     """
     if not isinstance(graph, Pregel):
         raise TypeError(f"durable() got a {type(graph).__name__}. Pass an agent or a compiled graph.")
-    name = name or ("agent" if graph.name == "LangGraph" else graph.name)
+    name = name or (graph.name if graph.name and graph.name != "LangGraph" else "agent")
     return DurableGraph(graph, name, stream, InterruptPolicy(on_interrupt, approval_timeout))
 
 

@@ -125,7 +125,7 @@ def find_class(name: str, base: type) -> Any:
     raise FlowFabricError(f"the class {name} of a saved value was not found", code="config", advice=advice)
 
 
-def newest_subclasses(base: type) -> Iterator[type]:
+def newest_subclasses(base: type[object]) -> Iterator[type]:
     for subclass in reversed(base.__subclasses__()):
         yield subclass
         yield from newest_subclasses(subclass)
