@@ -8,7 +8,14 @@ import pytest
 from flowfabric import App, RunFailed, current_task
 from flowfabric.langchain import FlowFabricMiddleware, as_step, durable
 from langchain.agents import AgentState, create_agent
-from langchain.agents.middleware import ModelFallbackMiddleware, ModelRetryMiddleware, dynamic_prompt, wrap_tool_call
+from langchain.agents.middleware import (
+    ExtendedModelResponse,
+    ModelFallbackMiddleware,
+    ModelRetryMiddleware,
+    dynamic_prompt,
+    wrap_model_call,
+    wrap_tool_call,
+)
 from langchain.agents.structured_output import ToolStrategy
 from langchain.tools import ToolRuntime, tool
 from langchain_core.language_models import GenericFakeChatModel
@@ -106,6 +113,18 @@ def test_middleware_catches_a_tool_error_by_its_class():
 
     outcome = converse(durable(agent_with(calls("track"), tools=[track], middleware=[explain])))
     assert result_and_effects(outcome) == ("Hi|no carrier", ["model"] * 2)
+
+
+def test_only_earlier_middleware_can_update_the_state():
+    @wrap_model_call
+    async def sign(request, handler):
+        return ExtendedModelResponse(await handler(request), Command(update={"messages": [("ai", "Regards")]}))
+
+    async def ask(task):
+        return await reply(durable(create_agent(ScriptedModel(), middleware=[FlowFabricMiddleware(), sign])))
+
+    assert converse(durable(agent_with(middleware=[sign]))).result == "Regards"
+    assert "List that middleware before" in run_one_way("undisturbed", ask).error
 
 
 def test_a_fallback_model_follows_the_retries():

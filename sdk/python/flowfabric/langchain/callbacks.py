@@ -10,10 +10,15 @@ from langchain_core.messages import AIMessage, AIMessageChunk
 from langchain_core.outputs import LLMResult
 from langgraph.constants import TAG_NOSTREAM
 from langgraph.errors import GraphInterrupt
+from langgraph.types import Command
 
 from .._agents.steps import is_in_step
 from .._agents.stream import emit_text
 from .graph_run import NAMESPACE, GraphRun, Metadata
+
+# A model node returns the response, and then the commands of its middleware from the last to the first. Those before
+# this empty one come from inside the step, but LangChain doesn't pass them through the step, so they can't be saved.
+END_OF_MODEL_STEP: Command[Any] = Command()
 
 
 @dataclass
@@ -46,6 +51,11 @@ class GraphObserver(BaseCallbackHandler):
 
     def on_chain_end(self, outputs: Any, *, run_id: UUID, **details: Any) -> None:
         self._nodes.pop(run_id, None)
+        if isinstance(outputs, list) and any(command is END_OF_MODEL_STEP for command in outputs[2:]):
+            raise self._run.fail(
+                "Middleware after FlowFabricMiddleware returned a state update, which would be lost when the run "
+                "resumes. List that middleware before FlowFabricMiddleware."
+            )
 
     def on_chain_error(self, error: BaseException, *, run_id: UUID, **details: Any) -> None:
         if (node := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):

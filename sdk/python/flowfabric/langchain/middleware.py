@@ -3,12 +3,12 @@
 from collections.abc import Awaitable, Callable, Collection
 from typing import Any
 
-from langchain.agents.middleware import AgentMiddleware, ModelRequest, ModelResponse
+from langchain.agents.middleware import AgentMiddleware, ExtendedModelResponse, ModelRequest, ModelResponse
 from langgraph.prebuilt.tool_node import ToolCallRequest
 
 from .._agents.names import model_step_name, tool_step_name
 from .._agents.steps import DEFAULT_MODEL_RETRIES, StepOptions, check_options
-from .callbacks import inline_tool
+from .callbacks import END_OF_MODEL_STEP, inline_tool
 from .graph_run import can_start_steps, current_node, current_run, reject_in_task
 from .steps import GraphStep
 
@@ -46,7 +46,7 @@ class FlowFabricMiddleware(AgentMiddleware[Any, Any, Any]):
 
     async def awrap_model_call(
         self, request: ModelRequest[Any], handler: Callable[[ModelRequest[Any]], Awaitable[ModelResponse[Any]]]
-    ) -> ModelResponse[Any]:
+    ) -> ModelResponse[Any] | ExtendedModelResponse[Any]:
         if not can_start_steps():
             return await handler(request)
 
@@ -59,7 +59,7 @@ class FlowFabricMiddleware(AgentMiddleware[Any, Any, Any]):
         name = model_step_name(run.agent_name(node))
         step = GraphStep(run, name, run.turn_position(node), self._model_options, emits_text=True)
         saved = await step.perform(call_model)
-        return ModelResponse(saved["messages"], saved["structured_response"])
+        return ExtendedModelResponse(ModelResponse(saved["messages"], saved["structured_response"]), END_OF_MODEL_STEP)
 
     async def awrap_tool_call(
         self, request: ToolCallRequest, handler: Callable[[ToolCallRequest], Awaitable[Any]]
