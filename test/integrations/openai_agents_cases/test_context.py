@@ -3,13 +3,16 @@
 import datetime
 import decimal
 import enum
+import functools
 import json
+import threading
 from collections import defaultdict, deque
 from dataclasses import dataclass
 
 import pytest
 from flowfabric import BadValue
 from flowfabric._agents.context_changes import ContextChanges, Snapshot
+from flowfabric._agents.plain_objects import rejecting_changes
 from flowfabric._agents.typed_values import decode, encode
 from pydantic import BaseModel
 
@@ -57,6 +60,22 @@ def test_changes_are_restored_and_rolled_back():
     assert vars(first) == vars(Context())
     with pytest.raises(BadValue, match="same context in every invocation"):
         ContextChanges({}).restore({"context": json.loads(stored)})
+
+
+def test_clients_and_caches_may_change_but_plain_data_may_not():
+    class Plain:
+        def __init__(self, **fields):
+            vars(self).update(fields, owner=self)
+
+        @functools.cached_property
+        def total(self):
+            return 7
+
+    client, cart = Plain(_lock=threading.Lock()), Plain(lines=[Plain(count=1)])
+    with rejecting_changes([client, cart]):
+        client.requests = cart._cache = cart.total
+    with pytest.raises(BadValue, match="make Plain a dataclass"), rejecting_changes([cart]):
+        cart.lines[0].count += 1
 
 
 @pytest.mark.parametrize("path", ["shop.Removed", "json.JSONDecoder"])

@@ -428,11 +428,22 @@ def connect(context: RunContextWrapper[Customer]) -> None:
     context.context.client = object()
 
 
+class Cart:
+    total = 0
+
+
+@function_tool
+def buy(context: RunContextWrapper[dict]) -> None:
+    context.context["cart"].total += 1
+
+
 IDLE = Agent("bot", model=scripted())
 ALTERNATIVES = {
     "List it in DurableRunner(plain_tools=": asking(calling(review)),
     "in an async function tool": asking(calling(calling(refund, "clerk").as_tool("ask", ""), input="Hi")),
     "use JSON values": asking(calling(connect), context=Customer()),
+    "make Cart a dataclass": asking(calling(buy), context={"cart": Cart()}),
+    "run_sync is not durable": lambda task: runner.run_sync(IDLE, "Hi"),
     "Give it a file": asking(IDLE, session=SQLiteSession("chat")),
     "conversation_id": asking(IDLE, session=agents.OpenAIConversationsSession(openai_client=object())),
     "handoff_targets=": asking(IDLE.clone(handoffs=[agents.handoff(IDLE)])),

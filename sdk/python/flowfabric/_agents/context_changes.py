@@ -1,7 +1,7 @@
 """Saves what a step changes in an agent's context object, and repeats those changes when the step is skipped.
 
 The object itself is tracked, and so are the collections, dataclasses and Pydantic models in it. Other objects, such as
-clients, are not inspected. Only changes are stored, so credentials in the context stay out of the store.
+clients, are not saved. Only changes are stored, so credentials in the context stay out of the store.
 """
 
 import asyncio
@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from .. import AsyncTask, BadValue, annotate_failure
+from .plain_objects import rejecting_changes
 from .steps import async_task
 from .typed_values import decode, encode, fields_of, is_record, set_field
 
@@ -68,6 +69,7 @@ class Snapshot:
     def __init__(self, context: Any, max_members: float = math.inf) -> None:
         self.paths: dict[int, list[Any]] = {id(context): []}
         self.mutable: list[tuple[Any, dict[Any, Any]]] = []
+        self.untracked: list[object] = []
         pending = deque([context])
         while pending:
             holder = pending.popleft()
@@ -82,6 +84,8 @@ class Snapshot:
                     self.paths[id(member)] = [*self.paths[id(holder)], key]
                     if issubclass(kind, (dict, *SEQUENCES)) or is_record(kind):
                         pending.append(member)
+                    else:
+                        self.untracked.append(member)
 
     def changes(self) -> list[dict[str, Any]]:
         found = ((holder, difference(holder, old, members_of(holder))) for holder, old in self.mutable)
@@ -102,12 +106,14 @@ class ContextChanges:
 
     async def record(self, execute: Callable[[], Awaitable[dict[str, Any]]]) -> dict[str, Any]:
         """Steps that share a mutable context take turns, or each would save a part of the other's changes."""
-        if not (is_mutable(self._context) or Snapshot(self._context).mutable):
-            return await execute()
+        if not is_mutable(self._context) and not (snapshot := Snapshot(self._context)).mutable:
+            with rejecting_changes(snapshot.untracked):
+                return await execute()
         async with locks.setdefault(async_task(), {}).setdefault(id(self._context), asyncio.Lock()):
             snapshot = Snapshot(self._context)
             try:
-                saved = await execute()
+                with rejecting_changes(snapshot.untracked):
+                    saved = await execute()
                 try:
                     changes = encode(snapshot.changes(), "the agent's context", snapshot.paths)
                 except BadValue as error:

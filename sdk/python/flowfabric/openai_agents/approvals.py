@@ -66,5 +66,7 @@ def durable_approval_rule(run: AgentRun, tool: FunctionTool) -> Any:
 def are_converted(tool: FunctionTool, arguments: dict[str, Any]) -> bool:
     """The library requires approval if a tool would get other values than its rule sees, but not for a wrapped tool."""
     prepare = getattr(tool.on_invoke_tool, "prepare_arguments", None)
-    prepared = prepare(json.dumps(arguments), tool.name) if prepare else None
+    if not prepare:  # it is not public, so ask for approval if a later release's `function_tool` lacks it
+        return hasattr(tool, "__wrapped__")
+    prepared = prepare(json.dumps(arguments), tool.name)
     return prepared is not None and not prepared.unchanged

@@ -92,6 +92,12 @@ class DurableRunner:
             await result.run_to_end()
         return cast(RunResult, result)
 
+    def run_sync(self, starting_agent: Agent[Any], input: Input, **options: Any) -> RunResult:
+        """Like `Runner.run_sync`, but only outside a task."""
+        if is_in_task():
+            raise usage_error("run_sync is not durable. Use `await runner.run(…)` in an async task.")
+        return Runner.run_sync(original_of(starting_agent), input, **options)
+
     def run_streamed(
         self, starting_agent: Agent[Any], input: Input, *, key: str | int | None = None, **options: Any
     ) -> RunResultStreaming:
