@@ -6,6 +6,7 @@ import enum
 import functools
 import json
 import threading
+import zoneinfo
 from collections import defaultdict, deque
 from dataclasses import dataclass
 
@@ -76,6 +77,11 @@ def test_clients_and_caches_may_change_but_plain_data_may_not():
         client.requests = cart._cache = cart.total
     with pytest.raises(BadValue, match="make Plain a dataclass"), rejecting_changes([cart]):
         cart.lines[0].count += 1
+
+
+def test_a_datetime_keeps_its_time_zone():
+    departure = datetime.datetime(2027, 10, 31, 2, 30, fold=1, tzinfo=zoneinfo.ZoneInfo("Europe/Paris"))
+    assert repr(decode(encode(departure, "context"))) == repr(departure)
 
 
 @pytest.mark.parametrize("path", ["shop.Removed", "json.JSONDecoder"])

@@ -14,6 +14,7 @@ import pathlib
 import sys
 import types
 import uuid
+import zoneinfo
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -63,6 +64,8 @@ def encode(value: Any, where: str, paths: Mapping[int, list[Any]] | None = None)
         kind = type(item)
         if item is None or kind in (bool, int, str) or (kind is float and math.isfinite(item)):
             return item
+        if kind is datetime.datetime and isinstance(item.tzinfo, zoneinfo.ZoneInfo) and item.tzinfo.key:
+            return {TAG: "zoned", "value": [str(item), item.tzinfo.key]}  # an offset would ignore DST transitions
         if kind in SCALARS:
             return {TAG: kind.__name__, "value": SCALARS[kind][0](item)}
         if paths and id(item) in paths:
@@ -93,6 +96,8 @@ def decode(saved: Any, resolve: Callable[[list[Any]], Any] | None = None) -> Any
     name, value = saved[TAG], decode(saved["value"], resolve)
     if name == "reference" and resolve:
         return resolve(value)
+    if name == "zoned":
+        return datetime.datetime.fromisoformat(value[0]).astimezone(zoneinfo.ZoneInfo(value[1]))
     if kind := BUILT_IN.get(name):
         return SCALARS[kind][1](value) if kind in SCALARS else kind(dict(value) if kind in MAPPINGS else value)
     return rebuild(name, value)
