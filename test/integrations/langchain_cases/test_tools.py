@@ -38,6 +38,7 @@ def test_parallel_tools_have_the_shared_step_names():
 class Customer:
     name: str
     order: int | None = None
+    tags: tuple[str, ...] = ()
 
 
 def test_state_context_store_and_a_dynamic_prompt():

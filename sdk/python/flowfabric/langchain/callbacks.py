@@ -22,15 +22,16 @@ END_OF_MODEL_STEP: Command[Any] = Command()
 
 
 @dataclass
-class ModelOutput:
-    """The output of the models that one attempt of a step has called."""
+class StepOutput:
+    """What one attempt of a step has produced besides its result."""
 
     emits_text: bool
     tokens: int = 0
+    written_store: str | None = None  # the ID of an InMemoryStore
     messages: list[tuple[AIMessageChunk, Metadata]] = field(default_factory=list)
 
 
-model_output: ContextVar[ModelOutput | None] = ContextVar("flowfabric.model_output", default=None)
+step_output: ContextVar[StepOutput | None] = ContextVar("flowfabric.step_output", default=None)
 inline_tool: ContextVar[str | None] = ContextVar("flowfabric.inline_tool", default=None)
 
 
@@ -86,14 +87,14 @@ class GraphObserver(BaseCallbackHandler):
         if run_id not in self._streamed:
             self._emit(run_id, generation.text)
         message, metadata = getattr(generation, "message", None), self._visible_models.pop(run_id, None)
-        if (output := model_output.get()) and isinstance(message, AIMessage):
+        if (output := step_output.get()) and isinstance(message, AIMessage):
             output.tokens += message.usage_metadata["total_tokens"] if message.usage_metadata else 0
             if metadata and self._run.yields_messages:
                 fields: dict[str, Any] = dict(message) | {"type": "AIMessageChunk", "chunk_position": "last"}
                 output.messages.append((AIMessageChunk(**fields), metadata))
 
     def _emit(self, run_id: UUID, text: str) -> None:
-        if (output := model_output.get()) and output.emits_text and run_id in self._visible_models:
+        if (output := step_output.get()) and output.emits_text and run_id in self._visible_models:
             emit_text(str(text))
 
     def _require_step(self, callee: str, details: dict[str, Any]) -> None:

@@ -11,6 +11,7 @@ from langchain_core.runnables import Runnable, RunnableConfig
 from langchain_core.runnables.config import merge_configs
 from langgraph.checkpoint.base import BaseCheckpointSaver
 from langgraph.pregel import Pregel
+from langgraph.store.memory import InMemoryStore
 from langgraph.types import Command, GraphOutput
 
 from .. import Duration
@@ -18,6 +19,7 @@ from .callbacks import GraphObserver
 from .checkpoints import BufferedCheckpointer
 from .graph_run import CONFIG_KEY, GraphRun, can_start_steps, enclosing_run, reject_in_task
 from .interrupts import InterruptHandler, InterruptPolicy
+from .stores import CheckedStore
 from .stream_parts import MODES, Part, from_v1, repeatable_part, to_v1
 
 
@@ -129,6 +131,8 @@ class DurableGraph(Runnable[Any, Any]):
         config["configurable"]["thread_id"] = str(config["configurable"]["thread_id"])
         # A cache would skip different nodes in each invocation.
         graph = self._graph.copy({"checkpointer": BufferedCheckpointer(run, target), "config": None, "cache": None})
+        if isinstance(graph.store, InMemoryStore):
+            graph.store = CheckedStore(run, graph.store)
         return run, graph, config
 
     async def _run(

@@ -28,6 +28,8 @@ Metadata = dict[str, Any]
 class InvocationState:
     counts: Counter[tuple[str, str]] = field(default_factory=Counter)
     saved_checkpoints: dict[tuple[object, str], str] = field(default_factory=dict)  # by checkpointer and thread
+    present_stores: set[str] = field(default_factory=set)  # the IDs of in-memory stores
+    written_stores: set[str] = field(default_factory=set)
 
     def count(self, name: str, position: str) -> int:
         self.counts[name, position] += 1

@@ -11,6 +11,7 @@ from langchain.agents.middleware import AgentMiddleware
 from langchain_core.runnables import Runnable
 from langgraph.runtime import get_runtime
 
+from .._agents.context_changes import Snapshot
 from .._agents.names import MAX_NAME_BYTES, shorten
 from .._agents.steps import StepOptions, check_options
 from .graph_run import can_start_steps, current_node, current_run
@@ -43,21 +44,27 @@ def as_step(node: Any, /, **options: Any) -> Any:
 def wrap_function(function: Callable[..., Any], options: StepOptions, *, emits_text: bool) -> Callable[..., Any]:
     @functools.wraps(function)  # LangGraph reads the name and the signature
     async def run_node(*args: Any, **kwargs: Any) -> Any:
-        async def call() -> Any:
+        async def call(*args: Any) -> Any:
             if inspect.iscoroutinefunction(function):
                 return await function(*args, **kwargs)
             result = await asyncio.to_thread(function, *args, **kwargs)
             return await result if inspect.isawaitable(result) else result
 
         if not can_start_steps():
-            return await call()
+            return await call(*args)
         run, node = current_run(), current_node()
         name = shorten(f"{run.agent_name(node)}.node.{node['langgraph_node']}", MAX_NAME_BYTES)
         state = args[0] if args else None
         step = GraphStep(run, name, run.node_position(node), options, state, get_runtime().context, emits_text)
-        return await step.perform(call)
+        return await step.perform(lambda: call(*copy_data(args, step.context)))
 
     return run_node
+
+
+def copy_data(args: tuple[Any, ...], context: object) -> tuple[Any, ...]:
+    """A change to the state itself would reach the graph only in the invocation that executes the step."""
+    shared = [context, *Snapshot(args).untracked]
+    return copy.deepcopy(args, {id(one): one for one in shared})
 
 
 def wrap_hooks(middleware: AgentMiddleware[Any, Any, Any], options: StepOptions) -> AgentMiddleware[Any, Any, Any]:

@@ -6,6 +6,7 @@ messages of `("ai", text)`.
 
 import base64
 import contextlib
+import dataclasses
 import importlib
 import math
 import sys
@@ -18,6 +19,8 @@ from langgraph.types import Command, Send
 from pydantic import BaseModel
 
 from .. import FlowFabricError, NonRetryable
+from .._agents.typed_values import fields_of, rebuild
+from ..runtime.cause import class_path
 
 SERIALIZER = JsonPlusSerializer()
 COMMAND_FIELDS = "graph", "update", "resume", "goto"
@@ -46,6 +49,8 @@ def encode(value: Any, visit: Callable[[BaseMessage], None] | None = None) -> An
         # An unset field must stay unset, or it would overwrite the state.
         fields = {name: item for name, item in value if item is not None or name in value.model_fields_set}
         return {"$model": class_name(kind), "fields": encode(fields, visit)}
+    if dataclasses.is_dataclass(kind) and not kind.__module__.startswith("langgraph."):
+        return {"$dataclass": class_path(kind), "fields": encode(fields_of(value), visit)}
     with contextlib.suppress(TypeError):
         encoding, data = SERIALIZER.dumps_typed(value)
         if isinstance(value, type(SERIALIZER.loads_typed((encoding, data)))):
@@ -71,6 +76,8 @@ def decode(saved: Any, visit: Callable[[BaseMessage], None] | None = None) -> An
             if visit and isinstance(model, BaseMessage):
                 visit(model)
             return model
+        case {"$dataclass": path, "fields": fields}:
+            return rebuild(path, decode(fields, visit))
         case {"$serialized": [encoding, data]}:
             return SERIALIZER.loads_typed((encoding, base64.b64decode(data)))
         case dict():

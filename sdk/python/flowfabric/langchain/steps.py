@@ -14,7 +14,7 @@ from .. import BadValue, FlowFabricError, StepFailed, annotate_failure
 from .._agents.context_changes import ContextChanges
 from .._agents.names import charge_key, step_key
 from .._agents.steps import StepOptions, is_nesting_error
-from .callbacks import ModelOutput, model_output
+from .callbacks import StepOutput, step_output
 from .graph_run import NAMESPACE, GraphRun, current_node, last_segment
 from .saved_values import decode, decode_error, encode, encode_error
 from .stream_parts import SavedMessage
@@ -89,6 +89,8 @@ class GraphStep:
         except FlowFabricError as error:  # such as a cancellation request, or an exceeded budget
             run.fatal_error = error
             raise
+        if store_id := saved.get("store"):
+            run.invocation.written_stores.add(store_id)
         for message, metadata in decode(saved.get("model_messages", [])):
             run.model_message_ids.add(message.id)
             get_stream_writer()(SavedMessage(message, node | metadata))
@@ -97,8 +99,8 @@ class GraphStep:
         return result
 
     async def _execute(self, function: Callable[[], Awaitable[Any]], ids: MessageIds) -> dict[str, Any]:
-        output = ModelOutput(self.emits_text and self.run.emits_text)
-        model_output.set(output)  # each attempt has its own context
+        output = StepOutput(self.emits_text and self.run.emits_text)
+        step_output.set(output)  # each attempt has its own context
         try:
             saved = ids.encode(await function())
         except GraphInterrupt as paused:
@@ -111,7 +113,7 @@ class GraphStep:
             annotate_step_error(error)
             raise
         self.run.raise_if_failed()
-        extras = {"tokens": output.tokens, "model_messages": encode(output.messages)}
+        extras = {"tokens": output.tokens, "model_messages": encode(output.messages), "store": output.written_store}
         return saved | {name: value for name, value in extras.items() if value}
 
     def _own_interrupt_value(self, paused: GraphInterrupt) -> Any:
