@@ -242,7 +242,8 @@ static void writes_to_a_reader(void **state) {
     memcpy(args, &operations[i].args->size, 4);
     enum ff_rc rc = ff_call(engine, &operations[i], args, result, &error);
     if (rc == FF_OK) ff_clear(result);
-    if (class_ == FF_OPERATION_WRITE || class_ == FF_OPERATION_COMPOSITE)
+    bool only_reads = strcmp(operations[i].name, "find_orphaned_runs") == 0;
+    if (class_ == FF_OPERATION_WRITE || (class_ == FF_OPERATION_COMPOSITE && !only_reads))
       assert_int_equal(rc == FF_OK ? 0 : error.code, FF_CODE_store_read_only);
     else if (strcmp(operations[i].name, "advance_clock") == 0)
       assert_non_null(strstr(error.detail, "no test clock"));

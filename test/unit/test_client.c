@@ -357,7 +357,9 @@ static void the_log_says_why(void **state) {
   assert_int_equal(ff_ping(world.remote, &args, &result, &error), FF_TRANSPORT);
   store_is_gone = false;
   assert_int_equal(error.code, FF_CODE_store_read_only);
-  assert_string_equal(error.detail, "the server's store failed; see the server log");
+  assert_string_equal(error.detail,
+                      "the store is not accepting writes; check that the database is a writable "
+                      "primary with free disk space, and run `ff doctor` for the cause");
   FILE *log = world.log.out;
   world.log.out = NULL;
   fclose(log);
