@@ -1,4 +1,4 @@
-"""Measures what limits, tags, steps and sleeps cost the engine, for doc/reference/costs.md.
+"""Measures what limits, tags, steps and sleeps cost the engine, for doc/guides/capacity.md.
 
 Each figure is a ratio of two measurements made one after the other. The table shows the median and the range of the
 pairs, and is rewritten in --output after each pair.

@@ -1,4 +1,4 @@
-"""Measures large stores and large families of runs, for doc/reference/costs.md.
+"""Measures large stores and large families of runs, for doc/guides/capacity.md.
 
 `stores` compares common calls on a store with a million finished and a million sleeping runs, and on one with a tenth
 of that. It needs about 6 GB of memory and 10 GB of disk. `family` cancels and erases a run with 100,000 descendants.

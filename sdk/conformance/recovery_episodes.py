@@ -147,7 +147,7 @@ class Operator:
         self.counts[control] += 1
 
     def _is_withdrawn(self) -> bool:
-        """See "Dismissed runs" in doc/reference/retries.md."""
+        """See "Dismissed runs" in doc/guides/errors-and-retries.md."""
         if "dismiss" in self._accepted:
             return True
         if "ask" in self._accepted and self._status != "cancelled":

@@ -1,4 +1,4 @@
-"""Executes plans (cases.py) with /v1/ops, as doc/reference/step-operations.md describes it.
+"""Executes plans (cases.py) with /v1/ops, as doc/reference/worker-protocol.md describes it.
 
 It also appends to `paths` how it had to load the steps, which shows that a threshold is where limits.txt says.
 """

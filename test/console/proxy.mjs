@@ -1,4 +1,4 @@
-// An ff-server behind nginx, both configured from the blocks in doc/guides/sign-in.md.
+// An ff-server behind nginx, both configured from the blocks in doc/guides/security.md.
 import { spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { until } from './harness.mjs';
 import { Server, stopProcess } from './server.mjs';
 
-const guide = readFileSync(`${process.env.SOURCE_DIR}/doc/guides/sign-in.md`, 'utf8');
+const guide = readFileSync(`${process.env.SOURCE_DIR}/doc/guides/security.md`, 'utf8');
 const blockOf = (language) => guide.split(`\`\`\`${language}\n`)[1].split('```')[0];
 const sha256 = (text) => createHash('sha256').update(text).digest('hex');
 

@@ -19,6 +19,7 @@ Blocks in other languages do not run. Commands that install or build are run by 
 PAGE.sh beside this file, if there is one, is what the page takes for granted; what it calls FLOW or RUN stands where an
 example says FLOW or RUN, and its function `before` is called with each command ahead of it. The README of a folder has
 the folder's path as its name, such as sdk-python.
+A line `<!-- examples: NAME -->` starts a part that runs like a separate page called NAME, in a new shell and directory.
 Every host in a URL becomes 127.0.0.1, each port a free one. What changes the machine is refused.
 FF and FFSERVER name the programs. Ends with 77 where a program is missing that it needs.
 """
@@ -50,6 +51,7 @@ FOLLOWS = re.compile(r"(^|\s)(-f|--follow|--watch)(\s|$)|^ff (dev|work)\b|\bff-s
 STAYS = re.compile(r"^curl -\w*N|^ff flow run\b")  # like those, where a page shows what they print
 WAITS = re.compile(r"\bff (sleep|ask|receive)\b")
 BACKGROUND = re.compile(r"&\s*(#.*)?$")
+PART = re.compile(r"^<!-- examples: ([\w-]+) -->$", re.MULTILINE)
 EXIT_STATUS = re.compile(r"#.*\bexits with (\d+)")
 PYTHON_WORKER = re.compile(r"-m flowfabric work [^>]*$")  # prints its tasks once it is ready
 DEFAULT_PORTS = {"http": "80", "https": "443", "postgres": "5432", "valkey": "6379", "redis": "6379", "valkeys": "6380"}
@@ -263,12 +265,14 @@ def run_page(page: str, text: str, setup: pathlib.Path, given: dict[str, str]) -
             (folder / inner).mkdir()
         (folder / "bin/ff").symlink_to(os.environ["FF"])
         (folder / "bin/ff-server").symlink_to(os.environ["FFSERVER"])
+        (folder / "page.md").write_text(text)
         ports = Ports()
         environment = {k: v for k, v in os.environ.items() if not k.startswith("FF") or k == "FF_MODULE_DIR"}
         environment["PATH"] = f"{folder}/bin:{environment['PATH']}"
         environment["HOME"] = environment["XDG_STATE_HOME"] = f"{folder}/home"
         environment["DOCS"], environment["SOCKETS"] = str(HERE), f"{folder}/postgres"
         environment["PGPORT"], environment["VALKEY_PORT"] = ports["5432"], ports["6379"]
+        environment["PAGE"] = f"{folder}/page.md"
         environment["VALKEY_TLS_PORT"] = ports["6380"]
         environment["FF_LISTEN_ADDR"] = f"127.0.0.1:{ports['9090']}"
         python = PythonBlocks(page, folder)
@@ -289,6 +293,15 @@ def run_page(page: str, text: str, setup: pathlib.Path, given: dict[str, str]) -
         print(problem)
     print(f"{page}: {sum(done)} of {len(done)} examples are as shown, {len(listed)} are listed in elsewhere.txt")
     return all(done) and not not_run
+
+
+def parts(name: str, text: str) -> Iterator[tuple[str, str]]:
+    """Yields the name and text of each part of a page. Leading blank lines preserve the page's line numbers."""
+    pieces = [name, *PART.split(text)]
+    lines_before = 0
+    for part, body in zip(pieces[::2], pieces[1::2], strict=True):
+        yield part, "\n" * lines_before + body
+        lines_before += body.count("\n")
 
 
 def shown_by_help(verb: str) -> str:
@@ -326,7 +339,8 @@ def main() -> int:
     if path.suffix == ".1":
         return 0 if run_page(path.name, shown_by_man(path.read_text()), HERE / "man.sh", {}) else 1
     name = "-".join(path.parent.relative_to(ROOT).parts) if path.stem == "README" and path.parent != ROOT else path.stem
-    return 0 if run_page(name, path.read_text(), HERE / f"{name}.sh", {"PAGE": str(path)}) else 1
+    fine = [run_page(part, text, HERE / f"{part}.sh", {}) for part, text in parts(name, path.read_text())]
+    return 0 if all(fine) else 1
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks that every relative link in the Markdown files points to an existing file and, if it has one, anchor.
 
-usage: links.py [FILE…]    without arguments, checks every Markdown file of the project
+usage: links.py [FILE…]    without arguments, checks every Markdown file of the project and released-links.txt
 """
 
 import collections
@@ -65,9 +65,18 @@ def problem_with(page: pathlib.Path, link: str) -> str | None:
     return None
 
 
+def released_links() -> Iterator[tuple[pathlib.Path, int, str]]:
+    listing = ROOT / "test/docs/released-links.txt"
+    for line, link in enumerate(listing.read_text().splitlines(), 1):
+        if not link.startswith("#"):
+            yield listing, line, f"../../{link}"
+
+
 def main() -> int:
     pages = [pathlib.Path(name).resolve() for name in sys.argv[1:]] or list(markdown_files())
     links = [(page, line, link) for page in pages for line, link in relative_links(page)]
+    if not sys.argv[1:]:
+        links += released_links()
     broken = 0
     for page, line, link in links:
         if problem := problem_with(page, link):

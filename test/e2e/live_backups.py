@@ -30,8 +30,7 @@ from servers import (
 )
 from sharded_moves import FINISH, Work
 
-PAGES = "doc/guides/backups.md", "doc/reference/backup-and-move.md"
-MANUAL = "".join((Path(__file__).parents[2] / page).read_text() for page in PAGES)
+MANUAL = (Path(__file__).parents[2] / "doc/guides/backups.md").read_text()
 NODE_SETTINGS = "--repl-diskless-sync-delay", "0", "--cluster-node-timeout", "600000", "--appendfsync", "no"
 
 

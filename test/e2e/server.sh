@@ -115,8 +115,8 @@ hasnt err FF_LEASE_RENEWED_EVENTS
 
 # every route is in the documentation, and nothing else
 "$FFSERVER" --routes | sed 's/^/    /' >routes
-sed -n 's/^\(    [A-Z]* *\/v1\/.*\)$/\1/p' "$SOURCE_DIR/doc/reference/server.md" >documented
-cmp -s routes documented || fail "doc/reference/server.md lists other routes: $(diff routes documented)"
+sed -n 's/^\(    [A-Z]* *\/v1\/.*\)$/\1/p' "$SOURCE_DIR/doc/reference/configuration.md" >documented
+cmp -s routes documented || fail "doc/reference/configuration.md lists other routes: $(diff routes documented)"
 
 # ---- a server on a file ----
 FF_BOGUS=1 FF_POSTGRES_POOL_SIZE=10 FF_SCHEDULER_MODE=global FF_FORCE_LUA_RELOAD=1 FF_RETENTION_MS=604800000 \

@@ -73,7 +73,7 @@ case $part in
   sagas) python3 "$conformance/saga_programs.py" "$@" "$driver" sagas ;;
   saga_recovery) python3 "$conformance/recovery_programs.py" "$@" "$driver" sagas ;;
   behavior_tables) python3 "$conformance/behavior_tables.py" "$@" "$driver" sagas ;;
-  # doc/reference/worker-processes.md lists these differences.
+  # doc/guides/workers.md lists these differences.
   rules) python3 "$conformance/worker_rules.py" --without isolation --without freezing --without hung_slots \
     "$@" "$driver" rules ;;
   install) "$here/install.sh" ;;

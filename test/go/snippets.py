@@ -6,7 +6,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 SOURCES = ("sdk/go/**/*_test.go", "sdk/go/examples/**/*.go", "test/go/**/*_test.go")
-PAGES = ("sdk/go/README.md", "doc/guides/go.md", "doc/reference/go-runtime.md")
+PAGES = ("sdk/go/README.md", "doc/guides/go.md")
 
 tested = [" ".join(path.read_text().split()) for pattern in SOURCES for path in ROOT.glob(pattern)]
 for page in PAGES:

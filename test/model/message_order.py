@@ -37,7 +37,7 @@ class Message:
     is_from_old_engine: bool
 
     def must_follow(self, other: "Message") -> bool:
-        # reference/waits.md: "Servers of version 0.4.0 and earlier order signals and requests separately"
+        # guides/waiting.md: "Servers of version 0.4.0 and earlier order signals and requests separately"
         is_ordered = not self.is_from_old_engine or (self.name in SIGNALS) == (other.name in SIGNALS)
         return is_ordered and other.number < self.number
 
@@ -235,7 +235,7 @@ class History:
         self.resume()
 
     def complete(self) -> None:
-        """reference/run-keys.md: only messages with start move, unless such a message started a run that read none."""
+        """guides/unique-runs.md: only messages with start move, unless such a message started a run that read none."""
         self.withdraw_all()
         self.command("finish")
         moved = [message for message in self.unread if message.starts and self.may_restart]

@@ -1,4 +1,4 @@
-"""The two versions of the application, and the part of the model for deploys (reference/tasks.md)."""
+"""The two versions of the application, and the part of the model for deploys (guides/workers.md)."""
 
 from typing import NamedTuple
 

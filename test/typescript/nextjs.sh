@@ -9,7 +9,7 @@ sh "$SOURCE_DIR/test/console/install.sh" "$CONSOLE_BUILD"
 "$here/install.sh" "$SOURCE_DIR/examples/nextjs" "$project"
 cp -R "$here/nextjs/src" "$project"
 mkdir "$project/src/app/api/webhooks"
-sed -n '\#^// src/app/api/webhooks/route.ts#,/^}/p' "$SOURCE_DIR/doc/guides/webhooks.md" >"$project/src/app/api/webhooks/route.ts"
+sed -n '\#^// src/app/api/webhooks/route.ts#,/^}/p' "$SOURCE_DIR/doc/guides/unique-runs.md" >"$project/src/app/api/webhooks/route.ts"
 npm install --prefix "$project/src" --no-save --ignore-scripts --prefer-offline --no-audit --no-fund --no-update-notifier \
   standardwebhooks@1.4.2
 node=$("$here/node-version.sh" newest) # the AI SDK needs Node 22

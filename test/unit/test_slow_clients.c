@@ -205,7 +205,7 @@ static int64_t ms_until_forgotten(const char *requests, size_t len) {
 
 static void cut_in_time(void **state) {
   (void)state;
-  const struct server_options usual = SERVER_OPTIONS_INIT; /* as doc/reference/server.md says */
+  const struct server_options usual = SERVER_OPTIONS_INIT; /* as doc/reference/configuration.md says */
   assert_int_equal(usual.head_ms, 10000);
   assert_int_equal(usual.body_ms, 30000);
   assert_int_equal(usual.write_ms, 60000);

@@ -66,7 +66,7 @@ def test_the_webhooks_guide(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
         urllib.request.urlopen(urllib.request.Request(f"{url}/webhooks", body.encode(), headers), timeout=120).close()
 
     store = App("hooks.db")
-    with serving("webhooks.md", "hooks:api", tmp_path) as url:
+    with serving("unique-runs.md", "hooks:api", tmp_path) as url:
         with pytest.raises(urllib.error.HTTPError, match="400"):
             deliver(url, "altered", signup, signed=payment)
         for _ in range(2):  # the second time, both runs have finished

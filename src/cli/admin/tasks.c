@@ -194,7 +194,7 @@ const struct cli_verb cli_verb_tasks = {
         "the task's queue, retries, timeouts and limits, however it was submitted.\n"
         "\n"
         "No worker claims the runs of a paused task. Runs that are executing continue,\n"
-        "and new runs are still accepted. See doc/reference/tasks.md.",
+        "and new runs are still accepted. See doc/guides/workers.md#task-definitions.",
     .options = options,
     .words = "list show pause resume",
     .run = run_tasks,

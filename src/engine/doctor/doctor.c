@@ -125,7 +125,7 @@ static struct ff_str last_step(const struct doctor *d, bool *recent) {
   double by_s = (double)(step_ms < 0 ? -step_ms : step_ms) / 1000.0;
   return arena_printf(d->arena,
                       "; it was set %s by %.1f s, %.1f min ago, which shifts dates but not "
-                      "durations (see doc/reference/time.md)",
+                      "durations (see doc/reference/guarantees.md#time-and-clocks)",
                       way, by_s, (double)ago_ms / 60000.0);
 }
 

@@ -16,7 +16,7 @@ import yaml
 from cloudcoil.models.keda.v1alpha1 import ScaledObject
 from flowfabric import App
 
-GUIDE = Path(__file__).resolve().parents[3] / "doc/guides/autoscaling.md"
+GUIDE = Path(__file__).resolve().parents[3] / "doc/guides/kubernetes.md"
 DEPLOYMENT, SCALED_OBJECT = yaml.safe_load_all(re.findall(r"```yaml\n(.*?)```", GUIDE.read_text(), re.DOTALL)[0])
 POD = DEPLOYMENT["spec"]["template"]["spec"]
 COMMAND = POD["containers"][0]["command"]
