@@ -1,0 +1,67 @@
+{{- define "flowfabric.serverPod" -}}
+{{- $store := required "Set store.existingSecret to a Secret that has the key FF_STORE_URL." .Values.store.existingSecret -}}
+{{- $access := required "Set access.existingSecret to a Secret that has the key access.json." .Values.access.existingSecret -}}
+{{- $env := dict "FF_LISTEN_ADDR" "0.0.0.0:9090" "FF_ACCESS_FILE" "/etc/flowfabric/access/access.json" -}}
+{{- $_ := set $env "FF_STORE_URL" (dict "secretKeyRef" (dict "name" $store "key" "FF_STORE_URL")) -}}
+terminationGracePeriodSeconds: 60
+topologySpreadConstraints:
+  - maxSkew: 1
+    topologyKey: kubernetes.io/hostname
+    whenUnsatisfiable: ScheduleAnyway
+    labelSelector:
+      matchLabels: {{- include "flowfabric.labels" (list . "server") | nindent 8 }}
+volumes:
+  - {name: access, secret: {secretName: {{ quote $access }}}}
+containers:
+  - name: server
+    image: {{ include "flowfabric.image" . }}
+    command: [ff-server]
+    env: {{ include "flowfabric.env" (list $env .Values.server.env) }}
+    ports: [{name: http, containerPort: 9090}]
+    resources: {{ toJson .Values.server.resources }}
+    securityContext: {{ include "flowfabric.containerSecurity" true }}
+    volumeMounts:
+      - {name: access, mountPath: /etc/flowfabric/access, readOnly: true} # with a subPath, it would never be updated
+      {{- range .Values.server.volumeMounts }}
+      - {{ toJson . }}
+      {{- end }}
+    {{- include "flowfabric.probes" . | nindent 4 }}
+{{- end -}}
+
+{{- $name := include "flowfabric.name" . -}}
+{{- $labels := include "flowfabric.labels" (list . "server") -}}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}
+  labels: {{- $labels | nindent 4 }}
+spec:
+  replicas: {{ .Values.server.replicas }}
+  strategy:
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
+  selector:
+    matchLabels: {{- $labels | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- $labels | nindent 8 }}
+      annotations: {{ toJson .Values.server.podAnnotations }}
+    spec: {{- include "flowfabric.podSpec" (list . (include "flowfabric.serverPod" .) .Values.server.podSpec) | nindent 6 }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {{- $labels | nindent 4 }}
+spec:
+  selector: {{- $labels | nindent 4 }}
+  ports: [{name: http, port: 9090, targetPort: http}]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+  labels: {{- $labels | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- $labels | nindent 6 }}

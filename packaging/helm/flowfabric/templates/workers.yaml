@@ -1,0 +1,69 @@
+{{- define "flowfabric.workerPod" -}}
+{{- $worker := last . -}}
+{{- $grace := dig "graceSeconds" 30 $worker | int -}}
+{{- $env := dict "FF_URL" (printf "http://%s:9090" (include "flowfabric.name" (first .))) "FF_WORKER_HEALTH_ADDR" ":9091" -}}
+terminationGracePeriodSeconds: {{ add $grace 15 }} # the worker releases its remaining runs after the grace period
+containers:
+  - name: worker
+    image: {{ quote $worker.image }}
+    command: {{ toJson $worker.command }}
+    args: {{ dig "args" (list (printf "--grace=%ds" $grace)) $worker | toJson }}
+    env: {{ include "flowfabric.env" (list $env $worker.env) }}
+    ports: [{name: http, containerPort: 9091}]
+    resources: {{ $worker.resources | default dict | toJson }}
+    securityContext: {{ include "flowfabric.containerSecurity" false }}
+    volumeMounts: {{ $worker.volumeMounts | default list | toJson }}
+    {{- include "flowfabric.probes" . | nindent 4 }}
+{{- end -}}
+
+{{- range $key, $worker := .Values.workers }}
+{{- $name := printf "%s-%s" (include "flowfabric.name" $) $key }}
+{{- $labels := include "flowfabric.labels" (list $ (printf "worker-%s" $key)) }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}
+  labels: {{- $labels | nindent 4 }}
+spec:
+  {{- if not $worker.autoscaling }}
+  replicas: {{ dig "replicas" 1 $worker }}
+  {{- end }}
+  strategy:
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 25%}
+  selector:
+    matchLabels: {{- $labels | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- $labels | nindent 8 }}
+      annotations: {{ $worker.podAnnotations | default dict | toJson }}
+    spec: {{- include "flowfabric.podSpec" (list $ (include "flowfabric.workerPod" (list $ $worker)) $worker.podSpec) | nindent 6 }}
+{{- with $worker.autoscaling }}
+{{- /* One Prometheus may scrape several releases, and only the chart's ServiceMonitor has a known job label. */}}
+{{- $job := ternary (printf "job=%q" (include "flowfabric.prometheusJob" $)) `job!=""` $.Values.monitoring.enabled }}
+---
+apiVersion: keda.sh/v1alpha1
+kind: ScaledObject
+metadata:
+  name: {{ $name }}
+  labels: {{- $labels | nindent 4 }}
+spec:
+  scaleTargetRef:
+    name: {{ $name }}
+  minReplicaCount: {{ .min | default 0 }}
+  maxReplicaCount: {{ .max }}
+  pollingInterval: 15
+  cooldownPeriod: 300
+  triggers:
+    - type: prometheus
+      metadata:
+        serverAddress: {{ required "Set monitoring.prometheusUrl, which autoscaling needs." $.Values.monitoring.prometheusUrl | quote }}
+        # Every server reports the whole store. The last line returns 0 for a queue that has no series.
+        query: >-
+          sum(max by (state) (ff_queue_runs{ {{- $job }}, queue={{ quote .queue }}, state=~"waiting|active"}))
+          - (max(ff_queue_paused_runs{ {{- $job }}, queue={{ quote .queue }}}) or vector(0))
+          or 0 * max(ff_queue_runs{ {{- $job }}})
+        threshold: {{ quote .slots }}
+        ignoreNullValues: "false" # without metrics, report an error instead of scaling to zero
+{{- end }}
+{{- end }}

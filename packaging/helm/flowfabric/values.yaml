@@ -1,0 +1,67 @@
+# See doc/guides/kubernetes.md.
+
+# The image of ff-server and ff. The tag defaults to the chart's version.
+image:
+  repository: flowfabric
+  tag: ""
+imagePullSecrets: []
+
+store:
+  # Required. A Secret whose key FF_STORE_URL has the URL of PostgreSQL or Valkey.
+  existingSecret: ""
+
+access:
+  # Required. A Secret whose key access.json has the access file.
+  existingSecret: ""
+
+server:
+  replicas: 2
+  # Each value is a string, or the content of a valueFrom, such as {secretKeyRef: {name: shop, key: token}}.
+  env: {}
+  resources:
+    requests: {cpu: 250m, memory: 256Mi}
+  podAnnotations: {}
+  # Adds or replaces fields of the pod's spec, such as nodeSelector or securityContext. The schema jobs use it too.
+  podSpec: {}
+  # Mounts of the volumes in podSpec, such as the certificate of the database's CA. The schema jobs use them too.
+  volumeMounts: []
+
+schema:
+  # Run `ff schema` before each installation and upgrade.
+  job: true
+  # A Secret whose FF_STORE_URL connects as the tables' owner. Defaults to store.existingSecret.
+  existingSecret: ""
+  # Run `ff schema upgrade` after each upgrade. Use it with `helm upgrade --wait`. You can't roll back afterwards.
+  raise: false
+
+# Each entry becomes a Deployment. Its pods get the servers' URL in FF_URL.
+workers: {}
+#  video:
+#    image: shop:1.0                                     # required
+#    command: [python, -m, flowfabric, work, "shop:app"] # required
+#    graceSeconds: 30
+#    args: []       # replaces the argument --grace=30s, for a program that has no such option
+#    replicas: 1    # ignored with autoscaling
+#    autoscaling: {queue: video, slots: 8, min: 0, max: 20}
+#    # env, resources, podAnnotations, podSpec and volumeMounts work as they do for the server.
+
+monitoring:
+  # Create a ServiceMonitor and a PrometheusRule for the Prometheus Operator, and a ConfigMap for Grafana's sidecar.
+  enabled: false
+  # The labels by which your Prometheus selects them.
+  labels: {}
+  # A Secret whose key FF_API_TOKEN can read /metrics. Required if the access file has a limited entry.
+  existingSecret: ""
+  # Where KEDA sends its queries. Required for autoscaling.
+  prometheusUrl: ""
+
+ingress:
+  enabled: false
+  host: ""
+  className: ""
+  tlsSecret: ""
+  # These are for ingress-nginx. Give another controller the same limits.
+  annotations:
+    nginx.ingress.kubernetes.io/proxy-body-size: 64m
+    nginx.ingress.kubernetes.io/proxy-read-timeout: "3660" # the longest wait is an hour
+    nginx.ingress.kubernetes.io/enable-access-log: "false" # the URL of a stream can contain a token
