@@ -226,6 +226,10 @@ func qualifiedName(t reflect.Type) string {
 	if t.Kind() == reflect.Pointer {
 		return "*" + qualifiedName(t.Elem())
 	}
+	// Saved errors must still match after a program imports the SDK from another address.
+	if t.PkgPath() == reflect.TypeFor[savedCause]().PkgPath() {
+		return "flowfabric." + t.Name()
+	}
 	return t.PkgPath() + "." + t.Name()
 }
 
