@@ -13,6 +13,10 @@ set(CMAKE_C_EXTENSIONS ON) # gnu17: POSIX calls are declared; no trigraphs
 set(CMAKE_C_VISIBILITY_PRESET hidden)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+if(DEFINED ENV{FF_GO_MODULE}) # set by ./dev dist, so that `ff init go` imports the hosted module
+  set_source_files_properties(src/cli/admin/init.c PROPERTIES COMPILE_DEFINITIONS
+    "FF_GO_MODULE=\"$ENV{FF_GO_MODULE}\"")
+endif()
 if(APPLE OR WIN32)
   include(cmake/macos_windows.cmake)
   return()

@@ -1,4 +1,4 @@
-# Builds every package from this tree, for ci.yml and release.yml. The programs for Windows and macOS are cross-built.
+# Builds all files of a release from this tree, for ci.yml and release.yml. The programs for Windows and macOS are cross-built.
 name: Packages
 
 on: workflow_call
@@ -20,7 +20,16 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: git config --global --add safe.directory "$PWD" && ./dev package
+      - env:
+          REGISTRY: ${{ vars.CONTAINER_REGISTRY }}
+        run: |
+          git config --global --add safe.directory "$PWD"
+          ./dev dist --repository "${GITHUB_SERVER_URL#https://}/$GITHUB_REPOSITORY" ${REGISTRY:+--registry "$REGISTRY"}
+      - uses: actions/upload-artifact@v4
+        with:
+          name: dist
+          if-no-files-found: error
+          path: build/dist
       - uses: actions/upload-artifact@v4
         with:
           name: packages
@@ -29,7 +38,6 @@ jobs:
             build/wheels
             build/npm
             build/node-tests
-            build/release/packages/*.deb
       - run: tar -cf build/sources.tar build/cross/sources # SQLite, OpenSSL and libyaml, for the native builds
       - uses: actions/upload-artifact@v4
         with:

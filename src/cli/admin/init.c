@@ -112,6 +112,14 @@ static const char shop_mts[] =
     "console.log(await order.run({ card: \"visa\", cents: 4200 }, { key: \"order-7\" }));\n"
     "await app.close();\n";
 
+/* Only the programs of a release know where the Go module is hosted. */
+#ifdef FF_GO_MODULE
+#define GO_REPLACE_COMMAND ""
+#else
+#define FF_GO_MODULE "flowfabric"
+#define GO_REPLACE_COMMAND "go mod edit -replace flowfabric=/path/to/clone/sdk/go && "
+#endif
+
 static const char main_go[] =
     "package main\n"
     "\n"
@@ -120,7 +128,7 @@ static const char main_go[] =
     "\t\"fmt\"\n"
     "\t\"log\"\n"
     "\n"
-    "\t\"flowfabric\"\n"
+    "\t\"" FF_GO_MODULE "\"\n"
     ")\n"
     "\n"
     "type Order struct {\n"
@@ -169,8 +177,7 @@ static const struct language {
      "run `ff dev` in another terminal, then: make -C %s && %s/worker",
      {{"worker.c", worker_c}, {"Makefile", makefile}, {"README.md", readme}}},
     {"go",
-     "cd %s && go mod init shop && go mod edit -replace flowfabric=/path/to/clone/sdk/go && "
-     "go mod tidy && go run .",
+     "cd %s && go mod init shop && " GO_REPLACE_COMMAND "go mod tidy && go run .",
      {{"main.go", main_go}}},
     {"python", "cd %s && python3 shop.py", {{"shop.py", shop_py}}},
     {"typescript", "cd %s && npx tsx shop.mts", {{"shop.mts", shop_mts}}},

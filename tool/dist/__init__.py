@@ -1,0 +1,1 @@
+"""Implements `./dev dist`, which writes all files of a release into one folder."""
