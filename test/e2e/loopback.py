@@ -187,8 +187,8 @@ def test_the_server_stops_when_its_python_process_is_killed() -> None:
 
 
 CRASHING_WORKER = """
-import time, flowfabric, flowfabric.runtime.leases
-flowfabric.runtime.leases.find_interpreter = lambda: None  # no renewal process reports the crash
+import time, flowfabric, flowfabric.runtime.liveness.leases
+flowfabric.runtime.liveness.leases.find_interpreter = lambda: None  # no renewal process reports the crash
 app = flowfabric.App("shop.db")
 
 @app.task()

@@ -24,25 +24,25 @@ MAX_BATCHES = 10
 PLANTED_BUGS = {
     "the start of an at_most_once step is not recorded": (
         "started twice",
-        "invocation.py",
+        "machine/invocation.py",
         "self._record_start(operation)",
         "return True",
     ),
     "a late result is dropped": (
         "result lost",
-        "invocation.py",
+        "machine/invocation.py",
         "if self.has_lifecycle:\n            late =",
         "if False:\n            late =",
     ),
     "a cleanup step has no retries": (
         "not retried",
-        "step_attempt.py",
+        "execution/step_attempt.py",
         "is_final or self._call",
         "is_final or self._call.operation.is_cleanup or self._call",
     ),
     "the handler of a cancelled run overtakes its running step": (
         "compensated too early",
-        "lost_leases.py",
+        "liveness/lost_leases.py",
         "not self._has_running_steps()",
         "True",
     ),

@@ -9,8 +9,8 @@ import traceback
 
 from .app import App
 from .errors import FlowFabricError
-from .runtime.reload import Sources, load
-from .runtime.supervised import (
+from .runtime.supervision.reload import Sources, load
+from .runtime.supervision.supervised import (
     DRAINING,
     EXITING,
     IDLE,
@@ -22,7 +22,7 @@ from .runtime.supervised import (
     say,
     work_command,
 )
-from .runtime.supervisor import Supervisor
+from .runtime.supervision.supervisor import Supervisor
 
 USAGE = "python -m flowfabric work shop:app"
 CHECK_S = 0.5

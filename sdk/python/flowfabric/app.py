@@ -734,7 +734,7 @@ class Lifespan:
 
     async def __aexit__(self, *_: object) -> None:
         from ._util.in_thread import in_thread
-        from .runtime.task_groups import shield_from_anyio
+        from .runtime.aio.task_groups import shield_from_anyio
 
         with shield_from_anyio():
             await in_thread(self._stop)

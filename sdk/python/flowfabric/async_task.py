@@ -12,12 +12,12 @@ from .duration import Duration
 from .errors import StepFailed, TaskEnded
 from .message import AsyncTaskMessage
 from .request import AsyncTaskRequest
-from .runtime.awaited_answer import GuardedApproval
-from .runtime.branches import Branches
-from .runtime.inbox import Inbox, MessageNames
-from .runtime.requests import RequestSteps
-from .runtime.signal_branch import signal_waits
-from .runtime.task_calls import Pending, Withdrawn
+from .runtime.aio.branches import Branches
+from .runtime.aio.signal_branch import signal_waits
+from .runtime.calls.awaited_answer import GuardedApproval
+from .runtime.calls.inbox import Inbox, MessageNames
+from .runtime.calls.requests import RequestSteps
+from .runtime.calls.task_calls import Pending, Withdrawn
 from .task import BaseTask, Task
 
 P = ParamSpec("P")

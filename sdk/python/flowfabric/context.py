@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from .errors import FlowFabricError
 
 if TYPE_CHECKING:
-    from .runtime.commands import StepEvents
+    from .runtime.protocol.commands import StepEvents
 
 
 class StepInfo:

@@ -4,9 +4,9 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from .errors import BadValue
-from .runtime.inbox import Inbox
-from .runtime.requests import RequestSteps
-from .runtime.task_calls import Pending
+from .runtime.calls.inbox import Inbox
+from .runtime.calls.requests import RequestSteps
+from .runtime.calls.task_calls import Pending
 
 
 class TaskMessage:

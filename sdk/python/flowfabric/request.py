@@ -3,8 +3,8 @@
 from collections.abc import Awaitable, Callable
 from typing import Generic, TypeVar
 
-from .runtime.requests import RequestSteps
-from .runtime.task_calls import Pending
+from .runtime.calls.requests import RequestSteps
+from .runtime.calls.task_calls import Pending
 
 V = TypeVar("V")
 

@@ -32,7 +32,7 @@ from ._util.celery_habits import reject_attribute
 from .context import waiting_for_run
 from .duration import Duration, milliseconds
 from .errors import BadValue, FlowFabricError, RunCancelled, RunExpired, RunFailed, RunNotFound
-from .runtime.loop import at_work
+from .runtime.aio.loop import at_work
 
 if TYPE_CHECKING:
     from .call import Call

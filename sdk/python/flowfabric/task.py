@@ -18,13 +18,13 @@ from .errors import StepFailed
 from .message import TaskMessage
 from .request import TaskRequest
 from .retries import Backoff
-from .runtime.failure import retries_of
-from .runtime.history import Step
-from .runtime.inbox import Inbox, MessageNames
-from .runtime.requests import RequestSteps
-from .runtime.session import Session
-from .runtime.task_calls import Calls, Pending, StepOptions, signal_value
-from .runtime.threads import Threads
+from .runtime.calls.inbox import Inbox, MessageNames
+from .runtime.calls.requests import RequestSteps
+from .runtime.calls.task_calls import Calls, Pending, StepOptions, signal_value
+from .runtime.execution.session import Session
+from .runtime.execution.threads import Threads
+from .runtime.failures.failure import retries_of
+from .runtime.machine.history import Step
 
 P = ParamSpec("P")
 R = TypeVar("R")

@@ -17,7 +17,7 @@ from .app import App, apps_with_schedules
 from .duration import Duration, milliseconds
 from .errors import BadValue, FlowFabricError
 from .run import epoch_ms, is_on_worker_loop
-from .runtime.inline import InlineClient
+from .runtime.dispatch.inline import InlineClient
 from .worker import DEFAULT_THREADS, Worker
 
 log = logging.getLogger("flowfabric")

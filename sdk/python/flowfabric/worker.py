@@ -21,14 +21,14 @@ from ._transport.client import Client, HungUp
 from ._transport.responses import is_outage
 from .duration import Duration, milliseconds
 from .errors import UPGRADE_ADVICE, FlowFabricError
-from .runtime import sigterm
-from .runtime.claims import Slots
-from .runtime.dispatcher import Dispatcher
-from .runtime.handover import Handover
-from .runtime.idle_exit import IdleExit
-from .runtime.leases import Leases
-from .runtime.link import Link
-from .runtime.registration import new_worker_id, register
+from .runtime.dispatch.claims import Slots
+from .runtime.dispatch.dispatcher import Dispatcher
+from .runtime.dispatch.handover import Handover
+from .runtime.dispatch.idle_exit import IdleExit
+from .runtime.liveness.leases import Leases
+from .runtime.protocol.link import Link
+from .runtime.protocol.registration import new_worker_id, register
+from .runtime.supervision import sigterm
 
 if TYPE_CHECKING:
     import asyncio

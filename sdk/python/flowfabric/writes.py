@@ -15,7 +15,7 @@ from ._transport.exchange import Effect
 from .context import StepInfo, running_step, running_task
 from .errors import BadValue
 from .failure_annotations import annotate_failure
-from .runtime.session import Session
+from .runtime.execution.session import Session
 
 P = ParamSpec("P")
 R = TypeVar("R")

@@ -223,7 +223,7 @@ def test_resuming_transfers_only_new_steps(app: App, traffic: Counter[str]) -> N
 
 def test_a_run_with_a_long_history_lingers_and_hears_its_signal(app: App, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, value in {"LINGER_MIN_STEPS": 1, "LINGER_S_PER_STEP": 120, "LINGER_MAX_S": 120}.items():
-        monkeypatch.setattr(f"flowfabric.runtime.invocation.{name}", value)
+        monkeypatch.setattr(f"flowfabric.runtime.machine.invocation.{name}", value)
     invocations: list[str] = []
 
     @app.task

@@ -3,7 +3,7 @@
 import threading
 
 from flowfabric import TestApp
-from flowfabric.runtime.link import Link
+from flowfabric.runtime.protocol.link import Link
 from helpers import until
 
 

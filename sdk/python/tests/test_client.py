@@ -12,7 +12,7 @@ from flowfabric import FlowFabricError, ServerAway
 from flowfabric._embedded.location import Url
 from flowfabric._transport.client import Client, HungUp, error_of, read_answer
 from flowfabric._transport.connection import Connection, Response
-from flowfabric.runtime.link import Link
+from flowfabric.runtime.protocol.link import Link
 
 
 class Nowhere:

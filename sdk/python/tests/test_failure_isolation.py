@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 from flowfabric import App, AsyncTask, NonRetryable, RetryAfter, RunFailed, Task
 from flowfabric._codec.deep_json import parse_without_recursion
-from flowfabric.runtime.invocation import Invocation
-from flowfabric.runtime.link import Link
+from flowfabric.runtime.machine.invocation import Invocation
+from flowfabric.runtime.protocol.link import Link
 from helpers import DEADLINE_S, until
 
 DEPTH = 2000 if sys.version_info < (3, 12) else 200_000

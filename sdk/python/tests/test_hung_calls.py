@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from flowfabric import App, AsyncTask, RunFailed, Task
-from flowfabric.runtime.registration import process_start
+from flowfabric.runtime.protocol.registration import process_start
 from helpers import until
 
 
@@ -51,7 +51,7 @@ def test_the_abandoned_calls_of_one_run_are_bounded(
 def test_an_embedded_worker_frees_the_slots_of_overdue_calls_up_to_a_cap(
     app: App, recovered: threading.Event, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("flowfabric.runtime.stragglers.MAX_OVERDUE_CALLS", 3)
+    monkeypatch.setattr("flowfabric.runtime.execution.stragglers.MAX_OVERDUE_CALLS", 3)
 
     @app.task()
     def fetch(task: Task) -> None:

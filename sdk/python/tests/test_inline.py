@@ -152,7 +152,7 @@ def test_other_threads_only_queue_work(app: TestApp) -> None:
 
 
 def test_a_wait_on_another_thread_fails_instead_of_hanging(app: TestApp, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("flowfabric.runtime.inline.MAX_STALL_S", 0.05)
+    monkeypatch.setattr("flowfabric.runtime.dispatch.inline.MAX_STALL_S", 0.05)
 
     @app.task
     def job(task: Task) -> None:

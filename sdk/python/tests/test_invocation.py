@@ -6,10 +6,10 @@ from typing import Any
 
 from flowfabric import CancelAsked
 from flowfabric._encryption.keyring import NO_KEYS
-from flowfabric.runtime.commands import Command, Emit
-from flowfabric.runtime.history import History, HistoryCache, Step
-from flowfabric.runtime.invocation import Invocation
-from flowfabric.runtime.operations import Children, ChildStart, FunctionStep, Operation, Request
+from flowfabric.runtime.machine.history import History, HistoryCache, Step
+from flowfabric.runtime.machine.invocation import Invocation
+from flowfabric.runtime.machine.operations import Children, ChildStart, FunctionStep, Operation, Request
+from flowfabric.runtime.protocol.commands import Command, Emit
 
 
 class FakeHost:

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 from conftest import server_of
 from flowfabric import App, BadValue, FlowFabricError, RunFailed
-from flowfabric.runtime.isolated_process import IsolatedProcess
-from flowfabric.runtime.registration import process_start
+from flowfabric.runtime.isolation.isolated_process import IsolatedProcess
+from flowfabric.runtime.protocol.registration import process_start
 from flowfabric.testing import TestApp
 from helpers import log_of, until
 
@@ -40,7 +40,7 @@ def note_failure(failure):
 
 def freeze_once():
     '''Returns the processes of the first call that are still alive.'''
-    from flowfabric.runtime.registration import process_start
+    from flowfabric.runtime.protocol.registration import process_start
     if earlier := noted("frozen"):
         return [pid for pid in earlier[0][:1] if process_start(int(pid))]
     children = [subprocess.Popen(["sleep", "3600"], start_new_session=own) for own in (False, True)]

@@ -4,7 +4,7 @@ import threading
 
 import pytest
 from flowfabric import App, AsyncTask
-from flowfabric.runtime.sender import Sender
+from flowfabric.runtime.protocol.sender import Sender
 
 
 def test_each_run_keeps_its_commands_in_order(monkeypatch: pytest.MonkeyPatch, tmp_path) -> None:

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 from flowfabric import App, AsyncTask, Task, TestApp
-from flowfabric.runtime.link import Link
-from flowfabric.runtime.sender import Sender
+from flowfabric.runtime.protocol.link import Link
+from flowfabric.runtime.protocol.sender import Sender
 from helpers import until
 
 

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 from flowfabric import App, AsyncTask, BadValue, NonRetryable, Run, RunFailed, StepFailed, Task, TestApp, current_task
-from flowfabric.runtime.ending import end_after_steps
+from flowfabric.runtime.machine.ending import end_after_steps
 from helpers import until
 
 needs_task_groups = pytest.mark.skipif(sys.version_info < (3, 11), reason="has no TaskGroup")
@@ -335,7 +335,9 @@ def test_a_coroutine_keeps_running_until_the_timeout_of_its_failed_run(
 ) -> None:
     charge = Charge()
     # Reports the error at once, as in the last second, without a real timeout that a slow machine could miss.
-    monkeypatch.setattr("flowfabric.runtime.attempt.end_after_steps", lambda run, end, _: end_after_steps(run, end, 0))
+    monkeypatch.setattr(
+        "flowfabric.runtime.execution.attempt.end_after_steps", lambda run, end, _: end_after_steps(run, end, 0)
+    )
 
     async def pay() -> None:
         await asyncio.to_thread(charge)

@@ -14,8 +14,8 @@ from typing import Any
 import pytest
 from flowfabric import App, CancelAsked, FlowFabricError, RunCancelled, RunExpired, RunFailed, StepFailed, Task, TestApp
 from flowfabric._codec.values import dump
-from flowfabric.runtime.link import Link
-from flowfabric.runtime.reload import load as load_app
+from flowfabric.runtime.protocol.link import Link
+from flowfabric.runtime.supervision.reload import load as load_app
 
 app = App("never-opened.db")
 done: list[str] = []

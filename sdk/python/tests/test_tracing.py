@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from flowfabric import App, AsyncTask, Task, TestApp
-from flowfabric.runtime import observation
+from flowfabric.runtime.execution import observation
 from helpers import until
 from servers import Postgres, temporary_folder
 

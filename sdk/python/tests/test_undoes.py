@@ -9,7 +9,7 @@ import threading
 
 import pytest
 from flowfabric import App, FlowFabricError, RunFailed, StepFailed, TestApp, current_step
-from flowfabric.runtime.running_steps import RunningSteps, read_starts
+from flowfabric.runtime.liveness.running_steps import RunningSteps, read_starts
 from helpers import until
 
 

@@ -18,7 +18,7 @@ import flowfabric
 import pytest
 from conftest import Start, processes
 from flowfabric import App, AsyncTask, FlowFabricError, RunCancelled, Task
-from flowfabric.runtime.running_steps import RunningSteps
+from flowfabric.runtime.liveness.running_steps import RunningSteps
 
 SHOP = """
 import os, time

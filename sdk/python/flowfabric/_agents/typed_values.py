@@ -20,7 +20,7 @@ from typing import Any
 
 from .._codec.models import is_model
 from ..errors import BadValue
-from ..runtime.cause import class_path
+from ..runtime.failures.cause import class_path
 
 TAG = "$type"
 ADVICE = "use JSON values, dataclasses or Pydantic models"

@@ -16,8 +16,8 @@ from ..check_result import CheckResult
 from ..errors import BadValue, DecryptionFailed, RunNotFound, TaskEnded
 from ..handler import Handler
 from ..run import Run
-from ..runtime.ending import release
-from ..runtime.history import Fields
+from ..runtime.machine.ending import release
+from ..runtime.machine.history import Fields
 from .histories import list_open_runs, read_run
 from .replayer import Replayer
 from .verdicts import result_of

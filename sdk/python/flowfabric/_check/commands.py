@@ -11,10 +11,10 @@ from typing import Any
 
 from ..check_result import CheckResult
 from ..errors import FlowFabricError
-from ..runtime.failure import is_sdk_file, members_of
-from ..runtime.history import StepId
-from ..runtime.reload import load
-from ..runtime.supervised import say
+from ..runtime.failures.failure import is_sdk_file, members_of
+from ..runtime.machine.history import StepId
+from ..runtime.supervision.reload import load
+from ..runtime.supervision.supervised import say
 from .replay import Replay
 from .replayer import Replayer
 from .verdicts import label_of, result_of

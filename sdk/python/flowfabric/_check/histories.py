@@ -4,7 +4,7 @@ import urllib.parse
 from collections.abc import Iterator
 
 from .._transport.client import Client
-from ..runtime.history import Fields
+from ..runtime.machine.history import Fields
 
 PAGE_RUNS = 200
 

@@ -11,12 +11,12 @@ from typing import Any
 from .._definition.events import subject_of
 from .._encryption.responses import decrypt_step
 from ..errors import FlowFabricError
-from ..runtime.cancel_delivery import CancelDelivery
-from ..runtime.history import Fields, Step, StepId
-from ..runtime.inbox import Receive
-from ..runtime.invocation import Host, Invocation
-from ..runtime.operations import Listen, Operation
-from ..runtime.requests import RequestWait
+from ..runtime.calls.inbox import Receive
+from ..runtime.calls.requests import RequestWait
+from ..runtime.machine.cancel_delivery import CancelDelivery
+from ..runtime.machine.history import Fields, Step, StepId
+from ..runtime.machine.invocation import Host, Invocation
+from ..runtime.machine.operations import Listen, Operation
 
 
 class ReplayedStep(Step):

@@ -12,13 +12,13 @@ from ..context import running_task
 from ..errors import FlowFabricError
 from ..failed_run import FailedRunSignature
 from ..handler import Handler
-from ..runtime.attempt import Attempt
-from ..runtime.event_loop import EventLoop
-from ..runtime.failed_steps import FailedSteps
-from ..runtime.history import Fields
-from ..runtime.invocation import Host
-from ..runtime.pool import Pool
-from ..runtime.session import Services, Session
+from ..runtime.aio.event_loop import EventLoop
+from ..runtime.calls.failed_steps import FailedSteps
+from ..runtime.execution.attempt import Attempt
+from ..runtime.execution.pool import Pool
+from ..runtime.execution.session import Services, Session
+from ..runtime.machine.history import Fields
+from ..runtime.machine.invocation import Host
 from .histories import read_run
 from .replay import Replay
 

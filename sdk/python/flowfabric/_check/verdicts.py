@@ -4,8 +4,8 @@ from typing import TypeAlias
 
 from ..check_result import CheckResult, Verdict
 from ..errors import StepFailed
-from ..runtime.failure import members_of
-from ..runtime.history import StepId
+from ..runtime.failures.failure import members_of
+from ..runtime.machine.history import StepId
 from .replay import Replay
 
 Finding: TypeAlias = tuple[Verdict, str | None, str]  # with the step and the message

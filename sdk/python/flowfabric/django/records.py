@@ -4,9 +4,9 @@ from typing import Any
 
 from .. import Task
 from .._codec.values import dump_json
-from ..runtime.cancellation import CANCEL_STEP
-from ..runtime.operations import Request
-from ..runtime.task_calls import Pending
+from ..runtime.calls.task_calls import Pending
+from ..runtime.machine.cancellation import CANCEL_STEP
+from ..runtime.machine.operations import Request
 from .results import FAILED_STEP, STARTED_STEP, Record
 
 

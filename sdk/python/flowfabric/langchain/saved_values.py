@@ -20,7 +20,7 @@ from pydantic import BaseModel
 
 from .. import FlowFabricError, NonRetryable
 from .._agents.typed_values import fields_of, rebuild
-from ..runtime.cause import class_path
+from ..runtime.failures.cause import class_path
 
 SERIALIZER = JsonPlusSerializer()
 COMMAND_FIELDS = "graph", "update", "resume", "goto"

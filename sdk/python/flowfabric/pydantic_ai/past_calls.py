@@ -6,7 +6,7 @@ from pydantic_ai import RunContext, ToolCallPart
 
 from .._agents.names import approval_name, step_key
 from .._agents.steps import async_task
-from ..runtime.history import Step
+from ..runtime.machine.history import Step
 from .step_keys import keys_of
 
 UNSHORTENED_BYTES = 100  # `shorten` leaves at least this much of a name unchanged

@@ -1,14 +1,29 @@
 """The worker's internals, built on the worker protocol (doc/reference/worker-protocol.md). Nothing here is public API.
 
-    dispatcher     Gives claimed runs their slots and threads. It connects all the other parts.
-    attempt        Calls a task function and reports its outcome. `step_attempt` does the same for a step's function.
-    invocation     The state machine of one call of a task function, with `operations` and `history`. It does no I/O.
-    cancellation   The rules for a request. `cancel_delivery` applies them, or `legacy_cancellation` on older servers.
-    ending         Ends an invocation between steps. `handover` does so for a stopping worker.
-    threads        Drives that state machine for a sync task, and `branches` for an async task.
-    link           Sends requests and retries them, for `claims`, `sender`, `watcher` and `registration`.
-    processes      Runs isolated tasks. Each has an `isolated_process`, whose main program is `isolated_host`.
-    leases         Starts `renewer`, the process that sends heartbeats.
+    calls        The calls that a task function makes, such as steps, waits and child runs.
+    machine      The state machine of one call of a task function, including cancellation. It does no I/O.
+    execution    Calls task functions and step functions, and drives sync tasks on threads.
+    aio          Drives async tasks on an event loop.
+    failures     Saves, restores and reports exceptions.
+    dispatch     Claims runs and gives them slots. `dispatcher` connects all the other parts.
+    protocol     Sends the requests of the worker protocol, and retries them.
+    liveness     Keeps leases alive, and handles lost leases and frozen workers.
+    isolation    Runs isolated tasks in child processes.
+    supervision  Starts, reloads, recycles and stops worker processes.
+    renewer.py   The program that sends heartbeats. `liveness` starts it by its path.
 
 Locks are taken in this order: invocation, dispatcher, and then any other.
 """
+
+from types import ModuleType
+
+
+def __getattr__(name: str) -> ModuleType:
+    """Returns a module by its released name. The imports are deferred, because the renewer needs neither."""
+    import importlib
+
+    from .._aliases import MOVED
+
+    if f"runtime.{name}" not in MOVED:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return importlib.import_module(f".{name}", __name__)

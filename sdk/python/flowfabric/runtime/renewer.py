@@ -24,8 +24,8 @@ if __name__ == "__main__":  # skips everything that the package imports
 
 from flowfabric._transport.responses import is_denied, is_outage
 from flowfabric.errors import FlowFabricError
-from flowfabric.runtime.lease_file import read_leases
-from flowfabric.runtime.running_steps import FROZEN, PULSE, REPORTS_STEPS, Start, map_table, read_starts
+from flowfabric.runtime.liveness.lease_file import read_leases
+from flowfabric.runtime.liveness.running_steps import FROZEN, PULSE, REPORTS_STEPS, Start, map_table, read_starts
 
 RETRY_S = 0.1  # after a failed heartbeat. It doubles while the token is rejected, up to the usual interval.
 CHECK_S = 0.25  # for running steps, and for the death of a worker whose forks keep the pipe open
@@ -178,7 +178,7 @@ def has_stop_signal(pipe: int) -> bool:
 
 def kill_processes(starts: list[Start]) -> None:
     for pid in {start.pid for start in starts if start.pid}:
-        from flowfabric.runtime.process_tree import kill_tree  # most workers have no isolated processes
+        from flowfabric.runtime.isolation.process_tree import kill_tree  # most workers have no isolated processes
 
         kill_tree(pid)
 

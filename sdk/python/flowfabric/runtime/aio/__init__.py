@@ -1,0 +1,1 @@
+"""Drives async tasks on an event loop."""

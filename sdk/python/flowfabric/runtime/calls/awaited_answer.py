@@ -1,0 +1,63 @@
+"""The coroutine of an approval. A native coroutine is true, so a missing `await` would count as a yes."""
+
+import functools
+import logging
+import sys
+from collections.abc import Coroutine, Generator
+from types import FrameType, MethodType
+from typing import Any
+
+from ...errors import FlowFabricError
+from .call_site import call_sites, is_only_tested
+
+log = logging.getLogger("flowfabric")
+
+
+class AwaitedAnswer(Coroutine[Any, Any, bool]):
+    def __init__(self, name: str, coroutine: Coroutine[Any, Any, bool], caller: FrameType) -> None:
+        self._name = name
+        self._coroutine = coroutine
+        self._sites = call_sites(caller)
+
+    def __bool__(self) -> bool:
+        """Raises only if the caller can never await the approval, because `if pending: await pending` is correct."""
+        problem = f"the approval {self._name!r} was used as a condition without await"
+        advice = "write `if await task.approval(…)` in an async function"
+        if is_only_tested(self._sites):
+            self.close()
+            raise FlowFabricError(problem, code="config", field="approval", advice=advice)
+        log.warning("%s, which is always true; %s, or test a stored call with `is not None`", problem, advice)
+        return True
+
+    def __getattribute__(self, name: str) -> Any:
+        """Libraries that use `inspect.iscoroutine` or read a coroutine's frame see the native coroutine."""
+        if name in ("__class__", "__name__", "__qualname__") or name.startswith("cr_"):
+            return getattr(self._coroutine, name)
+        return object.__getattribute__(self, name)
+
+    def __await__(self) -> Generator[Any, None, bool]:
+        return self._coroutine.__await__()
+
+    def send(self, value: Any) -> Any:
+        return self._coroutine.send(value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._coroutine.throw(*error)
+
+    def close(self) -> None:
+        self._coroutine.close()
+
+
+class GuardedApproval(functools.partial[Any]):
+    """A method that returns an `AwaitedAnswer`. It is a partial so that `inspect.iscoroutinefunction` sees the wrapped
+    coroutine function, because `inspect.markcoroutinefunction` needs Python 3.12.
+    """
+
+    def __get__(self, task: object, _owner: type | None = None) -> Any:
+        return self if task is None else MethodType(self, task)
+
+    def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
+        task, *rest = args
+        base: Any = super(type(task), task)  # not `self.func`, because a test may have patched the method
+        coroutine = base.approval(*rest, **kwargs)
+        return AwaitedAnswer(rest[0] if rest else kwargs["name"], coroutine, sys._getframe(1))

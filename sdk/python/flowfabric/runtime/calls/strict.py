@@ -1,0 +1,21 @@
+"""The rules of strict mode that apply while a task runs. A violation fails the run even if the task catches it."""
+
+from collections.abc import Iterable
+
+from ...errors import BadValue
+from ..machine.history import History
+
+
+def unkeyed_submission_error(task: str) -> BadValue:
+    problem = f"strict mode forbids submitting {task} outside a step without a key, because each replay would repeat it"
+    return BadValue("key", problem, "pass options(key=…), or start a child run with task.start")
+
+
+def find_changed_inputs(history: History, name: str, keys: Iterable[str], digest: str) -> BadValue | None:
+    """Digests are comparable if they have the same prefix, which names the encryption key."""
+    steps = (history.steps.get((name, key)) for key in keys)
+    saved = next((step.inputs_digest for step in steps if step and step.inputs_digest), digest)
+    if saved == digest or saved.rpartition(":")[0] != digest.rpartition(":")[0]:
+        return None
+    problem = "strict mode forbids changing the inputs of children that have started (child_inputs_changed)"
+    return BadValue(name, problem, "sort the inputs, compute them in a step, or pass a dict")

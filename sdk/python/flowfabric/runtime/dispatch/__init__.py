@@ -1,0 +1,1 @@
+"""Claims runs and gives them slots. `dispatcher` connects all the other parts."""

@@ -1,0 +1,82 @@
+"""The worker's slots, and the claims that fill them. The dispatcher's lock guards everything here."""
+
+import itertools
+import os
+from collections.abc import Collection, Iterator, Mapping
+from typing import NamedTuple
+
+from ..._definition.definition import Definition
+from ..machine.history import Fields
+from .queue_order import QueueOrder
+
+MAX_RUNS = 1000  # in one claim
+
+REQUEST_NUMBERS = itertools.count()
+
+
+class Slots:
+    """Async tasks have their own slots, unless they are isolated or the worker was given only `threads`."""
+
+    def __init__(self, capacity: int) -> None:
+        self.capacity = capacity
+        self.used = 0
+        self.abandoned = 0  # calls that are still running after their timeout or cancellation; `Stragglers` sets it
+        self.overdue = 0  # those of them that no longer count, because their grace period has passed
+
+    def blocked(self) -> int:
+        return max(0, self.abandoned - self.overdue - self.capacity)
+
+    def free(self) -> int:
+        return self.capacity - self.used - self.blocked()
+
+    def is_usable(self) -> bool:
+        return self.blocked() < self.capacity
+
+
+class Source:
+    """The queues and tasks from which one kind of slots is filled."""
+
+    def __init__(self, slots: Slots, queues: list[str], tasks: list[str]) -> None:
+        self.slots = slots
+        self.reserved = 0  # slots that claims in flight may fill, and claimed runs that wait for a slot
+        self.has_backlog = False  # the last claim got all that it asked for
+        self.is_retired = False
+        self.queues = QueueOrder(queues)
+        self._tasks = tasks
+        self._prefix = os.urandom(8).hex()
+
+    def free(self) -> int:
+        return self.slots.free() - self.reserved
+
+    def claim(self, lease_ms: int, is_idle: bool) -> "Claim":
+        count = min(self.free(), MAX_RUNS)
+        self.reserved += count
+        fields = {
+            "request_id": f"{self._prefix}-{next(REQUEST_NUMBERS)}",
+            "max": count,
+            "lease_ms": lease_ms,
+            "queues": self.queues.for_next_claim(),
+            "tasks": self._tasks,
+            "idle": is_idle,
+        }
+        return Claim(self, count, fields)
+
+
+class Claim(NamedTuple):
+    source: Source
+    size: int
+    fields: Fields
+
+
+def plan_sources(
+    definitions: Collection[Definition], queues: Collection[str], slots: Mapping[bool, Slots]
+) -> Iterator[Source]:
+    """`slots` is keyed by `uses_async_slot`. A queue with both kinds of tasks is read when sync slots are free."""
+    is_async: dict[str, bool] = {}
+    for definition in definitions:
+        is_async[definition.queue] = is_async.get(definition.queue, True) and definition.uses_async_slot()
+    slots_of = {queue: slots[is_async.get(queue, all(is_async.values()))] for queue in sorted(queues or is_async)}
+    for kind in dict.fromkeys(slots_of.values()):
+        its_queues = [queue for queue in slots_of if slots_of[queue] is kind]
+        its_tasks = [definition.name for definition in definitions if slots_of.get(definition.queue) is kind]
+        yield Source(kind, its_queues, its_tasks)

@@ -1,0 +1,1 @@
+"""Calls task functions and step functions, and drives sync tasks on threads."""

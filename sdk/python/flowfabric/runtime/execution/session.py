@@ -1,0 +1,124 @@
+"""Everything that belongs to one call of a task function: its state machine, its definition and its worker."""
+
+import math
+import time
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
+from typing import Any, Protocol
+
+from ..._definition.definition import Definition
+from ..._transport.client import Client
+from ...hooks import Hooks
+from ..calls.strict import unkeyed_submission_error
+from ..dispatch.claims import Slots
+from ..failures.reports import Reports
+from ..machine.history import Fields
+from ..machine.invocation import Invocation
+from ..machine.stream_items import StreamItems
+from .pool import Pool
+from .stragglers import Stragglers
+
+
+class StepTracker(Protocol):
+    def add(self, lease: str, name: str, key: str, attempt: int, started_after: int, timeout_ms: int | None) -> int: ...
+    def remove(self, entry: int) -> None: ...
+
+
+class Services(Protocol):
+    """The parts of the worker that task code uses."""
+
+    client: Client
+    supervise_step: Callable[[int, bool, Fields], None] | None
+    grace_s: float
+    hooks: Hooks
+    pool: Pool
+    reports: Reports
+    running_steps: StepTracker
+    stragglers: Stragglers
+
+    def extend_timeout(self, invocation: Invocation, seconds: float) -> None: ...
+    def group_commands(self) -> AbstractContextManager[None]: ...
+    def lend_slot(self, session: "Session", is_lent: bool) -> None: ...
+
+
+class Session:
+    """`runs` holds the leased invocations. That is only `invocation`, except in a batch. There, `invocation` has no
+    lease and no steps, so that losing one run does not stop the function for the others.
+    """
+
+    task: Any = None  # the first argument of the task function
+    violation: Exception | None = None  # of strict mode; it replaces the function's outcome
+    sentry_scope: Any = None
+    write_log: Callable[[str], None] | None = None
+    streams: Sequence[StreamItems] = ()  # one for each run, once the function has emitted an item
+    steps_spared_until = 0.0  # an ending does not cancel the steps of other branches before this time
+
+    def __init__(
+        self,
+        definition: Definition,
+        function: Callable[..., Any],
+        invocation: Invocation,
+        runs: Sequence[Invocation],
+        services: Services,
+    ) -> None:
+        self.definition = definition
+        self.function = function
+        self.invocation = invocation
+        self.runs = runs
+        self.services = services
+        self._began = time.monotonic()
+        self.running: set[Any] = set()  # this session while its function runs, and the attempts of its steps
+        invocation.set_definition(definition)
+
+    def run_id(self) -> str | None:
+        """None for a batch of several runs."""
+        return self.runs[0].run_id if len(self.runs) == 1 else None
+
+    def encrypts_values(self) -> bool:
+        return self.invocation.keys.encrypts
+
+    def is_replaying(self) -> bool:
+        return bool(self.invocation.delivered < self.invocation.claim.get("replays_before", 0))
+
+    def task_name(self) -> str:
+        return self.definition.name
+
+    def check_unkeyed_submission(self, task: str) -> None:
+        """A background task can inherit the context and outlive the function, and is then no longer checked."""
+        if self.definition.strict and (self in self.running or not self.is_ended()):
+            self.violation = unkeyed_submission_error(task)
+            raise self.violation
+
+    def lend_slot(self, is_lent: bool) -> None:
+        self.services.lend_slot(self, is_lent)
+
+    def break_cycles(self) -> None:
+        """Called when the function has returned. Leaving these to the garbage collector slows down short runs."""
+        if not self.running and not self.invocation.drained:  # other branches still need the driver to end them
+            self.task = self.invocation.driver = None
+            for stream in self.streams:
+                stream.break_cycles()
+
+    def limits(self) -> list[str]:
+        return [name for run in self.runs for name in run.claim.get("limits", self.definition.limits)]
+
+    def abandoned_slots(self) -> Slots | None:
+        """The slots toward which the calls that this session abandons count."""
+        return None
+
+    def timeout_ms(self) -> int:
+        """How long this invocation may take at most, or 0."""
+        definition = self.definition
+        return int(self.invocation.claim.get("timeout_ms") or definition.timeout_ms or definition.deadline_ms)
+
+    def time_left_s(self) -> float:
+        """The time until the run's timeout or deadline."""
+        extension_s = wait.extension_s if (wait := self.invocation.backoff_wait) else 0
+        return self._began + (self.timeout_ms() or math.inf) / 1000 + extension_s - time.monotonic()
+
+    def pausable_timeout_ms(self) -> int:
+        """The timeout that waiting would use up, and that releasing the run pauses. A test clock stands anyway."""
+        return 0 if self.services.client.clock_stands else self.definition.timeout_ms
+
+    def is_ended(self) -> bool:
+        return all(run.is_ended for run in self.runs)

@@ -1,0 +1,1 @@
+"""Keeps leases alive, and handles lost leases and frozen workers."""

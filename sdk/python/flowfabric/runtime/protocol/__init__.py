@@ -1,0 +1,1 @@
+"""Sends the requests of the worker protocol, and retries them."""

@@ -1,0 +1,1 @@
+"""Starts, reloads, recycles and stops worker processes."""
