@@ -111,7 +111,7 @@ class Audit:
     def _check_effect(self, node: Node, parents: tuple[Node, ...]) -> Iterator[Violation]:
         name, calls = node["id"], self._calls[node["id"]]
         status, last = self._seen.steps.get(name, "not listed"), calls[-1]
-        # Exception: "A running step loses a race, or outlasts `grace`"
+        # Exception: reference/guarantees.md#interrupted-step
         is_excused = "patience_ms" in node or self._saga.is_hasty
         may_stop = is_excused or any(parent.get("join") == "group" for parent in parents)
         completed = [call for call in calls if call.outcome == "end"]
@@ -137,7 +137,7 @@ class Audit:
             yield Violation("happened twice", name)
         if status != "completed":
             yield Violation("not saved", name, f"is {status}")
-        # Exception: "A child takes more than 30 seconds to handle its parent's cancellation request"
+        # Exception: guides/cancellation.md#slow-child-cleanup
         waiting = parents if self._seen.cancel_took_s < CHILD_GRACE_S else ()
         for undone in [name, *(parent["id"] for parent in waiting if parent["op"] == "children")]:
             if any(undo.started < completed[-1].ended for undo in self._calls[f"undo {undone}"]):
@@ -149,9 +149,9 @@ class Audit:
 
     def _may_repeat_cleanup(self, first: Call, repeat: Call, parents: tuple[Node, ...]) -> bool:
         """A failure in another branch interrupts cleanup that outlasts the grace period. A cancellation never does."""
-        if self._saga.is_hasty:  # Exception: "A call outlives `grace` or its lease"
+        if self._saga.is_hasty:  # Exception: reference/guarantees.md#late-call
             return any(entry["event"] == "error" for entry in self._seen.entries[: repeat.started])
-        # Exception: "A parent fails while its child is in a cleanup step". Even then, a marked step runs to its end.
+        # Exception: guides/cancellation.md#parent-fails-during-cleanup. Even then, a marked step runs to its end.
         is_marked = next(parent["marked"] for parent in reversed(parents) if parent["op"] == "saga")
         is_retried_child = len(self._runs_of(parents)) > 1 and self._seen.retried_at > 0
         return is_retried_child and (first.outcome == "end" or not is_marked)
@@ -166,7 +166,7 @@ class Audit:
 
     def _is_cut_off(self, parents: tuple[Node, ...]) -> bool:
         """A run that fails cancels its children outright, which is like a kill."""
-        # Exception: "A parent fails while its child is running"
+        # Exception: reference/guarantees.md#parent-fails
         *ancestors, _ = self._runs_of(parents)
         return bool(ancestors) and (self._seen.retried_at > 0 or any(map(self._has_error, ancestors)))
 

@@ -1,7 +1,7 @@
 """Applies a program's ledger to a provider that deduplicates by key, and checks that each outcome is truthful.
 
 The harness adds its own entries to those of the drivers: `episode`, `outcome`, `abandon` and its actions. The two
-exemptions cite their rows in the table of exceptions in doc/reference/guarantees.md.
+exemptions link to the text in doc/ that allows them.
 """
 
 from collections import Counter
@@ -59,7 +59,7 @@ class Audit:
             elif event == "episode":
                 self._episode.clear()
                 self._has_lost_lease = False
-            elif event == "abandon":  # Exception: "`--fresh` after a handler that didn't complete"
+            elif event == "abandon":  # Exception: guides/cancellation.md#fresh-after-failed-handler
                 self.counts["exempt fresh retries"] += 1
                 self._exempt.update(effect["id"] for effect in self._standing.values())
             elif event == "await" and (entry["id"] != "deploy" or self._program.time_limit == "timeout"):
@@ -95,7 +95,7 @@ class Audit:
             return
         if number in self._overtaken and number not in self._without_lease:
             yield Violation("compensated too early", name)
-        elif number in self._overtaken:  # Exception: "A call outlives `grace` or its lease"
+        elif number in self._overtaken:  # Exception: reference/guarantees.md#late-call
             self.counts["exempt late calls"] += 1
             self._exempt.add(name)
         if not name.startswith(UNDO) and self._episode["end", call["run"], name] > 1 and not self._has_lost_lease:

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Checks that every relative link in the Markdown files points to an existing file and, if it has one, anchor.
 
-usage: links.py [FILE…]    without arguments, checks every Markdown file of the project and released-links.txt
+usage: links.py [FILE…]    without arguments, checks every Markdown file of the project, released-links.txt, and the
+                           comments that exempt a case from a test: `Exception: PAGE#ANCHOR`, relative to doc/
 """
 
 import collections
@@ -19,6 +20,7 @@ FENCED_CODE = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 INLINE_CODE = re.compile(r"`[^`\n]*`")
 LINK = re.compile(r"""\]\(([^)\s]+)(?: "[^"]*")?\)|^\[[^\]]+\]: +(\S+)|\b(?:href|src)="([^"]+)\"""", re.MULTILINE)
 HEADING = re.compile(r"^#{1,6} +(.*?) *$", re.MULTILINE)
+EXEMPTION = re.compile(r'(?:# |""")Exception: (\S*\w)')
 EXPLICIT_ANCHOR = re.compile(r'<a (?:id|name)="([^"]+)"')
 
 
@@ -72,11 +74,18 @@ def released_links() -> Iterator[tuple[pathlib.Path, int, str]]:
             yield listing, line, f"../../{link}"
 
 
+def exemption_links() -> Iterator[tuple[pathlib.Path, int, str]]:
+    for source in (*ROOT.glob("test/**/*.py"), *ROOT.glob("sdk/conformance/*.py")):
+        for line, text in enumerate(source.read_text().splitlines(), 1):
+            if cited := EXEMPTION.search(text):
+                yield source, line, os.path.relpath(ROOT / "doc" / cited[1], source.parent)
+
+
 def main() -> int:
     pages = [pathlib.Path(name).resolve() for name in sys.argv[1:]] or list(markdown_files())
     links = [(page, line, link) for page in pages for line, link in relative_links(page)]
     if not sys.argv[1:]:
-        links += released_links()
+        links += [*released_links(), *exemption_links()]
     broken = 0
     for page, line, link in links:
         if problem := problem_with(page, link):

@@ -85,7 +85,7 @@ def check_batch(server, node):
 
 
 def check_find_advice(origin: str, run_id: str) -> None:
-    """See "Python's `find` gets a run ID" in the table of exceptions."""
+    """Exception: guides/valkey-cluster.md#find-while-shard-is-down"""
     try:
         App(origin, outage_timeout=0).find(run_id)
     except ServerAway as outage:

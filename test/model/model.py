@@ -4,7 +4,7 @@ The model predicts the response to each action. It doesn't predict which worker 
 journal of the tasks, and then requires a documented reason for the status of every run.
 
 Accepted work must take effect, in the order of the calls. A comment that starts with "Exception:" marks each exemption
-from these rules, and names its row in the last table of reference/guarantees.md.
+from these rules, and links to the text in doc/ that allows it. test/docs/links.py checks those links.
 """
 
 from __future__ import annotations
@@ -142,7 +142,7 @@ class Run:
     invocations: int = 0
     is_discarded: bool = False
     dismissal: str | None = None  # counts only after an unsuccessful ending
-    may_be_superseded: bool = False  # Exception: "A key is reused after its window"
+    may_be_superseded: bool = False  # Exception: guides/unique-runs.md#holding-a-key
     is_paused: bool = False
     has_left_line: bool = False  # a pause or an edit may have changed its turn
     edited_label: int | None = None
@@ -201,7 +201,7 @@ class Key:
     until: str | int | None
     window_end: int  # of the duration in `until`, or else of the default window
     remembered_until: int
-    may_be_forgotten: bool = False  # Exception: "A key is reused after its window"
+    may_be_forgotten: bool = False  # Exception: guides/unique-runs.md#holding-a-key
 
     def is_held(self, now: int, own_until: str | int | None = None) -> bool:
         match own_until or self.until:
@@ -273,7 +273,7 @@ class Model:
             return key.run
         if not key or key.is_held(self.now):
             return None
-        # Exception: "SQL submits one task and key to two queues"
+        # Exception: guides/transactions.md#one-key-in-two-queues
         for run, queue in self.from_sql.get((request.action.task, request.key), []):
             if not run.shares_key and not run.is_deleted and queue == request.queue:
                 return run if not until or replace(key, run=run).is_held(self.now, until) else None
@@ -292,7 +292,7 @@ class Model:
             # Only a second run can be outside the key's partition, so SQL has found its own earlier run.
             if sharing and not run and run_id.split(".")[0] != sharing[-1].id.split(".")[0]:
                 run = sharing[-1]
-        # Exception: "SQL submits one task and key to two queues"
+        # Exception: guides/transactions.md#one-key-in-two-queues
         if returned in queues and not returned.shares_key and request.queue in queues[returned]:
             return
         is_second = run in queues and queues[run] != {request.queue} and returned is not run
@@ -431,7 +431,7 @@ class Model:
     def news_for(self, run: Run, taken: int | None = None) -> list[Event]:
         """An event that has outlived its window counts only if the run has `taken` it."""
         events = [event for event in run.news if event.action.subject == run.request.action.subject]
-        # Exception: "A run listens for an event after 90 days, or for another subject after 7 days"
+        # Exception: reference/guarantees.md#expired-event
         is_continuous = run.request.action.subject and not run.is_retried and not run.request.action.debounce
         window = OWN_SUBJECT_WINDOW if is_continuous else EVENT_WINDOW
         return [event for event in events if self.now < event.at + window or event.label == taken]
@@ -704,7 +704,7 @@ class Model:
         child = run.saved.get(name)
         is_expected = child.outcome in ("failed", "cancelled") if child else name.startswith("fail")
         require(is_expected, "outcome", f"{name} of {run} failed")
-        self.finish(run, "failed")  # Exception: "A run fails or is cancelled with unread signals"
+        self.finish(run, "failed")  # Exception: reference/guarantees.md#unread-signals
 
     def on_complete(self, run: Run) -> None:
         stopped = run.unread_when_asked if run.is_asked else ()

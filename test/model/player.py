@@ -93,8 +93,8 @@ class Player:
             raise
 
     def separate_sql_from_events(self, action: history.Action) -> None:
-        # Exception: "An event and an SQL submission share a millisecond"
-        # Exception: "An SQL submission directly follows an event"
+        # Exception: guides/published-events.md#event-in-same-millisecond
+        # Exception: guides/published-events.md#sql-after-event
         calls = action.actions if isinstance(action, history.Burst) else [action]
         uses_sql = any(isinstance(call, history.Submit) and call.route in history.SQL_ROUTES for call in calls)
         if uses_sql and any(event.at == self.model.now for event in self.model.events):
@@ -261,7 +261,7 @@ class Player:
             self.model.submit(request, response)
 
     def detect_forgotten_key(self, request: Request, response: Response) -> None:
-        # Exception: "A key is reused after its window"
+        # Exception: guides/unique-runs.md#holding-a-key
         key, run = self.model.key_of(request), self.model.holder(request)
         is_uncertain = key and run is key.run and key.may_be_forgotten
         if not is_uncertain or not response.run_id or self.model.find(response.run_id):

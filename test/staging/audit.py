@@ -19,7 +19,7 @@ STALLING_PHASES = {"freeze", "silence", "failover", "migration"} | {
 
 
 def overlaps_loss(entries, began, ended):
-    # Exception: "PostgreSQL promotes an asynchronous replica"
+    # Exception: reference/guarantees.md#asynchronous-failover
     return any(began <= loss.at and loss.began <= ended for loss in entries["loss"])
 
 
@@ -33,7 +33,7 @@ def list_accepted(entries):
     stalls = [phase for phase in entries["phase"] if phase.name in STALLING_PHASES]
 
     def may_be_late(one):
-        # Exception: "A worker keeps running after it has lost its lease"
+        # Exception: reference/guarantees.md#lost-lease
         is_stalled = any(one.asked <= stall.at and stall.began <= accepted_at[one.token] for stall in stalls)
         return is_stalled and one.token not in returned
 
@@ -101,7 +101,7 @@ def check_streams(entries):
         is_in_order = words == [[shown, number] for number in range(len(words))] and stream.events.count("welcome") < 2
         is_saved, is_whole = shown == stream.token, len(words) == stream.words
         # A failover can lose the end of the saved answer, or an answer that the reader has received in full.
-        # Exception: "A failover loses the last items of a stream"
+        # Exception: guides/streaming.md#lost-stream-items
         is_expected = (is_saved or is_whole) if (stream.key, shown) in at_risk else (is_saved and is_whole)
         if not (is_in_order and is_expected):
             yield f"{stream.key} saved {stream.words} words of {stream.token}, but its reader has {stream.events}"

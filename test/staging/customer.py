@@ -172,7 +172,7 @@ class Customer:
                 if message.get("event") == "end":
                     return [event["value"] for event in self.events]
                 if message.get("event") == "failure":
-                    # Exception: "Valkey promotes a replica that is behind"
+                    # Exception: guides/valkey-cluster.md#lagging-replica
                     may_diverge = self.workload.wait_out_loss(began) or began <= self.workload.unreplicated_reads_until
                     assert may_diverge, f"the stream failed: {message['data']}"
                     self.events, cursor, began = [], None, time.monotonic()

@@ -103,7 +103,7 @@ class Workload:
 
     def wait_out_loss(self, since):
         """Waits for the end of a failover in progress. Returns whether a commit after `since` may have been lost."""
-        # Exception: "PostgreSQL promotes an asynchronous replica"
+        # Exception: reference/guarantees.md#asynchronous-failover
         while self._loss_ended_at == math.inf:
             time.sleep(0.05)
         return since <= self._loss_ended_at
