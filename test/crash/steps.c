@@ -3,7 +3,7 @@
  * more effects are repeated than processes were killed.
  *
  * Each handler writes to one log, in which lines are whole: E before it saves a step, A when that was acknowledged.
- * test/e2e/step_kills.sh does the same to scripts.
+ * test/e2e/jobs/step_kills.sh does the same to scripts.
  *
  * usage: steps [--kills N] [--seed N]      20, FF_SOAK=1: 1,000
  */

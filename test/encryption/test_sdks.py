@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from e2e.support.http_api import ALL_SCOPES, Server, serving
+from e2e.support.store_dumps import Dump, dump_postgres, dump_valkey
 from flowfabric import App, FlowFabricError, Run, RunFailed
-from http_api import ALL_SCOPES, Server, serving
 from servers import Postgres, Valkey, running, until
-from store_dumps import Dump, dump_postgres, dump_valkey
 
 TYPESCRIPT = Path(os.environ["TYPESCRIPT_SDK"])
 PROGRAMS = {

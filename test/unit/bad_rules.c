@@ -129,11 +129,11 @@ static const struct rule rules[] = {
     {"register_tasks.slots", ANY, 0, NULL, 0},
     {"keep_schedules", ANY, 0, NULL, 0},
     {"keep_limits", ANY, 0, NULL, 0},
-    {"renew_worker.claims", ANY, 0, NULL, 0}, /* e2e/operating.py */
+    {"renew_worker.claims", ANY, 0, NULL, 0}, /* e2e/monitoring/operating.py */
     {"renew_worker.leases", ANY, 0, NULL, 0}, /* task_workers.ff */
     {"renew_worker.stopping", ANY, 0, NULL, 0}, /* worker_rules.ff */
     {"retire_worker.crashed", ANY, 0, NULL, 0},
-    {"retire_worker.frozen", ANY, 0, NULL, 0}, /* these six: e2e/step_lifecycle.py */
+    {"retire_worker.frozen", ANY, 0, NULL, 0}, /* these six: e2e/workers/step_lifecycle.py */
     {"retire_worker.overdue", ANY, 0, NULL, 0},
     {"retire_worker.running", ANY, 0, NULL, 0},
     {"renew_worker.running", ANY, 0, NULL, 0},

@@ -16,7 +16,7 @@
 #include "test/lib/server_world.h"
 #include "wire/openapi.h"
 
-#define BODY_SENT_MAX ((size_t)8 << 20) /* e2e/large_values.sh sends a body at the largest limit */
+#define BODY_SENT_MAX ((size_t)8 << 20) /* e2e/runs/large_values.sh sends a body at the largest limit */
 
 enum shown { TOKEN_NONE, TOKEN_WRONG, TOKEN_OTHER_SCOPE, TOKEN_RIGHT, TOKENS };
 enum type { TYPE_JSON, TYPE_NONE, TYPE_OTHER, TYPES };

@@ -1,4 +1,4 @@
-// Erasing a run. test/e2e/erasure.py checks what remains in the store.
+// Erasing a run. test/e2e/access/erasure.py checks what remains in the store.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
 /*
- * Decides whether a run is stuck, and why. test/e2e/alarms.py has a case for every reason to wait.
+ * Decides whether a run is stuck, and why. test/e2e/monitoring/alarms.py has a case for every reason to wait.
  */
 #ifndef OP_STUCK_CAUSE_H
 #define OP_STUCK_CAUSE_H

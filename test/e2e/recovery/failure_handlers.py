@@ -1,0 +1,297 @@
+"""Undos of every key, incomplete undos, and when and where a failure handler starts."""
+
+import os
+import pathlib
+import subprocess
+import tempfile
+from unittest import mock
+
+from e2e.recovery.compensation import (
+    DONE,
+    SETTLED,
+    Shop,
+    advance,
+    child,
+    fail,
+    get,
+    names,
+    raised,
+    retry,
+    save,
+    undo,
+    warnings,
+)
+from e2e.support.http_api import run_cases, serving
+from e2e.support.stores import empty_store
+from e2e.workers.worker_protocol import FEATURES, HOUR_MS
+from servers import dev_server, running
+
+DAY_MS = 24 * HOUR_MS
+FAILS = fail("ship"), raised("ship")
+POLLING = {"type": "settle", "running": [{"name": "poll"}]}
+
+
+class NewShop(Shop):
+    def __init__(self, server, **definition):
+        super().__init__(server, after_failure=True, **definition)
+
+    def register(self):
+        self.post("register", **self.registration, features=["compensation", "undoes_all"])
+
+
+def undo_all(*steps, **fields):
+    return undo(undoes_all=steps, **fields)
+
+
+def prefixes(claimed):
+    return {"*" if "all_keys" in one else one["key"]: one["idempotency_prefix"] for one in claimed["redone"]}
+
+
+def has_alarm(shop):
+    groups = shop.server.operation("count_stuck_runs").get("groups", [])
+    return ("undo_incomplete", shop.handler) in [(group["cause"], group.get("task")) for group in groups]
+
+
+def exists(server, run):
+    return server.request("GET", f"/v1/runs/{run}").status == 200
+
+
+def the_latest_undo_of_a_key_decides_its_prefix(server):
+    shop, rows = NewShop(server), [save("row", key=key) for key in "12"]
+    run = shop.begin(save("open"), *rows, *FAILS)
+    seen, every_key = [], undo_all("row", key="2")
+    for declared, kept in (every_key, []), (undo("row", key="2"), ["row1"]), (every_key, []):
+        shop.handle(declared, save("refund", key="2"), DONE)
+        assert warnings(retry(server, run)) == []
+        claimed = shop.resume(*rows, *FAILS)
+        assert names(claimed) == ["open", *kept]
+        seen.append(prefixes(claimed))
+    first, second, third = seen
+    assert [list(one) for one in seen] == [["*"], ["*", "2"], ["*"]]
+    assert first["*"] == second["*"]
+    assert len({claimed["idempotency_prefix"], first["*"], second["2"], third["*"]}) == 4
+
+
+def every_child_stops_first_and_is_replaced(server):
+    shop, parts = NewShop(server), Shop(server)
+    group = [child("chunk", parts, key=key) for key in "12"]
+    run = shop.begin(*group)
+    earlier = [parts.resume(DONE)["run"], parts.resume()["run"]]
+    shop.do(*FAILS)
+    shop.handle()
+    assert not shop.do(undo_all("chunk")).get("started")
+    parts.do(SETTLED)
+    assert shop.do(undo_all("chunk"))["started"]
+    shop.do(save("refund"), DONE)
+    assert "has undone this child" in server.ff("retry", earlier[1]).stderr
+    retry(server, run)
+    Shop.register(shop)  # an SDK without the feature would reuse the idempotency keys
+    newer = {**shop.registration, "worker": "newer", "features": ["compensation", "undoes_all"]}
+    server.ok("POST", "/v1/worker/register", newer)
+    assert shop.is_idle()
+    shop.register()
+    shop.resume(*group)
+    assert not {parts.resume(DONE)["run"] for _ in group} & set(earlier)
+
+
+def a_child_may_depend_on_any_undone_key(server):
+    shop, parts = NewShop(server), Shop(server)
+    shop.begin(save("charge", key="7"), child("pack", parts, started_after=1))
+    parts.resume(*FAILS)
+    shop.do(raised("pack"))
+    shop.handle(undo_all("charge"), save("refund"), DONE)
+    assert 'undone step "charge"' in server.ff("retry", parts.run).stderr
+
+
+def invalid_names_are_rejected(server):
+    shop, many = NewShop(server), [f"step {i}" for i in range(31)]
+    shop.begin(*FAILS)
+    shop.handle()
+    for invalid in [""], ["a\nb"], ["x" * 129], ["a", "b"]:
+        assert shop.apply(shop.lease, undo(*many, undoes_all=invalid))[0]["error"]["code"] == "invalid_input"
+    assert shop.do(undo(*many, undoes_all=["x" * 128]))["started"]
+
+
+def an_empty_declaration_covers_one_failure(server):
+    shop = NewShop(server)
+    run = shop.begin(save("charge"), *FAILS)
+    shop.handle(undo_all(), fail("refund"), DONE)
+    assert not has_alarm(shop)
+    assert warnings(retry(server, run)) == []
+    shop.resume(*FAILS)
+    shop.handle(DONE)
+    assert warnings(retry(server, run)) == [("undeclared_undo", "charge")]
+    retry(server, shop.run, fresh=True)
+    shop.handle(undo_all())  # the run has been retried, but there is nothing to undo
+
+
+def a_name_that_no_step_has_warns(server):
+    for name, expected in ("chrage", [("undo_key_mismatch", "chrage")]), ("ship", []), ("mail", []):
+        shop = NewShop(server)
+        run = shop.begin(save("charge"), *FAILS)
+        shop.handle(undo(name), save("refund"), DONE)
+        retry(server, run)
+        shop.resume(save("ship"), save("mail"))
+        assert warnings(shop.do(DONE)) == warnings(get(server, run)) == expected
+
+
+def fail_refund(server, ending, **definition):
+    shop = NewShop(server, **definition)
+    run = shop.begin(save("charge"), *FAILS)
+    shop.handle(undo_all("charge"), undo_all("charge", key="other"), save("refund", key="other"), fail("refund"))
+    assert not has_alarm(shop)
+    shop.do(ending)
+    assert has_alarm(shop)
+    return shop, run
+
+
+def an_incomplete_undo_is_stuck_until_it_is_resolved(server):
+    shop, run = fail_refund(server, raised("refund"))
+    for command in "get", "why":
+        assert 'failed; the undo of step "charge"' in server.ff(command, run, "-o", "table").stdout
+    retry(server, shop.run)
+    shop.handle(undo_all("charge"), save("refund"), DONE)
+    assert not has_alarm(shop)
+
+    shop, run = fail_refund(server, DONE)
+    for _ in range(2):
+        server.operation("dismiss_run", execution_id=shop.run)
+    assert not has_alarm(shop)
+    assert "did not complete" in server.ff("retry", run).stderr
+
+    shop, run = fail_refund(server, DONE)
+    retry(server, run, fresh=True, force=True)
+    assert not has_alarm(shop)
+
+
+def check_export_keeps_the_alarm(server, url, folder):
+    shop, _ = fail_refund(server, DONE)
+    file, other = f"{folder}/handler.jsonl", f"sqlite:{folder}/other.db"
+    assert server.ff("export", "--url", url, shop.run, file).returncode == 0
+    assert server.ff("import", "--url", other, file).returncode == 0
+    assert "undo_incomplete" in server.ff("--url", other, "call", "count_stuck_runs").stdout
+
+
+def an_incomplete_undo_is_retained(server):
+    shop, parts = NewShop(server), Shop(server)
+    run = shop.begin(child("charge", parts))
+    parts.resume(DONE)
+    shop.do(*FAILS)
+    shop.handle(undo("charge"), fail("refund"), DONE)
+    advance(server, 30 * DAY_MS)
+    assert "an undo did not complete" in server.ff("doctor").stdout
+    assert "undo_incomplete" in [one["cause"] for one in server.ok("GET", "/v1/overview")["incidents"]]
+    assert 'ff_stuck_runs{cause="undo_incomplete"' in server.request("GET", "/metrics").text
+    assert all(exists(server, one) for one in (run, parts.run, shop.run))
+    assert "retained_until" not in get(server, run)
+    server.operation("dismiss_run", execution_id=shop.run)
+    advance(server, 3 * DAY_MS)
+    assert not any(exists(server, one) for one in (run, parts.run, shop.run))
+
+
+def a_handler_is_left_to_a_worker_that_is_new_enough(server):
+    shop = NewShop(server, definition="v1")
+    before = shop.begin({"type": "release", "delay_ms": HOUR_MS})
+    task, handler = shop.registration["tasks"]
+    newer = {**shop.registration, "worker": f"{shop.name}-v2", "tasks": [{**task, "definition": "v2"}, handler]}
+    server.ok("POST", "/v1/worker/register", newer)
+    server.operation("cancel_execution", execution_id=before)
+    shop.handle(DONE)
+    for _ in range(2):
+        shop.begin(*FAILS)
+    assert shop.is_idle()
+    claim = {"worker": newer["worker"], "lease_ms": HOUR_MS, "queues": [shop.handler], "wait_ms": 30_000}
+    assert server.ok("POST", "/v1/worker/claim", claim)["runs"]
+    server.ok("POST", "/v1/worker/register", {**newer, "queues": ["another"]})
+    shop.handle(DONE)
+    server.ok("POST", "/v1/worker/register", newer)
+    shop.begin(*FAILS)
+    server.ok("POST", "/v1/worker/leave", {"worker": newer["worker"]})
+    shop.handle(DONE)
+
+
+def only_the_undos_of_an_immediate_handler_wait(server):
+    shop = NewShop(server, immediate_after_failure=True)
+    server.ok("POST", f"/v1/runs/{shop.begin()}/cancel", {})
+    shop.do(POLLING)
+    lost = shop.lease
+    shop.handle()
+    assert shop.do(undo_all(name="page"))["started"]
+    assert not shop.do(undo("poll")).get("started")
+    shop.apply(lost, SETTLED)
+    assert shop.do(undo("poll"))["started"]
+
+
+def a_delayed_handler_names_the_step(server):
+    shop = NewShop(server)
+    server.ok("POST", f"/v1/runs/{shop.begin()}/cancel", {})
+    for elapsed_ms, expected in (4999, []), (1, [("handler_delayed", "poll")]), (10_000, []):
+        advance(server, elapsed_ms)
+        assert warnings(shop.do(POLLING)) == expected
+    [handler] = server.operation("why", execution_id=shop.run)["blockers"]
+    why = get(server, handler["id"])["why"]
+    assert 'step "poll"' in why
+    assert "`immediate`" in why
+
+
+def ff_erases_the_children_of_a_deleted_run(server):
+    shop, parts = Shop(server), Shop(server)
+    run = shop.begin(child("mail", parts), tags={"customer": "ann"})
+    parts.resume(*FAILS)
+    shop.do(DONE)
+    advance(server, 3 * DAY_MS)
+    assert not exists(server, run)
+    for options, remains in (["--namespace", "other"], True), (["--dry-run"], True), ([], False):
+        assert server.ff("erase", "--tag", "customer=ann", "--yes", *options).returncode == 0
+        assert exists(server, parts.run) == remains
+
+
+def check_beside_previous_release(url, folder):
+    tool = pathlib.Path(os.environ["SOURCE_DIR"], "tool/previous-release")
+    previous = pathlib.Path(subprocess.check_output([tool, "7a71456e"], text=True).strip(), "build/release")
+    log = pathlib.Path(folder, "previous.log")
+    with running(dev_server(url, log, previous)) as old, serving(url, FF_DEV_MODE="1") as new:
+        with mock.patch("worker_protocol.FEATURES", FEATURES[: FEATURES.index("fan_out") + 1]):  # those of format 9
+            shop = NewShop(new)
+        shop.begin(*FAILS)
+        shop.handle(undo("charge"))
+        for result in shop.apply(shop.lease, undo_all("charge"), undo_all()):
+            assert result["error"]["code"] == "schema_upgrade_required"
+        shop.do(DONE)
+        assert not has_alarm(shop)
+        immediate = {**shop.registration, "worker": "w", "tasks": [{"name": "t", "immediate_after_failure": True}]}
+        assert new.request("POST", "/v1/worker/register", immediate).json["code"] == "schema_upgrade_required"
+        assert new.ff("erase", "--url", old.origin, "--tag", "a=b").returncode == 0
+
+
+ON_EVERY_STORE = [
+    the_latest_undo_of_a_key_decides_its_prefix,
+    every_child_stops_first_and_is_replaced,
+    an_empty_declaration_covers_one_failure,
+    a_name_that_no_step_has_warns,
+    an_incomplete_undo_is_stuck_until_it_is_resolved,
+    a_handler_is_left_to_a_worker_that_is_new_enough,
+    only_the_undos_of_an_immediate_handler_wait,
+]
+WITH_TEST_CLOCK = [
+    a_child_may_depend_on_any_undone_key,
+    invalid_names_are_rejected,
+    a_delayed_handler_names_the_step,
+    an_incomplete_undo_is_retained,
+    ff_erases_the_children_of_a_deleted_run,
+]
+
+if __name__ == "__main__":
+    with serving("memory:", FF_TEST_CLOCK="1", FF_DEV_MODE="1") as started:
+        run_cases(started, WITH_TEST_CLOCK)
+    with serving("memory:?shards=3", FF_DEV_MODE="1") as started:
+        run_cases(started, ON_EVERY_STORE)
+    with tempfile.TemporaryDirectory() as work, serving(store := f"sqlite:{work}/test.db", FF_DEV_MODE="1") as started:
+        run_cases(started, ON_EVERY_STORE)
+        check_export_keeps_the_alarm(started, store, work)
+    for kind in "postgres", "valkey":
+        print(f"On {kind}:")
+        with empty_store(kind) as (store, _), serving(store, FF_DEV_MODE="1") as started:
+            run_cases(started, ON_EVERY_STORE)
+    with empty_store("valkey") as (store, _), tempfile.TemporaryDirectory() as work:
+        check_beside_previous_release(store, work)

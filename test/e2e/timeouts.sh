@@ -1,4 +1,0 @@
-#!/bin/sh
-# --timeout holds for the verbs that open a store by themselves.
-set -eu
-for store in postgres valkey; do python3 -B "$SOURCE_DIR/test/e2e/timeouts.py" $store; done

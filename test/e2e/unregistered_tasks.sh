@@ -1,3 +1,0 @@
-#!/bin/sh
-# The bound on unregistered task names in a queue.
-exec python3 -B "$SOURCE_DIR/test/e2e/unregistered_tasks.py"
