@@ -171,6 +171,10 @@ if(NOT FF_FUZZ)
       e2e/run_stream e2e/shared_limits e2e/step_lifecycle e2e/worker_protocol APPEND PROPERTY LABELS long)
   endif()
 
+  ff_test(dist/install e2e 7200 ${CMAKE_CURRENT_SOURCE_DIR}/dist/run.sh)
+  ff_test(dist/git_url e2e 7200 ${CMAKE_CURRENT_SOURCE_DIR}/dist/git_url.sh)
+  set_tests_properties(dist/install dist/git_url PROPERTIES RESOURCE_LOCK static_build) # the second one uses ccache
+  ff_test(dist/workflows e2e 600 ${CMAKE_CURRENT_SOURCE_DIR}/dist/workflows.sh)
   ff_test(musl e2e 1800 ${CMAKE_SOURCE_DIR}/tool/check-musl)
   ff_test(headers unit 60 sh ${CMAKE_SOURCE_DIR}/tool/check-headers ${CMAKE_SOURCE_DIR}/include)
 endif()

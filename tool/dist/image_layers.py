@@ -50,7 +50,9 @@ def configure_base(root: Path) -> None:
     (root / "usr/lib/ssl/cert.pem").symlink_to("/etc/ssl/certs/ca-certificates.crt")  # OpenSSL's default
     for command in COMMANDS:
         (root / "bin" / command).symlink_to("busybox")
-    (root / "etc/passwd").write_text(f"root:x:0:0::/root:/bin/sh\nflowfabric:x:{USER_ID}:{USER_ID}::/{DATA_DIR}:/bin/sh\n")
+    (root / "etc/passwd").write_text(
+        f"root:x:0:0::/root:/bin/sh\nflowfabric:x:{USER_ID}:{USER_ID}::/{DATA_DIR}:/bin/sh\n"
+    )
     (root / "etc/group").write_text(f"root:x:0:\nflowfabric:x:{USER_ID}:\n")
     (root / "tmp").chmod(0o1777)
 

@@ -24,7 +24,8 @@ import (
 	"time"
 )
 
-const installAdvice = "run `./dev build programs` in a clone of FlowFabric, then add build/optimized to PATH or set " +
+const installAdvice = "unpack the ff archive of a release, or run `./dev build programs` in a clone of FlowFabric. " +
+	"Then add the unpacked directory or build/optimized to PATH, or set " +
 	"FLOWFABRIC_SERVER to the path of ff-server. To use a server that is already running, pass its http:// or https:// URL"
 
 // JoinError reports that ff-server could not open the store.
