@@ -290,6 +290,9 @@ void call_drop_kept(struct call *);
 enum ff_rc internal_run(struct engine *, struct call *, struct ff_error *) MUST_USE;
 /* Also fails with the error of the first request that failed. The call may have no requests. */
 enum ff_rc internal_run_all(struct engine *, struct call *, struct ff_error *) MUST_USE;
+/* One step as a transaction of its own. *out: its result, without texts and lists. */
+enum ff_rc run_step(struct engine *, enum op_id, const void *args, void *out,
+                    struct ff_error *) MUST_USE;
 /* For internal_run, which divides a call among as many commits as op/commit_budget.h requires. */
 enum ff_rc executor_run_internal(struct engine *, struct call *, struct ff_error *) MUST_USE;
 /* Queues a prepared call and returns at once. */
@@ -385,12 +388,10 @@ enum scanner_id {
    SCANNER_BIT(SCANNER_PURGE))
 /* Applies the work of these scanners that is due at `now`, bounded; answers how much. */
 uint32_t scan_due(struct engine *, uint32_t scanners, int64_t now, uint32_t *errors);
-void scan_log_failure(const struct engine *, enum scanner_id, const struct ff_error *);
 /* Dedup entries, old events, dead workers: at most SWEEP_BATCH of each. As many as that: there may be more. */
 #define SWEEP_BATCH 1000
 #define SWEEP_MS 60000 /* when none of them says how often */
 uint32_t scan_sweep(struct engine *, uint32_t scanners, int64_t now, uint32_t *errors);
-void scan_hint(struct engine *, int64_t due_at);
 /* Goes on with what cascades have left, until nothing is left (scan_flow.c). */
 uint32_t scan_flow_work(struct engine *, int64_t now, uint32_t *errors);
 /* Removes the flows that retention lets go. */
@@ -400,6 +401,18 @@ uint32_t scan_flow_purge(struct engine *, int64_t now, uint32_t *errors);
 uint32_t scan_untold_ends(struct engine *, uint32_t *errors);
 /* The earliest time anything is due, in store time; INT64_MAX when nothing is. */
 int64_t scan_next(const struct engine *);
+
+/* ---- common/log.c ---- */
+void scan_log_failure(const struct engine *, enum scanner_id, const struct ff_error *);
+
+/* ---- common/due.c ---- */
+/* The duty with this time in engine.duties is due at `at`, or earlier. */
+void duty_due(struct engine *, _Atomic int64_t *next, int64_t at);
+void scan_hint(struct engine *, int64_t due_at);
+/* There is reason to look at `at`, in store time. */
+void unblock_hint(struct engine *, int64_t at);
+void cancels_hint(struct engine *, int64_t at);
+void schedules_hint(struct engine *, int64_t clock_at);
 
 /* ---- interval.c ---- */
 extern const struct scanner_info {
@@ -438,8 +451,6 @@ uint32_t scan_quotas(struct engine *, int64_t now, uint32_t *errors);
 /* ---- unblock.c ---- */
 /* Looks at everything that is blocked for want of a capable worker, bounded; answers how much it freed. */
 uint32_t scan_unblock(struct engine *, int64_t now, uint32_t *errors);
-/* There is reason to look at `at`, in store time. */
-void unblock_hint(struct engine *, int64_t at);
 
 /* ---- service.c ---- */
 /* There is something for the service thread. */
@@ -464,8 +475,6 @@ void service_give_way(struct engine *);
 void duties_give_way(struct engine *);
 
 /* ---- duties.c ---- */
-/* The duty with this time in engine.duties is due at `at`, or earlier. */
-void duty_due(struct engine *, _Atomic int64_t *next, int64_t at);
 /* Runs those that are due (a manual engine: up to the first that got anything done); did any? */
 bool duties_run(struct engine *, int64_t now);
 int64_t duties_left_ms(const struct engine *, int64_t now); /* until the next; INT64_MAX = there is none */
@@ -518,6 +527,8 @@ void time_keep(struct engine *);
 /* One page of the walk; true when it has moved any. */
 bool dates_keep(struct engine *);
 int64_t dates_due(const struct engine *); /* when to call that again; INT64_MAX = the clock must be set first */
+
+/* ---- common/clock.c ---- */
 /* The clock was set, and nobody has written it down yet. */
 bool time_stepped(const struct engine *);
 /* The store's time, as far as it can be told without asking the store. */
@@ -550,9 +561,6 @@ enum ff_rc doctor_run(struct engine *, const void *args, void *result, struct ff
 enum ff_rc ping_run(struct engine *, const void *args, void *result, struct ff_error *) MUST_USE;
 
 /* ---- cancel_flow.c ---- */
-/* One step as a transaction of its own. *out: its result, without texts and lists. */
-enum ff_rc run_step(struct engine *, enum op_id, const void *args, void *out,
-                    struct ff_error *) MUST_USE;
 enum ff_rc cancel_flow_run(struct engine *, const void *args, void *result,
                            struct ff_error *) MUST_USE;
 enum ff_rc cancel_flow_header_run(struct engine *, const void *args, void *result,
@@ -560,12 +568,10 @@ enum ff_rc cancel_flow_header_run(struct engine *, const void *args, void *resul
 /* Cancels more members of flows that owe them: a transaction each; answers how many it ended. asked:
  * by somebody, so that it looks for what others have left even when that scanner does not run here. */
 uint32_t scan_cancels(struct engine *, bool asked, int64_t now, uint32_t *errors);
-void cancels_hint(struct engine *, int64_t at);
 
 /* ---- scan_schedule.c ---- */
 /* Starts the runs of schedules whose time has come, some pages at once. */
 uint32_t scan_schedules(struct engine *, int64_t now, uint32_t *errors);
-void schedules_hint(struct engine *, int64_t clock_at);
 /* Registers what executions of that lane and policy need, unless this process knows that they have it. */
 enum ff_rc lane_assure(struct engine *, struct ff_str lane, struct ff_str policy,
                        struct ff_error *) MUST_USE;

@@ -13,13 +13,6 @@ static int64_t left(int64_t due_at, int64_t now) {
   return due_at == INT64_MAX ? INT64_MAX : due_at - now;
 }
 
-void duty_due(struct engine *e, _Atomic int64_t *next, int64_t at) {
-  int64_t seen = atomic_load(next);
-  while (at < seen && !atomic_compare_exchange_weak(next, &seen, at)) {
-  }
-  if (at < seen) duties_wake(e);
-}
-
 /* ---- work that falls due: the index of due times ---- */
 
 /* Half of the way to what falls due, as long as it is far: who wakes up much too late knows that this process stood

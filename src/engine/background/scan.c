@@ -4,7 +4,7 @@
  * Every item is an operation of its own that re-checks its condition, so doing it twice or late is
  * harmless (BG-2, BG-3).
  */
-#include "engine/audit.h"
+#include "engine/executor/audit.h"
 #include "engine/impl.h"
 #include "engine/shards/moved_keys.h"
 #include "store/calls.h"
@@ -42,10 +42,6 @@ static uint32_t kinds_without(uint32_t scanners) {
   for (int kind = DUE_PROMOTE; kind < DUE_STALE; kind++)
     if (!(scanners & SCANNER_BIT(scanner_of((enum due_kind)kind)))) kinds |= 1u << kind;
   return kinds;
-}
-
-void scan_hint(struct engine *e, int64_t due_at) {
-  duty_due(e, &e->duties.next_due, due_at);
 }
 
 int64_t scan_next(const struct engine *e) { return atomic_load(&e->duties.next_due); }
@@ -113,13 +109,6 @@ static struct request *request_for(struct engine *e, struct call *call,
                                                 ? FF_expire_phase_execution_deadline
                                                 : FF_expire_phase_attempt_timeout};
   return call_request(e, call, OP_expire_execution, args);
-}
-
-void scan_log_failure(const struct engine *e, enum scanner_id scanner,
-                      const struct ff_error *error) {
-  if (service_told(error)) return; /* one line for all of them */
-  engine_log(e, FF_LOG_WARN, "%s: %s: %s", scanner_infos[scanner].name, ff_code_name(error->code),
-             error->detail);
 }
 
 /* What the store refuses of one it refuses of all, mostly: its scanner pauses, which is said once. */

@@ -19,11 +19,6 @@ struct page {
   bool fans_out; /* it only continues deliveries that have many receivers */
 };
 
-void scan_events_hint(struct engine *e, int64_t due_at) {
-  if (due_at != INT64_MAX && engine_scans(e, SCANNER_EVENTS))
-    duty_due(e, &e->duties.events.due_at, due_at);
-}
-
 static void report_failure(struct engine *e, const struct ff_error *error, struct page *page) {
   if (page->errors++) return;
   if (error->code != FF_CODE_corruption || unreadable_first(e, error, 0))

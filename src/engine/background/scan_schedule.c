@@ -14,10 +14,6 @@
 #define PAUSE_MS 1000  /* before what failed is tried again */
 #define AGAIN_MS 60000 /* before one is looked at again whose times this machine cannot tell */
 
-void schedules_hint(struct engine *e, int64_t clock_at) {
-  if (engine_scans(e, SCANNER_SCHEDULES)) duty_due(e, &e->duties.next_schedule, clock_at);
-}
-
 /* ---- reading expressions and zones ---- */
 
 static enum ff_rc calendar_read(struct ff_str expression, struct ff_str zone, struct arena *arena,

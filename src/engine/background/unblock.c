@@ -26,10 +26,6 @@ static void remember(struct unblock_position *p, const struct execution *x) {
   p->execution = execution_id_of(x);
 }
 
-void unblock_hint(struct engine *e, int64_t at) {
-  if (engine_scans(e, SCANNER_UNBLOCK)) duty_due(e, &e->duties.next_unblock, at);
-}
-
 static void request_unblock(struct engine *e, struct call *call, struct exec_id execution) {
   struct ff_unblock_execution_args *args =
       ARENA_NEW(&call->arena, struct ff_unblock_execution_args);

@@ -17,22 +17,6 @@
 
 /* ---- transactions ---- */
 
-enum ff_rc run_step(struct engine *e, enum op_id op, const void *args, void *out,
-                    struct ff_error *error) {
-  struct call call = {.op = OP_run_scanner, .out = out};
-  memset(out, 0, op_infos[op].result_size);
-  arena_init(&call.arena);
-  call_reserve(&call, 1);
-  struct request *r = call_request(e, &call, op, args);
-  enum ff_rc rc = r->refused ? FF_OK : internal_run(e, &call, error);
-  if (rc == FF_OK && r->rc != FF_OK) {
-    rc = r->rc;
-    if (error) *error = r->error;
-  }
-  arena_fini(&call.arena);
-  return rc;
-}
-
 /* The next stretch of a flow's members; moves `at` on. */
 static enum ff_rc drain_once(struct engine *e, struct own_cancel *at, bool unreadable_too,
                              struct drain_flow_result *out, struct ff_error *error) {
@@ -44,10 +28,6 @@ static enum ff_rc drain_once(struct engine *e, struct own_cancel *at, bool unrea
 }
 
 /* ---- in the background ---- */
-
-void cancels_hint(struct engine *e, int64_t at) {
-  duty_due(e, &e->duties.next_cancel, at);
-}
 
 /* One more to be drained at once; when there are too many, their due time will do. */
 static void drain_later(struct engine *e, struct own_cancel c) {

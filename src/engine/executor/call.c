@@ -4,7 +4,7 @@
  * Argument checks run here, in the caller's thread, before anything is loaded. Answers are made by
  * the leader after the commit.
  */
-#include "engine/audit.h"
+#include "engine/executor/audit.h"
 #include "engine/impl.h"
 
 void list_push(struct call_list *list, struct call *call) {

@@ -39,7 +39,7 @@ struct request {
   bool met_outage; /* a lost connection has used up one of its tries */
   /* an earlier one of the call without which this one fails too (OC-1: lane, then create) */
   const struct request *needs;
-  const struct audit_action *audit; /* engine/audit.h */
+  const struct audit_action *audit; /* engine/executor/audit.h */
   bool refused;  /* by its argument checks: it never runs */
   bool settled;  /* by an earlier batch of a call that runs again in part */
   bool optional; /* its error does not end the call (slots of many-forms, lane registration) */

@@ -6,7 +6,7 @@
  */
 #include "engine/executor/internal.h"
 
-#include "engine/audit.h"
+#include "engine/executor/audit.h"
 #include "store/sqlite/backlog.h"
 
 enum { BACKLOG_BYTES = 1 << 20, BUSY_CALLERS_BYTES = 256 << 10, PACE_MAX_US = 5000000 };
@@ -84,4 +84,20 @@ enum ff_rc internal_run_all(struct engine *e, struct call *call, struct ff_error
     TRY(request->rc);
   }
   return FF_OK;
+}
+
+enum ff_rc run_step(struct engine *e, enum op_id op, const void *args, void *out,
+                    struct ff_error *error) {
+  struct call call = {.op = OP_run_scanner, .out = out};
+  memset(out, 0, op_infos[op].result_size);
+  arena_init(&call.arena);
+  call_reserve(&call, 1);
+  struct request *r = call_request(e, &call, op, args);
+  enum ff_rc rc = r->refused ? FF_OK : internal_run(e, &call, error);
+  if (rc == FF_OK && r->rc != FF_OK) {
+    rc = r->rc;
+    if (error) *error = r->error;
+  }
+  arena_fini(&call.arena);
+  return rc;
 }

@@ -7,7 +7,7 @@
 #ifndef ENGINE_EXECUTOR_POOLS_H
 #define ENGINE_EXECUTOR_POOLS_H
 
-#include "engine/background/thread.h"
+#include "engine/common/thread.h"
 #include "engine/executor/call.h"
 
 enum call_class {

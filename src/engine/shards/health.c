@@ -8,6 +8,7 @@
 enum {
   PROBE_INTERVAL_MS = 500,
   RETRY_MS = 200,
+  OPENER_POLL_MS = 10,
   INSPECT_INTERVAL_MS = 10000,
   SILENT_MIN_MS = 1000,
   SILENCES_PER_TIMEOUT = 30,
@@ -344,4 +345,11 @@ void health_init(struct shard *shard) {
 void health_fini(struct shard *shard) {
   store_session_close(shard->health.session);
   pthread_mutex_destroy(&shard->health.lock);
+}
+
+enum ff_rc shard_await_usable(const struct shard *shard, struct ff_error *error) {
+  struct park pause = {0};
+  while (shard->opener.is_awaited && !shard_is_given_up(shard))
+    (void)park_wait(&pause, (int64_t)OPENER_POLL_MS * 1000);
+  return shard_check_usable(shard, error);
 }

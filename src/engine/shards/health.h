@@ -76,6 +76,8 @@ bool shard_is_skipped(const struct shard *shard);
 bool shard_is_given_up(const struct shard *shard);
 /* Fails if even a call that needs this member must not be sent to it. */
 enum ff_rc shard_check_usable(const struct shard *shard, struct ff_error *error) MUST_USE;
+/* Like shard_check_usable, but first waits for the shard's opener. */
+enum ff_rc shard_await_usable(const struct shard *shard, struct ff_error *error) MUST_USE;
 /* Sets a transport error that names the member and its state. */
 enum ff_rc shard_error(const struct shard *shard, struct ff_error *error);
 

@@ -3,7 +3,7 @@
  */
 #include "engine/shards/moved_submit.h"
 
-#include "engine/audit.h"
+#include "engine/executor/audit.h"
 #include "op/create/submit.h"
 
 /* Returns NULL unless the error redirects a submission. */

@@ -14,13 +14,6 @@
 
 enum { GRACE_TICK_MS = 10, GRACE_SILENCES = 2, GRACE_SLOWDOWN = 4 };
 
-struct engine *engine_front(struct engine *e) { return e->shard ? e->shard->shards->front : e; }
-
-struct engine *shards_member(const struct engine *e, uint32_t index) {
-  const struct shards *shards = e->shard ? e->shard->shards : e->router;
-  return shards ? shards->members[index].engine : (struct engine *)(uintptr_t)e;
-}
-
 /* ---- opening ---- */
 
 enum ff_rc shards_create_layout(struct engine *e, struct ff_error *error) {
@@ -159,13 +152,6 @@ static void boot_concurrently(struct shards *shards) {
     (void)park_wait(&shards->opener_finished, (int64_t)GRACE_TICK_MS * 1000);
     grace_ms += is_any_open ? -GRACE_TICK_MS : GRACE_SLOWDOWN * GRACE_TICK_MS;
   }
-}
-
-enum ff_rc shard_await_usable(const struct shard *shard, struct ff_error *error) {
-  struct park pause = {0};
-  while (shard->opener.is_awaited && !shard_is_given_up(shard))
-    (void)park_wait(&pause, (int64_t)GRACE_TICK_MS * 1000);
-  return shard_check_usable(shard, error);
 }
 
 enum ff_rc shard_open_late(struct shard *shard, struct ff_error *error) {

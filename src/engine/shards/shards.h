@@ -225,7 +225,5 @@ void shard_duty_due(struct shard *shard, _Atomic int64_t *due_at, int64_t at);
 
 /* Replaces the stand-in of a shard that was unavailable when the engine started. */
 enum ff_rc shard_open_late(struct shard *shard, struct ff_error *error) MUST_USE;
-/* Like shard_check_usable, but first waits for the shard's opener. */
-enum ff_rc shard_await_usable(const struct shard *shard, struct ff_error *error) MUST_USE;
 
 #endif

@@ -67,11 +67,6 @@ void view_close(struct shards *shards) {
   shards->view.engine = NULL;
 }
 
-struct engine *view_member(const struct engine *e, uint32_t index) {
-  const struct engine *home = e->viewed_home;
-  return home && index <= home->config.shard_count ? shards_member(home, index) : NULL;
-}
-
 /* ---- reads ---- */
 
 /* engine_stats samples the gauges, and is abandoned when a member becomes unreadable. The next

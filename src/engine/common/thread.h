@@ -1,8 +1,8 @@
 /*
  * A background thread of the engine. It repeats one function, its round, and sleeps between rounds.
  */
-#ifndef ENGINE_BACKGROUND_THREAD_H
-#define ENGINE_BACKGROUND_THREAD_H
+#ifndef ENGINE_COMMON_THREAD_H
+#define ENGINE_COMMON_THREAD_H
 
 #include "base/park.h"
 #include "flowfabric/error.h"

@@ -2,8 +2,8 @@
  * Chooses the request of an audited call that stores the audit entry (op/audit/audit.h). Background
  * work uses some of the same operations, and stores no entries.
  */
-#ifndef ENGINE_AUDIT_H
-#define ENGINE_AUDIT_H
+#ifndef ENGINE_EXECUTOR_AUDIT_H
+#define ENGINE_EXECUTOR_AUDIT_H
 
 #include "engine/executor/call.h"
 

@@ -1,7 +1,7 @@
 /*
  * The engine's part of the audit log: see audit.h.
  */
-#include "engine/audit.h"
+#include "engine/executor/audit.h"
 
 #include "engine/impl.h"
 #include "op/audit/audit.h"

@@ -12,39 +12,6 @@
 #define NEWEST_EVENTS 64 /* the last ids of a log may belong to nothing */
 #define LOOK_MS 1000     /* at what others may have written down */
 
-int64_t store_now(const struct engine *e) {
-  const struct store_time *t = &e->store->time;
-  if (t->given) return e->options.open.clock_ms(e->options.open.clock_user);
-  if (e->options.manual && !t->boot_ms) return e->step_now;
-  return store_time_at(t, store_boot_ms(e->store));
-}
-
-int64_t store_clock_ahead(const struct engine *e) {
-  const struct store_time *t = &(e->viewed_home ? e->viewed_home : e)->store->time;
-  return t->given ? 0 : store_time_ahead(t);
-}
-
-/* ---- the border ---- */
-
-void time_args_move(const struct engine *e, enum op_id op, void *args) {
-  int64_t ahead = store_clock_ahead(e);
-  if (ahead) values_move_times(op_infos[op].args, args, -ahead);
-}
-
-void time_result(const struct engine *e, enum op_id op, void *result) {
-  int64_t ahead = store_clock_ahead(e);
-  if (ahead) values_move_times(op_infos[op].result, result, ahead);
-}
-
-void *time_args(const struct engine *e, enum op_id op, const void *args,
-                struct ff_memory **memory) {
-  if (!store_clock_ahead(e)) return NULL;
-  void *moved = heap_alloc(op_infos[op].args_size);
-  values_deep_copy(op_infos[op].args, args, moved, memory);
-  time_args_move(e, op, moved);
-  return moved;
-}
-
 /* ---- opening ---- */
 
 /* When the last event was: about when somebody last wrote. */
@@ -104,11 +71,6 @@ enum ff_rc time_open(struct engine *e, struct ff_error *error) {
 }
 
 /* ---- at work ---- */
-
-bool time_stepped(const struct engine *e) {
-  int64_t step = atomic_load(&e->store->time.step_time);
-  return step && step != atomic_load(&e->time.told_step);
-}
 
 static void log_step(const struct engine *e, const struct kept_time *time) {
   long long ms = time->step_ms;
