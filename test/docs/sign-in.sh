@@ -4,7 +4,7 @@ before() { # starts a server with the page's access file, and a run that waits f
   [[ $1 = curl* ]] || return 0
   local origin=${1#*Origin: } secret
   secret=$(sha256sum proxy-secret | cut -c1-64)
-  sed -n '/^...json$/,/^}$/p' "$PAGE" | tail -n +2 |
+  sed -n '/^...json$/,/^}$/p; /^}$/q' "$PAGE" | tail -n +2 |
     sed "s|HASH_OF_THE_SECRET|$secret|; s|https://runs.example.com|${origin%%\'*}|" >access.json
   export FF_API_TOKEN=docs FF_URL=http://$FF_LISTEN_ADDR
   FF_ACCESS_FILE=access.json ff-server --store-url sqlite:app.db 2>/dev/null &

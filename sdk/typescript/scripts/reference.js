@@ -36,7 +36,7 @@ function describe(symbol) {
   if (ts.isFunctionDeclaration(node)) return [...parts, block(symbol.declarations.map(signature).join("\n"))];
   if (!ts.isClassDeclaration(node)) return [...parts, block(node.getText().replace(/^export /, ""))];
   const base = node.heritageClauses?.[0].types[0].getText();
-  if (base && base !== "Error") parts.push(`It extends [\`${base}\`](#${base.toLowerCase()}).`);
+  if (base && base !== "Error") parts.push(`It extends [\`${base}\`](#${base.split("<")[0].toLowerCase()}).`);
   const members = new Map();
   for (const member of node.members) {
     const name = member.name?.getText() ?? "constructor";
