@@ -42,7 +42,7 @@ static const struct cli_group groups[] = {
     {"Manage the store",
      {&cli_verb_doctor, &cli_verb_backup, &cli_verb_restore, &cli_verb_move, &cli_verb_export,
       &cli_verb_import, &cli_verb_compact, &cli_verb_schema, &cli_verb_config, &cli_verb_scanners,
-      &cli_verb_audit}},
+      &cli_verb_audit, &cli_verb_ready}},
     {"Low-level tools",
      {&cli_verb_tail, &cli_verb_replay, &cli_verb_ops, &cli_verb_call,
       &cli_verb_capabilities, &cli_verb_bench}},

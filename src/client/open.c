@@ -4,6 +4,7 @@
 #include "client/impl.h"
 
 #include "base/net/url.h"
+#include "client/probe.h"
 #include "op/values.h"
 
 #include <stdlib.h>
@@ -239,6 +240,27 @@ enum ff_rc client_open(struct ff_str url, const struct ff_open_options *options,
                        struct client **out, struct ff_error *e) {
   bool secure = url.len >= 6 && memcmp(url.ptr, "https:", 6) == 0;
   return client_open_at(url, options, (struct client_ports){9090, secure ? 443 : 80}, out, e);
+}
+
+enum ff_rc client_probe(struct ff_str url, int64_t timeout_ms, int *status, struct buffer *body,
+                        struct ff_error *error) {
+  static const struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
+  struct client *c = client_new(&options);
+  struct answer response = {.any_status_is_final = true};
+  buffer_init(&response.body);
+  c->timeout_ms = timeout_ms;
+  enum ff_rc rc = read_url(c, url, error);
+  if (rc == FF_OK) rc = read_trust(c, error);
+  if (rc == FF_OK) {
+    if (c->port[0]) choose_proxy(c);
+    else choose_port(c, (struct client_ports){9090, c->secure ? 443 : 80});
+    const struct ff_str no_body = {NULL, 0};
+    rc = transport_ask(c, "/readyz", no_body, c->timeout_ms, true, &response, error);
+  }
+  client_close(c);
+  *status = response.status;
+  *body = response.body;
+  return rc;
 }
 
 enum ff_rc client_open_socket(const char *path, const struct ff_open_options *options,

@@ -51,7 +51,7 @@ init) # the library of this build, as pkg-config shows an installed one
   printf '%s\n' 'Name: flowfabric' 'Description: built' 'Version: 0' "Cflags: -I$DOCS/../../include" \
     "Libs: -L$build -lflowfabric $sanitize" >flowfabric.pc
   export PKG_CONFIG_PATH=$PWD ;;
-scanners | capabilities | top) serve ;;
+scanners | capabilities | top | ready) serve ;;
 open) serve && export FF_URL=http://127.0.0.1:9090 ;;
 profiles)
   mkdir -p ../home/.config/flowfabric
