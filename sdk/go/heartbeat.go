@@ -16,7 +16,9 @@ func (w *Worker) sendHeartbeats() {
 		leases, running, hasNewStep := w.listWork()
 		if isDue || hasNewStep || time.Since(sentAt) >= interval {
 			sentAt = time.Now()
-			isDue = w.sendHeartbeat(leases, running) != nil
+			err := w.sendHeartbeat(leases, running)
+			w.probes.noteContact(err)
+			isDue = err != nil
 		}
 	}
 }

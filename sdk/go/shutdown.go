@@ -42,6 +42,7 @@ func (w *Worker) endGraceBy(at time.Time) {
 }
 
 func (w *Worker) shutDown() {
+	w.probes.noteDraining()
 	w.endGraceBy(time.Now().Add(w.config.Grace))
 	go w.findSuccessors()
 	runs := w.heldRuns()
@@ -62,6 +63,7 @@ func (w *Worker) shutDown() {
 	w.finish()
 	w.loops.Wait()
 	w.leave()
+	w.probes.close()
 	w.client.mu.Lock()
 	w.client.workers = remove(w.client.workers, w)
 	w.client.mu.Unlock()

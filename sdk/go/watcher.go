@@ -82,6 +82,7 @@ func (inv *invocation) listForWatch() watchedRun {
 
 func (w *Worker) inspectRuns() {
 	for pause(w.alive, inspectInterval) {
+		w.probes.notePulse()
 		for _, inv := range w.heldRuns() {
 			inv.mu.Lock()
 			if inv.watch.isLoaded && inv.watch.isOld && inv.outcome == "" {

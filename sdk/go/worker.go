@@ -48,6 +48,9 @@ type WorkerConfig struct {
 	// ExitWhenIdle stops the worker after this long without a run, which closes [Worker.Stopped]. Time in which the
 	// server is unreachable doesn't count. Zero means never.
 	ExitWhenIdle time.Duration
+	// HealthAddr is where the worker serves the probes /healthz and /readyz, such as ":9091". It defaults to the variable
+	// FF_WORKER_HEALTH_ADDR, or else to "none", which opens no port.
+	HealthAddr string
 	// OmitReplayedLogs makes Logger drop its records while IsReplaying is true.
 	OmitReplayedLogs bool
 	// App names the application, so that the server can remove the schedules of tasks that it no longer defines.
@@ -99,6 +102,7 @@ type Worker struct {
 	retries      batcher[*queuedCommand]
 	histories    historyCache
 	stragglers   stragglers
+	probes       probes
 	rewatch      chan struct{}
 	activeHooks  atomic.Int64
 	stayingRuns  atomic.Int64
@@ -116,15 +120,22 @@ func (c *Client) StartWorker(ctx context.Context, config WorkerConfig) (*Worker,
 	if err != nil {
 		return nil, err
 	}
+	if err := w.probes.listen(w.config); err != nil {
+		return nil, err
+	}
 	if err := w.register(ctx); err != nil {
+		w.probes.close()
 		return nil, err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.isClosing {
+		w.probes.close()
 		return nil, ErrClosed
 	}
 	c.workers = append(c.workers, w)
+	w.probes.noteContact(nil)
+	w.probes.notePulse()
 	w.claiming, w.stopClaiming = context.WithCancel(ctx)
 	w.grace, w.endGrace = context.WithCancel(context.Background())
 	w.alive, w.finish = context.WithCancel(context.Background())

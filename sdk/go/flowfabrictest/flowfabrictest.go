@@ -68,6 +68,9 @@ func NewWithConfig(t testing.TB, config Config) *Env {
 // StartWorker starts another worker, which stops when the test ends. Use it to test a deploy.
 func (e *Env) StartWorker(config flowfabric.WorkerConfig) *flowfabric.Worker {
 	e.t.Helper()
+	if config.HealthAddr == "" {
+		config.HealthAddr = "none" // tests may run in a container that sets FF_WORKER_HEALTH_ADDR
+	}
 	worker, err := e.Client.StartWorker(context.Background(), config)
 	if err != nil {
 		e.t.Fatal(err)

@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
-import { setMaxListeners } from "node:events";
+import { once, setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import { findModule } from "./app-module.js";
 import type { Connection } from "./client/connection.js";
@@ -13,6 +13,7 @@ import { Dispatcher, type Settings } from "./runtime/dispatcher.js";
 import { Pulse } from "./runtime/health.js";
 import { startHeartbeat } from "./runtime/heartbeat.js";
 import { IdleExit } from "./runtime/idle-exit.js";
+import { healthAddress, listenError } from "./runtime/probes.js";
 import { joinProcess } from "./runtime/process.js";
 import { type Call, type Registration, WAIT_MS } from "./runtime/protocol.js";
 import { type MemorySize, processLimits, Retirement, type Supervision } from "./runtime/recycling.js";
@@ -39,6 +40,8 @@ export interface WorkerOptions {
   useFullGrace?: boolean;
   /** Stops the worker after this long without a run. Time in which the server is unreachable doesn't count. */
   exitWhenIdle?: Duration;
+  /** Where to serve `/healthz` and `/readyz`, such as ":9091". Defaults to `FF_WORKER_HEALTH_ADDR`, or else "none". */
+  healthAddr?: string;
   /** Set it to false to keep SIGTERM and SIGINT from stopping the worker. */
   handleSignals?: boolean;
   /** The path or file URL of the module that exports the app as `app`. The processes of isolated tasks import it. */
@@ -48,7 +51,7 @@ export interface WorkerOptions {
   /** Replaces an isolated process, between invocations, once its resident memory has reached this size. */
   maxMemoryPerProcess?: MemorySize;
   /** @internal */
-  [SUPERVISED]?: Supervision & { onIdle?: () => void };
+  [SUPERVISED]?: Supervision & { onIdle?: () => void; reportsStates?: boolean };
   /** @internal */
   [NO_ISOLATION]?: true;
 }
@@ -84,7 +87,7 @@ const NEW_OPTIONS: Record<string, string> = {
 
 const PROCESS_OPTIONS = ["module", "maxRunsPerProcess", "maxMemoryPerProcess"];
 const STOP_OPTIONS = ["grace", "useFullGrace", "exitWhenIdle", "handleSignals"];
-const OPTIONS = ["concurrency", "queues", "lease", ...STOP_OPTIONS, ...PROCESS_OPTIONS];
+const OPTIONS = ["concurrency", "queues", "lease", "healthAddr", ...STOP_OPTIONS, ...PROCESS_OPTIONS];
 
 export type Catalog = { app?: string; tasks: Map<string, Definition>; limits: Map<string, object> };
 
@@ -119,6 +122,7 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
   const settings = workerSettings(options);
   const { queues, slots, leaseMs, graceMs } = settings;
   const { handleSignals = true, [SUPERVISED]: supervision } = options;
+  const health = supervision || options[NO_ISOLATION] ? undefined : healthAddress(options.healthAddr);
   const id = `${hostname().replace(/\s/g, "").slice(0, 200)}/${process.pid}/${crypto.randomUUID().slice(0, 8)}`;
   const { hooks } = connection;
   const server = connection.transport as Server;
@@ -181,6 +185,12 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
   }
 
   async function start(): Promise<void> {
+    if (supervision?.reportsStates) heartbeat.postMessage({ reportsStates: true });
+    if (health) {
+      heartbeat.postMessage({ health });
+      const [problem] = (await once(heartbeat, "listening")) as [string?];
+      if (problem) throw listenError(problem);
+    }
     const isolated = [...tasks.values()].filter(
       ({ options, queue }) => options.isolation && (queues?.includes(queue) ?? true),
     );
@@ -189,6 +199,7 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
     await register();
     onJoin(await server.address());
     closed.signal.throwIfAborted();
+    heartbeat.postMessage({ isRegistered: true });
     const cleanupMs = () => (isAwaited ? graceMs : 0);
     leaveProcess = joinProcess({
       source: JSON.stringify([server.name, queues]),
@@ -212,6 +223,7 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
 
   let requestStop: (graceMs: number) => void;
   const stopped = new Promise<number>((resolve) => (requestStop = resolve)).then(async (graceMs) => {
+    heartbeat.postMessage({ isDraining: true });
     await dispatcher.drain(graceMs);
     closed.abort();
     server.onJoin.delete(onJoin);

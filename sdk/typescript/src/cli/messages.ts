@@ -9,6 +9,8 @@ export type Job = {
   options: WorkerOptions;
   reload: boolean;
   console?: boolean;
+  /** The supervisor serves probes, and needs the state of this process. */
+  reportsStates: boolean;
 };
 
 export type Order = { type: "stop"; graceMs?: number };

@@ -1,18 +1,20 @@
 // Keeps the worker processes of `flowfabric work` running. It never loads the user's code, so nothing can block it.
 
-import { type ChildProcess, fork } from "node:child_process";
+import { type ChildProcess, fork, type StdioOptions } from "node:child_process";
 import { dirname, join, relative } from "node:path";
 import { runtimeOptions } from "../app-module.js";
 import { pause } from "../client/connection.js";
+import type { HealthAddress } from "../runtime/probes.js";
 import { REPEAT_WINDOW_MS } from "../runtime/process.js";
 import { MAX_TIMER_MS } from "../runtime/timers.js";
 import { Server } from "../server.js";
 import { say } from "./command.js";
 import { onLauncherExit } from "./launcher.js";
 import { CONFIG_STATUS, type Job, type Order, type Report } from "./messages.js";
+import { SupervisorProbes } from "./probes.js";
 import { Sources } from "./sources.js";
 
-export type WorkPlan = { job: Job; processes: number; graceMs: number };
+export type WorkPlan = { job: Job; processes: number; graceMs: number; health?: HealthAddress };
 
 type Ending = { status: number | null; signal: string | null; hasStarted: boolean; isRetired: boolean; isIdle?: true };
 
@@ -26,6 +28,7 @@ export class Supervisor {
   /** Each resolves when its process has exited. */
   readonly #children = new Map<ChildProcess, Promise<unknown>>();
   readonly #sources = new Sources();
+  readonly #probes = new SupervisorProbes();
   readonly #runtimeOptions: string[];
   /** Aborted when the current processes must stop, to exit or to reload. */
   #generation = new AbortController();
@@ -44,6 +47,7 @@ export class Supervisor {
 
   /** Resolves with the command's exit status. */
   async run(): Promise<number> {
+    if (this.plan.health) await this.#probes.listen(this.plan.health);
     for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, () => this.#onSignal());
     onLauncherExit(() => this.#exit(0));
     while (this.#status === undefined) {
@@ -72,6 +76,7 @@ export class Supervisor {
 
   #exit(status: number): void {
     this.#status ??= status;
+    this.#probes.isDraining = true;
     this.#stopGeneration(this.plan.graceMs);
   }
 
@@ -121,7 +126,9 @@ export class Supervisor {
   /** Resolves when the process exits, or after the grace period if its last runs keep a retiring process busy. */
   #runProcess(): Promise<Ending> {
     const program = join(__dirname, "worker-process.js");
-    const child = fork(program, [JSON.stringify(this.plan.job)], { execArgv: this.#runtimeOptions });
+    const stdio: StdioOptions | undefined = this.plan.health && ["inherit", "inherit", "inherit", "ipc", "pipe"];
+    const child = fork(program, [JSON.stringify(this.plan.job)], { execArgv: this.#runtimeOptions, stdio });
+    if (stdio && child.pid) this.#probes.watch(child);
     const ending: Ending = { status: null, signal: null, hasStarted: false, isRetired: false };
     const exited = new Promise<Ending>((resolve) => {
       const finish = (status: number | null, signal: string | null) => {

@@ -4,6 +4,7 @@ import { parseArgs } from "node:util";
 import { findModule } from "../app-module.js";
 import { BadValue } from "../client/errors.js";
 import { checkCount, type Duration } from "../client/values.js";
+import { healthAddress } from "../runtime/probes.js";
 import type { MemorySize } from "../runtime/recycling.js";
 import { workerSettings } from "../worker.js";
 import { type Command, UsageError } from "./command.js";
@@ -25,6 +26,7 @@ Options:
   --grace DURATION               how long active runs get to finish after SIGTERM (default: 30s)
   --use-full-grace               if no other worker can take a run, keep starting its steps until --grace ends
   --exit-when-idle DURATION      exit with status 0 after this long without a run
+  --health-addr HOST:PORT        serve the probes /healthz and /readyz (default: FF_WORKER_HEALTH_ADDR, or none)
   --max-runs-per-process N       replace a worker process or an isolated process after this many invocations
   --max-memory-per-process SIZE  replace a process once its resident memory reaches this size, such as 500MB
   --reload, --no-reload          restart when a source file changes (default: on if stderr is a terminal)
@@ -44,6 +46,7 @@ const FLAGS = {
   grace: { type: "string" },
   "use-full-grace": { type: "boolean" },
   "exit-when-idle": { type: "string" },
+  "health-addr": { type: "string" },
   "max-runs-per-process": { type: "string" },
   "max-memory-per-process": { type: "string" },
   reload: { type: "boolean" },
@@ -75,8 +78,9 @@ function planWork(words: string[]): WorkPlan {
   const { graceMs } = withFlagNames(() => workerSettings(options));
   const processes = withFlagNames(() => checkCount(integer(values.processes ?? "1"), "processes", 1, 1000));
   const reload = !values["no-reload"] && (values.reload ?? process.stderr.isTTY ?? false);
-  const job = { module: findModule(name), options, reload, console: values.console };
-  return { job, processes, graceMs };
+  const health = withFlagNames(() => healthAddress(values["health-addr"]));
+  const job = { module: findModule(name), options, reload, console: values.console, reportsStates: Boolean(health) };
+  return { job, processes, graceMs, health };
 }
 
 function parse(args: string[]) {

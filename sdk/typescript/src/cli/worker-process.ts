@@ -34,7 +34,7 @@ async function main(): Promise<void> {
     ...job.options,
     module: job.module.name,
     handleSignals: false,
-    [SUPERVISED]: { onRetire, onIdle: () => report({ type: "idle" }) },
+    [SUPERVISED]: { onRetire, onIdle: () => report({ type: "idle" }), reportsStates: job.reportsStates },
   });
   const { url, store } = app.connection.transport as Server;
   const consoleUrl = job.console ? await app.consoleUrl() : undefined;

@@ -186,6 +186,7 @@ export class Dispatcher implements Host {
 
   #tick(): void {
     this.pulse.beat();
+    this.pulse.noteHeldRuns(this.held.size);
     for (const run of this.running()) this.watcher.watch(run);
     if (this.#isHeartbeatStale) this.#updateHeartbeat();
     this.processes?.stopIdleProcesses();
@@ -282,6 +283,7 @@ export class Dispatcher implements Host {
       if (!definition || isUnwanted) run.release(definition ? 0 : RELEASE_DELAY_MS);
       else if (!calls.get(group)?.push(run)) calls.set(group, [run]);
     }
+    this.pulse.noteHeldRuns(this.held.size);
     this.#divideBetweenSenders([...calls.values()], bySecondSender);
     for (const runs of calls.values()) void this.#start(runs);
   }

@@ -7,11 +7,15 @@ const WARN_EVERY_MS = 60_000; // unless more slots are lost
 
 /** Memory that the worker shares with its heartbeat thread, which reads it while the event loop is blocked. */
 export class Pulse {
-  /** A counter that the event loop advances, and a flag that the thread sets when it gives up the worker's runs. */
-  readonly words = new Int32Array(new SharedArrayBuffer(8));
+  /** A counter that the event loop advances, a flag that the thread has given up the runs, and the number of runs. */
+  readonly words = new Int32Array(new SharedArrayBuffer(12));
 
   beat(): void {
     Atomics.add(this.words, 0, 1);
+  }
+
+  noteHeldRuns(count: number): void {
+    Atomics.store(this.words, 2, count);
   }
 
   get hasGivenUp(): boolean {

@@ -1,6 +1,7 @@
 import { EventEmitter } from "node:events";
 import { Worker as Thread } from "node:worker_threads";
 import { FREEZE_DETECTOR, type Pulse } from "./health.js";
+import { PROBE_SERVER } from "./probes.js";
 import { MAX_LEASES } from "./protocol.js";
 import { RUNNING_STEPS_READER } from "./running-steps.js";
 
@@ -98,20 +99,28 @@ async function beat() {
       if (status !== 200) return beatIn(250);
       for (const step of steps) reported.add(idOf(step));
     }
+    contactAt = clock();
     beatIn(Math.max(0, beganAt + intervalMs - clock()));
   } catch {
     beatIn(250);
   }
 }
 ${FREEZE_DETECTOR}
+${PROBE_SERVER}
 beatIn(state.intervalMs / 2);
 return {
-  update: (fields) => (fields.page ? pages.push(fields.page) : Object.assign(state, fields)),
+  update(fields) {
+    if (fields.page) pages.push(fields.page);
+    else if (fields.health) serveProbes(fields.health);
+    else if (fields.reportsStates) reportStates();
+    else Object.assign(state, fields, fields.isRegistered && { registeredAt: clock() });
+  },
   stop() {
     isStopped = true;
     clearTimeout(timer);
     clearInterval(longStepCheck);
     clearInterval(freezeCheck);
+    stopProbes?.();
     state.agent?.destroy();
   },
 };
@@ -123,14 +132,14 @@ ${RUNNING_STEPS_READER}
 function serveWorker(state, notify) {${SERVE_WORKER}}
 const workers = new Map();
 parentPort.on("message", ({ worker, start, update }) => {
-  if (start) return workers.set(worker, serveWorker(start, (message) => parentPort.postMessage([worker, message])));
+  if (start) return workers.set(worker, serveWorker(start, (...notice) => parentPort.postMessage([worker, ...notice])));
   if (update) return workers.get(worker)?.update(update);
   workers.get(worker)?.stop();
   workers.delete(worker);
 });
 `;
 
-/** One worker's connection to the thread. It emits `message` and `error`. */
+/** One worker's connection to the thread. It emits `message`, `error`, and `listening` with any problem. */
 export interface Heartbeat extends EventEmitter {
   postMessage(update: object): void;
   terminate(): Promise<void>;
@@ -144,7 +153,9 @@ let current: SharedThread | undefined;
 function startThread(): SharedThread {
   const thread = new Thread(THREAD, { eval: true, execArgv: [], env: {} });
   const workers = new Map<string, Heartbeat>();
-  thread.on("message", ([worker, message]: [string, string]) => workers.get(worker)?.emit("message", message));
+  thread.on("message", ([worker, message, event = "message"]: [string, string, string?]) =>
+    workers.get(worker)?.emit(event, message),
+  );
   thread.on("error", (error) => {
     if (current?.thread === thread) current = undefined;
     for (const heartbeat of workers.values()) heartbeat.emit("error", error);
@@ -159,10 +170,11 @@ function startThread(): SharedThread {
  */
 export function startHeartbeat(worker: string, leaseMs: number, pulse: Pulse, isSupervised: boolean): Heartbeat {
   const { thread, workers } = (current ??= startThread());
-  const heartbeat = Object.assign(new EventEmitter(), {
+  const heartbeat: Heartbeat = Object.assign(new EventEmitter(), {
     postMessage: (update: object) => thread.postMessage({ worker, update }),
     async terminate() {
       workers.delete(worker);
+      heartbeat.emit("listening"); // a worker that is still starting must not wait for the thread
       if (workers.size > 0) return thread.postMessage({ worker });
       if (current?.thread === thread) current = undefined;
       await thread.terminate();

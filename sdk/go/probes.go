@@ -1,0 +1,111 @@
+package flowfabric
+
+// This file serves a worker's liveness and readiness probes.
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+)
+
+// probes has its own lock, so that it can report a worker that is deadlocked.
+type probes struct {
+	lease    time.Duration
+	listener net.Listener
+
+	mu         sync.Mutex
+	contactAt  time.Time // of the last successful registration or heartbeat
+	pulseAt    time.Time // when the worker last inspected its runs
+	isDenied   bool
+	isDraining bool
+}
+
+func (p *probes) listen(config WorkerConfig) error {
+	address := cmp.Or(config.HealthAddr, os.Getenv("FF_WORKER_HEALTH_ADDR"), "none")
+	if address == "none" {
+		return nil
+	}
+	_, port, _ := net.SplitHostPort(address)
+	if number, err := strconv.ParseUint(port, 10, 16); err != nil || number == 0 {
+		return invalid("HealthAddr", "%q is not a valid address; use HOST:PORT or :PORT, with a port from 1 to 65535", address)
+	}
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return invalid("HealthAddr", `%v; give each worker its own address, or "none"`, err)
+	}
+	routes := http.NewServeMux()
+	routes.HandleFunc("/healthz", p.respond)
+	routes.HandleFunc("/readyz", p.respond)
+	p.lease, p.listener = config.Lease, listener
+	server := &http.Server{Handler: routes, ReadTimeout: 5 * time.Second}
+	server.SetKeepAlivesEnabled(false)
+	go server.Serve(listener)
+	return nil
+}
+
+func (p *probes) close() {
+	if p.listener != nil {
+		p.listener.Close()
+	}
+}
+
+func (p *probes) respond(response http.ResponseWriter, request *http.Request) {
+	response.Header().Set("Content-Type", "application/json")
+	switch state := p.state(); {
+	case request.URL.Path == "/healthz" && state != "frozen":
+		fmt.Fprint(response, `{"status":"ok"}`)
+	case state == "ready":
+		fmt.Fprint(response, `{"status":"ready"}`)
+	default:
+		response.WriteHeader(http.StatusServiceUnavailable)
+		fmt.Fprintf(response, `{"status":"not_ready","reason":%q}`, state)
+	}
+}
+
+func (p *probes) state() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.isDraining:
+		return "draining"
+	case !p.pulseAt.IsZero() && time.Since(p.pulseAt) > p.lease+inspectInterval:
+		return "frozen"
+	case p.isDenied:
+		return "unauthorized"
+	case p.contactAt.IsZero():
+		return "starting"
+	case time.Since(p.contactAt) > p.lease:
+		return "server"
+	}
+	return "ready"
+}
+
+// noteContact takes the result of a registration or heartbeat.
+func (p *probes) noteContact(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var rejection *Error
+	p.isDenied = errors.As(err, &rejection) &&
+		(rejection.status == http.StatusUnauthorized || rejection.status == http.StatusForbidden)
+	if err == nil {
+		p.contactAt = time.Now()
+	}
+}
+
+func (p *probes) notePulse() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.pulseAt = time.Now()
+}
+
+func (p *probes) noteDraining() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.isDraining = true
+}

@@ -1,0 +1,43 @@
+// The probes of `flowfabric work`, which combine the states of its worker processes.
+
+import type { ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
+import { type HealthAddress, listenError, PROBE_RESPONSES, STATE_DESCRIPTOR } from "../runtime/probes.js";
+
+/** One ready process is enough, so that replacing another doesn't make the command unready. */
+const PRECEDENCE = ["frozen", "ready", "unauthorized", "server"];
+
+export class SupervisorProbes {
+  isDraining = false;
+  readonly #states = new Map<ChildProcess, string>();
+
+  async listen(address: HealthAddress): Promise<void> {
+    const server = createServer((request, response) => {
+      const [status, body] = PROBE_RESPONSES[`${request.url?.split("?")[0]} ${this.#state()}`] ?? [404, "{}"];
+      const headers = { "content-type": "application/json", "content-length": body.length, connection: "close" };
+      response.writeHead(status, headers).end(body);
+    });
+    server.unref().on("connection", (socket) => socket.unref());
+    await once(server.listen(address), "listening").catch((error: Error) => {
+      throw listenError(error.message);
+    });
+  }
+
+  watch(child: ChildProcess): void {
+    const input = child.stdio[STATE_DESCRIPTOR] as Readable;
+    createInterface({ input }).on("line", (state) => this.#states.set(child, state));
+    child.on("exit", () => {
+      input.destroy();
+      this.#states.delete(child);
+    });
+  }
+
+  #state(): string {
+    if (this.isDraining) return "draining";
+    const states = new Set(this.#states.values());
+    return PRECEDENCE.find((state) => states.has(state)) ?? "starting";
+  }
+}
