@@ -12,7 +12,7 @@ from langgraph.checkpoint.sqlite.aio import AsyncSqliteSaver
 from langgraph.graph import START, StateGraph
 from langgraph.types import interrupt
 from scripted import REFUND, ScriptedModel, agent_with, converse, reply, result_and_effects
-from three_ways import crash_once, folder, run_one_way, run_three_ways
+from three_ways import crash_once, folder, record, run_one_way, run_three_ways
 
 THREAD = {"configurable": {"thread_id": "chat"}}
 
@@ -42,6 +42,23 @@ def test_a_thread_has_each_message_once():
 
     stored = ["Hi", "", "refunded 7", "Done.", "Note 4", "Thanks", "Bye."]
     assert result_and_effects(run_three_ways(chat)) == (stored, [*["model"] * 3, "refund 7"])
+
+
+def test_a_concurrent_turn_is_rejected_but_a_fork_is_not():
+    async def chat(task):
+        async def add_other_turn(name, value):
+            await graph.aupdate_state(THREAD, {"text": "other"}, "ask")
+            return "answer"
+
+        builder = StateGraph(dict).add_node("ask", lambda state: {"text": interrupt("?")}).add_edge(START, "ask")
+        graph = durable(builder.compile(InMemorySaver()), on_interrupt=add_other_turn)
+        start = await graph.aupdate_state(THREAD, {"text": "first"}, "ask")
+        for config in start, THREAD:
+            record(await graph.ainvoke({"text": "Hi"}, config))
+
+    outcome = run_one_way("undisturbed", chat)
+    assert "Run one turn at a time" in outcome.error
+    assert outcome.effects == [{"text": "answer"}]
 
 
 def test_a_delta_channel_keeps_its_history():

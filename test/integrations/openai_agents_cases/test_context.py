@@ -15,7 +15,7 @@ from flowfabric import BadValue
 from flowfabric._agents.context_changes import ContextChanges, Snapshot
 from flowfabric._agents.plain_objects import rejecting_changes
 from flowfabric._agents.typed_values import decode, encode
-from pydantic import BaseModel
+from pydantic import BaseModel, RootModel
 
 
 class Seat(BaseModel, extra="allow"):
@@ -63,7 +63,7 @@ def test_changes_are_restored_and_rolled_back():
         ContextChanges({}).restore({"context": json.loads(stored)})
 
 
-def test_clients_and_caches_may_change_but_plain_data_may_not():
+def test_clients_and_cached_properties_may_change_but_plain_data_may_not():
     class Plain:
         def __init__(self, **fields):
             vars(self).update(fields, owner=self)
@@ -74,9 +74,27 @@ def test_clients_and_caches_may_change_but_plain_data_may_not():
 
     client, cart = Plain(_lock=threading.Lock()), Plain(lines=[Plain(count=1)])
     with rejecting_changes([client, cart]):
-        client.requests = cart._cache = cart.total
+        client.requests = cart.total
     with pytest.raises(BadValue, match="make Plain a dataclass"), rejecting_changes([cart]):
         cart.lines[0].count += 1
+    with pytest.raises(BadValue, match="make Plain a dataclass"), rejecting_changes([cart]):
+        cart._discount = 5
+
+
+def test_an_orm_model_may_load_a_column_but_not_change_it():
+    class Row:
+        status = note = type("InstrumentedAttribute", (), {})()
+
+    row = Row()
+    row.status, row._session = "open", threading.Lock()
+    with rejecting_changes([row]):
+        row.note = "loaded"
+    with pytest.raises(BadValue, match="with its ID"), rejecting_changes([row]):
+        row.status = "paid"
+
+
+def test_a_root_model_is_rebuilt():
+    assert decode(encode(RootModel[list[int]]([7]), "context")).root == [7]
 
 
 def test_a_datetime_keeps_its_time_zone():

@@ -4,6 +4,7 @@ import asyncio
 import json
 import uuid
 from dataclasses import dataclass, field
+from typing import Annotated, Literal
 
 import agents
 import httpx2
@@ -13,10 +14,11 @@ from agents.mcp import MCPServer
 from agents.testing import ModelStep, ScriptedModel, assistant_message, function_call
 from flowfabric import CancelRequested, StepFailed, current_step, current_task
 from flowfabric.openai_agents import DurableRunner
+from flowfabric.openai_agents.tool_arguments import are_converted
 from mcp import types as mcp_types
 from openai import AsyncOpenAI
 from openai.types.responses import ResponseTextDeltaEvent
-from pydantic import BaseModel
+from pydantic import AfterValidator, BaseModel, Field
 from three_ways import approve, crash_once, current, folder, record, reject, run_one_way, run_three_ways
 
 runner = DurableRunner()
@@ -124,6 +126,46 @@ def test_concurrent_and_retried_changes_to_the_context_count_once():
 
     for way in "undisturbed", "killed":  # the backoff suspends both runs
         assert run_one_way(way, converse, retries=1, backoff=["1h"]).result == [3, ["a", "b", "c"]]
+
+
+def test_hooks_and_parallel_tools_change_the_same_list():
+    class Hooks(agents.RunHooks):
+        async def on_tool_end(self, context, agent, tool, result):
+            context.context.notes.append(result.upper())
+
+    @function_tool
+    async def note(context: RunContextWrapper[Customer], text: str) -> str:
+        context.context.notes.append(text)
+        return text
+
+    async def converse(task):
+        model, customer = scripted([("note", {"text": text}) for text in "abc"]), Customer()
+        await runner.run(Agent("bot", model=model, tools=[note]), "Hi", context=customer, hooks=Hooks())
+        return "".join(customer.notes)
+
+    assert run_three_ways(converse).result == "aAbBcC"
+
+
+@pytest.mark.parametrize(
+    ("annotation", "values"),
+    [
+        (float, [1.5, 1, "x"]),
+        (list[int] | None, [None, [1], ["1"]]),
+        (Literal["a"], ["a", "b"]),
+        (Annotated[int, Field(gt=0)], [1, 0, True]),
+        (Annotated[int, AfterValidator(lambda number: number)], [1]),
+        (Order, [{"number": 1}]),
+    ],
+)
+def test_converted_arguments_need_approval_as_with_the_plain_runner(annotation, values, tmp_path):
+    @function_tool(needs_approval=lambda *_: False)
+    def pay(value: annotation = None) -> None:
+        pass
+
+    current["folder"] = tmp_path
+    for arguments in [{}, *({"value": value} for value in values)]:
+        plain = asyncio.run(Runner.run(calling(pay, **arguments), "Hi"))
+        assert are_converted(pay, arguments) == bool(plain.interruptions), arguments
 
 
 def test_tools_without_the_context_stay_parallel():

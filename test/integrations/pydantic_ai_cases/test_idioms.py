@@ -1,9 +1,9 @@
 """The documented idioms of Pydantic AI, each undisturbed, suspended and with killed workers."""
 
-import logging
 from dataclasses import dataclass
 
 import pytest
+from flowfabric import App
 from flowfabric.pydantic_ai import FlowFabricDurability
 from pydantic_ai import (
     Agent,
@@ -17,8 +17,9 @@ from pydantic_ai import (
     Tool,
     capture_run_messages,
 )
+from pydantic_ai.capabilities import AbstractCapability
 from pydantic_ai.models.test import TestModel
-from three_ways import approve, folder, record, reject, run_one_way, run_three_ways
+from three_ways import approve, record, reject, run_one_way, run_three_ways
 
 
 @dataclass
@@ -55,13 +56,55 @@ def test_saved_deps_survive_an_approval(answer, effects):
 
 
 @pytest.mark.parametrize("save_deps", [None, False])
-def test_a_lost_change_to_deps_names_the_option(save_deps):
+def test_a_lost_change_to_deps_fails_a_strict_app(save_deps):
     async def converse(task):
-        logging.getLogger("flowfabric").addHandler(logging.FileHandler(folder() / "log"))
         await durable(find, save_deps=save_deps).run("Hi", deps=Customer())
-        return "save_deps=True" in (folder() / "log").read_text()
 
-    assert run_one_way("undisturbed", converse).result is (save_deps is None)
+    outcome = run_three_ways(converse, retries=1)
+    assert "save_deps=True" in outcome.error if save_deps is None else outcome.error is None
+    assert outcome.effects == ["find"]
+
+
+def test_a_lost_change_to_deps_is_a_warning_in_other_apps(flowfabric_app, caplog):
+    def remember(ctx: RunContext[Customer]) -> None:
+        ctx.deps.order = 7
+
+    @App("never-opened.db").task
+    async def converse(task):
+        await durable(remember).run("Hi", deps=Customer())
+
+    converse.submit().result(60)
+    assert "save_deps=True" in caplog.text
+
+
+def test_an_event_handlers_changes_to_deps_are_saved():
+    async def note(ctx, events):
+        ctx.deps.extend([event.event_kind async for event in events])
+
+    async def converse(task):
+        await durable(save_deps=True, event_stream_handler=note).run("Hi", deps=(kinds := []))
+        return kinds
+
+    assert "part_start" in run_three_ways(converse).result
+
+
+def test_hooks_and_parallel_tools_change_the_same_list():
+    class Audit(AbstractCapability):
+        async def after_tool_execute(self, ctx, *, call, result, **details):
+            ctx.deps.append(call.tool_name.upper())
+            return result
+
+    async def note(ctx: RunContext[list]) -> None:
+        ctx.deps.append(ctx.tool_name)
+
+    tools = [Tool(note, name=name) for name in "abc"]
+    agent = Agent(TestModel(), name="bot", tools=tools, capabilities=[Audit(), FlowFabricDurability(save_deps=True)])
+
+    async def converse(task):
+        await agent.run("Hi", deps=(notes := []))
+        return "".join(notes)
+
+    assert run_three_ways(converse).result == "aAbBcC"
 
 
 def test_a_models_retry_a_hidden_tool_and_structured_output():

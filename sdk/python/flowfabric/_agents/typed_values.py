@@ -1,6 +1,7 @@
 """Saves a value that has no type annotation, so that it comes back with its classes.
 
-A class is looked up among those that are loaded, so stored data never causes an import.
+The format is stored, so it must stay readable. A class is looked up among those that are loaded, so stored data never
+causes an import.
 """
 
 import base64
@@ -9,6 +10,7 @@ import dataclasses
 import datetime
 import decimal
 import enum
+import functools
 import math
 import pathlib
 import sys
@@ -40,24 +42,54 @@ SCALARS: dict[type, tuple[Callable[[Any], Any], Callable[[Any], Any]]] = {
 BUILT_IN: dict[str, Any] = {kind.__name__: kind for kind in (*COLLECTIONS, *MAPPINGS, *SCALARS)}
 
 
+class LibraryTypes:
+    """A subclass adds a library's types to the format."""
+
+    loaders: Mapping[str, Callable[[Any], Any]] = {}
+
+    def save(self, value: object) -> tuple[str, Any] | None:
+        """Returns the name of a loader and its argument, or None if the value cannot be saved."""
+        return None
+
+    def visit(self, record: object) -> None:
+        """Receives each record that is encoded or decoded."""
+
+
+NO_LIBRARY = LibraryTypes()
+
+
 def is_record(kind: type) -> bool:
     return dataclasses.is_dataclass(kind) or is_model(kind) or kind is types.SimpleNamespace
 
 
-def fields_of(record: Any) -> dict[str, Any]:
-    slots = [
+@functools.lru_cache(maxsize=256)
+def slots_of(kind: type) -> list[str]:
+    return [
         name
-        for base in type(record).__mro__
+        for base in kind.__mro__
         for name, member in vars(base).items()
         if isinstance(member, types.MemberDescriptorType) and not name.startswith("__")
     ]
-    fields = {name: getattr(record, name) for name in slots if hasattr(record, name)}
-    if is_model(type(record)):
+
+
+def fields_of(record: Any) -> dict[str, Any]:
+    kind: Any = type(record)
+    fields = {name: getattr(record, name) for name in slots_of(kind) if hasattr(record, name)}
+    if is_model(kind):
         fields |= (record.model_extra or {}) | (record.__pydantic_private__ or {})
     return {**getattr(record, "__dict__", {}), **fields}
 
 
-def encode(value: Any, where: str, paths: Mapping[int, list[Any]] | None = None) -> Any:
+def saved_fields(record: Any) -> dict[str, Any]:
+    """A model's unset None must stay unset, or a partial update would clear that field."""
+    kind: Any = type(record)
+    unset = kind.model_fields.keys() - record.model_fields_set if is_model(kind) else ()
+    return {name: value for name, value in fields_of(record).items() if value is not None or name not in unset}
+
+
+def encode(
+    value: Any, where: str, paths: Mapping[int, list[Any]] | None = None, library: LibraryTypes = NO_LIBRARY
+) -> Any:
     """An object whose `id` is in `paths` is saved as a reference to that path."""
 
     def visit(item: Any) -> Any:
@@ -76,8 +108,13 @@ def encode(value: Any, where: str, paths: Mapping[int, list[Any]] | None = None)
             return {key: visit(member) for key, member in item.items()}
         if kind in COLLECTIONS or kind in MAPPINGS:
             return {TAG: kind.__name__, "value": visit(list(item.items() if kind in MAPPINGS else item))}
-        if is_record(kind) or isinstance(item, enum.Enum):
-            return {TAG: class_path(kind), "value": visit(fields_of(item) if is_record(kind) else item.value)}
+        if isinstance(item, enum.Enum):
+            return {TAG: class_path(kind), "value": visit(item.value)}
+        if is_record(kind):
+            library.visit(item)
+            return {TAG: class_path(kind), "value": visit(saved_fields(item))}
+        if saved := library.save(item):
+            return {TAG: saved[0], "value": visit(saved[1])}
         raise BadValue(where, f"a value of type {kind.__name__} cannot be saved", ADVICE)
 
     try:
@@ -86,30 +123,37 @@ def encode(value: Any, where: str, paths: Mapping[int, list[Any]] | None = None)
         raise BadValue(where, "a value that contains itself cannot be saved", "replace the link with an ID") from None
 
 
-def decode(saved: Any, resolve: Callable[[list[Any]], Any] | None = None) -> Any:
+def decode(saved: Any, resolve: Callable[[list[Any]], Any] | None = None, library: LibraryTypes = NO_LIBRARY) -> Any:
     if isinstance(saved, list):
-        return [decode(member, resolve) for member in saved]
+        return [decode(member, resolve, library) for member in saved]
     if not isinstance(saved, dict):
         return saved
     if TAG not in saved:
-        return {key: decode(member, resolve) for key, member in saved.items()}
-    name, value = saved[TAG], decode(saved["value"], resolve)
+        return {key: decode(member, resolve, library) for key, member in saved.items()}
+    name, value = saved[TAG], decode(saved["value"], resolve, library)
     if name == "reference" and resolve:
         return resolve(value)
     if name == "zoned":
         return datetime.datetime.fromisoformat(value[0]).astimezone(zoneinfo.ZoneInfo(value[1]))
-    if kind := BUILT_IN.get(name):
+    kind: Any = BUILT_IN.get(name)
+    if kind:
         return SCALARS[kind][1](value) if kind in SCALARS else kind(dict(value) if kind in MAPPINGS else value)
-    return rebuild(name, value)
+    if load := library.loaders.get(name):
+        return load(value)
+    kind = find_class(name, lambda found: is_record(found) or issubclass(found, enum.Enum))
+    if issubclass(kind, enum.Enum):
+        return kind(value)
+    library.visit(record := rebuild_record(kind, value))
+    return record
 
 
-def rebuild(path: str, value: Any) -> Any:
+def find_class(path: str, is_allowed: Callable[[type], bool]) -> Any:
     module, _, name = path.rpartition(".")
-    kind: Any = getattr(sys.modules.get(module), "__dict__", {}).get(name) or find_nested_class(path)
-    if not isinstance(kind, type) or not (is_record(kind) or issubclass(kind, enum.Enum)):
-        advice = "import it, or keep its old name as an alias until older runs have finished"
+    kind = getattr(sys.modules.get(module), "__dict__", {}).get(name) or find_nested_class(path)
+    if not isinstance(kind, type) or not is_allowed(kind):
+        advice = "import it outside steps, or keep its old name as an alias until older runs have finished"
         raise BadValue("saved value", f"the class {path} is not loaded", advice)
-    return kind(value) if issubclass(kind, enum.Enum) else rebuild_record(kind, value)
+    return kind
 
 
 def find_nested_class(path: str) -> type | None:
@@ -125,7 +169,10 @@ def find_nested_class(path: str) -> type | None:
 
 def rebuild_record(kind: Any, fields: dict[str, Any]) -> Any:
     """Validators and `__post_init__` have already run once, so they are skipped."""
-    record = kind.model_construct() if is_model(kind) else kind.__new__(kind)
+    if is_model(kind):  # a root model and `model_post_init` need the fields at once
+        record = kind.model_construct(**{name: value for name, value in fields.items() if name in kind.model_fields})
+    else:
+        record = kind.__new__(kind)
     for name, value in fields.items():
         set_field(record, name, value)
     return record

@@ -5,16 +5,18 @@ from dataclasses import dataclass, field
 from typing import Any
 from uuid import UUID
 
-from langchain_core.callbacks import BaseCallbackHandler
+from langchain_core.callbacks import BaseCallbackHandler, CallbackManager, UsageMetadataCallbackHandler
 from langchain_core.messages import AIMessage, AIMessageChunk
-from langchain_core.outputs import LLMResult
+from langchain_core.outputs import ChatGeneration, LLMResult
+from langchain_core.runnables import ensure_config
 from langgraph.constants import TAG_NOSTREAM
 from langgraph.errors import GraphInterrupt
 from langgraph.types import Command
 
 from .._agents.steps import is_in_step
 from .._agents.stream import emit_text
-from .graph_run import NAMESPACE, GraphRun, Metadata
+from ..failure_annotations import blame_saved_result
+from .graph_run import NAMESPACE, GraphRun, Metadata, last_segment
 
 # A model node returns the response, and then the commands of its middleware from the last to the first. Those before
 # this empty one come from inside the step, but LangChain doesn't pass them through the step, so they can't be saved.
@@ -27,12 +29,22 @@ class StepOutput:
 
     emits_text: bool
     tokens: int = 0
+    usage: list[dict[str, Any]] = field(default_factory=list)  # of each model call
     written_store: str | None = None  # the ID of an InMemoryStore
     messages: list[tuple[AIMessageChunk, Metadata]] = field(default_factory=list)
 
 
 step_output: ContextVar[StepOutput | None] = ContextVar("flowfabric.step_output", default=None)
 inline_tool: ContextVar[str | None] = ContextVar("flowfabric.inline_tool", default=None)
+
+
+def report_saved_usage(calls: list[dict[str, Any]]) -> None:
+    """Other handlers don't hear of a saved call again, because they may have side effects."""
+    for handler in CallbackManager.configure(ensure_config().get("callbacks")).handlers:
+        if isinstance(handler, UsageMetadataCallbackHandler):
+            for call in calls:
+                message = AIMessage("", usage_metadata=call["usage"], response_metadata={"model_name": call["model"]})
+                handler.on_llm_end(LLMResult(generations=[[ChatGeneration(message=message)]]))
 
 
 class GraphObserver(BaseCallbackHandler):
@@ -51,12 +63,14 @@ class GraphObserver(BaseCallbackHandler):
             self._run.note_node(node)
 
     def on_chain_end(self, outputs: Any, *, run_id: UUID, **details: Any) -> None:
-        self._nodes.pop(run_id, None)
-        if isinstance(outputs, list) and any(command is END_OF_MODEL_STEP for command in outputs[2:]):
-            raise self._run.fail(
+        node = self._nodes.pop(run_id, None)
+        if node and isinstance(outputs, list) and any(command is END_OF_MODEL_STEP for command in outputs[2:]):
+            error = self._run.fail(
                 "Middleware after FlowFabricMiddleware returned a state update, which would be lost when the run "
                 "resumes. List that middleware before FlowFabricMiddleware."
             )
+            blame_saved_result(error, self._run.step_nodes[last_segment(node)])  # or a retry would skip the middleware
+            raise error
 
     def on_chain_error(self, error: BaseException, *, run_id: UUID, **details: Any) -> None:
         if (node := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):
@@ -88,7 +102,9 @@ class GraphObserver(BaseCallbackHandler):
             self._emit(run_id, generation.text)
         message, metadata = getattr(generation, "message", None), self._visible_models.pop(run_id, None)
         if (output := step_output.get()) and isinstance(message, AIMessage):
-            output.tokens += message.usage_metadata["total_tokens"] if message.usage_metadata else 0
+            if usage := message.usage_metadata:
+                output.tokens += usage["total_tokens"]
+                output.usage.append({"model": message.response_metadata.get("model_name"), "usage": usage})
             if metadata and self._run.yields_messages:
                 fields: dict[str, Any] = dict(message) | {"type": "AIMessageChunk", "chunk_position": "last"}
                 output.messages.append((AIMessageChunk(**fields), metadata))

@@ -24,17 +24,20 @@ from langgraph.checkpoint.memory import InMemorySaver
 from .._agents.names import MAX_NAME_BYTES, shorten, step_key
 from .._agents.steps import is_in_step
 from .graph_run import GraphRun
-from .saved_values import decode, encode
+from .graph_types import decode, encode
 from .steps import NOT_A_STEP
 
 ADDRESS_FIELDS = "thread_id", "checkpoint_ns", "checkpoint_id"
+WRITER = "flowfabric_turn"  # in a checkpoint's metadata
 
 
 class BufferedCheckpointer(BaseCheckpointSaver[Any]):
-    def __init__(self, run: GraphRun, target: BaseCheckpointSaver[Any] | None) -> None:
+    def __init__(self, run: GraphRun, target: BaseCheckpointSaver[Any] | None, *, is_fork: bool) -> None:
         super().__init__(serde=target.serde if target else None)
         self._run = run
         self._target = target
+        self._is_fork = is_fork
+        self._writer = f"{run.task.id}/{run.name}/{run.position}"
         self._memory = InMemorySaver(serde=self.serde)
         self._loaded: dict[str, RunnableConfig] = {}  # by namespace
         self._checkpoints: list[tuple[RunnableConfig, RunnableConfig, ChannelVersions]] = []  # each with its parent
@@ -116,16 +119,32 @@ class BufferedCheckpointer(BaseCheckpointSaver[Any]):
 
         async def write() -> Any:
             self._check_thread_is_present(config)
+            await self._check_no_other_turn(target, config)
             for saved, parent, versions in self._checkpoints:
                 if buffered := self._memory.get_tuple(saved):
-                    await target.aput(parent, buffered.checkpoint, buffered.metadata, versions)
+                    metadata: Any = {**buffered.metadata, WRITER: self._writer}
+                    await target.aput(parent, buffered.checkpoint, metadata, versions)
             for arguments in self._writes:
                 await target.aput_writes(*arguments)
             return self._checkpoints[-1][0]["configurable"]["checkpoint_id"]
 
-        checkpoint_id = await self._step("save", "", write)
+        async def write_exclusively() -> Any:
+            async with self._run.invocation.thread_lock:
+                return await write()
+
+        checkpoint_id = await self._step("save", "", write_exclusively)
         self._note_stored(config, checkpoint_id)
         return address(config, checkpoint_id=checkpoint_id)
+
+    async def _check_no_other_turn(self, target: BaseCheckpointSaver[Any], config: RunnableConfig) -> None:
+        """Checkpointers have no conditional write, so two runs that write at the same moment can both pass."""
+        if self._is_fork or not (latest := await target.aget_tuple(address(config, checkpoint_id=None))):
+            return
+        if address(latest.config) != self._loaded.get("") and latest.metadata.get(WRITER) != self._writer:
+            raise self._run.fail(
+                f"Another turn changed the thread {config['configurable']['thread_id']!r} during this one, so one of "
+                "them would be lost. Run one turn at a time, for example with a limit of open=1 for each thread."
+            )
 
     def _note_stored(self, config: RunnableConfig, checkpoint_id: str) -> None:
         if isinstance(self._target, InMemorySaver):

@@ -129,8 +129,9 @@ class DurableGraph(Runnable[Any, Any]):
         elif "thread_id" not in config["configurable"]:
             raise run.fail('The graph has a checkpointer. Pass the config {"configurable": {"thread_id": …}}.')
         config["configurable"]["thread_id"] = str(config["configurable"]["thread_id"])
+        checkpointer = BufferedCheckpointer(run, target, is_fork=bool(config["configurable"].get("checkpoint_id")))
         # A cache would skip different nodes in each invocation.
-        graph = self._graph.copy({"checkpointer": BufferedCheckpointer(run, target), "config": None, "cache": None})
+        graph = self._graph.copy({"checkpointer": checkpointer, "config": None, "cache": None})
         if isinstance(graph.store, InMemoryStore):
             graph.store = CheckedStore(run, graph.store)
         return run, graph, config

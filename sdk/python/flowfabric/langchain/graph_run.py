@@ -30,6 +30,7 @@ class InvocationState:
     saved_checkpoints: dict[tuple[object, str], str] = field(default_factory=dict)  # by checkpointer and thread
     present_stores: set[str] = field(default_factory=set)  # the IDs of in-memory stores
     written_stores: set[str] = field(default_factory=set)
+    thread_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     def count(self, name: str, position: str) -> int:
         self.counts[name, position] += 1
@@ -48,7 +49,7 @@ class GraphRun:
         self.emits_text = False
         self.yields_messages = False
         self.interrupts: dict[str, tuple[Interrupt, Metadata]] = {}  # the open ones, by ID
-        self.step_nodes: set[str] = set()  # namespace segments of the nodes that ran steps
+        self.step_nodes: dict[str, tuple[str, str]] = {}  # the latest step of each node, by namespace segment
         self.model_message_ids: set[str | None] = set()
         self.fatal_error: Exception | None = None
         self._open_steps = 0

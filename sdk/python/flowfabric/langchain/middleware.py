@@ -10,6 +10,7 @@ from .._agents.names import model_step_name, tool_step_name
 from .._agents.steps import DEFAULT_MODEL_RETRIES, StepOptions, check_options
 from .callbacks import END_OF_MODEL_STEP, inline_tool
 from .graph_run import can_start_steps, current_node, current_run, reject_in_task
+from .state_changes import call_checking_state
 from .steps import GraphStep
 
 
@@ -51,13 +52,14 @@ class FlowFabricMiddleware(AgentMiddleware[Any, Any, Any]):
             return await handler(request)
 
         async def call_model() -> dict[str, Any]:
-            response = await handler(request)
+            response = await call_checking_state(run, name, request.state, lambda: handler(request))
             return {"messages": response.result, "structured_response": response.structured_response}
 
         run, node = current_run(), current_node()
         run.start_turn(node)
         name = model_step_name(run.agent_name(node))
-        step = GraphStep(run, name, run.turn_position(node), self._model_options, emits_text=True)
+        context = request.runtime.context
+        step = GraphStep(run, name, run.turn_position(node), self._model_options, context=context, emits_text=True)
         saved = await step.perform(call_model)
         return ExtendedModelResponse(ModelResponse(saved["messages"], saved["structured_response"]), END_OF_MODEL_STEP)
 
@@ -76,4 +78,4 @@ class FlowFabricMiddleware(AgentMiddleware[Any, Any, Any]):
         name = tool_step_name(run.agent_name(node), call["name"])
         position = f"{run.turn_position(node)}.{call['id']}"
         step = GraphStep(run, name, position, self._tool_options, request.state, request.runtime.context)
-        return await step.perform(lambda: handler(request))
+        return await step.perform(lambda: call_checking_state(run, name, request.state, lambda: handler(request)))

@@ -15,6 +15,7 @@ from .._agents.context_changes import Snapshot
 from .._agents.names import MAX_NAME_BYTES, shorten
 from .._agents.steps import StepOptions, check_options
 from .graph_run import can_start_steps, current_node, current_run
+from .state_changes import call_checking_state
 from .steps import GraphStep
 
 NODE_HOOKS = "before_agent", "before_model", "after_model", "after_agent"
@@ -56,7 +57,13 @@ def wrap_function(function: Callable[..., Any], options: StepOptions, *, emits_t
         name = shorten(f"{run.agent_name(node)}.node.{node['langgraph_node']}", MAX_NAME_BYTES)
         state = args[0] if args else None
         step = GraphStep(run, name, run.node_position(node), options, state, get_runtime().context, emits_text)
-        return await step.perform(lambda: call(*copy_data(args, step.context)))
+
+        async def call_with_copies() -> Any:
+            copies = copy_data(args, step.context)
+            own_state = copies[0] if copies and state is not step.context else None
+            return await call_checking_state(run, name, own_state, lambda: call(*copies), is_copy=True)
+
+        return await step.perform(call_with_copies)
 
     return run_node
 

@@ -14,9 +14,10 @@ from .. import BadValue, FlowFabricError, StepFailed, annotate_failure
 from .._agents.context_changes import ContextChanges
 from .._agents.names import charge_key, step_key
 from .._agents.steps import StepOptions, is_nesting_error
-from .callbacks import StepOutput, step_output
+from .callbacks import StepOutput, report_saved_usage, step_output
 from .graph_run import NAMESPACE, GraphRun, current_node, last_segment
-from .saved_values import decode, decode_error, encode, encode_error
+from .graph_types import decode, encode
+from .saved_errors import decode_error, encode_error
 from .stream_parts import SavedMessage
 
 NOT_A_STEP = "List the tool in FlowFabricMiddleware(inline_tools=[…]), or remove as_step from the node."
@@ -68,11 +69,14 @@ class GraphStep:
     async def perform(self, function: Callable[[], Awaitable[Any]]) -> Any:
         run, node, ids = self.run, current_node(), MessageIds(self.state)
         run.raise_if_failed()
-        run.step_nodes.add(last_segment(node))
         key = run.take(self.name, self.position)
+        run.step_nodes[last_segment(node)] = self.name, step_key(key)
         changes = ContextChanges(self.context)
+        was_executed = False
 
         async def execute() -> Any:
+            nonlocal was_executed
+            was_executed = True
             return await changes.record(lambda: self._execute(function, ids))
 
         try:
@@ -89,6 +93,8 @@ class GraphStep:
         except FlowFabricError as error:  # such as a cancellation request, or an exceeded budget
             run.fatal_error = error
             raise
+        if not was_executed and "usage" in saved:
+            report_saved_usage(saved["usage"])
         if store_id := saved.get("store"):
             run.invocation.written_stores.add(store_id)
         for message, metadata in decode(saved.get("model_messages", [])):
@@ -113,7 +119,12 @@ class GraphStep:
             annotate_step_error(error)
             raise
         self.run.raise_if_failed()
-        extras = {"tokens": output.tokens, "model_messages": encode(output.messages), "store": output.written_store}
+        extras = {
+            "tokens": output.tokens,
+            "usage": output.usage,
+            "model_messages": encode(output.messages),
+            "store": output.written_store,
+        }
         return saved | {name: value for name, value in extras.items() if value}
 
     def _own_interrupt_value(self, paused: GraphInterrupt) -> Any:

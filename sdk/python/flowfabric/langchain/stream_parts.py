@@ -28,7 +28,7 @@ def repeatable_part(run: GraphRun, part: Part) -> Part | None:
         return None
     if mode == "updates" and ("__interrupt__" in data or data.get("__metadata__", {}).get("cached")):
         return None
-    return None if part.get("interrupts") or run.step_nodes.intersection(part["ns"]) else part
+    return None if part.get("interrupts") or run.step_nodes.keys() & part["ns"] else part
 
 
 def to_v1(part: Part, *, has_namespace: bool, has_mode: bool) -> Any:

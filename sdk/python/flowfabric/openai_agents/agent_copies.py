@@ -23,6 +23,9 @@ class AgentCopies:
         self._run = run
         self._copies: dict[int, Agent[Any]] = {}
 
+    def hooks(self) -> list[object]:
+        return [agent.hooks for agent in self._copies.values()]
+
     def copy_of(self, agent: Agent[Any]) -> Agent[Any]:
         run, agent = self._run, original_of(agent)
         if id(agent) in self._copies:

@@ -9,6 +9,7 @@ from agents import FunctionTool, RunContextWrapper, RunResult, RunResultStreamin
 from .._agents.approvals import TIMEOUT_MESSAGE, approval_question
 from .._agents.names import approval_name, step_key, tool_step_name
 from .agent_run import AgentRun, Saved, await_if_needed
+from .tool_arguments import are_converted
 
 UNSHORTENED_BYTES = 100  # `shorten` leaves at least this much of a name unchanged
 
@@ -61,12 +62,3 @@ def durable_approval_rule(run: AgentRun, tool: FunctionTool) -> Any:
         return is_needed and not (step and step.seq)
 
     return needs_approval
-
-
-def are_converted(tool: FunctionTool, arguments: dict[str, Any]) -> bool:
-    """The library requires approval if a tool would get other values than its rule sees, but not for a wrapped tool."""
-    prepare = getattr(tool.on_invoke_tool, "prepare_arguments", None)
-    if not prepare:  # it is not public, so ask for approval if a later release's `function_tool` lacks it
-        return hasattr(tool, "__wrapped__")
-    prepared = prepare(json.dumps(arguments), tool.name)
-    return prepared is not None and not prepared.unchanged

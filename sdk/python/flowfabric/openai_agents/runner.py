@@ -2,23 +2,28 @@
 
 import contextlib
 import copy
+import dataclasses
 from collections.abc import AsyncIterator, Collection, Iterator
 from typing import Any, cast
 
 from agents import (
     Agent,
+    AgentHooks,
     ModelBehaviorError,
     RunConfig,
+    RunHooks,
     Runner,
     RunResult,
     RunResultStreaming,
     RunState,
     StreamEvent,
+    ToolExecutionConfig,
     TResponseInputItem,
     UserError,
 )
 
 from .. import Duration, milliseconds
+from .._agents.context_changes import Snapshot
 from .._agents.names import model_step_name, step_key
 from .._agents.steps import DEFAULT_MODEL_RETRIES, StepOptions, check_options, is_in_step, is_in_task
 from ..failure_annotations import blame_saved_result
@@ -118,9 +123,15 @@ class DurableResult:
         if isinstance(input, RunState):
             raise usage_error("DurableRunner waits for approvals itself. Pass the prompt instead of a RunState.")
         self._run = run
-        self._agent = AgentCopies(run).copy_of(agent)
+        copies, config = AgentCopies(run), durable_config(run, options.get("run_config"))
+        self._agent = copies.copy_of(agent)
+        has_unsaved_code = run.settings.plain_tools or any(map(has_tool_hooks, [options.get("hooks"), *copies.hooks()]))
+        if has_unsaved_code and Snapshot(options.get("context")).mutable:
+            # That code repeats its changes to the context, so they must keep their order among the saved changes.
+            execution = config.tool_execution or ToolExecutionConfig()
+            config.tool_execution = dataclasses.replace(execution, max_function_tool_concurrency=1)
         self._input: Any = input
-        self._options: dict[str, Any] = {**options, "run_config": durable_config(run, options.get("run_config"))}
+        self._options: dict[str, Any] = {**options, "run_config": config}
         if options.get("session") is not None:
             self._options["session"] = DurableSession(run, options["session"])
 
@@ -163,6 +174,13 @@ class DurableResult:
         except ModelBehaviorError as error:  # a retry of the task would parse the same saved response again
             blame_saved_result(error, (model_step_name(run.agent), step_key(run.position())))
             raise
+
+
+def has_tool_hooks(hooks: object) -> bool:
+    return any(
+        getattr(type(hooks), name, None) not in (None, getattr(RunHooks, name), getattr(AgentHooks, name))
+        for name in ("on_tool_start", "on_tool_end")
+    )
 
 
 def durable_config(run: AgentRun, given: RunConfig | dict[str, Any] | None) -> RunConfig:

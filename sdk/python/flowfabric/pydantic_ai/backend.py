@@ -25,7 +25,7 @@ from .. import AsyncTask, BadValue, FlowFabricError, StepFailed, annotate_failur
 from .._agents.context_changes import ContextChanges
 from .._agents.names import MAX_NAME_BYTES, charge_key, model_step_name, shorten, step_key, tool_step_name
 from .._agents.steps import MAX_RETRY_AFTER_S, StepOptions, async_task, check_options, is_nesting_error
-from .lost_deps import warning_of_changes
+from .lost_deps import reporting_changes
 from .saved_errors import decode_error, encode_error
 from .step_keys import keys_of
 from .tool_usage import ToolUsage, add_saved_usage
@@ -82,7 +82,9 @@ class BoundStep:
         key = keys_of(task).take(name, self._position(task, params))
         defaults = {"model": backend.model_options, "tool": backend.tool_options}.get(operation.config_role, {})
         options = cast(StepOptions, config or defaults)
-        deps = params.ctx.deps if isinstance(operation.operation_id, ToolsetCallToolId) else None
+        ctx = context_of(params)
+        can_change_deps = backend.has_event_handler or isinstance(operation.operation_id, ToolsetCallToolId)
+        deps = ctx.deps if ctx and can_change_deps else None
         changes = ContextChanges(deps)
         was_executed = False
 
@@ -91,7 +93,7 @@ class BoundStep:
             was_executed = True
             if backend.saves_deps:
                 return await changes.record(lambda: execute_operation(operation, params))
-            with warning_of_changes(deps if backend.saves_deps is None else None, name):
+            with reporting_changes(deps if backend.saves_deps is None else None, name):
                 return await execute_operation(operation, params)
 
         try:
@@ -104,7 +106,7 @@ class BoundStep:
                 raise annotate_failure(error, retryable=False) from failure.__cause__
             raise
         record_durable_unit(executed=was_executed)
-        if isinstance(operation.operation_id, ModelRequestId) and (ctx := context_of(params)):
+        if isinstance(operation.operation_id, ModelRequestId) and ctx:
             keys_of(task).last_model_steps[ctx.run_id] = name, step_key(key)
         changes.restore(saved)
         add_saved_usage(params, saved)

@@ -1,10 +1,12 @@
 """The capability that connects an agent to the running task."""
 
 import asyncio
+import contextlib
 from collections.abc import AsyncIterable, AsyncIterator, Mapping
 from typing import Any
 
 from pydantic_ai import (
+    Agent,
     AgentRunResult,
     AgentStreamEvent,
     ApprovalRequired,
@@ -35,6 +37,7 @@ from pydantic_ai.tools import AgentDepsT
 
 from .. import Duration, milliseconds
 from .._agents.approvals import TIMEOUT_MESSAGE, approval_question
+from .._agents.context_changes import Snapshot
 from .._agents.names import approval_name
 from .._agents.steps import DEFAULT_MODEL_RETRIES, StepOptions, async_task, check_options, is_in_step, is_in_task
 from .._agents.stream import emit_text
@@ -42,6 +45,11 @@ from ..failure_annotations import blame_saved_result
 from .backend import StepBackend, step_tokens
 from .past_calls import PastCall
 from .step_keys import calling_tool, keys_of
+
+# These have no public form. A later release that drops one must not break the import.
+ENGINE_TRAITS: dict[str, Any] = {
+    name: True for name in ("_records_unit_failures", "_suspends_by_ending_run") if hasattr(DurabilityEngineSpec, name)
+}
 
 
 class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
@@ -54,7 +62,8 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         tool_options: The step options of tool calls. A tool's `metadata={"flowfabric": {…}}` overrides them.
         approvals: If `False`, tool calls that need approval don't become approvals of the run.
         approval_timeout: How long to wait for an approval before the tool call is denied. Defaults to no limit.
-        save_deps: If `True`, a tool's changes to `deps` are saved with its step. By default, they cause a warning.
+        save_deps: If `True`, a tool's changes to `deps` are saved with its step. By default, they fail the run in
+            a strict app, and cause a warning otherwise.
         models: Other model instances that the agent may use, by an ID of your choice.
         event_stream_handler: Receives the agent's events inside steps, so it isn't called again for saved steps.
         name: The prefix of the step names. Defaults to the agent's name.
@@ -68,8 +77,7 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         serialization_failure=lambda error: UserError(f"The result of a step cannot be stored as JSON: {error}"),
         unsupported_runtime_toolset_kinds=frozenset({"function", "mcp", "dynamic"}),
         tool_config_key="flowfabric",
-        _records_unit_failures=True,
-        _suspends_by_ending_run=True,
+        **ENGINE_TRAITS,
     )
 
     def __init__(
@@ -115,8 +123,13 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
             return await super().wrap_run(ctx, handler=handler)
         keys = keys_of(async_task())
         keys.agent_run(self.name, ctx)  # numbers the agent's runs in the order they start
+        # Hooks repeat their changes to `deps`, so those must keep their order among the saved changes.
+        is_sequential = self._saves_deps and Snapshot(ctx.deps).mutable
+        tool_order = (
+            Agent.parallel_tool_call_execution_mode("sequential") if is_sequential else contextlib.nullcontext()
+        )
         try:
-            with replay_scope():  # keeps saved steps out of Pydantic AI's traces and metrics
+            with tool_order, replay_scope():  # keeps saved steps out of Pydantic AI's traces and metrics
                 return await super().wrap_run(ctx, handler=handler)
         except UnexpectedModelBehavior as error:  # a retry of the task would parse the same saved response again
             if step_id := keys.last_model_steps.get(ctx.run_id):
