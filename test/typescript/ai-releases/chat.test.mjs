@@ -172,6 +172,22 @@ test("a failed run is an error of the chat", async (context) => {
   assert.equal((await ask(open())).error.message, "The reply did not complete (failed).");
 });
 
+test("a reply that is retried from its start never shows both versions", async (context) => {
+  const replies = [[says("First."), calls("read", 1)]];
+  const { open, latestRun } = await start(context, fakeModel(replies));
+  await ask(open());
+  replies.splice(0, 1, ...REFUND);
+  const [run, during, after] = [await latestRun(), open(), open()];
+  await run.retry({ fresh: true });
+  await during.resumeStream();
+  assert.match(during.error?.message ?? shown(during).join(), /Reload the page/);
+  await until(async () => (await run.describe()).approvals?.length);
+  await run.approve("agent.refund:1.1.refund1");
+  await run.result();
+  await after.resumeStream();
+  assert.deepEqual([after.error, after.messages], [undefined, []]);
+});
+
 test("the route rejects bad requests, and leaves the approval open", async (context) => {
   const { open, route, latestRun } = await start(context, fakeModel(REFUND));
   assert.equal((await route(api)).status, 204);

@@ -11,6 +11,7 @@ import type { Task } from "../task.js";
 import { type ApprovalRule, Approvals, DENIED, type ToolApproval, truncateQuestion } from "./approvals.js";
 import { ChatWriter, uniqueCallId } from "./chat-writer.js";
 import { readComment } from "./comments.js";
+import { awaitLateCallbacks } from "./late-callbacks.js";
 import { codeModeGuard, explainNesting, isMisuse } from "./misuse.js";
 import { type CallOptions, collect, countTokens, fromSaved, type Model, type Response } from "./model.js";
 import { EVENT_TEXT, isStep, type Part, streamParts, type Tool, type ToolCall, toSaved, toStepError } from "./model.js";
@@ -78,6 +79,7 @@ export function durable<LanguageModel extends { doGenerate: unknown }, Tools ext
   const conversation = new Conversation(task, options as unknown as Options);
   return {
     ...conversation.approvals.sdkOptions(),
+    ...conversation.checks.sdkOptions(),
     model: conversation.model() as LanguageModel,
     tools: conversation.tools() as Tools,
   };
@@ -85,9 +87,9 @@ export function durable<LanguageModel extends { doGenerate: unknown }, Tools ext
 
 class Conversation {
   readonly approvals: Approvals;
+  readonly checks: ReplayChecks;
   readonly #problems: HiddenProblems;
   readonly #run = scopes.getStore()?.run;
-  readonly #checks: ReplayChecks;
   readonly #chat?: ChatWriter;
   readonly #outsideCallKey = Symbol();
   readonly #name: string;
@@ -109,8 +111,8 @@ class Conversation {
     const run = this.#run;
     checkVersion(options.stream === "chat", (text) => run?.host.hooks.warn(text));
     if (options.stream === "chat") this.#chat = new ChatWriter((item) => task.emit(item as never), options.tools);
-    this.#checks = replayChecks.get(task) ?? new ReplayChecks((text) => this.#warn(text));
-    replayChecks.set(task, this.#checks);
+    this.checks = replayChecks.get(task) ?? new ReplayChecks(run);
+    replayChecks.set(task, this.checks);
     this.#problems = run ? (run.hiddenProblems ??= new HiddenProblems()) : new HiddenProblems();
     this.approvals = new Approvals(options, (error) => this.#failRun(error));
     this.#name = options.name ?? "agent";
@@ -128,7 +130,8 @@ class Conversation {
     };
     // A stream that fails makes the promises of `streamText` reject. A rejection here would only be logged.
     const doStream = (call: CallOptions) => {
-      if (this.#run) this.#run.hasLateCallbacks = true; // `result.text` resolves before `onFinish` has returned
+      const run = this.#run;
+      if (run?.definition.strict) run.awaitLateCallbacks = () => awaitLateCallbacks(run);
       const start = async (controller: ReadableStreamDefaultController) => {
         const response = await this.#callModel(call, true).catch((error: unknown) => {
           if (!isMisuse(error) && !wasAborted(error, call)) this.#noteFailedStream(error);
@@ -217,6 +220,7 @@ class Conversation {
   }
 
   async #callModel(call: CallOptions, isStreamed: boolean): Promise<Response> {
+    this.checks.noteModelCall();
     this.#setSkippedTools([]);
     this.#problems.delete(this.#outsideCallKey);
     if (this.#fatal) throw this.#fatal.error;
@@ -246,12 +250,12 @@ class Conversation {
       const stepOptions = { retries: MODEL_RETRIES, ...modelOptions, key, signal: call.abortSignal };
       const result = (await this.task.step(name, work, stepOptions)) as SavedResponse;
       const { discarded = 0, promptDigest: savedDigest, ...saved } = result;
-      if (promptDigest) this.#checks.noteFirstPrompt(promptDigest, savedDigest);
+      if (promptDigest) this.checks.noteFirstPrompt(promptDigest, savedDigest);
       for (let count = 0; count <= discarded; count++) {
         await this.task.charge("tokens", count < discarded ? 0 : countTokens(saved), { key: chargeKey(callId, count) });
       }
       noteResponse({ name, key }, saved);
-      this.#checks.noteResponse(saved, (tool) => this.#noteExecuted(tool));
+      this.checks.noteResponse(saved, (tool) => this.#noteExecuted(tool));
       this.#chat?.finishResponse(saved);
       const called = saved.content.flatMap(({ type, toolName }) => (type === "tool-call" ? String(toolName) : []));
       this.#setSkippedTools(called.filter((tool) => isStep(this.options.tools?.[tool])));
@@ -264,7 +268,7 @@ class Conversation {
 
   async #callTool(name: string, tool: Tool, input: unknown, call: ToolCall, callId: string): Promise<unknown> {
     if (this.#skippedTools.includes(name)) this.#noteExecuted(name);
-    else this.#checks.noteUnexpectedCall(name, call);
+    else this.checks.noteUnexpectedCall(name, call);
     const key = `${this.#key}.${this.#turn}.${shorten(callId, 64)}`;
     const stepOptions = { ...this.options.toolOptions, key, signal: call.abortSignal };
     const stepName = (kind: string) => shorten(`${this.#name}.${kind}.${name}`, 128);

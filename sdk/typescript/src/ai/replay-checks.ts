@@ -1,16 +1,27 @@
-// Warns about conversations whose replay can go wrong. Correct programs can look the same, so these aren't errors.
+// Reports conversations whose replay can go wrong. Correct programs can look the same, so only strict apps fail.
 
-import { sha256 } from "../runtime/history.js";
+import { createHash } from "node:crypto";
+import { BadValue } from "../client/errors.js";
+import type { Invocation } from "../runtime/invocation.js";
+import { scopes } from "../runtime/scope.js";
+import { failRuns } from "../runtime/strict.js";
 import type { Part, Response, ToolCall } from "./model.js";
+
+const PLAIN_MODEL_ADVICE = "In prepareStep, return the model of another durable() call";
 
 function partsOf(messages: unknown = []): Part[] {
   const contents = (messages as { content: string | Part[] }[]).map(({ content }) => content);
   return contents.flatMap((content) => (typeof content === "string" ? { type: "text", text: content } : content));
 }
 
-/** Covers only the text, because files can be large. */
+/** Covers text and the content of files. A file's URL may be signed, and then differs in each invocation. */
 export function digestPrompt(prompt: unknown): string {
-  return sha256(JSON.stringify(partsOf(prompt).map(({ text }) => text))).slice(0, 16);
+  const hash = createHash("sha256");
+  for (const { text, data } of partsOf(prompt)) {
+    const content = text ?? (data as { data?: unknown } | undefined)?.data ?? data;
+    if (typeof content === "string" || content instanceof Uint8Array) hash.update(content).update("\0");
+  }
+  return hash.digest("hex").slice(0, 16);
 }
 
 /** The conversations of one invocation. */
@@ -20,8 +31,23 @@ export class ReplayChecks {
   readonly #replacedPrompts = new Set<string>();
   readonly #calls = new Map<unknown, (tool: string) => void>();
   readonly #warnings = new Set<string>();
+  /** The calls of durable models whose end the AI SDK has not reported. */
+  #openModelCalls = 0;
 
-  constructor(private readonly warn: (text: string) => void) {}
+  constructor(private readonly run: Invocation | undefined) {}
+
+  /** This is the callback's deprecated name in AI SDK 7, so it doesn't replace a new app's own callback. */
+  sdkOptions(): object {
+    const onEnd = () => {
+      if (scopes.getStore()?.step || this.#openModelCalls-- > 0) return;
+      this.#report("model", "a model's response was not saved, so a replay can get another one", PLAIN_MODEL_ADVICE);
+    };
+    return this.run?.definition.strict ? { experimental_onLanguageModelCallEnd: onEnd } : {};
+  }
+
+  noteModelCall(): void {
+    this.#openModelCalls++;
+  }
 
   /** A prompt may change between invocations, but it shouldn't move to another conversation. */
   noteFirstPrompt(current: string, saved = current): void {
@@ -29,7 +55,7 @@ export class ReplayChecks {
     if (saved !== current) this.#replacedPrompts.add(saved);
     if (![current, saved].some((one) => this.#currentPrompts.has(one) && this.#replacedPrompts.has(one))) return;
     const problem = "a conversation received the saved response of another one, because their order has changed";
-    this.#warnOnce(`${problem}. Pass a key to each call of durable().`);
+    this.#report("key", problem, "Pass a key to each call of durable()");
   }
 
   /** With `prepareStep`, the tools of another conversation can execute the response's calls. */
@@ -40,13 +66,17 @@ export class ReplayChecks {
   /** A call that the AI SDK's own approval flow resumes comes from the messages instead of a model. */
   noteUnexpectedCall(name: string, { toolCallId, messages }: ToolCall): void {
     if (this.#calls.has(toolCallId)) return this.#calls.get(toolCallId)!(name);
-    if (partsOf(messages).some((part) => part.toolCallId === toolCallId)) return;
+    const parts = partsOf(messages); // none if the handler calls the tool itself
+    if (parts.length === 0 || parts.some((part) => part.toolCallId === toolCallId)) return;
     const problem = `tool "${name}" was called by a model whose responses are not saved, so a replay can repeat it`;
-    this.#warnOnce(`${problem}. In prepareStep, return the model of another durable() call.`);
+    this.#report("model", problem, PLAIN_MODEL_ADVICE);
   }
 
-  #warnOnce(text: string): void {
-    if (!this.#warnings.has(text)) this.warn(text);
-    this.#warnings.add(text);
+  #report(field: string, problem: string, advice: string): void {
+    const { run } = this;
+    if (run?.definition.strict)
+      failRuns(run, new BadValue(field, `${problem}. This is an error in strict mode`, advice));
+    if (!this.#warnings.has(problem)) run?.host.hooks.warn(`in run ${run.claim.run}, ${problem}. ${advice}.`);
+    this.#warnings.add(problem);
   }
 }

@@ -11,7 +11,6 @@ import { failedSteps } from "./history.js";
 import { type Invocation, RELEASE_DELAY_MS } from "./invocation.js";
 import type { Operation } from "./operation.js";
 import type { WireStep } from "./protocol.js";
-import { nextTick } from "./timers.js";
 
 const unusedSteps = (run: Invocation) => (run.claim.history && !run.definition.isBatch ? run.unusedSteps() : undefined);
 
@@ -34,16 +33,6 @@ export function reportHiddenProblems({ hiddenProblems, host, claim }: Invocation
 
 /** Work that only a forgotten branch awaits, as in `forEach(async …)`. Work of an earlier turn may have lost a race. */
 const isDroppedWork = ({ plan, turn }: Operation) => (!!plan.isFunction || plan.kind === "child") && !turn.isOver;
-
-/** Lets such work finish. A tick comes after the handler's microtasks, but before another outcome is delivered. */
-export async function awaitLateCallbacks(run: Invocation): Promise<void> {
-  while (!run.outcome) {
-    await new Promise((resolve) => nextTick(resolve));
-    const late = [...run.pending].filter((operation) => operation.isAwaited && isDroppedWork(operation));
-    if (late.length === 0) return;
-    await Promise.allSettled(late.map(({ promise }) => promise));
-  }
-}
 
 /** If the server rejects the value, for example for its size, the run fails permanently. */
 export async function endSuccessfully(run: Invocation, type: string, fields: object, json?: string): Promise<void> {

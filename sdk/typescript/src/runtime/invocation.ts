@@ -117,7 +117,7 @@ export class Invocation {
   /** The callbacks of `task.onInvocationEnd`. */
   endCallbacks?: (() => void)[];
   /** A library may run steps in a callback that the handler's last `await` doesn't cover. */
-  hasLateCallbacks?: true;
+  awaitLateCallbacks?: () => Promise<void>;
   readonly controller = new AbortController();
   /** The highest seq that the handler has received. */
   delivered = 0;

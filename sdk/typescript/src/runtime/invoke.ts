@@ -9,7 +9,7 @@ import { validate } from "../client/values.js";
 import { captureConsole } from "../logs.js";
 import { connectSentry } from "../sentry.js";
 import { Task } from "../task.js";
-import { awaitLateCallbacks, complete, endWithError, rejectValue } from "./ending.js";
+import { complete, endWithError, rejectValue } from "./ending.js";
 import type { Invocation, Runs } from "./invocation.js";
 import { readValue } from "./protocol.js";
 
@@ -86,7 +86,7 @@ export async function callHandler(all: Runs): Promise<void> {
     try {
       first.inHandler = runs as Runs;
       result = await new Task(runs as Runs).call(handler, isBatch ? items : items[0]);
-      if (first.hasLateCallbacks) await awaitLateCallbacks(first);
+      if (first.awaitLateCallbacks) await first.awaitLateCallbacks();
     } finally {
       first.inHandler = undefined;
       first.onHandlerStopped?.();

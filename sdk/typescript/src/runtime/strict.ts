@@ -22,7 +22,7 @@ export function checkChildInputs(run: Invocation, name: string, saved: string, c
 
 const prefixOf = (digest: string) => digest.slice(0, digest.lastIndexOf(":"));
 
-function failRuns(first: Invocation, error: BadValue): never {
+export function failRuns(first: Invocation, error: BadValue): never {
   for (const run of first.inHandler ?? [first]) {
     run.violation ??= error;
     void endWithError(run, error);

@@ -6,6 +6,8 @@ import type { Run } from "../run.js";
 import type { Answer, Chunk, Update } from "./protocol.js";
 import { Reply } from "./reply.js";
 
+const REWRITTEN = "The reply was retried from an earlier step. Reload the page once it has finished, or regenerate it.";
+
 export interface FollowOptions {
   /** The chunks to send first. */
   opening?: Chunk[];
@@ -34,6 +36,7 @@ export async function* followRun(
       const item = await next;
       if (item.done) break;
       const chunks = reply.add(item.value);
+      if (reply.isRewritten) return yield last({ type: "error", errorText: REWRITTEN });
       if (reply.after > after && chunks.length > 0) yield { run: run.id, after: reply.after, chunks };
       // The browser can answer only the approvals that the stream has requested, and not the task's other ones.
       for (const answer of unsent) {
@@ -48,6 +51,13 @@ export async function* followRun(
     const code = error instanceof FlowFabricError ? error.code : "invalid stream item";
     yield last({ type: "error", errorText: `The reply could not continue (${code}).` });
   }
+}
+
+/** Reads the stream of a finished run. */
+export async function wasRewritten(run: Run): Promise<boolean> {
+  const reply = new Reply(run.id, false);
+  for await (const event of run.stream()) reply.add(event);
+  return reply.isRewritten;
 }
 
 /** A request in the stream may have been answered already, and other tools may still be running. */

@@ -5,6 +5,7 @@ import { approvalId, type Chunk } from "./protocol.js";
 
 const CHUNK_TYPE = /^((data|text|reasoning|tool|source)-.+|file|start-step|message-metadata)$/;
 
+const stepOf = ({ step, key }: StreamEvent) => JSON.stringify([step, key]);
 const hasSameStep = (a: StreamEvent, b: StreamEvent) => a.step === b.step && a.key === b.key;
 
 export class Reply {
@@ -14,6 +15,10 @@ export class Reply {
   readonly answerable = new Set<string>();
   /** The ID of the latest item. */
   after = 0;
+  /** A retry has discarded chunks from before the latest model call, which `useChat` cannot remove. */
+  isRewritten = false;
+  /** The ID of each step's latest item among those chunks. */
+  readonly #earlierItems = new Map<string, number>();
   /** The chunks since the latest model call began. The chunk `reset-step` removes all of them. */
   #turn: { event: StreamEvent; chunks: Chunk[] }[] = [];
   #text?: { event: StreamEvent; id: unknown };
@@ -27,14 +32,18 @@ export class Reply {
   add(event: StreamEvent): Chunk[] {
     this.after = event.id;
     if (event.reset) {
+      this.isRewritten ||= (this.#earlierItems.get(stepOf(event)) ?? -1) >= event.discardFrom;
       const kept = this.#turn.filter((old) => old.event.id < event.discardFrom || !hasSameStep(old.event, event));
       if (kept.length === this.#turn.length) return [];
       this.#turn = kept;
       return [{ type: "reset-step" }, ...kept.flatMap(({ chunks }) => chunks)];
     }
     const chunks = this.#translate(event, event.value);
-    if (chunks[0]?.type === "start-step") this.#turn = [];
-    else if (chunks.length > 0) this.#turn.push({ event, chunks });
+    if (chunks[0]?.type === "start-step") {
+      for (const old of this.#turn.splice(0)) this.#earlierItems.set(stepOf(old.event), old.event.id);
+    } else if (chunks.length > 0) {
+      this.#turn.push({ event, chunks });
+    }
     return chunks;
   }
 

@@ -5,7 +5,7 @@ import type { TaskHandle } from "../handle.js";
 import { HEADERS, toStream } from "../relay.js";
 import type { Run } from "../run.js";
 import { checkOptions, checkText } from "../values.js";
-import { type FollowOptions, followRun } from "./follow.js";
+import { type FollowOptions, followRun, wasRewritten } from "./follow.js";
 import { type Answer, type Message, type Position, readAnswers } from "./protocol.js";
 
 /** The body that the browser sent, with the fields of the `body` option. Validate it before you use it. */
@@ -52,8 +52,9 @@ export async function serveChat<Input>(
     // A finished reply is sent too, because the page may have been rendered just before it was saved.
     const run = await task.find(key);
     const found = await run?.describe();
-    const isPartOfSavedMessage = found?.status === "completed" && found.tags?.[CONTINUATION_TAG];
-    return run && !isPartOfSavedMessage ? start(run, run.id) : new Response(null, { status: 204, headers: HEADERS });
+    const needsSavedMessage =
+      found?.status === "completed" && (found.tags?.[CONTINUATION_TAG] || (await wasRewritten(run!)));
+    return run && !needsSavedMessage ? start(run, run.id) : new Response(null, { status: 204, headers: HEADERS });
   }
   if (request.method !== "POST") return reject(405, `Expected GET or POST, got ${request.method}.`);
   // A form on another site can't send this content type.
