@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import crash_rules  # noqa: F401 (registers its rules)
+import probe_rules  # noqa: F401
 import process_rules  # noqa: F401
 import protocol_rules  # noqa: F401
 from behavior_tables import Mismatch, expect

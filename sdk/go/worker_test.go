@@ -22,6 +22,7 @@ func TestInvalidWorkerConfig(t *testing.T) {
 		"has no function": workerFor(ff.Remote[int, int]("a")),
 		"two tasks":       workerFor(task, task),
 		"Concurrency":     {Tasks: []ff.AnyTask{task}, Concurrency: -1},
+		"HealthAddr":      {Tasks: []ff.AnyTask{task}, HealthAddr: "127.0.0.1:65536"},
 		"but is 15ns":     {Tasks: []ff.AnyTask{task}, Lease: 15},
 		"Timeout":         workerFor(job("b", &ff.TaskOptions{Timeout: -1}, succeed)),
 		`task "b"`:        workerFor(task, job("b", &ff.TaskOptions{Schedules: []ff.Schedule{{Cron: "never"}}}, succeed)),

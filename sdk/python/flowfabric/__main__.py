@@ -6,6 +6,7 @@ import os
 import signal
 import sys
 import traceback
+from typing import TYPE_CHECKING
 
 from .app import App
 from .errors import FlowFabricError
@@ -23,6 +24,9 @@ from .runtime.supervision.supervised import (
     work_command,
 )
 from .runtime.supervision.supervisor import Supervisor
+
+if TYPE_CHECKING:
+    from .worker import Worker
 
 USAGE = "python -m flowfabric work shop:app"
 CHECK_S = 0.5
@@ -114,14 +118,19 @@ def main(words: list[str]) -> int:
         default=sys.stderr.isatty(),
         help="restart when a source file changes (default: on if stderr is a terminal)",
     )
+    parser.add_argument(
+        "--health-addr",
+        metavar="HOST:PORT",
+        help="serve the probes /healthz and /readyz (default: FF_WORKER_HEALTH_ADDR, or none)",
+    )
     parser.add_argument("--console", action="store_true", help="serve the web console and print its URL")
     options = parser.parse_args(words)
     supervisor = Supervised() if REPORTS in os.environ else None
     is_recycled = options.max_runs_per_process or options.max_memory_per_process  # a replacement may overlap
     restart_pipes = [] if supervisor or options.processes > 1 or is_recycled else prepare_restart(words)
-    if not supervisor and (options.processes > 1 or not (restart_pipes or must_keep_process())):
-        return Supervisor(words, max(1, options.processes)).run()
     try:
+        if not supervisor and (options.processes > 1 or not (restart_pipes or must_keep_process())):
+            return Supervisor(words, max(1, options.processes), options.health_addr).run()
         if not work(options, supervisor, restart_pipes):
             return 0
     except KeyboardInterrupt:
@@ -133,7 +142,7 @@ def main(words: list[str]) -> int:
         supervisor.report(EXITING)
         return 0
     if sys.platform == "win32":  # it has no exec
-        return Supervisor(words, 1).run()
+        return Supervisor(words, 1, options.health_addr).run()
     sys.stdout.flush()
     os.execv(sys.executable, work_command(words))
 
@@ -163,16 +172,17 @@ def run(
     report = supervisor.report if supervisor else lambda _event: None
     queues = [name for name in ",".join([*options.queues, options.lanes]).split(",") if name]
     names = ["threads", "concurrency", "lease", "grace", "use_full_grace", "exit_when_idle"]
-    names += ["max_runs_per_process", "max_memory_per_process"]
+    names += ["max_runs_per_process", "max_memory_per_process", "health_addr"]
     worker = app.worker(queues=queues, module=options.app, **{name: getattr(options, name) for name in names})
     worker._make_replaceable(can_be_killed=supervisor is not None, restart_pipes=restart_pipes)
+    if supervisor:
+        worker._share_probe_state(supervisor.probe_state)
     with worker:
         worker.wait(0)  # so that a SIGTERM right after the next message exits with 0
         report(STARTED)
-        say(f"{', '.join(app.tasks)} (worker started)")
-        if options.console:
-            say(f"console: {app.console_url()}")
+        is_announced = announce_if_registered(app, worker, options)
         while not worker.wait(CHECK_S):
+            is_announced = is_announced or announce_if_registered(app, worker, options)
             if worker._reason_to_replace:
                 say(f"a worker process {worker._reason_to_replace}, and is replaced when its runs have finished")
                 worker._drain(lambda: report(DRAINING), supervisor.is_replaced if supervisor else lambda: False)
@@ -189,6 +199,15 @@ def run(
         say(f"a worker process was idle for {options.exit_when_idle}, exiting")
         report(IDLE)
     return False
+
+
+def announce_if_registered(app: App, worker: "Worker", options: argparse.Namespace) -> bool:
+    if not worker._has_registered:
+        return False
+    say(f"{', '.join(app.tasks)} (worker started)")
+    if options.console:
+        say(f"console: {app.console_url()}")
+    return True
 
 
 if __name__ == "__main__":

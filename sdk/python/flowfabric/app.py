@@ -633,6 +633,7 @@ class App(AppClient):
         grace: Duration = "30s",
         use_full_grace: bool = False,
         exit_when_idle: Duration | None = None,
+        health_addr: str | None = None,
         loop: "asyncio.AbstractEventLoop | None" = None,
         module: str | None = None,
         max_runs_per_process: int | None = None,
@@ -655,6 +656,8 @@ class App(AppClient):
                 last one may be cut off. By default, a stopping worker starts no step that is unlikely to finish.
             exit_when_idle: After this long without a run, stop claiming runs and make `Worker.wait` return. Time in
                 which the server is unreachable doesn't count.
+            health_addr: Where to serve the probes `/healthz` and `/readyz`, such as `":9091"`. Defaults to the variable
+                `FF_WORKER_HEALTH_ADDR`, or else to `"none"`, which opens no port.
             loop: The event loop for async tasks. By default, the worker runs its own loop in a thread.
             module: Where the processes of isolated tasks import this app from, such as `"shop:app"`. Each of those
                 processes takes one of the `threads`.
@@ -673,7 +676,7 @@ class App(AppClient):
         options = worker_options(queues, threads, concurrency, lease, grace, *processes, use_full_grace)
         if exit_when_idle is not None:
             options["exit_when_idle_ms"] = positive_ms(exit_when_idle, "exit_when_idle")
-        return Worker(self.connect(), self.tasks, loop=loop, **options)
+        return Worker(self.connect(), self.tasks, loop=loop, health_addr=health_addr, **options)
 
     @overload
     def lifespan(self, _server: object, /) -> "contextlib.AbstractAsyncContextManager[None]": ...
@@ -687,6 +690,7 @@ class App(AppClient):
         lease: Duration = "15s",
         grace: Duration = "30s",
         use_full_grace: bool = False,
+        health_addr: str | None = None,
         module: str | None = None,
         max_runs_per_process: int | None = None,
         max_memory_per_process: str | int | None = None,
@@ -700,12 +704,13 @@ class App(AppClient):
         Raises:
             BadValue: An option is invalid.
         """
-        known = ["queues", "threads", "concurrency", "lease", "grace", "use_full_grace", "module"]
+        known = ["queues", "threads", "concurrency", "lease", "grace", "use_full_grace", "health_addr", "module"]
         known += ["max_runs_per_process", "max_memory_per_process"]
         if unknown := options.keys() - known:
             raise BadValue(min(unknown), "unknown option", f"use {', '.join(known[:-1])} or {known[-1]}")
+        health_addr = options.pop("health_addr", None)
         worker_options(**options)
-        return Lifespan(lambda loop: self.worker(loop=loop, **options))
+        return Lifespan(lambda loop: self.worker(loop=loop, health_addr=health_addr, **options))
 
 
 class Lifespan:

@@ -26,6 +26,7 @@ from .runtime.dispatch.dispatcher import Dispatcher
 from .runtime.dispatch.handover import Handover
 from .runtime.dispatch.idle_exit import IdleExit
 from .runtime.liveness.leases import Leases
+from .runtime.liveness.probes import ProbeServer, ProbeState, health_address, listen
 from .runtime.protocol.link import Link
 from .runtime.protocol.registration import new_worker_id, register
 from .runtime.supervision import sigterm
@@ -64,10 +65,12 @@ class Worker:
         grace_ms: int = 30_000,
         use_full_grace: bool = False,
         exit_when_idle_ms: int = 0,
+        health_addr: str | None = "none",
         loop: "asyncio.AbstractEventLoop | None" = None,
         lanes: Collection[str] = (),
         process_options: ProcessOptions | None = ProcessOptions(),  # noqa: B008 (it is immutable)
     ) -> None:
+        self._health_address = health_address(health_addr)
         sync_slots = Slots(threads or DEFAULT_THREADS)
         async_slots = sync_slots if threads and not concurrency else Slots(concurrency or DEFAULT_CONCURRENCY)
         self._slots = {False: sync_slots, True: async_slots}
@@ -85,6 +88,7 @@ class Worker:
         self._reason_to_replace = ""
         self._registration = threading.Lock()
         self._registered_version: int | None = None  # of `tasks`
+        self._has_registered = False
         self._claimed_version: int | None = None
         self._is_update_queued = False
         self._process = os.getpid()
@@ -104,11 +108,15 @@ class Worker:
         if log.disabled:
             advice = 'Set "disable_existing_loggers" to False in your logging configuration.'
             print(f"flowfabric: this logger is disabled, so failed runs are not logged. {advice}", file=sys.stderr)
+        if self._health_address:
+            state = self._leases.probe_state = ProbeState()
+            self._leases.probe_server = ProbeServer(listen(self._health_address), state.read)
         try:
             self._check_isolation()
             self._register_unless_unavailable()
         except BaseException:
             self._dispatcher.stop_processes(0)
+            self._leases.close_probes()
             raise
         self._dispatcher.start()
         self._leases.start()
@@ -156,6 +164,8 @@ class Worker:
             return  # a fork has none of the threads, and the tasks are its parent's
         grace_s = self._grace_s if grace is None else milliseconds(grace, "grace") / 1000
         self._stopping.set()
+        if state := self._leases.probe_state:
+            state.set("draining", True)
         self._tasks.listeners.discard(self._update_soon)
         self._link.close()
         try:
@@ -221,6 +231,10 @@ class Worker:
         if (options := self._process_options) and (options.max_runs or options.max_memory_bytes):
             self._dispatcher.recycle(options, note_spent)
 
+    def _share_probe_state(self, state: ProbeState | None) -> None:
+        """The supervisor serves the probes in place of this process."""
+        self._health_address, self._leases.probe_state = None, state
+
     def _is_stuck(self) -> bool:
         return self._dispatcher.health.is_stuck
 
@@ -267,6 +281,10 @@ class Worker:
             raise FlowFabricError(problem, code="config", field="encryption_keys", advice=UPGRADE_ADVICE)
         self._dispatcher.features = features
         leases.running_steps.set_reported("step_lifecycle" in features)
+        if state := leases.probe_state:
+            state.note_contact(leases.lease_ms)
+            state.set("starting", False)
+        self._has_registered = True
         self._registered_version = version
 
     def _register_again(self) -> None:

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdirSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { until } from "./helpers.js";
@@ -21,6 +23,7 @@ test("work explains a wrong command line and starts nothing", async (context) =>
     ["work tasks.mjs --max-runs-per-process many", 2, /--max-runs-per-process: many is not/],
     ["work tasks.mjs --max-memory-per-process 500", 2, /--max-memory-per-process: "500" is not a valid size/],
     ["work tasks.mjs --grace soon", 2, /--grace: "soon" is not a valid duration/],
+    ["work tasks.mjs --health-addr 9091", 2, /--health-addr: "9091" is not a valid address/],
     ["work missing.ts", 1, /missing\.ts is not a file/],
     ["work other.mjs --reload", 1, /exports no App named "app"\. Use .*other\.mjs:billing/],
     ["work broken.mjs --processes 2", 1, /RangeError: cannot load/],
@@ -31,6 +34,27 @@ test("work explains a wrong command line and starts nothing", async (context) =>
     assert.equal((await command.exited)[0], status, words);
     assert.match(command.output, message);
   }
+});
+
+test("work serves the probes of its processes", async (context) => {
+  const project = new Project(context, `${GATED_TASK} await opened("loaded");`);
+  const occupant = createServer().unref().listen(0, "127.0.0.1");
+  await once(occupant, "listening");
+  const healthAddr = `127.0.0.1:${(occupant.address() as AddressInfo).port}`;
+  await assert.rejects(project.app.worker({ healthAddr }), /healthAddr: .*EADDRINUSE/);
+  occupant.close();
+  const command = project.flowfabric(`work tasks.mjs --processes 2 --health-addr ${healthAddr}`);
+  const read = async () => (await fetch(`http://${healthAddr}/readyz`)).text();
+  const reaches = (state: string) => until(async () => (await read().catch(() => "")).includes(`"${state}"`));
+  await reaches("starting");
+  project.write("loaded");
+  await reaches("ready");
+  await project.submit("gated");
+  await until(() => project.notes().length === 1);
+  command.child.kill("SIGTERM");
+  await reaches("draining");
+  project.write("go");
+  assert.deepEqual(await command.exited, [0, null]);
 });
 
 test("work replaces a killed process, and SIGTERM lets the running steps finish", async (context) => {

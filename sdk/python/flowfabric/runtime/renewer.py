@@ -9,6 +9,7 @@ import json
 import os
 import select
 import signal
+import socket
 import sys
 import threading
 import time
@@ -25,6 +26,7 @@ if __name__ == "__main__":  # skips everything that the package imports
 from flowfabric._transport.responses import is_denied, is_outage
 from flowfabric.errors import FlowFabricError
 from flowfabric.runtime.liveness.lease_file import read_leases
+from flowfabric.runtime.liveness.probes import ProbeServer, ProbeState
 from flowfabric.runtime.liveness.running_steps import FROZEN, PULSE, REPORTS_STEPS, Start, map_table, read_starts
 
 RETRY_S = 0.1  # after a failed heartbeat. It doubles while the token is rejected, up to the usual interval.
@@ -41,7 +43,10 @@ MAX_LEASES = 10_000  # in one heartbeat
 
 
 class Renewer:
-    def __init__(self, terms: dict[str, Any], register_again: Callable[[], None]) -> None:
+    _probes: ProbeState | None = None
+    _probe_server: ProbeServer | None = None
+
+    def __init__(self, terms: dict[str, Any], register_again: Callable[[], None], probes: ProbeState | None) -> None:
         from flowfabric._embedded.location import place_from
         from flowfabric._transport.client import Client
 
@@ -53,6 +58,9 @@ class Renewer:
         self._register_again = register_again
         self._table = map_table(terms["steps"])
         self._reported: set[Start] = set()
+        self._probes = probes
+        if probes and "listener" in terms:
+            self._probe_server = ProbeServer(socket.socket(fileno=terms["listener"]), probes.read)
 
     def close(self) -> None:
         self._client.close()
@@ -75,7 +83,11 @@ class Renewer:
                     self._send_heartbeat(unreported)
                     self._reported.update(unreported)
                     due, backoff_s = now + self._interval_s, RETRY_S
+                    if self._probes:
+                        self._probes.note_contact(self._terms["lease_ms"])
                 except FlowFabricError as problem:
+                    if self._probes:
+                        self._probes.set("unauthorized", is_denied(problem))
                     backoff_s = min(2 * backoff_s, self._interval_s) if is_denied(problem) else RETRY_S
                     due = time.monotonic() + backoff_s
                     earliest = max(earliest, due)
@@ -85,6 +97,8 @@ class Renewer:
         pulse, unresponsive_s = self._table[PULSE], 0.0
         killed: set[Start] = set()
         while sleep_while_worker_lives(CHECK_S):
+            if self._probes:
+                self._probes.set("frozen", self._is_frozen(unresponsive_s))
             if pulse != self._table[PULSE]:
                 pulse, unresponsive_s = self._table[PULSE], 0.0
                 if self._table[FROZEN]:
@@ -107,6 +121,14 @@ class Renewer:
             with contextlib.suppress(FlowFabricError):  # then the leases expire
                 self._request("leave", self._running_steps(), crashed=True)
 
+    def _is_frozen(self, unresponsive_s: float) -> bool:
+        """A run may block the worker until it is overdue. Any other code may do so for one lease."""
+        if unresponsive_s * 1000 < self._terms["lease_ms"]:
+            return False
+        with contextlib.suppress(OSError):  # Windows deletes the file when the worker exits
+            return bool(self._table[FROZEN]) or not (read_starts(self._table) or read_leases(self._terms["file"]))
+        return False
+
     def _freeze_limit_s(self, starts: list[Start], overdue: set[str]) -> float:
         """The call that started last is probably the one that blocks. If its run is not overdue, it may be slow."""
         latest = max(starts, key=lambda start: (not start.pid, start.began))
@@ -127,6 +149,8 @@ class Renewer:
             self._request("leave", steps, **fields)
         pipes = self._terms.get("restart_pipes")
         if pipes and not has_stop_signal(pipes[1]):
+            if self._probe_server:
+                self._probe_server.close()  # the restarted worker needs the port
             with contextlib.suppress(OSError):
                 os.write(pipes[0], b"r")
         elif pipes or self._terms.get("is_supervised"):
@@ -214,7 +238,7 @@ def main() -> None:
         with contextlib.suppress(BrokenPipeError):
             os.write(1, b"register\n")
 
-    renewer = Renewer(terms, register_again)
+    renewer = Renewer(terms, register_again, ProbeState(terms["probe_state"]) if "probe_state" in terms else None)
     sleep = watch_input() if sys.platform == "win32" else sleep_while_worker_lives
     threading.excepthook = exit_on_error
     threading.Thread(target=renewer.renew, args=(sleep,), daemon=True).start()

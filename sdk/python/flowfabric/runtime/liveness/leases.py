@@ -16,6 +16,7 @@ from ..._embedded.location import Place
 from ..._embedded.programs import NO_TERMINAL
 from ..renewer import Renewer
 from .lease_file import LeaseFile
+from .probes import ProbeServer, ProbeState
 from .running_steps import RunningSteps
 
 log = logging.getLogger("flowfabric")
@@ -36,6 +37,8 @@ else:
 class Leases:
     is_supervised = False  # a supervisor replaces this process, so the renewer may end it if it freezes
     restart_pipes: Collection[int] = ()  # with which the renewer restarts it instead (restarter.py)
+    probe_state: ProbeState | None = None
+    probe_server: ProbeServer | None = None
 
     def __init__(self, place: Place, worker_id: str, lease_ms: int, register_again: Callable[[], None]) -> None:
         self.worker_id = worker_id
@@ -66,11 +69,16 @@ class Leases:
             if self._process:
                 self._process.kill()
         self._thread.join()
+        self.close_probes()
         with self._lock:
             if self._file:
                 self._file.close()
                 self.running_steps.close()
             self._file = None
+
+    def close_probes(self) -> None:
+        if self.probe_server:
+            self.probe_server.close()
 
     def update(self, held: Collection[str], added: Collection[str] = (), dropped: Collection[str] = ()) -> None:
         """`held` is every lease of the worker after the change.
@@ -104,12 +112,19 @@ class Leases:
                 return
             assert self._python
             terms = self._terms()
+            inherited: list[int] = []
+            if self.probe_state:
+                terms["probe_state"] = self.probe_state.source
+            if sys.platform != "win32":
+                if self.probe_server:
+                    terms["listener"] = self.probe_server.listener.fileno()
+                inherited = [int(terms[name]) for name in ("file", "steps", "probe_state", "listener") if name in terms]
             self._process = subprocess.Popen(
                 [self._python, "-I", "-S", str(RENEWER)],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 text=True,
-                pass_fds=[] if sys.platform == "win32" else [terms["file"], terms["steps"], *self.restart_pipes],
+                pass_fds=[*inherited, *self.restart_pipes],
                 **DETACHED,
             )
             assert self._process.stdin
@@ -140,5 +155,5 @@ class Leases:
     def _renew_in_this_process(self) -> None:
         """There is no interpreter to start. A task that holds the GIL for a whole lease then loses its run."""
         if self._wait_for_address():
-            with contextlib.closing(Renewer(self._terms(), self._register_again)) as renewer:
+            with contextlib.closing(Renewer(self._terms(), self._register_again, self.probe_state)) as renewer:
                 renewer.renew(lambda seconds: not self._stopped.wait(seconds))

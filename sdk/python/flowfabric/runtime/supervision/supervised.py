@@ -9,7 +9,10 @@ import sys
 import threading
 import time
 
+from ..liveness.probes import ProbeState
+
 REPORTS = "FLOWFABRIC_REPORTS"  # in a worker process: its supervisor's pid, and the socket or file for its reports
+PROBE_STATE = "FLOWFABRIC_PROBE_STATE"  # in a worker process whose supervisor serves probes
 STARTED = b"s"
 DRAINING = b"d"  # start the replacement now, but let this process finish its runs
 EXITING = b"e"  # replace this process when it has exited
@@ -62,6 +65,7 @@ def must_keep_process() -> bool:
 class Supervised:
     def __init__(self) -> None:
         supervisor, _, self._target = os.environ.pop(REPORTS).partition(" ")
+        self.probe_state = ProbeState(os.environ.pop(PROBE_STATE)) if PROBE_STATE in os.environ else None
         self._interrupted_at = -math.inf
         if sys.platform != "win32":
             os.set_inheritable(int(self._target), False)

@@ -15,8 +15,9 @@ import time
 from collections import deque
 from typing import Any
 
+from ..liveness.probes import ProbeServer, ProbeState, combine_states, health_address, listen
 from ..renewer import FROZEN_SIGNAL
-from .supervised import DRAINING, EXITING, IDLE, REPEAT_S, REPLACED_SUFFIX, REPORTS, STARTED, say, work_command
+from .supervised import DRAINING, EXITING, IDLE, PROBE_STATE, REPEAT_S, REPLACED_SUFFIX, REPORTS, STARTED, say, work_command
 
 CHECK_S = 0.25
 EXIT_S = 5.0  # for exit handlers; an abandoned call on another thread can keep a process from exiting
@@ -26,7 +27,8 @@ SI_KERNEL = 0x80  # on Linux, the origin of a signal from the keyboard
 
 
 class WorkerProcess:
-    def __init__(self, words: list[str]) -> None:
+    def __init__(self, words: list[str], probe_state: ProbeState | None) -> None:
+        self.probe_state = probe_state
         self.events = b""
         self.is_replaced = False
         self._kill_at = math.inf
@@ -45,8 +47,13 @@ class WorkerProcess:
                 os.set_inheritable(target, True)
                 options["close_fds"] = False  # the program may use others that the command has inherited
             self._reports = opened.enter_context(open(source, "rb", buffering=0))
-            command = work_command(words)
-            self.process = subprocess.Popen(command, env={**os.environ, REPORTS: f"{os.getpid()} {target}"}, **options)
+            environment = {**os.environ, REPORTS: f"{os.getpid()} {target}"}
+            if probe_state:
+                environment[PROBE_STATE] = probe_state.source
+                if sys.platform != "win32":
+                    os.set_inheritable(int(probe_state.source), True)
+                    until_started.callback(os.set_inheritable, int(probe_state.source), False)
+            self.process = subprocess.Popen(work_command(words), env=environment, **options)
             self._opened = opened.pop_all()
 
     def note_replaced(self) -> None:
@@ -101,13 +108,15 @@ class Signals:
 
 
 class Supervisor:
-    def __init__(self, words: list[str], count: int) -> None:
+    def __init__(self, words: list[str], count: int, health_addr: str | None) -> None:
         self._words = words
         self._count = count
         self._signals = Signals(["SIGINT", *(FORWARDED if count == 1 else ())])
         self._running: list[WorkerProcess] = []
         self._statuses: list[int] = []
         self._is_stopping = False
+        address = health_address(health_addr)
+        self._probe_server = ProbeServer(listen(address), self._probe_state) if address else None
 
     def run(self) -> int:
         """Until SIGTERM. If a process cannot start its worker, all of them stop."""
@@ -122,10 +131,14 @@ class Supervisor:
         status = max(self._statuses, default=0)
         return die_of(-status) if status < 0 and self._count == 1 else status
 
+    def _probe_state(self) -> str:
+        states = [worker.probe_state.read() for worker in list(self._running) if worker.probe_state]
+        return "draining" if self._is_stopping else combine_states(states)
+
     def _start_process(self) -> None:
         self._handle_signals(0)
         if not self._is_stopping:
-            self._running.append(WorkerProcess(self._words))
+            self._running.append(WorkerProcess(self._words, ProbeState() if self._probe_server else None))
 
     def _check(self, worker: WorkerProcess) -> None:
         status = worker.poll()

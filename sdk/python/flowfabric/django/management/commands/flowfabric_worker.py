@@ -53,6 +53,11 @@ class Command(BaseCommand):
             help="replace the process of an isolated task once it uses this much memory, such as 500MB "
             "(default: no limit)",
         )
+        parser.add_argument(
+            "--health-addr",
+            metavar="HOST:PORT",
+            help="serve the probes /healthz and /readyz (default: FF_WORKER_HEALTH_ADDR, or none)",
+        )
         parser.add_argument("--console", action="store_true", help="serve the web console and print its URL")
 
     def handle(self, *args: Any, **options: Any) -> None:
@@ -70,8 +75,12 @@ class Command(BaseCommand):
             raise CommandError(f"Unknown queue {min(unknown)!r}. Use {', '.join(sorted(backend.queues))}.")
         queues = queues or sorted(backend.queues or {handler.queue for handler in app.tasks.values()})
         module = f"flowfabric.django.worker:app_{options['backend']}"
-        names = "threads", "lease", "grace", "use_full_grace", "max_runs_per_process", "max_memory_per_process"
+        names = ["threads", "lease", "grace", "use_full_grace", "health_addr"]
+        names += ["max_runs_per_process", "max_memory_per_process"]
         with app.worker(queues=queues, module=module, **{name: options[name] for name in names}) as worker:
+            while not worker._has_registered:
+                if worker.wait(0.5):
+                    return
             self.stdout.write(f"Worker started for the queues: {', '.join(queues)}")
             if options["console"]:
                 self.stdout.write(f"Console: {app.console_url()}")
