@@ -8,10 +8,25 @@
 
 #include <stdlib.h>
 
-enum { WORKERS_EXPECTED = 128 };
+enum { WORKERS_EXPECTED = 256, VERSIONS_COMPARED_MAX = 32 };
+
+static struct roster_entry *find_version(const struct roster *roster, const struct worker *w) {
+  for (size_t age = 1; age <= roster->version_count && age <= VERSIONS_COMPARED_MAX; age++) {
+    struct roster_entry *version = &roster->versions[roster->version_count - age];
+    if (text_equal(version->worker->app, w->app) && text_equal(version->worker->tasks, w->tasks))
+      return version;
+  }
+  return NULL;
+}
 
 void roster_add(struct arena *arena, struct roster *roster, const struct worker *w) {
-  roster->items[roster->count++] = (struct roster_entry){w, lines_split(arena, w->tasks)};
+  struct roster_entry *version = find_version(roster, w);
+  if (!version) {
+    version = &roster->versions[roster->version_count++];
+    *version = (struct roster_entry){.worker = w, .tasks = lines_split(arena, w->tasks)};
+  }
+  version->replicas++;
+  roster->items[roster->count++] = (struct roster_entry){.worker = w, .tasks = version->tasks};
 }
 
 enum ff_rc roster_load(struct tx *tx, struct ff_str without, struct roster *roster) {
@@ -25,7 +40,8 @@ enum ff_rc roster_load(struct tx *tx, struct ff_str without, struct roster *rost
     TRY(tx_scan_next(&scan, &record));
     stored++;
   } while (record);
-  *roster = (struct roster){.items = ARENA_ARRAY(tx_arena(tx), struct roster_entry, stored)};
+  *roster = (struct roster){.items = ARENA_ARRAY(tx_arena(tx), struct roster_entry, stored),
+                            .versions = ARENA_ARRAY(tx_arena(tx), struct roster_entry, stored)};
   for (const struct worker *w; (w = tx_scan_next_loaded(&again));) {
     bool counts = text_present(w->tasks) && worker_is_live(w, tx_now(tx));
     if (counts && !text_equal(w->worker_instance_id, without)) roster_add(tx_arena(tx), roster, w);
@@ -46,9 +62,10 @@ struct ff_str roster_entry_definition(const struct roster_entry *entry, struct f
 
 uint32_t roster_count(const struct roster *roster, struct ff_str task, struct ff_str definition) {
   uint32_t count = 0;
-  for (size_t i = 0; i < roster->count; i++) {
-    struct ff_str has = roster_entry_definition(&roster->items[i], task);
-    count += has.len && (!definition.len || text_equal(has, definition));
+  for (size_t i = 0; i < roster->version_count; i++) {
+    struct ff_str has = roster_entry_definition(&roster->versions[i], task);
+    if (has.len && (!definition.len || text_equal(has, definition)))
+      count += roster->versions[i].replicas;
   }
   return count;
 }

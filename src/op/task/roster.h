@@ -9,10 +9,14 @@
 struct roster_entry {
   const struct worker *worker;
   struct ff_strs tasks; /* the lines of worker->tasks */
+  uint32_t replicas;    /* of an entry in `versions`, how many workers it stands for */
 };
 struct roster {
   struct roster_entry *items;
   size_t count;
+  /* The first of each group of workers with the same app and task definitions. A group may appear more than once. */
+  struct roster_entry *versions;
+  size_t version_count;
 };
 
 /* register_tasks uses the namespace without a name. */

@@ -60,8 +60,8 @@ static enum ff_rc find_current_app(struct deploy *d, struct ff_str name, struct 
   *out = (struct current_app){.name = name};
   if (!app) return FF_OK;
   struct ff_strs versions = lines_split(tx_arena(d->tx), tx_edit_task_app(d->tx, app)->versions);
-  for (size_t i = 0; i < d->roster.count; i++) {
-    const struct roster_entry *entry = &d->roster.items[i];
+  for (size_t i = 0; i < d->roster.version_count; i++) {
+    const struct roster_entry *entry = &d->roster.versions[i];
     if (!text_equal(entry->worker->app, name)) continue;
     struct ff_str version = worker_version(tx_arena(d->tx), entry->worker);
     size_t age = 0;
@@ -83,8 +83,8 @@ static struct ff_str elect(const struct roster *roster, const struct registered_
 /* A definition names the app that registered it last, although another app may still run it. */
 static enum ff_rc transfer_definition(struct deploy *d, const struct task_definition **definition) {
   struct current_app other = {0};
-  for (size_t i = 0; i < d->roster.count; i++) {
-    const struct roster_entry *entry = &d->roster.items[i];
+  for (size_t i = 0; i < d->roster.version_count; i++) {
+    const struct roster_entry *entry = &d->roster.versions[i];
     struct ff_str hash = roster_entry_definition(entry, (*definition)->name);
     if (!text_equal(hash, (*definition)->definition)) continue;
     if (entry->worker->app.len) TRY(find_current_app(d, entry->worker->app, &other));
@@ -167,8 +167,9 @@ static enum ff_rc elect_with_app(struct deploy *d, struct registered_task *task,
   bool moves = false;
   struct roster_entry leaving = {.worker = d->before}; /* its triggers can move back */
   if (d->before) leaving.tasks = lines_split(tx_arena(d->tx), d->before->tasks);
-  for (size_t i = 0; i <= d->roster.count && !moves; i++) {
-    const struct roster_entry *other = i < d->roster.count ? &d->roster.items[i] : &leaving;
+  for (size_t i = 0; i <= d->roster.version_count && !moves; i++) {
+    const struct roster_entry *other =
+        i < d->roster.version_count ? &d->roster.versions[i] : &leaving;
     if (!other->worker || !text_equal(other->worker->app, app->name)) continue;
     if (!text_equal(roster_entry_definition(other, task->name), (*out)->definition)) continue;
     TRY(detect_moved_trigger(d->tx, other, app->worker, task->name, &moves));
@@ -236,8 +237,8 @@ static struct schedule_starts starts_of(struct schedule_starts all, struct ff_st
 static enum ff_rc add_schedules_of_other_apps(struct deploy *d, const struct registered_task *task,
                                               struct ff_str *wanted, struct ff_str *events) {
   struct current_app other = {0};
-  for (size_t i = 0; i < d->roster.count; i++) {
-    const struct roster_entry *entry = &d->roster.items[i];
+  for (size_t i = 0; i < d->roster.version_count; i++) {
+    const struct roster_entry *entry = &d->roster.versions[i];
     const struct task_definition *definition;
     if (!entry->worker->app.len || text_equal(entry->worker->app, task->app)) continue;
     struct task_definition key = {.name = task->name,

@@ -299,10 +299,10 @@ static enum ff_rc list_task_schedules(struct tx *tx, const struct schedule ***ou
 static void report_name_clash(struct registration *r, const struct roster *others,
                               struct ff_str task) {
   struct ff_str app = r->args->app;
-  for (size_t i = 0; app.len && i < others->count; i++) {
-    struct ff_str other = others->items[i].worker->app;
+  for (size_t i = 0; app.len && i < others->version_count; i++) {
+    struct ff_str other = others->versions[i].worker->app;
     if (!other.len || text_equal(other, app)) continue;
-    if (!roster_entry_definition(&others->items[i], task).len) continue;
+    if (!roster_entry_definition(&others->versions[i], task).len) continue;
     add_warning(r, arena_printf(tx_arena(r->tx),
                                 "the apps \"" TEXT_FMT "\" and \"" TEXT_FMT "\" both define the "
                                 "task \"" TEXT_FMT "\", so they can take each other's runs; "
