@@ -23,7 +23,10 @@ struct scope_entry {
 
 struct listing {
   struct listed_lane *buckets[LANE_BUCKETS];
-  VEC(struct ff_str) wanted;
+  VEC(struct ff_str) wanted, with_lines;
+  /* The first sorted request. Most of its lanes are idle, so they get no entries in `buckets` or `wanted`. */
+  struct ff_strs sorted;
+  bool is_sorted_loaded, has_requests;
   struct scope_entry *scopes;
   struct declare declare;
 };
@@ -85,6 +88,7 @@ bool listed_lines_contain(struct listed_lines lines, const struct ready_line *li
 static void add_line(struct overlay *o, struct listed_line added) {
   struct listed_lines *lines = &find_lane(o, added.line.lane_id)->lines;
   uint32_t at;
+  if (!lines->count) VEC_PUSH(o->arena, o->listing->with_lines, added.line.lane_id);
   if (!find_line(*lines, &added.line, &at)) {
     VEC_PUSH(o->arena, *lines, added);
     memmove(lines->items + at + 1, lines->items + at, (lines->count - at - 1) * sizeof added);
@@ -104,11 +108,19 @@ void listing_consider(struct overlay *o, const struct slot *slot) {
 
 /* ---- loading ---- */
 
+static size_t seek_lane(struct ff_strs sorted, struct ff_str lane_id) {
+  return ready_listing_seek(&(struct ready_listing){.lanes = sorted}, lane_id);
+}
+
 static struct listed_lane *want_lane(struct overlay *o, struct ff_str lane_id) {
   struct listing *listing = listing_of(o);
   struct listed_lane *lane = find_lane(o, lane_id);
-  if (!lane->is_wanted) VEC_PUSH(o->arena, listing->wanted, lane_id);
-  lane->is_wanted = true;
+  if (lane->is_wanted || lane->is_loaded) return lane;
+  size_t at = seek_lane(listing->sorted, lane_id);
+  lane->is_wanted = at == listing->sorted.count || !text_equal(listing->sorted.items[at], lane_id);
+  if (lane->is_wanted) VEC_PUSH(o->arena, listing->wanted, lane_id);
+  else lane->is_loaded = listing->is_sorted_loaded;
+  listing->has_requests = true;
   return lane;
 }
 
@@ -116,21 +128,54 @@ bool declare_lines(struct declare *d, struct ff_str lane_id) {
   return !want_lane(d->overlay, lane_id)->is_loaded;
 }
 
+static bool are_same_lanes(struct ff_strs a, struct ff_strs b) {
+  if (a.count != b.count) return false;
+  for (size_t i = 0; a.items != b.items && i < a.count; i++)
+    if (!text_equal(a.items[i], b.items[i])) return false;
+  return true;
+}
+
+bool declare_sorted_lines(struct declare *d, struct ff_strs lanes) {
+  struct listing *listing = listing_of(d->overlay);
+  bool is_new = false;
+  if (!listing->has_requests) listing->sorted = lanes;
+  listing->has_requests = true;
+  if (are_same_lanes(listing->sorted, lanes)) return !listing->is_sorted_loaded;
+  for (size_t i = 0; i < lanes.count; i++) is_new |= declare_lines(d, lanes.items[i]);
+  return is_new;
+}
+
+/* Sorts the lanes that were requested singly, and merges them with the others. */
+static struct ff_strs requested_lanes(struct listing *listing, struct arena *arena) {
+  struct ff_strs single = names_sort_unique(listing->wanted.items, listing->wanted.count);
+  struct ff_strs sorted = listing->is_sorted_loaded ? (struct ff_strs){0} : listing->sorted;
+  struct ff_str *lanes = arena_alloc(arena, (single.count + sorted.count + 1) * sizeof *lanes);
+  size_t count = 0, taken = 0;
+  for (size_t i = 0; i < single.count; i++) {
+    for (size_t end = seek_lane(sorted, single.items[i]); taken < end;)
+      lanes[count++] = sorted.items[taken++];
+    lanes[count++] = single.items[i];
+  }
+  while (taken < sorted.count) lanes[count++] = sorted.items[taken++];
+  return (struct ff_strs){lanes, count};
+}
+
 bool listing_request(struct overlay *o, struct record_scan *scan) {
   static const struct execution no_run;
-  uint32_t count = o->listing ? o->listing->wanted.count : 0;
-  if (!count) return false;
-  struct ff_str *lanes = arena_copy(o->arena, o->listing->wanted.items, count * sizeof *lanes);
+  if (!o->listing) return false;
+  struct ff_strs lanes = requested_lanes(o->listing, o->arena);
+  if (!lanes.count) return false;
   *scan = (struct record_scan){.index = INDEX_execution_ready, .from = &no_run, .limit = 1};
   scan->listing = ARENA_NEW(o->arena, struct ready_listing);
-  scan->listing->lanes = names_sort_unique(lanes, count);
+  scan->listing->lanes = lanes;
   return true;
 }
 
 void listing_load(struct overlay *o, const struct ready_listing *found) {
+  for (uint32_t i = 0; i < o->listing->wanted.count; i++)
+    find_lane(o, o->listing->wanted.items[i])->is_loaded = true;
   o->listing->wanted.count = 0;
-  for (size_t i = 0; i < found->lanes.count; i++)
-    find_lane(o, found->lanes.items[i])->is_loaded = true;
+  o->listing->is_sorted_loaded = true;
   for (uint32_t i = 0; i < found->count; i++)
     add_line(o, (struct listed_line){found->lines[i], true});
 }
@@ -140,6 +185,11 @@ static void load_as_empty(struct overlay *o, const struct ready_line *line) {
   struct execution from = ready_line_key(line);
   struct range *range = range_find(o, INDEX_execution_ready, &from, false, false);
   if (!range->asked) range_load(o, range, &(struct record_scan){.complete = true});
+}
+
+struct ff_strs tx_lanes_with_lines(struct tx *tx) {
+  const struct listing *listing = listing_of(tx->overlay);
+  return (struct ff_strs){listing->with_lines.items, listing->with_lines.count};
 }
 
 enum ff_rc tx_lines(struct tx *tx, struct ff_str lane_id, struct listed_lines *out) {

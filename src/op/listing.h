@@ -20,6 +20,10 @@ struct listed_lines {
 
 /* All lanes that are requested for one round are listed together. Returns false if the lane is already listed. */
 bool declare_lines(struct declare *, struct ff_str lane_id);
+/* The same for many sorted, distinct lanes. It is cheaper if no other lanes have been requested before. */
+bool declare_sorted_lines(struct declare *, struct ff_strs lanes);
+/* The lanes in which the batch knows of lines, in no order. */
+struct ff_strs tx_lanes_with_lines(struct tx *);
 enum ff_rc tx_lines(struct tx *, struct ff_str lane_id, struct listed_lines *) MUST_USE;
 bool listed_lines_contain(struct listed_lines, const struct ready_line *);
 

@@ -83,9 +83,11 @@ static void unescape(struct reader *r, struct ff_str raw, struct ff_str *out) {
 }
 
 static void read_text(struct reader *r, struct ff_str *out) {
-  struct ff_str raw;
-  if (json_peek(&r->json) != '"') reject_next(r, "a string");
-  else if (json_skip_value(&r->json, &raw)) unescape(r, raw, out);
+  int first = json_peek(&r->json);
+  size_t from = r->json.at;
+  if (first != '"') reject_next(r, "a string");
+  else if (!r->json.problem && json_skip_string(&r->json))
+    unescape(r, text_of(r->json.text.ptr + from, r->json.at - from), out);
 }
 
 static bool read_key(struct reader *r, struct ff_str *key) {

@@ -8,6 +8,7 @@
 #include "engine/executor/claim_history.h"
 #include "engine/executor/purpose.h"
 #include "engine/impl.h"
+#include "op/claim/names.h"
 #include "op/create/create.h"
 #include "store/calls.h"
 
@@ -101,9 +102,13 @@ static void foresee_claim(struct batch *b) {
     i++;
   if (i == b->pending_count) return;
   const struct request *r = b->pending[i];
-  const struct acquire_args *claim =
-      claims_peek(e, op_create_lane(r->op, r->args), &b->arena);
-  if (claim) overlay_declare(b->overlay, op_infos[OP_acquire].code, claim, NULL);
+  struct execution run = {.lane_id = op_create_lane(r->op, r->args)};
+  const struct ff_submit_args *submit = r->op == OP_submit ? r->args : NULL;
+  if (submit) run.execution_kind = submit->execution_kind;
+  if (submit && !submit->lane_id.len && run.execution_kind.len) run.kind_offer = FF_kind_offer_kept;
+  struct claim_names names;
+  const struct acquire_args *claim = claims_peek(e, &run, &b->arena, &names);
+  if (claim) overlay_declare(b->overlay, op_infos[OP_acquire].code, claim, &names);
 }
 
 /* ---- running ---- */

@@ -24,6 +24,7 @@ struct history_tables {
   struct claim_history base;
   pthread_mutex_t lock; /* no other lock is taken while it is held */
   struct hint_slot hints[HINT_SLOTS];
+  struct buffer orders[HINT_SLOTS]; /* of hashes, which the reader checks */
   struct claim_turn turns[TURN_SLOTS];
   struct share_wait waits[WAIT_BUCKETS][WAITS_PER_BUCKET];
 };
@@ -77,6 +78,27 @@ static struct share_wait read_wait(struct claim_history *base, uint64_t key) {
   return wait.key == key ? wait : (struct share_wait){.key = key};
 }
 
+static bool read_order(struct claim_history *base, uint64_t identity, uint64_t *hashes,
+                       uint32_t count) {
+  struct history_tables *history = (struct history_tables *)base;
+  const struct buffer *order = &history->orders[identity % HINT_SLOTS];
+  pthread_mutex_lock(&history->lock);
+  bool fits = order->len == count * sizeof *hashes;
+  if (fits) memcpy(hashes, order->ptr, order->len);
+  pthread_mutex_unlock(&history->lock);
+  return fits;
+}
+
+static void save_order(struct claim_history *base, uint64_t identity, const uint64_t *hashes,
+                       uint32_t count) {
+  struct history_tables *history = (struct history_tables *)base;
+  struct buffer *order = &history->orders[identity % HINT_SLOTS];
+  pthread_mutex_lock(&history->lock);
+  buffer_clear(order);
+  buffer_append(order, hashes, count * sizeof *hashes);
+  pthread_mutex_unlock(&history->lock);
+}
+
 void claim_history_save(struct claim_history *base, const struct claim_notes *notes) {
   struct history_tables *history = (struct history_tables *)base;
   struct hint_slot *slot = &history->hints[notes->identity % HINT_SLOTS];
@@ -93,7 +115,7 @@ void claim_history_save(struct claim_history *base, const struct claim_notes *no
 
 struct claim_history *claim_history_new(void) {
   struct history_tables *history = heap_zalloc(sizeof *history);
-  history->base = (struct claim_history){read_hints, read_turn, read_wait};
+  history->base = (struct claim_history){read_hints, read_turn, read_wait, read_order, save_order};
   pthread_mutex_init(&history->lock, NULL);
   for (size_t i = 0; i < HINT_SLOTS; i++) arena_init(&history->hints[i].arena);
   return &history->base;
@@ -102,7 +124,10 @@ struct claim_history *claim_history_new(void) {
 void claim_history_free(struct claim_history *base) {
   struct history_tables *history = (struct history_tables *)base;
   if (!history) return;
-  for (size_t i = 0; i < HINT_SLOTS; i++) arena_fini(&history->hints[i].arena);
+  for (size_t i = 0; i < HINT_SLOTS; i++) {
+    arena_fini(&history->hints[i].arena);
+    buffer_fini(&history->orders[i]);
+  }
   pthread_mutex_destroy(&history->lock);
   free(history);
 }

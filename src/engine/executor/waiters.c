@@ -5,7 +5,7 @@
 #include "engine/executor/effects.h"
 #include "engine/impl.h"
 #include "base/lines.h"
-#include "op/claim/name_table.h"
+#include "op/claim/names.h"
 #include "op/place.h"
 #include "op/query/feed.h"
 
@@ -105,17 +105,26 @@ struct call *claims_choose_for(struct engine *e, const struct execution *x) {
 }
 
 static struct ff_strs copy_names(struct ff_strs names, struct arena *arena) {
-  struct ff_str *items = ARENA_ARRAY(arena, struct ff_str, names.count + 1);
-  for (size_t i = 0; i < names.count; i++) items[i] = arena_text(arena, names.items[i]);
+  size_t bytes = 1;
+  for (size_t i = 0; i < names.count; i++) bytes += names.items[i].len + 1;
+  struct ff_str *items = arena_alloc(arena, (names.count + 1) * sizeof *items);
+  char *next = arena_zalloc(arena, bytes);
+  for (size_t i = 0; i < names.count; i++) {
+    items[i] = text_of(next, names.items[i].len);
+    if (items[i].len) memcpy(next, names.items[i].ptr, items[i].len);
+    next += items[i].len + 1;
+  }
   return (struct ff_strs){items, names.count};
 }
 
-const struct acquire_args *claims_peek(struct engine *e, struct ff_str lane, struct arena *arena) {
+const struct acquire_args *claims_peek(struct engine *e, const struct execution *x,
+                                       struct arena *arena, struct claim_names *names) {
   struct acquire_args *copy = NULL;
   pthread_mutex_lock(&e->lock);
   const struct call *c = e->waiters.claims.first;
-  while (c && !waits_in(c, lane)) c = c->next;
+  while (c && !claim_suits(c, x)) c = c->next;
   if (c) {
+    *names = claim_names_copy(c->requests[0].prep, arena);
     copy = ARENA_NEW(arena, struct acquire_args);
     *copy = *(const struct acquire_args *)c->requests[0].args;
     copy->lane_ids = copy_names(copy->lane_ids, arena);

@@ -35,9 +35,11 @@ void claims_add(struct engine *, struct call *);
 bool claim_suits(const struct call *, const struct execution *);
 /* Out of the list, for a batch to run: the first that can take this work; NULL = none. Takes the lock. */
 struct call *claims_take_for(struct engine *, const struct execution *);
-/* The arguments of the first claim that waits in the lane, for that lane alone; NULL = none. For its declarations only.
- * Takes the lock. */
-const struct acquire_args *claims_peek(struct engine *, struct ff_str lane, struct arena *);
+/* Copies the arguments and the prep of the first claim that suits the run, for its declarations only. Returns NULL if
+ * there is none. Takes the lock. */
+struct claim_names;
+const struct acquire_args *claims_peek(struct engine *, const struct execution *, struct arena *,
+                                       struct claim_names *);
 /* The waiting claim to wake for this run, or NULL. The lock is held. */
 struct call *claims_choose_for(struct engine *, const struct execution *);
 void claim_retry(struct engine *, struct call *);

@@ -64,7 +64,7 @@ struct chosen {
 static enum ff_rc acquire_prepare(const struct op_config *config, const void *args, void *prep,
                                   struct arena *arena, struct ff_error *e) {
   const struct acquire_args *a = args;
-  (void)config, (void)prep, (void)arena;
+  (void)config;
   int lanes_max = a->batches ? OF_WORKER_MAX : LANES_MAX;
   int kinds_max = a->batches ? OF_WORKER_MAX : KINDS_MAX;
   if (a->lane_ids.count < 1 || a->lane_ids.count > (size_t)lanes_max)
@@ -86,6 +86,7 @@ static enum ff_rc acquire_prepare(const struct op_config *config, const void *ar
   if (a->max < 1 || a->max > TASKS_MAX)
     return error_field(e, FF_CODE_invalid_input, "max", "must be 1 to %d, got %llu", TASKS_MAX,
                        (unsigned long long)a->max);
+  if (a->batches) *(struct claim_names *)prep = claim_names_prepare(a, arena);
   return FF_OK;
 }
 
@@ -93,10 +94,11 @@ static struct execution request_key(const struct acquire_args *a) {
   return (struct execution){.claim_request_id = a->request_id};
 }
 
-static void declare_eligible(struct declare *d, const struct acquire_args *a) {
+static void declare_eligible(struct declare *d, const struct acquire_args *a,
+                             const struct claim_names *names) {
   declare_claim(d, (uint32_t)a->max);
   if (a->batches && config_has_feature(declare_config(d), FEATURE_ready_lines)) {
-    worker_walk_declare(d, a);
+    worker_walk_declare(d, a, names);
     return;
   }
   for (size_t i = 0; i < a->lane_ids.count; i++)
@@ -107,8 +109,7 @@ static void declare_eligible(struct declare *d, const struct acquire_args *a) {
 
 static void acquire_declare(struct declare *d, const void *args, const void *prep) {
   const struct acquire_args *a = args;
-  (void)prep;
-  if (!a->only_repeats) declare_eligible(d, a);
+  if (!a->only_repeats) declare_eligible(d, a, prep);
   if (!text_nonempty(a->request_id)) return;
   struct execution from = request_key(a);
   declare_scan(d, INDEX_execution_claim_request, &from, false, a->max);
@@ -266,7 +267,8 @@ static void begin_choosing(struct tx *tx, const struct acquire_args *a, struct c
 }
 
 /* A worker has one walk for all its queues. */
-static enum ff_rc choose_for_worker(struct tx *tx, const struct acquire_args *a, struct chosen *out,
+static enum ff_rc choose_for_worker(struct tx *tx, const struct acquire_args *a,
+                                    const struct claim_names *names, struct chosen *out,
                                     struct ff_error *e) {
   struct candidates *walk = out->walks = ARENA_NEW(tx_arena(tx), struct candidates);
   *walk = (struct candidates){.tx = tx,
@@ -278,7 +280,7 @@ static enum ff_rc choose_for_worker(struct tx *tx, const struct acquire_args *a,
                               .hidden_max = caller_is_limited(tx_caller(tx)) ? HIDDEN_MAX : 0};
   out->walk_count = 1;
   begin_choosing(tx, a, out);
-  TRY(worker_walk_open(walk, a));
+  TRY(worker_walk_open(walk, claim_scope_of(tx_declare(tx), a, names)));
   out->worker = walk->worker;
   enum ff_rc rc = choose_from_walk(tx, walk, out, e);
   for (uint32_t i = 0; i < out->worker->sources.count; i++)
@@ -339,6 +341,7 @@ static bool is_equivalent(const void *args, const void *other) {
 struct choice {
   struct tx *tx;
   const struct acquire_args *args;
+  const struct claim_names *names;
   struct chosen *chosen;
   struct ff_error *error;
 };
@@ -352,7 +355,7 @@ static enum ff_rc choose_once(void *user, struct claim_pass *pass) {
   *c->chosen = (struct chosen){.items = c->chosen->items, .pass = pass};
   enum ff_rc rc;
   if (c->args->batches && tx_has_feature(c->tx, FEATURE_ready_lines))
-    rc = choose_for_worker(c->tx, c->args, c->chosen, c->error);
+    rc = choose_for_worker(c->tx, c->args, c->names, c->chosen, c->error);
   else if (caller_is_limited(tx_caller(c->tx)))
     rc = choose_within_limits(c->tx, c->args, c->chosen, c->error);
   else rc = choose_from_lanes(c->tx, c->args, c->chosen, c->error);
@@ -372,9 +375,10 @@ static void add_spares(void *user, struct claim_pass *pass, uint32_t total) {
   }
 }
 
-static enum ff_rc choose_eligible(struct tx *tx, const struct acquire_args *a, struct chosen *out,
+static enum ff_rc choose_eligible(struct tx *tx, const struct acquire_args *a,
+                                  const struct claim_names *names, struct chosen *out,
                                   struct ff_error *e) {
-  struct claimant claim = {.user = &(struct choice){tx, a, out, e},
+  struct claimant claim = {.user = &(struct choice){tx, a, names, out, e},
                            .args = a,
                            .max = (uint32_t)a->max,
                            .is_equivalent = is_equivalent,
@@ -447,13 +451,12 @@ static enum ff_rc acquire_run(struct tx *tx, const void *args, const void *prep,
                               struct ff_error *e) {
   const struct acquire_args *a = args;
   struct acquire_result *r = result;
-  (void)prep;
   struct chosen chosen = {.items = arena_alloc(tx_arena(tx), most_tasks(a) * sizeof *chosen.items)};
   if (text_nonempty(a->request_id)) TRY(choose_claimed(tx, a, &chosen));
   bool repeated = chosen.count > 0;
   if (!repeated && a->only_repeats) return FF_OK;
   if (!repeated)
-    TRY(choose_eligible(tx, a, &chosen, e));
+    TRY(choose_eligible(tx, a, prep, &chosen, e));
   else if (chosen.count == 1)
     TRY(trial_is_on(tx, chosen.items[0], &chosen.alone));
   r->more = chosen.cut;
@@ -489,4 +492,5 @@ static enum ff_rc acquire_run(struct tx *tx, const void *args, const void *prep,
   return invocations_view(tx, chosen.items, r->tasks, is_isolated ? TRIAL_MS : 0, &r->invocations);
 }
 
-const struct op_code op_code_acquire = {0, acquire_prepare, acquire_declare, acquire_run};
+const struct op_code op_code_acquire = {sizeof(struct claim_names), acquire_prepare,
+                                        acquire_declare, acquire_run};

@@ -66,6 +66,10 @@ struct claim_history {
   struct claim_hints (*copy_hints)(struct claim_history *, uint64_t identity, struct arena *);
   enum turn (*next_turn)(struct claim_history *, uint64_t key);
   struct share_wait (*share_wait)(struct claim_history *, uint64_t key);
+  /* The hashes of a claim's queues, sorted by name (names.c). */
+  bool (*copy_order)(struct claim_history *, uint64_t identity, uint64_t *hashes, uint32_t count);
+  void (*save_order)(struct claim_history *, uint64_t identity, const uint64_t *hashes,
+                     uint32_t count);
 };
 
 #endif

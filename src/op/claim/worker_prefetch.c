@@ -21,27 +21,20 @@ enum {
 
 /* ---- the scope ---- */
 
-static struct name_table index_names(struct arena *arena, struct ff_strs names,
-                                     uint64_t *identity) {
-  struct name_table table = name_table_new(arena, names.count);
-  for (uint32_t i = 0; i < names.count; i++) {
-    uint64_t hash = name_hash(names.items[i]);
-    name_table_add(table, hash, i);
-    *identity += hash_mix64(hash);
-  }
-  *identity = hash_mix64(*identity);
-  return table;
-}
-
-struct claim_scope *claim_scope_of(struct declare *d, const struct acquire_args *a) {
+struct claim_scope *claim_scope_of(struct declare *d, const struct acquire_args *a,
+                                   const struct claim_names *names) {
   struct claim_scope **known = declare_claim_scope(d, a);
   struct arena *arena = declare_arena(d);
   if (*known) return *known;
   struct claim_scope *scope = *known = ARENA_NEW(arena, struct claim_scope);
   scope->args = a;
-  scope->identity = name_hash(a->capabilities);
-  scope->queues = index_names(arena, a->lane_ids, &scope->identity);
-  scope->tasks = index_names(arena, a->kinds, &scope->identity);
+  scope->identity = names->identity;
+  scope->queues = names->queues;
+  scope->tasks = names->tasks;
+  struct ff_str *sorted = arena_alloc(arena, names->distinct_queues * sizeof *sorted);
+  for (uint32_t i = 0; i < names->distinct_queues; i++)
+    sorted[i] = a->lane_ids.items[names->sorted[i]];
+  scope->sorted_queues = (struct ff_strs){sorted, names->distinct_queues};
   scope->listed_queues = (uint32_t)a->lane_ids.count;
   if (a->history) scope->hints = a->history->copy_hints(a->history, scope->identity, arena);
   return scope;
@@ -128,16 +121,17 @@ static struct sources hinted_sources(const struct claim_scope *scope, struct are
   return sources;
 }
 
-/* Returns false if the batch has already listed them all. */
-static bool declare_queues(struct declare *d, const struct claim_scope *scope) {
-  bool is_new = declare_lines(d, TEXT_LIT("default"));
-  for (uint32_t i = 0; i < scope->listed_queues; i++)
+bool claim_scope_declare_queues(struct declare *d, const struct claim_scope *scope) {
+  bool lists_all = scope->listed_queues == scope->args->lane_ids.count;
+  bool is_new = lists_all && declare_sorted_lines(d, scope->sorted_queues);
+  for (uint32_t i = 0; !lists_all && i < scope->listed_queues; i++)
     is_new |= declare_lines(d, scope->args->lane_ids.items[i]);
-  return is_new;
+  return declare_lines(d, TEXT_LIT("default")) || is_new;
 }
 
-void worker_walk_declare(struct declare *d, const struct acquire_args *a) {
-  struct claim_scope *scope = claim_scope_of(d, a);
+void worker_walk_declare(struct declare *d, const struct acquire_args *a,
+                         const struct claim_names *names) {
+  struct claim_scope *scope = claim_scope_of(d, a, names);
   struct sources sources = hinted_sources(scope, declare_arena(d));
   uint32_t planned = plan_queues(sources, 0, a->max, scope->hints.runs_per_queue), end = planned;
   for (int i = 0; i < SPARE_QUEUES; i++) end = sources_queue_end(sources, end);
@@ -145,7 +139,7 @@ void worker_walk_declare(struct declare *d, const struct acquire_args *a) {
     scope->listed_queues = sources.items[end].position;
   declare_get(d, RECORD_KIND_setting, &(struct setting){.name = TEXT_LIT(ADMISSION_FLOW_SETTING)});
   task_claim_declare(d, (struct ff_strs){0});
-  if (!declare_queues(d, scope)) return;
+  if (!claim_scope_declare_queues(d, scope)) return;
   for (uint32_t i = 0; i < planned; i++) {
     const struct source *s = &sources.items[i];
     struct execution from = ready_line_key(&s->hint.line);
@@ -233,7 +227,7 @@ void worker_walk_foresee(struct worker_walk *w) {
 
 enum ff_rc worker_walk_list_all(struct worker_walk *w) {
   w->scope->listed_queues = (uint32_t)w->scope->args->lane_ids.count;
-  (void)declare_queues(tx_declare(w->tx), w->scope);
+  (void)claim_scope_declare_queues(tx_declare(w->tx), w->scope);
   return FF_MISS;
 }
 

@@ -244,14 +244,27 @@ static enum ff_rc add_lane(struct finder *f, struct ff_str lane_id) {
   return worst;
 }
 
-enum ff_rc worker_walk_open(struct candidates *c, const struct acquire_args *a) {
+/* Returns a flag for each listed queue, or NULL if their lines are not all loaded yet. */
+static const bool *find_queues_with_lines(struct tx *tx, const struct claim_scope *scope) {
+  if (claim_scope_declare_queues(tx_declare(tx), scope)) return NULL;
+  bool *has_lines = ARENA_ARRAY(tx_arena(tx), bool, scope->listed_queues + 1);
+  struct ff_strs lanes = tx_lanes_with_lines(tx);
+  for (size_t i = 0; i < lanes.count; i++) {
+    uint32_t position = claim_scope_position(scope, lanes.items[i]);
+    if (position < scope->listed_queues) has_lines[position] = true;
+  }
+  return has_lines;
+}
+
+enum ff_rc worker_walk_open(struct candidates *c, struct claim_scope *scope) {
   struct worker_walk *w = c->worker = ARENA_NEW(tx_arena(c->tx), struct worker_walk);
-  *w = (struct worker_walk){
-      .tx = c->tx, .candidates = c, .scope = claim_scope_of(tx_declare(c->tx), a)};
+  *w = (struct worker_walk){.tx = c->tx, .candidates = c, .scope = scope};
   struct finder f = {.walk = w, .tx = c->tx, .scope = w->scope};
   enum ff_rc worst = add_lane(&f, TEXT_LIT("default"));
-  for (uint32_t i = 0; i < w->scope->listed_queues; i++) {
-    struct ff_str queue = a->lane_ids.items[i];
+  const bool *has_lines = find_queues_with_lines(c->tx, scope);
+  for (uint32_t i = 0; i < scope->listed_queues; i++) {
+    if (has_lines && !has_lines[i]) continue;
+    struct ff_str queue = scope->args->lane_ids.items[i];
     if (claim_scope_position(w->scope, queue) == i && !text_equal_c(queue, "default"))
       tx_note(add_lane(&f, queue), &worst);
   }

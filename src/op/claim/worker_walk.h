@@ -9,13 +9,14 @@
 
 #include "op/claim/candidates.h"
 #include "op/claim/history.h"
-#include "op/claim/name_table.h"
+#include "op/claim/names.h"
 #include "op/listing.h"
 
 /* What a claim keeps from one round of its batch to the next. */
 struct claim_scope {
   const struct acquire_args *args;
   struct name_table queues, tasks; /* the position of each in the arguments */
+  struct ff_strs sorted_queues;
   uint64_t identity;
   uint32_t listed_queues; /* during a backlog, the first few queues are enough */
   struct claim_hints hints;
@@ -91,8 +92,11 @@ static inline bool line_is_returning(const struct ready_line *line) {
 }
 
 /* ---- worker_prefetch.c ---- */
-void worker_walk_declare(struct declare *, const struct acquire_args *);
-struct claim_scope *claim_scope_of(struct declare *, const struct acquire_args *);
+void worker_walk_declare(struct declare *, const struct acquire_args *, const struct claim_names *);
+struct claim_scope *claim_scope_of(struct declare *, const struct acquire_args *,
+                                   const struct claim_names *);
+/* Requests the lines of the listed queues. Returns false if the batch already has them all. */
+bool claim_scope_declare_queues(struct declare *, const struct claim_scope *);
 /* The position of a queue in the claim, or NAME_ABSENT. */
 uint32_t claim_scope_position(const struct claim_scope *, struct ff_str queue);
 /* Requests what a walk from this root of the admission tree will probably read. */
@@ -109,7 +113,7 @@ const struct claim_notes *worker_walk_finish(struct worker_walk *);
 
 /* ---- worker_sources.c ---- */
 /* Makes `candidates` a walk over all queues of the claim. Its `by_task` must be set. */
-enum ff_rc worker_walk_open(struct candidates *, const struct acquire_args *) MUST_USE;
+enum ff_rc worker_walk_open(struct candidates *, struct claim_scope *) MUST_USE;
 
 /* ---- worker_overdue.c ---- */
 /* Notes how long the shares of one queue have waited in `default`, where `leader` is next. If a share is overdue,
