@@ -1,0 +1,190 @@
+"""Follows the Kubernetes guide on a real control plane, and checks deploys and an outage against a ledger of effects."""
+
+import json
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+from servers import Postgres, free_port, running, temporary_folder, until
+
+from .control_plane import PACKAGES, ControlPlane
+from .runner import Pod, Runner
+from .tools import CHART, HELM, ROOT, guide_blocks, shell, tool_environment, write_guide_values
+
+CREATE_SECRETS, INSTALL = (block.strip() for block in guide_blocks("bash")[:2])
+RUNS = 4
+STEPS = ("download", "encode", "publish")
+SHOP = f"""
+import os, time
+from pathlib import Path
+from flowfabric import App
+
+app, folder = App(os.environ["FF_URL"], strict=1), Path(__file__).parent
+
+def perform(batch, number, step):
+    with open(folder / f"{{batch}}.ledger", "a") as ledger:
+        ledger.write(f"{{number}} {{step}} {{Path.cwd().name}}\\n")
+    while step == "encode" and not (folder / f"{{batch}}.go").exists():
+        time.sleep(0.1)
+
+@app.task(queue="video", retries=0, timeout="1h")
+def transcode(task, batch: str, number: int):
+    for step in {STEPS}:
+        task.step(step, perform, batch, number, step)
+"""
+
+
+@dataclass
+class Cluster:
+    folder: Path
+    environment: dict[str, str]
+    postgres: Postgres
+    api: ControlPlane
+    runner: Runner
+
+    def shell(self, script: str) -> str:
+        return shell(script, self.environment)
+
+    def ff(self, words: str) -> str:
+        return self.shell(f"FF_API_TOKEN=$(head -n 1 shop.txt) ff --url http://127.0.0.1:{self.runner.service_port} {words}")
+
+    def active(self, component: str) -> list[Pod]:
+        return [pod for pod in self.runner.pods(component) if pod.kill_at is None]
+
+    def ledger(self, batch: str) -> list[list[str]]:
+        return [line.split() for line in (self.folder / f"{batch}.ledger").read_text().splitlines()]
+
+    def start_runs(self, batch: str) -> None:
+        """Returns once each run is blocked in its second step."""
+        for number in range(RUNS):
+            self.ff(f"submit transcode '{json.dumps({'batch': batch, 'number': number})}' --key {batch}-{number}")
+        until(lambda: len(self.ledger(batch)) >= 2 * RUNS, "the runs to start")
+
+    def finish_runs(self, batch: str) -> set[str]:
+        """Checks that each step took effect once, and returns the pods that ran the last step."""
+        (self.folder / f"{batch}.go").touch()
+        for number in range(RUNS):
+            self.ff(f"wait {batch}-{number} --timeout 4m")
+        ledger = sorted(self.ledger(batch))
+        assert [entry[:2] for entry in ledger] == [[str(run), step] for run in range(RUNS) for step in STEPS], ledger
+        return {pod for _, step, pod in ledger if step == STEPS[-1]}
+
+
+def invalid_values_are_rejected(cluster: Cluster) -> None:
+    cluster.shell(f"helm lint --strict {CHART} --values values.yaml --values autoscaling.yaml")
+    for value, message in (
+        ("store.existingSecret=", "Set store.existingSecret"),
+        ("access.existingSecret=", "Set access.existingSecret"),
+        ("ingress.enabled=true", "Set ingress.host"),
+        ("workers.video.graceSeconds=5m", "want integer"),
+        ("workers.video.grace=5", "not allowed"),
+    ):
+        with pytest.raises(AssertionError, match=message):
+            cluster.shell(f"helm template {CHART} --values values.yaml --set {value}")
+
+
+def installs_under_restricted(cluster: Cluster) -> None:
+    cluster.shell("kubectl label namespace default pod-security.kubernetes.io/enforce=restricted")
+    cluster.shell(CREATE_SECRETS)
+    with pytest.raises(AssertionError, match="violates PodSecurity"):
+        cluster.shell("kubectl run unrestricted --image=none --dry-run=server")
+    cluster.shell(INSTALL)
+    assert [pod.readiness for pod in cluster.active("server") + cluster.active("worker-video")] == ["ready"] * 3
+    budget = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/flowfabric"
+    until(lambda: cluster.api.request("GET", budget)["status"]["disruptionsAllowed"] == 1)
+
+
+def rollout_repeats_no_step(cluster: Cluster) -> None:
+    old = cluster.active("server") + cluster.active("worker-video")
+    cluster.start_runs("rollout")
+    cluster.shell("sed -i 's/shop:1.0/shop:1.1/; s/acme.flowfabric/&, tag: next/' values.yaml")
+    cluster.shell(f"{INSTALL} --set schema.raise=true")
+    until(lambda: all(pod.kill_at for pod in old) and "waiting up to 299 s" in old[-1].log.read_text(), "SIGTERM")
+    cluster.finish_runs("rollout")
+    assert [pod.process.wait(240) for pod in old] == [0, 0, 0]
+
+
+def schema_job_can_run_twice(cluster: Cluster) -> None:
+    jobs = cluster.runner.pods("schema") + cluster.runner.pods("raise")
+    assert [(pod.process.returncode, "PostgreSQL" in pod.log.read_text()) for pod in jobs] == [(0, True)] * 3
+
+
+def database_outage_fails_no_liveness_probe(cluster: Cluster) -> None:
+    pods = cluster.active("server") + cluster.active("worker-video")
+    cluster.start_runs("outage")
+    cluster.postgres.stop()
+    until(lambda: [pod.readiness for pod in pods] == ["store", "store", "server"], "the outage")
+    await_probes(pods[-1])
+    cluster.postgres.start()
+    until(lambda: all(pod.readiness == "ready" for pod in pods), "the recovery")
+    cluster.finish_runs("outage")
+    assert {result for pod in pods for result in pod.liveness} == {"ready"}
+
+
+def wrong_url_stops_the_rollout(cluster: Cluster) -> None:
+    [old] = cluster.active("worker-video")
+    cluster.shell(f"{INSTALL.removesuffix('--wait')} --set workers.video.env.FF_URL=http://127.0.0.1:{free_port()}")
+    [new] = until(lambda: cluster.active("worker-video")[1:], "the new pod")
+    until(lambda: "waiting for the server" in new.log.read_text(), "the warning")
+    await_probes(new)
+    cluster.start_runs("wrong")
+    assert cluster.finish_runs("wrong") == {old.name}
+    assert (old.kill_at, new.readiness, set(new.liveness)) == (None, "starting", {"ready"})
+
+
+def optional_resources_are_accepted(cluster: Cluster) -> None:
+    cluster.api.define_resource("keda.sh", "v1alpha1", "ScaledObject")
+    for kind in "ServiceMonitor", "PrometheusRule":
+        cluster.api.define_resource("monitoring.coreos.com", "v1", kind)
+    certificate = {
+        "podSpec": {"volumes": [{"name": "ca", "secret": {"secretName": "ca"}}]},
+        "volumeMounts": [{"name": "ca", "mountPath": "/ca"}],
+    }
+    values = {
+        "server": certificate,
+        "workers": {"video": certificate | {"args": []}},
+        "schema": {"existingSecret": "owner", "raise": True},
+        "monitoring": {"existingSecret": "metrics", "labels": {"release": "prometheus"}},
+        "ingress": {"enabled": True, "host": "ff.example.com", "className": "nginx", "tlsSecret": "tls"},
+    }
+    (cluster.folder / "all.json").write_text(json.dumps(values))
+    created = cluster.shell(
+        f"helm template other {CHART} --values values.yaml,autoscaling.yaml,all.json |"
+        "kubectl create --dry-run=server --validate=strict --warnings-as-errors --output=name --filename=-"
+    )
+    kinds = {name.split("/")[0].split(".")[0] for name in created.split()}
+    assert kinds >= {"ingress", "scaledobject", "servicemonitor", "prometheusrule", "configmap"}, created
+
+
+def await_probes(pod: Pod) -> None:
+    wanted = len(pod.liveness) + 6  # the chart's failureThreshold
+    until(lambda: len(pod.liveness) >= wanted, "more probes")
+
+
+CHECKS = (  # each continues with the release that the previous one has left
+    invalid_values_are_rejected,
+    installs_under_restricted,
+    rollout_repeats_no_step,
+    schema_job_can_run_twice,
+    database_outage_fails_no_liveness_probe,
+    wrong_url_stops_the_rollout,
+    optional_resources_are_accepted,
+)
+
+
+def main() -> None:
+    with temporary_folder() as folder, running(Postgres(folder)) as postgres:
+        environment = tool_environment(folder, HELM, *PACKAGES)
+        environment["PYTHONPATH"] += f":{folder}"
+        write_guide_values(folder)
+        (folder / "packaging").symlink_to(ROOT / "packaging")
+        (folder / "shop.py").write_text(SHOP)
+        with ControlPlane(environment).running() as api, Runner(api, environment).running() as runner:
+            cluster = Cluster(folder, environment | {"DATABASE_URL": postgres.url}, postgres, api, runner)
+            for check in CHECKS:
+                check(cluster)
+                print(f"ok {check.__name__}", flush=True)
+
+
+if __name__ == "__main__":
+    main()
