@@ -288,6 +288,13 @@ if(TARGET ff)
     ${CMAKE_CURRENT_SOURCE_DIR}/integrations/test_django.py)
 endif()
 
+# ---- the Helm chart and the Compose files; these tests install their tools from conda-forge ----
+if(TARGET ff)
+  foreach(name chart compose)
+    ff_test(deployment/${name} e2e 1800 python3 -B -m deployment.${name})
+  endforeach()
+endif()
+
 # ---- the rows of the migration guide, on the original libraries and on FlowFabric ----
 if(TARGET ff)
   ff_test(migration/rows e2e 300 ${CMAKE_CURRENT_SOURCE_DIR}/migration/rows.py)

@@ -1,7 +1,8 @@
-"""Validates the guide's manifest, runs its worker, and evaluates its query in a Prometheus that scrapes a server."""
+"""Validates the chart's manifest, runs its worker, and evaluates its query in a Prometheus that scrapes a server."""
 
 import contextlib
 import json
+import os
 import re
 import subprocess
 import time
@@ -16,10 +17,9 @@ import yaml
 from cloudcoil.models.keda.v1alpha1 import ScaledObject
 from flowfabric import App
 
-GUIDE = Path(__file__).resolve().parents[3] / "doc/guides/kubernetes.md"
-DEPLOYMENT, SCALED_OBJECT = yaml.safe_load_all(re.findall(r"```yaml\n(.*?)```", GUIDE.read_text(), re.DOTALL)[0])
+DEPLOYMENT, SCALED_OBJECT = filter(None, yaml.safe_load_all(os.environ["MANIFEST"]))
 POD = DEPLOYMENT["spec"]["template"]["spec"]
-COMMAND = POD["containers"][0]["command"]
+COMMAND = POD["containers"][0]["command"] + POD["containers"][0]["args"]
 TRIGGER = SCALED_OBJECT["spec"]["triggers"][0]["metadata"]
 TIMEOUT_S = 120
 
@@ -70,7 +70,7 @@ def test_the_manifest_is_valid() -> None:
     assert TRIGGER.keys() == {"serverAddress", "query", "threshold", "ignoreNullValues"}
     assert SCALED_OBJECT["spec"]["scaleTargetRef"]["name"] == DEPLOYMENT["metadata"]["name"]
     assert TRIGGER["threshold"] == COMMAND[COMMAND.index("--threads") + 1]
-    assert POD["terminationGracePeriodSeconds"] > 60 * int(COMMAND[COMMAND.index("--grace") + 1].removesuffix("m"))
+    assert POD["terminationGracePeriodSeconds"] == int(COMMAND[-1].removeprefix("--grace=").removesuffix("s")) + 15
 
 
 def test_the_query_counts_the_runs_that_need_a_worker(tmp_path: Path) -> None:
@@ -79,7 +79,8 @@ def test_the_query_counts_the_runs_that_need_a_worker(tmp_path: Path) -> None:
         server = stack.enter_context(running(tmp_path, *serve))
         address = address_in(tmp_path / "ff-server.log")
         # Two jobs report the same numbers, as two servers on one store do.
-        jobs = [{"job_name": name, "static_configs": [{"targets": [address]}]} for name in ("first", "second")]
+        labels = {name: {"job": "default/flowfabric", "instance": name} for name in ("first", "second")}
+        jobs = [{"job_name": one, "static_configs": [{"targets": [address], "labels": labels[one]}]} for one in labels]
         config = {"global": {"scrape_interval": "2s"}, "scrape_configs": jobs}
         (tmp_path / "prometheus.yml").write_text(yaml.dump(config))
         paths = "--config.file=prometheus.yml", "--storage.tsdb.path=data"  # Debian's defaults are system-wide
@@ -94,7 +95,7 @@ def test_the_query_counts_the_runs_that_need_a_worker(tmp_path: Path) -> None:
             except OSError:  # it is still starting
                 return None
 
-        until(lambda: evaluate("count(max by (job) (ff_queue_runs))"), [2])
+        until(lambda: evaluate("count(max by (instance) (ff_queue_runs))"), [2])
         until(evaluate, [0])  # the queue has never had a run
 
         app = App(f"http://{address}")
