@@ -14,8 +14,15 @@ from mkdocs.structure.files import File  # type: ignore[import-not-found]  # onl
 
 ROOT = Path(__file__).resolve().parents[2]
 CODE_OR_LINK = re.compile(r"^ *```(?s:.*?)^ *```|`[^`\n]*`|(?<=\]\()(?P<path>[^):#\s]+)(?=[#)])", re.MULTILINE)
-# A search should list a guide before the generated references, and the pages for contributors last.
-SEARCH_BOOSTS = {"guides/": 2, "reference/c.md": 0.2, "internals/": 0.3, "rules/": 0.1, "source/": 0.3}
+# A search should list settings and guides before the generated references, and the pages for contributors last.
+SEARCH_BOOSTS = {
+    "reference/configuration.md": 4,
+    "guides/": 2,
+    "internals/": 0.3,
+    "source/": 0.3,
+    "reference/c.md": 0.2,
+    "rules/": 0.1,
+}
 
 
 def site_path(source: Path, doc: Path) -> str:
