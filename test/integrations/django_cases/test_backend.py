@@ -119,8 +119,14 @@ def test_a_failure_and_a_manual_retry(sent: Sent) -> None:
 def test_a_permanent_error_is_not_retried() -> None:
     result = finish(tasks.fail.enqueue(1, permanently=True))
     assert (result.status, [error.exception_class for error in result.errors]) == ("FAILED", [flowfabric.NonRetryable])
-    result = finish(tasks.fail.enqueue(0, unstorable=True))
-    assert (result.status, [error.exception_class for error in result.errors]) == ("FAILED", [TypeError])
+
+
+def test_a_result_that_json_cannot_hold_does_not_fail_the_task() -> None:
+    for how in "return an object", "return NaN":
+        result = finish(tasks.misbehave.enqueue(how))
+        assert (result.status, result.errors) == ("SUCCESSFUL", [])
+        with pytest.raises(flowfabric.BadValue, match="was not saved"):
+            str(result.return_value)
 
 
 def test_a_timeout() -> None:
@@ -132,8 +138,7 @@ def test_a_timeout() -> None:
 
 
 def test_tasks_that_misbehave(sent: Sent) -> None:
-    unstorable = [(how, flowfabric.BadValue) for how in ("return NaN", "return too much")]
-    for how, error in ("exit", SystemExit), ("return an object", TypeError), *unstorable:
+    for how, error in ("exit", SystemExit), ("return too much", flowfabric.BadValue):
         result = finish(tasks.misbehave.enqueue(how))
         assert (result.status, [one.exception_class for one in result.errors]) == ("FAILED", [error])
         assert all(status != "SUCCESSFUL" for _, status, _, _ in sent(result))

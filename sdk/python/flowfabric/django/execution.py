@@ -1,5 +1,7 @@
 """Runs one attempt of a Django task on a worker."""
 
+import contextlib
+import json
 import os
 import socket
 import time
@@ -9,7 +11,8 @@ from typing import Any
 from django.utils import timezone
 
 from .. import BadValue, StepFailed, Task, annotate_failure
-from .._codec.values import dump_json
+from .._codec.unsaved import dump_result, has_marker, load_partly
+from .frameworks import Framework
 from .records import save_record
 from .results import FAILED_STEP, STARTED_STEP, Enqueued, Record, build_result, class_path, import_task, update_result
 
@@ -36,17 +39,22 @@ def record_failure(task: Task, error: BaseException) -> None:
     save_record(task, FAILED_STEP, task.attempt, failure)
 
 
-def check_storable(task: Task, value: Any, where: str) -> None:
-    """Django accepts results of any size, and values such as NaN."""
-    stored = task._calls.session.invocation.keys.encrypt(dump_json(value, where))
+def encode_result(task: Task, framework: Framework, returned: Any, where: str) -> Any:
+    """Returns the JSON value to store. Like any other task, it omits the parts that JSON cannot hold."""
+    with contextlib.suppress(TypeError, ValueError, RecursionError):
+        returned = framework.normalize_json(returned)
+    text = dump_result(returned, where, Any, ends_run=True)
+    stored = task._calls.session.invocation.keys.encrypt(text)
     if (size := len(stored.encode())) > MAX_RESULT_BYTES:
         problem = f"the result is {size} bytes of JSON, and the limit is {MAX_RESULT_BYTES}"
         raise BadValue(where, problem, "store the data elsewhere, and return its location")
+    return json.loads(text)
 
 
 def execute(task: Task, enqueued: Enqueued, alias: str) -> Any:
     starts, failures = earlier_records(task, STARTED_STEP), earlier_records(task, FAILED_STEP)
     start, is_new = record_start(task)
+    where = f"result of {enqueued.path}"
     try:
         _, framework = import_task(enqueued.path)
         result = build_result(alias, task.key or task.id, enqueued, "RUNNING", [*starts, start], failures)
@@ -56,8 +64,7 @@ def execute(task: Task, enqueued: Enqueued, alias: str) -> Any:
         context = [framework.base.TaskContext(task_result=result)] if result.task.takes_context else []
         returned = result.task.call(*context, *result.args, **result.kwargs)
         try:
-            value = framework.normalize_json(returned)
-            check_storable(task, value, f"result of {enqueued.path}")
+            value = encode_result(task, framework, returned, where)
         except Exception as error:
             annotate_failure(error, retryable=False)  # the work is done, and a retry would only repeat it
             raise
@@ -67,7 +74,8 @@ def execute(task: Task, enqueued: Enqueued, alias: str) -> Any:
         failure = error
     else:
         successful = framework.base.TaskResultStatus.SUCCESSFUL
-        update_result(result, status=successful, finished_at=timezone.now(), _return_value=value)
+        readable = load_partly(value, Any, where) if has_marker(value) else value
+        update_result(result, status=successful, finished_at=timezone.now(), _return_value=readable)
         framework.signals.task_finished.send_robust(sender, task_result=result)
         return value
     record_failure(task, failure)  # in the `except` block, it would count as the cleanup of a cancellation

@@ -30,9 +30,7 @@ async def double(context, number):
 
 
 @framework.task(takes_context=True)
-def fail(context, times, permanently=False, unstorable=False):
-    if unstorable:
-        return object()
+def fail(context, times, permanently=False):
     if permanently:
         raise NonRetryable("discontinued")
     if context.attempt <= times:
