@@ -207,7 +207,7 @@ enum ff_rc ff_job_progress(struct ff_job *job, uint32_t percent, const char *mes
   struct ff_progress_result result;
   args.handle = job->task->handle;
   args.has_percent = true;
-  args.percent = percent;
+  args.percent = percent < 100 ? percent : 100;
   args.message = ff_text(message);
   TRY(ff_progress(job->runtime->engine, &args, &result, error));
   ff_clear(&result);

@@ -136,6 +136,7 @@ static int enrich(struct ff_job *job, void *user) {
   char out[64];
   int len = snprintf(out, sizeof out, "%s%.*s", (const char *)user, (int)in.len,
                      (const char *)in.ptr);
+  assert_int_equal(ff_job_progress(job, 101, NULL, NULL), FF_OK);
   assert_int_equal(ff_job_progress(job, 50, "half", NULL), FF_OK);
   ff_job_result(job, (struct ff_bytes){out, (size_t)len});
   return 0;
