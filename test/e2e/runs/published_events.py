@@ -40,6 +40,7 @@ if TYPE_CHECKING:
 
 IS_SOAK = bool(os.environ.get("FF_SOAK"))
 BATCH = 250
+IDLE_READ_BYTES = 10_000
 HOUR_MS = 3_600_000
 
 
@@ -420,11 +421,24 @@ def count_rows(database: Postgres) -> int:
     return int(database.sql(f"SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_user_tables WHERE {tables}"))
 
 
+def await_end_of_startup(store: Store, server: FfServer) -> int:
+    """A new engine's first scans read many times as much as a publish. Returns the counter after them."""
+    counters: list[int] = []
+
+    def is_quiet() -> bool:
+        time.sleep(0.3)
+        counters.append(read_counter(store, server))
+        return len(counters) > 1 and counters[-1] - counters[-2] < IDLE_READ_BYTES
+
+    until(is_quiet)
+    return counters[-1]
+
+
 def measure_publish(store: Store, subject: str) -> int:
     """The reads for one publish and its delivery. The engine is new, so that no cache hides them."""
     rows = count_rows(store.database) if isinstance(store.database, Postgres) else 0
     with store.engine(delivers=False) as server:
-        before = read_counter(store, server)
+        before = await_end_of_startup(store, server)
         event = post(server, "publish", name="lonely", subject=subject)["id"]
         server.call("run_scanner", name="published_events")
         read = read_counter(store, server) - before
