@@ -291,7 +291,7 @@ endif()
 # ---- the Helm chart and the Compose files; these tests install their tools from conda-forge ----
 if(TARGET ff)
   foreach(name chart compose)
-    ff_test(deployment/${name} e2e 1800 python3 -B -m deployment.${name})
+    ff_test(containers/${name} e2e 1800 python3 -B -m containers.${name})
   endforeach()
 endif()
 

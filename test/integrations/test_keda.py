@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from deployment.tools import CHART, HELM, shell, tool_environment, write_guide_values
+from containers.tools import CHART, HELM, shell, tool_environment, write_guide_values
 from virtualenvs import Virtualenv
 
 
