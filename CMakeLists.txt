@@ -331,10 +331,6 @@ function(ff_programs folder)
 endfunction()
 
 if(NOT FF_FUZZ)
-  if(LIBPQ_FOUND AND HIREDIS_FOUND)
-    ff_programs(bench/floor PkgConfig::LIBPQ PkgConfig::HIREDIS)
-    set_target_properties(${programs} PROPERTIES EXCLUDE_FROM_ALL ON) # only benchmarks use them
-  endif()
   file(GLOB examples CONFIGURE_DEPENDS examples/*.c)
   foreach(example ${examples})
     get_filename_component(name ${example} NAME_WE)
