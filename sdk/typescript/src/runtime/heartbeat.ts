@@ -71,7 +71,8 @@ async function post(route, fields, needsNewConnection) {
   if (address.localToken) options.createConnection = await provenSocket(address, signal);
   const body = JSON.stringify({ worker, ...fields });
   const response = await new Promise((resolve, reject) => request(options, resolve).on("error", reject).end(body));
-  return { status: response.statusCode, body: await require("node:stream/consumers").json(response) };
+  const text = await require("node:stream/consumers").text(response); // a proxy's error page is not JSON
+  return { status: response.statusCode, body: response.statusCode === 200 ? JSON.parse(text) : {} };
 }
 // A load balancer may have passed the request to a silent server. The server may also just be slow, so nothing is aborted.
 function postUntilResponse(route, fields) {
