@@ -32,7 +32,9 @@ class Probes:
     async def reach(self, state: str) -> None:
         readiness = 200 if state == "ready" else 503, state
         wanted = readiness, readiness if state == "frozen" else (200, "ok")
-        await self._case.until(f"the probes are {wanted}", lambda: (self.get("/readyz"), self.get("/healthz")) == wanted)
+        await self._case.until(
+            f"the probes are {wanted}", lambda: (self.get("/readyz"), self.get("/healthz")) == wanted
+        )
 
 
 def fail_requests(case: Case, status: int | None) -> None:

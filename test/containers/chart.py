@@ -1,4 +1,4 @@
-"""Follows the Kubernetes guide on a real control plane, and checks deploys and an outage against a ledger of effects."""
+"""Follows the Kubernetes guide on a real control plane, and checks deploys and an outage against a ledger."""
 
 import json
 from dataclasses import dataclass
@@ -46,7 +46,9 @@ class Cluster:
         return shell(script, self.environment)
 
     def ff(self, words: str) -> str:
-        return self.shell(f"FF_API_TOKEN=$(head -n 1 shop.txt) ff --url http://127.0.0.1:{self.runner.service_port} {words}")
+        return self.shell(
+            f"FF_API_TOKEN=$(head -n 1 shop.txt) ff --url http://127.0.0.1:{self.runner.service_port} {words}"
+        )
 
     def active(self, component: str) -> list[Pod]:
         return [pod for pod in self.runner.pods(component) if pod.kill_at is None]

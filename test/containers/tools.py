@@ -32,7 +32,9 @@ def tool_environment(home: Path, *packages: str) -> dict[str, str]:
 def shell(script: str, environment: dict[str, str]) -> str:
     """Runs in the environment's home folder, and returns the output."""
     command = ["bash", "-ec", script]
-    done = subprocess.run(command, cwd=environment["HOME"], env=environment, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        command, cwd=environment["HOME"], env=environment, capture_output=True, text=True, check=False
+    )
     assert done.returncode == 0, f"{script}\n{done.stdout}{done.stderr}"
     return done.stdout
 

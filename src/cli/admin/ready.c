@@ -57,7 +57,8 @@ static int run_ready(struct cli *cli, int argc, char **argv) {
   int status = 0;
   int64_t timeout_ms = cli->timeout_ms > 0 ? cli->timeout_ms : DEFAULT_TIMEOUT_MS;
   enum ff_rc rc = client_probe(ff_text(url), timeout_ms, &status, &response, &error);
-  code = rc == FF_OK ? report_readiness(cli, status, buffer_text(&response)) : cli_fail(cli, &error);
+  code =
+      rc == FF_OK ? report_readiness(cli, status, buffer_text(&response)) : cli_fail(cli, &error);
   buffer_fini(&response);
   return code;
 }
@@ -67,10 +68,11 @@ const struct cli_verb cli_verb_ready = {
     .summary = "check that a server or worker is ready",
     .usage = "ready",
     .examples = "ff ready --url http://127.0.0.1:9090",
-    .notes = "Requests /readyz once, without a token. The URL defaults to\n"
-             "http://127.0.0.1:9090. To check a worker, use its health address.\n"
-             "\n"
-             "Exits with 0 if the status is 200, with 1 for any other status, and with 5\n"
-             "if there is no response within --timeout (default 5s).",
+    .notes =
+        "Requests /readyz once, without a token. The URL defaults to\n"
+        "http://127.0.0.1:9090. To check a worker, use its health address.\n"
+        "\n"
+        "Exits with 0 if the status is 200, with 1 for any other status, and with 5\n"
+        "if there is no response within --timeout (default 5s).",
     .run = run_ready,
 };

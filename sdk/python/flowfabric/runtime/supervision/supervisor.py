@@ -17,7 +17,18 @@ from typing import Any
 
 from ..liveness.probes import ProbeServer, ProbeState, combine_states, health_address, listen
 from ..renewer import FROZEN_SIGNAL
-from .supervised import DRAINING, EXITING, IDLE, PROBE_STATE, REPEAT_S, REPLACED_SUFFIX, REPORTS, STARTED, say, work_command
+from .supervised import (
+    DRAINING,
+    EXITING,
+    IDLE,
+    PROBE_STATE,
+    REPEAT_S,
+    REPLACED_SUFFIX,
+    REPORTS,
+    STARTED,
+    say,
+    work_command,
+)
 
 CHECK_S = 0.25
 EXIT_S = 5.0  # for exit handlers; an abandoned call on another thread can keep a process from exiting
