@@ -111,7 +111,7 @@ class Runner:
         self._stopped = threading.Event()
 
     def pods(self, component: str) -> list[Pod]:
-        """Includes the pods that have ended."""
+        """Includes the pods that have exited."""
         return [pod for pod in list(self._pods.values()) if pod.labels["app.kubernetes.io/component"] == component]
 
     @contextlib.contextmanager
