@@ -8,7 +8,7 @@ sed 's/^    "program": \[\],/    "program": ["daemon"],/' "$SOURCE_DIR/tool/chec
 
 echo '#include "server/server.h"' >src/api/planted.c
 echo 'void f(void) { ff_open(0, 0, 0, 0); }' >src/server/planted.c
-echo 'void f(void) { ff_submit_async(0, 0, 0, 0, 0); }' >src/engine/doctor/planted.c
+echo 'void f(void) { ff_submit_async(0, 0, 0, 0, 0); }' >src/engine/common/planted.c
 echo 'void *address = ff_clear;' >src/wire/planted.c
 echo 'void engine_close(void *);' >src/store/planted.c
 echo 'extern unsigned api_forks;' >src/client/planted.c
@@ -17,14 +17,14 @@ cat >src/op/planted.c <<'END'
 /* None of these is a use of ff_close(). */
 static void engine_close(struct ff_call *call) { call->ff_close("ff_close()"); }
 END
-cat >src/engine/doctor/planted_compat.c <<'END'
+cat >src/engine/common/planted_compat.c <<'END'
 #include "op/compat/grants/grant.h"
 void *code = &op_code_claim_execution, *function = cascade_completion_run;
 void f(void) { run_step(0, OP_renew_lease, 0, 0, 0); }
 bool is_no_call(int op) { return op == OP_fail_execution; }
 END
 echo 'void f(void) { ff_claim_for_worker_async(0, 0, 0, 0, 0); }' >src/worker/planted_compat.c
-echo 'bool f(struct op_config *c) { return c->shard_count; }' >src/engine/doctor/planted_shards.c
+echo 'bool f(struct op_config *c) { return c->shard_count; }' >src/engine/common/planted_shards.c
 echo '#include "wire/compat/events.h"' >>src/server/request.c
 echo '#include "op/flow/flow.h"' >src/op/execution/planted.c
 echo 'static void f(void) { run_create(0, 0, 0, 0); hook_run_ended(0, 0, 0); }' >src/op/step/planted.c
@@ -41,13 +41,15 @@ equal "$(LC_ALL=C sort err)" 'LAYERS: daemon depends on itself
 LAYERS: program depends on itself
 src/api/planted.c:1: api must not include server/server.h
 src/client/planted.c: client must not use api_forks, which is defined in api
+src/engine/common/planted.c: engine must not use ff_submit_async, which is defined in api
 src/engine/common/planted.h: must not use engine_close of engine.c, which is higher in ENGINE_ORDER
-src/engine/doctor/planted.c: engine must not use ff_submit_async, which is defined in api
-src/engine/doctor/planted_compat.c: the core must not call renew_lease, which is a compatibility operation
-src/engine/doctor/planted_compat.c: the core must not include op/compat/grants/grant.h
-src/engine/doctor/planted_compat.c: the core must not use cascade_completion_run, which is compatibility code
-src/engine/doctor/planted_compat.c: the core must not use op_code_claim_execution, which is compatibility code
-src/engine/doctor/planted_shards.c: must not know about shards unless it is listed in SHARD_AWARE
+src/engine/common/planted_compat.c: must not use cascade_completion_run of compat/repair.c, which is higher in ENGINE_ORDER
+src/engine/common/planted_compat.c: must not use run_step of executor/internal.c, which is higher in ENGINE_ORDER
+src/engine/common/planted_compat.c: the core must not call renew_lease, which is a compatibility operation
+src/engine/common/planted_compat.c: the core must not include op/compat/grants/grant.h
+src/engine/common/planted_compat.c: the core must not use cascade_completion_run, which is compatibility code
+src/engine/common/planted_compat.c: the core must not use op_code_claim_execution, which is compatibility code
+src/engine/common/planted_shards.c: must not know about shards unless it is listed in SHARD_AWARE
 src/engine/executor/key_lookup.c: no longer uses scan_submissions from below; remove it from ENGINE_UPWARD_USES
 src/engine/executor/planted.c: must not use composites of composite/composite.c, which is higher in ENGINE_ORDER
 src/engine/unlisted.c: must both exist and be listed in ENGINE_ORDER
