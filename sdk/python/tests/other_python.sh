@@ -9,7 +9,8 @@ shift
 programs=$("$tests/../../../tool/conda-path" "python=$version")
 venv=$PWD/venv-$version
 [ -x "$venv/bin/pip" ] || "$programs/python3" -m venv --clear "$venv"
-"$venv/bin/pip" install --quiet --disable-pip-version-check "$(grep ^pytest== "$tests/libraries.txt")"
+"$venv/bin/pip" install --quiet --disable-pip-version-check \
+  "$(grep ^pytest== "$tests/libraries.txt")" "$(grep ^cryptography== "$tests/libraries.txt")"
 for subject in async async_mistakes cancellation declined_cancellation races step_lifecycle undoes imports; do
   set -- "$@" "$tests/test_$subject.py"
 done

@@ -473,7 +473,8 @@ def test_a_cause_can_be_printed_without_its_omitted_attributes(test_app: TestApp
 
     run = thumbnail.submit()
     test_app.advance("1m")
-    assert run.result(timeout=120) == "Command '<not saved>' returned non-zero exit status 1."
+    command = "'<not saved>'" if sys.version_info < (3, 15) else "<not saved>"  # newer versions print its repr
+    assert run.result(timeout=120) == f"Command {command} returned non-zero exit status 1."
 
 
 def test_a_step_in_a_thread_pool_finds_its_task(test_app: TestApp) -> None:
