@@ -45,6 +45,19 @@ enum ff_rc engine_call_async(struct engine *, enum op_id, const void *args, engi
 bool engine_end_wait(struct engine *, const void *user);
 
 /*
+ * Shortcuts for the event loop of a server, on a network store without shards.
+ *
+ * The callbacks of an attached thread's calls can run on any thread, concurrently, and must not block. If the thread
+ * sets `commits`, a write that finds the engine idle wakes no other thread. The thread must then call
+ * engine_loop_begin_commit before it sleeps. If that returns true, it must call engine_loop_commit, which waits for the
+ * store.
+ */
+bool engine_supports_loops(const struct engine *);
+void engine_attach_loop(struct engine *, bool commits);
+bool engine_loop_begin_commit(void) MUST_USE;
+void engine_loop_commit(void);
+
+/*
  * Manual engines only: does one thing that can be done at `now` and answers whether there was any.
  * A batch takes two steps, load and apply, so that rivals can act between them; then replies,
  * expired waits and due work have steps of their own.

@@ -111,7 +111,8 @@ struct service {
   _Atomic bool hinted_watches;   /* the same, while a watch was reading */
   _Atomic bool reconnected;      /* a failover may have reused the versions of rows */
   _Atomic uint64_t hint_count;
-  _Atomic int64_t writing_since; /* time since boot; 0 = the writer thread sleeps */
+  _Atomic int64_t writing_since; /* time since boot; 0 = the writer's role is vacant (event_loop.h) */
+  _Atomic bool loop_is_writer;   /* a server's thread has that role, and checks the queue afterwards */
   /* engine.lock */
   struct call_list deferred; /* async calls that it runs itself */
   struct call_list answered; /* async calls whose callback is due */
@@ -262,6 +263,8 @@ enum ff_rc call_prepare(struct engine *, struct call *, struct ff_error *) MUST_
 void call_conclude(struct engine *, struct call *, struct arena *);
 /* The end of an async call; the service thread calls it back. Lock held. */
 void call_answered(struct engine *, struct call *);
+/* Passes its result to its callback, and frees the call. */
+void call_run_callback(struct engine *, struct call *);
 /* Hands an async call to its pool or the service thread (manual engines: to engine_step). */
 void call_defer(struct engine *, struct call *);
 void call_defer_locked(struct engine *, struct call *);
@@ -457,6 +460,7 @@ uint32_t scan_unblock(struct engine *, int64_t now, uint32_t *errors);
 static inline void service_wake(struct engine *e) { background_wake(&e->service.thread); }
 /* Asynchronous calls are in the queue. */
 static inline void writes_wake(struct engine *e) {
+  if (e->service.loop_is_writer) return;
   background_wake(e->is_remote ? &e->service.writer : &e->service.thread);
 }
 /* A duty is due earlier than before. */

@@ -16,6 +16,12 @@ struct backend backend_of_engine(struct ff_engine *engine) {
   return (struct backend){engine, call_engine, end_wait};
 }
 
+struct engine *backend_loop_engine(const struct backend *backend) {
+  const struct ff_engine *handle = backend->call == call_engine ? backend->user : NULL;
+  if (!handle || !handle->engine || handle->layers) return NULL;
+  return engine_supports_loops(handle->engine) ? handle->engine : NULL;
+}
+
 const struct op_config *backend_config(const struct backend *backend) {
   const struct ff_engine *handle = backend->call == call_engine ? backend->user : NULL;
   return handle && handle->engine ? engine_config(handle->engine) : NULL;

@@ -171,6 +171,7 @@ struct server {
   struct overview *overview; /* likewise */
   struct private_console *private_console; /* NULL until it is asked for */
   struct server_options options;
+  struct engine *loop_engine; /* see backend_loop_engine */
   bool secure;              /* serves TLS */
   pthread_mutex_t tls_lock; /* guards options.tls */
   int listener;

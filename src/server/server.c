@@ -7,10 +7,12 @@
  */
 #include "server/impl.h"
 
+#include "api/api.h"
 #include "base/os/poller.h"
 #include "base/os/wakeup.h"
 #include "base/thread.h"
 #include "server/audit_log.h"
+#include "server/relief.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -18,11 +20,14 @@
 
 #define TICK_MS 1000
 #define STACK_BYTES (1u << 20)
+#define COMMIT_STACK_BYTES (8u << 20) /* for a thread that also runs batches */
 #define QUIET_MS 1000 /* so long nobody has asked: nobody is busy */
 #define ARRIVE_MS 100 /* from a connection to its request */
 
 /* Marks of what is no connection. */
 static char listener_mark, wake_mark;
+/* The loop that this thread has handed over. It collects the results as soon as its commit ends. */
+static _Thread_local const struct loop *handed_over;
 
 static int64_t now_ms(void) { return clock_monotonic_us() / 1000; }
 
@@ -32,7 +37,7 @@ void loop_give_back(struct loop *loop, struct exchange *x) {
   struct exchange *head = atomic_load(&loop->answered);
   do x->next = head;
   while (!atomic_compare_exchange_weak(&loop->answered, &head, x));
-  if (!head) wake(loop);
+  if (!head && loop != handed_over) wake(loop);
 }
 
 /* ---- connections ---- */
@@ -155,20 +160,55 @@ static void look_at(struct loop *loop, const struct os_event *event) {
   connection_advance(c);
 }
 
+static void handle_events(struct loop *loop, const struct os_event *events, size_t count) {
+  loop->now_ms = now_ms();
+  identity_refresh(loop);
+  for (size_t i = 0; i < count; i++) look_at(loop, &events[i]);
+  take_answers(loop);
+  if (loop->now_ms >= loop->tick_ms || loop->server->draining) tick(loop);
+}
+
+static void serve(struct loop *loop, int timeout_ms) {
+  struct os_event events[OS_POLLER_EVENTS_MAX];
+  handle_events(loop, events, os_poller_wait(loop->poller, events, timeout_ms));
+}
+
+static void serve_as_relief(struct loop *loop) {
+  engine_attach_loop(loop->server->loop_engine, false);
+  serve(loop, 0);
+}
+
+/* Committing a lone write here saves waking the writer thread, and being woken for the result. */
+static void commit_lone_writes(struct loop *loop, struct relief *relief) {
+  while (engine_loop_begin_commit()) {
+    relief_hand_over(relief);
+    handed_over = loop;
+    engine_loop_commit();
+    handed_over = NULL;
+    relief_take_back(relief);
+    handle_events(loop, NULL, 0);
+  }
+}
+
 static void *loop_run(void *user) {
   struct loop *loop = user;
-  struct os_event events[OS_POLLER_EVENTS_MAX];
+  struct engine *engine = loop->server->loop_engine;
+  struct relief *relief = NULL;
+  bool needs_relief = engine != NULL;
+  engine_attach_loop(engine, false);
   while (!loop->server->stopping || loop->count || loop->server->late ||
          loop->server->late_scrapes) {
     bool timed = loop->count || !loop->accepting || loop->server->denials;
     int64_t left_ms = loop->tick_ms > loop->now_ms ? loop->tick_ms - loop->now_ms : 0;
-    size_t n = os_poller_wait(loop->poller, events, timed ? (int)left_ms : -1);
-    loop->now_ms = now_ms();
-    identity_refresh(loop);
-    for (size_t i = 0; i < n; i++) look_at(loop, &events[i]);
-    take_answers(loop);
-    if (loop->now_ms >= loop->tick_ms || loop->server->draining) tick(loop);
+    serve(loop, timed ? (int)left_ms : -1);
+    if (relief) commit_lone_writes(loop, relief);
+    if (needs_relief && loop->count) { /* many loops never get a connection */
+      needs_relief = false;
+      relief = relief_start(loop, serve_as_relief);
+      engine_attach_loop(engine, relief != NULL);
+    }
   }
+  relief_stop(relief);
   audit_log_suppressed(loop);
   return NULL;
 }
@@ -252,7 +292,7 @@ static void release(struct server *s) {
 static bool start_threads(struct server *s) {
   pthread_attr_t attributes;
   pthread_attr_init(&attributes);
-  pthread_attr_setstacksize(&attributes, STACK_BYTES);
+  pthread_attr_setstacksize(&attributes, s->loop_engine ? COMMIT_STACK_BYTES : STACK_BYTES);
   uint32_t started = 0;
   while (started < s->options.threads &&
          thread_start(&s->loops[started].thread, &attributes, loop_run, &s->loops[started]) == 0)
@@ -268,6 +308,7 @@ static bool start_threads(struct server *s) {
 struct server *httpd_start(const struct server_options *options, struct ff_error *e) {
   struct server *s = heap_zalloc(sizeof *s);
   s->options = *options;
+  s->loop_engine = backend_loop_engine(&options->backend);
   s->secure = options->tls != NULL;
   pthread_mutex_init(&s->tls_lock, NULL);
   pools_init(s);

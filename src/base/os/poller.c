@@ -149,6 +149,22 @@ bool os_poller_add_connection(struct os_poller *p, int fd, const bool *readable,
   return add_entry(p, (struct entry){fd, user, readable, writable});
 }
 
+bool os_poller_add_poller(struct os_poller *outer, const struct os_poller *inner) {
+  (void)outer, (void)inner;
+#ifdef __linux__
+  if (!os_is_portable()) return add_to_epoll(outer, inner->epoll, 0, NULL);
+#endif
+  return false;
+}
+
+void os_poller_enable_poller(struct os_poller *outer, const struct os_poller *inner, bool enabled) {
+  (void)outer, (void)inner, (void)enabled;
+#ifdef __linux__
+  struct epoll_event event = {.events = enabled ? EPOLLIN : 0};
+  INVARIANT(epoll_ctl(outer->epoll, EPOLL_CTL_MOD, inner->epoll, &event) == 0);
+#endif
+}
+
 void os_poller_remove(struct os_poller *p, int fd) {
 #ifdef __linux__
   if (!os_is_portable()) (void)epoll_ctl(p->epoll, EPOLL_CTL_DEL, fd, NULL);

@@ -1,5 +1,5 @@
 /*
- * Waits for many sockets at once. A poller belongs to one thread.
+ * Waits for many sockets at once. A poller belongs to one thread at a time.
  */
 #ifndef BASE_OS_POLLER_H
 #define BASE_OS_POLLER_H
@@ -26,6 +26,10 @@ bool os_poller_add_level(struct os_poller *, int fd, bool shared, void *user);
  * when that direction would block. The poller reads the flags until the socket is removed. */
 bool os_poller_add_connection(struct os_poller *, int fd, const bool *readable,
                               const bool *writable, void *user);
+/* Lets `outer` watch another poller, initially without reporting it. Returns false on the portable back end. */
+bool os_poller_add_poller(struct os_poller *outer, const struct os_poller *inner);
+/* While enabled, `outer` reports an event without a user for as long as `inner` has events. Any thread. */
+void os_poller_enable_poller(struct os_poller *outer, const struct os_poller *inner, bool enabled);
 void os_poller_remove(struct os_poller *, int fd);
 /* Returns the number of events, which may be 0 before the timeout. A timeout of -1 never expires. */
 size_t os_poller_wait(struct os_poller *, struct os_event events[OS_POLLER_EVENTS_MAX],

@@ -8,6 +8,7 @@
 
 #define SWEEP_AGAIN_MS 10 /* while the last one found all it may take: events come faster */
 #define QUIET_MS 3        /* of no commits, less what a ms is cut off by: then the store may tidy up */
+#define REMOTE_QUIET_MS 100 /* a network store has only memory to free, which is not worth frequent wake-ups */
 
 static int64_t left(int64_t due_at, int64_t now) {
   return due_at == INT64_MAX ? INT64_MAX : due_at - now;
@@ -148,7 +149,7 @@ static bool run_tidy(struct engine *e, int64_t now) {
   bool quiet = batches == e->duties.tidied_batches;
   (void)now;
   e->duties.tidied_batches = batches;
-  e->duties.tidy_at = engine_now(e) + QUIET_MS;
+  e->duties.tidy_at = engine_now(e) + (e->is_remote ? REMOTE_QUIET_MS : QUIET_MS);
   struct batch *slot = quiet ? slot_take(e) : NULL;
   if (!slot) return false;
   bool more = false;

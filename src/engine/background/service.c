@@ -7,6 +7,7 @@
  * asynchronous writes, the scanner thread runs the duties, the watcher thread polls for the watches, and the pools
  * (executor/pools.h) run the deferred calls.
  */
+#include "engine/executor/event_loop.h"
 #include "engine/impl.h"
 #include "store/calls.h"
 
@@ -26,14 +27,9 @@ static _Thread_local const struct engine *served_engine; /* set on its service t
 bool engine_in_callback(void) { return calling_back; }
 
 static void answer(struct engine *e, struct call *c) {
-  gate_leave_async(e, c);
-  if (c->rc == FF_OK) time_result(e, c->op, c->out);
-  const struct caller *previous = caller_swap(c->caller);
   calling_back = true;
-  c->done(c->user, c->rc, c->rc == FF_OK ? c->out : NULL, c->rc == FF_OK ? NULL : &c->error);
+  call_run_callback(e, c);
   calling_back = false;
-  caller_swap(previous);
-  call_free_async(c);
 }
 
 /* A deferred call that comes back for more has its turn in the next round: answers and due work go
@@ -175,24 +171,17 @@ static int64_t remote_round(struct engine *e, struct background_thread *self) {
   return sleep_ms(e, UNTIL_WOKEN);
 }
 
-/* Heartbeats queue up during a stalled write, so leases get the same grace as after a pause. */
-static void report_stalled_write(struct engine *e) {
-  int64_t since = e->service.writing_since;
-  if (since) store_time_held_up(&e->store->time, since, store_boot_ms(e->store));
-}
-
 static int64_t writer_round(struct engine *e, struct background_thread *self) {
   (void)self;
-  e->service.writing_since = store_boot_ms(e->store);
+  if (!writer_role_take(e)) return UNTIL_WOKEN;
   leaders_serve(e);
-  report_stalled_write(e);
-  e->service.writing_since = 0;
+  writer_role_release(e);
   return UNTIL_WOKEN;
 }
 
 static int64_t scanner_round(struct engine *e, struct background_thread *self) {
   (void)self;
-  report_stalled_write(e);
+  writer_role_report_stall(e);
   run_duties(e);
   int64_t ms = duties_left_ms(e, store_now(e));
   return announce_sleep(e, ms < 0 ? 0 : ms);

@@ -6,6 +6,7 @@
  */
 #include "engine/executor/claim_deferral.h"
 #include "engine/executor/claim_history.h"
+#include "engine/executor/event_loop.h"
 #include "engine/executor/purpose.h"
 #include "engine/impl.h"
 #include "op/claim/names.h"
@@ -487,7 +488,7 @@ static bool settle_part(struct call *c) {
 /* Lets a concluded call go: back into the queue, among those who wait, or answered. A sleeping
  * caller's memory is its own again once it is woken; the leader's own call needs no waking. Lock
  * held. */
-static void release(struct batch *b, struct call *c) {
+static void release(struct batch *b, struct call *c, struct call_list *for_loops) {
   struct engine *e = b->engine;
   if (!call_done(c)) {
     if (settle_part(c)) keep_arena(b, c);
@@ -500,6 +501,8 @@ static void release(struct batch *b, struct call *c) {
     claims_add(e, c);
     if (c->blocking && c != b->own) park_wake(&c->park, WAKE_WAITING);
     if (effects_missed_by(b, c)) claim_retry(e, c);
+  } else if (c->is_from_loop) {
+    list_push(for_loops, c);
   } else if (!c->blocking) {
     call_answered(e, c);
   } else {
@@ -514,7 +517,7 @@ static void release(struct batch *b, struct call *c) {
   }
 }
 
-static void reply(struct batch *b) {
+static void reply(struct batch *b, struct call_list *for_loops) {
   struct engine *e = b->engine;
   b->kept = NULL;
   int64_t now_us = clock_monotonic_us();
@@ -528,7 +531,7 @@ static void reply(struct batch *b) {
   for (struct call *c = b->calls.first, *next; c; c = next) {
     next = c->next;
     list_remove(&b->calls, c);
-    release(b, c);
+    release(b, c, for_loops);
   }
   effects_on_claims(b);
   pthread_mutex_unlock(&e->lock);
@@ -599,9 +602,14 @@ void batch_end(struct batch *b) {
   if (e->shard && b->effects.declined) shard_runs_declined(e->shard, &b->effects);
   effects_on_watches(e, &group, rc == FF_OK && group.outcome == STORE_APPLIED ? sent_us : 0);
   uint32_t calls = b->calls.count;
-  reply(b);
+  struct call_list for_loops = {.first = NULL};
+  reply(b, &for_loops);
   /* A test clock may move as soon as no call is active, so it must know the new due times by then. */
   if (e->clock) effects_publish(e, &b->effects);
   queue_batch_over(&e->queue, calls, b->last_size);
   b->loaded = false;
+  for (struct call *c = for_loops.first, *next; c; c = next) {
+    next = c->next;
+    event_loop_deliver(e, c);
+  }
 }

@@ -91,6 +91,15 @@ void call_answered(struct engine *e, struct call *call) {
   service_wake(e);
 }
 
+void call_run_callback(struct engine *e, struct call *c) {
+  gate_leave_async(e, c);
+  if (c->rc == FF_OK) time_result(e, c->op, c->out);
+  const struct caller *previous = caller_swap(c->caller);
+  c->done(c->user, c->rc, c->rc == FF_OK ? c->out : NULL, c->rc == FF_OK ? NULL : &c->error);
+  caller_swap(previous);
+  call_free_async(c);
+}
+
 static void copy_out(struct call *call, const void *view) {
   values_deep_copy(op_infos[call->op].result, view, call->out, (struct ff_memory **)call->out);
 }

@@ -83,6 +83,7 @@ struct call {
   bool only_repeats;           /* for `acquire` */
   void (*work)(void *user);    /* runs instead of a direct composite */
   bool blocking;               /* a thread sleeps in `park` */
+  bool is_from_loop;           /* any thread may run its callback (event_loop.h) */
   bool missed;                 /* in the pass under way: its later requests run dry */
   bool polled;                 /* tries for all waiting claims like it */
   bool waits;                  /* concluded: it found nothing and goes on waiting */

@@ -3,6 +3,7 @@
  * The front engine of a sharded store passes its calls to the router instead.
  */
 #include "engine/executor/audit.h"
+#include "engine/executor/event_loop.h"
 #include "engine/impl.h"
 
 #include <stdlib.h>
@@ -195,5 +196,7 @@ enum ff_rc call_start_async(struct engine *e, struct call *c, struct ff_error *e
 enum ff_rc engine_call_async(struct engine *e, enum op_id op, const void *args,
                              engine_done_fn *done, void *user, struct ff_error *error) {
   if (e->router) return shards_call_async(e->router, op, args, done, user, error);
-  return call_start_async(e, call_new_async(e, op, args, done, user), error);
+  struct call *call = call_new_async(e, op, args, done, user);
+  call->is_from_loop = event_loop_is_attached(e);
+  return call_start_async(e, call, error);
 }

@@ -4,6 +4,7 @@
  * slots.h says who leads when. Nobody holds a lock during a batch. A leader passes its slot on before it wakes those it
  * has answered, so that the next batch begins meanwhile.
  */
+#include "engine/executor/event_loop.h"
 #include "engine/impl.h"
 
 /* ---- waking ---- */
@@ -104,7 +105,8 @@ static enum ff_rc enqueue(struct engine *e, struct call *call, struct ff_error *
 
 enum ff_rc executor_submit(struct engine *e, struct call *call, struct ff_error *error) {
   enum ff_rc rc = enqueue(e, call, error);
-  if (rc == FF_OK && !e->options.manual && e->slots.free) writes_wake(e);
+  if (rc == FF_OK && !e->options.manual && e->slots.free && !event_loop_defers_write(e))
+    writes_wake(e);
   return rc;
 }
 

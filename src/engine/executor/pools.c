@@ -1,6 +1,7 @@
 /*
  * Assigns deferred calls to their pools (pools.h), and runs them.
  */
+#include "engine/executor/event_loop.h"
 #include "engine/executor/key_lookup.h"
 #include "engine/impl.h"
 
@@ -62,6 +63,10 @@ static void finish_read(struct engine *e, const struct read *read) {
   }
   if (c->rc == FF_OK)
     values_deep_copy(op_infos[c->op].result, read->result, c->out, (struct ff_memory **)c->out);
+  if (c->is_from_loop) {
+    event_loop_deliver(e, c);
+    return;
+  }
   pthread_mutex_lock(&e->lock);
   call_answered(e, c);
   pthread_mutex_unlock(&e->lock);

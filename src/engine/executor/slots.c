@@ -11,8 +11,6 @@
 /* A caller that leads hands its slot to one of those who sleep, and until that one is awake nobody puts a batch
  * together: with so many calls at work that is a good part of the time. */
 #define MANY_CALLS 8
-/* So many requests of asynchronous calls need more than one batch at a time. */
-#define MANY_REQUESTS 8
 
 /* ---- slots ---- */
 

@@ -9,7 +9,8 @@
  *   8 and more        a leader thread, batch by batch   all callers
  *   asynchronous      the service thread; leader threads where 8 requests wait and the store takes several writers
  *
- * On a network store, the writer thread takes the part of the service thread here.
+ * On a network store, the writer thread takes the part of the service thread here. A server's thread can stand in for
+ * the writer thread (event_loop.h).
  *
  * Leader threads begin with the first load and stay. There are as many as slots, so that one is there for each slot
  * that is free; where the system refuses so many, callers lead.
@@ -24,6 +25,8 @@
 #include <pthread.h>
 
 #define SLOTS_MAX 8
+/* So many requests of asynchronous calls need more than one batch at a time. */
+#define MANY_REQUESTS 8
 
 struct slots {
   struct batch batches[SLOTS_MAX];

@@ -4,6 +4,7 @@
  * Between two looks they are among the waiters (waiters.h), which costs no thread of ours and no polling.
  */
 #include "engine/composite/commands.h"
+#include "engine/executor/event_loop.h"
 #include "engine/impl.h"
 #include "op/query/feed.h"
 #include "op/stream/run_stream.h"
@@ -223,16 +224,18 @@ void wait_begin_look(struct engine *e, struct call *c) {
 void wait_end_look(struct engine *e, struct call *c) {
   pthread_mutex_lock(&e->lock);
   c->is_looking = false;
-  bool timed_out = !c->look_again && c->deadline <= engine_now(e);
+  bool timed_out = !c->look_again && c->deadline <= engine_now(e), delivers = false;
   if (c->rc != FF_OK || c->found || c->is_last_look || timed_out) {
     watch_remove(e, c);
-    call_answered(e, c);
+    delivers = c->is_from_loop;
+    if (!delivers) call_answered(e, c);
   } else if (c->look_again || c->was_woken) {
     watch_wake(e, c);
   } else {
     watch_sleep(e, c);
   }
   pthread_mutex_unlock(&e->lock);
+  if (delivers) event_loop_deliver(e, c);
 }
 
 /* ---- blocking calls ---- */
