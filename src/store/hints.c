@@ -18,6 +18,13 @@
 #define PATIENCE_US 50000 /* who leaves before then and told nothing needs no connection */
 #define BACKOFF_US 1000000
 #define BACKOFF_MAX_US 32000000 /* a replica, say, never lets anybody listen */
+#define FIRST_ROLL_CALL_US 500000 /* after connecting */
+#define ROLL_CALL_US 60000000     /* after the last message of another process */
+#define REPLY_US 500000           /* without a reply for this long, the process assumes that it is alone */
+#define ALONE_US 1000000          /* between two messages then, which still test the connection */
+
+/* These follow the token without a space, so engines of format 9 ignore them. */
+enum { ROLL_CALL = '?', LISTENING = '!' };
 
 struct noted {
   uint16_t partition;
@@ -49,6 +56,9 @@ struct hints {
   int64_t started_us, sent_us, retry_us, backoff_us;
   int64_t heard_us; /* the last message of another process */
   uint64_t senders; /* one bit, chosen by its token, for each process heard since sent_us */
+  int64_t roll_call_us; /* when the next one may be sent */
+  int64_t alone_us;     /* when an unanswered one ends; INT64_MAX if there is none */
+  bool is_announced;
 };
 
 static pthread_mutex_t registry_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -112,12 +122,45 @@ static void hear(struct hints *h, const struct store_hint *hint) {
 
 void hints_doubt(struct hints *h) { hear(h, &(struct store_hint){.was_deaf = true}); }
 
-/* `<token> <partition> [<lane>]`, or `0 submitted` */
+/* ---- finding other listeners ----
+ *
+ * A process that is alone holds its hints back. Each listener announces itself when it connects and after a roll call.
+ * Any message of another process releases the hints at once, so a listener that joins or replies late misses none. */
+
+static void assume_listeners(struct hints *h, int64_t duration_us) {
+  h->roll_call_us = clock_monotonic_us() + duration_us;
+  h->alone_us = INT64_MAX;
+}
+
+static bool send_mark(struct hints *h, char mark) {
+  char payload[24];
+  snprintf(payload, sizeof payload, "%016llx%c", (unsigned long long)process_token, mark);
+  return h->link->tell(h->connection, h->channel, payload);
+}
+
+static bool must_announce(const struct hints *h) {
+  return !h->is_announced && h->link->hears_all_listeners && h->link->socket(h->connection) >= 0;
+}
+
+static bool call_roll_if_due(struct hints *h) {
+  if (h->sent_us < h->roll_call_us || !h->link->hears_all_listeners) return true;
+  if (!h->link->hears_all_listeners(h->connection)) return true;
+  h->roll_call_us = INT64_MAX;
+  h->alone_us = h->sent_us + REPLY_US;
+  return send_mark(h, ROLL_CALL);
+}
+
+/* ---- messages ---- */
+
+/* `<token> <partition> [<lane>]`, `<token><mark>` or `0 submitted` */
 static void take_message(void *user, const char *text) {
   struct hints *h = user;
   char *end;
   uint64_t token = strtoull(text, &end, 16);
-  if (token == process_token || *end != ' ') return;
+  if (token == process_token) return;
+  if (token) assume_listeners(h, ROLL_CALL_US);
+  if (*end == ROLL_CALL) h->is_announced = false;
+  if (*end != ' ') return;
   if (token) {
     h->senders |= UINT64_C(1) << (token >> 58);
     h->heard_us = clock_monotonic_us();
@@ -151,6 +194,7 @@ static bool send_noted(struct hints *h) {
  * number. Any message makes an engine look for all changes. While at least two other processes keep sending, all
  * engines are therefore looking already, and this process can wait for its turn or for silence. */
 static int64_t next_message_us(const struct hints *h) {
+  if (h->sent_us >= h->alone_us) return h->sent_us + ALONE_US;
   int64_t turn = h->sent_us + (int64_t)TURN_US * (__builtin_popcountll(h->senders) - 1);
   int64_t silence = h->heard_us + SILENCE_US, earliest = h->sent_us + QUIET_US;
   int64_t due = turn < silence ? turn : silence;
@@ -168,6 +212,23 @@ static void disconnect(struct hints *h) {
 
 static void receive(struct hints *h) {
   if (h->connection && !h->link->receive(h->connection, take_message, h)) disconnect(h);
+}
+
+static void announce(struct hints *h) {
+  h->is_announced = true;
+  if (!send_mark(h, LISTENING)) disconnect(h);
+  receive(h);
+}
+
+static void connect_link(struct hints *h) {
+  h->connection = h->link->connect(h->store, h->channel);
+  h->is_announced = false;
+  assume_listeners(h, FIRST_ROLL_CALL_US);
+  if (!h->connection) disconnect(h);
+  else if (must_announce(h)) announce(h);
+  if (!h->connection) return;
+  h->backoff_us = BACKOFF_US;
+  hints_doubt(h);
 }
 
 /* Until something is to be done; µs, or until woken. */
@@ -201,19 +262,16 @@ static void *run(void *user) {
       due = any ? h->retry_us : h->started_us + PATIENCE_US;
       if (due < h->retry_us) due = h->retry_us;
       if (due <= now) {
-        h->connection = h->link->connect(h->store, h->channel);
-        if (!h->connection) {
-          disconnect(h);
-          continue;
-        }
-        h->backoff_us = BACKOFF_US;
-        hints_doubt(h);
+        connect_link(h);
         continue;
       }
+    } else if (!stop && must_announce(h)) {
+      announce(h);
+      continue;
     } else if (any) {
       due = stop ? now : next_message_us(h);
       if (due <= now) {
-        if (!send_noted(h)) disconnect(h);
+        if (!send_noted(h) || !call_roll_if_due(h)) disconnect(h);
         receive(h);
         continue;
       }

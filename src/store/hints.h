@@ -23,6 +23,8 @@ struct hints_link {
   void (*disconnect)(void *connection);
   /* The monotonic time at which `receive` must be called even if nothing has arrived. May be NULL. */
   int64_t (*due_us)(void *connection);
+  /* Whether this connection would hear every other listener announce itself. If NULL, listeners don't. */
+  bool (*hears_all_listeners)(void *connection);
 };
 
 /* What follows the token 0 in a message of somebody who is no engine: records of the kind submission wait. */

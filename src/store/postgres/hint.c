@@ -166,8 +166,14 @@ static int socket_of(void *connection) {
 
 static int64_t due_us(void *connection) { return ((struct listening *)connection)->due_us; }
 
-const struct hints_link postgres_hints_link = {connect_hints, publish,    receive,
-                                               socket_of,     disconnect, due_us};
+/* A separate listener could go silent while hints can still be sent. */
+static bool hears_all_listeners(void *connection) {
+  const struct listening *l = connection;
+  return l->listener == l->conn && store_has_feature(&l->store->base, FEATURE_listener_roll_call);
+}
+
+const struct hints_link postgres_hints_link = {
+    connect_hints, publish, receive, socket_of, disconnect, due_us, hears_all_listeners};
 
 enum ff_rc postgres_listen(struct store *store, store_hint_fn fn, void *user, struct ff_error *e) {
   (void)e;
