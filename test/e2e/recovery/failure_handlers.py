@@ -251,7 +251,8 @@ def check_beside_previous_release(url, folder):
     previous = pathlib.Path(subprocess.check_output([tool, "7a71456e"], text=True).strip(), "build/release")
     log = pathlib.Path(folder, "previous.log")
     with running(dev_server(url, log, previous)) as old, serving(url, FF_DEV_MODE="1") as new:
-        with mock.patch("e2e.workers.worker_protocol.FEATURES", FEATURES[: FEATURES.index("fan_out") + 1]):  # those of format 9
+        # those of format 9
+        with mock.patch("e2e.workers.worker_protocol.FEATURES", FEATURES[: FEATURES.index("fan_out") + 1]):
             shop = NewShop(new)
         shop.begin(*FAILS)
         shop.handle(undo("charge"))
