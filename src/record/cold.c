@@ -6,7 +6,7 @@
  * corruption, never a default. Fields of a newer program are kept as they stand.
  */
 #include "base/json/json.h"
-#include "record/record.h"
+#include "record/difference.h"
 
 /* Nearly every run of an SDK has these fields, and their names are longer than their values. The keys are stored, so
  * they must never change. */
@@ -67,9 +67,10 @@ struct ff_str record_cold_encode(enum record_kind kind, const void *record, bool
   if (record_cold_is_default(kind, record)) return (struct ff_str){NULL, 0};
   struct buffer out;
   buffer_init(&out);
-  for (unsigned i = 0; i < info->field_count; i++) {
-    const struct field *f = &info->fields[i];
-    if (!(f->flags & FIELD_COLD) || field_is_default(f, record)) continue;
+  struct field_list set;
+  record_list_set_fields(kind, COLD_FIELDS, record, &set);
+  for (unsigned i = 0; i < set.count; i++) {
+    const struct field *f = &info->fields[set.positions[i]];
     buffer_append_c(&out, out.len ? ",\"" : "{\"");
     const char *key = uses_short_keys ? record_short_key(kind, f) : NULL;
     buffer_append_c(&out, key ? key : f->name);

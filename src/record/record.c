@@ -131,8 +131,19 @@ void *record_copy(enum record_kind kind, const void *record, struct arena *arena
 
 bool field_equal(const struct field *f, const void *a, const void *b) {
   const void *x = at(a, f), *y = at(b, f);
-  if (f->type != FIELD_TEXT && f->type != FIELD_BYTES)
-    return memcmp(x, y, type_sizes[f->type]) == 0;
+  switch (f->type) { /* constant sizes, as above */
+    case FIELD_U8:
+    case FIELD_ENUM: return memcmp(x, y, 1) == 0;
+    case FIELD_U16: return memcmp(x, y, 2) == 0;
+    case FIELD_U32:
+    case FIELD_I32: return memcmp(x, y, 4) == 0;
+    case FIELD_U64:
+    case FIELD_I64:
+    case FIELD_IDX: return *(const uint64_t *)x == *(const uint64_t *)y;
+    case FIELD_UUID: return memcmp(x, y, sizeof(struct uuid)) == 0;
+    case FIELD_TEXT:
+    case FIELD_BYTES: break;
+  }
   struct ff_bytes s, t; /* the two structs have one layout: pointer, length */
   memcpy(&s, x, sizeof s);
   memcpy(&t, y, sizeof t);

@@ -412,11 +412,44 @@ static void steps_of_many(struct world *w, bool odd) {
 static void steps_write_all_they_change(struct world *w) { steps_of_many(w, false); }
 static void an_odd_one_among_steps_is_written_too(struct world *w) { steps_of_many(w, true); }
 
+static void change_some_fields(struct execution *x, uint64_t fields, uint64_t values) {
+  struct ff_str texts[] = {{NULL, 0}, TEXT_LIT(""), TEXT_LIT("a"), TEXT_LIT("b")};
+  int64_t *times[] = {&x->attempt_started_at, &x->attempt_ended_at, &x->lease_acquired_at,
+                      &x->lease_expires_at,   &x->grant_expires_at, &x->started_at,
+                      &x->completed_at,       &x->delay_until,      &x->purge_at,
+                      &x->lease_expired_at};
+  struct ff_str *strings[] = {&x->worker_id, &x->worker_instance_id, &x->held_reason};
+  for (size_t i = 0; i < ARRAY_LEN(times); i++, fields >>= 1, values >>= 2)
+    if (fields & 1) *times[i] = (int64_t)(values & 3);
+  for (size_t i = 0; i < ARRAY_LEN(strings); i++, fields >>= 1, values >>= 2)
+    if (fields & 1) *strings[i] = texts[values & 3];
+}
+
+/* There are more combinations than a PostgreSQL session prepares statements for. */
+static void any_combination_of_columns_is_written(struct world *w) {
+  struct pair p = pair_open(w);
+  struct execution *all[STEPPED];
+  for (uint32_t i = 0; i < STEPPED; i++) {
+    all[i] = execution_new(w, i + 1);
+    change_some_fields(all[i], hash_mix64(i), hash_mix64(i + STEPPED));
+    assert_int_equal(insert(w, RECORD_KIND_execution, all[i]), STORE_APPLIED);
+  }
+  for (uint64_t round = 1; round <= 120; round++) {
+    for (uint32_t i = 0; i < STEPPED; i++) {
+      (void)ask(w, &p, RECORD_KIND_execution, all[i]);
+      all[i] = record_next(w, RECORD_KIND_execution, all[i]);
+      change_some_fields(all[i], hash_mix64(round), hash_mix64(round << 8 | (round % 2 ? i : 0)));
+    }
+    step(w, &p, all);
+  }
+  pair_close(&p);
+}
+
 #define CHECK(name) {#name, name, ON_POSTGRES | ON_VALKEY}
 const struct conformance_check checks_recall[] = {
     CHECK(a_row_that_changed_meanwhile_is_a_conflict), CHECK(what_an_answer_rests_on_is_proven),
     CHECK(a_lane_that_changed_is_seen), CHECK(a_lane_that_is_no_longer_empty_is_seen),
     CHECK(a_lane_that_changes_under_a_load_is_seen), CHECK(a_rival_that_has_gone_costs_nothing),
     CHECK(a_lane_that_changed_is_seen_beside_its_work), CHECK(steps_write_all_they_change),
-    CHECK(an_odd_one_among_steps_is_written_too),
+    CHECK(an_odd_one_among_steps_is_written_too), CHECK(any_combination_of_columns_is_written),
     CHECK(writers_that_count_on_each_other_lose_nothing), {0}};

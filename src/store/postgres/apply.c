@@ -5,186 +5,18 @@
  * final Sync message commits. A failed check makes the server skip the rest, which is a conflict. If the connection is
  * lost when the commit may have arrived, the outcome is unknown. See doc/internals/postgres-commits.md.
  */
-#include "record/tag_events.h"
 #include "store/postgres/postgres.h"
-
-/* A statement carries at most so many rows, and about so many bytes. */
-#define ROWS_MAX 4096
-#define BYTES_MAX ((size_t)64 << 20)
 
 /* ---- statements of a group ---- */
 
-/* What all rows of a statement share, as its last parameters: those of `head`. */
-static int put_alike(struct postgres_session *c, enum record_kind kind,
-                     enum postgres_shape_id shape, const struct record_write *head,
-                     struct postgres_param *params) {
-  const struct postgres_layout *l = postgres_layout(kind);
-  const struct postgres_shape *s = &l->shapes[shape];
-  struct buffer *b = &c->out[1];
-  size_t starts[POSTGRES_ALIKE_MAX + 3];
-  unsigned count = s->alike_count;
-  buffer_clear(b);
-  for (unsigned i = 0; i < count; i++) {
-    starts[i] = b->len;
-    postgres_put_field(b, s->alike[i], head->record);
-  }
-  if (postgres_shape_is_lean(shape) && !l->log) {
-    uint64_t versions[] = {((const struct record_head *)head->record)->version,
-                           head->base_version};
-    for (unsigned i = 0; i < 1u + postgres_shape_changes(shape); i++) {
-      starts[count++] = b->len;
-      postgres_put_i64_element(b, (int64_t)versions[i]);
-    }
-  }
-  if (shape == POSTGRES_LEAN_ROW && record_infos[kind].has_cold) {
-    bool uses_short_keys = store_has_feature(&c->store->base, FEATURE_short_rows);
-    struct ff_str cold = record_cold_encode(kind, head->record, uses_short_keys, &c->scratch);
-    starts[count++] = b->len;
-    postgres_put_i32(b, cold.ptr ? (int32_t)cold.len : -1);
-    if (cold.len) buffer_append_text(b, cold);
-  }
-  starts[count] = b->len;
-  for (unsigned i = 0; i < count; i++) {
-    size_t len = starts[i + 1] - starts[i] - 4; /* behind the length word; a NULL is only that */
-    bool null = !len && (uint8_t)b->ptr[starts[i]] == 0xff;
-    params[i] = (struct postgres_param){null ? NULL : b->ptr + starts[i] + 4, len};
-  }
-  return (int)count;
-}
-
-static void add_rows(struct postgres_session *c, enum record_kind kind,
-                     enum postgres_shape_id shape, uint32_t rows, const struct record_write *head) {
-  struct buffer array, count;
-  buffer_init(&array);
-  buffer_init(&count);
-  postgres_put_array(&array, postgres_row_oid(c, kind, shape), rows);
-  postgres_put_i64(&count, rows);
-  /* The rows were put behind a place kept for the array's head. */
-  struct buffer *b = &c->out[0];
-  memcpy(b->ptr, array.ptr, array.len);
-  struct postgres_param params[4 + POSTGRES_ALIKE_MAX] = {{b->ptr, b->len}, {count.ptr, count.len}};
-  int used = postgres_shape_changes(shape) ? 2 : 1;
-  used += put_alike(c, kind, shape, head, params + used);
-  (void)postgres_pipe_add(c, POSTGRES_ST_KIND(kind, POSTGRES_WRITE + shape), params, used);
-  buffer_fini(&array);
-  buffer_fini(&count);
-}
-
-static void keep_head(struct buffer *b) {
-  static const uint8_t place[20];
-  buffer_clear(b);
-  buffer_append(b, place, sizeof place);
-}
-
-/* The INSERTs or UPDATEs of one kind by the statement that takes them: lot 0 brings all columns, the
- * others share what the first of them has. */
-#define LOTS_MAX 10 /* lean or short ones */
-#define LOT_NONE UINT8_MAX
-struct lots {
-  uint8_t *of; /* of each write of the group */
-  const struct record_write *heads[1 + LOTS_MAX];
-  enum postgres_shape_id shapes[1 + LOTS_MAX];
-  uint8_t count;
-};
-
-/* Whether the statement carries every column of the new row that is not at its default. */
-static bool fits_lean_row(enum record_kind kind, const void *record) {
-  const struct postgres_shape *shapes = postgres_layout(kind)->shapes;
-  const struct postgres_shape *lean = &shapes[POSTGRES_LEAN_ROW], *type = &shapes[lean->type];
-  for (unsigned i = 0; i < type->default_count; i++) {
-    bool fits = field_is_default(type->defaults[i], record);
-    for (unsigned k = 0; k < lean->alike_count && !fits; k++)
-      fits = lean->alike[k] == type->defaults[i];
-    if (!fits) return false;
-  }
-  return true;
-}
-
-static bool fits_lean(struct postgres_session *c, enum postgres_shape_id shape,
-                      const struct record_write *w) {
-  const struct postgres_shape *s = &postgres_layout(w->record_kind)->shapes[shape];
-  if (!postgres_shape_changes(shape)) return fits_lean_row(w->record_kind, w->record);
-  const void *before = postgres_seen(c, w->record, w->base_version);
-  return before && postgres_shape_covers(s, w->record_kind, before, w->record);
-}
-
-/* One more statement costs more than it spares: all rows that fit a lean shape are alike, or none
- * takes it. */
-static void take_lean(struct postgres_session *c, const struct store_group *g,
-                      enum record_kind kind, enum postgres_shape_id shape, struct lots *lots) {
-  const struct postgres_shape *s = &postgres_layout(kind)->shapes[shape];
-  const struct record_write *head = NULL;
-  uint8_t lot = lots->count;
-  bool alike = s->count > 0;
-  for (uint32_t i = 0; i < g->changes.write_count && alike; i++) {
-    const struct record_write *w = &g->changes.writes[i];
-    if (lots->of[i] != 0 || !fits_lean(c, shape, w)) continue;
-    if (!head) head = w;
-    alike = w->base_version == head->base_version &&
-            ((const struct record_head *)w->record)->version ==
-                ((const struct record_head *)head->record)->version &&
-            postgres_shape_alike(s, head->record, w->record) &&
-            (postgres_shape_changes(shape) || postgres_cold_equal(kind, head->record, w->record));
-    lots->of[i] = lot;
-  }
-  for (uint32_t i = 0; i < g->changes.write_count && !alike; i++)
-    if (lots->of[i] == lot) lots->of[i] = 0;
-  if (!alike || !head) return;
-  lots->heads[lot] = head;
-  lots->shapes[lots->count++] = shape;
-}
-
-static uint8_t lot_for(struct lots *lots, enum record_kind kind, bool change,
-                       const struct record_write *w) {
-  enum postgres_shape_id shape = postgres_shape_for(kind, change, w->record);
-  if (shape == POSTGRES_ROW || shape == POSTGRES_CHANGE) return 0;
-  const struct postgres_shape *s = &postgres_layout(kind)->shapes[shape];
-  uint8_t lot = 1;
-  while (lot < lots->count && (lots->shapes[lot] != shape ||
-                               !postgres_shape_alike(s, lots->heads[lot]->record, w->record)))
-    lot++;
-  if (lot > LOTS_MAX) return 0;
-  if (lot < lots->count) return lot;
-  lots->heads[lot] = w;
-  lots->shapes[lots->count++] = shape;
-  return lot;
-}
-
-static void add_lot(struct postgres_session *c, const struct store_group *g, enum record_kind kind,
-                    const struct lots *lots, uint8_t lot) {
-  enum postgres_shape_id shape = lots->shapes[lot];
-  struct buffer *b = &c->out[0];
-  uint32_t rows = 0;
-  keep_head(b);
-  for (uint32_t i = 0; i < g->changes.write_count; i++) {
-    const struct record_write *w = &g->changes.writes[i];
-    if (lots->of[i] != lot) continue;
-    postgres_put_row(c, b, kind, shape, w->record, w->base_version);
-    if (++rows < ROWS_MAX && b->len < BYTES_MAX) continue;
-    add_rows(c, kind, shape, rows, lots->heads[lot]);
-    keep_head(b);
-    rows = 0;
-  }
-  if (rows) add_rows(c, kind, shape, rows, lots->heads[lot]);
-}
-
 static void add_writes(struct postgres_session *c, const struct store_group *g,
-                       enum record_kind kind, enum record_write_kind how) {
-  bool change = how == RECORD_UPDATE;
-  struct lots lots = {.of = ARENA_ARRAY(&c->scratch, uint8_t, g->changes.write_count), .count = 1};
-  lots.shapes[0] = change ? POSTGRES_CHANGE : POSTGRES_ROW;
-  uint32_t count = 0, last = 0;
-  for (uint32_t i = 0; i < g->changes.write_count; i++) {
+                       enum record_kind kind, enum record_write_kind how, uint32_t count) {
+  struct record_write *writes = ARENA_ARRAY(&c->scratch, struct record_write, count);
+  for (uint32_t i = 0, found = 0; found < count; i++) {
     const struct record_write *w = &g->changes.writes[i];
-    lots.of[i] = w->kind == how && w->record_kind == kind ? 0 : LOT_NONE;
-    if (lots.of[i] == 0) count++, last = i;
+    if (w->kind == how && w->record_kind == kind) writes[found++] = *w;
   }
-  if (count == 1 && postgres_single_run_add(c, &g->changes.writes[last], INT64_MAX)) return;
-  for (unsigned shape = POSTGRES_TYPES; shape < POSTGRES_SHAPES; shape++)
-    if (postgres_shape_changes(shape) == change) take_lean(c, g, kind, shape, &lots);
-  for (uint32_t i = 0; i < g->changes.write_count; i++)
-    if (lots.of[i] == 0) lots.of[i] = lot_for(&lots, kind, change, &g->changes.writes[i]);
-  for (uint8_t lot = 0; lot < lots.count; lot++) add_lot(c, g, kind, &lots, lot);
+  postgres_write_rows(c, (struct postgres_writes){writes, count});
 }
 
 static void add_deletes(struct postgres_session *c, const struct store_group *g,
@@ -197,57 +29,6 @@ static void add_deletes(struct postgres_session *c, const struct store_group *g,
       rows[at++] = (struct postgres_named){w->record, w->base_version};
   }
   postgres_pipe_named(c, POSTGRES_DELETE, kind, rows, count);
-}
-
-/* The leanest shape that fits all: they go in their order, so in one statement. */
-static enum postgres_shape_id events_shape(const struct store_group *g) {
-  const struct postgres_shape *lean =
-      &postgres_layout(RECORD_KIND_event)->shapes[POSTGRES_LEAN_ROW];
-  enum postgres_shape_id shape = POSTGRES_LEAN_ROW;
-  for (uint32_t i = 0; i < g->changes.event_count; i++) {
-    if (postgres_shape_for(RECORD_KIND_event, false, g->changes.events[i]) != lean->type)
-      return POSTGRES_ROW;
-    if (!postgres_shape_alike(lean, g->changes.events[0], g->changes.events[i])) shape = lean->type;
-  }
-  return shape;
-}
-
-/* The events are encoded in c->out[0]. Returns false if none of them can share a row. */
-static bool add_tag_events(struct postgres_session *c, const struct event *const *events,
-                           uint32_t count) {
-  if (!store_has_feature(&c->store->base, FEATURE_tag_events)) return false;
-  const int16_t *plan = tag_events_plan(events, count, &c->scratch);
-  if (!plan) return false;
-  struct buffer *rows = &c->out[0], *array = &c->out[1];
-  buffer_clear(array);
-  postgres_put_array(array, postgres_row_oid(c, RECORD_KIND_event, POSTGRES_ROW), count);
-  memcpy(rows->ptr, array->ptr, array->len);
-  buffer_clear(array);
-  postgres_put_array(array, OID_INT2, count);
-  for (uint32_t i = 0; i < count; i++) {
-    uint16_t earlier = __builtin_bswap16((uint16_t)plan[i]);
-    postgres_put_i32(array, sizeof earlier);
-    buffer_append(array, &earlier, sizeof earlier);
-  }
-  struct postgres_param params[] = {{array->ptr, array->len}, {rows->ptr, rows->len}};
-  (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_LOG_TAGS), params, ARRAY_LEN(params));
-  return true;
-}
-
-static void add_events(struct postgres_session *c, const struct store_group *g) {
-  struct buffer *b = &c->out[0];
-  enum postgres_shape_id shape = events_shape(g);
-  struct record_write head = {.record = g->changes.events[0]};
-  uint32_t rows = 0;
-  keep_head(b);
-  for (uint32_t i = 0; i < g->changes.event_count; i++) {
-    postgres_put_row(c, b, RECORD_KIND_event, shape, g->changes.events[i], 0);
-    if (++rows < ROWS_MAX && b->len < BYTES_MAX && i + 1 < g->changes.event_count) continue;
-    if (shape != POSTGRES_ROW || !add_tag_events(c, g->changes.events + (i + 1 - rows), rows))
-      add_rows(c, RECORD_KIND_event, shape, rows, &head);
-    keep_head(b);
-    rows = 0;
-  }
 }
 
 /* Deletions and changes first, so that no insertion meets a key that this group gives up; the count of
@@ -265,11 +46,13 @@ static void add_group(struct postgres_session *c, const struct store_group *g) {
     if (counts[RECORD_DELETE][kind])
       add_deletes(c, g, (enum record_kind)kind, counts[RECORD_DELETE][kind]);
   for (unsigned kind = 0; kind < RECORD_KIND_COUNT; kind++)
-    if (counts[RECORD_UPDATE][kind]) add_writes(c, g, (enum record_kind)kind, RECORD_UPDATE);
+    if (counts[RECORD_UPDATE][kind])
+      add_writes(c, g, (enum record_kind)kind, RECORD_UPDATE, counts[RECORD_UPDATE][kind]);
   for (unsigned kind = 0; kind < RECORD_KIND_COUNT; kind++)
-    if (counts[RECORD_INSERT][kind]) add_writes(c, g, (enum record_kind)kind, RECORD_INSERT);
+    if (counts[RECORD_INSERT][kind])
+      add_writes(c, g, (enum record_kind)kind, RECORD_INSERT, counts[RECORD_INSERT][kind]);
   if (counted) (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_CHANGED), NULL, 0);
-  if (g->changes.event_count) add_events(c, g);
+  postgres_write_events(c, g->changes.events, g->changes.event_count);
 }
 
 /* Returns INT64_MAX if the server has no deadline to check. */
@@ -290,7 +73,11 @@ static bool add_lone_update(struct postgres_session *c, const struct store_group
   const struct record_changes *changes = &g->changes;
   if (changes->write_count != 1 || changes->event_count || changes->merge_count) return false;
   if (c->tree.role == TREE_OWNER || c->tree.changes) return false;
-  if (!postgres_single_run_add(c, changes->writes, deadline_of(c, g))) return false;
+  const struct record_write *w = changes->writes;
+  if (w->record_kind != RECORD_KIND_execution || w->kind != RECORD_UPDATE) return false;
+  if (!postgres_update_columns(c, (struct postgres_writes){w, 1}, postgres_changed_columns(c, w),
+                               deadline_of(c, g)))
+    return false;
   postgres_vacuum_note(c->store, 1);
   return true;
 }

@@ -6,37 +6,14 @@
 
 #include "store/postgres/url.h"
 
-#define POSTGRES_HOT_MAX 64
-#define POSTGRES_ALIKE_MAX 24
-/* What a row takes along into a statement: all its columns, or those that may change; or of either what
- * the usual steps need, when everything else is at its default. Each has a type. The lean shapes travel in
- * the type of a short one, in which they leave most empty: the rows of a statement share it, or it stays
- * as it was. */
-enum postgres_shape_id {
-  POSTGRES_ROW,
-  POSTGRES_SHORT_ROW,
-  POSTGRES_CHANGE,
-  POSTGRES_SHORT_CHANGE,
-  POSTGRES_TYPES,
-  POSTGRES_LEAN_ROW = POSTGRES_TYPES,
-  POSTGRES_LEASE, /* what a claim changes */
-  POSTGRES_END,   /* what the end of one changes: all is shared but the last column of the key, so an array of
-                     those does for rows */
-  POSTGRES_SHAPES
-};
-static inline bool postgres_shape_changes(enum postgres_shape_id s) {
-  return s >= POSTGRES_CHANGE && s != POSTGRES_LEAN_ROW;
-}
-static inline bool postgres_shape_is_lean(enum postgres_shape_id s) { return s >= POSTGRES_TYPES; }
+#define POSTGRES_HOT_MAX 61
+/* The composite types for whole rows: all columns for an insert, and those that can change for an update. */
+enum postgres_shape_id { POSTGRES_ROW, POSTGRES_CHANGE, POSTGRES_TYPES };
+static inline bool postgres_shape_changes(enum postgres_shape_id s) { return s == POSTGRES_CHANGE; }
 struct postgres_shape {
-  uint16_t count, default_count; /* count 0: this kind has no such shape */
-  uint16_t alike_count;
-  enum postgres_shape_id type;
+  uint16_t count; /* 0: this kind has no such shape */
   bool cold;
-  uint64_t empty; /* bits of fields that a lean row leaves empty; its versions, too, are shared */
-  const struct field *fields[POSTGRES_HOT_MAX];   /* keys first; a log's key is the store's */
-  const struct field *defaults[POSTGRES_HOT_MAX]; /* left out, and therefore at their defaults */
-  const struct field *alike[POSTGRES_ALIKE_MAX]; /* numbers that all rows of a statement share */
+  const struct field *fields[POSTGRES_HOT_MAX]; /* keys first; a log's key is the store's */
 };
 struct postgres_layout {
   uint16_t hot_count;
@@ -45,16 +22,12 @@ struct postgres_layout {
   bool locks; /* rows of this kind change: writers lock what they load */
   const struct field *hot[POSTGRES_HOT_MAX]; /* keys first */
   uint64_t fresh; /* bits of those that an execution has which nobody has claimed yet */
-  struct postgres_shape shapes[POSTGRES_SHAPES];
+  uint64_t fixed, change_times, worker_instance; /* bits of the columns that columns.c treats specially */
+  uint8_t column_of_field[UINT8_MAX];            /* the position in `hot`, or POSTGRES_HOT_MAX if it is cold */
+  struct postgres_shape shapes[POSTGRES_TYPES];
   const void *blank; /* a record with every field at its default */
 };
 const struct postgres_layout *postgres_layout(enum record_kind kind);
-enum postgres_shape_id postgres_shape_for(enum record_kind kind, bool change, const void *record);
-bool postgres_shape_alike(const struct postgres_shape *s, const void *a, const void *b);
-bool postgres_cold_equal(enum record_kind kind, const void *a, const void *b);
-/* Does it write all in which `after` differs from `before`? */
-bool postgres_shape_covers(const struct postgres_shape *s, enum record_kind kind,
-                           const void *before, const void *after);
 extern const char *const postgres_shape_types[POSTGRES_TYPES]; /* what ends the names of their types */
 void postgres_type_name(enum record_kind kind, unsigned type, char out[POSTGRES_NAME_MAX + 1]);
 /* Every step of an execution moves it in some index, and a row that moves in one gets new entries in

@@ -136,7 +136,7 @@ static void split_params(struct postgres_session *c, const struct postgres_param
   }
 }
 
-#define PARAMS_MAX (POSTGRES_ALIKE_MAX + 4) /* rows, how many, two versions */
+#define PARAMS_MAX 28
 uint32_t postgres_pipe_add(struct postgres_session *c, unsigned statement,
                            const struct postgres_param *params, int param_count) {
   const char *values[PARAMS_MAX];

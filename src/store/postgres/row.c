@@ -95,6 +95,12 @@ void postgres_put_field(struct buffer *b, const struct field *f, const void *rec
   (void)put_value(b, 0, f, field_at(f, record));
 }
 
+void postgres_put_column(struct buffer *b, const struct field *f, const void *record,
+                         bool is_compact) {
+  const void *at = field_at(f, record);
+  (void)put_value(b, 0, f, is_compact ? worker_instance_shorten(f, at) : at);
+}
+
 struct postgres_param postgres_param_of(struct buffer *b, const struct field *f,
                                         const void *record) {
   buffer_clear(b);
@@ -111,16 +117,6 @@ struct postgres_param postgres_param_copy(struct postgres_session *c, const void
 struct postgres_param postgres_param_i64(struct postgres_session *c, int64_t n) {
   char value[8];
   return postgres_param_copy(c, value, set_i64(value, n));
-}
-
-struct postgres_param postgres_param_of_column(struct postgres_session *c, const struct field *f,
-                                               const void *record, bool is_compact) {
-  const void *at = field_at(f, record);
-  struct buffer *b = &c->out[0];
-  if (is_null(f, at)) return (struct postgres_param){NULL, 0};
-  buffer_clear(b);
-  (void)put_value(b, 0, f, is_compact ? worker_instance_shorten(f, at) : at);
-  return postgres_param_copy(c, b->ptr + 4, b->len - 4);
 }
 
 void postgres_put_array(struct buffer *b, Oid element, uint32_t count) {
@@ -146,63 +142,40 @@ static void row_close(struct buffer *b, size_t start) {
   memcpy(b->ptr + start, &len, sizeof len);
 }
 
-static void put_empty(struct buffer *b, Oid type) {
-  char *at = buffer_extend(b, 8);
-  at += set_i32(at, (int32_t)type);
-  set_i32(at, -1);
-}
-
 static void put_column(struct buffer *b, const struct field *f, const void *record, bool compact) {
   const void *at = field_at(f, record);
   size_t start = put_value(b, 4, f, compact ? worker_instance_shorten(f, at) : at);
   set_i32(b->ptr + start, (int32_t)postgres_type_oid(f));
 }
 
-static void put_big(struct buffer *b, bool lean, uint64_t n) {
-  if (lean) {
-    put_empty(b, OID_INT8);
-    return;
-  }
+static void put_big(struct buffer *b, uint64_t n) {
   char *at = buffer_extend(b, 16);
   at += set_i32(at, OID_INT8);
   at += set_i32(at, 8);
   set_i64(at, (int64_t)n);
 }
 
-static void put_cold(struct postgres_session *c, struct buffer *b, enum record_kind kind,
-                     const void *record) {
-  postgres_put_i32(b, OID_TEXT);
+void postgres_put_cold(struct postgres_session *c, struct buffer *b, enum record_kind kind,
+                       const void *record) {
   bool uses_short_keys = store_has_feature(&c->store->base, FEATURE_short_rows);
   struct ff_str cold = record_cold_encode(kind, record, uses_short_keys, &c->scratch);
   postgres_put_i32(b, cold.ptr ? (int32_t)cold.len : -1);
   if (cold.len) buffer_append_text(b, cold);
 }
 
-Oid postgres_row_oid(const struct postgres_session *c, enum record_kind kind,
-                     enum postgres_shape_id shape) {
-  const struct postgres_layout *l = postgres_layout(kind);
-  if (shape == POSTGRES_END) return postgres_type_oid(l->hot[record_infos[kind].key_count - 1]);
-  return c->types[kind][l->shapes[shape].type];
-}
-
 void postgres_put_row(struct postgres_session *c, struct buffer *b, enum record_kind kind,
                       enum postgres_shape_id shape, const void *record, uint64_t base_version) {
   const struct postgres_layout *l = postgres_layout(kind);
   const struct postgres_shape *s = &l->shapes[shape];
-  if (shape == POSTGRES_END) {
-    postgres_put_field(b, l->hot[record_infos[kind].key_count - 1], record);
-    return;
-  }
   size_t start = row_open(b, s->count + !l->log + s->cold + postgres_shape_changes(shape));
-  bool lean = postgres_shape_is_lean(shape);
   bool compact = store_has_feature(&c->store->base, FEATURE_short_rows);
-  for (unsigned i = 0; i < s->count; i++) {
-    if (s->empty >> i & 1) put_empty(b, postgres_type_oid(s->fields[i]));
-    else put_column(b, s->fields[i], record, compact);
+  for (unsigned i = 0; i < s->count; i++) put_column(b, s->fields[i], record, compact);
+  if (!l->log) put_big(b, ((const struct record_head *)record)->version);
+  if (s->cold) {
+    postgres_put_i32(b, OID_TEXT);
+    postgres_put_cold(c, b, kind, record);
   }
-  if (!l->log) put_big(b, lean, ((const struct record_head *)record)->version);
-  if (s->cold) put_cold(c, b, kind, record);
-  if (postgres_shape_changes(shape)) put_big(b, lean, base_version);
+  if (postgres_shape_changes(shape)) put_big(b, base_version);
   row_close(b, start);
 }
 

@@ -26,19 +26,19 @@ int64_t postgres_get_i64(const char *at);
 /* A length word and the value. */
 void postgres_put_i64_element(struct buffer *b, int64_t n);
 void postgres_put_field(struct buffer *b, const struct field *f, const void *record);
+/* The same for a value that is to be stored. */
+void postgres_put_column(struct buffer *b, const struct field *f, const void *record,
+                         bool is_compact);
+void postgres_put_cold(struct postgres_session *c, struct buffer *b, enum record_kind kind,
+                       const void *record);
 /* The value alone, as a statement's parameter; data is NULL for NULL. */
 struct postgres_param postgres_param_of(struct buffer *b, const struct field *f,
                                         const void *record);
 /* Unlike postgres_param_of, these parameters remain valid until the session's scratch arena is reset. */
 struct postgres_param postgres_param_copy(struct postgres_session *c, const void *data, size_t len);
 struct postgres_param postgres_param_i64(struct postgres_session *c, int64_t n);
-struct postgres_param postgres_param_of_column(struct postgres_session *c, const struct field *f,
-                                               const void *record, bool is_compact);
 /* The head of an array of `count` elements. */
 void postgres_put_array(struct buffer *b, Oid element, uint32_t count);
-/* Its elements' type, for rows of that shape. */
-Oid postgres_row_oid(const struct postgres_session *c, enum record_kind kind,
-                     enum postgres_shape_id shape);
 /* One element of an array of rows of that shape. */
 void postgres_put_row(struct postgres_session *c, struct buffer *b, enum record_kind kind,
                       enum postgres_shape_id shape, const void *record, uint64_t base_version);

@@ -104,39 +104,13 @@ static void count_sql(const char *schema, enum record_kind kind, struct buffer *
   key_join(out, kind, "t", "k");
 }
 
-static void insert_columns(struct buffer *out, enum record_kind kind,
-                           enum postgres_shape_id shape) {
+static void insert_columns(struct buffer *out, enum record_kind kind) {
   const struct postgres_layout *l = postgres_layout(kind);
-  const struct postgres_shape *s = &l->shapes[shape];
-  const char *glue = "";
-  for (unsigned i = 0; i < s->count; i++) {
-    if (s->empty >> i & 1) continue;
-    buffer_printf(out, "%s\"%s\"", glue, s->fields[i]->name);
-    glue = ",";
-  }
+  const struct postgres_shape *s = &l->shapes[POSTGRES_ROW];
+  for (unsigned i = 0; i < s->count; i++)
+    buffer_printf(out, "%s\"%s\"", i ? "," : "", s->fields[i]->name);
   if (!l->log) buffer_append_c(out, ",\"version\"");
   if (s->cold) buffer_append_c(out, ",\"cold\"");
-  for (unsigned i = 0; i < s->alike_count; i++) buffer_printf(out, ",\"%s\"", s->alike[i]->name);
-  if (shape == POSTGRES_LEAN_ROW && record_infos[kind].has_cold) buffer_append_c(out, ",\"cold\"");
-}
-
-/* What belongs into them: of the row r, and of the parameters from $2 on. */
-static void insert_values(struct buffer *out, enum record_kind kind, enum postgres_shape_id shape) {
-  const struct postgres_layout *l = postgres_layout(kind);
-  const struct postgres_shape *s = &l->shapes[shape];
-  const char *glue = "";
-  if (!postgres_shape_is_lean(shape)) buffer_append_c(out, "r.*");
-  for (unsigned i = 0; i < s->count && postgres_shape_is_lean(shape); i++) {
-    if (s->empty >> i & 1) continue;
-    buffer_append_c(out, glue), column(out, "r", s->fields[i]->name);
-    glue = ",";
-  }
-  if (!l->log && postgres_shape_is_lean(shape))
-    buffer_printf(out, ",$%u::int8", s->alike_count + 2u);
-  for (unsigned i = 0; i < s->alike_count; i++)
-    buffer_printf(out, ",$%u::%s", i + 2, postgres_type(s->alike[i]));
-  if (shape == POSTGRES_LEAN_ROW && record_infos[kind].has_cold)
-    buffer_printf(out, ",$%u::text", s->alike_count + 3u);
 }
 
 /* The columns of the table aside. */
@@ -150,8 +124,8 @@ static void aside_columns(struct buffer *out, const char *alias) {
   }
 }
 
-/* Behind an INSERT into the kind's table. */
-static void insert_aside(const char *schema, struct buffer *out) {
+void postgres_insert_end(const char *schema, enum record_kind kind, struct buffer *out) {
+  if (kind != POSTGRES_ASIDE_KIND) return;
   buffer_append_c(out, " RETURNING ");
   aside_columns(out, "");
   buffer_append_c(out, ") INSERT INTO ");
@@ -178,35 +152,36 @@ void postgres_fill_aside(const char *schema, struct buffer *out) {
   buffer_append_c(out, ");\n");
 }
 
-/* $1 rows, then what they share. */
-static void insert_sql(const char *schema, enum record_kind kind, enum postgres_shape_id shape,
-                       struct buffer *out) {
-  const struct postgres_layout *l = postgres_layout(kind);
-  const char *name = record_infos[kind].name;
-  char type[POSTGRES_NAME_MAX + 1];
-  if (l->log) {
+void postgres_insert_begin(const char *schema, enum record_kind kind, struct buffer *out) {
+  if (postgres_layout(kind)->log) {
     buffer_append_c(out, "WITH l AS MATERIALIZED (");
     postgres_horizon_hold(schema, out);
     buffer_append_c(out, ") ");
   }
   if (kind == POSTGRES_ASIDE_KIND) buffer_append_c(out, "WITH i AS (");
   buffer_append_c(out, "INSERT INTO ");
-  postgres_table(out, schema, name, "");
+  postgres_table(out, schema, record_infos[kind].name, "");
   buffer_append_char(out, '(');
-  insert_columns(out, kind, shape);
+}
+
+/* $1 rows. */
+static void insert_sql(const char *schema, enum record_kind kind, struct buffer *out) {
+  const struct postgres_layout *l = postgres_layout(kind);
+  char type[POSTGRES_NAME_MAX + 1];
+  postgres_insert_begin(schema, kind, out);
+  insert_columns(out, kind);
   if (l->log) buffer_printf(out, ",\"%s\"", l->hot[0]->name);
-  buffer_append_c(out, ") SELECT ");
-  insert_values(out, kind, shape);
+  buffer_append_c(out, ") SELECT r.*");
   if (l->log) {
     buffer_append_c(out, ",nextval(");
     postgres_event_sequence(schema, out);
     buffer_append_char(out, ')');
   }
   buffer_printf(out, " FROM %sunnest($1::", l->log ? "l," : "");
-  postgres_type_name(kind, l->shapes[shape].type, type);
+  postgres_type_name(kind, POSTGRES_ROW, type);
   postgres_table(out, schema, type, "");
   buffer_append_c(out, "[]) r");
-  if (kind == POSTGRES_ASIDE_KIND) insert_aside(schema, out);
+  postgres_insert_end(schema, kind, out);
 }
 
 void postgres_conflict_ddl(const char *schema, struct buffer *out) {
@@ -234,59 +209,23 @@ static void expect_count(const char *schema, struct buffer *out, unsigned param)
   buffer_append_c(out, " FROM u");
 }
 
-/* Rows made of the array $1 of their keys' last columns; the rest of the key is shared. OFFSET keeps the
- * planner from seeing that, or it would look through all that share it. */
-static void ended_rows(struct buffer *out, enum record_kind kind, const struct postgres_shape *s) {
-  const struct field *last = postgres_layout(kind)->hot[record_infos[kind].key_count - 1];
-  buffer_append_c(out, "(SELECT ");
-  for (unsigned i = 0; i < s->alike_count; i++)
-    if (s->alike[i]->flags & FIELD_KEY)
-      buffer_printf(out, "$%u::%s AS \"%s\",", i + 3, postgres_type(s->alike[i]),
-                    s->alike[i]->name);
-  buffer_printf(out, "a AS \"%s\" FROM unnest($1::%s[]) a OFFSET 0)", last->name,
-                postgres_type(last));
-}
-
-/* The row's version, or the parameter that all rows share. */
-static void version_value(struct buffer *out, const struct postgres_shape *s, bool base) {
-  if (s->empty) buffer_printf(out, "$%u::int8", s->alike_count + 3u + base);
-  else column(out, "r", base ? "base_version" : "version");
-}
-
-/* $1 rows, $2 how many, then what they share, and of lean ones the versions. */
-static void update_sql(const char *schema, enum record_kind kind, enum postgres_shape_id shape,
-                       struct buffer *out) {
+/* $1 rows, $2 how many. */
+static void update_sql(const char *schema, enum record_kind kind, struct buffer *out) {
   const struct record_info *info = &record_infos[kind];
-  const struct postgres_shape *s = &postgres_layout(kind)->shapes[shape];
+  const struct postgres_shape *s = &postgres_layout(kind)->shapes[POSTGRES_CHANGE];
   char type[POSTGRES_NAME_MAX + 1];
   buffer_append_c(out, "WITH u AS (UPDATE ");
   postgres_table(out, schema, info->name, "");
-  buffer_append_c(out, " AS t SET \"version\"=");
-  version_value(out, s, false);
+  buffer_append_c(out, " AS t SET \"version\"=r.\"version\"");
   for (unsigned i = info->key_count; i < s->count; i++)
-    if (!(s->empty >> i & 1))
-      buffer_printf(out, ",\"%s\"=r.\"%s\"", s->fields[i]->name, s->fields[i]->name);
-  for (unsigned i = 0; i < s->alike_count; i++)
-    if (!(s->alike[i]->flags & FIELD_KEY))
-      buffer_printf(out, ",\"%s\"=$%u::%s", s->alike[i]->name, i + 3, postgres_type(s->alike[i]));
-  for (unsigned i = 0; i < s->default_count; i++)
-    buffer_printf(out, ",\"%s\"=DEFAULT", s->defaults[i]->name);
-  if (info->has_cold && !s->empty)
-    buffer_append_c(out, s->cold ? ",\"cold\"=r.\"cold\"" : ",\"cold\"=DEFAULT");
-  buffer_append_c(out, " FROM ");
-  if (shape == POSTGRES_END) {
-    ended_rows(out, kind, s);
-  } else {
-    buffer_append_c(out, "unnest($1::");
-    postgres_type_name(kind, s->type, type);
-    postgres_table(out, schema, type, "");
-    buffer_append_c(out, "[])");
-  }
-  buffer_append_c(out, " r WHERE ");
+    buffer_printf(out, ",\"%s\"=r.\"%s\"", s->fields[i]->name, s->fields[i]->name);
+  if (s->cold) buffer_append_c(out, ",\"cold\"=r.\"cold\"");
+  buffer_append_c(out, " FROM unnest($1::");
+  postgres_type_name(kind, POSTGRES_CHANGE, type);
+  postgres_table(out, schema, type, "");
+  buffer_append_c(out, "[]) r WHERE ");
   key_join(out, kind, "t", "r");
-  buffer_append_c(out, " AND t.\"version\"=");
-  version_value(out, s, true);
-  buffer_append_c(out, " RETURNING ");
+  buffer_append_c(out, " AND t.\"version\"=r.\"base_version\" RETURNING ");
   if (kind == RECORD_KIND_named_limit) postgres_stripes_delete(schema, out);
   else buffer_append_c(out, "1)");
   expect_count(schema, out, 2);
@@ -487,7 +426,7 @@ static void restore_sql(const char *schema, bool resume, struct buffer *out) {
     buffer_append_c(out, "INSERT INTO ");
     postgres_table(out, schema, "event", "");
     buffer_append_char(out, '(');
-    insert_columns(out, RECORD_KIND_event, POSTGRES_ROW);
+    insert_columns(out, RECORD_KIND_event);
     buffer_append_c(out, ",\"event_id\") SELECT * FROM unnest($1::");
     postgres_table(out, schema, "event", "_row");
     buffer_append_c(out, "[],$2::int8[])");
@@ -611,6 +550,6 @@ void postgres_sql(const char *schema, unsigned statement, struct buffer *out) {
     default: break;
   }
   enum postgres_shape_id shape = statement % POSTGRES_KIND_STATEMENTS - POSTGRES_WRITE;
-  if (postgres_shape_changes(shape)) update_sql(schema, kind, shape, out);
-  else insert_sql(schema, kind, shape, out);
+  if (postgres_shape_changes(shape)) update_sql(schema, kind, out);
+  else insert_sql(schema, kind, out);
 }

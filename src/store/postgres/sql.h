@@ -57,7 +57,7 @@ enum postgres_kind_statement {
   POSTGRES_PROVE_FREE, /* the same, and that nobody else has locked them */
   POSTGRES_PROVE_ABSENT,
   POSTGRES_WRITE, /* an INSERT or UPDATE for each shape */
-  POSTGRES_WRITE_LAST = POSTGRES_WRITE + POSTGRES_SHAPES - 1,
+  POSTGRES_WRITE_LAST = POSTGRES_WRITE + POSTGRES_TYPES - 1,
   POSTGRES_KIND_STATEMENTS
 };
 enum postgres_scan_statement { /* bits */
@@ -112,13 +112,24 @@ enum postgres_fixed_statement {
 #define POSTGRES_ST_FIXED0 (POSTGRES_ST_SCANS + INDEX_COUNT * POSTGRES_SCAN_STATEMENTS)
 #define POSTGRES_ST_FIXED(which) (POSTGRES_ST_FIXED0 + (which))
 /* Statements whose SQL depends on the data. A session prepares the first POSTGRES_VARIANTS of each family. */
-enum postgres_family { POSTGRES_TEXTS, POSTGRES_GUARDS, POSTGRES_RUN_UPDATES, POSTGRES_FAMILIES };
+enum postgres_family {
+  POSTGRES_TEXTS,
+  POSTGRES_GUARDS,
+  POSTGRES_RUN_UPDATES,
+  POSTGRES_SINGLE_INSERTS,
+  POSTGRES_SMALL_BATCHES,
+  POSTGRES_LARGE_BATCHES,
+  POSTGRES_FAMILIES
+};
 #define POSTGRES_VARIANTS 32
 #define POSTGRES_ST_VARIANT(family, slot) \
   (POSTGRES_ST_FIXED(POSTGRES_FIXED_STATEMENTS) + (unsigned)(family) * POSTGRES_VARIANTS + (slot))
 #define POSTGRES_ST_COUNT POSTGRES_ST_VARIANT(POSTGRES_FAMILIES, 0)
 /* For all statements except the variants and the checks of the guard (guard.h). */
 void postgres_sql(const char *schema, unsigned statement, struct buffer *out);
+/* What precedes an insert's column names, and what follows its SELECT. Events must select from `l`. */
+void postgres_insert_begin(const char *schema, enum record_kind kind, struct buffer *out);
+void postgres_insert_end(const char *schema, enum record_kind kind, struct buffer *out);
 /* The function raise_conflict, which statements call when a check fails. */
 void postgres_conflict_ddl(const char *schema, struct buffer *out);
 /* Follows `CASE WHEN condition`. The reason is for the operator who reads PostgreSQL's log. */

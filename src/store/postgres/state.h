@@ -12,7 +12,7 @@
 #include "base/error.h"
 #include "store/format.h"
 #include "store/hints.h"
-#include "store/postgres/sql.h"
+#include "store/postgres/columns.h"
 #include "store/tree_cache.h"
 #include "store/recall.h"
 #include "store/server_clock.h"
@@ -202,6 +202,7 @@ struct postgres_session {
   int64_t retry_at_us;    /* not before then, monotonic */
   bool prepared[POSTGRES_ST_COUNT];
   uint64_t variants[POSTGRES_FAMILIES][POSTGRES_VARIANTS]; /* a hash of each one, or 0 if the slot is free */
+  struct column_plan column_plans[POSTGRES_FAMILIES][POSTGRES_VARIANTS]; /* columns.c uses these instead */
   Oid types[RECORD_KIND_COUNT][POSTGRES_TYPES];
   struct postgres_pipe pipe;
   bool recalls;           /* its fetches may be answered from memory (guess.c) */

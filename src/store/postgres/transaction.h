@@ -81,11 +81,25 @@ const void *postgres_seen(struct postgres_session *c, const void *key, uint64_t 
 const struct execution *postgres_seen_run(struct postgres_session *c, const void *key);
 void postgres_unsee(struct postgres_session *c);
 
-/* ---- single_run.c ---- */
-/* Queues the write, or returns false if it needs a statement for batches. An update also checks `deadline`, unless that
- * is INT64_MAX. */
-bool postgres_single_run_add(struct postgres_session *, const struct record_write *,
+/* ---- columns.c ---- */
+#define POSTGRES_STATEMENT_BYTES ((size_t)64 << 20) /* larger batches are divided */
+#define POSTGRES_LARGE_BATCH 24                     /* rows */
+/* One or more inserts, or one or more updates, of one kind of record. */
+struct postgres_writes {
+  const struct record_write *items;
+  uint32_t count;
+};
+/* Returns the columns that the update of a run must set, which is at least one. */
+uint64_t postgres_changed_columns(struct postgres_session *, const struct record_write *);
+/* These queue one statement, or return false if the writes must be sent as whole rows. The update also checks
+ * `deadline`, unless that is INT64_MAX. */
+bool postgres_update_columns(struct postgres_session *, struct postgres_writes, uint64_t changed,
                              int64_t deadline);
+bool postgres_insert_columns(struct postgres_session *, struct postgres_writes);
+
+/* ---- write.c: these queue statements ---- */
+void postgres_write_rows(struct postgres_session *, struct postgres_writes);
+void postgres_write_events(struct postgres_session *, const struct event *const *, uint32_t count);
 
 /* ---- range.c ---- */
 struct postgres_answer {
