@@ -39,14 +39,17 @@ void buffer_clear(struct buffer *b) {
 }
 
 /* Room for `more` bytes and the NUL behind them. */
-static void reserve(struct buffer *b, size_t more) {
+static void grow(struct buffer *b, size_t more) {
   INVARIANT(more < SIZE_MAX / 4 && b->len < SIZE_MAX / 4);
   size_t need = b->len + more + 1;
-  if (need <= b->capacity) return;
   size_t capacity = b->capacity < 64 ? 64 : b->capacity * 2;
   if (capacity < need) capacity = need;
   b->ptr = heap_realloc(b->ptr, capacity);
   b->capacity = capacity;
+}
+
+static inline void reserve(struct buffer *b, size_t more) {
+  if (b->len >= b->capacity || more >= b->capacity - b->len) grow(b, more);
 }
 
 char *buffer_extend(struct buffer *b, size_t len) {
