@@ -170,11 +170,12 @@ static void a_patched_run_reads_back_whole(void **state) {
   static char text[600];
   struct engine_under_test *t = *state;
   memset(text, 'x', sizeof text);
+  for (size_t i = 1; i < sizeof text - 1; i += 37) text[i] = '[', text[i + 1] = '"';
   for (uint64_t version = 1; version < 100;) {
     uint64_t dice = hash_mix64(version);
     struct execution *run = leased(1, version);
     run->payload = (struct ff_bytes){text, sizeof text};
-    run->packed_steps = text_of(text, dice % 300);
+    run->packed_steps = text_of(text + sizeof text - dice % 300, dice % 300); /* grows at its start */
     run->worker_id = TEXT_LIT("a-long-name-of-a-worker");
     run->worker_instance_id = dice >> 16 & 3 ? run->worker_id : TEXT_LIT("other");
     if (!(dice >> 20 & 7)) run->progress_message = TEXT_LIT("half");

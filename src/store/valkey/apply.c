@@ -189,6 +189,24 @@ static void put_patch(struct apply *a, const struct valkey_row *row, size_t from
   a->commands++;
 }
 
+/* Encodes a cached run that this process has written, in c->low. If the format was raised meanwhile, the row can have any
+ * form that the process has used. Sets *max_len, and returns the start of the row that is certain. */
+static struct ff_str encode_cached_run(struct valkey_session *c, const struct execution *run,
+                                       size_t *max_len) {
+  unsigned forms = atomic_load(&c->store->written_forms);
+  size_t certain = 0;
+  for (enum valkey_form form = VALKEY_ORDINARY; form <= VALKEY_APPENDED_STEPS; form++) {
+    if (!(forms >> form & 1)) continue;
+    buffer_clear(&c->low);
+    (void)buffer_extend(&c->low, VALKEY_HEADER);
+    certain = valkey_row_encode(&valkey_schema(c->store)->layouts, RECORD_KIND_execution, run, form,
+                                &c->low);
+    if (forms == 1U << form) certain = c->low.len;
+    if (c->low.len > *max_len) *max_len = c->low.len;
+  }
+  return text_of(c->low.ptr, certain);
+}
+
 /* Writes c->body without the bytes at its start that are unchanged, which shortens the server's log. Only an active run
  * is patched, because SETRANGE reserves spare memory until the row is replaced. */
 static bool patch_run(struct apply *a, const struct valkey_row *row, size_t tail) {
@@ -198,26 +216,26 @@ static bool patch_run(struct apply *a, const struct valkey_row *row, size_t tail
   const struct execution *before = row->value.ptr ? row->loaded : NULL, *after = row->record;
   if (!before || after->ownership_state != FF_ownership_state_leased) return false;
   struct ff_str stored = row->value;
+  size_t stored_len = stored.len;
   if (stored.len == VALKEY_HEADER) {
     /* The cache has only the record. If it is active, this process has written it, and can encode it again. */
     if (before->ownership_state != FF_ownership_state_leased) return false;
-    buffer_clear(&c->low);
-    buffer_append_text(&c->low, stored);
-    tail = valkey_row_encode(&valkey_schema(c->store)->layouts, row->kind, before, false, &c->low);
-    stored = buffer_text(&c->low); /* exact up to its tail, and at least as long as the row */
+    stored = encode_cached_run(c, before, &stored_len);
   }
-  if (stored.len > c->body.len) return false;
+  if (stored_len > c->body.len) return false;
   size_t same = VALKEY_HEADER;
-  while (same < tail && same < stored.len && stored.ptr[same] == c->body.ptr[same]) same++;
+  while (same < stored.len && stored.ptr[same] == c->body.ptr[same]) same++;
   if (same < UNCHANGED_BYTES_MIN) return false;
   put_patch(a, row, 0, VALKEY_HEADER);
-  put_patch(a, row, same, c->body.len);
+  if (same < c->body.len) put_patch(a, row, same, c->body.len);
   return true;
 }
 
 static void put_sets(struct apply *a, struct valkey_words *list) {
   struct valkey_session *c = a->c;
   const struct ff_str *n = c->store->names.fixed;
+  enum valkey_form form = valkey_current_form(c->store);
+  c->store->written_forms |= 1U << form;
   if (a->plain) { /* the watch proves what they were */
     put_count(list, n[VALKEY_APPLIES], c->link.alone.applies + 1);
     put_count(list, n[VALKEY_LAST], c->link.alone.last_event + a->group->changes.event_count);
@@ -227,8 +245,8 @@ static void put_sets(struct apply *a, struct valkey_words *list) {
     if (list->count + 4 > COMMAND_WORDS_MAX) put_command(a, "MSET", text_of(NULL, 0), list);
     buffer_clear(&c->body);
     put_header(c, row->version);
-    size_t tail = valkey_row_encode(&valkey_schema(c->store)->layouts, row->kind, row->record,
-                                    valkey_is_compact(c->store), &c->body);
+    size_t tail = valkey_row_encode(&valkey_schema(c->store)->layouts, row->kind, row->record, form,
+                                    &c->body);
     if (patch_run(a, row, tail)) continue;
     valkey_word(list, row->key.ptr, row->key.len);
     valkey_word(list, c->body.ptr, c->body.len);

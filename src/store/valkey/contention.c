@@ -221,7 +221,7 @@ static void put_row(struct valkey_session *c, enum record_kind kind, const void 
     bool is_current = loaded && row->value.len >= VALKEY_HEADER &&
                       loaded->version == head->version && record_equal(kind, loaded, record);
     buffer_append(&c->body, is_current ? row->value.ptr : made_up, VALKEY_HEADER);
-    valkey_row_encode(&valkey_schema(c->store)->layouts, kind, record, false, &c->body);
+    valkey_row_encode(&valkey_schema(c->store)->layouts, kind, record, VALKEY_ORDINARY, &c->body);
   }
   put_text(c, buffer_text(&c->body));
 }

@@ -19,7 +19,7 @@ static void event_put(const struct valkey_store *s, const struct event *event, i
     kept.at = kept.execution_created_at = 0;
     kept.execution_id = (struct uuid){0};
   }
-  valkey_row_encode(&valkey_schema(s)->layouts, RECORD_KIND_event, &kept, valkey_is_compact(s),
+  valkey_row_encode(&valkey_schema(s)->layouts, RECORD_KIND_event, &kept, valkey_current_form(s),
                     out);
 }
 

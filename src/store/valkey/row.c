@@ -6,6 +6,8 @@
  */
 #include "store/valkey/row.h"
 
+#include "record/difference.h"
+#include "record/step_pack.h"
 #include "record/worker_instance.h"
 
 /* ---- writing ---- */
@@ -76,24 +78,55 @@ static void put_nth_field(const struct valkey_layouts *layouts, enum record_kind
   put_field(out, layouts->kinds[kind].number_of[n], f, at);
 }
 
+static bool is_packed_steps(enum record_kind kind, const struct field *f) {
+  return kind == RECORD_KIND_execution && f->offset == offsetof(struct execution, packed_steps);
+}
+
+/* packed_steps grows at its start, but SETRANGE can only extend the end of a row. The field is therefore repeated with
+ * one step each, from the end of the string to its start. Any division would decode correctly. */
+static void put_steps_in_pieces(struct buffer *out, uint8_t number, const struct field *f,
+                                struct ff_str steps) {
+  for (size_t end = steps.len, start = end; start-- > 0;) {
+    if (start && (steps.ptr[start] != '[' || start + 1 == end || steps.ptr[start + 1] != '"'))
+      continue;
+    struct ff_str piece = text_of(steps.ptr + start, end - start);
+    put_field(out, number, f, &piece);
+    end = start;
+  }
+}
+
+static bool can_divide_steps(const struct execution *run) {
+  return run->packed_steps.len && run->packed_steps.len <= STEP_PACK_MAX_BYTES;
+}
+
 size_t valkey_row_encode(const struct valkey_layouts *layouts, enum record_kind kind,
-                         const void *record, bool compact, struct buffer *out) {
+                         const void *record, enum valkey_form form, struct buffer *out) {
   const struct record_info *info = &record_infos[kind];
   unsigned state[VALKEY_FIELDS_MAX], tail[VALKEY_FIELDS_MAX], state_count = 0, tail_count = 0;
-  bool cold = !record_cold_is_default(kind, record);
-  for (unsigned i = 0; i < info->field_count; i++) {
+  unsigned divided = 0;
+  bool compact = form != VALKEY_ORDINARY;
+  struct field_list set;
+  /* An absent text of a key is kept as an empty one, as SQL stores do. */
+  for (unsigned i = 0; i < info->key_count; i++)
+    put_nth_field(layouts, kind, i, record, compact, out);
+  record_list_set_fields(kind, ALL_FIELDS, record, &set);
+  for (unsigned n = 0; n < set.count; n++) {
+    unsigned i = set.positions[n];
     const struct field *f = &info->fields[i];
-    if ((f->flags & FIELD_COLD) && !cold) continue;
-    /* An absent text of a key is kept as an empty one, as SQL stores do. */
-    if (!(f->flags & FIELD_KEY) && field_is_default(f, record)) continue;
+    if (i < info->key_count) continue;
     enum run_section section = kind == RECORD_KIND_execution ? section_of(f) : RUN_SUBMITTED;
-    if (section == RUN_STATE) state[state_count++] = i;
+    if (form == VALKEY_APPENDED_STEPS && is_packed_steps(kind, f) && can_divide_steps(record))
+      divided = i;
+    else if (section == RUN_STATE) state[state_count++] = i;
     else if (section == RUN_TAIL) tail[tail_count++] = i;
     else put_nth_field(layouts, kind, i, record, compact, out);
   }
   for (unsigned i = 0; i < state_count; i++)
     put_nth_field(layouts, kind, state[i], record, compact, out);
   size_t tail_offset = out->len;
+  if (divided)
+    put_steps_in_pieces(out, layouts->kinds[kind].number_of[divided], &info->fields[divided],
+                        ((const struct execution *)record)->packed_steps);
   for (unsigned i = 0; i < tail_count; i++)
     put_nth_field(layouts, kind, tail[i], record, compact, out);
   const struct ff_bytes *unknown = &((const struct record_head *)record)->unknown;
@@ -191,6 +224,21 @@ static const char *get_value(struct reader *r, const struct field *f, void *at) 
   return bad;
 }
 
+/* Reads packed_steps, or the piece that precedes those read so far (put_steps_in_pieces). */
+static const char *get_steps(struct reader *r, const struct field *f, struct ff_str *steps) {
+  struct ff_str rest = *steps;
+  const char *problem = get_value(r, f, steps);
+  if (problem || !rest.len) return problem;
+  size_t len = steps->len + rest.len;
+  if (!steps->len || len > STEP_PACK_MAX_BYTES) return "cannot be parsed";
+  char *joined = arena_alloc(r->arena, len + 1);
+  memcpy(joined, steps->ptr, steps->len);
+  memcpy(joined + steps->len, rest.ptr, rest.len);
+  joined[len] = '\0';
+  *steps = text_of(joined, len);
+  return NULL;
+}
+
 /* Reads the number of the next field, from inside its wrapper if it has one. */
 static bool get_number(struct reader *r, uint64_t *number) {
   uint64_t wrapped_bytes;
@@ -243,7 +291,8 @@ enum ff_rc valkey_row_decode(const struct valkey_layouts *layouts, enum record_k
       continue;
     }
     const struct field *f = &info->fields[l->field_of[number]];
-    const char *problem = get_value(&r, f, (uint8_t *)record + f->offset);
+    void *at = (uint8_t *)record + f->offset;
+    const char *problem = is_packed_steps(kind, f) ? get_steps(&r, f, at) : get_value(&r, f, at);
     if (problem) return store_corrupt(kind, record, f->name, problem, e);
     keys += (f->flags & FIELD_KEY) != 0;
   }

@@ -34,10 +34,16 @@ struct valkey_schema {
   char mark[17]; /* "" = none */
   struct valkey_schema *older;
 };
-/* Appends the fields of a record. `compact` needs format 8. The fields that a run's steps change come last, and the
- * result is their offset in `out`. The bytes before it don't depend on `compact` in a run. */
+/* Each form includes the savings of the one before. */
+enum valkey_form {
+  VALKEY_ORDINARY,
+  VALKEY_COMPACT,       /* needs the feature short_rows */
+  VALKEY_APPENDED_STEPS /* needs the feature appended_steps */
+};
+/* Appends the fields of a record. The fields that a run's steps change come last, and the result is their offset in
+ * `out`. The bytes before it don't depend on the form in a run. */
 size_t valkey_row_encode(const struct valkey_layouts *, enum record_kind, const void *record,
-                         bool compact, struct buffer *out);
+                         enum valkey_form, struct buffer *out);
 /* A record in the arena with that version; corruption naming field and row. */
 enum ff_rc valkey_row_decode(const struct valkey_layouts *, enum record_kind, uint64_t version,
                              struct ff_str body, struct arena *arena, const void **out,

@@ -125,6 +125,7 @@ struct valkey_store {
   struct valkey_line line;
   _Atomic int64_t contended_until_us; /* monotonic (contention.h) */
   _Atomic int64_t assumes_from_us;    /* monotonic; until then, rows that are likely absent are loaded */
+  _Atomic unsigned written_forms; /* a bit for each enum valkey_form that a commit has used */
   _Atomic int64_t recalls_tree_from_us; /* monotonic; until then, scans of the admission tree are loaded */
   _Atomic int64_t full_until_us;   /* monotonic; see valkey_was_full */
   _Atomic int64_t replicas_due_us; /* monotonic; 0 unless replicas may be missing (replicas.c) */
@@ -174,6 +175,10 @@ static inline const struct valkey_schema *valkey_schema(const struct valkey_stor
 }
 static inline bool valkey_is_compact(const struct valkey_store *s) {
   return store_has_feature(&s->base, FEATURE_short_rows);
+}
+static inline enum valkey_form valkey_current_form(const struct valkey_store *s) {
+  if (store_has_feature(&s->base, FEATURE_appended_steps)) return VALKEY_APPENDED_STEPS;
+  return valkey_is_compact(s) ? VALKEY_COMPACT : VALKEY_ORDINARY;
 }
 /* Whether the server has recently run out of memory. It then rejects transactions and the commands
  * that guard them, so all writes use functions. */
