@@ -5,6 +5,16 @@ CREATE FUNCTION pg_temp.older_id(id uuid, ms bigint) RETURNS uuid LANGUAGE sql I
   SELECT encode(overlay(uuid_send(id) PLACING substr(int8send(ms), 3) FROM 1), 'hex')::uuid
 $$;
 
+-- Only ordinary history entries are copied, so unpack the others first.
+WITH packs AS (DELETE FROM event_pack RETURNING *)
+INSERT INTO event (event_id, partition, execution_id, execution_created_at, tags, lease_id, attempt_id, at, namespace,
+                   lease_event, completion, revoked_by, lease_epoch, worker_id, worker_instance_id, reason, expires_at)
+SELECT slot.*, at, namespace, lease_event, completion, revoked_by, lease_epoch, worker_id, worker_instance_id, reason,
+       expires_at
+FROM packs, unnest(ARRAY[id_1, id_2, id_3, id_4, id_5, id_6, id_7, id_8], partition, execution_id, execution_created_at,
+                   tags, lease_id, attempt_id) slot (id, part, run)
+WHERE run IS NOT NULL;
+
 DO $$
 DECLARE
   name text;

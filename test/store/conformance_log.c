@@ -440,7 +440,72 @@ static void deleted_events_are_skipped(struct world *w) {
   assert_int_equal(trim(w, INT64_MAX, 0, 100), 4);
 }
 
+/* ---- claims of many runs, which a store may pack (store/postgres/event_pack.h) ---- */
+
+enum { CLAIMS = 60 };
+
+static const struct event **append_claims(struct world *w) {
+  const struct event **events = ARENA_ARRAY(&w->arena, const struct event *, CLAIMS);
+  for (uint32_t i = 0; i < CLAIMS; i++) {
+    struct event *e = event_new(w, execution_new(w, i), CLOCK_START);
+    e->lease_event = FF_lease_event_acquired;
+    e->lease_epoch = 1;
+    e->lease_id = uuid_of(100 + i);
+    e->worker_id = TEXT_LIT("w");
+    e->worker_instance_id = i < 19 ? e->worker_id : TEXT_LIT("other");
+    if (i % 3 == 0) e->tags = arena_printf(&w->arena, "{\"n\":\"%u\"}", i);
+    e->execution_created_at = CLOCK_START;
+    if (i == 2) e->execution_created_at += 1000; /* the widest range of a pack */
+    if (i == 11) e->execution_created_at += 1001;
+    if (i == 43) e->execution_created_at -= 1000;
+    if (i == 30) e->details = TEXT_LIT("{}"); /* needs a row of its own */
+    events[i] = e;
+  }
+  assert_int_equal(commit(w, NULL, 0, events, CLAIMS), STORE_APPLIED);
+  return events;
+}
+
+/* Checks every way to read the log. The events that were removed are NULL. */
+static void assert_claims(struct world *w, const struct event **all, const struct event **left) {
+  struct log_page page = {.next = log_beginning(w)};
+  struct event previous = {0};
+  for (uint32_t i = 0; i < CLAIMS; i++) {
+    struct record_scan of_run = scan(w, INDEX_event_by_execution, all[i], false, 5);
+    assert_int_equal(of_run.count, left[i] != NULL);
+    if (!left[i]) continue;
+    page = read_log(w, page.next, 1);
+    struct record_scan by_id = scan(w, INDEX_event_by_id, &previous, true, 1);
+    assert_true(page.count == 1 && by_id.count == 1);
+    previous = *page.events[0];
+    const void *found[] = {of_run.records[0], &previous, by_id.records[0],
+                           get(w, RECORD_KIND_event, &previous)};
+    for (size_t k = 0; k < ARRAY_LEN(found); k++) assert_events_from(&found[k], 1, all, i);
+    assert_int_equal(scan(w, INDEX_event_by_execution, &previous, true, 5).count, 0);
+  }
+  assert_true(same_cursor(page.next, log_end(w)));
+}
+
+static void each_claim_of_a_batch_is_an_event(struct world *w) {
+  static const uint64_t deleted[] = {12, 13, 15, 31, 32, 33, 34, 35, 36, 37, 38, 39, 47};
+  const struct event **all = append_claims(w), *left[CLAIMS];
+  memcpy(left, all, sizeof left);
+  assert_claims(w, all, left);
+  struct ff_bytes after_two = read_log(w, log_beginning(w), 2).next;
+  assert_int_equal(trim(w, CLOCK_START, 0, 100), 0);
+  assert_int_equal(trim(w, INT64_MAX, 0, 2), 2);
+  assert_false(read_log(w, after_two, 1).dropped);
+  assert_int_equal(trim(w, INT64_MAX, CLAIMS - 9, 100), 7);
+  assert_true(read_log(w, after_two, 1).dropped);
+  for (uint32_t i = 0; i < 9; i++) left[i] = NULL;
+  OK(store_delete_events(w->writer, deleted, ARRAY_LEN(deleted), &w->error));
+  for (size_t i = 0; i < ARRAY_LEN(deleted); i++) left[deleted[i] - 1] = NULL;
+  assert_claims(w, all, left);
+  assert_int_equal(trim(w, INT64_MAX, 0, 100), CLAIMS - 9 - ARRAY_LEN(deleted));
+  assert_int_equal(read_log(w, log_beginning(w), 1).count, 0);
+}
+
 const struct conformance_check checks_log[] = {
+    {"each claim of a batch is an event", each_claim_of_a_batch_is_an_event, ON_ALL},
     {"each tag has a cursor", each_tag_has_a_cursor, ON_ALL},
     {"order of appending (SU-1, SU-3)", order_of_appending, ON_ALL},
     {"pages by cursor (SU-4, SU-5, SU-11)", pages_by_cursor, ON_ALL},

@@ -52,7 +52,7 @@ static void add_group(struct postgres_session *c, const struct store_group *g) {
     if (counts[RECORD_INSERT][kind])
       add_writes(c, g, (enum record_kind)kind, RECORD_INSERT, counts[RECORD_INSERT][kind]);
   if (counted) (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_CHANGED), NULL, 0);
-  postgres_write_events(c, g->changes.events, g->changes.event_count);
+  postgres_append_events(c, g->changes.events, g->changes.event_count);
 }
 
 /* Returns INT64_MAX if the server has no deadline to check. */

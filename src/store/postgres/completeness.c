@@ -17,6 +17,7 @@ static const char list_run_indexes[] =
 /* Appends nothing if the table needs no key, or belongs to another application. */
 static void append_key_columns(const char *table, struct buffer *out) {
   if (strcmp(table, "limit_stripe") == 0) buffer_append_c(out, "name, stripe");
+  if (strcmp(table, "event_pack") == 0) buffer_append_c(out, "id_1");
   for (unsigned kind = 0; kind < RECORD_KIND_COUNT; kind++) {
     const struct record_info *info = &record_infos[kind];
     if (strcmp(table, info->name) != 0) continue;

@@ -117,9 +117,11 @@ static bool poll_changes(struct listening *l, void (*take)(void *user, const cha
   const char *schema = l->store->target.schema;
   struct buffer sql;
   buffer_init(&sql);
-  buffer_append_c(&sql, "SELECT pg_current_snapshot(),(SELECT max(event_id) FROM ");
+  buffer_append_c(&sql, "SELECT pg_current_snapshot(),greatest((SELECT max(event_id) FROM ");
   postgres_table(&sql, schema, "event", "");
-  buffer_append_c(&sql, "),(SELECT min(due_at)<=extract(epoch FROM clock_timestamp())*1000 FROM ");
+  buffer_append_c(&sql, "),(SELECT max(id_1) FROM ");
+  postgres_table(&sql, schema, "event_pack", "");
+  buffer_append_c(&sql, ")),(SELECT min(due_at)<=extract(epoch FROM clock_timestamp())*1000 FROM ");
   postgres_table(&sql, schema, "submission", "");
   buffer_append_char(&sql, ')');
   PGresult *r = postgres_exec(l->conn, sql.ptr, NULL, POSTGRES_BRIEF_MS);

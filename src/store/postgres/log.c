@@ -241,6 +241,8 @@ enum ff_rc postgres_delete_events(struct store_session *session, const uint64_t 
   struct postgres_param param = {array->ptr, array->len};
   postgres_pipe_begin(c);
   (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_LOG_DELETE), &param, 1);
+  (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_PACK_ERASE), &param, 1);
+  (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_PACK_DELETE_EMPTY), &param, 1);
   enum ff_rc rc = postgres_pipe_run(c) ? FF_OK : failure(c, "delete events", e);
   bool lost = c->pipe.lost;
   postgres_pipe_clear(c);

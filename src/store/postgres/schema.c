@@ -10,6 +10,7 @@
  */
 #include "store/own_objects.h"
 #include "store/postgres/completeness.h"
+#include "store/postgres/event_pack.h"
 #include "store/postgres/index_build.h"
 #include "store/postgres/preserve.h"
 
@@ -192,6 +193,7 @@ static void schema_ddl(const char *schema, const PGresult *there, struct buffer 
   }
   aside_ddl(schema, tables);
   postgres_stripes_ddl(schema, tables);
+  if (!there || !is_there(there, 'r', EVENT_PACK_TABLE)) postgres_pack_ddl(schema, tables);
   for (unsigned index = 0; index < POSTGRES_INDEXES; index++)
     if (!there || !is_there(there, 'r', record_infos[postgres_index_kind(index)].name))
       postgres_index_ddl(schema, index, false, derived);

@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#include "store/postgres/event_pack.h"
 #include "store/postgres/index_key.h"
 
 static void column(struct buffer *out, const char *alias, const char *name) {
@@ -86,7 +87,8 @@ static void get_sql(const char *schema, enum record_kind kind, const char *lock,
   buffer_append_c(out, " WITH ORDINALITY AS k(");
   key_names(out, kind);
   buffer_append_c(out, ",ord) JOIN ");
-  postgres_read_source(out, schema, kind);
+  if (kind == RECORD_KIND_event) postgres_all_events_source(schema, out);
+  else postgres_read_source(out, schema, kind);
   buffer_append_c(out, " AS t ON ");
   key_join(out, kind, "t", "k");
   buffer_append_c(out, " ORDER BY k.ord");
@@ -295,6 +297,23 @@ static void order_by(struct buffer *out, const struct index_info *info, char ali
                   info->parts[i].descending != backwards ? " DESC" : "");
 }
 
+/* For a scan of event_by_execution. The result has to be sorted, so the ordinary rows are limited first. */
+static void run_events_source(const char *schema, bool many, bool after, struct buffer *out) {
+  const char *created_at = many ? "k.p1" : "$1::int8", *run_id = many ? "k.p3" : "$3::uuid";
+  const char *limit = after ? "$5::int8" : "$4::int8";
+  buffer_append_c(out, "((SELECT ");
+  postgres_columns(out, RECORD_KIND_event, "event");
+  buffer_append_c(out, " FROM ");
+  postgres_table(out, schema, "event", "");
+  buffer_printf(out,
+                " WHERE execution_created_at=%s AND \"partition\"=%s AND execution_id=%s%s"
+                " ORDER BY event_id LIMIT %s) UNION ALL ",
+                created_at, many ? "k.p2" : "$2::int4", run_id,
+                after ? " AND event_id>$4::int8" : "", many ? "k.n" : limit);
+  postgres_packed_run_source(schema, created_at, run_id, out);
+  buffer_append_char(out, ')');
+}
+
 /* Rows whose parts before `equal` are those of the parameters and whose parts [equal, end), if any,
  * lie behind them. The limit is the last parameter. */
 static void scan_arm(const char *schema, enum index_id index, unsigned equal, unsigned end,
@@ -310,7 +329,10 @@ static void scan_arm(const char *schema, enum index_id index, unsigned equal, un
   if (locks) postgres_fresh_columns(out, info->kind, "t");
   else if (!is_check) postgres_columns(out, info->kind, "t");
   buffer_append_c(out, " FROM ");
-  postgres_read_source(out, schema, info->kind);
+  if (index == INDEX_event_by_execution) run_events_source(schema, many, end > equal, out);
+  else if (info->kind == RECORD_KIND_event && !index_is_rare(index))
+    postgres_all_events_source(schema, out);
+  else postgres_read_source(out, schema, info->kind);
   buffer_append_c(out, " AS t");
   if (alias == 's') {
     buffer_append_c(out, " JOIN ");
@@ -395,26 +417,31 @@ static void scan_sql(const char *schema, enum index_id index, unsigned bits, str
 static void trim_sql(const char *schema, struct buffer *out) {
   /* $1 before, $2 keep, $3 limit. The newest `keep` are those behind the last id minus keep at the
    * latest: ids that were never used only keep more. */
-  struct buffer event, mark, horizon;
+  struct buffer all, event, mark, horizon;
+  buffer_init(&all);
   buffer_init(&event);
   buffer_init(&mark);
   buffer_init(&horizon);
+  postgres_all_events_source(schema, &all);
   postgres_table(&event, schema, "event", "");
   postgres_table(&mark, schema, "event_mark", "");
   postgres_table(&horizon, schema, "event_horizon", "");
   buffer_printf(
       out,
-      "WITH bound AS (SELECT event_id FROM %s ORDER BY event_id DESC OFFSET $2::int8 LIMIT 1),"
-      "w AS MATERIALIZED (SELECT event_id,at FROM %s WHERE event_id<=(SELECT event_id FROM bound) "
-      "AND event_id<=(SELECT %s()) "
+      "WITH bound AS (SELECT event_id FROM %s t ORDER BY event_id DESC OFFSET $2::int8 LIMIT 1),"
+      "w AS MATERIALIZED (SELECT event_id,at FROM %s t "
+      "WHERE event_id<=(SELECT event_id FROM bound) AND event_id<=(SELECT %s()) "
       "ORDER BY event_id LIMIT $3::int8),"
       "stop AS (SELECT min(event_id) AS id FROM w WHERE at>=$1::int8),"
-      "d AS (DELETE FROM %s AS e USING w,stop WHERE e.event_id=w.event_id AND "
-      "(stop.id IS NULL OR w.event_id<stop.id) RETURNING e.event_id),"
-      "m AS (UPDATE %s SET trimmed=greatest(trimmed,(SELECT max(event_id) FROM d)) "
-      "WHERE EXISTS (SELECT 1 FROM d))"
-      "SELECT count(*) FROM d",
-      event.ptr, event.ptr, horizon.ptr, event.ptr, mark.ptr);
+      "old AS (SELECT max(event_id) AS id,count(*) FROM w,stop "
+      "WHERE stop.id IS NULL OR w.event_id<stop.id),"
+      "d AS (DELETE FROM %s WHERE event_id<=(SELECT id FROM old) RETURNING 1),"
+      "m AS (UPDATE %s SET trimmed=greatest(trimmed,id) FROM old WHERE id IS NOT NULL),",
+      all.ptr, all.ptr, horizon.ptr, event.ptr, mark.ptr);
+  postgres_pack_trim_sql(schema, "(SELECT id FROM old)", out);
+  /* Reading `d` locks the ordinary rows before the packs, as postgres_delete_events does. */
+  buffer_append_c(out, "SELECT count,(SELECT count(*) FROM d) FROM old");
+  buffer_fini(&all);
   buffer_fini(&event);
   buffer_fini(&mark);
   buffer_fini(&horizon);
@@ -436,9 +463,9 @@ static void restore_sql(const char *schema, bool resume, struct buffer *out) {
   postgres_event_sequence(schema, out);
   buffer_append_c(out, ",$1::int8)) UPDATE ");
   postgres_table(out, schema, "event_mark", "");
-  buffer_append_c(out, " SET trimmed=greatest(trimmed,coalesce((SELECT min(event_id)-1 FROM ");
-  postgres_table(out, schema, "event", "");
-  buffer_append_c(out, "),$1::int8)) FROM s");
+  buffer_append_c(out, " SET trimmed=greatest(trimmed,coalesce((SELECT event_id-1 FROM ");
+  postgres_all_events_source(schema, out);
+  buffer_append_c(out, " t ORDER BY event_id LIMIT 1),$1::int8)) FROM s");
 }
 
 /* The end lies no higher than the newest event: the sequence may have gone on without one. */
@@ -447,9 +474,9 @@ static void horizon_sql(const char *schema, bool end, struct buffer *out) {
   postgres_table(out, schema, "event_horizon", "");
   buffer_append_c(out, "()");
   if (!end) return;
-  buffer_append_c(out, ",coalesce((SELECT max(event_id) FROM ");
-  postgres_table(out, schema, "event", "");
-  buffer_append_c(out, "),0))) FROM ");
+  buffer_append_c(out, ",coalesce((SELECT event_id FROM ");
+  postgres_all_events_source(schema, out);
+  buffer_append_c(out, " t ORDER BY event_id DESC LIMIT 1),0))) FROM ");
   postgres_table(out, schema, "event_mark", "");
 }
 
@@ -460,7 +487,7 @@ static void log_sql(const char *schema, struct buffer *out) {
   buffer_append_c(out, " AS m LEFT JOIN (SELECT ");
   postgres_columns(out, RECORD_KIND_event, "t");
   buffer_append_c(out, " FROM ");
-  postgres_table(out, schema, "event", "");
+  postgres_all_events_source(schema, out);
   buffer_append_c(out, " AS t WHERE t.event_id>$1::int8 ORDER BY t.event_id LIMIT $2::int8) t "
                        "ON true ORDER BY t.event_id");
 }
@@ -508,6 +535,8 @@ static void fixed_sql(const char *schema, unsigned which, struct buffer *out) {
     buffer_append_c(out, " SET changes=changes+1");
   } else if (which >= POSTGRES_SUBTREES && which <= POSTGRES_MERGE) {
     postgres_admission_sql(schema, which, out);
+  } else if (which >= POSTGRES_PACK_INSERT && which <= POSTGRES_PACK_DELETE_EMPTY) {
+    postgres_pack_sql(schema, which, out);
   } else if (which == POSTGRES_LOG_TAGS) {
     postgres_tag_events_insert(schema, out);
   } else if (which == POSTGRES_LOG_TRIM) {

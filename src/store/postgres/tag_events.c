@@ -3,7 +3,7 @@
  */
 #include "record/tag_events.h"
 
-#include "store/postgres/sql.h"
+#include "store/postgres/event_pack.h"
 
 /* Concurrent writers can interleave their IDs. Every event then gets its own row, so that rows stay in event order. */
 void postgres_tag_events_insert(const char *schema, struct buffer *out) {
@@ -54,5 +54,6 @@ void postgres_tag_events_source(const char *schema, struct buffer *out) {
     buffer_printf(out, POSTGRES_EARLIER_TAGS ">=%u FROM ", distance);
     postgres_table(out, schema, "event", "");
   }
+  postgres_pack_branches(schema, "", out);
   buffer_append_c(out, ") events WHERE present");
 }

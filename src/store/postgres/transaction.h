@@ -101,6 +101,10 @@ bool postgres_insert_columns(struct postgres_session *, struct postgres_writes);
 void postgres_write_rows(struct postgres_session *, struct postgres_writes);
 void postgres_write_events(struct postgres_session *, const struct event *const *, uint32_t count);
 
+/* ---- event_pack.c ---- */
+/* Queues a commit's events, as packs where that is cheaper. */
+void postgres_append_events(struct postgres_session *, const struct event *const *, uint32_t count);
+
 /* ---- range.c ---- */
 struct postgres_answer {
   uint32_t entry; /* the statement */

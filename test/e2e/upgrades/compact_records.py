@@ -222,7 +222,7 @@ def postgres_upgrade(work):
         assert query("SELECT (SELECT count(*) FROM own_events) - count(*) FROM event") == "8"
         follow = "SELECT * FROM v_event WHERE event_id > 5 AND event_id <= 9 ORDER BY event_id LIMIT 1"
         plan = query(f"SET enable_seqscan = off; EXPLAIN {follow}")
-        assert ("Merge Append" in plan, plan.count("Index Cond")) == (True, 4), plan
+        assert ("Merge Append" in plan, plan.count("Index Cond")) == (True, 12), plan
         # IDs that aren't consecutive, as with concurrent writers, need a row each.
         query("ALTER SEQUENCE event_id INCREMENT 2")
         with serving(postgres.url, work) as server:
