@@ -103,12 +103,9 @@ static void encode_column(struct postgres_session *c, struct postgres_writes wri
   if (is_array) postgres_put_array(out, field ? postgres_type_oid(field) : type, writes.count);
   for (uint32_t i = 0; i < (is_array ? writes.count : 1); i++) {
     const struct record_write *w = &writes.items[i];
-    if (field)
-      postgres_put_column(out, field, w->record, is_compact);
-    else if (column == COLUMN_COLD)
-      postgres_put_cold(c, out, kind, w->record);
-    else
-      postgres_put_i64_element(out, (int64_t)version_of(w, column));
+    if (field) postgres_put_column(out, field, w->record, is_compact);
+    else if (column == COLUMN_COLD) postgres_put_cold(c, out, kind, w->record);
+    else postgres_put_i64_element(out, (int64_t)version_of(w, column));
     if (out->len > POSTGRES_STATEMENT_BYTES) return;
   }
 }
@@ -172,10 +169,8 @@ bool postgres_insert_columns(struct postgres_session *c, struct postgres_writes 
   uint64_t keys = COLUMN_BIT(record_infos[kind].key_count) - 1, varying = varying_columns(writes);
   uint64_t set = differing_columns(kind, writes.items->record, layout->blank) | varying;
   struct column_plan plan = {.kind = kind};
-  if (layout->log)
-    plan.sent = set & (COLUMN_BIT(layout->hot_count) - 1) & ~keys;
-  else
-    plan.sent = (set | keys | COLUMN_BIT(COLUMN_VERSION)) & ~COLUMN_BIT(COLUMN_BASE_VERSION);
+  if (layout->log) plan.sent = set & (COLUMN_BIT(layout->hot_count) - 1) & ~keys;
+  else plan.sent = (set | keys | COLUMN_BIT(COLUMN_VERSION)) & ~COLUMN_BIT(COLUMN_BASE_VERSION);
   /* Only an array can give the number of rows. */
   if (!(writes.count > 1 ? plan.sent & varying : plan.sent)) return false;
   return queue_plan(c, plan, varying, writes, INT64_MAX);

@@ -16,10 +16,8 @@ static void append_parameter(const struct column_plan *plan, unsigned column, st
 }
 
 static void append_value(const struct column_plan *plan, unsigned column, struct buffer *out) {
-  if (plan->arrays & COLUMN_BIT(column))
-    buffer_printf(out, "r.c%u", column);
-  else
-    append_parameter(plan, column, out);
+  if (plan->arrays & COLUMN_BIT(column)) buffer_printf(out, "r.c%u", column);
+  else append_parameter(plan, column, out);
 }
 
 static void append_name(const struct column_plan *plan, unsigned column, struct buffer *out) {
@@ -30,6 +28,15 @@ static void append_equation(const struct column_plan *plan, unsigned column, str
   append_name(plan, column, out);
   buffer_append_char(out, '=');
   append_value(plan, column, out);
+}
+
+/* With `=` on the first column, a plan that is made while the table is nearly empty joins the batch
+ * to a scan of the whole primary key. That plan would remain in use during a burst. */
+static void append_match(const struct column_plan *plan, unsigned column, struct buffer *out) {
+  if (column == 0 && plan->arrays)
+    buffer_printf(out, "\"%s\"=ANY(ARRAY[r.c0])", column_name(plan, column));
+  else
+    append_equation(plan, column, out);
 }
 
 static void append_unnest(const struct column_plan *plan, unsigned column, struct buffer *out) {
@@ -83,7 +90,7 @@ static void update_sql(const char *schema, const struct column_plan *plan, struc
   append_each(plan, plan->sent & ~matched, append_equation, ",", out);
   append_rows(plan, " FROM ", out);
   buffer_append_c(out, " WHERE ");
-  append_each(plan, matched, append_equation, " AND ", out);
+  append_each(plan, matched, append_match, " AND ", out);
   buffer_printf(out, " RETURNING 1) SELECT CASE WHEN count(*)=$%u::int8", column_count + 1);
   postgres_else_conflict(schema, POSTGRES_ROW_CHANGED, out);
   if (plan->has_deadline) {

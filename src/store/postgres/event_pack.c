@@ -7,9 +7,9 @@
 #include "store/postgres/transaction.h"
 
 enum {
-  STRING_BYTES_MAX = 128,       /* keeps a pack small enough to be stored without compression */
-  EVENTS_PER_PACK_MIN = 3,      /* on average; emptier packs save nothing */
-  EVENTS_PER_STATEMENT_MIN = 8, /* packing this many pays for one more statement */
+  STRING_BYTES_MAX = 128,          /* keeps a pack small enough to be stored without compression */
+  EVENTS_PER_PACK_MIN = 3,         /* on average; emptier packs save nothing */
+  EVENTS_PER_STATEMENT_MIN = 8,    /* packing this many pays for one more statement */
   EVENTS_PER_STATEMENT_MAX = 1024, /* slicing an array of strings takes linear time */
   STATEMENTS_MAX = 16              /* a pipeline has a fixed capacity */
 };
@@ -65,7 +65,8 @@ static bool start_pack(struct packing *packing, const struct event *event) {
   record_list_set_fields(RECORD_KIND_event, ALL_FIELDS, event, &set);
   if (!all_have_role(&set, PACK_SHARES)) return false;
   int64_t position = ++packing->count, created_at = event->execution_created_at;
-  packing->packs[packing->pack_count++] = (struct pack){{position, position, created_at, created_at}};
+  packing->packs[packing->pack_count++] =
+      (struct pack){{position, position, created_at, created_at}};
   return true;
 }
 

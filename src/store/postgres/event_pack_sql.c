@@ -68,12 +68,9 @@ static void append_event_fields(const char *slot, struct buffer *out) {
   for (const struct field *f = FIRST_FIELD; f < FIELDS_END; f++) {
     enum event_pack_role role = postgres_pack_role(f);
     buffer_append_char(out, ',');
-    if (role != PACK_OMITS)
-      postgres_name(out, f->name);
-    else if (postgres_default_is_null(f))
-      buffer_append_c(out, "NULL");
-    else
-      postgres_default(out, f);
+    if (role != PACK_OMITS) postgres_name(out, f->name);
+    else if (postgres_default_is_null(f)) buffer_append_c(out, "NULL");
+    else postgres_default(out, f);
     if (role == PACK_LISTS) buffer_printf(out, "[%s]", slot);
     if (role == PACK_OMITS)
       buffer_printf(out, "::%s%s AS \"%s\"", postgres_type(f), collation_of(f), f->name);

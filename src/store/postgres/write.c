@@ -89,10 +89,8 @@ static void update_runs(struct postgres_session *c, struct postgres_writes write
 
 void postgres_write_rows(struct postgres_session *c, struct postgres_writes writes) {
   bool has_runs = writes.items->record_kind == RECORD_KIND_execution;
-  if (has_runs && writes.items->kind == RECORD_UPDATE)
-    update_runs(c, writes);
-  else if (!has_runs || !postgres_insert_columns(c, writes))
-    write_whole_rows(c, writes);
+  if (has_runs && writes.items->kind == RECORD_UPDATE) update_runs(c, writes);
+  else if (!has_runs || !postgres_insert_columns(c, writes)) write_whole_rows(c, writes);
 }
 
 /* ---- events ---- */
@@ -126,11 +124,10 @@ void postgres_write_events(struct postgres_session *c, const struct event *const
   const int16_t *tags = plan_tags(c, events, count);
   if (!tags && postgres_insert_columns(c, (struct postgres_writes){writes, count})) return;
   for (uint32_t sent = 0, rows = 0; sent < count; sent += rows) {
-    rows = encode_whole_rows(c, (struct postgres_writes){writes + sent, count - sent}, POSTGRES_ROW);
+    rows =
+        encode_whole_rows(c, (struct postgres_writes){writes + sent, count - sent}, POSTGRES_ROW);
     if (rows < count) tags = plan_tags(c, events + sent, rows);
-    if (tags)
-      queue_encoded_tag_events(c, tags, rows);
-    else
-      queue_encoded_rows(c, RECORD_KIND_event, POSTGRES_ROW, rows);
+    if (tags) queue_encoded_tag_events(c, tags, rows);
+    else queue_encoded_rows(c, RECORD_KIND_event, POSTGRES_ROW, rows);
   }
 }
