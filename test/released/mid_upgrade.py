@@ -70,7 +70,7 @@ def rollback_during_build(work: pathlib.Path) -> None:
         send(old, "still accepted")
 
         stop_old_server()
-        postgres.sql("SET search_path = flowfabric; DROP INDEX execution_ready, step_questions, queue_by_lane")
+        postgres.sql("SET search_path = flowfabric; DROP INDEX execution_line, step_questions, queue_by_lane")
         upgrades = [subprocess.Popen(command) for _ in range(3)]
         assert [upgrade.wait(120) for upgrade in upgrades] == [0, 0, 0]
 

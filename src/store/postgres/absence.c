@@ -56,14 +56,14 @@ static bool expects_no_row(struct postgres_absence *a, const struct record_get *
   return get->likely_absent && !has_hint(a, record_key_hash(get->kind, get->key));
 }
 
-static bool expects_no_lines(struct postgres_absence *a, const struct ready_listing *listing) {
+bool postgres_expects_no_lines(struct postgres_absence *a, const struct ready_listing *listing) {
   for (size_t i = 0; i < listing->lanes.count; i++)
     if (has_hint(a, busy_lane_hash(listing->lanes.items[i]))) return false;
   return has_hint(a, listing_hash(listing));
 }
 
 static bool expects_empty(struct postgres_session *c, const struct record_scan *scan) {
-  if (scan->listing) return expects_no_lines(&c->store->absence, scan->listing);
+  if (scan->listing) return postgres_expects_no_lines(&c->store->absence, scan->listing);
   if (scan->after || scan->backwards) return false;
   if (scan->index == INDEX_execution_claim_request) return true;
   return postgres_gives_work(scan->index) &&
@@ -154,8 +154,7 @@ static void add_lines_check(struct postgres_session *c, struct postgres_guard *g
   if (!listings) return;
   struct ff_strs all = {(const void *)lanes->ptr, lanes->len / sizeof(struct ff_str)};
   if (listings > 1) qsort(lanes->ptr, all.count, sizeof *all.items, text_compare_items);
-  struct postgres_param param = postgres_lanes_param(c, all);
-  *postgres_guard_add(c, guard, POSTGRES_ST_FIXED(POSTGRES_PROVE_NO_LINES)) = param;
+  postgres_lines_add_check(c, guard, all);
 }
 
 static void add_range_checks(struct postgres_session *c, struct postgres_guard *guard) {
@@ -167,7 +166,8 @@ static void add_range_checks(struct postgres_session *c, struct postgres_guard *
     if (index == INDEX_execution_eligible && c->guessed_range) prefixes[count++] = c->guessed_range;
     for (size_t i = 0; i < total; i++)
       if (scans[i].index == index && !scans[i].listing) prefixes[count++] = scans[i].from;
-    postgres_guard_add_keys(c, guard, POSTGRES_ST_SCAN(index, POSTGRES_SCAN_PROVE_EMPTY), prefixes,
+    unsigned stored = postgres_index_in_use(&c->store->base, index);
+    postgres_guard_add_keys(c, guard, POSTGRES_ST_SCAN(stored, POSTGRES_SCAN_PROVE_EMPTY), prefixes,
                             count);
   }
 }
@@ -210,7 +210,7 @@ bool postgres_absence_refuted(struct postgres_session *c) {
 
 static void learn_listing(struct postgres_absence *a, const struct ready_listing *listing) {
   bool *is_busy = ready_listing_busy_lanes(listing);
-  if (listing->count && expects_no_lines(a, listing)) pause_assuming(&a->ranges_paused_us);
+  if (listing->count && postgres_expects_no_lines(a, listing)) pause_assuming(&a->ranges_paused_us);
   set_hint(a, listing_hash(listing), true);
   for (size_t i = 0; i < listing->lanes.count; i++)
     set_hint(a, busy_lane_hash(listing->lanes.items[i]), is_busy[i]);

@@ -19,7 +19,7 @@ struct postgres_guard {
 };
 
 /* ---- guard.c ---- */
-/* Adds a check, and returns its parameters for the caller to fill in. POSTGRES_PROVE_NO_LINES must be the first. */
+/* Adds a check, and returns its parameters for the caller to fill in. A check for lines must be the first. */
 struct postgres_param *postgres_guard_add(struct postgres_session *, struct postgres_guard *,
                                           unsigned check);
 /* Adds a check for absent rows or empty ranges, with their keys or prefixes. Does nothing if `count` is 0. */

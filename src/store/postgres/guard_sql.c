@@ -9,8 +9,12 @@ static enum record_kind kind_of(unsigned check) {
   return (enum record_kind)(check / POSTGRES_KIND_STATEMENTS);
 }
 
+static unsigned stored_index_of(unsigned check) {
+  return (check - POSTGRES_ST_SCANS) / POSTGRES_SCAN_STATEMENTS;
+}
+
 static enum index_id index_of(unsigned check) {
-  return (enum index_id)((check - POSTGRES_ST_SCANS) / POSTGRES_SCAN_STATEMENTS);
+  return postgres_declared_index(stored_index_of(check));
 }
 
 unsigned postgres_check_param_count(unsigned check) {
@@ -62,7 +66,7 @@ static void append_any_key_found(const char *schema, unsigned check, unsigned fi
                     postgres_check_field(check, i)->name, i + 1);
     buffer_append_c(out, " LIMIT 1");
   } else {
-    postgres_range_head_sql(schema, index_of(check), out);
+    postgres_range_head_sql(schema, stored_index_of(check), out);
   }
   buffer_append_c(out, ") found)");
 }
@@ -75,10 +79,10 @@ void postgres_guard_sql(const char *schema, const uint16_t *checks, unsigned cou
     buffer_append_c(out, " WHEN ");
     if (checks[i] == POSTGRES_ST_FIXED(POSTGRES_PROVE_CACHE)) {
       append_stale_cache(schema, first, out);
-    } else if (checks[i] == POSTGRES_ST_FIXED(POSTGRES_PROVE_NO_LINES)) {
+    } else if (postgres_reads_lines(checks[i])) {
       INVARIANT(first == 1);
       buffer_append_c(out, "EXISTS(");
-      postgres_lines_sql(schema, out);
+      postgres_lines_sql(schema, checks[i] - POSTGRES_ST_FIXED0, out);
       buffer_append_char(out, ')');
     } else {
       append_any_key_found(schema, checks[i], first, out);

@@ -5,9 +5,6 @@
  */
 #include "store/postgres/index_build.h"
 
-#include <stdio.h>
-
-#include "store/postgres/index_key.h"
 #include "store/retired_index.h"
 
 #define DOING "build an index"
@@ -24,10 +21,12 @@ static const char *const tag_indexes[] = {"event_earlier_tag_1", "event_earlier_
 _Static_assert(ARRAY_LEN(tag_indexes) == TAG_EVENTS_EARLIER_MAX, "each distance has an index");
 
 static const char *name_of(unsigned index) {
-  return index < INDEX_COUNT ? index_infos[index].name : tag_indexes[index - INDEX_COUNT];
+  if (index >= POSTGRES_FIRST_TAG_INDEX) return tag_indexes[index - POSTGRES_FIRST_TAG_INDEX];
+  return index == POSTGRES_LINE_INDEX ? "execution_line" : index_infos[index].name;
 }
 
 static bool is_kept(unsigned index) {
+  if (index == INDEX_execution_ready) return false;
   return index >= INDEX_COUNT || (index_is_kept(index) && !index_is_retired(index));
 }
 
@@ -35,22 +34,22 @@ void postgres_index_ddl(const char *schema, unsigned index, bool concurrently, s
   if (!is_kept(index)) return;
   buffer_printf(out, "CREATE INDEX %s \"%s\" ON ", concurrently ? "CONCURRENTLY" : "IF NOT EXISTS",
                 name_of(index));
-  if (index >= INDEX_COUNT) {
-    unsigned distance = index - INDEX_COUNT + 1;
+  if (index >= POSTGRES_FIRST_TAG_INDEX) {
+    unsigned distance = index - POSTGRES_FIRST_TAG_INDEX + 1;
     postgres_table(out, schema, "event", "");
     buffer_printf(out, "((event_id-%u)) WHERE " POSTGRES_EARLIER_TAGS ">=%u;\n", distance,
                   distance);
     return;
   }
-  const struct index_info *info = &index_infos[index];
+  enum index_id declared = postgres_declared_index(index);
+  const struct index_info *info = &index_infos[declared];
+  unsigned joined = index == POSTGRES_LINE_INDEX ? info->prefix_count : 0;
   postgres_table(out, schema, record_infos[info->kind].name,
-                 postgres_index_is_aside(index) ? "_fixed" : "");
+                 postgres_index_is_aside(declared) ? "_fixed" : "");
   buffer_append_char(out, '(');
-  for (unsigned i = 0; i < postgres_index_key_count(index); i++) {
-    char column[POSTGRES_NAME_MAX + 3];
-    snprintf(column, sizeof column, "\"%s\"", info->parts[i].field->name);
-    if (i) buffer_append_char(out, ',');
-    postgres_append_index_key(out, index, i, column);
+  if (joined) buffer_append_c(out, POSTGRES_LINE_OF_ROW);
+  for (unsigned i = joined; i < postgres_index_key_count(declared); i++) {
+    buffer_printf(out, "%s\"%s\"", i ? "," : "", info->parts[i].field->name);
     if (info->parts[i].descending) buffer_append_c(out, " DESC");
   }
   buffer_append_c(out, ")" INDEX_STORAGE);
@@ -131,6 +130,8 @@ static enum ff_rc list_after_other_builds(struct postgres_store *s, PGconn *conn
 }
 
 static bool needs_change(const struct postgres_store *s, unsigned index, enum index_state state) {
+  if (index == INDEX_execution_ready)
+    return state != MISSING && store_has_feature(&s->base, FEATURE_line_keys);
   if (state != MISSING && !store_maintains_index(&s->base, index)) return true;
   return is_kept(index) && state != VALID;
 }

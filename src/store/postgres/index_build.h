@@ -9,14 +9,19 @@
 
 #include "record/tag_events.h"
 #include "store/postgres/connection.h"
+#include "store/postgres/index_key.h"
 
 /* Equal entries are only dead versions of one row, so deduplicating them would be wasted work. */
 #define INDEX_STORAGE " WITH (deduplicate_items=off)"
 
-/* The indexes of enum index_id are followed by those that the view of events needs (tag_events.c). */
-enum { POSTGRES_INDEXES = INDEX_COUNT + TAG_EVENTS_EARLIER_MAX };
+/* The last indexes are those that the view of events needs (tag_events.c). */
+enum {
+  POSTGRES_FIRST_TAG_INDEX = POSTGRES_LINE_INDEX + 1,
+  POSTGRES_INDEXES = POSTGRES_FIRST_TAG_INDEX + TAG_EVENTS_EARLIER_MAX
+};
 static inline enum record_kind postgres_index_kind(unsigned index) {
-  return index < INDEX_COUNT ? index_infos[index].kind : RECORD_KIND_event;
+  if (index >= POSTGRES_FIRST_TAG_INDEX) return RECORD_KIND_event;
+  return index_infos[postgres_declared_index(index)].kind;
 }
 
 /* Also drops the retired indexes if the format is raised. Call it outside a transaction. Sets

@@ -8,12 +8,36 @@
 #define STORE_POSTGRES_INDEX_KEY_H
 
 #include "store/sql.h"
+#include "store/store.h"
 
-/* execution_ready has a hash in place of a long set. No set starts with a comma. convert_to() isn't allowed in an
+/* From format 10, execution_line takes the place of execution_ready. It joins the five parts of the prefix into one
+ * column, which halves the cost of an insert. Its number follows those of enum index_id. */
+enum { POSTGRES_LINE_INDEX = INDEX_COUNT };
+
+static inline unsigned postgres_index_in_use(const struct store *store, enum index_id index) {
+  bool is_replaced = index == INDEX_execution_ready && store_has_feature(store, FEATURE_line_keys);
+  return is_replaced ? (unsigned)POSTGRES_LINE_INDEX : (unsigned)index;
+}
+
+static inline enum index_id postgres_declared_index(unsigned index) {
+  return index == POSTGRES_LINE_INDEX ? INDEX_execution_ready : (enum index_id)index;
+}
+
+/* A line has a hash in place of a long set. No set starts with a comma. convert_to() isn't allowed in an
  * index, so decode() gets the bytes, after the backslashes are doubled. */
 #define POSTGRES_CAPABILITIES_KEY(set)                                           \
   "(CASE WHEN octet_length(" set ")>1024 THEN ','||encode(sha256(decode(replace(" set \
   ",chr(92),repeat(chr(92),2)),'escape')),'hex') ELSE coalesce(" set ",'') END)"
+
+/* Lanes and capabilities have no control characters, so different lines have different keys, which sort by lane. A
+ * fast hash would be cheaper, but a colliding line could hide another from listings. */
+#define POSTGRES_LINE_KEY(lane, task, offer, set, state)                                       \
+  "(" lane "||chr(1)||" POSTGRES_CAPABILITIES_KEY(set) "||chr(coalesce(" offer ",0)*8+" state \
+  "+1)||coalesce(" task ",''))"
+#define POSTGRES_LINE_OF_ROW                                                           \
+  POSTGRES_LINE_KEY("lane_id", "execution_kind", "kind_offer", "required_capabilities", \
+                    "attempt_state")
+_Static_assert(FF_attempt_state_COUNT < 8 && FF_kind_offer_COUNT <= 4, "one control character");
 
 /* Appends the expression under which an index stores a column or parameter. */
 static inline void postgres_append_index_key(struct buffer *out, enum index_id index, unsigned part,

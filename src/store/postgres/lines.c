@@ -3,7 +3,7 @@
  */
 #include "store/postgres/transaction.h"
 
-struct postgres_param postgres_lanes_param(struct postgres_session *c, struct ff_strs lanes) {
+static struct postgres_param lanes_as_array(struct postgres_session *c, struct ff_strs lanes) {
   const struct field *name = &record_infos[RECORD_KIND_lane].fields[0];
   struct buffer *b = &c->out[0];
   buffer_clear(b);
@@ -13,9 +13,32 @@ struct postgres_param postgres_lanes_param(struct postgres_session *c, struct ff
   return postgres_param_copy(c, b->ptr, b->len);
 }
 
-uint32_t postgres_lines_ask(struct postgres_session *c, const struct ready_listing *listing) {
-  struct postgres_param lanes = postgres_lanes_param(c, listing->lanes);
-  return postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_LIST_LINES), &lanes, 1);
+/* PostgreSQL parses every element of an array, even if the statement never reads it. */
+static struct postgres_param lanes_as_text(struct postgres_session *c, struct ff_strs lanes) {
+  struct buffer *b = &c->out[0];
+  buffer_clear(b);
+  for (size_t i = 0; i < lanes.count; i++) {
+    if (i) buffer_append_char(b, '\n');
+    buffer_append_text(b, lanes.items[i]);
+  }
+  return postgres_param_copy(c, b->ptr, b->len);
+}
+
+uint32_t postgres_lines_ask(struct postgres_session *c, const struct ready_listing *listing,
+                            bool expects_none) {
+  unsigned which = expects_none ? POSTGRES_LIST_IDLE_LINES : POSTGRES_LIST_LINES;
+  if (!store_has_feature(&c->store->base, FEATURE_line_keys)) which = POSTGRES_LIST_FORMAT9_LINES;
+  struct postgres_param lanes =
+      (which == POSTGRES_LIST_IDLE_LINES ? lanes_as_text : lanes_as_array)(c, listing->lanes);
+  return postgres_pipe_add(c, POSTGRES_ST_FIXED(which), &lanes, 1);
+}
+
+void postgres_lines_add_check(struct postgres_session *c, struct postgres_guard *guard,
+                              struct ff_strs lanes) {
+  bool has_keys = store_has_feature(&c->store->base, FEATURE_line_keys);
+  unsigned which = has_keys ? POSTGRES_PROVE_NO_LINES : POSTGRES_PROVE_NO_FORMAT9_LINES;
+  struct postgres_param param = (has_keys ? lanes_as_text : lanes_as_array)(c, lanes);
+  *postgres_guard_add(c, guard, POSTGRES_ST_FIXED(which)) = param;
 }
 
 static struct ff_str text_at(const PGresult *rows, int row, int column) {

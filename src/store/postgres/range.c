@@ -51,9 +51,10 @@ static void add_scan(struct postgres_ranges *r, uint32_t scan) {
   buffer_init(&limit);
   postgres_put_i64(&limit, (int64_t)s->limit + r->extra[scan]);
   params[used] = (struct postgres_param){limit.ptr, limit.len};
+  unsigned index = postgres_index_in_use(&c->store->base, s->index);
   r->answers[scan].entry =
       s->keys_only ? add_key_scan(c, params)
-                   : postgres_pipe_add(c, POSTGRES_ST_SCAN(s->index, bits), params, (int)used + 1);
+                   : postgres_pipe_add(c, POSTGRES_ST_SCAN(index, bits), params, (int)used + 1);
   buffer_fini(&limit);
 }
 
@@ -85,10 +86,14 @@ static void add_many(struct postgres_ranges *r, const uint32_t *scans, uint32_t 
   bool locks = is_claim(r, &r->scans[scans[0]]);
   unsigned bits = locks ? POSTGRES_SCAN_MANY_LOCKED : POSTGRES_SCAN_MANY;
   c->held_unseen |= locks;
-  uint32_t entry =
-      postgres_pipe_add(c, POSTGRES_ST_SCAN(index, bits), params, info->prefix_count + 1);
+  unsigned statement = POSTGRES_ST_SCAN(postgres_index_in_use(&c->store->base, index), bits);
+  uint32_t entry = postgres_pipe_add(c, statement, params, info->prefix_count + 1);
   for (uint32_t i = 0; i < count; i++)
     r->answers[scans[i]] = (struct postgres_answer){entry, i + 1};
+}
+
+static uint32_t add_listing(struct postgres_session *c, const struct ready_listing *listing) {
+  return postgres_lines_ask(c, listing, postgres_expects_no_lines(&c->store->absence, listing));
 }
 
 void postgres_ranges_ask(struct postgres_ranges *r, uint32_t from, uint32_t to) {
@@ -103,7 +108,7 @@ void postgres_ranges_ask(struct postgres_ranges *r, uint32_t from, uint32_t to) 
     if (count > 1) add_many(r, alike, count);
     else if (s->subtrees) r->answers[i].entry = postgres_subtrees_ask(r->c, s->subtrees, s->limit);
     else if (s->reservation) r->answers[i].entry = postgres_reservation_ask(r->c, s->reservation);
-    else if (s->listing) r->answers[i].entry = postgres_lines_ask(r->c, s->listing);
+    else if (s->listing) r->answers[i].entry = add_listing(r->c, s->listing);
     else add_scan(r, i);
   }
 }

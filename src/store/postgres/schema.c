@@ -201,6 +201,7 @@ static void schema_ddl(const char *schema, const PGresult *there, struct buffer 
   postgres_horizon_ddl(schema, derived);
   postgres_conflict_ddl(schema, derived);
   postgres_admission_ddl(schema, derived);
+  postgres_lines_ddl(schema, derived);
 }
 
 uint64_t postgres_schema_fingerprint(const char *schema) {

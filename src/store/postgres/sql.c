@@ -316,8 +316,9 @@ static void run_events_source(const char *schema, bool many, bool after, struct 
 
 /* Rows whose parts before `equal` are those of the parameters and whose parts [equal, end), if any,
  * lie behind them. The limit is the last parameter. */
-static void scan_arm(const char *schema, enum index_id index, unsigned equal, unsigned end,
+static void scan_arm(const char *schema, unsigned stored, unsigned equal, unsigned end,
                      unsigned bits, struct buffer *out) {
+  enum index_id index = postgres_declared_index(stored);
   const struct index_info *info = &index_infos[index];
   bool is_check = bits == POSTGRES_SCAN_PROVE_EMPTY;
   bool many = is_check || bits == POSTGRES_SCAN_MANY || bits == POSTGRES_SCAN_MANY_LOCKED;
@@ -340,7 +341,9 @@ static void scan_arm(const char *schema, enum index_id index, unsigned equal, un
     buffer_append_c(out, " AS s ON ");
     key_join(out, info->kind, "t", "s");
   }
-  for (unsigned i = 0; i < equal; i++, glue = " AND ") {
+  unsigned joined = stored == POSTGRES_LINE_INDEX ? info->prefix_count : 0;
+  if (joined) buffer_printf(out, " WHERE %s", postgres_line_condition(many)), glue = " AND ";
+  for (unsigned i = joined; i < equal; i++, glue = " AND ") {
     const struct field *f = info->parts[i].field;
     char value[96];
     buffer_append_c(out, glue);
@@ -362,15 +365,14 @@ static void scan_arm(const char *schema, enum index_id index, unsigned equal, un
   if (locks) buffer_append_c(out, " FOR NO KEY UPDATE OF t SKIP LOCKED");
 }
 
-void postgres_range_head_sql(const char *schema, enum index_id index, struct buffer *out) {
-  unsigned parts = index_infos[index].prefix_count;
+void postgres_range_head_sql(const char *schema, unsigned index, struct buffer *out) {
+  unsigned parts = index_infos[postgres_declared_index(index)].prefix_count;
   scan_arm(schema, index, parts, parts, POSTGRES_SCAN_PROVE_EMPTY, out);
 }
 
 /* An array of each part of the prefixes, then one of limits. */
-static void scan_many_sql(const char *schema, enum index_id index, unsigned bits,
-                          struct buffer *out) {
-  const struct index_info *info = &index_infos[index];
+static void scan_many_sql(const char *schema, unsigned index, unsigned bits, struct buffer *out) {
+  const struct index_info *info = &index_infos[postgres_declared_index(index)];
   buffer_append_c(out, "SELECT k.ord,r.* FROM unnest(");
   for (unsigned i = 0; i < info->prefix_count; i++)
     buffer_printf(out, "$%u::%s[],", i + 1, postgres_type(info->parts[i].field));
@@ -386,8 +388,8 @@ static void scan_many_sql(const char *schema, enum index_id index, unsigned bits
 
 /* Behind a record: the longest run of equal direction at the end of the order first, then the run
  * before it with one part less in common, and so on. */
-static void scan_sql(const char *schema, enum index_id index, unsigned bits, struct buffer *out) {
-  const struct index_info *info = &index_infos[index];
+static void scan_sql(const char *schema, unsigned index, unsigned bits, struct buffer *out) {
+  const struct index_info *info = &index_infos[postgres_declared_index(index)];
   if (bits == POSTGRES_SCAN_MANY || bits == POSTGRES_SCAN_MANY_LOCKED) {
     scan_many_sql(schema, index, bits, out);
     return;
@@ -527,8 +529,8 @@ static void fixed_sql(const char *schema, unsigned which, struct buffer *out) {
     buffer_append_c(out, "SELECT " POSTGRES_CLOCK_MS ",generation," POSTGRES_SCHEMA_IDENTITY
                          ",changes FROM ");
     postgres_table(out, schema, "meta", "");
-  } else if (which == POSTGRES_LIST_LINES) {
-    postgres_lines_sql(schema, out);
+  } else if (postgres_reads_lines(POSTGRES_ST_FIXED(which))) {
+    postgres_lines_sql(schema, which, out);
   } else if (which == POSTGRES_CHANGED) {
     buffer_append_c(out, "UPDATE ");
     postgres_table(out, schema, "meta", "");
@@ -561,8 +563,7 @@ void postgres_sql(const char *schema, unsigned statement, struct buffer *out) {
   }
   if (statement >= POSTGRES_ST_SCANS) {
     unsigned scan = statement - POSTGRES_ST_SCANS;
-    scan_sql(schema, (enum index_id)(scan / POSTGRES_SCAN_STATEMENTS),
-             scan % POSTGRES_SCAN_STATEMENTS, out);
+    scan_sql(schema, scan / POSTGRES_SCAN_STATEMENTS, scan % POSTGRES_SCAN_STATEMENTS, out);
     return;
   }
   enum record_kind kind = (enum record_kind)(statement / POSTGRES_KIND_STATEMENTS);

@@ -4,6 +4,7 @@
 #ifndef STORE_POSTGRES_SQL_H
 #define STORE_POSTGRES_SQL_H
 
+#include "store/postgres/index_key.h"
 #include "store/postgres/layout.h"
 
 #include <libpq-fe.h>
@@ -83,8 +84,11 @@ enum postgres_fixed_statement {
   POSTGRES_CLOCK_CHECK, /* the clock and which schema this is */
   POSTGRES_VALID_UNTIL,
   POSTGRES_PROVE_CACHE, /* guard_sql.c */
-  POSTGRES_LIST_LINES, /* lines_sql.c */
+  POSTGRES_LIST_LINES, /* these five: lines_sql.c */
+  POSTGRES_LIST_IDLE_LINES,
+  POSTGRES_LIST_FORMAT9_LINES,
   POSTGRES_PROVE_NO_LINES,
+  POSTGRES_PROVE_NO_FORMAT9_LINES,
   POSTGRES_CHANGED, /* one more change of what is counted */
   POSTGRES_SUBTREES, /* up to POSTGRES_MERGE: admission_sql.c */
   POSTGRES_SUBTREES_RESERVING,
@@ -112,7 +116,7 @@ enum postgres_fixed_statement {
 #define POSTGRES_ST_SCANS (RECORD_KIND_COUNT * POSTGRES_KIND_STATEMENTS)
 #define POSTGRES_ST_SCAN(index, bits) \
   (POSTGRES_ST_SCANS + (unsigned)(index) * POSTGRES_SCAN_STATEMENTS + (bits))
-#define POSTGRES_ST_FIXED0 (POSTGRES_ST_SCANS + INDEX_COUNT * POSTGRES_SCAN_STATEMENTS)
+#define POSTGRES_ST_FIXED0 POSTGRES_ST_SCAN(POSTGRES_LINE_INDEX + 1, 0)
 #define POSTGRES_ST_FIXED(which) (POSTGRES_ST_FIXED0 + (which))
 /* Statements whose SQL depends on the data. A session prepares the first POSTGRES_VARIANTS of each family. */
 enum postgres_family {
@@ -140,7 +144,7 @@ void postgres_else_conflict(const char *schema, const char *reason, struct buffe
 /* An expression that raises a conflict if the time in this parameter has passed. */
 void postgres_deadline_sql(const char *schema, unsigned param, struct buffer *out);
 /* Selects the first row of the range whose prefix is k.p1, k.p2 and so on, without any columns. */
-void postgres_range_head_sql(const char *schema, enum index_id index, struct buffer *out);
+void postgres_range_head_sql(const char *schema, unsigned index, struct buffer *out);
 /* The columns that fresh ones have, and one with all others: NULL when these are at their defaults. */
 void postgres_fresh_columns(struct buffer *out, enum record_kind kind, const char *alias);
 /* Rows of the table aside that are missing: a schema of an older program had none. */
@@ -164,6 +168,15 @@ void postgres_submit_ddl(const char *schema, struct buffer *out);
 void postgres_submit_format5_ddl(const char *schema, struct buffer *out);
 
 /* ---- lines_sql.c ---- */
-void postgres_lines_sql(const char *schema, struct buffer *out);
+static inline bool postgres_reads_lines(unsigned statement) {
+  return statement >= POSTGRES_ST_FIXED(POSTGRES_LIST_LINES) &&
+         statement <= POSTGRES_ST_FIXED(POSTGRES_PROVE_NO_FORMAT9_LINES);
+}
+/* For a check, this is the listing that must be empty. */
+void postgres_lines_sql(const char *schema, unsigned fixed_statement, struct buffer *out);
+/* The function ready_lines. */
+void postgres_lines_ddl(const char *schema, struct buffer *out);
+/* The condition that a run is in the line of $1 to $5, or of k.p1 to k.p5. */
+const char *postgres_line_condition(bool uses_row);
 
 #endif

@@ -65,9 +65,12 @@ void postgres_tree_end_batch(struct postgres_session *, const struct record_chan
 
 /* ---- lines.c ---- */
 /* Encodes a sorted list of lanes, in the session's scratch arena. */
-struct postgres_param postgres_lanes_param(struct postgres_session *, struct ff_strs lanes);
-/* Queues POSTGRES_LIST_LINES, and returns its entry. */
-uint32_t postgres_lines_ask(struct postgres_session *, const struct ready_listing *);
+/* Queues a listing, and returns its entry. `expects_none` affects only its cost. */
+uint32_t postgres_lines_ask(struct postgres_session *, const struct ready_listing *,
+                            bool expects_none);
+/* Adds the check that these sorted lanes have no lines. */
+void postgres_lines_add_check(struct postgres_session *, struct postgres_guard *,
+                              struct ff_strs lanes);
 void postgres_lines_read(const PGresult *, struct arena *, struct record_scan *);
 
 /* ---- seen.c ---- */
@@ -135,6 +138,7 @@ bool postgres_assume_absent(struct postgres_session *, struct record_get *);
 bool postgres_assume_empty(struct postgres_session *, struct record_scan *);
 /* Whether a waiting claim has just received a new run, so that its worker's next claim will probably find nothing. */
 bool postgres_follows_handover(const struct postgres_session *);
+bool postgres_expects_no_lines(struct postgres_absence *, const struct ready_listing *);
 void postgres_absence_add_checks(struct postgres_session *, const struct record_changes *,
                                  struct postgres_guard *);
 /* Whether one of those checks failed in the commit's pipeline. If so, the next batch loads instead. */

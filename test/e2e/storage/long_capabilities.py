@@ -26,9 +26,9 @@ def submit_upgrade_and_claim(work):
         for capability, options in sets.items():
             policy = {"routing_requirements": {"required_capabilities": [capability]}}
             post("/v1/ops/submit", lane_id="q", execution_kind=task, policy=policy, **options)
-        postgres.sql("DROP INDEX flowfabric.execution_ready, flowfabric.queue_by_lane")
+        postgres.sql("DROP INDEX flowfabric.execution_line, flowfabric.queue_by_lane")
         ff_output("--url", postgres.url, "schema", "upgrade")
-        postgres.sql("SELECT 'flowfabric.execution_ready'::regclass, 'flowfabric.queue_by_lane'::regclass")
+        postgres.sql("SELECT 'flowfabric.execution_line'::regclass, 'flowfabric.queue_by_lane'::regclass")
         for capability in sets:
             claim = post("/v1/ops/apply_commands", max=3, lane_ids=["q"], capabilities=[capability], **WORKER)
             assert len(claim["Claimed"]["runs"]) == 1
