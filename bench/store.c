@@ -193,6 +193,7 @@ struct bench_counters bench_counters_of(struct ff_engine *engine) {
                 {"reads", &counters.reads}};
   struct ff_engine_stats_args args = FF_ARGS(engine_stats);
   struct ff_engine_stats_result result;
+  args.skip_gauges = true; /* their count would continue into the timed phase */
   if (ff_engine_stats(engine, &args, &result, NULL) != FF_OK) return counters;
   for (size_t i = 0; i < result.stats.count; i++) {
     struct ff_str key = result.stats.items[i].key, value = result.stats.items[i].value;

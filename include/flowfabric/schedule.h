@@ -367,6 +367,8 @@ FF_OPERATION(advance_clock, .summary = "Advances the test clock and processes wo
  * passed over) … */
 struct ff_engine_stats_args {
   uint32_t size;
+  bool skip_gauges;     /* don't refresh the store-wide gauges of the metrics */
+  bool overview_gauges; /* refresh only the gauges that the overview needs, and wait less for them */
 };
 struct ff_engine_stats_result {
   struct ff_memory *memory;

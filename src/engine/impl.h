@@ -43,7 +43,7 @@ struct composite {
   enum ff_rc (*direct)(struct engine *, const void *args, void *result, struct ff_error *);
   /* Goes before `direct`, a small piece at a time; true = there is more. Between the pieces of an
    * asynchronous call the service thread does what else there is. */
-  bool (*ahead)(struct engine *);
+  bool (*ahead)(struct engine *, const void *args);
 };
 
 /* Written by the thread that scans, read by all. */
@@ -603,7 +603,7 @@ void count_scanned(struct engine *, enum scanner_id, uint32_t processed, uint32_
 /* ---- sample.c ---- */
 /* Somebody reads the metrics: looks again at what is older than a second, a few hundred rows. True: there
  * is more, and time for it. */
-bool sample_refresh(struct engine *);
+bool sample_refresh(struct engine *, const void *args);
 /* The next page of a store that is too large for a moment, if it is time. */
 void sample_go_on(struct engine *, int64_t now);
 

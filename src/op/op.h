@@ -277,6 +277,8 @@ struct list_queue_runs_args {
   uint32_t limit;
   enum queue_run_range range;
   const struct execution *after; /* `last` of the previous page, or NULL */
+  /* If set, the result describes these `limit` lines instead. It ends early if the runs of a line can differ. */
+  const struct ready_line *lines;
 };
 struct queue_run {
   struct ff_str queue;

@@ -464,6 +464,7 @@ static bool refresh_counts(struct overview_parts *p) {
   struct ff_engine_stats_args args = FF_ARGS(engine_stats);
   struct ff_engine_stats_result stats;
   const struct caller *caller = caller_swap(NULL);
+  args.overview_gauges = true;
   bool fine = call(p, "engine_stats", &args, &stats);
   caller_swap(caller);
   ff_clear(&stats);

@@ -478,7 +478,7 @@ static void run_ready(struct connection *c) {
 
 /* The engine looks at what it does not count; its answer is not needed. */
 static void run_metrics(struct connection *c) {
-  static const struct ff_engine_stats_args args = {sizeof args};
+  static const struct ff_engine_stats_args args = {.size = sizeof args};
   if (!c->loop->server->metrics) answer_refuse(c, 404, "metrics are disabled (FF_METRICS=0)", "");
   else if (c->loop->server->late_scrapes) answer_metrics(c);
   else call_with_timeout(c, &args, SCRAPE_MS);

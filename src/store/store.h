@@ -20,6 +20,7 @@
 
 struct store;
 struct store_probe;
+struct line_count;
 struct store_session; /* its first member is the pointer to its store (calls.h relies on it) */
 
 enum store_session_kind {
@@ -147,6 +148,10 @@ struct store_vtable {
   /* See probe.h. NULL if a fetch is as cheap. */
   enum ff_rc (*probe)(struct store_session *, struct store_probe *, uint32_t count,
                       struct ff_error *);
+
+  /* See line_count.h. Reader session. NULL if the store has no such count. */
+  enum ff_rc (*count_line)(struct store_session *, struct line_count *, struct arena *,
+                           struct ff_error *);
 
   /* Applies each group by itself and says how each went. Returns an error only when nothing at all
    * was applied and that is certain; STORE_UNKNOWN marks a group whose commit may or may not have

@@ -304,6 +304,8 @@ static const struct rule rules[] = {
     {"describe_published_event.event", CHOICE, 0, ID("e1"), 0},
     {"list_audit_entries.actor", TEXT, 261, NULL, 0},
     {"erase_subject.subject", TEXT, 256, "customer-7", 0},
+    {"engine_stats.skip_gauges", ANY, 0, NULL, 0},
+    {"engine_stats.overview_gauges", ANY, 0, NULL, 0},
     {"erase_run.dry_run", ANY, 0, NULL, 0},
     {"erase_run.defer", ANY, 0, NULL, 0},
     {"read_open_histories.execution_ids", ANY, 0, NULL, 0},

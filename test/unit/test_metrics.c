@@ -358,7 +358,7 @@ static enum ff_rc before_fetch(void *user, struct ff_error *e) {
 
 /* On a slow machine a sweep may still be under way: it rests for many times what a page took. */
 static void assert_backlog_later(struct engine *engine, uint64_t expected) {
-  static const struct ff_engine_stats_args args = {sizeof args};
+  static const struct ff_engine_stats_args args = {.size = sizeof args};
   struct timespec pause = {0, 5000000};
   for (int i = 0; i < 12000; i++) {
     struct ff_engine_stats_result stats;
@@ -462,7 +462,7 @@ static void a_sweep_lets_others_go_first(void **state) {
   enum { ENDED = 1000, LIVE = 10, WORKERS = 300 };
   static const struct store_faults faults = {.before_fetch = begin_rows, .spoiled = count_row};
   static const struct ff_ping_args ping = {sizeof ping};
-  static const struct ff_engine_stats_args stats = {sizeof stats};
+  static const struct ff_engine_stats_args stats = {.size = sizeof stats};
   struct engine_options options = {.open = FF_OPEN_OPTIONS_INIT, .faults = &faults};
   struct ff_str lane = ff_text("swept");
   struct timespec pause = {0, 5000000};

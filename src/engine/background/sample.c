@@ -21,6 +21,7 @@
 #define PAGE_SHARE 4       /* and a fifth of it while one is under way; */
 #define BUSY_SHARE 24      /* a twenty-fifth, when there were calls since the last page */
 #define AT_ONCE_US 100000  /* so long whoever asks may wait for a small store; others do not */
+#define OVERVIEW_US 40000  /* the same for the overview */
 #define LATE_MS 10000      /* what was made a moment ago may not be seen yet */
 #define PAGE 256           /* rows: the service thread has others to serve */
 
@@ -225,11 +226,14 @@ static void step(struct engine *e) {
 }
 
 static bool refresh_sweep(struct engine *e, struct gauge_sweep *s,
-                          void (*read_page)(struct engine *)) {
+                          void (*read_page)(struct engine *), bool is_for_overview) {
   if (atomic_exchange(&s->taken, true)) return false;
-  bool mine = s->under_way ? s->asked_until_us || !e->service.started
-                           : store_now(e) >= s->next_sweep;
-  if (mine && !s->asked_until_us) s->asked_until_us = clock_monotonic_us() + AT_ONCE_US;
+  bool mine =
+      s->under_way ? s->asked_until_us || !e->service.started : store_now(e) >= s->next_sweep;
+  int64_t wait_us = is_for_overview ? OVERVIEW_US : AT_ONCE_US;
+  /* If the previous sweep took longer than the wait, waiting would only delay the old figures. */
+  if (is_for_overview && s->busy_us > wait_us) wait_us = 0;
+  if (mine && !s->asked_until_us) s->asked_until_us = clock_monotonic_us() + wait_us;
   if (mine) read_page(e);
   bool more = mine && s->under_way && clock_monotonic_us() < s->asked_until_us;
   bool left = mine && s->under_way && !more; /* to the service thread */
@@ -240,12 +244,15 @@ static bool refresh_sweep(struct engine *e, struct gauge_sweep *s,
   return more;
 }
 
-bool sample_refresh(struct engine *e) {
+bool sample_refresh(struct engine *e, const void *args) {
+  const struct ff_engine_stats_args *a = args;
+  if (a->skip_gauges) return false;
+  if (a->overview_gauges) return refresh_sweep(e, &e->sample.sweep, step, true);
   uint32_t stream_ops = e->gate.stream_ops;
   for (uint32_t i = 0; view_member(e, i); i++) stream_ops += view_member(e, i)->gate.stream_ops;
   metric_set(METRIC_stream_ops, 0, 0, stream_ops);
-  return refresh_sweep(e, &e->queue_sample.sweep, queue_sample_step) ||
-         refresh_sweep(e, &e->sample.sweep, step) || stuck_gauge_refresh(e);
+  return refresh_sweep(e, &e->queue_sample.sweep, queue_sample_step, false) ||
+         refresh_sweep(e, &e->sample.sweep, step, false) || stuck_gauge_refresh(e);
 }
 
 static void continue_sweep(struct engine *e, struct gauge_sweep *s,

@@ -1,6 +1,8 @@
 /*
  * The sweep behind ff_queue_runs. It reads only ready and running runs, so that sleeping runs can't
  * make an autoscaler's input stale. sample.c decides which thread reads the next page.
+ *
+ * If the ready runs fill a page, the store counts them by line (store/line_count.h).
  */
 #ifndef ENGINE_BACKGROUND_SAMPLE_QUEUES_H
 #define ENGINE_BACKGROUND_SAMPLE_QUEUES_H
@@ -23,6 +25,9 @@ struct queue_sample {
   struct arena arena; /* exists while the sweep is under way */
   enum queue_run_range range;
   const struct execution *after;
+  struct line_sweep *lines; /* set while the store counts */
+  bool has_tried_lines;
+  uint64_t ready_runs, previous_ready_runs;
   VEC(struct metric_series) queues; /* sorted by name */
 };
 

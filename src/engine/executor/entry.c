@@ -21,7 +21,7 @@ static enum ff_rc run_direct(struct engine *e, enum op_id op, const void *args, 
                              struct ff_error *error) {
   TRY(gate_enter(e, error));
   enum ff_rc rc;
-  while (composites[op].ahead && composites[op].ahead(e)) {
+  while (composites[op].ahead && composites[op].ahead(e, args)) {
   }
   if (composites[op].direct) rc = audit_run_direct(e, op, args, result, error);
   else rc = read_call(e, op, args, result, error);
@@ -120,7 +120,7 @@ static void run_deferred(struct engine *e, struct call *c) {
     wait_end_look(e, c);
     return;
   }
-  if (composites[c->op].ahead && composites[c->op].ahead(e)) {
+  if (composites[c->op].ahead && composites[c->op].ahead(e, c->args)) {
     call_defer(e, c);
     return;
   }

@@ -9,6 +9,7 @@
 #include "engine/shards/residence.h"
 #include "engine/shards/union.h"
 #include "store/calls.h"
+#include "store/line_count.h"
 
 static_assert(sizeof(struct event_relay) == sizeof(struct event_delivery),
               "a relay has the fields of a delivery");
@@ -200,5 +201,16 @@ enum ff_rc union_fetch(struct store_session *session, struct arena *arena, struc
   for (m.member = f.shards + 1; m.member-- > 0;) TRY(fetch_member(&f, m, e)); /* home is first */
   for (uint32_t i = 0; i < scan_count; i++) TRY(merge_range(&scans[i], f.parts[i], arena, e));
   *now = f.now;
+  return FF_OK;
+}
+
+enum ff_rc union_count_line(struct store_session *session, struct line_count *count,
+                            struct arena *arena, struct ff_error *e) {
+  struct union_session *all = (struct union_session *)session;
+  struct store_session *member = NULL;
+  TRY(union_member_session(all, count->member, &member, e));
+  TRY(store_count_line(member, count, arena, e));
+  if (count->is_done && count->member + 1 < all->store->options.shards)
+    *count = (struct line_count){.member = count->member + 1};
   return FF_OK;
 }

@@ -37,6 +37,8 @@ static inline enum index_id postgres_declared_index(unsigned index) {
 #define POSTGRES_LINE_OF_ROW                                                           \
   POSTGRES_LINE_KEY("lane_id", "execution_kind", "kind_offer", "required_capabilities", \
                     "attempt_state")
+#define POSTGRES_LINE_OF_PARAMS \
+  POSTGRES_LINE_KEY("$1::text", "$2::text", "$3::int2", "$4::text", "$5::int2")
 _Static_assert(FF_attempt_state_COUNT < 8 && FF_kind_offer_COUNT <= 4, "one control character");
 
 /* Appends the expression under which an index stores a column or parameter. */

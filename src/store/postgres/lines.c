@@ -49,17 +49,21 @@ static int64_t number_at(const PGresult *rows, int row, int column) {
   return PQgetisnull(rows, row, column) ? 0 : postgres_get_i64(PQgetvalue(rows, row, column));
 }
 
+struct ready_line postgres_read_line(const PGresult *rows, int row) {
+  return (struct ready_line){.lane_id = text_at(rows, row, 0),
+                             .required = text_at(rows, row, 1),
+                             .task = text_at(rows, row, 2),
+                             .is_root = PQgetisnull(rows, row, 2),
+                             .kind_offer = (uint8_t)number_at(rows, row, 3),
+                             .attempt_state = (uint8_t)number_at(rows, row, 4),
+                             .priority = (int32_t)number_at(rows, row, 5),
+                             .created_at = number_at(rows, row, 6)};
+}
+
 void postgres_lines_read(const PGresult *rows, struct arena *arena, struct record_scan *scan) {
   ready_listing_reset(scan);
   for (int row = 0; row < PQntuples(rows); row++) {
-    struct ready_line line = {.lane_id = text_at(rows, row, 0),
-                              .required = text_at(rows, row, 1),
-                              .task = text_at(rows, row, 2),
-                              .is_root = PQgetisnull(rows, row, 2),
-                              .kind_offer = (uint8_t)number_at(rows, row, 3),
-                              .attempt_state = (uint8_t)number_at(rows, row, 4),
-                              .priority = (int32_t)number_at(rows, row, 5),
-                              .created_at = number_at(rows, row, 6)};
+    struct ready_line line = postgres_read_line(rows, row);
     (void)ready_listing_add(scan->listing, &line, arena);
   }
 }

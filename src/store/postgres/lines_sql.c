@@ -21,8 +21,7 @@
 const char *postgres_line_condition(bool uses_row) {
   if (uses_row)
     return POSTGRES_LINE_OF_ROW "=" POSTGRES_LINE_KEY("k.p1", "k.p2", "k.p3", "k.p4", "k.p5");
-  return POSTGRES_LINE_OF_ROW
-      "=" POSTGRES_LINE_KEY("$1::text", "$2::text", "$3::int2", "$4::text", "$5::int2");
+  return POSTGRES_LINE_OF_ROW "=" POSTGRES_LINE_OF_PARAMS;
 }
 
 static void append_lines(const char *schema, struct buffer *out) {
@@ -103,7 +102,8 @@ void postgres_lines_ddl(const char *schema, struct buffer *out) {
   postgres_table(out, schema, "ready_lines", "");
   buffer_append_c(out,
                   "(text[]) RETURNS TABLE(lane text,required text,task text,offer int8,state int8,"
-                  "priority int8,created_at int8) LANGUAGE plpgsql STABLE AS $lines$\n"
+                  "priority int8,created_at int8) LANGUAGE plpgsql STABLE "
+                  "SET search_path=pg_catalog,pg_temp AS $lines$\n"
                   "#variable_conflict use_column\nBEGIN RETURN QUERY ");
   postgres_lines_sql(schema, POSTGRES_LIST_LINES, out);
   buffer_append_c(out, ";END$lines$;\n");

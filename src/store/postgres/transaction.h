@@ -71,6 +71,7 @@ uint32_t postgres_lines_ask(struct postgres_session *, const struct ready_listin
 /* Adds the check that these sorted lanes have no lines. */
 void postgres_lines_add_check(struct postgres_session *, struct postgres_guard *,
                               struct ff_strs lanes);
+struct ready_line postgres_read_line(const PGresult *, int row);
 void postgres_lines_read(const PGresult *, struct arena *, struct record_scan *);
 
 /* ---- seen.c ---- */

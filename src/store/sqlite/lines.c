@@ -13,7 +13,7 @@ static struct ff_str column_text(sqlite3_stmt *st, int column) {
   return text_of(text ? text : "", (size_t)sqlite3_column_bytes(st, column));
 }
 
-static struct ready_line read_line(sqlite3_stmt *st, bool is_root) {
+struct ready_line sqlite_read_line(sqlite3_stmt *st, bool is_root) {
   if (is_root)
     return (struct ready_line){
         .lane_id = column_text(st, 0), .required = column_text(st, 1), .is_root = true};
@@ -52,7 +52,7 @@ static enum ff_rc list_index(struct sqlite_session *c, bool roots, struct arena 
     sqlite3_stmt *st = first;
     sqlite3_bind_text(st, 1, lane.ptr, (int)lane.len, SQLITE_STATIC);
     for (; (code = sqlite3_step(st)) == SQLITE_ROW; st = next) {
-      struct ready_line line = read_line(st, roots);
+      struct ready_line line = sqlite_read_line(st, roots);
       size_t reached = ready_listing_seek(listing, line.lane_id);
       if (reached > at) at = reached;
       if (!ready_listing_add(listing, &line, arena)) break;

@@ -13,6 +13,7 @@ enum ff_rc sqlite_table_get(struct sqlite_session *c, struct arena *arena, struc
 /* lines.c; needs a view of the tables. */
 enum ff_rc sqlite_list_lines(struct sqlite_session *, struct arena *, struct record_scan *,
                              struct ff_error *) MUST_USE;
+struct ready_line sqlite_read_line(sqlite3_stmt *, bool is_root);
 enum ff_rc sqlite_table_scan(struct sqlite_session *c, struct arena *arena, struct record_scan *s,
                              struct ff_error *e) MUST_USE;
 void sqlite_table_leave(struct sqlite_session *c);
@@ -21,6 +22,8 @@ void sqlite_table_leave(struct sqlite_session *c);
 enum ff_rc sqlite_fetch(struct store_session *, struct arena *, struct record_get *gets,
                         uint32_t get_count, struct record_scan *scans, uint32_t scan_count,
                         int64_t *now, struct ff_error *);
+enum ff_rc sqlite_count_line(struct store_session *, struct line_count *, struct arena *,
+                             struct ff_error *);
 enum ff_rc sqlite_apply(struct store_session *, struct store_group *groups, uint32_t group_count,
                         struct ff_error *);
 enum ff_rc sqlite_read_log(struct store_session *, struct arena *, struct ff_bytes cursor,

@@ -141,6 +141,8 @@ enum sqlite_fixed_statement {
   SQLITE_FIXED_FIRST_ROOT,
   SQLITE_FIXED_NEXT_ROOT,
   SQLITE_FIXED_ELIGIBLE_KEYS,
+  SQLITE_FIXED_KEYS_OF_PRIORITY, /* line_count.c */
+  SQLITE_FIXED_KEYS_BELOW_PRIORITY,
   SQLITE_FIXED_COUNT
 };
 /* Level 0 reads a range from its start; levels 1 … n continue behind a record, deepest run of equal
