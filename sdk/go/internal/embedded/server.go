@@ -51,9 +51,9 @@ type membership struct {
 	Socket, URL, Token, Warning string
 	Error                       *JoinError
 
-	stdin     io.Closer
-	transport *http.Transport
-	isStale   atomic.Bool
+	stdin   io.Closer
+	pool    pool
+	isStale atomic.Bool
 }
 
 // New finds the program, but doesn't start it.
@@ -91,7 +91,7 @@ func (s *Server) RoundTrip(req *http.Request) (*http.Response, error) {
 		req = req.Clone(req.Context())
 		req.Header.Set("FlowFabric-Local-Token", m.Token)
 	}
-	return m.transport.RoundTrip(req)
+	return m.pool.roundTrip(req)
 }
 
 // Close lets the server exit, unless another process uses it.
@@ -140,8 +140,7 @@ func (s *Server) join(ctx context.Context) (*membership, error) {
 		return nil, &JoinError{Code: "config", Message: "cannot start ff-server: " + err.Error(), Advice: installAdvice}
 	}
 	m := &membership{stdin: stdin}
-	m.transport = &http.Transport{DialContext: m.dial, MaxIdleConnsPerHost: 256, IdleConnTimeout: 30 * time.Second,
-		DisableCompression: true}
+	m.pool.dial = m.dial
 	stop := context.AfterFunc(ctx, func() { stdout.Close() })
 	err = json.NewDecoder(stdout).Decode(m)
 	stop()
@@ -163,12 +162,12 @@ func (m *membership) isUsable() bool { return m != nil && !m.isStale.Load() }
 
 func (m *membership) leave() {
 	if m != nil {
-		m.transport.CloseIdleConnections()
+		m.pool.close()
 		m.stdin.Close()
 	}
 }
 
-func (m *membership) dial(ctx context.Context, _, _ string) (conn net.Conn, err error) {
+func (m *membership) dial(ctx context.Context) (conn net.Conn, err error) {
 	var dialer net.Dialer
 	if m.Socket != "" {
 		conn, err = dialer.DialContext(ctx, "unix", m.Socket)
