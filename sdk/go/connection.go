@@ -181,7 +181,7 @@ func (c *Client) send(ctx context.Context, req request, atMost time.Duration, re
 	if response == nil {
 		response = new(struct{})
 	}
-	if reply.StatusCode < 300 && json.Unmarshal(body.Bytes(), response) == nil {
+	if reply.StatusCode < 300 && decodeResponse(body.Bytes(), response) == nil {
 		return 0, nil
 	}
 	if failure := new(shardFailure); req.avoidsShards && json.Unmarshal(body.Bytes(), failure) == nil && failure.namesShard() {

@@ -69,7 +69,7 @@ func (w *Worker) claimRuns() {
 }
 
 func (w *Worker) sendClaim(claim *claimRequest) []*claimedRun {
-	var response struct{ Runs []*claimedRun }
+	var response workerResponse
 	wait, sentAt := longPoll, time.Now()
 	if w.config.ExitWhenIdle > 0 {
 		wait = min(w.config.ExitWhenIdle, time.Second)

@@ -225,8 +225,8 @@ type command struct {
 	limitBy              map[string]string // of the task that gets the input
 }
 
-// savedStep has the fields of the most frequent command, because encoding/json takes time for each field that it omits.
-type savedStep struct {
+// shortCommand has the fields of the most frequent commands, because encoding/json takes time for each omitted field.
+type shortCommand struct {
 	Type  string `json:"type"`
 	Lease string `json:"lease"`
 	stepID
@@ -236,8 +236,9 @@ type savedStep struct {
 }
 
 func (c *command) encode() []byte {
-	if c.Type == "save_step" && !c.Late && !c.Clock && c.Received == nil && c.Emitted == 0 {
-		return withField(marshal(&savedStep{c.Type, c.Lease, c.stepID, c.StartedAfter, c.TookMS, c.Cleanup}), "value", c.value)
+	isPlainFinish := c.Type == "finish" && c.value != nil && len(c.Unused) == 0 && len(c.Running) == 0
+	if (isPlainFinish || c.Type == "save_step" && !c.Late && !c.Clock) && c.Received == nil && c.Emitted == 0 {
+		return withField(marshal(&shortCommand{c.Type, c.Lease, c.stepID, c.StartedAfter, c.TookMS, c.Cleanup}), "value", c.value)
 	}
 	return withField(withField(withField(marshal(c), "value", c.value), "values", c.values), "input", c.input)
 }

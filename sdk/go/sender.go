@@ -96,11 +96,7 @@ func (w *Worker) sendBatch(batch []*queuedCommand, claim *claimRequest, isRetry 
 			bodies[i] = cmd.body
 		}
 		body := withField(marshal(map[string]any{"worker": w.id, "claim": claim}), "commands", jsonArray(bodies))
-		var response struct {
-			Results []commandResult `json:"results"`
-			Runs    []*claimedRun   `json:"runs"`
-		}
-		response.Results = make([]commandResult, 0, len(batch))
+		response := workerResponse{size: len(batch)}
 		req := request{path: "/v1/worker/commands", body: body, persist: true, hasResults: true}
 		err := w.client.call(w.alive, req, &response)
 		w.accept(claim, response.Runs, sender)

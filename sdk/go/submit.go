@@ -295,7 +295,7 @@ func (c *Client) submitBatch(batch []*submission, isPostponed bool) {
 	for i, s := range batch {
 		bodies[i] = s.body
 	}
-	var response struct{ Runs []submissionResult }
+	response := submitResponse{size: len(batch)}
 	body := slices.Concat([]byte(`{"runs":`), jsonArray(bodies), []byte("}"))
 	began := time.Now()
 	err := c.call(c.open, request{path: "/v1/runs/batch", body: body, avoidsShards: !isPostponed}, &response)
