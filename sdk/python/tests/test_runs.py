@@ -180,6 +180,20 @@ def test_submit_many_with_large_inputs_and_errors(client: App, proxy: Proxy) -> 
         task.submit_many(["a"])
 
 
+def test_submit_many_reports_errors_in_the_order_of_its_batches(client: App, proxy: Proxy) -> None:
+    task = client.task(echo)
+    tags: dict[str, Any] = {}
+    unique = task.options(key="k", on_conflict="reject").call("a")
+    calls = [unique, *(task.call("b") for _ in range(150)), task.options(tags=tags).call("c")]
+    tags["late"] = object()  # the second batch can't be encoded
+    with pytest.raises(TypeError, match="not JSON serializable"):
+        task.submit_many(calls)
+    assert len(list(client.runs())) == 100
+    with pytest.raises(DuplicateRun, match=r"^calls\[0\]: "):
+        task.submit_many(calls)
+    assert proxy.requests["batch"] == 2
+
+
 def test_a_lost_response_creates_no_second_run_and_no_conflict(client: App, proxy: Proxy) -> None:
     proxy.plan = lambda route: Fault(None, True) if route in ("runs", "batch") and proxy.requests[route] % 2 else None
     task = client.task(echo)

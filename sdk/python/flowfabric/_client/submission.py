@@ -1,12 +1,13 @@
 """Turns calls into runs. Every submission from this SDK passes through `submit_calls`."""
 
+import functools
 import json
 import logging
 import os
 import threading
 import time
-from collections.abc import Iterable, Iterator
-from typing import Any, NamedTuple, TypeVar
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from .._encryption.keyring import Keyring
 from .._transport.client import Client
@@ -15,6 +16,7 @@ from .._transport.exchange import Exchange
 from .._transport.responses import error_of, is_too_large
 from .._util.django_transactions import count_atomic_blocks, warn_of_test_transaction
 from .._util.forks import begin_anew_in_children
+from .._util.lookahead import Lookahead
 from ..call import Call
 from ..errors import BadValue, FlowFabricError
 from ..run import Run
@@ -56,9 +58,21 @@ def submit_calls(client: Client, calls: list[Call[R]], transaction: Any = None) 
         from .transactions import submit_in_transaction  # many programs never need it
 
         return (yield from submit_in_transaction(client, calls, transaction, send_calls))
-    ids = list(request_ids.take(len(calls)))
-    responses = yield from send_requests(calls, ids)
-    return [read_run(client, *parts) for parts in zip(calls, ids, responses, strict=True)]
+    if len(calls) == 1 and not (calls[0].options.debounce or calls[0].options.subject):
+        return [(yield from submit_one(client, calls[0]))]
+    sender: BatchSender[Run[R]] = BatchSender(calls, functools.partial(read_run, client))
+    return (yield from sender.send())
+
+
+def submit_one(client: Client, call: Call[R]) -> Exchange[Run[R]]:
+    """Skips the batching for a call that every server accepts."""
+    [request_id] = request_ids.take(1)
+    body = request_body(encode_options_once(call, has_new_fields=False), request_id, call)
+    try:
+        return read_run(client, call, request_id, (yield Request("POST", "/v1/runs", body)))
+    except FlowFabricError as problem:
+        problem.field = RELEASED_FIELDS.get(problem.field, problem.field)
+        raise
 
 
 def read_run(client: Client, call: Call[R], request_id: str, response: dict[str, Any]) -> Run[R]:
@@ -86,6 +100,8 @@ def check_options(call: Call[Any], transaction: Any) -> None:
     if options.transaction is not None and options.transaction is not transaction:
         advice = f"use {call.task}.options(transaction=…).submit_many(…)"
         raise BadValue("transaction", "a call has another transaction than the task that submits it", advice)
+    if not (call.signal or options.on_conflict or options.unique_until or options.debounce or options.max_wait):
+        return
     for name in [*options.uniqueness(), *([f"{call.signal_kind}_with_start"] if call.signal else [])]:
         if options.key is None:
             raise BadValue("key", f"{name} needs a key", 'add an option such as key="doc-7"')
@@ -95,36 +111,64 @@ def check_options(call: Call[Any], transaction: Any) -> None:
 
 def send_calls(calls: list[Call[Any]]) -> Exchange[list[str]]:
     """Returns the IDs of the runs."""
-    responses = yield from send_requests(calls, list(request_ids.take(len(calls))))
-    return [response["id"] for response in responses]
+    return BatchSender[str](calls, lambda _call, _request_id, response: response["id"]).send()
 
 
-def send_requests(calls: list[Call[Any]], ids: list[str]) -> Exchange[list[dict[str, Any]]]:
-    responses: list[dict[str, Any]] = []
-    max_runs = KEYED_BATCH_RUNS if any(call.options.key is not None for call in calls) else BATCH_RUNS
-    has_new_fields = any(call.options.debounce or call.options.subject for call in calls)
-    while (sent := len(responses)) < len(calls):
-        try:
-            for batch in batches(request_bodies(calls[sent:], ids[sent:], has_new_fields=has_new_fields), max_runs):
-                yield from send_batch(batch, responses)
-        except FlowFabricError as problem:
-            if has_new_fields and problem.code == "old_server":
-                has_new_fields = False  # 0.3.0 and older reject the field task_defaults
-                continue
-            problem.field = RELEASED_FIELDS.get(problem.field, problem.field)
-            if len(calls) > 1:
-                problem.args = (f"calls[{len(responses)}]: {problem}",)
-            raise
-    return responses
+class BatchSender(Generic[R]):
+    """Sends one batch at a time. While the server stores it, this encodes the next batch and reads the previous one."""
+
+    def __init__(self, calls: list[Call[Any]], read: Callable[[Call[Any], str, dict[str, Any]], R]) -> None:
+        self._calls = calls
+        self._read = read
+        self._new_ids = request_ids.take(len(calls))
+        self._ids: list[str] = []
+        self._responses: list[dict[str, Any]] = []
+        self._results: list[R] = []
+
+    def send(self) -> Exchange[list[R]]:
+        calls = self._calls
+        max_runs = KEYED_BATCH_RUNS if any(call.options.key is not None for call in calls) else BATCH_RUNS
+        has_new_fields = any(call.options.debounce or call.options.subject for call in calls)
+        while (sent := len(self._responses)) < len(calls):
+            bodies = request_bodies(calls[sent:], self._ids_from(sent), has_new_fields=has_new_fields)
+            unsent = Lookahead(batches(bodies, max_runs))
+            try:
+                for batch in unsent:
+                    yield from send_batch(batch, self._responses, functools.partial(self._work_ahead, unsent))
+            except FlowFabricError as problem:
+                if has_new_fields and problem.code == "old_server":
+                    has_new_fields = False  # 0.3.0 and older reject the field task_defaults
+                    continue
+                problem.field = RELEASED_FIELDS.get(problem.field, problem.field)
+                if len(calls) > 1:
+                    problem.args = (f"calls[{len(self._responses)}]: {problem}",)
+                raise
+        self._read_responses()
+        return self._results
+
+    def _ids_from(self, first: int) -> Iterator[str]:
+        """A call that is encoded again keeps its request ID."""
+        yield from self._ids[first:]
+        for request_id in self._new_ids:
+            self._ids.append(request_id)
+            yield request_id
+
+    def _work_ahead(self, unsent: Lookahead[list[bytes]]) -> None:
+        unsent.prepare()
+        self._read_responses()
+
+    def _read_responses(self) -> None:
+        unread = slice(len(self._results), len(self._responses))
+        self._results += map(self._read, self._calls[unread], self._ids[unread], self._responses[unread])
 
 
-def send_batch(batch: list[bytes], responses: list[dict[str, Any]]) -> Exchange[None]:
+def send_batch(batch: list[bytes], responses: list[dict[str, Any]], meanwhile: Callable[[], None]) -> Exchange[None]:
     """Appends to `responses`. A batch that exceeds the body limit of a proxy is sent in halves."""
     if len(batch) == 1:
         responses.append((yield Request("POST", "/v1/runs", batch[0])))
         return
     try:
-        response = yield Request("POST", "/v1/runs/batch", b'{"runs":[%s]}' % b",".join(batch))
+        response = yield Request("POST", "/v1/runs/batch", b'{"runs":[%s]}' % b",".join(batch), meanwhile=meanwhile)
     except FlowFabricError as problem:
         if not is_too_large(problem):
             raise
@@ -134,8 +178,8 @@ def send_batch(batch: list[bytes], responses: list[dict[str, Any]]) -> Exchange[
                 raise error_of(run["error"], 400)
             responses.append(run)
         return
-    yield from send_batch(batch[: len(batch) // 2], responses)
-    yield from send_batch(batch[len(batch) // 2 :], responses)
+    yield from send_batch(batch[: len(batch) // 2], responses, meanwhile)
+    yield from send_batch(batch[len(batch) // 2 :], responses, meanwhile)
 
 
 def batches(bodies: Iterable[bytes], max_runs: int) -> Iterator[list[bytes]]:
@@ -151,14 +195,18 @@ def batches(bodies: Iterable[bytes], max_runs: int) -> Iterator[list[bytes]]:
         yield batch
 
 
-def request_bodies(calls: list[Call[Any]], ids: list[str], *, has_new_fields: bool) -> Iterator[bytes]:
+def request_bodies(calls: list[Call[Any]], ids: Iterable[str], *, has_new_fields: bool) -> Iterator[bytes]:
     """Consecutive calls usually differ only in their input, so they share the encoding of their other fields."""
     encoded: Call[Any] | None = None
     opening = ""
     for call, request_id in zip(calls, ids, strict=True):
         if encoded is None or not differs_only_in_input(call, encoded):
             encoded, opening = call, encode_options_once(call, has_new_fields=has_new_fields)
-        yield f'{opening},"request_id":"{request_id}","input":{call.input}}}'.encode()
+        yield request_body(opening, request_id, call)
+
+
+def request_body(opening: str, request_id: str, call: Call[Any]) -> bytes:
+    return f'{opening},"request_id":"{request_id}","input":{call.input}}}'.encode()
 
 
 def differs_only_in_input(call: Call[Any], other: Call[Any]) -> bool:

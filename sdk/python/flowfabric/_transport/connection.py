@@ -7,7 +7,7 @@ connections.
 
 import math
 import socket
-from collections.abc import Generator, Mapping
+from collections.abc import Callable, Generator, Mapping
 from typing import Literal, NamedTuple, TypeAlias, TypeVar
 
 T = TypeVar("T")
@@ -25,6 +25,7 @@ class Request(NamedTuple):
     is_stream: bool = False  # the body of a successful response is left for Connection.read_part
     is_retry: bool = False  # an earlier attempt failed
     deadline: float = math.inf  # when to stop waiting for a silent server, in the time of `time.monotonic`
+    meanwhile: Callable[[], None] | None = None  # called on each attempt, while the server works on the request
 
 
 class Response(NamedTuple):
@@ -92,6 +93,8 @@ class Connection:
             response = yield from self._read_response(request)  # a 413 is sent before the whole request has arrived
             self.is_over = True
             return response
+        if request.meanwhile:
+            request.meanwhile()
         return (yield from self._read_response(request))
 
     def read_part(self) -> Transfer[bytes]:
