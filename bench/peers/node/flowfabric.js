@@ -4,7 +4,7 @@
 import { ok, strictEqual } from "node:assert";
 import {
   addSteps,
-  CONCURRENCY,
+  BATCH,
   countEvents,
   handle,
   idleTasks,
@@ -16,6 +16,7 @@ import {
   url,
 } from "./workload.js";
 
+const CONCURRENCY = 2 * BATCH; // the worker executes one batch while the other commits
 const { App } = await import(process.env.PEER_SDK);
 const app = new App(url);
 const history = process.env.PEER_HISTORY === "true";

@@ -2,7 +2,7 @@
 
 import { Logger, makeWorkerUtils, run } from "graphile-worker";
 import pg from "pg";
-import { CONCURRENCY, countEvents, handle, idleTasks, jobs, until, url } from "./workload.js";
+import { BATCH, CONCURRENCY, countEvents, handle, idleTasks, jobs, until, url } from "./workload.js";
 
 const logger = new Logger(() => () => {});
 const pgPool = new pg.Pool({ connectionString: url, max: 20 });
@@ -10,7 +10,7 @@ pgPool.on("error", console.error).on("connect", (client) => client.on("error", c
 const utils = await makeWorkerUtils({ pgPool, logger });
 await utils.migrate();
 
-const batching = { worker: { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 } };
+const batching = { worker: { localQueue: { size: BATCH }, completeJobBatchDelay: 0, failJobBatchDelay: 0 } };
 const taskList = { job: async (input) => void handle(input) };
 for (const name of idleTasks(1)) taskList[name] = async () => {};
 const startWorker = (concurrency, preset) =>

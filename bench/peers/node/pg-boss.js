@@ -1,10 +1,9 @@
-// pg-boss, with a queue and a worker for each task. Draining calls fetch and complete directly, and a batch shares one
-// result. NOTIFY serializes commits, so the measured queue uses it only for the latency.
+// pg-boss, with a queue and a worker for each task. Two workers drain in burst mode, and a batch shares one result.
+// NOTIFY serializes commits, so the measured queue uses it only for the latency.
 
 import { PgBoss } from "pg-boss";
-import { CONCURRENCY, handle, idleTasks, range, url } from "./workload.js";
+import { BATCH, countEvents, handle, idleTasks, jobs, url } from "./workload.js";
 
-const LOOPS = 2;
 const boss = new PgBoss({ connectionString: url, max: 20, useListenNotify: true, openTelemetry: { enabled: false } });
 await boss.on("error", console.error).on("warning", console.error).start();
 await boss.createQueue("jobs");
@@ -13,22 +12,21 @@ for (const name of idleTasks(1)) {
   await boss.work(name, async () => {});
 }
 
-async function drainBatches() {
-  for (let batch; (batch = await boss.fetch("jobs", { batchSize: CONCURRENCY })).length;) {
-    for (const job of batch) handle(job.data);
-    await boss.complete(
-      "jobs",
-      batch.map((job) => job.id),
-    );
-  }
-}
-
+const batching = { batchSize: BATCH, localConcurrency: 2, burstWhenBatchFull: true };
+const handleBatch = async (batch) => batch.forEach((job) => handle(job.data));
 const toJob = (data) => ({ data });
 
 export default {
   submit: (input) => boss.send("jobs", input),
   submitBulk: (inputs) => boss.insert("jobs", inputs.map(toJob)),
-  drain: () => Promise.all(range(LOOPS).map(drainBatches)),
+  async drain(count) {
+    await Promise.all([countEvents(jobs, "started", count), boss.work("jobs", batching, handleBatch)]);
+    await boss.offWork("jobs", { wait: true }); // resolves once every batch is completed
+  },
+  async results() {
+    const { rows } = await boss.getDb().executeSql("select data from pgboss.job where name = 'jobs' and state = 'completed'");
+    return rows.map(({ data }) => data.number);
+  },
   async listen() {
     await boss.updateQueue("jobs", { notify: true });
     await boss.work("jobs", async ([job]) => handle(job.data));

@@ -15,6 +15,7 @@ const TASKS = 100;
 export const STEPS = 10;
 export const CALLERS = 64;
 export const CONCURRENCY = 256;
+export const BATCH = 500; // jobs in each fetch, for the engines that fetch and complete jobs in batches
 export const url = process.env.PEER_URL;
 export const jobs = new EventEmitter();
 
