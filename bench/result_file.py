@@ -24,6 +24,10 @@ def load() -> dict[str, Section]:
     return sections
 
 
+def describe_source(section: Section) -> str:
+    return "`{command}`, commit `{commit}`, on {machine}".format_map(section)
+
+
 def add_record_option(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--record", action="store_true", help="save to bench/results.json and update the docs")
 

@@ -16,7 +16,7 @@ from pathlib import Path
 import result_file
 
 from . import ratios, report
-from .engines import COMPARISONS, ENGINES, Engine
+from .engines import COMPARISONS, ENGINES, Engine, compared_store
 from .install import install
 from .measure import FAILURES, Figures, measure
 from .python.workload import TASKS
@@ -52,8 +52,10 @@ def parse_options() -> tuple[argparse.Namespace, list[Engine]]:
         if not any(matches(engine, wanted) for engine in engines):
             parser.error(f"no engine matches {wanted!r}; choose from {', '.join(engine.name for engine in engines)}")
     chosen = [each for each in engines if not options.filters or any(matches(each, f) for f in options.filters)]
-    if options.record and chosen != engines:
-        parser.error(f"--record needs all {len(engines)} engines, got {len(chosen)}")
+    stores = {compared_store(engine.store) for engine in chosen}
+    needed = [engine for engine in engines if compared_store(engine.store) in stores]
+    if options.record and chosen != needed:
+        parser.error(f"--record needs all {len(needed)} engines on {' and '.join(sorted(stores))}, got {len(chosen)}")
     return options, chosen
 
 
@@ -94,6 +96,13 @@ def write_report(results: report.Results, options: argparse.Namespace, machine: 
     (options.output / "peers.svg").write_text(report.chart(rows))
 
 
+def earlier_rows(name: str, measured_stores: set[str]) -> report.Rows:
+    """Returns the published rows of the other stores, each with the source that it has had so far."""
+    section = result_file.load().get(name, {"rows": []})
+    kept = [row for row in section["rows"] if compared_store(row["store"]) not in measured_stores]
+    return [{"source": result_file.describe_source(section)} | row for row in kept]
+
+
 def record(results: report.Results, options: argparse.Namespace) -> None:
     finished = [engine for engine, rounds in results.items() if len(rounds) == options.rounds]
     groups = {engine.group for engine in finished if engine.is_ours}
@@ -102,9 +111,14 @@ def record(results: report.Results, options: argparse.Namespace) -> None:
     if missing and not (options.partial and published):
         sys.exit(f"Nothing was recorded, because these engines are unfinished: {missing}. Continue with --resume.")
     arguments = [f"--{options.comparison}"] if options.comparison else []
+    arguments += options.filters
     arguments += ["--scale", f"{options.scale:g}"] if options.scale != 1 else []
     note = f"Rounds: {options.rounds}. Tasks in each app: {TASKS}." + (f" Not measured: {missing}." if missing else "")
     section, rows = options.comparison or "peers", report.medians(published)
+    rows += earlier_rows(section, {compared_store(engine.store) for engine in results})
+    for source in dict.fromkeys(row["source"] for row in rows if "source" in row):
+        stores = sorted({compared_store(row["store"]) for row in rows if row.get("source") == source})
+        note += f" The figures for {' and '.join(stores)} are from an earlier measurement: {source}."
     result_file.record(section, rows, program="./dev bench peers", arguments=arguments, note=note)
 
 

@@ -121,13 +121,18 @@ def format_figure(row: Row, figure: str) -> str:
     return f"{format_number(row[figure])} ±{max(abs(value / row[figure] - 1) for value in values):.0%}"
 
 
+def store_label(row: Row) -> str:
+    """Marks a row from an earlier measurement, which may have used another machine."""
+    return f"{row['store']}{' (earlier)' if 'source' in row else ''}"
+
+
 def tables(rows: Rows) -> str:
     parts = []
     for language, title, columns in TABLES:
         lines = []
         for row in engines_with(rows, language, *columns):
             name = f"**{OURS}**" if row["engine"] == OURS else f"{row['engine']} {row['version']}"
-            lines.append([name, row["store"], *(format_figure(row, figure) for figure in columns)])
+            lines.append([name, store_label(row), *(format_figure(row, figure) for figure in columns)])
         if lines:
             table = format_table(["Engine", "Store", *columns.values()], lines)
             parts.append(f"### {title} from {LANGUAGES[language]}\n\n{table}")
@@ -148,7 +153,7 @@ def chart(rows: Rows) -> str:
     shapes, top, bottom = [], 0, 0
     for index, (language, figure, title) in enumerate(CHARTS):
         left, top = (16, bottom) if index % 2 == 0 else (476, top)
-        values = {(row["engine"], row["store"]): row[figure] for row in engines_with(rows, language, figure)}
+        values = {(row["engine"], store_label(row)): row[figure] for row in engines_with(rows, language, figure)}
         y = top + 30
         if values:
             shapes.append(f'<text x="{left}" y="{y}" font-weight="bold">{html.escape(title)}</text>')
