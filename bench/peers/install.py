@@ -59,8 +59,8 @@ def install_from_conda(name: str, package: str) -> None:
     install_once(name, package, lambda folder: run(ROOT / "tool/conda-install", folder, package))
 
 
-def build_typescript_sdk() -> None:
-    sdk = ROOT / "sdk/typescript"
+def build_typescript_sdk(checkout: Path = ROOT) -> None:
+    sdk = checkout / "sdk/typescript"
     if not (sdk / "node_modules").exists():
         run("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error", folder=sdk)
     built = sdk / "dist/cjs/package.json"

@@ -1,0 +1,107 @@
+"""Counts the work of a bulk job, a lone job and a step on PostgreSQL, and fails if it has grown since the last release.
+
+Each release uses its own SDKs. The instructions are those of ff-server, without its timers. Unrelated work adds to some
+samples, so each figure is the lowest one.
+"""
+
+import argparse
+import math
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+from peers.report import format_number, format_table
+from peers.servers import FF_SERVER, ROOT, scratch_folder
+
+from .builds import SDKS, build_driver, build_last_release
+from .callgrind import Callgrind
+from .session import Session, open_session
+
+Figures = dict[tuple[str, str], float]  # by workload and count
+
+
+class Workload(NamedTuple):
+    actions: list[tuple[str, int]]
+    size: int  # jobs or steps in a sample
+    samples: int
+    needs_run: bool = False
+
+
+WORKLOADS = {
+    "lone job": Workload([("start", 0), ("finish", 0)], 1, 16),
+    "step": Workload([("steps", 10)], 10, 8, needs_run=True),
+    "bulk job": Workload([("bulk", 500)], 500, 4),
+}
+# Valgrind is slow enough for timers to add statements, so exact.py checks those instead.
+TOLERANCES = {"instructions": 0.03, "statements": math.inf, "round trips": math.inf, "logged bytes": 0.03}
+# Timing decides how many jobs share a commit.
+BULK_TOLERANCES = {"instructions": 0.05, "statements": 0.5, "round trips": 0.5, "logged bytes": 0.03}
+LOG_POSITION = "SELECT pg_current_wal_insert_lsn() - '0/0'"
+
+
+def take_sample(session: Session, callgrind: Callgrind, workload: Workload) -> dict[str, int]:
+    if workload.needs_run:
+        session.perform("start")
+    logged, instructions = int(session.postgres.sql(LOG_POSITION)), callgrind.read_total()
+    trips = [trip for action in workload.actions for trip in session.perform(*action)]
+    sample = {
+        "instructions": callgrind.read_total() - instructions,
+        "statements": sum(map(len, trips)),
+        "round trips": len(trips),
+        "logged bytes": int(session.postgres.sql(LOG_POSITION)) - logged,
+    }
+    if workload.needs_run:
+        session.perform("finish")
+    return sample
+
+
+def measure(sdk: str, checkout: Path, program: Path) -> Figures:
+    figures: Figures = {}
+    with scratch_folder() as folder:
+        callgrind = Callgrind(folder)
+        with open_session(folder, program, build_driver(sdk, checkout, folder), callgrind.wrapper) as session:
+            session.perform("work", 100)
+            callgrind.start()
+            for name, workload in WORKLOADS.items():
+                _warm_up, *samples = (take_sample(session, callgrind, workload) for _ in range(1 + workload.samples))
+                for count in TOLERANCES:
+                    values = sorted(sample[count] for sample in samples)
+                    figures[name, count] = values[0] / workload.size
+                    print(f"{checkout.name}, {sdk}, {name}, {count}:", *values, file=sys.stderr)
+    return figures
+
+
+def compare(sdk: str, old: Figures, new: Figures) -> Iterator[list[str]]:
+    """The last cell of a row is empty unless the count has grown by more than its tolerance."""
+    for (name, count), before in old.items():
+        after, tolerance = new[name, count], (BULK_TOLERANCES if name == "bulk job" else TOLERANCES)[count]
+        drift = f"over {tolerance:.0%}" if after > before * (1 + tolerance) else ""
+        yield [sdk, name, count, format_number(before), format_number(after), f"{after / before - 1:+.1%}", drift]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="./dev bench counts", description=__doc__)
+    parser.add_argument("--sdk", choices=SDKS, help="default: all")
+    parser.add_argument("--baseline", type=Path, help="a checkout after `./dev build` (default: the last release)")
+    options = parser.parse_args()
+    if not shutil.which("valgrind"):
+        parser.error("valgrind is not in PATH. Install it, for example with `apt-get install valgrind`.")
+    baseline = (options.baseline or build_last_release()).resolve()
+    if not (old_server := baseline / "build/release/ff-server").exists():
+        parser.error(f"{old_server} does not exist. Run `./dev build` in {baseline}.")
+    os.environ.pop("FF_MODULE_DIR", None)  # each server must load its own modules
+    os.environ["PATH"] = f"{subprocess.check_output(ROOT / 'tool/node-path', text=True).strip()}:{os.environ['PATH']}"
+    rows: list[list[str]] = []
+    for sdk in [options.sdk] if options.sdk else SDKS:
+        rows += compare(sdk, measure(sdk, baseline, old_server), measure(sdk, ROOT, FF_SERVER))
+    print(format_table(["SDK", "Workload", "Count", "Baseline", "Now", "Change", "Drift"], rows))
+    if drifted := sum(bool(row[-1]) for row in rows):
+        sys.exit(f"{drifted} of {len(rows)} counts have grown. Remove the cost, or name it in the changelog.")
+
+
+if __name__ == "__main__":
+    main()
