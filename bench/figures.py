@@ -62,6 +62,7 @@ BLOCKS: dict[str, Callable[[Rows], str]] = {
     "engine": table_of(work="Workload", store="Store", per_s="Lifecycles/s", p50_ms="p50, ms", p99_ms="p99, ms"),
     "footprint": table_of(store="Store", run="Run", stored="Stored, bytes", log="Log, bytes", trips="Round trips"),
     "isolated": report.isolated,
+    "large-burst": table_of(store="Store", runs="Runs", idle="Idle, MB", one="1 client, MB", many="32 clients, MB"),
     "large-family": table_of(
         store="Store",
         action="Action",

@@ -1,7 +1,8 @@
-"""Measures large stores and large families of runs, for doc/guides/capacity.md.
+"""Measures large stores and large families of runs, and the memory of a burst.
 
 `stores` compares common calls on a store with a million finished and a million sleeping runs, and on one with a tenth
 of that. It needs about 6 GB of memory and 10 GB of disk. `family` cancels and erases a run with 100,000 descendants.
+`burst` measures the peak memory of ff-server while 100,000 runs are submitted.
 """
 
 import argparse
@@ -11,6 +12,7 @@ from figures import BLOCKS
 from peers.report import Rows
 from peers.servers import scratch_folder
 
+from .burst import measure_burst
 from .calls import compare
 from .family import measure_family
 from .stores import STORES
@@ -18,7 +20,7 @@ from .stores import STORES
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="./dev bench large", description=__doc__)
-    parser.add_argument("part", choices=("stores", "family"))
+    parser.add_argument("part", choices=("stores", "family", "burst"))
     parser.add_argument("--store", action="append", choices=STORES, help="repeatable (default: all)")
     parser.add_argument("--scale", type=float, default=1, help="multiplies the number of runs (default: 1)")
     parser.add_argument("--rounds", type=int, default=7, help="alternating pairs for `stores` (default: 7)")
@@ -31,6 +33,9 @@ def main() -> None:
             if options.part == "family":
                 with STORES[name](folder, 0) as store:
                     rows += measure_family(name, folder, store, runs)
+            elif options.part == "burst":
+                with STORES[name](folder, 0) as store:
+                    rows.append(measure_burst(name, folder, store.url, runs))
             else:
                 with STORES[name](folder, runs) as small, STORES[name](other, 10 * runs) as large:
                     rows += compare(name, small, large, options.rounds)

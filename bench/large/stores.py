@@ -17,6 +17,8 @@ POSTGRES_SEED_RUNS = 10_000  # the others are copied in SQL, which is several ti
 def fill(folder: Path, url: str, runs: int) -> None:
     if not runs:
         return
+    if not runs:
+        return
     program, source = folder / "fill", Path(__file__).with_name("fill.c")
     library = [f"-L{FF.parent}", f"-Wl,-rpath,{FF.parent}", "-lflowfabric", "-pthread"]
     subprocess.run(["cc", f"-I{ROOT}/include", source, "-o", program, *library], check=True)

@@ -110,12 +110,13 @@ problems += [f"README.md: {problem}" for problem in headline_problems(headlines,
 swapped = [[*line[:3], line[4], line[3], *line[5:]] for line in lines]
 if not problems and not any(speed_problems(header, *swapped)):
     problems.append("this test accepts a table that mixes the two submit methods")
+figures = (ROOT / "doc/internals/benchmarks.md").read_text()
 chart = (ROOT / "doc/peers.svg").read_text()
 for language in LANGUAGES:
-    table = texts["doc/reference/comparison.md"].partition(f"### Jobs from {language}\n")[2].partition("###")[0]
+    table = figures.partition(f"### Jobs from {language}\n")[2].partition("###")[0]
     for column in "Jobs/s, single submits", "Jobs/s, bulk submits":
         if column not in table:
-            problems.append(f"comparison.md must show {column!r} for {language}")
+            problems.append(f"benchmarks.md must show {column!r} for {language}")
         if language in CHARTED_LANGUAGES and f"{language}: {column}" not in chart:
             problems.append(f"peers.svg must show {column!r} for {language}")
 sys.exit("\n".join(problems) or 0)
