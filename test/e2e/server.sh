@@ -113,10 +113,9 @@ has err FF_AUTO_RECLAIM_DELAY_MS
 hasnt err FF_LEASE_RENEWED_EVENTS
 "$FFSERVER" --version | grep -q '^ff-server [0-9]' || fail 'no version'
 
-# every route is in the documentation, and nothing else
-"$FFSERVER" --routes | sed 's/^/    /' >routes
-sed -n 's/^\(    [A-Z]* *\/v1\/.*\)$/\1/p' "$SOURCE_DIR/doc/reference/configuration.md" >documented
-cmp -s routes documented || fail "doc/reference/configuration.md lists other routes: $(diff routes documented)"
+# The named routes are a public interface, so a change to them must be deliberate.
+"$FFSERVER" --routes >routes
+diff routes "$SOURCE_DIR/test/e2e/named_routes.txt" || fail 'test/e2e/named_routes.txt lists other routes'
 
 # ---- a server on a file ----
 FF_BOGUS=1 FF_POSTGRES_POOL_SIZE=10 FF_SCHEDULER_MODE=global FF_FORCE_LUA_RELOAD=1 FF_RETENTION_MS=604800000 \

@@ -86,8 +86,12 @@ def tables(document: dict[str, Any]) -> None:
             query = [p for p in route.get("parameters", []) if p["in"] == "query"]
             query = [p for p in query if p["name"] not in ("task", "kind")]  # the page describes them once
             rows += [(f"`?{p['name']}=`", p["schema"]["description"]) for p in query]
-            print(f"| `{method.upper()} {path}` | {route['summary']} |\n|---|---|")
-            print("".join(f"| {name} | {about} |\n" for name, about in rows))
+            heading = f"| `{method.upper()} {path}` | {route['summary']} |"
+            if path in ("/v1/runs", "/v1/runs/{run}/retry"):
+                print(f"{heading}\n|---|---|")
+                print("".join(f"| {name} | {about} |\n" for name, about in rows))
+            else:  # the page names the parameters, and leaves their descriptions to OpenAPI
+                print(f"{heading} {', '.join(name for name, _ in rows) or 'none'} |\n")
 
 
 def main() -> None:
