@@ -10,6 +10,7 @@ import zoneinfo
 from collections import defaultdict, deque
 from dataclasses import dataclass
 
+import httpx2
 import pytest
 from flowfabric import BadValue
 from flowfabric._agents.context_changes import ContextChanges, Snapshot
@@ -91,6 +92,13 @@ def test_an_orm_model_may_load_a_column_but_not_change_it():
         row.note = "loaded"
     with pytest.raises(BadValue, match="with its ID"), rejecting_changes([row]):
         row.status = "paid"
+
+
+def test_a_client_can_be_the_whole_context():
+    client = httpx2.Client(transport=httpx2.MockTransport(lambda request: httpx2.Response(200)), trust_env=False)
+    snapshot = Snapshot(client)
+    client.get("http://127.0.0.1/")
+    assert not snapshot.changes()
 
 
 def test_a_root_model_is_rebuilt():

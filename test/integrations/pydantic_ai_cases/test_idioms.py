@@ -77,15 +77,17 @@ def test_a_lost_change_to_deps_is_a_warning_in_other_apps(flowfabric_app, caplog
     assert "save_deps=True" in caplog.text
 
 
-def test_an_event_handlers_changes_to_deps_are_saved():
+def test_an_event_handler_and_a_validator_change_deps():
     async def note(ctx, events):
         ctx.deps.extend([event.event_kind async for event in events])
 
     async def converse(task):
         await durable(save_deps=True, event_stream_handler=note).run("Hi", deps=(kinds := []))
+        checked = Tool(lambda: None, name="send", args_validator=lambda ctx: ctx.deps.append("validated"))
+        await durable(checked, save_deps=True).run("Hi", deps=kinds)
         return kinds
 
-    assert "part_start" in run_three_ways(converse).result
+    assert {"part_start", "validated"} <= set(run_three_ways(converse).result)
 
 
 def test_hooks_and_parallel_tools_change_the_same_list():

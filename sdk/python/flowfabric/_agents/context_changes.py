@@ -26,7 +26,11 @@ locks: weakref.WeakKeyDictionary[AsyncTask, dict[int, asyncio.Lock]] = weakref.W
 def members_of(holder: Any) -> dict[Any, Any]:
     if isinstance(holder, dict):
         return dict(holder)
-    return dict(enumerate(holder)) if isinstance(holder, SEQUENCES) else fields_of(holder)
+    if isinstance(holder, SEQUENCES):
+        return dict(enumerate(holder))
+    kind = type(holder)
+    is_client = not is_record(kind) and (hasattr(kind, "close") or hasattr(kind, "aclose"))  # as the whole context
+    return {name: value for name, value in fields_of(holder).items() if not (is_client and name.startswith("_"))}
 
 
 def is_mutable(holder: Any) -> bool:

@@ -83,7 +83,7 @@ class BoundStep:
         defaults = {"model": backend.model_options, "tool": backend.tool_options}.get(operation.config_role, {})
         options = cast(StepOptions, config or defaults)
         ctx = context_of(params)
-        can_change_deps = backend.has_event_handler or isinstance(operation.operation_id, ToolsetCallToolId)
+        can_change_deps = backend.has_event_handler or operation.config_role != "model"
         deps = ctx.deps if ctx and can_change_deps else None
         changes = ContextChanges(deps)
         was_executed = False
