@@ -30,13 +30,15 @@ from servers import (
     until,
 )
 
-MANUAL = (Path(__file__).parents[3] / "doc/guides/backups.md").read_text()
+REPOSITORY = Path(__file__).parents[3]
+MANUAL = (REPOSITORY / "doc/guides/backups.md").read_text()
 NODE_SETTINGS = "--repl-diskless-sync-delay", "0", "--cluster-node-timeout", "600000", "--appendfsync", "no"
 
 
 def run_script(work, name, *arguments, **variables):
-    """Returns the exit status of the guide's script."""
-    (script,) = re.findall(rf"```bash\n(# {name} .*?)```", MANUAL, re.DOTALL)
+    """Returns the exit status of a script that the guide shows or links to."""
+    shown = re.search(rf"```bash\n(# {name} .*?)```", MANUAL, re.DOTALL)
+    script = shown[1] if shown else (REPOSITORY / "packaging/backup" / name).read_text()
     folders = [str(Path(program(tool)).parent) for tool in ("pg_dump", "valkey-cli")]
     environment = {**os.environ, **variables, "PATH": os.pathsep.join([*folders, os.environ["PATH"]])}
     command = ["bash", "-c", script, name, *map(str, arguments)]
