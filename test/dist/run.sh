@@ -9,7 +9,7 @@ SOURCE_DIR=$(cd "$(dirname "$0")/../.." && pwd)
 "$SOURCE_DIR/tool/install-packages" dist
 # shellcheck source=test/go/env.inc
 . "$SOURCE_DIR/test/go/env.inc"
-PATH=$("$SOURCE_DIR/tool/conda-path" nodejs=22 crane kubernetes-helm):$PATH
+PATH=$("$SOURCE_DIR/tool/conda-path" nodejs=22 crane kubernetes-helm=4.2):$PATH
 umask 022
 work=$(mktemp -d)
 trap 'rm -rf --one-file-system "$work"' EXIT

@@ -14,11 +14,11 @@ email = test@example.com
 """
 SAVED_ERROR_PROGRAM = """package main
 
-import ("errors"; "fmt"; "MODULE")
+import ("fmt"; "MODULE")
 
 func main() {
 	saved := &flowfabric.Failure{Details: []byte(`{"go_errors": [{"type": "*flowfabric.PanicError"}]}`)}
-	fmt.Println(errors.As(saved, new(*flowfabric.PanicError)))
+	fmt.Println(saved.As(new(*flowfabric.PanicError)))
 }
 """
 

@@ -17,7 +17,7 @@ def write_chart(registry: str | None, output: Path, work: Path) -> None:
         if values.count(DEFAULT_IMAGE) != 1:
             raise ValueError(f"the chart's values.yaml must have exactly one line '{DEFAULT_IMAGE.strip()}'")
         path.write_text(values.replace(DEFAULT_IMAGE, f"\n  repository: {registry}/flowfabric"), "utf-8")
-    helm = Path(run("tool/conda-path", "kubernetes-helm"), "helm")
+    helm = Path(run("tool/conda-path", "kubernetes-helm=4.2"), "helm")
     run(helm, "package", chart, "--version", VERSION, "--app-version", VERSION, "--destination", work)
     # Helm's file name is also that of the npm package.
     (work / f"flowfabric-{VERSION}.tgz").rename(output / f"flowfabric-chart-{VERSION}.tgz")
