@@ -67,7 +67,7 @@ bool event_loop_defers_write(struct engine *e) {
   return true;
 }
 
-/* A thread that queues a call and skips the wake-up does so before the role is released, so this check sees the call. */
+/* Other threads skip their wake-ups only before the role is released, so this check sees their calls. */
 static void leave_writes_to_writer(struct engine *e) {
   if (e->queue.requests) writes_wake(e);
   loop.has_deferred_write = false;
