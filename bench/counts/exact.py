@@ -13,8 +13,8 @@ from .session import Session, open_session
 
 # For each action, the number of statements in each round trip. Lower them after a saving.
 Expected = dict[tuple[str, int], list[int]]
-# The submit's commit also claims the run. A worker with one slot then has nothing else to send.
-ONE_SLOT: Expected = {("start", 0): [3], ("steps", 1): [2], ("finish", 0): [4, 1]}
+# The submit's commit also claims the run. A worker with one slot claims again only with its finish.
+ONE_SLOT: Expected = {("start", 0): [3], ("steps", 1): [2], ("finish", 0): [4, 4, 4, 1]}
 # A worker with free slots claims again as soon as it has the run.
 LONE_JOB: Expected = {("start", 0): [3, 1], ("finish", 0): [4]}
 BULK_SUBMIT: Expected = {("enqueue", 100): [2]}

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the Go SDK under the race detector. FF and FFSERVER name the programs.
-# usage: run.sh FOLDER lint|tests|integration|scenarios|[mixed_]programs|sagas|saga_recovery|behavior_tables|rules|install [ARGS]
+# usage: run.sh FOLDER lint|tests|integration|scenarios|[mixed_]programs|sagas|saga_recovery|behavior_tables|rules|counts|install [ARGS]
 set -eu
 SOURCE_DIR=$(cd "$(dirname "$0")/../.." && pwd)
 mkdir -p "$1"
@@ -30,7 +30,7 @@ test_oldest_toolchain() {
 }
 
 lint() {
-  unformatted=$(gofmt -l "$sdk" "$here" "$SOURCE_DIR/bench/peers/go")
+  unformatted=$(gofmt -l "$sdk" "$here" "$SOURCE_DIR/bench")
   [ -z "$unformatted" ] || fail "run gofmt -w on $unformatted"
   [ "$(go -C "$sdk" list -m all)" = flowfabric ] || fail 'the SDK must need only the standard library'
   [ -z "$(go -C "$sdk" list -f '{{join .CgoFiles " "}}' ./...)" ] || fail 'the SDK must not use cgo'
@@ -76,6 +76,9 @@ case $part in
   # doc/guides/workers.md lists these differences.
   rules) python3 "$conformance/worker_rules.py" --without isolation --without freezing --without hung_slots \
     "$@" "$driver" rules ;;
+  counts)
+    go -C "$sdk" build -o "$folder/counts" "$SOURCE_DIR/bench/counts/drivers/driver.go"
+    PYTHONPATH=$SOURCE_DIR/bench python3 -m counts.exact "$folder/counts" ;;
   install) "$here/install.sh" ;;
   *) fail "run.sh: unknown part '$part'" ;;
 esac

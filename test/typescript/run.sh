@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the TypeScript SDK in a copy that all parts share. FF and FFSERVER name the programs.
-# usage: run.sh FOLDER build|lint|tests|loopback|[client_]scenarios|programs|sagas|saga_recovery|behavior_tables|worker_rules|package|stacks|frameworks|nextjs|orms|ai-releases|docs|release [ARGS]
+# usage: run.sh FOLDER build|lint|tests|loopback|[client_]scenarios|programs|sagas|saga_recovery|behavior_tables|worker_rules|counts|package|stacks|frameworks|nextjs|orms|ai-releases|docs|release [ARGS]
 set -eu
 SOURCE_DIR=$(cd "$(dirname "$0")/../.." && pwd)
 source=$SOURCE_DIR/sdk/typescript conformance=$SOURCE_DIR/sdk/conformance part=$2
@@ -50,6 +50,9 @@ case $part in
   saga_recovery) exec python3 "$conformance/recovery_programs.py" "$@" node out/test/drivers/sagas.js ;;
   behavior_tables) exec python3 "$conformance/behavior_tables.py" "$@" node out/test/drivers/sagas.js ;;
   worker_rules) exec python3 "$conformance/worker_rules.py" "$@" node out/test/drivers/rules.js ;;
+  counts)
+    export PYTHONPATH="$SOURCE_DIR/bench"
+    exec python3 -m counts.exact node "$SOURCE_DIR/bench/counts/drivers/driver.mjs" "$PWD/dist/cjs/index.js" ;;
   release) # packs the static programs that tool/wheels has built, and tests those packages
     set -- "linux-$(node -p process.arch)=$SOURCE_DIR/build/static"
     [ ! -e "$SOURCE_DIR/build/static-aarch64/ff" ] || set -- "$@" "linux-arm64=$SOURCE_DIR/build/static-aarch64"

@@ -24,7 +24,9 @@ export default {
     await boss.offWork("jobs", { wait: true }); // resolves once every batch is completed
   },
   async results() {
-    const { rows } = await boss.getDb().executeSql("select data from pgboss.job where name = 'jobs' and state = 'completed'");
+    const { rows } = await boss
+      .getDb()
+      .executeSql("select data from pgboss.job where name = 'jobs' and state = 'completed'");
     return rows.map(({ data }) => data.number);
   },
   async listen() {
