@@ -548,22 +548,33 @@ static void a_migration_waits_for_no_dump(void **state) {
   assert_fine(try_open(url));
 }
 
+/* Unlike a run, a lane is always sent in a composite type. */
+static enum store_outcome insert_lane(struct place *p, const char *name) {
+  struct lane lane = {.head.version = 1, .lane_id = ff_text(name)};
+  struct record_write write = {RECORD_INSERT, RECORD_KIND_lane, &lane};
+  struct store_group group = {
+      .changes = {.writes = &write, .write_count = 1, .valid_until = INT64_MAX}};
+  const void *record;
+  assert_fine(load(p->writer, numbered(2), &record));
+  assert_fine(store_apply(p->writer, &group, 1, &error));
+  return group.outcome;
+}
+
 /* A newer version came and went while this process was running: its types were made anew. */
 static void a_schema_that_comes_back(void **state) {
   (void)state;
   struct place p;
   const void *record;
-  enum store_outcome outcome;
   char url[256];
   url_on(server.port[0], "back", "", url, sizeof url);
   place_open(&p, url, NULL);
   insert_one(&p, 1);
+  assert_int_equal(insert_lane(&p, "before"), STORE_APPLIED);
   sql("UPDATE back.meta SET generation=1,fingerprint=0");
   assert_refused(load(p.writer, numbered(1), &record), FF_CODE_unavailable, "upgrade");
   assert_fine(try_upgrade(url));
-  assert_fine(load(p.writer, numbered(2), &record));
-  assert_fine(write_one(p.writer, RECORD_INSERT, numbered(2), 0, &outcome));
-  assert_int_equal(outcome, STORE_CONFLICT); /* the batch runs again */
+  assert_int_equal(insert_lane(&p, "after"), STORE_CONFLICT); /* the batch runs again */
+  assert_int_equal(insert_lane(&p, "after"), STORE_APPLIED);
   insert_one(&p, 2);
   place_close(&p);
 }

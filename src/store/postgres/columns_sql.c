@@ -35,8 +35,7 @@ static void append_equation(const struct column_plan *plan, unsigned column, str
 static void append_match(const struct column_plan *plan, unsigned column, struct buffer *out) {
   if (column == 0 && plan->arrays)
     buffer_printf(out, "\"%s\"=ANY(ARRAY[r.c0])", column_name(plan, column));
-  else
-    append_equation(plan, column, out);
+  else append_equation(plan, column, out);
 }
 
 static void append_unnest(const struct column_plan *plan, unsigned column, struct buffer *out) {

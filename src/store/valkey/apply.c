@@ -189,8 +189,8 @@ static void put_patch(struct apply *a, const struct valkey_row *row, size_t from
   a->commands++;
 }
 
-/* Encodes a cached run that this process has written, in c->low. If the format was raised meanwhile, the row can have any
- * form that the process has used. Sets *max_len, and returns the start of the row that is certain. */
+/* Encodes a cached run that this process has written, in c->low. If the format was raised meanwhile, the row can have
+ * any form that the process has used. Sets *max_len, and returns the start of the row that is certain. */
 static struct ff_str encode_cached_run(struct valkey_session *c, const struct execution *run,
                                        size_t *max_len) {
   unsigned forms = atomic_load(&c->store->written_forms);

@@ -1,4 +1,4 @@
-"""Packed history entries on PostgreSQL read like ordinary rows, and the compact forms of format 10 wait for the raise."""
+"""Packed history entries on PostgreSQL read like ordinary rows, and format 10's compact forms wait for the raise."""
 
 import json
 import os
@@ -90,9 +90,10 @@ def packs_equal_rows(work: pathlib.Path) -> None:
         pack_count = count_packs(postgres)
         assert pack_count > count_packs(postgres, "copy") == 0
 
+        file_url = f"sqlite:{work}/imported.db"
         ff_output("--url", postgres.url, "export", run_ids[-1], f"{work}/export")
-        ff_output("--url", f"sqlite:{work}/imported.db", "import", f"{work}/export")
-        imported = ff_output("--url", f"sqlite:{work}/imported.db", "call", "list_events", f"execution_id={run_ids[-1]}")
+        ff_output("--url", file_url, "import", f"{work}/export")
+        imported = ff_output("--url", file_url, "call", "list_events", f"execution_id={run_ids[-1]}")
         assert ("acquired" in imported, "success" in imported) == (True, True), imported
 
         with serving(postgres.url, work) as packed, running(unpacked := dev_server(copy_url, work / "copy.log")):
