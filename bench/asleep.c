@@ -1,7 +1,7 @@
 /*
- * What durable steps cost when there are many. `steps.kept`: a new worker passes over 10,000 kept steps of one
- * execution. `steps.asleep`: memory for each of 100,000 executions that sleep in a step, and a tenth as many that
- * wake up at once, claimed beside as many fresh ones. `steps.wake`: only that last comparison.
+ * The cost of large numbers of steps. `steps.kept`: a new worker skips 10,000 saved steps of one run. `steps.asleep`:
+ * the memory for each of 100,000 sleeping runs, and the time to claim a tenth as many that wake at once, compared with
+ * as many new runs. `steps.wake`: only that last comparison.
  */
 #include "cli/args.h"
 #include "bench.h"
@@ -13,7 +13,7 @@
 enum { KEPT = 10000, ASLEEP = 100000, WOKEN = 10000, AT_ONCE = 1000, LEASE_MS = 600000 };
 #define DAY_MS 86400000
 
-/* ---- kept ---- */
+/* ---- saved steps ---- */
 
 struct kept {
   struct ff_engine *engine;
@@ -53,7 +53,7 @@ static bool save(struct kept *k, const struct ff_handle *handle) {
   return (ok || bench_give_up(&k->trouble, &error)) && !k->trouble.any;
 }
 
-/* An execution with its steps, given back. */
+/* Creates a run with saved steps, and releases it. */
 static bool prepare(struct kept *k) {
   struct ff_submit_args submit = FF_ARGS(submit);
   struct ff_claim_args claim = FF_ARGS(claim);
@@ -136,7 +136,7 @@ int bench_steps_kept(struct bench *b) {
 
 /* ---- asleep ---- */
 
-/* Until so many are claimed; the time it took, or -1. */
+/* Claims `count` runs. Returns the elapsed time, or -1. */
 static double claim_all(struct ff_engine *engine, const char *lane, uint64_t count,
                         struct ff_error *error) {
   struct ff_str lanes = ff_text(lane);
@@ -178,7 +178,7 @@ struct sleepers {
   double bytes_each, due_s, fresh_s, due_cpu_us, fresh_cpu_us; /* us: each */
 };
 
-/* What each costs is what the second half adds: by then every cache is as full as it gets. */
+/* Measures only the memory that the second half adds, because the caches are full by then. */
 static bool fill(struct ff_engine *engine, struct sleepers *s, struct ff_error *error) {
   uint64_t half = s->count / 2;
   int64_t tomorrow = cli_now_ms() + DAY_MS;
@@ -189,7 +189,7 @@ static bool fill(struct ff_engine *engine, struct sleepers *s, struct ff_error *
   return true;
 }
 
-/* They wake up together, a while after the last one has gone to sleep. */
+/* All runs wake together, shortly after the last one has gone to sleep. */
 static bool wake(struct ff_engine *engine, struct sleepers *s, struct ff_error *error) {
   int64_t due_at = cli_now_ms() + 2000 + (int64_t)s->due;
   if (!submit_all(engine, "bench-fresh", s->due, error) ||

@@ -1,6 +1,6 @@
 /*
- * `limits`: throughput of executions that name two limits by key, in turns with the same without. `limits.one`: the
- * same for one limit that all name, through two engines where the store takes them.
+ * `limits`: the throughput of runs that name two keyed limits, alternating with runs that name none. `limits.one`: the
+ * same for one limit that all runs share, through two engines if the store supports that.
  */
 #include "cli/args.h"
 #include "bench.h"
@@ -12,9 +12,9 @@ enum { KEYS = 1000, RUNNING = 64, RUNS = 5, EXECUTIONS = 100000, ENGINES_MAX = 2
 
 struct limited {
   const char *work, *says;
-  unsigned keys;         /* two limits by key, with one of so many */
-  const char *limit;     /* one that all name */
-  const char *limits[2]; /* what is defined */
+  unsigned keys;         /* the number of keys of the two keyed limits */
+  const char *limit;     /* a limit that all runs name */
+  const char *limits[2]; /* the limits to define */
   unsigned engines;
 };
 
@@ -51,7 +51,7 @@ static void run_one(void *shared, unsigned index) {
   e->codes[index] = e->phase(e->b, &e->loads[index]);
 }
 
-/* On all engines at once; adds the time that it took. */
+/* Runs a phase on all engines concurrently, and adds the elapsed time to *ns. */
 static int run_phase(struct engines *e, int (*phase)(struct bench *, struct bench_load *),
                      int64_t *ns) {
   e->phase = phase;
@@ -62,7 +62,7 @@ static int run_phase(struct engines *e, int (*phase)(struct bench *, struct benc
   return code;
 }
 
-/* Its rate is that of both phases together. `limited` NULL: without limits. */
+/* Measures the combined rate of both phases. `limited` is NULL for a load without limits. */
 static int measure(struct engines *e, uint64_t n, const struct limited *limited,
                    struct figures *out) {
   struct bench *b = e->b;
@@ -90,7 +90,7 @@ static int measure(struct engines *e, uint64_t n, const struct limited *limited,
   return code;
 }
 
-/* On a store of its own, where that can be made. */
+/* Uses a fresh store if one can be created. */
 static int run_load(struct bench *b, uint64_t n, unsigned engines, const struct limited *limited,
                     struct figures *out) {
   struct engines e = {.b = b};

@@ -1,8 +1,9 @@
 /*
- * `limits.waiting`: claims where much waits behind full limits, beside claims in a lane in which nothing does.
+ * `limits.waiting`: compares claims in a queue where many runs wait for full limits with claims in a queue where none
+ * do.
  *
- * A thousand keys are full, and their work came first; behind it wait as many executions as -n says, a million by
- * themselves, that have room. Then their limit is closed and raised again.
+ * A thousand keys are full, and their runs are first in the queue. They are followed by -n runs (a million by default)
+ * whose limit has capacity. That limit is then closed and raised again.
  */
 #include "bench.h"
 #include "cli/args.h"
@@ -20,7 +21,7 @@ struct waiting {
 
 /* ---- calls ---- */
 
-/* Each names the limit `key`, one of a thousand keys, and perhaps others; key NULL: none. */
+/* Each run names the limit `key` with one of a thousand keys, and any `others`. A NULL key means no limits. */
 static bool create(struct waiting *w, const char *lane, uint64_t count, const char *key,
                    const char *others) {
   struct ff_create_execution_args items[PAGE];
@@ -49,7 +50,7 @@ static bool limit(struct waiting *w, const char *name, uint32_t running) {
   return ff_set_limit(w->engine, &args, NULL, &w->error) == FF_OK;
 }
 
-/* One a call, as a worker takes them. *first: how long the first took; *all: all of them. */
+/* Claims one run per call, like a worker. Reports the time of the first claim and of all claims. */
 static bool claim(struct waiting *w, const char *lane, uint32_t count, struct bench_times *times,
                   double *first_ms, double *all_ms) {
   struct ff_str lanes[] = {ff_text(lane)};
@@ -80,7 +81,7 @@ static bool claim(struct waiting *w, const char *lane, uint32_t count, struct be
 /* ---- the figures ---- */
 
 struct figures {
-  uint32_t claims; /* of each of the three */
+  uint32_t claims; /* in each of the three measurements */
   struct bench_times empty, waiting, raised;
   double first_empty, first_waiting, first_raised, all_empty, all_waiting, all_raised;
 };

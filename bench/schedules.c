@@ -1,6 +1,6 @@
 /*
- * `schedules`: 10,000 schedules that are due at one instant, until each has made its run; on PostgreSQL and Valkey two
- * servers race. `schedules.idle`: what a server costs that has 100,000 of them, between their times.
+ * `schedules`: the time until 10,000 schedules that are due at once have created their runs. On PostgreSQL and Valkey,
+ * two servers compete. `schedules.idle`: the cost of a server with 100,000 schedules while none is due.
  */
 #include "cli/args.h"
 #include "bench.h"
@@ -18,13 +18,13 @@ enum { DUE = 10000, IDLE = 100000, CALLERS = 64, PAGE = 1000, SECONDS = 20 };
 struct schedules {
   struct bench *b;
   struct ff_engine *engine;
-  const char *lane; /* and namespace */
+  const char *lane; /* also the namespace */
   char expression[64];
   uint64_t count;
   struct bench_trouble trouble;
 };
 
-/* ---- making them ---- */
+/* ---- creating schedules ---- */
 
 static void put(void *shared, unsigned caller) {
   struct schedules *s = shared;
@@ -55,7 +55,7 @@ static bool all_of_page_ran(const struct ff_schedules *page) {
   return true;
 }
 
-/* Looks again at the first page in which some have made none. */
+/* Polls the first page that has a schedule without a run. */
 static int wait_for_runs(struct schedules *s, int64_t until_ms) {
   struct ff_list_schedules_args args = FF_ARGS(list_schedules);
   struct ff_error error = {0};
@@ -79,7 +79,7 @@ static int wait_for_runs(struct schedules *s, int64_t until_ms) {
   return bench_stopped() ? CLI_INTERRUPTED : CLI_OK;
 }
 
-/* How many there are, and when the last one was made. */
+/* Counts the runs, and finds when the last one was created. */
 static int count_runs(struct schedules *s, uint64_t *count, int64_t *last_ms) {
   struct ff_query_executions_args args = FF_ARGS(query_executions);
   struct ff_error error = {0};
@@ -101,7 +101,7 @@ static int count_runs(struct schedules *s, uint64_t *count, int64_t *last_ms) {
   return CLI_OK;
 }
 
-/* The next full minute by which all of them are there. */
+/* The next full minute by which all schedules will have been created. */
 static int64_t choose_instant(struct schedules *s) {
   int64_t at_ms = (cli_now_ms() + 10000 + (int64_t)s->count) / MINUTE_MS * MINUTE_MS + MINUTE_MS;
   int64_t minute = at_ms / MINUTE_MS;
@@ -162,9 +162,9 @@ int bench_schedules(struct bench *b) {
   return code;
 }
 
-/* ---- between their times ---- */
+/* ---- idle schedules ---- */
 
-/* In ms of CPU time, of the server. */
+/* Returns the server's CPU time in ms. */
 static double watch(const struct bench_store *store, int64_t seconds) {
   pid_t pid = bench_server_pid(store->server);
   bench_sleep_until_ns(bench_now_ns() + SETTLE_NS);

@@ -1,8 +1,8 @@
 /*
- * `steps`: one execution after the other whose worker keeps ten steps, each in a commit of its own. Beside `chain`,
- * which does the same in ten executions.
+ * `steps`: sequential runs that each save ten steps, with one commit per step. Compare with `chain`, which does the
+ * same in ten runs.
  *
- * Its time runs from the call that claims it to the answer of the call that completes it.
+ * A run is timed from the call that claims it until the call that completes it returns.
  */
 #include "cli/args.h"
 #include "bench.h"

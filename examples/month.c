@@ -1,7 +1,7 @@
 /*
- * A test of work that takes a month, over in milliseconds: the clock of this engine stands still until it is moved.
+ * Tests a month of work in milliseconds, using an engine whose clock moves only when the test advances it.
  *
- * A bill cannot be sent at first and is tried again each day; a reminder follows after thirty.
+ * Sending a bill fails at first and is retried daily. A reminder follows after thirty days.
  */
 #include "example.h"
 
@@ -9,7 +9,7 @@
 
 #define DAY_MS INT64_C(86400000)
 
-/* ---- what is tested ---- */
+/* ---- the code under test ---- */
 
 static int send_letter(struct ff_job *job, void *user) {
   int *failures = user;
@@ -54,7 +54,7 @@ int main(void) {
   int failures = 2;
 
   setenv("FF_TEST_CLOCK", "1", 1);
-  options.retention_ms = 365 * DAY_MS; /* else what has ended is gone after a day */
+  options.retention_ms = 365 * DAY_MS; /* the default deletes finished runs after a day */
   check(ff_open("memory:", &options, &engine, &error));
   worker.lane_ids = (struct ff_strs){&lane, 1};
   check(ff_runtime_new(engine, &worker, &runtime, &error));

@@ -17,7 +17,7 @@ static struct ff_bytes bytes(const char *text) { return (struct ff_bytes){text, 
 /* Stands in for a payment API, which charges once for each idempotency key. */
 static bool pay(const char *effect_key) {
   charges++;
-  return effect_key[0] != '\0' && charges > 1; /* the bank is busy, the first time */
+  return effect_key[0] != '\0' && charges > 1; /* the first charge fails */
 }
 
 static int order(struct ff_job *job, void *user) {
@@ -76,7 +76,7 @@ int main(void) {
   open_store("sqlite:order.db");
   struct ff_id id = submit();
   struct ff_send_signal_result sent;
-  /* A parcel service knows nothing of waiting: its news is kept until the order asks. */
+  /* The sender needn't know whether the order is waiting yet, because the signal is buffered. */
   call(ff_send_signal, &sent, .execution_id = ff_text(id.text), .name = ff_text("shipped"),
        .payload = bytes("parcel 42"));
   ff_clear(&sent);

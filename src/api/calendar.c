@@ -1,5 +1,5 @@
 /*
- * The public form of calendar expressions: see flowfabric/calendar.h.
+ * The public API for cron expressions: see flowfabric/calendar.h.
  */
 #include "flowfabric/calendar.h"
 

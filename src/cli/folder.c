@@ -1,5 +1,5 @@
 /*
- * Making and removing folders for the time of one process.
+ * Creates and removes temporary directories.
  */
 #include "folder.h"
 

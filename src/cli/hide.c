@@ -1,11 +1,11 @@
 /*
- * Arguments that others must not read: whoever lists the processes of a machine sees them.
+ * Erases secrets from the command line, which other users can read in the process list.
  */
 #include "args.h"
 
 #include <string.h>
 
-/* Where the part of a URL begins that has a password; NULL: it has none. */
+/* Returns the start of the part of a URL that contains a password, or NULL if there is none. */
 static char *secret_of(char *argument) {
   char *host = strstr(argument, "://");
   return host && (strchr(host, '@') || strstr(host, "password")) ? host + 3 : NULL;
@@ -17,6 +17,6 @@ void cli_hide_secrets(int argc, char **argv) {
     if (!secret) continue;
     size_t size = strlen(shown) + 1;
     argv[i] = memcpy(cli_alloc(size), shown, size);
-    memset(secret, 0, strlen(secret)); /* its length is nobody's business either */
+    memset(secret, 0, strlen(secret)); /* hides its length too */
   }
 }

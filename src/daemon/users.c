@@ -1,5 +1,5 @@
 /*
- * The lock that tells how long a program's own server is needed, and the line that tells where it is.
+ * The lock that keeps an embedded server running, and the line that announces its address.
  */
 #include "daemon/users.h"
 

@@ -1,6 +1,6 @@
 /*
- * The server's HTTP and its pages over an engine of this process, for this machine alone: nobody is asked for a token,
- * so the server takes requests by loopback names and of no other page.
+ * Serves the HTTP API and the console for an in-process engine, to this machine only. No token is required, so the
+ * server accepts only loopback host names and rejects cross-origin requests.
  */
 #include "open/console.h"
 

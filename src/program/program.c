@@ -1,5 +1,5 @@
 /*
- * Settings that a program may make for its whole process, and a library may not.
+ * Process-wide settings, which a program may change but a library may not.
  */
 #include "program/program.h"
 
@@ -9,6 +9,6 @@
 
 void program_begin(void) {
   os_program_begin();
-  /* SQLite counts every allocation under one mutex: statistics that nobody reads here. */
+  /* SQLite otherwise takes a global mutex on every allocation, for statistics that we never read. */
   sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
 }

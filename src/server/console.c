@@ -1,13 +1,12 @@
 /*
- * The pages for people: files that console/ has built and CMake has made arrays of, and what browsers are told about
- * them.
+ * Serves the console's files and their HTTP headers. console/ builds the files, and CMake embeds them as arrays.
  */
 #include "server/impl.h"
 
 #include "console_dist.h"
 
-/* The page runs its own script, talks to this server and is shown in no frame. Whatever a payload says, nothing else is
- * loaded, and no text becomes markup (trusted types). */
+/* The page may run only its own script, connect only to this server, and not be framed. No payload can make it load
+ * anything else, and trusted types prevent text from becoming markup. */
 #define POLICY                                                                              \
   "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; "      \
   "connect-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; "         \
@@ -15,7 +14,7 @@
   "X-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\n"                     \
   "Cross-Origin-Opener-Policy: same-origin\r\nCross-Origin-Resource-Policy: same-origin\r\n"
 
-/* The page is asked for each time; it names its script and style with their digests: these may be kept for ever. */
+/* The page is always revalidated. It refers to its script and style by digest, so those can be cached forever. */
 #define PAGE "text/html; charset=utf-8", POLICY "Cache-Control: no-cache\r\n"
 #define KEPT POLICY "Cache-Control: public, max-age=31536000, immutable\r\n"
 #define BYTES(bytes) {(const char *)(bytes), sizeof(bytes)}
@@ -58,7 +57,7 @@ void console_take_stray(struct connection *c, const struct http_head *h) {
   buffer_append_text(&c->target, h->target);
 }
 
-/* `/executions` is `/#/executions`; the console knows which pages there are, and says so. */
+/* Redirects `/executions` to `/#/executions`. The console reports unknown pages. */
 static void redirect(struct connection *c) {
   struct buffer location;
   buffer_init(&location);

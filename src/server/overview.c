@@ -1,8 +1,8 @@
 /*
- * GET /v1/overview and /v1/changes: who asks waits for the next look of one thread, which looks for all of them, at
- * most every LOOK_MS. While nobody waits it wakes once a minute, to go on with the curves, and reads nothing.
+ * GET /v1/overview and /v1/changes. One thread refreshes the data for all waiting requests, at most every LOOK_MS.
+ * With no request waiting, it wakes once a minute to advance the curves, and doesn't read the store.
  *
- * A connection waits as it does for the engine: its exchange comes back when there is something to tell.
+ * A connection waits as it does for an engine call. Its exchange is returned when there is something to send.
  */
 #include "base/park.h"
 #include "base/thread.h"
@@ -14,7 +14,7 @@
 #define LINES_TYPE "application/x-ndjson"
 #define TEXT_TYPE "text/plain; charset=utf-8"
 #define LOOK_MS 1000
-#define SILENCE_MS 5000 /* a window that hears nothing for much longer knows that the server is gone */
+#define SILENCE_MS 5000 /* a much longer silence shows a client that the server is gone */
 #define MINUTE_MS 60000
 #define VIEW_IDLE_MS 600000
 
@@ -23,11 +23,11 @@ struct view {
   struct view *next;
   int64_t used_ms;
   int64_t looked_ms;     /* 0: never */
-  bool has_failed;       /* that look included `attention.failed` */
-  struct buffer text;    /* as /v1/overview answers it */
+  bool has_failed;       /* that refresh included `attention.failed` */
+  struct buffer text;    /* the response of /v1/overview */
   uint64_t look;         /* overview.changes at its latest change */
-  struct ff_error error; /* of the last look, when it failed */
-  /* the thread's */
+  struct ff_error error; /* set if the last refresh failed */
+  /* Used only by the thread: */
   struct overview_parts parts;
   uint64_t hash; /* of the text without ages */
 };
@@ -35,8 +35,8 @@ struct view {
 struct waiter {
   struct view *view;
   struct exchange *exchange;
-  uint64_t seen;    /* the look it has been told of; 0: none */
-  int64_t until_ms; /* then it is told that nothing has changed */
+  uint64_t seen;    /* the last change that it received; 0 = none */
+  int64_t until_ms; /* when to respond even if nothing has changed */
   bool wants_failed;
 };
 
@@ -47,10 +47,10 @@ struct overview {
   pthread_mutex_t lock; /* guards what follows */
   struct waiter *waiters;
   size_t waiting, room;
-  bool stopping, released; /* released: nobody waits any more */
+  bool stopping, released; /* released: requests no longer wait */
   struct view *views;
-  uint64_t changes;          /* looks of any view that found something new */
-  struct lane_curves curves; /* the thread's */
+  uint64_t changes;          /* refreshes of any view that found a change */
+  struct lane_curves curves; /* used only by the thread */
 };
 
 static int64_t now_ms(void) { return clock_monotonic_us() / 1000; }
@@ -85,7 +85,7 @@ static void free_views(struct overview *o, int64_t unused_since_ms) {
   }
 }
 
-/* ---- looking ---- */
+/* ---- refreshing ---- */
 
 static void put_list(struct buffer *out, const char *name, const struct buffer *items) {
   buffer_printf(out, "\"%s\":[", name);
@@ -121,8 +121,8 @@ static void write_text(const struct overview *o, const struct overview_parts *p,
   buffer_fini(&without);
 }
 
-/* Ages grow by themselves: they are no change. */
-static void look(struct overview *o, struct view *v, bool with_failed) {
+/* Ages grow constantly, so they don't count as a change. */
+static void refresh_view(struct overview *o, struct view *v, bool with_failed) {
   struct buffer text;
   caller_swap(v->parts.caller);
   bool fine = parts_read(&v->parts, clock_wall_ms(), with_failed);
@@ -151,7 +151,7 @@ static void look(struct overview *o, struct view *v, bool with_failed) {
 
 /* ---- waiting ---- */
 
-/* Gives those back that have something to hear, or have waited long enough. */
+/* Wakes the waiters that have new data or have timed out. */
 static void publish(struct overview *o, int64_t now) {
   size_t left = 0;
   for (size_t i = 0; i < o->waiting; i++) {
@@ -198,7 +198,7 @@ static void *run(void *user) {
       with_failed |= o->waiters[i].view == wanted && o->waiters[i].wants_failed;
     pthread_mutex_unlock(&o->lock);
     curves_go_on(&o->curves, now);
-    if (wanted) look(o, wanted, with_failed);
+    if (wanted) refresh_view(o, wanted, with_failed);
     pthread_mutex_lock(&o->lock);
     now = now_ms();
     publish(o, now);
@@ -308,13 +308,13 @@ static void answer_overview(struct connection *c) {
   error = v->error;
   buffer_append_text(body, buffer_text(&v->text));
   pthread_mutex_unlock(&o->lock);
-  if (error.rc == FF_OK && !body->len) /* it was let go before the first look */
+  if (error.rc == FF_OK && !body->len) /* released before the first refresh */
     (void)error_set(&error, FF_CODE_unavailable, "the server is shutting down");
   if (error.rc != FF_OK) answer_error(c, &error);
   else answer_begin(c, 200, buffer_text(body), "Cache-Control: no-store\r\n");
 }
 
-/* A store that is away is told like a change; the stream goes on. */
+/* An unavailable store is reported like a change, and the stream continues. */
 static void write_line(struct connection *c) {
   struct overview *o = c->loop->server->overview;
   struct event_stream *s = c->stream;

@@ -1,6 +1,6 @@
 /*
- * Lanes for the overview: what waits and runs is what the engine has counted for the metrics, which costs the same
- * however much there is; how much was done is what this process has counted.
+ * The overview's lanes. Waiting and running counts come from the engine's metrics, whose cost doesn't depend on the
+ * number of runs. Finished attempts are those that this process has counted.
  */
 #include "server/overview.h"
 
@@ -26,7 +26,7 @@ static void note_wait(uint32_t *longest_ms, unsigned lane) {
   if (ms > *longest_ms) *longest_ms = ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX;
 }
 
-/* Whoever wakes late finds all of it in the minute that was under way. */
+/* After a late wakeup, everything since the last call is attributed to the minute of that call. */
 void curves_go_on(struct lane_curves *c, int64_t now_ms) {
   int64_t minute = now_ms / MINUTE_MS, behind = minute - c->minute;
   for (unsigned i = 0; i < METRIC_NAMES; i++) {
@@ -51,8 +51,8 @@ static uint32_t ended_in(const struct lane_curves *c, unsigned lane, int minutes
   return c->past[lane][column(c, minutes_ago)];
 }
 
-/* How old the oldest work was in each minute, without having looked: what has waited for ten minutes had waited
- * for nine a minute ago. */
+/* Infers the age of the oldest waiting run in each past minute. For example, a run that has waited ten minutes now
+ * had waited nine a minute ago. */
 static void find_oldest(const struct lane_curves *c, unsigned lane, uint64_t now_ms,
                         uint64_t oldest_ms[CURVE_MINUTES]) {
   uint64_t ms = now_ms;
@@ -70,7 +70,7 @@ struct lane_look {
   uint64_t waiting, running, oldest_ms;
 };
 
-static struct lane_look look_at(unsigned lane, struct ff_str name) {
+static struct lane_look read_lane(unsigned lane, struct ff_str name) {
   struct lane_look l = {.name = name,
                         .waiting = metric_get(METRIC_executions, lane, METRIC_state_waiting) +
                                    metric_get(METRIC_executions, lane, METRIC_state_resumable),
@@ -103,7 +103,7 @@ static void write_unserved(const struct lane_look *l, bool ages, struct buffer *
                 (unsigned long long)(ages ? l->oldest_ms : 0));
 }
 
-/* By name, so that a lane stays where it is. */
+/* Sorts by name, so that lanes keep their positions. */
 static unsigned order_lanes(unsigned lanes[METRIC_NAMES]) {
   unsigned count = 0;
   for (unsigned i = 0; i < METRIC_NAMES; i++) {
@@ -122,7 +122,7 @@ void lanes_write(const struct lane_curves *c, const struct overview_parts *parts
                  struct buffer *lanes, struct buffer *without) {
   unsigned order[METRIC_NAMES], count = order_lanes(order);
   for (unsigned i = 0; i < count; i++) {
-    struct lane_look l = look_at(order[i], metric_name_text(METRIC_LABEL_lane, order[i]));
+    struct lane_look l = read_lane(order[i], metric_name_text(METRIC_LABEL_lane, order[i]));
     if (!caller_owns_queue(parts->caller, l.name)) continue; /* the counts include every task */
     write_lane(c, order[i], &l, ages, lanes);
     if (l.waiting && incidents_queue_lacks_worker(parts, l.name)) write_unserved(&l, ages, without);

@@ -1,8 +1,7 @@
 /*
- * What the overview reads of the store, each time a bounded number of entries of an index, however much waits, failed
- * or was done.
+ * The overview's store reads. Each reads a bounded number of index entries, however many runs there are.
  *
- * What changes seldom, or is longer, is read every RARELY_MS.
+ * Data that rarely changes or takes longer to read is refreshed every RARELY_MS.
  */
 #include "base/park.h"
 #include "flowfabric/flowfabric.h"
@@ -15,9 +14,9 @@
 
 enum {
   NEWEST = 20,
-  APPROVALS = 20, /* are told, the others counted */
+  APPROVALS = 20, /* listed; the rest are only counted */
   QUESTION_BYTES = 1024,
-  LIMITS = 5, /* by name, that hold work back */
+  LIMITS = 5, /* named limits that are blocking runs */
   PAGE = 1000,
   FAILED_PAGES = 20,   /* the newest by creation */
   RECENT_PAGES = 1,    /* the index of recent failures helps only if they fit in these */
@@ -25,7 +24,7 @@ enum {
   DEFINED = 1000       /* workers, budgets, quotas, schedules, kinds that failed */
 };
 #define RARELY_MS 5000
-#define PAGE_REST_MS 1000 /* failures are read that much later for each full page of them */
+#define PAGE_REST_MS 1000 /* each full page of failures delays their next read by this much */
 #define SPAN_MS 3600000
 
 /* ---- calls ---- */
@@ -80,7 +79,7 @@ static void put_number(struct buffer *out, const char *name, uint64_t number) {
                 (unsigned long long)number);
 }
 
-/* Pages of executions; `page` is the one that was read last. ff_clear it. */
+/* Iterates over pages of executions. `page` is the latest, and must be freed with ff_clear. */
 struct walk {
   struct ff_query_executions_args args;
   struct ff_query_executions_result page;
@@ -119,7 +118,7 @@ static bool read_newest(struct overview_parts *p) {
   return true;
 }
 
-/* ---- what has failed ---- */
+/* ---- failures ---- */
 
 struct failures {
   struct ff_str kind, last_error;
@@ -132,7 +131,7 @@ struct failed_kinds {
   struct arena arena;
   struct failures items[DEFINED];
   size_t count;
-  bool more; /* than there is room for */
+  bool more; /* some did not fit */
 };
 
 static void add_failure(struct failed_kinds *all, const struct ff_execution *x) {
@@ -202,7 +201,7 @@ static bool read_failed(struct overview_parts *p, int64_t now_ms) {
   return fine;
 }
 
-/* ---- what waits for people ---- */
+/* ---- pending approvals ---- */
 
 static void put_approval(struct buffer *out, struct ff_str id, struct ff_str kind,
                          struct ff_str name, struct ff_str question, int64_t since) {
@@ -215,13 +214,13 @@ static void put_approval(struct buffer *out, struct ff_str id, struct ff_str kin
   buffer_append_char(out, '}');
 }
 
-/* Of a step of a flow file the question is what it was submitted with. */
+/* The question of a flow file's step is its input. */
 static bool put_suspended(struct overview_parts *p, const struct ff_execution *x) {
   struct ff_read_execution_context_args args = FF_ARGS(read_execution_context);
   struct ff_read_execution_context_result found;
   args.execution_id = ff_text(x->execution_id.text);
   if (!call(p, "read_execution_context", &args, &found))
-    return p->error.code == FF_CODE_invalid_input; /* it is gone already */
+    return p->error.code == FF_CODE_invalid_input; /* already deleted */
   struct ff_str question = {found.input_payload.ptr, found.input_payload.len};
   bool told = run_is_plain(found.payload_encoding) && question.len <= QUESTION_BYTES &&
               text_is_utf8(question);
@@ -268,7 +267,7 @@ static bool read_approvals(struct overview_parts *p) {
   return read_suspended(p);
 }
 
-/* ---- what is full ---- */
+/* ---- full limits, budgets and quotas ---- */
 
 static void put_full(struct buffer *out, const char *kind, struct ff_str name, uint64_t used,
                      uint64_t limit) {
@@ -285,7 +284,7 @@ static uint64_t used_of(const struct ff_budget_entry *b, struct ff_str dimension
   return 0;
 }
 
-/* What people know it by. */
+/* The scope is how users recognize a budget. */
 static void put_scope(struct buffer *out, const struct ff_budget_entry *b) {
   char scope[2 * 256 + 2];
   snprintf(scope, sizeof scope, TEXT_FMT "%s" TEXT_FMT, TEXT_ARG(b->scope_type),
@@ -305,7 +304,7 @@ static void put_budget(struct buffer *out, const struct ff_budget_entry *b) {
   }
 }
 
-/* What holds work back on the account of a limit: of `tenant:acme` that may be what is defined for `tenant:*`. */
+/* The definition that applies to a limit. For `tenant:acme`, that may be `tenant:*`. */
 static const struct ff_limit *bounds_of(const struct ff_limits *all, const struct ff_limit *l) {
   const char *colon = l->limit.ptr ? memchr(l->limit.ptr, ':', l->limit.len) : NULL;
   if (l->defined || !colon) return l;
@@ -334,7 +333,7 @@ static void put_limit(struct buffer *out, const struct ff_limit *l, const struct
   buffer_append_char(out, '}');
 }
 
-/* A limit that is full and holds nobody back is as it should be. Of many keys a few are told. */
+/* A full limit is reported only if it is blocking runs. At most LIMITS are listed. */
 static bool read_limits(struct overview_parts *p) {
   struct ff_list_limits_args args = FF_ARGS(list_limits);
   struct ff_list_limits_result page;
@@ -350,7 +349,7 @@ static bool read_limits(struct overview_parts *p) {
   return true;
 }
 
-/* A quota is full by what runs, or else by the starts in its window; room_at 0: not by those. */
+/* A quota is full because of its concurrency cap, or else its rate. room_at is 0 if the rate is not exhausted. */
 static void put_quota(struct buffer *out, const struct ff_quota_entry *q, int64_t room_at) {
   uint64_t cap = q->active_concurrency_cap, rate = q->max_requests_per_window;
   bool running = cap && q->active_concurrency >= cap;
@@ -374,7 +373,7 @@ static bool read_full(struct overview_parts *p) {
     if (budgets.budgets.items[i].exhausted) put_budget(&p->full, &budgets.budgets.items[i]);
   ff_clear(&budgets);
   if (!call(p, "list_quota_policies", &quotas_args, &quotas)) return false;
-  for (size_t i = 0, k = 0; i < quotas.quota_policies.count; i++) { /* both lists have one order */
+  for (size_t i = 0, k = 0; i < quotas.quota_policies.count; i++) { /* both have the same order */
     const struct ff_quota_entry *q = &quotas.quota_policies.items[i];
     const struct ff_full_windows *w = &quotas.full_windows;
     bool full = k < w->count && !strcmp(w->items[k].quota_policy_id.text, q->quota_policy_id.text);
@@ -384,16 +383,16 @@ static bool read_full(struct overview_parts *p) {
   return read_limits(p);
 }
 
-/* ---- schedules that made no run ---- */
+/* ---- schedules that skipped a run ---- */
 
-/* The last time without one, read again when the schedule has counted more of them. */
+/* A schedule's latest skip, which is reread when its skip count grows. */
 struct skipped_schedule {
   uint64_t key, count;
   int64_t at;
   char reason[16];
 };
 
-static bool look_at_schedule(struct overview_parts *p, const struct ff_schedule *s,
+static bool read_latest_skip(struct overview_parts *p, const struct ff_schedule *s,
                              struct skipped_schedule *out) {
   struct ff_get_schedule_args args = FF_ARGS(get_schedule);
   struct ff_get_schedule_result found;
@@ -402,7 +401,7 @@ static bool look_at_schedule(struct overview_parts *p, const struct ff_schedule 
   if (!call(p, "get_schedule", &args, &found)) return p->error.code == FF_CODE_schedule_not_found;
   for (size_t i = 0; i < found.skips.count && !out->at; i++) {
     const struct ff_schedule_skip *skip = &found.skips.items[i];
-    if (text_equal_c(skip->reason, "paused")) continue; /* somebody wanted it so */
+    if (text_equal_c(skip->reason, "paused")) continue; /* intentional */
     out->at = skip->at;
     snprintf(out->reason, sizeof out->reason, TEXT_FMT, TEXT_ARG(skip->reason));
   }
@@ -446,7 +445,7 @@ static bool read_schedules(struct overview_parts *p) {
     const struct skipped_schedule *known = known_skip(p, key, skips);
     if (!skips) continue;
     all[count] = known ? *known : (struct skipped_schedule){.key = key, .count = skips};
-    if (!known) fine = look_at_schedule(p, s, &all[count]);
+    if (!known) fine = read_latest_skip(p, s, &all[count]);
     if (all[count].at >= since_ms) put_schedule(&p->schedules, s, &all[count]);
     count++;
   }
@@ -457,9 +456,9 @@ static bool read_schedules(struct overview_parts *p) {
   return fine;
 }
 
-/* ---- together ---- */
+/* ---- the whole overview ---- */
 
-/* The engine looks at what it counts for the metrics, when that is old. */
+/* Makes the engine refresh its gauges if they are stale. */
 static bool refresh_counts(struct overview_parts *p) {
   struct ff_engine_stats_args args = FF_ARGS(engine_stats);
   struct ff_engine_stats_result stats;

@@ -1,9 +1,9 @@
 /*
- * How much of large requests and answers is held at once: over the limit they are refused, so that the process never
- * asks for memory that it cannot have.
+ * Limits the memory held by large requests and responses. Requests over the limit are rejected, so that the process
+ * doesn't run out of memory.
  *
- * A request counts from its head until the engine has answered, an answer until it is sent; small ones do not count.
- * What the process may have is told by its limit on address space and by that of its control group.
+ * A request counts from its headers until the engine responds, and a response until it is sent. Small ones don't
+ * count. The available memory is derived from the address space limit and the cgroup limit.
  */
 #include "server/impl.h"
 
@@ -15,9 +15,9 @@
 #define COUNTED_FROM 65536
 #define OCTETS_MAX ((size_t)256 << 20)
 #define COPIES \
-  16 /* of what is counted: as it came, as arguments, in the store, and room for answers to others */
+  16 /* of each counted byte: as received, as arguments, in the store, and headroom for other responses */
 #define COPIES_OF_ONE 8                   /* the same, of a request that is alone */
-#define LOOK_MS 20                        /* between two looks at what the process has */
+#define LOOK_MS 20                        /* interval between checks of memory usage */
 
 void room_init(struct server *s) {
   struct os_memory limits = os_memory_limits();
@@ -34,7 +34,7 @@ void room_init(struct server *s) {
 
 static bool is_near(size_t bytes, size_t max) { return max && bytes > max - max / 8; }
 
-/* What was freed may still be the process': it is given back before anybody is refused. */
+/* The allocator may still hold freed memory, so that is returned to the system before a request is rejected. */
 static bool is_short(struct server *s) {
   if (!s->space_max && !s->memory_max) return false;
   int64_t now_ms = clock_monotonic_us() / 1000, at_ms = s->looked_ms;
@@ -69,7 +69,7 @@ enum ff_rc room_take(struct connection *c, size_t octets, const char *pool, stru
   return e->rc;
 }
 
-/* Its size is known when it is there: while memory is short there is none to find out. */
+/* A response's size is unknown until it is built, so potentially large reads are rejected while memory is short. */
 bool room_is_left(struct connection *c) {
   static const char *const large[] = {"read_stream",  "tail_stream",      "claim_task",
                                       "claim_tasks",  "observe_signals",  "list_steps",

@@ -1,13 +1,13 @@
 /*
- * /v1/runs: each request is a few calls of the engine, one after the other (wire/runs.def says what it takes).
+ * /v1/runs. Each request is a short sequence of engine calls. wire/runs.def defines the parameters.
  *
  *   find   the run with that key, when the path has no id, or else the one run whose id starts with it
  *   search for `q`, before a list or a count
- *   act    submit, signal, cancel, replay; approving asks first what it waits for
- *   wait   for its end, if the request asks for that
+ *   act    submit, signal, cancel, replay; an approval first finds out what the run is waiting for
+ *   wait   for the run to finish, if requested
  *   read   the run, its input and its result
  *
- * What a token may see is judged for each: who may only submit is told id, state and status.
+ * The token's access is checked at each stage. A token that can only submit sees just the id, state and status.
  */
 #include "base/ids/ids.h"
 #include "flowfabric/flowfabric.h"
@@ -39,13 +39,13 @@ struct run_call {
   struct arena arena;
   struct run_request request;
   enum stage stage;
-  struct ff_str id; /* as operations take it; absent: not known yet */
+  struct ff_str id; /* in the engine's form; absent = not known yet */
   int made_as, made_status;
   bool made;                           /* submitted by this request */
-  bool sees;                           /* may be shown more than id and state */
+  bool sees;                           /* the caller may see more than id and state */
   bool is_early_answer;                /* no open question matched the approval */
   bool more_hits;                      /* than the search returned */
-  struct ff_str after_name, after_key; /* of the steps that were looked through */
+  struct ff_str after_name, after_key; /* the last step examined */
   struct ff_str next_cursor;           /* of the runs whose histories are being read */
   struct ff_read_reply_args reply;
   int64_t reply_deadline_ms; /* on the monotonic clock */
@@ -62,7 +62,7 @@ void runs_close(struct connection *c) {
   free(run);
 }
 
-/* ---- ends ---- */
+/* ---- responses ---- */
 
 static void count_as_one(struct connection *c) {
   c->request.op = ff_operation_find(ff_text(c->run->request.route->op));
@@ -118,7 +118,7 @@ static void call(struct connection *c, enum stage stage, const char *op, const v
   request_call(c, args);
 }
 
-static void look(struct connection *c, enum stage stage, uint64_t wait_ms) {
+static void wait_for_run(struct connection *c, enum stage stage, uint64_t wait_ms) {
   struct ff_wait_execution_args args = FF_ARGS(wait_execution);
   args.execution_id = c->run->id;
   args.timeout_ms = wait_ms;
@@ -136,7 +136,7 @@ static void describe(struct connection *c) {
 }
 
 static void wait_and_describe(struct connection *c) {
-  if (c->run->request.wait_ms) look(c, WAITING, c->run->request.wait_ms);
+  if (c->run->request.wait_ms) wait_for_run(c, WAITING, c->run->request.wait_ms);
   else describe(c);
 }
 
@@ -201,8 +201,8 @@ static void search(struct connection *c) {
   else query_runs(c);
 }
 
-/* The operation of the route, of this execution. */
-static void act(struct connection *c) {
+/* Calls the route's operation on this run. */
+static void call_route_op(struct connection *c) {
   struct run_call *run = c->run;
   const struct run_route *route = run->request.route;
   const struct ff_struct *args = ff_operation_find(ff_text(route->op))->args;
@@ -210,7 +210,7 @@ static void act(struct connection *c) {
   if (id) memcpy((char *)run->request.args + id->offset, &run->id, sizeof run->id);
   if (route->name == RUN_get) wait_and_describe(c);
   else if (route->name == RUN_histories) call(c, SELECTING, route->op, run->request.args);
-  else if (route->name == RUN_approve) look(c, ASKING, 0);
+  else if (route->name == RUN_approve) wait_for_run(c, ASKING, 0);
   else if (route->name == RUN_list || route->name == RUN_counts) search(c);
   else if (route->name == RUN_signal) signal_run(c);
   else if (run->request.dry_run) preview_retry(c);
@@ -232,7 +232,7 @@ static void match_prefix(struct connection *c) {
   call(c, MATCHING, "query_executions", &args);
 }
 
-/* ---- what a call has brought ---- */
+/* ---- call results ---- */
 
 static void found(struct connection *c, const struct ff_find_executions_result *r) {
   struct ff_error e;
@@ -249,7 +249,7 @@ static void found(struct connection *c, const struct ff_find_executions_result *
     return;
   }
   c->run->id = arena_text(&c->run->arena, r->execution_ids.items[0]);
-  act(c);
+  call_route_op(c);
 }
 
 static void matched(struct connection *c, const struct ff_query_executions_result *r) {
@@ -263,7 +263,7 @@ static void matched(struct connection *c, const struct ff_query_executions_resul
     end_with_error(c, 0, &e);
   } else {
     c->run->id = arena_text(&c->run->arena, ff_text(r->executions.items[0].execution_id.text));
-    act(c);
+    call_route_op(c);
   }
 }
 
@@ -291,7 +291,7 @@ static void read_histories(struct connection *c, const struct ff_query_execution
   call(c, ACTING, "read_open_histories", &args);
 }
 
-/* It is suspended on a waitpoint, as steps of flow files are. */
+/* Approves a run that is suspended on a waitpoint, such as a step of a flow file. */
 static void approve_waitpoint(struct connection *c, const struct ff_execution *x) {
   struct run_call *run = c->run;
   struct ff_deliver_approval_signal_args args = FF_ARGS(deliver_approval_signal);
@@ -315,7 +315,7 @@ static void approve_waitpoint(struct connection *c, const struct ff_execution *x
   call(c, ACTING, op->name, &args);
 }
 
-static void asked(struct connection *c, const struct ff_wait_execution_result *r) {
+static void choose_approval(struct connection *c, const struct ff_wait_execution_result *r) {
   if (r->outcome == FF_outcome_none) end_missing(c);
   else if (r->execution.current_waitpoint_id.text[0]) approve_waitpoint(c, &r->execution);
   else list_steps(c);
@@ -330,8 +330,8 @@ static void answer_question(struct connection *c, struct ff_str signal) {
   call(c, ACTING, "send_signal", args);
 }
 
-/* The question that waits, of that name if there is one. What is not asked yet is answered ahead when it has a name. */
-static void listed(struct connection *c, const struct ff_list_steps_result *r) {
+/* Finds the pending question, by name if one is given. A named question can be answered before it is asked. */
+static void match_question(struct connection *c, const struct ff_list_steps_result *r) {
   struct run_call *run = c->run;
   const struct ff_send_signal_args *args = run->request.args;
   struct ff_error e;
@@ -371,7 +371,7 @@ static void end_as_submitted(struct connection *c) {
   end(c);
 }
 
-/* A new one is as it was made, when nobody wants to wait. */
+/* Unless the request waits, a new run is reported in its initial state, without another read. */
 static void submitted(struct connection *c, const struct ff_submit_result *r) {
   struct run_call *run = c->run;
   run->id = arena_text(&run->arena, ff_text(r->execution_id.text));
@@ -515,8 +515,8 @@ void runs_answered(struct connection *c, const struct exchange *x) {
     case MATCHING: matched(c, result); break;
     case SEARCHING: searched(c, result); break;
     case SELECTING: read_histories(c, result); break;
-    case ASKING: asked(c, result); break;
-    case LISTING: listed(c, result); break;
+    case ASKING: choose_approval(c, result); break;
+    case LISTING: match_question(c, result); break;
     case ACTING: acted(c, result); break;
     case SIGNALING: signaled(c, result); break;
     case AWAITING_REPLY: handle_reply(c, result); break;
@@ -529,7 +529,7 @@ void runs_answered(struct connection *c, const struct exchange *x) {
   }
 }
 
-/* Who has submitted something is told its id, whatever becomes of the rest. */
+/* After a successful submission, the response has the run's ID even if a later stage fails. */
 void runs_failed(struct connection *c, const struct ff_error *e) {
   struct run_call *run = c->run;
   if (run->stage == EXPLAINING) {
@@ -599,11 +599,11 @@ void runs_begin(struct connection *c, struct ff_str body) {
     answer_refuse(c, 403, "waiting for a run requires a token with the scope read", "");
   } else if (!run->request.run.ptr) {
     if (!run->sees && run->request.batch_count) reject_batched_requests(run);
-    act(c);
+    call_route_op(c);
   } else if (exec_id_parse(run->request.run, "run", UINT16_MAX + 1, &id, NULL) == FF_OK) {
     exec_id_format(id, &usual);
     run->id = arena_text(&run->arena, ff_text(usual.text));
-    act(c);
+    call_route_op(c);
   } else {
     find(c);
   }

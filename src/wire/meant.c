@@ -1,5 +1,5 @@
 /*
- * Names of members against those that there are. Only looked at when one is wrong, but for policies.
+ * Compares field names with the known ones. Except for policies, this runs only after an unknown field is found.
  */
 #include "wire/meant.h"
 
@@ -8,9 +8,9 @@
 
 enum { NAME_MAX = EDIT_DISTANCE_MAX_LEN, PATH_MAX_BYTES = 160, HEADER_MAX = 160 };
 
-/* ---- how near ---- */
+/* ---- similarity ---- */
 
-/* Letters and digits in lower case. */
+/* Lowercases a name and removes `_` and `-`. */
 static size_t plain(struct ff_str name, char out[NAME_MAX + 1]) {
   size_t len = 0;
   for (size_t i = 0; i < name.len && len < NAME_MAX; i++) {
@@ -31,13 +31,13 @@ size_t meant_distance(struct ff_str name, struct ff_str other) {
   if (found <= (longer + 2) / 4) return found;
   if (a_len < 4 || b_len < 4) return MEANT_NOT;
   const char *part = a_len < b_len ? strstr(b, a) : strstr(a, b);
-  if (part == a || part == b) return 2; /* one begins with the other: `timeout`, `timeout_policy` */
+  if (part == a || part == b) return 2; /* a prefix, as in `timeout` and `timeout_policy` */
   return part ? NAME_MAX : MEANT_NOT;
 }
 
 /* ---- policies: ff_policy_members has the paths ---- */
 
-/* What the i-th path says below `path` ("" or "retry_policy."), up to the next dot; absent when it is elsewhere. */
+/* The component of the i-th path that follows `path` ("" or "retry_policy."). Absent if the prefix differs. */
 static struct ff_str name_below(struct ff_str path, size_t i) {
   size_t count;
   const char *member = ff_policy_members(&count)[i];
@@ -55,7 +55,7 @@ static bool exists_below(struct ff_str path, const struct ff_str *name) {
   return false;
 }
 
-/* Objects where none belongs are left to the engine, which names them. */
+/* Unexpected objects are left for the engine to report. */
 static struct ff_str unknown_below(const struct json *value, struct ff_str path,
                                    struct arena *arena) {
   bool object = value->type == JSON_OBJECT;
@@ -74,7 +74,7 @@ struct ff_str meant_policy_unknown(const struct json *policy, struct arena *aren
   return unknown_below(policy, TEXT_LIT(""), arena);
 }
 
-/* The end of a path: what stands behind its last dot. */
+/* The part of a path after its last dot. */
 static struct ff_str last_name(struct ff_str path) {
   size_t at = path.len;
   while (at && path.ptr[at - 1] != '.') at--;
@@ -99,7 +99,7 @@ struct ff_str meant_policy(struct ff_str path) {
   return best;
 }
 
-/* ---- what a request has in vain ---- */
+/* ---- ignored fields of a request ---- */
 
 static void put(struct buffer *out, const char *path, struct ff_str name) {
   if (out->len >= HEADER_MAX) return;
@@ -119,8 +119,8 @@ static void look_at_policy(const struct json *policy, const char *path, struct a
   if (unknown.ptr) put(out, path, unknown);
 }
 
-static void look(const struct ff_struct *s, const struct json *object, const char *path,
-                 struct arena *arena, struct buffer *out) {
+static void list_unknown_fields(const struct ff_struct *s, const struct json *object,
+                                const char *path, struct arena *arena, struct buffer *out) {
   for (const struct json *m = object->first; m && out->len < HEADER_MAX; m = m->next) {
     const struct ff_field *f = values_field(s, m->key);
     char inner[PATH_MAX_BYTES];
@@ -129,12 +129,13 @@ static void look(const struct ff_struct *s, const struct json *object, const cha
       continue;
     }
     snprintf(inner, sizeof inner, "%s%s.", path, f->name);
-    if (f->type == FF_FIELD_STRUCT && m->type == JSON_OBJECT) look(f->fields, m, inner, arena, out);
+    if (f->type == FF_FIELD_STRUCT && m->type == JSON_OBJECT)
+      list_unknown_fields(f->fields, m, inner, arena, out);
     if (f->type == FF_FIELD_TEXT && f->words == FF_FIELD_POLICY)
       look_at_policy(m, inner, arena, out);
     if (f->type != FF_FIELD_LIST || m->type != JSON_ARRAY) continue;
     for (const struct json *item = m->first; item && out->len < HEADER_MAX; item = item->next)
-      if (item->type == JSON_OBJECT) look(f->fields, item, inner, arena, out);
+      if (item->type == JSON_OBJECT) list_unknown_fields(f->fields, item, inner, arena, out);
   }
 }
 
@@ -143,7 +144,7 @@ struct ff_str meant_ignored(const struct ff_struct *s, const struct json *object
   struct buffer out;
   struct ff_str text = {NULL, 0};
   buffer_init(&out);
-  look(s, object, "", arena, &out);
+  list_unknown_fields(s, object, "", arena, &out);
   if (out.len) text = arena_text(arena, buffer_text(&out));
   buffer_fini(&out);
   return text;

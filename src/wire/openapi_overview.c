@@ -1,6 +1,6 @@
 /*
- * /v1/overview and /v1/changes in OpenAPI: the one place that says what their members are called besides
- * src/server/overview*.c, which writes them.
+ * The OpenAPI description of /v1/overview and /v1/changes. The field names must match src/server/overview*.c, which
+ * writes the responses.
  */
 #include "op/values.h"
 #include "wire/openapi_impl.h"

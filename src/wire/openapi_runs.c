@@ -46,7 +46,7 @@ static void put_words(const struct run_member *m, struct buffer *out) {
   buffer_append_c(out, "],");
 }
 
-/* Any JSON has no type. */
+/* A field that accepts any JSON has no type. */
 static void put_type(const struct run_member *m, struct buffer *out) {
   buffer_append_char(out, '{');
   if (types[m->type]) buffer_printf(out, "%s,", types[m->type]);

@@ -1,5 +1,5 @@
 /*
- * The table of /v1/runs, and which of its routes a request means.
+ * The route table of /v1/runs, and request matching.
  */
 #include "wire/runs.h"
 

@@ -1,6 +1,6 @@
 /*
- * What a request to /v1/runs says, by the table: members that do not exist are refused, and the one that was probably
- * meant is named.
+ * Parses requests to /v1/runs according to runs.def. Unknown fields are rejected, with a suggestion of the field that
+ * was probably meant.
  */
 #include "base/time/duration.h"
 #include "base/ids/ids.h"
@@ -15,7 +15,7 @@
 #include "wire/route.h"
 #include "wire/runs.h"
 
-#define WAIT_MAX_MS 3600000 /* wait_execution refuses more */
+#define WAIT_MAX_MS 3600000 /* the maximum of wait_execution */
 #define REPLY_WAIT_MS 30000
 #define SHOWN_MAX 60
 #define LISTED_MAX 165 /* bytes of field names, so that the list fits into an error's detail */
@@ -29,16 +29,16 @@ struct reading {
   const struct op_config *config;
 };
 
-/* A value of the body, or a text of the query. */
+/* A value from the body or the query string. */
 struct value {
   enum json_type type;
-  struct ff_str text; /* unescaped; digits */
-  struct ff_str raw;  /* as it is written */
+  struct ff_str text; /* the unescaped string, or the digits */
+  struct ff_str raw;  /* verbatim */
 };
 
-static bool refuse(const struct reading *r, struct ff_str field, const char *format, ...)
+static bool reject_field(const struct reading *r, struct ff_str field, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-static bool refuse(const struct reading *r, struct ff_str field, const char *format, ...) {
+static bool reject_field(const struct reading *r, struct ff_str field, const char *format, ...) {
   va_list list;
   va_start(list, format);
   struct ff_str detail = arena_vprintf(r->arena, format, list);
@@ -54,11 +54,11 @@ static int shown_length(struct ff_str value) { return (int)text_cut(value, SHOWN
 
 static bool reject_type(const struct reading *r, const struct run_member *m, const char *expected,
                         struct ff_str raw) {
-  return refuse(r, run_member_name(m), "expected %s, got %.*s", expected, shown_length(raw),
-                raw.ptr);
+  return reject_field(r, run_member_name(m), "expected %s, got %.*s", expected, shown_length(raw),
+                      raw.ptr);
 }
 
-/* ---- members ---- */
+/* ---- fields ---- */
 
 static void *argument_at(const struct reading *r, const char *name) {
   const struct ff_field *f = values_field(r->args, ff_text(name));
@@ -66,11 +66,12 @@ static void *argument_at(const struct reading *r, const char *name) {
   return (char *)r->out->args + f->offset;
 }
 
-/* Octets for the worker, and the word that says what they are. */
+/* Sets the payload for the worker, and its encoding. */
 static bool set_payload(const struct reading *r, const struct run_member *m, struct ff_str octets,
                         const char *encoding) {
   struct ff_bytes *payload = argument_at(r, m->argument);
-  if (payload->ptr) return refuse(r, run_member_name(m), "send either `input` or `text`, not both");
+  if (payload->ptr)
+    return reject_field(r, run_member_name(m), "send either `input` or `text`, not both");
   *payload = (struct ff_bytes){octets.ptr ? octets.ptr : "", octets.len};
   struct ff_str *stored_encoding = argument_at(r, "payload_encoding");
   if (!stored_encoding->ptr || m->type == RUN_PLAIN) *stored_encoding = ff_text(encoding);
@@ -83,14 +84,15 @@ static bool set_types(const struct reading *r, struct ff_str field, struct ff_st
                       struct ff_str *encoding) {
   struct ff_error e;
   return value_types_encode(types, "types", r->arena, encoding, &e) == FF_OK ||
-         refuse(r, field, "%s", e.detail);
+         reject_field(r, field, "%s", e.detail);
 }
 
 static bool set_policy(const struct reading *r, const struct run_member *m, struct ff_str raw) {
   const struct json *policy = NULL;
   struct json_error problem;
   struct ff_str name = run_member_name(m);
-  if (!json_parse(raw, r->arena, &policy, &problem)) return refuse(r, name, "%s", problem.message);
+  if (!json_parse(raw, r->arena, &policy, &problem))
+    return reject_field(r, name, "%s", problem.message);
   if (policy->type != JSON_OBJECT)
     return reject_type(r, m, "an object such as {\"retry_policy\": {\"max_retries\": 3}}", raw);
   struct ff_str unknown = meant_policy_unknown(policy, r->arena);
@@ -101,26 +103,27 @@ static bool set_policy(const struct reading *r, const struct run_member *m, stru
   struct ff_str meant = meant_policy(unknown);
   struct ff_str path = arena_printf(r->arena, "policy." TEXT_FMT, TEXT_ARG(unknown));
   return meant.ptr
-             ? refuse(r, path, "unknown field; did you mean policy." TEXT_FMT "?", TEXT_ARG(meant))
-             : refuse(r, path, "unknown field; see doc/reference/policies.md for all fields");
+             ? reject_field(r, path, "unknown field; did you mean policy." TEXT_FMT "?",
+                            TEXT_ARG(meant))
+             : reject_field(r, path, "unknown field; see doc/reference/policies.md for all fields");
 }
 
 static bool set_length(const struct reading *r, const struct run_member *m, struct ff_str text) {
   bool waits = !*m->argument;
   uint64_t *ms = waits ? &r->out->wait_ms : argument_at(r, m->argument);
   if (!duration_parse(text, ms))
-    return refuse(r, run_member_name(m),
-                  "invalid duration `%.*s`; use a value such as \"20s\", \"5m\" or \"1h30m\"",
-                  shown_length(text), text.ptr);
+    return reject_field(r, run_member_name(m),
+                        "invalid duration `%.*s`; use a value such as \"20s\", \"5m\" or \"1h30m\"",
+                        shown_length(text), text.ptr);
   if (waits && *ms > WAIT_MAX_MS)
-    return refuse(r, run_member_name(m), "must be at most 1h, got `%.*s`", shown_length(text),
-                  text.ptr);
+    return reject_field(r, run_member_name(m), "must be at most 1h, got `%.*s`", shown_length(text),
+                        text.ptr);
   if (r->out->route->name == RUN_edit)
     ((struct ff_edit_run_args *)r->out->args)->has_delay_ms = true;
   /* The engine reads 0 as an absent option. */
   if (!*ms && strncmp(m->argument, "debounce", 8) == 0)
-    return refuse(r, run_member_name(m), "must be at least 1ms, got `%.*s`", shown_length(text),
-                  text.ptr);
+    return reject_field(r, run_member_name(m), "must be at least 1ms, got `%.*s`",
+                        shown_length(text), text.ptr);
   return true;
 }
 
@@ -130,10 +133,11 @@ static bool set_until(const struct reading *r, const struct run_member *m, struc
   bool named = word > FF_unique_until_none && word != FF_unique_until_elapsed;
   if (named) submit->unique_until = (uint8_t)word;
   if (named || (duration_parse(text, &submit->unique_ms) && submit->unique_ms)) return true;
-  return refuse(r, run_member_name(m),
-                "expected \"started\", \"finished\", \"resolved\" or a duration such as \"1h\", "
-                "got `%.*s`",
-                shown_length(text), text.ptr);
+  return reject_field(
+      r, run_member_name(m),
+      "expected \"started\", \"finished\", \"resolved\" or a duration such as \"1h\", "
+      "got `%.*s`",
+      shown_length(text), text.ptr);
 }
 
 static bool set_word(const struct reading *r, const struct run_member *m, struct ff_str text) {
@@ -146,15 +150,15 @@ static bool set_word(const struct reading *r, const struct run_member *m, struct
   struct ff_str all = ff_text(ff_word(words, 0));
   for (int i = 1; ff_word(words, i); i++)
     all = arena_printf(r->arena, TEXT_FMT ", %s", TEXT_ARG(all), ff_word(words, i));
-  return refuse(r, run_member_name(m), "expected one of " TEXT_FMT ", got `%.*s`", TEXT_ARG(all),
-                shown_length(text), text.ptr);
+  return reject_field(r, run_member_name(m), "expected one of " TEXT_FMT ", got `%.*s`",
+                      TEXT_ARG(all), shown_length(text), text.ptr);
 }
 
 static bool set_page(const struct reading *r, const struct run_member *m, struct ff_str text) {
   uint64_t number;
   if (!parse_u64(text, &number) || number < 1 || number > RUN_PAGE_MAX)
-    return refuse(r, run_member_name(m), "expected an integer from 1 to %d, got `%.*s`",
-                  RUN_PAGE_MAX, shown_length(text), text.ptr);
+    return reject_field(r, run_member_name(m), "expected an integer from 1 to %d, got `%.*s`",
+                        RUN_PAGE_MAX, shown_length(text), text.ptr);
   *(uint32_t *)argument_at(r, m->argument) = (uint32_t)number;
   return true;
 }
@@ -162,9 +166,10 @@ static bool set_page(const struct reading *r, const struct run_member *m, struct
 static bool set_time(const struct reading *r, const struct run_member *m, struct ff_str text) {
   int64_t *at = argument_at(r, m->argument);
   if (!parse_i64(text, at) || *at < 0)
-    return refuse(r, run_member_name(m),
-                  "expected milliseconds since the Unix epoch, such as 1790000000000, got `%.*s`",
-                  shown_length(text), text.ptr);
+    return reject_field(
+        r, run_member_name(m),
+        "expected milliseconds since the Unix epoch, such as 1790000000000, got `%.*s`",
+        shown_length(text), text.ptr);
   if (!*at && strstr(m->argument, "_to")) *at = 1; /* the engine reads 0 as an absent bound */
   return true;
 }
@@ -178,15 +183,15 @@ static bool set_when(const struct reading *r, const struct run_member *m, const 
 
 static bool set_seq(const struct reading *r, const struct run_member *m, struct ff_str text) {
   return parse_u64(text, argument_at(r, m->argument)) ||
-         refuse(r, run_member_name(m), "expected the `seq` of a step, got `%.*s`",
-                shown_length(text), text.ptr);
+         reject_field(r, run_member_name(m), "expected the `seq` of a step, got `%.*s`",
+                      shown_length(text), text.ptr);
 }
 
 static bool set_order(const struct reading *r, const struct run_member *m, struct ff_str text) {
   r->out->oldest_first = text_equal_c(text, "oldest");
   return r->out->oldest_first || text_equal_c(text, "newest") ||
-         refuse(r, run_member_name(m), "expected newest or oldest, got `%.*s`", shown_length(text),
-                text.ptr);
+         reject_field(r, run_member_name(m), "expected newest or oldest, got `%.*s`",
+                      shown_length(text), text.ptr);
 }
 
 static bool set_tags(const struct reading *r, const struct run_member *m, struct ff_str raw) {
@@ -198,7 +203,7 @@ static bool set_tags(const struct reading *r, const struct run_member *m, struct
   size_t count = 0;
   for (const struct json *tag = object->first; tag; tag = tag->next) {
     if (tag->type != JSON_STRING) return reject_type(r, m, "an object of strings", raw);
-    if (!tag->key.len) return refuse(r, run_member_name(m), "a tag's key must not be empty");
+    if (!tag->key.len) return reject_field(r, run_member_name(m), "a tag's key must not be empty");
     tags[count++] = (struct ff_pair){tag->key, tag->text};
   }
   *(struct ff_pairs *)argument_at(r, m->argument) = (struct ff_pairs){tags, count};
@@ -217,8 +222,8 @@ static bool add_tag(const struct reading *r, const struct run_member *m, struct 
   struct ff_pairs *tags = argument_at(r, m->argument);
   const char *equals = text.len ? memchr(text.ptr, '=', text.len) : NULL;
   if (!equals || equals == text.ptr)
-    return refuse(r, run_member_name(m), "expected KEY=VALUE, got `%.*s`", shown_length(text),
-                  text.ptr);
+    return reject_field(r, run_member_name(m), "expected KEY=VALUE, got `%.*s`", shown_length(text),
+                        text.ptr);
   size_t key_len = (size_t)(equals - text.ptr);
   append_tag(r, tags, text_of(text.ptr, key_len), text_of(equals + 1, text.len - key_len - 1));
   return true;
@@ -238,7 +243,7 @@ static bool set_signal(const struct reading *r, const struct run_member *m, stru
   struct ff_str key, raw, name;
   bool is_request = strcmp(m->name, "request") == 0;
   if (submit->signal_name.ptr && is_request != r->out->has_request)
-    return refuse(r, TEXT_LIT("request"), "cannot be combined with signal");
+    return reject_field(r, TEXT_LIT("request"), "cannot be combined with signal");
   r->out->has_request = is_request;
   if (object.ptr[0] != '{') return reject_type(r, m, expected, object);
   for (struct json_cursor c = {.text = object}; json_next_field(&c, &key, &raw);) {
@@ -255,15 +260,16 @@ static bool set_signal(const struct reading *r, const struct run_member *m, stru
       if (!text_equal_c(raw, "null") && !set_types(r, path, raw, &submit->signal_encoding))
         return false;
     } else if (!text) {
-      return refuse(r, path, "unknown field; valid fields are name, value, by, value_types, key");
+      return reject_field(r, path,
+                          "unknown field; valid fields are name, value, by, value_types, key");
     } else if (!text_equal_c(raw, "null") && !read_string(r, raw, text)) {
-      return refuse(r, path, "expected a string, got %.*s", shown_length(raw), raw.ptr);
+      return reject_field(r, path, "expected a string, got %.*s", shown_length(raw), raw.ptr);
     }
   }
   if (!submit->signal_name.ptr)
-    return refuse(r, arena_printf(r->arena, "%s.name", m->name), "is required");
+    return reject_field(r, arena_printf(r->arena, "%s.name", m->name), "is required");
   return !is_request || r->out->signal_key.ptr ||
-         refuse(r, TEXT_LIT("request.key"), "is required, because it identifies the reply");
+         reject_field(r, TEXT_LIT("request.key"), "is required, because it identifies the reply");
 }
 
 static bool set_batch(const struct reading *, const struct run_member *, struct ff_str array);
@@ -285,8 +291,8 @@ static bool set_yes(const struct reading *r, const struct run_member *m, const s
 static bool set_number(const struct reading *r, const struct run_member *m, const struct value *v) {
   uint64_t number;
   if (v->type != JSON_NUMBER || !parse_u64(v->text, &number) || number > RUN_NUMBER_MAX)
-    return refuse(r, run_member_name(m), "expected an integer from 0 to %d, got %.*s",
-                  RUN_NUMBER_MAX, shown_length(v->raw), v->raw.ptr);
+    return reject_field(r, run_member_name(m), "expected an integer from 0 to %d, got %.*s",
+                        RUN_NUMBER_MAX, shown_length(v->raw), v->raw.ptr);
   *(int32_t *)argument_at(r, m->argument) = (int32_t)number;
   r->out->has_priority |= strcmp(m->argument, "priority") == 0;
   return true;
@@ -329,10 +335,11 @@ static bool set_text(const struct reading *r, const struct run_member *m, struct
   if (strcmp(m->name, "subject") == 0) value = &r->out->subject;
   const struct run_member *alias = value->ptr ? given_alias(r->out, m) : NULL;
   if (alias && !text_equal(*value, text))
-    return refuse(r, run_member_name(m),
-                  "`%.*s` contradicts its alias `" TEXT_FMT "`, which is `%.*s`; send only one",
-                  shown_length(text), text.ptr, TEXT_ARG(run_member_name(alias)),
-                  shown_length(*value), value->ptr);
+    return reject_field(r, run_member_name(m),
+                        "`%.*s` contradicts its alias `" TEXT_FMT
+                        "`, which is `%.*s`; send only one",
+                        shown_length(text), text.ptr, TEXT_ARG(run_member_name(alias)),
+                        shown_length(*value), value->ptr);
   *value = text;
   r->out->given |= member_bit(r->out->route, m);
   return true;
@@ -389,7 +396,8 @@ static bool refuse_name(const struct reading *r, enum run_place place, struct ff
   enum run_place other = place == RUN_BODY ? RUN_QUERY : RUN_BODY;
   const struct run_member *m, *meant = NULL;
   if (find(r, other, name))
-    return refuse(r, name, "must be sent in the %s", other == RUN_BODY ? "body" : "query string");
+    return reject_field(r, name, "must be sent in the %s",
+                        other == RUN_BODY ? "body" : "query string");
   struct buffer all;
   size_t nearest = MEANT_NOT;
   bool is_cut = false;
@@ -405,12 +413,13 @@ static bool refuse_name(const struct reading *r, enum run_place place, struct ff
   if (is_cut) buffer_append_c(&all, " and others");
   struct ff_str policy = r->out->route->name == RUN_submit ? meant_policy(name) : TEXT_LIT("");
   if (meant)
-    (void)refuse(r, name, "unknown field; did you mean `" TEXT_FMT "`?",
-                 TEXT_ARG(run_member_name(meant)));
+    (void)reject_field(r, name, "unknown field; did you mean `" TEXT_FMT "`?",
+                       TEXT_ARG(run_member_name(meant)));
   else if (policy.len)
-    (void)refuse(r, name, "unknown field; did you mean policy." TEXT_FMT "?", TEXT_ARG(policy));
-  else if (all.len) (void)refuse(r, name, "unknown field; valid fields are %s", all.ptr);
-  else (void)refuse(r, name, "unknown field");
+    (void)reject_field(r, name, "unknown field; did you mean policy." TEXT_FMT "?",
+                       TEXT_ARG(policy));
+  else if (all.len) (void)reject_field(r, name, "unknown field; valid fields are %s", all.ptr);
+  else (void)reject_field(r, name, "unknown field");
   buffer_fini(&all);
   return false;
 }
@@ -423,14 +432,14 @@ static bool take_query(const struct reading *r, struct ff_str query) {
     struct value v = {.type = JSON_STRING};
     struct ff_str name;
     if (!route_decode(key, true, r->arena, &name) || !route_decode(raw, true, r->arena, &v.text))
-      return refuse(r, TEXT_LIT(""), "the query string is not valid percent-encoded UTF-8");
+      return reject_field(r, TEXT_LIT(""), "the query string is not valid percent-encoded UTF-8");
     const struct run_member *m = name.len ? find(r, RUN_QUERY, name) : NULL;
     if (name.len && !m) return refuse_name(r, RUN_QUERY, name);
     /* A second value would silently replace the first filter. */
     bool filters = m && (m->route == RUN_list || m->route == RUN_counts);
     if (filters && r->out->given & member_bit(r->out->route, m))
-      return refuse(r, name, "appears more than once%s",
-                    text_equal_c(name, "status") ? "; separate statuses with commas" : "");
+      return reject_field(r, name, "appears more than once%s",
+                          text_equal_c(name, "status") ? "; separate statuses with commas" : "");
     if (m && !set(r, m, &v)) return false;
   }
   return true;
@@ -438,26 +447,27 @@ static bool take_query(const struct reading *r, struct ff_str query) {
 
 /* ---- the body ---- */
 
-/* What is passed on is not looked into again. */
+/* Values that are passed through are not parsed again. */
 static bool take_member(const struct reading *r, struct ff_str key, struct ff_str raw,
                         uint32_t *seen) {
   const struct json *name = NULL, *parsed = NULL;
   struct json_error problem;
   struct value v = {.raw = raw};
   if (!json_parse_nul(key, r->arena, &name, &problem))
-    return refuse(r, TEXT_LIT(""), "%s", problem.message);
+    return reject_field(r, TEXT_LIT(""), "%s", problem.message);
   const struct run_member *m = find(r, RUN_BODY, name->text);
   if (!m) return refuse_name(r, RUN_BODY, name->text);
   uint32_t bit = member_bit(r->out->route, m);
-  if (*seen & bit) return refuse(r, name->text, "appears more than once");
+  if (*seen & bit) return reject_field(r, name->text, "appears more than once");
   *seen |= bit;
   bool holds_values = m->type == RUN_JSON || m->type == RUN_SIGNAL || m->type == RUN_BATCH;
   bool is_value = holds_values || (m->type == RUN_PLAIN && raw.ptr[0] == '"');
   if (!is_value && raw.len > OPTION_MAX_BYTES)
-    return refuse(r, name->text, "must be at most %d bytes, got %zu", OPTION_MAX_BYTES, raw.len);
+    return reject_field(r, name->text, "must be at most %d bytes, got %zu", OPTION_MAX_BYTES,
+                        raw.len);
   if (!holds_values && m->type != RUN_POLICY && m->type != RUN_TYPES) {
     if (!json_parse_nul(raw, r->arena, &parsed, &problem))
-      return refuse(r, name->text, "%s", problem.message);
+      return reject_field(r, name->text, "%s", problem.message);
     v.type = parsed->type;
     v.text = parsed->text;
   } else if (text_equal_c(raw, "null")) {
@@ -468,7 +478,7 @@ static bool take_member(const struct reading *r, struct ff_str key, struct ff_st
   return set(r, m, &v);
 }
 
-/* The text has been scanned: what is an object ends as one. */
+/* The text has already been scanned, so the object is well formed. */
 static bool take_members(const struct reading *r, struct ff_str object, uint32_t *seen) {
   struct ff_str key, raw;
   for (struct json_cursor c = {.text = object}; json_next_field(&c, &key, &raw);)
@@ -481,12 +491,12 @@ static bool check_required(const struct reading *r) {
   for (size_t at = 0; (m = run_member_next(r->out->route, &at));) {
     if (m->name[strlen(m->name) - 1] != '!') continue;
     if (!text_present(*(const struct ff_str *)argument_at(r, m->argument)))
-      return refuse(r, run_member_name(m), "is required");
+      return reject_field(r, run_member_name(m), "is required");
   }
   return true;
 }
 
-/* Who sends no object has forgotten quotes, or the body. */
+/* If the body is not an object, the caller has probably forgotten quotes or the body itself. */
 static bool take_body(const struct reading *r, struct ff_str body, int *status) {
   bool is_blank = json_peek(&(struct json_cursor){.text = body}) < 0;
   size_t first = 0;
@@ -496,15 +506,15 @@ static bool take_body(const struct reading *r, struct ff_str body, int *status) 
   uint32_t seen = 0;
   if (is_blank && m->place == RUN_ALL) return true;
   if (!is_blank && !json_scan_all(body, &value, &problem))
-    return refuse(r, TEXT_LIT(""), "the body is not valid JSON: line %zu, column %zu: %s",
-                  problem.line, problem.column, problem.message);
+    return reject_field(r, TEXT_LIT(""), "the body is not valid JSON: line %zu, column %zu: %s",
+                        problem.line, problem.column, problem.message);
   *status = 422;
   if (m->place == RUN_ALL) return set(r, m, &(struct value){.type = JSON_OBJECT, .raw = value});
   if (value.ptr[0] != '{' && m->place == RUN_QUERY)
-    return refuse(r, TEXT_LIT(""), "this request takes no body");
+    return reject_field(r, TEXT_LIT(""), "this request takes no body");
   if (value.ptr[0] != '{')
-    return refuse(r, TEXT_LIT(""), "the body must be an object such as {\"" TEXT_FMT "\": …}",
-                  TEXT_ARG(run_member_name(m)));
+    return reject_field(r, TEXT_LIT(""), "the body must be an object such as {\"" TEXT_FMT "\": …}",
+                        TEXT_ARG(run_member_name(m)));
   return take_members(r, value, &seen) && check_required(r);
 }
 
@@ -531,7 +541,7 @@ static struct ff_str signal_request_id(const struct run_request *request, struct
   return text_of(id, prefix.len + key.len);
 }
 
-/* A key names one run of its kind; without a lane it is for whoever knows that kind. */
+/* A key identifies one run of its task. A run without a queue goes to any worker that defines the task. */
 static bool choose_kind(const struct reading *r) {
   struct ff_submit_args *submit = r->out->args;
   submit->key_by_kind = submit->offer_by_kind = submit->with_status = true;
@@ -544,9 +554,10 @@ static bool choose_kind(const struct reading *r) {
       append_tag(r, &submit->tags, TEXT_LIT(FF_SUBJECT_TAG), r->out->subject);
   }
   if (text_present(submit->idempotency_key) && !submit->idempotency_key.len)
-    return refuse(r, TEXT_LIT("key"), "must not be empty; omit the field if the run has no key");
+    return reject_field(r, TEXT_LIT("key"),
+                        "must not be empty; omit the field if the run has no key");
   return submit->execution_kind.len ||
-         refuse(r, given_name(r->out, "execution_kind"), "must not be empty");
+         reject_field(r, given_name(r->out, "execution_kind"), "must not be empty");
 }
 
 /* ---- batches ---- */
@@ -554,12 +565,12 @@ static bool choose_kind(const struct reading *r) {
 static bool take_item(const struct reading *r, struct ff_str body) {
   uint32_t seen = 0;
   if (body.ptr[0] != '{')
-    return refuse(r, TEXT_LIT("runs"), "expected an object such as {\"task\": …}, got %.*s",
-                  shown_length(body), body.ptr);
+    return reject_field(r, TEXT_LIT("runs"), "expected an object such as {\"task\": …}, got %.*s",
+                        shown_length(body), body.ptr);
   if (!take_members(r, body, &seen)) return false;
-  if (r->out->wait_ms) return refuse(r, TEXT_LIT("wait"), "cannot be used in a batch");
+  if (r->out->wait_ms) return reject_field(r, TEXT_LIT("wait"), "cannot be used in a batch");
   if (!((const struct ff_submit_args *)r->out->args)->execution_kind.ptr)
-    return refuse(r, TEXT_LIT("task"), "is required");
+    return reject_field(r, TEXT_LIT("task"), "is required");
   return choose_kind(r);
 }
 
@@ -570,8 +581,8 @@ static bool set_batch(const struct reading *r, const struct run_member *m, struc
   for (struct json_cursor c = {.text = array}; json_next_element(&c, &raw); count++)
     if (count < RUN_PAGE_MAX) bodies[count] = raw;
   if (count > RUN_PAGE_MAX)
-    return refuse(r, run_member_name(m), "must contain at most %d runs, got %zu", RUN_PAGE_MAX,
-                  count);
+    return reject_field(r, run_member_name(m), "must contain at most %d runs, got %zu",
+                        RUN_PAGE_MAX, count);
   const struct ff_struct *args = values_field(r->args, ff_text(m->argument))->fields;
   struct ff_submit_args *items = ARENA_ARRAY(r->arena, struct ff_submit_args, count + 1);
   r->out->rejected = ARENA_ARRAY(r->arena, const struct ff_error *, count + 1);
@@ -625,7 +636,7 @@ bool run_request_read(const struct op_config *config, const struct run_route *ro
   if (strstr(route->path, "{run}")) {
     out->run = route_param(route->path, path, TEXT_LIT("run"), arena);
     if (!out->run.len)
-      return refuse(&r, TEXT_LIT(""), "the path is not valid percent-encoded UTF-8");
+      return reject_field(&r, TEXT_LIT(""), "the path is not valid percent-encoded UTF-8");
   }
   if (strstr(route->path, "{name}"))
     *(struct ff_str *)argument_at(&r, "name") =
@@ -635,11 +646,12 @@ bool run_request_read(const struct op_config *config, const struct run_route *ro
   if (route->name == RUN_value) {
     struct ff_read_values_args *read = out->args;
     read->max_wait_ms = out->wait_ms;
-    if (!read->name.len) return refuse(&r, TEXT_LIT("name"), "is not valid percent-encoded UTF-8");
+    if (!read->name.len)
+      return reject_field(&r, TEXT_LIT("name"), "is not valid percent-encoded UTF-8");
   }
   if (strcmp(route->method, "POST") == 0 && !take_body(&r, body, status)) return false;
   if (route->name == RUN_batch && !out->rejected)
-    return refuse(&r, TEXT_LIT("runs"), "is required");
+    return reject_field(&r, TEXT_LIT("runs"), "is required");
   if (route->name == RUN_list) {
     *(bool *)argument_at(&r, "newest_first") = !out->oldest_first;
     complete_list(out->args, arena);

@@ -1,5 +1,5 @@
 /*
- * What /v1/runs answers: what is absent is left out, payloads are passed on as they are written.
+ * Writes the responses of /v1/runs. Absent fields are omitted, and payloads are passed through verbatim.
  */
 #include "base/ids/ids.h"
 #include "base/json/json_scan.h"
@@ -72,7 +72,7 @@ bool run_is_plain(struct ff_str encoding) {
   return is_any(encoding, words, ARRAY_LEN(words));
 }
 
-/* UTF-8, NUL too: that is a character like others in JSON. */
+/* Whether the text is UTF-8. NUL is allowed, because JSON can represent it. */
 static bool is_text(struct ff_str text) {
   while (text.len) {
     const char *nul = memchr(text.ptr, '\0', text.len);
@@ -83,8 +83,8 @@ static bool is_text(struct ff_str text) {
   return true;
 }
 
-/* Octets that no encoding explains are JSON when they can be read as that, unless they are `plain`. Nothing at all
- * without an encoding is nothing. */
+/* A payload without an encoding is written as JSON if it parses, unless `plain` is set. An empty payload without an
+ * encoding is omitted. */
 static void put_payload(struct buffer *out, const char *name, const char *name_of_text,
                         struct ff_bytes payload, struct ff_str encoding, bool plain) {
   struct ff_str text = {payload.ptr, payload.len}, value;
@@ -131,7 +131,7 @@ void run_write_result(struct buffer *out, struct ff_bytes payload, struct ff_str
     buffer_append_c(out, ",\"result_discarded\":true");
 }
 
-/* ---- ends ---- */
+/* ---- outcomes ---- */
 
 static void put_reason(struct buffer *out, const struct ff_execution *x) {
   if (x->public_state < FF_public_state_failed) return;

@@ -1,7 +1,7 @@
 /*
- * What a dead worker had may have killed it, and the claim says how long it is to run alone: it begins when nothing
- * else runs here, and nothing is claimed until it has ended. If it crashes this process as well, it takes no neighbours
- * along.
+ * Isolates a run that may have crashed its previous worker. It starts when nothing else is running here, and nothing
+ * is claimed until it finishes. The claim's alone_ms bounds both waits. If the run crashes this process too while it
+ * is alone, no other run is affected.
  */
 #include "worker/worker.h"
 
@@ -22,7 +22,7 @@ void apart_wait(struct ff_runtime *r, pthread_cond_t *cond) {
   else pthread_cond_wait(cond, &r->lock);
 }
 
-/* What killed a worker though it had a process of its own may do so again. */
+/* A run that killed a worker despite having its own process may do so again. */
 static int64_t alone_us(const struct ff_job *job) {
   const struct ff_kept_steps *kept = job_kept(job);
   bool harmless = job->runtime->options.apart && kept->deaths < 2;

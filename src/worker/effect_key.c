@@ -1,5 +1,5 @@
 /*
- * The key of what a step does elsewhere: apart from step.c, which compares texts that are no secrets.
+ * Computes step idempotency keys. This is separate from step.c, which compares strings that are not secrets.
  */
 #include "base/hash/hmac.h"
 #include "worker/worker.h"

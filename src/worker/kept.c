@@ -1,6 +1,6 @@
 /*
- * What earlier passes have kept of the steps of a job (runtime.h): the claim has brought the first of them, and pages
- * of others are read when a step behind them is asked for.
+ * The steps that earlier invocations of a job have saved (runtime.h). The claim includes the first page, and further
+ * pages are read on demand.
  */
 #include "worker/step.h"
 
@@ -100,7 +100,7 @@ enum ff_rc kept_find(struct ff_job *job, struct ff_str name, struct ff_str key,
 
 enum ff_rc kept_count_new(struct ff_job *job, struct ff_error *error) {
   struct job_steps *s = job->steps;
-  while (s->more) TRY(read_page(job, error)); /* before this pass adds any, so none counts twice */
+  while (s->more) TRY(read_page(job, error)); /* before adding any, so none counts twice */
   if (s->count++ < FF_STEPS_MAX) return FF_OK;
   return error_field(error, FF_CODE_step_limit_exceeded, "name",
                      "the run already has %d steps, which is the limit; move work into child runs",
@@ -148,7 +148,7 @@ void kept_tell_unused(struct ff_job *job) {
   else runtime_log(job->runtime, FF_LOG_WARN, "%s", message);
 }
 
-/* So that nobody changes it any more. */
+/* Whether this copy of the step is complete and can no longer change. */
 static bool is_whole(const struct ff_step *s) {
   return s->state != FF_step_state_trying && s->state != FF_step_state_waiting &&
          !s->child_execution_id.text[0] && s->result.len == s->result_size;

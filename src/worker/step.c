@@ -1,5 +1,5 @@
 /*
- * Steps of a handler (runtime.h): what it has done in an earlier pass is passed over.
+ * The steps of a handler (runtime.h). Steps that an earlier invocation completed are skipped.
  */
 #include "worker/step.h"
 
@@ -7,7 +7,7 @@
 
 enum { SLICE_MS = 50 };
 
-/* ---- what the store has ---- */
+/* ---- store calls ---- */
 
 TRY_CALL(read_step)
 TRY_CALL(save_step)
@@ -32,7 +32,7 @@ static const char *text_in(struct arena *arena, struct ff_str text) {
   return copy;
 }
 
-/* Its state in the store, or as of a call that has just changed it. */
+/* Copies the step's state from the store, or from the call that just changed it. */
 bool run_learn(struct run *run, const struct ff_step *step) {
   struct job_steps *s = run->job->steps;
   run->shown.tries = step->tries;
@@ -75,7 +75,7 @@ struct job_steps *job_steps_of(struct ff_job *job) {
   return s;
 }
 
-/* Of this pass, with that name and key: there is one at most. */
+/* Finds the hash table slot for this name and key, which are unique within an invocation. */
 static struct run **place_of(struct job_steps *s, struct ff_str name, struct ff_str key) {
   uint64_t hash = hash_fnv1a64(name.ptr, name.len) ^ hash_mix64(hash_fnv1a64(key.ptr, key.len));
   struct run **at = &s->buckets[hash % RUN_BUCKETS];
@@ -204,7 +204,7 @@ void ff_step_fail(struct ff_step_run *step, const char *category, const char *fo
   ff_clear(&failed);
 }
 
-/* ---- cancelled by asking ---- */
+/* ---- cancellation requests ---- */
 
 void job_hear_cancel(struct ff_job *job, struct ff_str reason) {
   char *none = NULL;
@@ -217,7 +217,7 @@ void job_hear_cancel(struct ff_job *job, struct ff_str reason) {
 
 const char *ff_job_cancel_asked(struct ff_job *job) { return atomic_load(&job->cancel_asked); }
 
-/* ---- the end of a pass ---- */
+/* ---- the end of an invocation ---- */
 
 void job_end_steps(struct ff_job *job, int code) {
   const char *asked = ff_job_cancel_asked(job);

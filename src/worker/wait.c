@@ -1,5 +1,5 @@
 /*
- * What a job waits for without holding anything (runtime.h): time, signals, answers, children; and beginning again.
+ * Durable waits for times, signals, answers and children, which hold no resources, and continue as new (runtime.h).
  */
 #include "worker/step.h"
 
@@ -63,8 +63,8 @@ bool ff_job_start(struct ff_job *job, const struct ff_start_child_args *child,
   return true;
 }
 
-/* Those that have ended since they were started in this pass. */
-static void look_at_children(struct ff_job *job) {
+/* Updates the children that have finished since this invocation started them. */
+static void refresh_children(struct ff_job *job) {
   struct ff_read_step_args args = FF_ARGS(read_step);
   struct ff_read_step_result answer;
   struct ff_error error;
@@ -95,7 +95,7 @@ bool ff_job_join(struct ff_job *job, uint32_t open) {
   }
   bool over = answer.outcome == FF_outcome_satisfied;
   ff_clear(&answer);
-  if (over) look_at_children(job);
+  if (over) refresh_children(job);
   else job_let_go(job);
   return over && !job_is_over(job);
 }

@@ -1,8 +1,8 @@
 /*
- * Schedules in the crash test: processes put them, pause them and go on, and are killed while runs are made.
+ * Schedules in the crash test. Processes put, pause and resume them, and are killed while runs are being created.
  *
- * Their definition is always the same, and what was missed or lies in a pause is made up: from the first time on each
- * one has one run, whoever died when.
+ * The definition never changes, and missed or paused times are caught up. Every scheduled time must therefore have
+ * exactly one run, regardless of crashes.
  */
 #include "test/crash/crash.h"
 
@@ -26,7 +26,7 @@ static enum ff_rc put(struct ff_engine *engine, struct ff_str name, struct ff_er
   args.expression = ff_text(every);
   args.lane_id = TEXT_LIT(LANE);
   args.execution_kind = TEXT_LIT(SCHEDULED_KIND);
-  args.priority = 10; /* before what the hands submit: the next one waits for it */
+  args.priority = 10; /* ahead of other runs, because the next run waits for this one */
   args.missed = FF_schedule_missed_all;
   args.overlap = FF_schedule_overlap_allow;
   return ff_put_schedule(engine, &args, NULL, error);
@@ -51,7 +51,7 @@ void schedule_touch(struct hand *h) {
   struct ff_str name = ff_text(names[hand_dice(h, ARRAY_LEN(names))]);
   uint32_t what = hand_dice(h, ARRAY_LEN(calls));
   struct ff_error error;
-  bool unknown; /* nobody has put it yet */
+  bool unknown; /* the schedule doesn't exist yet */
   enum ff_rc rc;
   do {
     rc = calls[what](h->engine, name, &error);
@@ -69,10 +69,10 @@ void scheduled_key(const struct ff_execution *x, char *out, size_t size) {
   snprintf(out, size, TEXT_FMT " " TEXT_FMT, TEXT_ARG(name), TEXT_ARG(at));
 }
 
-/* ---- the end ---- */
+/* ---- final checks ---- */
 
 /* *settled: every time up to now has its run, or there is no such schedule. */
-static bool look(struct ff_engine *e, struct ff_str name, bool *settled) {
+static bool check_settled(struct ff_engine *e, struct ff_str name, bool *settled) {
   struct ff_get_schedule_args args = FF_ARGS(get_schedule);
   struct ff_get_schedule_result found;
   struct ff_error error;
@@ -98,7 +98,7 @@ static bool settle_one(struct ff_engine *e, struct ff_str name, bool (*work)(str
   if (go_on(e, name, &error) != FF_OK && error.code != FF_CODE_schedule_not_found)
     return wrong("resume_schedule: %s", error.detail);
   while (!settled) {
-    if (!work(e) || !look(e, name, &settled)) return false;
+    if (!work(e) || !check_settled(e, name, &settled)) return false;
     if (!settled && clock_monotonic_us() > until)
       return wrong(TEXT_FMT " does not catch up", TEXT_ARG(name));
     if (!settled) usleep(10000);
@@ -125,7 +125,7 @@ static int64_t second_of(const char *key) {
   return timegm(&t);
 }
 
-/* Sorted, the runs of a schedule follow each other by its period. */
+/* Consecutive runs of a schedule must be one period apart. */
 bool schedules_fit(struct known *const *sorted, uint32_t count) {
   const struct known *before = NULL;
   uint32_t runs = 0;

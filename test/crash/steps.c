@@ -2,7 +2,7 @@
  * kill -9 at random instants of handlers with twenty steps: no step runs again once its save was acknowledged, and no
  * more effects are repeated than processes were killed.
  *
- * Each handler writes to one log, in which lines are whole: E before it saves a step, A when that was acknowledged.
+ * All handlers append whole lines to one log: E before it saves a step, A when that was acknowledged.
  * test/e2e/jobs/step_kills.sh does the same to scripts.
  *
  * usage: steps [--kills N] [--seed N]      20, FF_SOAK=1: 1,000
@@ -68,7 +68,7 @@ static void *run(void *runtime) {
   return NULL;
 }
 
-/* Until it is killed. */
+/* Works until it is killed. */
 static int child(const char *url) {
   struct ff_engine *engine = crash_open(url, true);
   struct ff_runtime *runtime = engine ? runtime_on(engine) : NULL;
@@ -76,7 +76,7 @@ static int child(const char *url) {
   return 4;
 }
 
-/* ---- who kills ---- */
+/* ---- the killer ---- */
 
 static bool submit(struct ff_engine *engine, unsigned number, struct ff_id *id) {
   struct ff_submit_args args = FF_ARGS(submit);
@@ -90,7 +90,7 @@ static bool submit(struct ff_engine *engine, unsigned number, struct ff_id *id) 
   return true;
 }
 
-/* Opening takes longest: who dies there does no harm to steps. */
+/* Startup takes the longest, and a kill during startup doesn't test steps. */
 static void wait_for_work(uint64_t *dice) {
   struct stat before, now;
   bool hasty = roll(dice, 8) == 0;
@@ -119,7 +119,7 @@ static bool live_and_die(const char *url, const char *log, uint64_t *dice) {
   return wrong("a worker ended by itself, status %x", (unsigned)status);
 }
 
-/* What the killed have left. */
+/* Finishes the runs that the killed processes left. */
 static bool finish(struct ff_engine *engine, const struct ff_id *ids, uint32_t count) {
   struct ff_runtime *runtime = runtime_on(engine);
   pthread_t thread;

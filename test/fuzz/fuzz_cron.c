@@ -1,6 +1,6 @@
 /*
- * Calendar expressions are text from outside: they are refused with a sentence, or name times that come one behind the
- * other, the same wherever one begins to ask.
+ * Cron expressions are untrusted input. Each must be rejected with a message, or yield increasing times that don't
+ * depend on where the search starts.
  */
 #include "fuzz.h"
 

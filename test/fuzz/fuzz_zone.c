@@ -1,5 +1,5 @@
 /*
- * Zone files are bytes from outside: they are refused, or the spans of the zone follow one another without a hole.
+ * Zone files are untrusted input. Each must be rejected, or yield consecutive periods without gaps.
  */
 #include "fuzz.h"
 
@@ -9,7 +9,7 @@
 #define HEADER(changes, types, letters)                                                        \
   "TZif2" ZEROS_10 ZEROS_10 ZEROS_10 changes "\0\0\0" types "\0\0\0" letters
 #define TYPES "\0\0\x0e\x10\0\0" "\0\0\x1c\x20\1\4"
-/* Two changes, in 2024, and the rule behind them. */
+/* Two transitions in 2024, followed by the rule. */
 #define BERLIN                                                                                   \
   HEADER("\0", "\1", "\4") "\0\0\0\0\0\0" "CET\0"                                           \
   HEADER("\2", "\2", "\x09") "\0\0\0\0\x66\x07\x6e\x10" "\0\0\0\0\x67\x1c\x2b\x90" "\1\0"   \

@@ -19,7 +19,7 @@ static void serve_one(struct canned *c, int fd, const char *answer) {
   char octets[8192];
   ssize_t n = recv(fd, octets, sizeof octets, 0);
   if (n > 0) memcpy(c->requests[c->served], octets, n < 255 ? (size_t)n : 255);
-  c->served++; /* first: who has the answer may ask for the count */
+  c->served++; /* first, because the client may read the count right after the response */
   if (n > 0 && answer) (void)!send(fd, answer, strlen(answer), MSG_NOSIGNAL);
 }
 
@@ -31,7 +31,7 @@ static void *serve(void *user) {
     serve_one(c, fd, c->answers[i]);
     close(fd);
   }
-  shutdown(c->listener, SHUT_RDWR); /* who asks for more does not sit out a time-out */
+  shutdown(c->listener, SHUT_RDWR); /* further requests fail instead of timing out */
   return NULL;
 }
 

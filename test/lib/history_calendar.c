@@ -1,6 +1,5 @@
 /*
- * Arguments of schedules: few names, times that come every few seconds, and every way to miss and
- * to meet a run.
+ * Generates arguments for schedules: a few names, intervals of a few seconds, and every `missed` and `overlap` policy.
  */
 #include "test/lib/history_impl.h"
 

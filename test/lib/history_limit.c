@@ -1,5 +1,5 @@
 /*
- * Arguments of limits and shares: few names, small bounds, so that work meets them (history_pick.c).
+ * Generates arguments for limits and shares. Few names and small bounds make runs reach the limits (history_pick.c).
  */
 #include "test/lib/history_impl.h"
 

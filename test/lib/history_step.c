@@ -61,7 +61,7 @@ DRAW(await_step) {
   x->key = pick_key(h);
   if (chance(h, 60)) x->signal = pick_name(h);
   if (chance(h, 20)) x->question = TEXT_LIT("Ship it?");
-  x->wait_ms = 1 + dice(h, 5000); /* the simulator waits for all that can end */
+  x->wait_ms = 1 + dice(h, 5000); /* the simulator waits out every finite wait */
   x->stay = chance(h, 20);
   if (chance(h, 30)) x->news = 1 + dice(h, 4);
   x->children = dice(h, 3);

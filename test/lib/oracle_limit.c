@@ -1,5 +1,5 @@
 /*
- * The oracle's look at limits: places against a recount, and no work that no claim would ever find (op/limit/queue.h).
+ * The oracle's checks of limits: slots match a recount, and a claim can reach every waiting run (op/limit/queue.h).
  */
 #include "op/budget/budget.h"
 #include "op/limit/queue.h"
@@ -30,7 +30,7 @@ static bool is_open(const struct execution *x) {
           queue_stage_of(x) != QUEUE_FIRST);
 }
 
-/* Children of who names the same count with it in `open`. */
+/* A child that names the same limit as its parent shares the parent's `open` slot. */
 static bool names(struct ff_str place, struct ff_str name, bool *with_parent) {
   for (struct ff_str part; place_next(&place, &part);) {
     *with_parent = part_is_parents(part);
@@ -85,7 +85,7 @@ static int64_t turn_of(const struct world *w, const struct execution *x) {
   return turn;
 }
 
-/* A share that lost its record while it has a queue would be first for ever. */
+/* A share that lost its record while it has a queue would always be served first. */
 static bool share_is_kept(struct oracle *o, const struct world *w, const struct queue *q) {
   struct ff_str name = queue_name(q);
   uint32_t queues = 0, counted = 0;
@@ -104,7 +104,7 @@ static bool share_is_kept(struct oracle *o, const struct world *w, const struct 
   return true;
 }
 
-/* LI-9: it is exhausted, or has said that it has room again. */
+/* LI-9: the budget is exhausted, or has recorded that it has capacity again. */
 static bool budget_will_open(struct oracle *o, const struct world *w, struct ff_str closed_by) {
   struct budget_dimensions d;
   struct uuid id;
@@ -118,13 +118,13 @@ static bool budget_will_open(struct oracle *o, const struct world *w, struct ff_
   return false;
 }
 
-/* Up to one that is closed, or to the lane, every queue must lead a claim down. */
+/* Every enclosing queue, up to a closed one or the lane, must lead a claim to the run. */
 static bool is_found(struct oracle *o, const struct world *w, const struct execution *x) {
   struct uuid root = queue_root(&o->arena, x->lane_id, x->required_capabilities);
   const struct model *m = model_find(o, execution_id_of(x));
   struct queue_rank rank = {turn_of(w, x), x->priority, execution_rank_time(x)};
   bool refused =
-      !uuid_is_nil(x->flow_id); /* perhaps: of a cancelled flow, whom claims do not see */
+      !uuid_is_nil(x->flow_id); /* its flow may be cancelled, which hides it from claims */
   for (struct uuid at = x->queue_id; !uuid_equal(at, root);) {
     const struct queue *q = queue_find(w, at);
     MUST(o, m, q, "it waits, and a queue around it is not there");

@@ -1,7 +1,7 @@
 /*
- * What happens to time in a simulation: the store's clock is set, both ways, and all machines sleep.
+ * Time faults in a simulation: the store's clock jumps in either direction, and all machines sleep.
  *
- * The world's own time goes on evenly, and the store's must be the same whatever is done to its clock.
+ * Simulated real time advances steadily, and store time must follow it whatever happens to the store's clock.
  */
 #include "test/lib/simulation_impl.h"
 
@@ -12,10 +12,10 @@
 
 #define AHEAD_MAX 1800000
 #define SLEEPERS 32
-#define APART_MS 5 /* of two readings of a clock */
-#define DRIFT_MS 90000 /* what a day may bring: who reads a clock after so long cannot tell a smaller step from it */
+#define APART_MS 5 /* between two readings of a clock */
+#define DRIFT_MS 90000 /* possible drift in a day; a smaller jump looks the same after that long */
 
-/* The oracle's own look: who has not seen a clock before it is set does not know that it was. */
+/* The oracle must read the clock before a jump in order to detect it. */
 static void read_clock(struct simulation *s) {
   struct store_session *session;
   struct ff_error error;
@@ -28,8 +28,8 @@ static void read_clock(struct simulation *s) {
   arena_fini(&arena);
 }
 
-/* Nobody dies or fails before those who live have seen it, and written it down. */
-static void let_look(struct simulation *s) {
+/* Suspends crashes and faults until the live engines have seen the jump and recorded it. */
+static void let_engines_see_clock(struct simulation *s) {
   struct weather weather = s->weather;
   s->weather = (struct weather){0};
   s->now += 1001;
@@ -45,7 +45,7 @@ bool sim_set_clock(struct simulation *s) {
   s->clock_ahead = (int64_t)sim_dice(s, 2 * AHEAD_MAX) - AHEAD_MAX;
   if (llabs(s->clock_ahead - before) < DRIFT_MS) s->clock_ahead = before;
   sim_trace(s, "the clock is set to %+lld ms", (long long)s->clock_ahead);
-  let_look(s);
+  let_engines_see_clock(s);
   read_clock(s); /* hours later it would look like drift */
   for (uint32_t i = 0; i < s->rival_count && !s->stopped; i++) {
     if (!s->rivals[i].engine) continue;
@@ -62,7 +62,7 @@ struct sleeper {
   uint64_t epoch;
 };
 
-/* Leases that run out in a sleep of that length: those that are renewed seldom enough. */
+/* Finds the leases that are renewed rarely enough to expire during a sleep of this duration. */
 static uint32_t find_sleepers(struct simulation *s, int64_t sleep_ms, struct sleeper *sleepers) {
   const struct execution *x;
   uint32_t count = 0;

@@ -1,7 +1,7 @@
 /*
- * Preloaded into a program: its clock stands $CLOCK_OFFSET seconds beside the machine's, or as many as the file $CLOCK
- * says from then on. So leases and retention of an old store still count (check.py), and clocks are set while
- * programs run (test/e2e).
+ * A preloaded library that shifts a program's clock by $CLOCK_OFFSET seconds, or by the current value in the file
+ * $CLOCK. It keeps the leases and retention of an old store valid (check.py), and lets tests change the clock of a
+ * running program (test/e2e).
  *
  * $SUITE_CLOCK_OFFSET (tool/with-clock-offset) is added to both. A test that preloads its own copy of this file
  * replaces the suite's copy in LD_PRELOAD, so the offset is still applied once.

@@ -1,6 +1,6 @@
 /*
- * Compiled with the headers of a release (programs.sh): results that have grown since then are written no further than
- * that release has them, and what it knows of them is there.
+ * Compiled with the headers of a release (programs.sh). A result struct that has grown since then must be written only
+ * up to its released size, with the released fields filled in.
  */
 #include <flowfabric/flowfabric.h>
 
@@ -24,7 +24,7 @@ static void check_behind(size_t size, const char *op) {
   for (size_t i = size; i < size + BEHIND; i++) need(room[i] == UNTOUCHED, op);
 }
 
-/* With any answer: also a refusal clears the result. */
+/* The outcome doesn't matter, because an error also clears the result. */
 #define CALL(op, args)                                                      \
   do {                                                                      \
     _Static_assert(sizeof(struct ff_##op##_result) + BEHIND <= sizeof room, #op); \

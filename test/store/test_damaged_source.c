@@ -1,5 +1,5 @@
 /*
- * A store with a row that cannot be read is not moved, and stays as usable as it was; so does the target.
+ * Moving a store with an unreadable row fails, and leaves the source and the target as usable as they were.
  */
 #include <setjmp.h>
 #include <stdarg.h>

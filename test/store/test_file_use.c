@@ -1,6 +1,6 @@
 /*
- * A store's files belong to the store: nothing that names a file reads, replaces or opens one of a store in
- * use, under whatever name, and the store keeps its locks.
+ * No call that takes a file name may read, replace or open a file of a store in use, under any name. The store must
+ * keep its locks.
  */
 #define _GNU_SOURCE /* F_OFD_GETLK */
 #include <setjmp.h>
@@ -27,14 +27,14 @@ static char folder[] = "file-use-XXXXXX";
 static struct ff_error error;
 static struct ff_engine *engine;
 static struct ff_id id;
-static int database, shared_index; /* opened beside the store's own, and closed when it is closed */
+static int database, shared_index; /* our own descriptors, closed after the store */
 
-/* All that a user may name when he means, or does not mean, the open store. */
+/* Every name by which a user could refer to the open store, deliberately or not. */
 static const char *const names[] = {"s.db",       "hard",         "soft",      "s.db-shm",
                                     "linked-shm", "s.db-wal",     "hard-redo", "s.db-redo0",
                                     "s.db.lock",  "s.db-journal", "s.db-redo1"};
-#define DATABASE 3    /* the first so many are the database */
-#define WITH_LOCKS 5  /* and these have locks to lose */
+#define DATABASE 3    /* the first names refer to the database */
+#define WITH_LOCKS 5  /* the first names refer to files with locks */
 
 static void open_store(void) {
   struct ff_submit_args args = FF_ARGS(submit);
@@ -120,7 +120,7 @@ static void test_writing(void **state) {
   assert_int_equal(ff_backup("sqlite:s.db", "copy.db", &options, NULL, &error), FF_OK);
 }
 
-/* Another name gives the same database a log of its own. */
+/* Opening the database by another name would give it a second log. */
 static void test_other_name(void **state) {
   struct ff_engine *second;
   (void)state;
@@ -135,7 +135,7 @@ static void test_other_name(void **state) {
   assert_true(locked(database));
 }
 
-/* What a dead owner has left beside a name is no part of a new file. */
+/* Side files left by a dead owner must not become part of a new file with the same name. */
 static void test_left(void **state) {
   struct ff_transfer_options options = FF_TRANSFER_OPTIONS_INIT;
   (void)state;
@@ -150,7 +150,7 @@ static void test_left(void **state) {
 #define VICTIM "sqlite:victim.db"
 enum { BEFORE = 100, AFTER = 400, LINES = 4000 };
 
-/* Says the id of everything that was acknowledged, for as long as it lives. */
+/* Prints the ID of each acknowledged run until it is killed. */
 static int be_victim(void) {
   static char payload[65536];
   struct ff_submit_args args = FF_ARGS(submit);
@@ -215,7 +215,7 @@ static void test_killed(void **state) {
   while (count < LINES && fgets(lines[count], sizeof lines[0], told)) {
     count++;
     if (count == BEFORE + 50 || count == AFTER) read_as_others_do();
-    if (count == AFTER) kill(child, SIGKILL); /* what it said until then is read, too */
+    if (count == AFTER) kill(child, SIGKILL); /* its earlier output is still read */
   }
   fclose(told);
   assert_int_equal(waitpid(child, NULL, 0), child);

@@ -1,5 +1,5 @@
 /*
- * A process that is forked while a hint is told: the child opens the store anew, and tells nobody of its parent's.
+ * Forks while a hint is being delivered. The child reopens the store, and must not call its parent's listeners.
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /*
- * PostgreSQL with a standby: it is promoted while the old primary comes back, and it is missing though commits wait
- * for it. What is acknowledged is there afterwards, or its loss is told.
+ * PostgreSQL with a standby that is promoted while the old primary returns, or that is missing while commits wait for
+ * it. Acknowledged writes must survive, or their loss must be reported.
  */
 #include "flowfabric/flowfabric.h"
 #include "test/store/faults.h"
@@ -13,8 +13,8 @@
 
 static struct server standby;
 
-/* On one of the two; waits for no standby. Answers the first field. */
-static const char *ask(const struct server *s, const char *text) {
+/* Runs SQL on either server without waiting for a standby. Returns the first field. */
+static const char *run_sql(const struct server *s, const char *text) {
   static char said[256];
   PGconn *conn = PQconnectdb(s->url);
   PQclear(PQexec(conn, "SET synchronous_commit=local"));
@@ -28,8 +28,8 @@ static const char *ask(const struct server *s, const char *text) {
 }
 
 static void await(const struct server *s, const char *text, const char *wanted) {
-  for (int i = 0; i < 1200 && strcmp(ask(s, text), wanted) != 0; i++) usleep(50000);
-  assert_string_equal(ask(s, text), wanted);
+  for (int i = 0; i < 1200 && strcmp(run_sql(s, text), wanted) != 0; i++) usleep(50000);
+  assert_string_equal(run_sql(s, text), wanted);
 }
 
 static void url_of_both(const char *more, char out[400]) {
@@ -88,8 +88,8 @@ static void an_old_primary_is_left(void **state) {
   assert_fine(submit(engine, NULL));
   await(&standby, "SELECT to_regclass('history.execution') IS NOT NULL", "t");
   await(&standby, COUNT, "1");
-  ask(&standby, "ALTER SYSTEM SET primary_conninfo=''");
-  ask(&standby, "SELECT pg_reload_conf()");
+  run_sql(&standby, "ALTER SYSTEM SET primary_conninfo=''");
+  run_sql(&standby, "SELECT pg_reload_conf()");
   await(&standby, "SELECT count(*) FROM pg_stat_wal_receiver", "0");
   for (int i = 0; i < 3; i++) assert_fine(submit(engine, NULL)); /* these will be lost */
   /* A frozen primary is a permanent error, but clients must retry while the primary is down. */
@@ -99,38 +99,38 @@ static void an_old_primary_is_left(void **state) {
   server_signal(&server, 0, SIGKILL);
   assert_open_fails(server.port[0], standby.port[0], "", FF_CODE_transport, "promote a standby");
   assert_open_fails(standby.port[0], server.port[0], "", FF_CODE_transport, "promote a standby");
-  ask(&standby, "SELECT pg_promote()");
+  run_sql(&standby, "SELECT pg_promote()");
   assert_true(server_restart(&server, 0));
-  snprintf(before, sizeof before, "%s", ask(&server, COUNT));
+  snprintf(before, sizeof before, "%s", run_sql(&server, COUNT));
   assert_string_equal(before, "4");
   submit_soon(engine);
   for (int i = 0; i < 5; i++) assert_fine(submit(engine, NULL));
-  /* found out by the connection that wrote them, once it is used again */
+  /* The connection that wrote them detects the loss when it is next used. */
   for (int i = 0; i < 1200 && !warned[0]; i++, usleep(50000)) (void)submit(engine, NULL);
   assert_non_null(strstr(warned, "lost acknowledged writes"));
   assert_null(strstr(warned, server.password));
-  struct ff_engine *later = open_engine(url); /* it has seen neither of them */
+  struct ff_engine *later = open_engine(url); /* has never seen either server */
   assert_fine(submit(later, NULL));
   ff_close(later);
-  assert_string_equal(ask(&server, COUNT), before);
-  long there = strtol(ask(&standby, COUNT), NULL, 10);
+  assert_string_equal(run_sql(&server, COUNT), before);
+  long there = strtol(run_sql(&standby, COUNT), NULL, 10);
   assert_true(there >= 1 + 1 + 5 + 1);
   server_signal(&standby, 0, SIGKILL); /* now only the old one answers */
   error.code = 0;
   for (int i = 0; i < 600 && error.code != FF_CODE_store_read_only; i++)
     assert_int_not_equal(submit(engine, NULL), FF_OK);
   assert_non_null(strstr(error.detail, "old primary"));
-  assert_string_equal(ask(&server, COUNT), before);
+  assert_string_equal(run_sql(&server, COUNT), before);
   assert_true(server_restart(&standby, 0));
   submit_soon(engine);
-  assert_string_equal(ask(&server, COUNT), before);
+  assert_string_equal(run_sql(&server, COUNT), before);
   ff_close(engine);
   server_stop(&standby);
 }
 
 #define WAITING "FROM pg_stat_activity WHERE wait_event='SyncRep'"
 
-/* Also one who comes now. */
+/* A newly opened engine must report the problem too. */
 static void assert_doctor_knows(const char *url) {
   struct ff_engine *engine = open_engine(url);
   struct ff_doctor_args args = FF_ARGS(doctor);
@@ -164,7 +164,7 @@ static enum ff_rc claim_nothing(struct ff_engine *engine) {
   return rc;
 }
 
-/* What the server has committed alone is not acknowledged, by whatever call and engine. */
+/* No call on any engine may acknowledge a write that only the primary has committed. */
 static void a_repeated_call_waits_for_the_standby(void **state) {
   (void)state;
   char url[400];
@@ -175,8 +175,8 @@ static void a_repeated_call_waits_for_the_standby(void **state) {
   struct ff_engine *engine = open_engine(url), *other = open_engine(url);
   assert_fine(submit(other, NULL));
   assert_fine(set_limit(other));
-  ask(&server, "ALTER SYSTEM SET synchronous_standby_names='*'");
-  ask(&server, "SELECT pg_reload_conf()");
+  run_sql(&server, "ALTER SYSTEM SET synchronous_standby_names='*'");
+  run_sql(&server, "SELECT pg_reload_conf()");
   await(&server, "SELECT sync_state FROM pg_stat_replication", "sync");
   assert_fine(submit(engine, "first"));
   server_signal(&standby, 0, SIGKILL);
@@ -188,9 +188,9 @@ static void a_repeated_call_waits_for_the_standby(void **state) {
   *strstr(url, "&statement") = '\0';
   assert_int_equal(run_ff(url, "--timeout 3s submit third", 25), 5);
   char new_store[sizeof url + 4];
-  snprintf(new_store, sizeof new_store, "%s_new", url); /* its tables are made first */
+  snprintf(new_store, sizeof new_store, "%s_new", url); /* has to create its tables first */
   assert_int_equal(run_ff(new_store, "--timeout 3s submit third", 25), 5);
-  ask(&server, "SELECT pg_cancel_backend(pid) " WAITING); /* committed, here alone */
+  run_sql(&server, "SELECT pg_cancel_backend(pid) " WAITING); /* committed on the primary only */
   await(&server, "SELECT count(*) FROM together.idempotency", "2");
   assert_int_not_equal(set_limit(other), FF_OK);
   assert_int_not_equal(submit(engine, "second"), FF_OK);
@@ -202,8 +202,8 @@ static void a_repeated_call_waits_for_the_standby(void **state) {
   assert_fine(ff_ping(engine, FF_WITH(ping, .commits = true), NULL, &error));
   ff_close(engine);
   ff_close(other);
-  ask(&server, "ALTER SYSTEM RESET synchronous_standby_names");
-  ask(&server, "SELECT pg_reload_conf()");
+  run_sql(&server, "ALTER SYSTEM RESET synchronous_standby_names");
+  run_sql(&server, "SELECT pg_reload_conf()");
   server_stop(&standby);
 }
 

@@ -28,7 +28,8 @@ struct writer {
   struct record_write write;
   enum store_outcome outcome;
   pthread_t thread;
-  const void *records[3]; /* of the thread, which must not make any while this one does */
+  /* Built in advance, because the threads must not allocate records concurrently. */
+  const void *records[3];
 };
 
 static struct budget *budget(uint8_t n, uint64_t version) {
@@ -150,7 +151,7 @@ static void *wants_the_budget(void *user) {
   return NULL;
 }
 
-/* A scan for a claim may have locked rows that it does not answer: nobody waits while he holds them. */
+/* A claim's scan may lock rows that it doesn't return, so it must not wait while it holds them. */
 static void who_found_nothing_to_claim_waits_anew(void **state) {
   (void)state;
   struct place p;
@@ -190,7 +191,7 @@ static void who_found_nothing_to_claim_waits_anew(void **state) {
 enum { WORKERS = 24, ROUNDS = 12 };
 
 static struct ff_engine *engine;
-static bool limits; /* their work names limits, no budget and no quota */
+static bool limits; /* runs name limits instead of a budget and a quota */
 static const char *const budgets[] = {"11111111-1111-4111-8111-000000000001",
                                       "11111111-1111-4111-8111-000000000002"};
 static const char *const quotas[] = {"22222222-2222-4222-8222-000000000001",
@@ -270,7 +271,7 @@ static void workers_share_budgets_and_quotas(void **state) {
   ff_close(engine);
 }
 
-/* A lost race for their queues would be one too many for somebody. */
+/* If workers raced for the limit's queues, some worker would lose too often. */
 static void workers_share_limits(void **state) {
   (void)state;
   struct ff_open_options options = FF_OPEN_OPTIONS_INIT;

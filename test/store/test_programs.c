@@ -1,5 +1,5 @@
 /*
- * Who works on a store is listed, on every store that programs share.
+ * Every shared store lists the programs that are connected to it.
  */
 #include <setjmp.h>
 #include <stdarg.h>

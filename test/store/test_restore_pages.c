@@ -1,5 +1,5 @@
 /*
- * Restoring a SQLite file into another by pages: the same as record by record, all of it or nothing.
+ * Restoring a SQLite file page by page is atomic, and gives the same result as restoring record by record.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -17,7 +17,7 @@
 
 enum { RECORDS = 100, OCTETS = 100000 }; /* enough for several steps */
 
-/* A store with its backups of both kinds, and a place for what is restored. */
+/* A store, its backups of both kinds, and a restore target. */
 struct world {
   struct fixture from, to;
   char pages[256], portable[256], url[256];
@@ -107,7 +107,7 @@ static void both_ways_bring_the_same(void **state) {
   }
 }
 
-/* In the middle of the pages. */
+/* Interrupts the restore while it is copying pages. */
 static bool stop(void *kills, const struct ff_transfer_progress *p) {
   if (strcmp(p->phase, "copy") != 0 || p->kind) return true;
   assert_true(p->done < p->total);
@@ -126,7 +126,7 @@ static off_t measure_empty_store(void) {
   return st.st_size;
 }
 
-/* Killed or stopped there, the target is as empty as it was, and engines refuse it. */
+/* After a killed or stopped restore, the target is still empty, and engines reject it. */
 static void half_of_the_pages_is_no_store(void **state) {
   struct world *w = *state;
   save(w, w->pages, false);
@@ -163,7 +163,7 @@ static void half_of_the_records_is_no_store(void **state) {
   assert_non_null(strstr(w->to.error.detail, "empty the store and restore again"));
 }
 
-/* What is wrong with an index alone does not come along. */
+/* Corruption that affects only an index is not copied. */
 static void a_damaged_index_is_made_again(void **state) {
   struct world *w = *state;
   sqlite3 *db;

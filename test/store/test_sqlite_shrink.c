@@ -1,5 +1,5 @@
 /*
- * SQLite store: what removed records leave in the file goes back to the file system, and nothing else does.
+ * The SQLite store returns the space of deleted records to the file system, without losing other data.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -21,7 +21,7 @@ static off_t size_of(const struct fixture *f) {
   return st.st_size;
 }
 
-/* Those of whose number `kept` says no go; the others stay all over the file. */
+/* Deletes the records that `kept` doesn't select, which leaves the rest scattered over the file. */
 static void fill_and_remove(struct fixture *f) {
   static char octets[OCTETS];
   enum ff_rc rc = FF_OK;
@@ -39,7 +39,7 @@ static void fill_and_remove(struct fixture *f) {
   }
 }
 
-/* From the first time on that it was written anew. */
+/* A file shrinks once it has been rewritten for the first time. */
 static void test_the_file_shrinks(void **state) {
   (void)state;
   struct fixture f;
@@ -68,7 +68,7 @@ static void test_the_file_shrinks(void **state) {
   fixture_fini(&f);
 }
 
-/* A file of which most was removed, and what it holds. */
+/* Creates a file, deletes most of its records, and returns the rest in `held`. */
 static void fill_file(struct fixture *f, struct buffer *held, char url[256]) {
   buffer_init(held);
   fixture_init(f);
@@ -104,7 +104,7 @@ static void test_backups_are_small(void **state) {
   fixture_fini(&f);
 }
 
-/* The same in place; never under an engine that works. */
+/* The same in place, which is rejected while an engine has the file open. */
 static void test_a_file_is_written_anew(void **state) {
   (void)state;
   struct ff_transfer_report done = {.size = sizeof done};

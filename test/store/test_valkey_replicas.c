@@ -42,21 +42,21 @@ static void assert_unconfirmed(enum ff_rc rc) {
   assert_refused(rc, FF_CODE_transport, is_missing ? "has 0 replicas" : "unknown");
 }
 
-/* The first call has written, and no replica has it: no call that finds it is acknowledged before one has, in whatever
- * process. */
+/* The first call's write has not reached a replica. No call that finds the write, in any process, may be
+ * acknowledged until it has. */
 static void a_repeated_call_waits_for_the_replica(void **state) {
   (void)state;
   char url[256], plain[256];
   url_on(&server, "&wait=1&timeout_ms=2000", url);
   url_on(&server, "", plain);
-  struct ff_engine *engine = open_engine(plain); /* makes what every engine finds */
+  struct ff_engine *engine = open_engine(plain); /* initializes the store */
   assert_fine(submit(engine, "before"));
   ff_close(engine);
   start_replica(&replica);
   engine = open_engine(url);
   struct ff_engine *other = open_engine(url);
   submit_soon(engine, "first");
-  server_signal(&replica, 0, SIGSTOP); /* it is connected, and has what came before */
+  server_signal(&replica, 0, SIGSTOP); /* connected, and has all earlier writes */
   assert_refused(submit(engine, "second"), FF_CODE_transport, "unknown");
   assert_unconfirmed(submit(engine, "second"));
   assert_unconfirmed(submit(other, "second"));
@@ -121,7 +121,7 @@ int main(int argc, char **argv) {
   if (argc > 1) cmocka_set_test_filter(argv[1]);
   arena_init(&arena);
   int valkey = test_server(SERVER_VALKEY, tests, ARRAY_LEN(tests)),
-      redis = test_server(SERVER_REDIS, tests, 2); /* a Sentinel is Valkey's */
+      redis = test_server(SERVER_REDIS, tests, 2); /* the Sentinel test uses Valkey */
   arena_fini(&arena);
   return valkey == 1 || redis == 1 ? 1 : valkey ? valkey : redis;
 }

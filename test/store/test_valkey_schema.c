@@ -1,5 +1,5 @@
 /*
- * The schema below a prefix of Valkey or Redis: later versions beside this one, and indexes that are lacking.
+ * The schema under a Valkey or Redis prefix: working alongside later versions, and building missing indexes.
  */
 #include "flowfabric/flowfabric.h"
 #include "test/store/faults.h"
@@ -26,7 +26,7 @@ static void store_schema(redisContext *c, const char *prefix, struct ff_str sche
                                schema.len, prefix, mark));
 }
 
-/* The schema with other numbers, and two fields more in each execution; answers what the first of these is. */
+/* Changes the schema's version numbers and adds two execution fields. Returns the number of the first new field. */
 static uint32_t make_newer(redisContext *c, const char *prefix, const char *numbers) {
   struct buffer schema;
   redisReply *r = redisCommand(c, "GET {%s}/schema", prefix);
@@ -46,7 +46,7 @@ static uint32_t make_newer(redisContext *c, const char *prefix, const char *numb
   return fields;
 }
 
-/* CP-7: an engine that the schema has left behind stops, also in the middle of its work, who reads as well. */
+/* CP-7: an engine that is too old for the schema stops, even in the middle of its work or if it only reads. */
 static void a_newer_schema_stops_who_cannot_go_on(void **state) {
   (void)state;
   struct place p;
@@ -66,8 +66,7 @@ static void a_newer_schema_stops_who_cannot_go_on(void **state) {
   place_close(&p);
 }
 
-/* What a later version adds is no reason to stop: others go on, and what they do not know stays in the rows that
- * they change. */
+/* Additions by a later version don't stop older engines, which preserve unknown fields in the rows that they change. */
 static void a_newer_schema_keeps_what_is_added(void **state) {
   (void)state;
   struct place p;
@@ -87,7 +86,7 @@ static void a_newer_schema_keeps_what_is_added(void **state) {
   freeReplyObject(redisCommand(c, "APPEND %b %b", keys->element[0]->str, keys->element[0]->len,
                                more, sizeof more));
   assert_true(is_there(&p, numbered(1)));
-  do { /* the first writer finds another mark, and runs again */
+  do { /* the first writer sees a changed mark, and retries */
     assert_fine(load(p.writer, numbered(1), &record));
     struct execution *next = record_copy(RECORD_KIND_execution, record, &arena);
     next->priority++;
@@ -118,7 +117,7 @@ static void insert_rows(struct place *p) {
   assert_int_equal(group.outcome, STORE_APPLIED);
 }
 
-/* The schema without the line of that index, and with one more. */
+/* Removes the index's line from the schema, and adds the line `more`. */
 static void change_schema(redisContext *c, const char *index, const char *more) {
   char head[80];
   struct buffer schema;
@@ -146,8 +145,8 @@ static void check_failed(const char *url) {
   place_close(&p);
 }
 
-/* CP-7: rows that were written without an index get their entries; an entry that somebody left there
- * goes. A build that was cut short is finished. */
+/* CP-7: rows that were written without an index get their entries, and a stale entry is removed. An interrupted
+ * build is finished. */
 static void a_missing_index_is_built(void **state) {
   (void)state;
   static const char index[] = "{unindexed}/index/execution_unsuccessful";
@@ -188,7 +187,7 @@ static void check_tagged(const char *url) {
   place_close(&p);
 }
 
-/* The same of events, whose index is made from the log. */
+/* The same for events, whose index is built from the log. */
 static void a_missing_index_of_events_is_built(void **state) {
   (void)state;
   static const char index[] = "{unindexed}/index/event_tags";

@@ -1,6 +1,6 @@
 /*
- * What a token of a scope gets out of the server: a reader looks through every operation, route and stream at
- * work that is under way, and finds nothing to act with; acting for an operator needs admin, and is told.
+ * What each token scope can obtain from the server. A reader inspects running work through every operation, route and
+ * stream, and must find no secret that lets it act. Operator overrides need the admin scope, and are logged.
  */
 #include <pthread.h>
 #include <setjmp.h>
@@ -18,7 +18,7 @@
 #define SUSPENDED EID
 #define HELD "{fp:7}:01234567-89ab-7cde-8f00-000000000002"
 
-/* ---- what nobody but its owner may know ---- */
+/* ---- secrets that only their owner may know ---- */
 
 static char secrets[64][800];
 static int secret_count;
@@ -75,9 +75,9 @@ static void put_work_under_way(void) {
   claim(HELD, handle, sizeof handle);
 }
 
-/* ---- looking ---- */
+/* ---- reading ---- */
 
-/* A value for every argument that has to have one. */
+/* Supplies a value for each required argument. */
 static void put_argument(const struct ff_field *f, const char *id, struct buffer *out) {
   static const char *const fields =
       "[\"current_lease_id\",\"lease_id\",\"current_lease_epoch\",\"current_attempt_id\","
@@ -92,7 +92,7 @@ static void put_argument(const struct ff_field *f, const char *id, struct buffer
   else if (strstr(name, "limit") && f->type == FF_FIELD_U32) buffer_printf(out, ",\"%s\":9", name);
 }
 
-/* Does its answer to that token show one of them? */
+/* Whether the operation's response to this token contains a secret. */
 static bool shows(const struct ff_operation *op, const char *id, const char *headers) {
   char line[100];
   struct buffer body;
@@ -108,7 +108,7 @@ static bool shows(const struct ff_operation *op, const char *id, const char *hea
   return secret_in(reply.text) != NULL;
 }
 
-/* The table says of each answer whether it has any: so it does, and never to a reader. */
+/* The access table marks the responses that contain secrets. It must be accurate, and a reader must never see them. */
 static void a_reader_asks_everything(void **state) {
   size_t count, checked = 0;
   const struct ff_operation *ops = ff_operations(&count);
@@ -155,7 +155,7 @@ static void a_reader_takes_every_route(void **state) {
   assert_in_range(checked, 20, count);
 }
 
-/* Everything up to what happened last: the claim of HELD. */
+/* Reads all events up to the latest, which is the claim of HELD. */
 static const char *leases_told_to(const char *token) {
   static char seen[65536];
   struct buffer request;
@@ -185,7 +185,7 @@ static void a_reader_follows_leases(void **state) {
   assert_non_null(secret_in(leases_told_to(TOKEN)));
 }
 
-/* ---- acting for an operator ---- */
+/* ---- operator overrides ---- */
 
 static void overriding(void **state) {
   static const char *const ends[] = {"complete", "fail"};

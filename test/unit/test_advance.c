@@ -1,5 +1,5 @@
 /*
- * The test clock: a month of retries and delays is over at once, and what workers have at hand is not passed over.
+ * The test clock: a month of retries and delays passes at once, but the clock waits for work in progress.
  */
 #include <pthread.h>
 #include <setjmp.h>
@@ -54,7 +54,7 @@ struct worker {
   pthread_t thread;
   int64_t times[16]; /* at which the handler ran */
   atomic_int runs;
-  int failures; /* so many times it fails first */
+  int failures; /* number of failures before it succeeds */
 };
 
 static int work(struct ff_job *job, void *user) {
@@ -66,7 +66,7 @@ static int work(struct ff_job *job, void *user) {
   return run < w->failures;
 }
 
-/* Never ends by itself. */
+/* Never finishes unless it is cancelled. */
 static int hang(struct ff_job *job, void *user) {
   struct worker *w = user;
   w->runs++;
@@ -147,7 +147,7 @@ static void stands_still(void **state) {
   assert_int_equal(advance(90 * DAY, -1), 0);
 }
 
-/* The worker begins at the same time as the clock: it is waited for. */
+/* The worker starts just as the clock advances, so the clock must wait for it. */
 static void month_of_retries(void **state) {
   struct worker w = {.failures = 5};
   (void)state;
@@ -181,7 +181,7 @@ static void many_at_one_instant(void **state) {
   stop(&w);
 }
 
-/* Its lease is one of 30 s, and its attempt may take ten minutes. */
+/* The lease lasts 30 s, and the attempt may take ten minutes. */
 static void handler_that_hangs(void **state) {
   struct worker w = {0};
   (void)state;
@@ -192,7 +192,7 @@ static void handler_that_hangs(void **state) {
   while (!w.runs) usleep(1000); /* the clock waits only a second for a worker to come */
   advance(9 * MINUTE, 6000);
   assert_state(id, FF_public_state_active, 1);
-  advance(DAY, 6000); /* so long its worker may be silent and still count as alive */
+  advance(DAY, 6000); /* a silent worker counts as alive for this long */
   assert_state(id, FF_public_state_expired, 1);
   assert_int_equal(w.runs, 1);
   stop(&w);
@@ -292,8 +292,8 @@ static void *advance_far(void *user) {
   return NULL;
 }
 
-static void refuse(int64_t by_ms, int64_t to, int64_t wait_ms, enum ff_code code,
-                   const char *field) {
+static void assert_rejected(int64_t by_ms, int64_t to, int64_t wait_ms, enum ff_code code,
+                            const char *field) {
   struct ff_advance_clock_args args = FF_ARGS(advance_clock);
   struct ff_advance_clock_result result;
   int64_t before = now();
@@ -312,18 +312,18 @@ static void refusals(void **state) {
   struct ff_claim_task_result held;
   pthread_t other;
   (void)state;
-  refuse(0, 0, 0, FF_CODE_invalid_input, "by_ms");
-  refuse(1, now() + 1, 0, FF_CODE_invalid_input, "by_ms");
-  refuse(-1, 0, 0, FF_CODE_invalid_input, "by_ms");
-  refuse(0, now() - 1, 0, FF_CODE_invalid_input, "to");
-  refuse(0, -1, 0, FF_CODE_invalid_input, "to");
-  refuse(0, INT64_MAX, 0, FF_CODE_invalid_input, "to");
-  refuse(1, 0, 3600001, FF_CODE_invalid_input, "wait_ms");
+  assert_rejected(0, 0, 0, FF_CODE_invalid_input, "by_ms");
+  assert_rejected(1, now() + 1, 0, FF_CODE_invalid_input, "by_ms");
+  assert_rejected(-1, 0, 0, FF_CODE_invalid_input, "by_ms");
+  assert_rejected(0, now() - 1, 0, FF_CODE_invalid_input, "to");
+  assert_rejected(0, -1, 0, FF_CODE_invalid_input, "to");
+  assert_rejected(0, INT64_MAX, 0, FF_CODE_invalid_input, "to");
+  assert_rejected(1, 0, 3600001, FF_CODE_invalid_input, "wait_ms");
   submit(0, NULL);
   claim(&held); /* so that the next call takes its time */
   assert_int_equal(pthread_create(&other, NULL, advance_far, NULL), 0);
   args.to = now();
-  args.has_wait_ms = true; /* for nobody: it leaves the clock to the other thread */
+  args.has_wait_ms = true; /* don't wait, and leave the clock to the other thread */
   while (ff_advance_clock(engine, &args, NULL, &error) == FF_OK) usleep(1000);
   assert_int_equal(error.code, FF_CODE_resource_exhausted);
   OK(ff_complete(engine, FF_WITH(complete, .handle = held.task.handle), NULL, &error));

@@ -1,6 +1,6 @@
 /*
- * A worker process that dies with all it had: its work comes back one by one, so that a task which kills every worker
- * takes its neighbours along once at most, however long they take. Tasks with processes of their own do not queue up.
+ * After a worker process dies, its runs are retried one at a time. A task that kills every worker therefore interrupts
+ * other runs at most once, however long they take. Tasks with their own processes are not serialized.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -57,7 +57,7 @@ static void note_end(struct ff_job *job, const struct ff_job_ending *ending, voi
   if (all_ended()) ff_runtime_stop(runtime, UINT32_MAX);
 }
 
-/* The first time all are at work when the process dies. */
+/* In the first round, all jobs are running when the process dies. */
 static int handle(struct ff_job *job, void *user) {
   int i;
   (void)user;
@@ -147,7 +147,7 @@ static void check_states(void) {
   ff_close(engine);
 }
 
-/* Its neighbours die with it once. */
+/* The other runs are interrupted only once. */
 static void live_with_a_poison(int count, int ms) {
   submit(count, count / 2, ms);
   for (int deaths = 0; deaths < 2; deaths++) assert_int_equal(status_of(start_worker()), POISONED);

@@ -1,6 +1,6 @@
 /*
- * Which times an expression names: the changes of clocks one by one, what is refused, and thousands of made
- * expressions beside a program that walks real time minute by minute with the C library's own zones.
+ * The times that cron expressions match. Covers individual DST transitions and invalid expressions, and compares
+ * thousands of generated expressions with a reference that steps through each minute using the C library's time zones.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,7 +14,7 @@
 
 static struct arena arena;
 
-/* ---- the changes of clocks ---- */
+/* ---- DST transitions ---- */
 
 static int64_t utc(const char *text) {
   struct tm tm = {0};
@@ -39,7 +39,7 @@ static struct zone read_zone(const char *name) {
   return zone;
 }
 
-/* How many times are named in [from, until). */
+/* Counts the matches in [from, until). */
 static unsigned count(const char *text, const char *place, const char *from, const char *until) {
   struct cron cron = read_cron(text);
   struct zone zone = read_zone(place);
@@ -64,7 +64,7 @@ static void what_a_gap_skips_comes_at_its_end(void **state) {
   assert_next("30 2 * * *", "Europe/Berlin", "2021-03-28T01:00Z", "2021-03-29T00:30Z");
   assert_next("15 2 * * *", "Australia/Lord_Howe", "2021-10-02T12:00Z", "2021-10-02T15:30Z");
   assert_next("0 0 * * *", "America/Santiago", "2021-09-04T12:00Z", "2021-09-05T04:00Z");
-  /* Four times on one instant, and 03:00, which is there, too. */
+  /* The four skipped times and 03:00 all fall on one instant. */
   assert_int_equal(count("*/15 2 * * *", "Europe/Berlin", "2021-03-27T23:00Z", "2021-03-28T22:00Z"),
                    1);
   assert_next("*/15 2 * * *", "Europe/Berlin", "2021-03-27T12:00Z", "2021-03-28T01:00Z");
@@ -109,7 +109,7 @@ static void days_are_those_of_cron(void **state) {
     assert_true(cron_next(&cron, &zone_utc, at, &at));
     assert_int_equal(at, utc(wanted));
   }
-  /* One that begins with `*`: both. The first Friday that is odd. */
+  /* If a day field starts with `*`, both must match. This is the first Friday with an odd date. */
   assert_next("0 0 */2 * fri", "UTC", "2021-09-04T00:00Z", "2021-09-17T00:00Z");
 }
 
@@ -160,7 +160,7 @@ static void a_prefix_names_the_zone(void **state) {
   assert_non_null(strstr(error.detail, "TZ= must be followed by a time zone"));
 }
 
-/* Counted from 1970, whatever clocks do: all machines come to the same times. */
+/* Intervals count from 1970 and ignore DST, so all machines compute the same times. */
 static void lengths_are_real_time(void **state) {
   (void)state;
   assert_next("every 90m", "Europe/Berlin", "2021-03-28T00:00Z", "2021-03-28T01:30Z");
@@ -235,7 +235,7 @@ static void never_is_known(void **state) {
   assert_next("0 0 29 2 *", "Europe/Berlin", "2096-02-28T23:00Z", "2104-02-28T23:00Z");
 }
 
-/* ---- beside a program that walks ---- */
+/* ---- comparison with a minute-by-minute reference ---- */
 
 static uint64_t seed;
 
@@ -311,7 +311,7 @@ static void fields_mean_the_values_they_were_made_from(void **state) {
   }
 }
 
-/* Mostly one on which clocks are changed, or the day before. */
+/* Usually picks the day of a DST transition, or the day before. */
 static int64_t make_day(const char *place) {
   struct zone zone = read_zone(place);
   int64_t day = date_to_days((struct date){1980 + below(100), 1, 1}) + below(365);
@@ -319,7 +319,7 @@ static int64_t make_day(const char *place) {
   return span.until == INT64_MAX || !below(4) ? day : date_day_of(span.until) - below(2);
 }
 
-/* What walks: local minutes as the C library tells them. */
+/* The reference: matches a local minute, as the C library breaks it down. */
 static bool names(const struct cron *c, int64_t minute) {
   time_t at = (time_t)minute * 60;
   struct tm tm;
@@ -343,7 +343,7 @@ static int64_t shown_at(int64_t minute) {
   return minute + tm.tm_gmtoff / 60;
 }
 
-/* Walks from a day before to two days behind `day` and compares all that is named in the last three. */
+/* Steps from a day before `day` to two days after it, and compares all matches in the last three days. */
 static void walk(const char *text, const char *place, int64_t day) {
   struct cron cron = read_cron(text);
   struct zone zone = read_zone(place);
@@ -360,7 +360,7 @@ static void walk(const char *text, const char *place, int64_t day) {
     for (int64_t local = first; local <= now && !named; local++) named = names(&cron, local);
     if (now > latest) latest = now;
     if (minute < from) continue;
-    if (!below(16)) { /* the same, wherever one asks from */
+    if (!below(16)) { /* the result must not depend on the starting point */
       any = cron_next(&cron, &zone, minute * 60000 - 1, &next);
       assert_true(!any || next >= minute * 60000);
     }
@@ -399,7 +399,7 @@ static void like_a_walk_through_real_time(void **state) {
     char minute[16], hour[16], day[16], month[16], weekday[16], text[96];
     const char *place = places[below(ARRAY_LEN(places))];
     make_field(minute, sizeof minute, 0, 59, 1);
-    make_field(hour, sizeof hour, 0, below(2) ? 3 : 23, 3); /* clocks are changed at night */
+    make_field(hour, sizeof hour, 0, below(2) ? 3 : 23, 3); /* DST transitions happen at night */
     make_field(day, sizeof day, 1, 31, 7);
     make_field(month, sizeof month, 1, 12, 8);
     make_field(weekday, sizeof weekday, 0, 7, 7);
@@ -414,7 +414,7 @@ static void like_a_walk_through_real_time(void **state) {
   unsetenv("TZDIR");
 }
 
-/* ---- the copy in the program ---- */
+/* ---- the built-in zone table ---- */
 
 static struct zone zone_in_program(const char *name) {
   struct zone zone;
@@ -428,7 +428,7 @@ static void machines_without_zones_have_a_copy(void **state) {
 #include "base/time/zones.def"
 #undef ZONE
   };
-  /* whose rules have been the same for long */
+  /* Zones whose rules have long been stable. */
   static const char *const same[] = {"Europe/Berlin", "America/New_York", "Australia/Lord_Howe"};
   struct zone none;
   (void)state;
@@ -449,7 +449,7 @@ static void machines_without_zones_have_a_copy(void **state) {
   assert_false(zone_of_table(TEXT_LIT("Europe/Nowhere"), &arena, &none));
   setenv("TZDIR", "/nowhere", 1);
   struct zone berlin = read_zone("Europe/Berlin");
-  (void)read_zone("Etc/UTC"); /* what containers say */
+  (void)read_zone("Etc/UTC"); /* common in containers */
   unsetenv("TZDIR");
   assert_int_equal(zone_span(&berlin, utc("2021-07-01T00:00Z") / 1000).offset_s, 7200);
 }

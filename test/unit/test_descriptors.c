@@ -1,6 +1,6 @@
 /*
- * Programs whose standard input, output and errors are closed: nothing that the library opens takes their places, or
- * what the program prints would go there.
+ * If a program's stdin, stdout and stderr are closed, the library must not reuse their descriptors. The program's
+ * output would otherwise go to the library's files.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -45,7 +45,7 @@ static int status_of(int (*work)(void)) {
 
 /* ---- a backup, while it is written ---- */
 
-static bool look(void *user, const struct ff_transfer_progress *p) {
+static bool check_descriptors(void *user, const struct ff_transfer_progress *p) {
   bool *seen = user;
   (void)p;
   *seen |= some_is_taken();
@@ -60,7 +60,7 @@ static int back_up(void) {
   struct ff_transfer_options options = {.size = sizeof options,
                                         .portable = true,
                                         .force = true,
-                                        .progress = look,
+                                        .progress = check_descriptors,
                                         .progress_user = &seen};
   if (ff_open(FILE_URL, NULL, &engine, &error) != FF_OK) return 2;
   if (ff_submit(engine, FF_WITH(submit, .lane_id = ff_text("l")), &made, &error) != FF_OK) return 3;
@@ -75,7 +75,7 @@ static void a_backup_is_not_written_to(void **state) {
   assert_int_equal(status_of(back_up), 0);
 }
 
-/* ---- what a handler may wait for ---- */
+/* ---- descriptors that a handler can wait on ---- */
 
 static struct ff_runtime *runtime;
 

@@ -1,6 +1,6 @@
 /*
- * Programs that fork after they have opened an engine, as web servers and daemons do: the parent's goes on, the
- * child is told or works on connections of its own, and nothing hangs.
+ * Programs that fork after opening an engine, as web servers and daemons do. The parent's engine keeps working, the
+ * child gets an error or uses its own connections, and nothing hangs.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -25,8 +25,8 @@
 #define FILE_URL "sqlite:fork.db"
 enum { CHILDREN = 4, SUBMITS = 50, ALARM_S = 60 };
 
-/* AddressSanitizer's allocator may be locked for ever in the child of a program with threads: there, who hangs says
- * nothing. `./dev test-slow` also runs this without it. */
+/* AddressSanitizer's allocator can stay locked in the child of a threaded program, so a hang proves nothing there.
+ * `./dev test-slow` also runs this test without it. */
 #ifdef __SANITIZE_ADDRESS__
 enum { HANGS = 77 };
 #else
@@ -65,7 +65,7 @@ static uint64_t waiting(struct ff_engine *engine, const char *lane) {
   return count;
 }
 
-/* What the child finds is its exit status: 0 when all is as it should be. */
+/* The child reports through its exit status, which is 0 on success. */
 static int status_of(pid_t child) {
   int status = -1;
   if (waitpid(child, &status, 0) != child) return 9;
@@ -107,7 +107,7 @@ static void an_engine_stays_with_the_parent(void **state) {
   expect(status, engine);
 }
 
-/* daemon(): the parent is gone, and the child ends in order. */
+/* As with daemon(), the parent exits first. The child must shut down cleanly. */
 static void a_daemon_is_told(void **state) {
   (void)state;
   pid_t parent = fork();
@@ -133,7 +133,7 @@ static void a_daemon_is_told(void **state) {
   expect(status, opened(FILE_URL, false));
 }
 
-/* Through the socket of the owner, as through a server: each answer is for who asked, none is lost. */
+/* The owner's socket works like a server: each response reaches its caller, and none is lost. */
 static void children_share_a_file(void **state) {
   (void)state;
   struct ff_engine *engine = opened(FILE_URL, true);
@@ -180,7 +180,7 @@ static int child_of_a_server(struct ff_engine *engine, const char *url, const ch
   return wrong ? 2 : 0;
 }
 
-/* Each child on connections of its own; those of the parent are used by nobody else, nor closed. */
+/* Each child opens its own connections, and neither uses nor closes the parent's. */
 static void children_open_a_server_anew(void **state) {
   enum server_kind kind = *(const enum server_kind *)*state;
   struct server server;
@@ -213,7 +213,7 @@ static void children_open_a_server_anew(void **state) {
   assert_int_equal(worst, 0);
 }
 
-/* A child that lives on does not keep the port of its parent. */
+/* A surviving child must not hold its parent's port. */
 static void a_port_is_free_again(void **state) {
   (void)state;
   struct ff_metrics_server *server, *again;
@@ -276,7 +276,7 @@ static void close_ends_a_wait(void **state) {
     pthread_t thread;
     alarm(ALARM_S);
     if (pthread_create(&thread, NULL, wait_for_work, &w) != 0) _exit(1);
-    /* No call may begin behind ff_close. */
+    /* No call may start after ff_close. */
     while (!w.over && !somebody_waits(w.engine->client)) usleep(1000);
     ff_close(w.engine);
     pthread_join(thread, NULL);
@@ -319,7 +319,7 @@ static void a_program_without_output(void **state) {
   expect(status_of(child), engine);
 }
 
-/* Files of an earlier run. */
+/* Removes the files of an earlier test run. */
 static int begin(void **state) {
   static const char *const names[] = {"fork.db", "child.db", "quiet.db"};
   static const char *const ends[] = {"", "-wal", "-shm", "-redo0", "-redo1"};

@@ -1,5 +1,5 @@
 /*
- * Which programs may work on one store: the table of cases, and that nobody changes the records without a new format.
+ * Tests which formats can share a store, and that the records never change without a new format.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -20,14 +20,14 @@ static void who_may_work(void **state) {
     bool same;
     enum store_fit fit;
   } cases[] = {
-      {{4, 4}, {0, 0}, false, STORE_ADDS}, /* nothing is there yet */
+      {{4, 4}, {0, 0}, false, STORE_ADDS}, /* an empty store */
       {{4, 4}, {4, 4}, true, STORE_FITS},
-      {{4, 4}, {4, 4}, false, STORE_ADDS},  /* only what is derived differs */
+      {{4, 4}, {4, 4}, false, STORE_ADDS},  /* only derived data differs */
       {{4, 4}, {2, 2}, true, STORE_FITS},   /* older, and nothing to change yet */
-      {{4, 4}, {2, 2}, false, STORE_WAITS}, /* whose programs know no other format */
+      {{4, 4}, {2, 2}, false, STORE_WAITS}, /* its programs support no other format */
       {{5, 4}, {4, 4}, false, STORE_ADDS},
       {{5, 4}, {3, 3}, false, STORE_WAITS},
-      {{4, 4}, {5, 4}, false, STORE_FITS}, /* the older one goes on */
+      {{4, 4}, {5, 4}, false, STORE_FITS}, /* the older program continues */
       {{4, 4}, {6, 4}, false, STORE_FITS},
       {{4, 4}, {6, 5}, false, STORE_BEYOND},
       {{4, 4}, {6, 5}, true, STORE_BEYOND},
@@ -80,7 +80,7 @@ static uint64_t with_text(uint64_t hash, const char *text) {
   return hash_mix64(hash ^ hash_fnv1a64(text, strlen(text)));
 }
 
-/* Words that older programs do not know are for OPEN fields. */
+/* Only OPEN fields may gain words that older programs don't know. */
 static uint64_t with_words(uint64_t hash, const struct field *f) {
   if (f->type != FIELD_ENUM || (f->flags & FIELD_OPEN)) return hash;
   for (int i = 0; ff_word((enum ff_word_enum)f->words, i); i++)
@@ -95,8 +95,9 @@ static unsigned index_since(const struct index_info *info) {
   return since;
 }
 
-/* What programs of all formats have in common. When this fails, a field, a kind or an index came, went or changed
- * without a format of its own: records.def says what to do. What older programs cannot live with changes the number. */
+/* A hash of what all formats have in common. A mismatch means that a field, kind or index was added, removed or
+ * changed without a new format. See records.def for what to do. Change this number only if older programs can't work
+ * with the change. */
 #define COMMON UINT64_C(0xfe23ec3aa5ae62d3)
 
 static void changes_have_a_format(void **state) {

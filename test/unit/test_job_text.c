@@ -1,5 +1,5 @@
 /*
- * Text of job files: where a shell's commands end, and what other editors make of the same text.
+ * The text of job files: where shell commands end, and how other encodings and line endings are read.
  *
  * The files under test are included, because the program exports nothing.
  */
@@ -22,7 +22,7 @@
 void *cli_alloc(size_t size) { return malloc(size ? size : 1); }
 char *cli_copy(const char *text, size_t len) { return strndup(text, len); }
 
-/* Each is one command of several lines: its first lines alone are none, and what follows is another. */
+/* Each text is one multiline command. Its first lines alone are incomplete, and any following line is a new command. */
 static void test_long_commands(void **state) {
   static const char *const texts[] = {
       "echo a \\\n b",
@@ -70,7 +70,7 @@ static void test_long_commands(void **state) {
   }
 }
 
-/* One line, although it looks longer. */
+/* Commands that seem to continue, but end after one line. */
 static void test_short_commands(void **state) {
   static const char *const texts[] = {
       "echo it\\'s \\\\",         "echo a # it's \\",        "echo for if case {",
@@ -123,7 +123,7 @@ static void test_wrong_commands(void **state) {
   }
   for (size_t i = 0; i < sizeof(deep); i++) deep[i] = i % 2 ? '{' : '$';
   assert_int_equal(shell_command(deep, sizeof(deep), &problem), 0);
-  /* as `sh -c` takes it */
+  /* `sh -c` accepts these. */
   assert_true(shell_text("cat <<E\na", 9, &problem) && shell_text("echo \\", 6, &problem));
 }
 

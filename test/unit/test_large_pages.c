@@ -1,6 +1,6 @@
 /*
- * Answers with much in them end early, so that nobody makes a server gather more than it has room for; going on behind
- * their end gives the rest.
+ * Large responses end early, so that a client can't make the server run out of memory. The following pages return the
+ * rest.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -39,7 +39,7 @@ static void submit(const char *lane, size_t size) {
   ff_clear(&made);
 }
 
-/* Answers how many were claimed. */
+/* Returns the number of claimed tasks. */
 static size_t claim(const char *name, uint32_t max, struct ff_claim_tasks_result *r) {
   struct ff_str lane = ff_text(name);
   CALL(claim_tasks, r, .lane_ids = {&lane, 1}, .worker_id = ff_text("w"),
@@ -94,7 +94,7 @@ static void streams_end_early(void **state) {
     assert_in_range(page.frames.count, 1, PAGE / FRAME);
     struct ff_str last = page.frames.items[page.frames.count - 1].id;
     closed = page.closed_at != 0;
-    all += page.frames.count - (pages > 0); /* a page begins with the last one of the page before */
+    all += page.frames.count - (pages > 0); /* a page repeats the previous page's last frame */
     snprintf(from, sizeof from, "%.*s", (int)last.len, last.ptr);
     ff_clear(&page);
   }

@@ -1,5 +1,5 @@
 /*
- * Limits by name: what may be one, and how windows count, compared with every start there was.
+ * Named limits: which names are valid, and window counts compared with a full list of starts.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -80,7 +80,7 @@ static uint64_t dice(uint64_t bound) {
 
 enum { STARTS = 600 };
 
-/* No span of that length ever sees more than max, and who is told to wait waits at most a 32nd of it too long. */
+/* No window ever contains more than `max` starts, and no wait is too long by more than 1/32 of the window. */
 static void try_window(int64_t length_ms, uint32_t max) {
   int64_t starts[STARTS], now = (int64_t)dice(1000000000);
   char text[64];

@@ -1,5 +1,5 @@
 /*
- * A process without memory for a large payload: the call says so, and the engine goes on.
+ * If there is no memory for a large payload, the call fails with an error and the engine keeps working.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,7 +16,7 @@
 
 enum { PAYLOAD = 15 << 20, ROOM = 40 << 20 };
 
-/* AddressSanitizer maps too much for a limit of the system, and has one of its own for each allocation. */
+/* AddressSanitizer maps too much memory for a system limit, but has its own limit per allocation. */
 #ifdef __SANITIZE_ADDRESS__
 #define HAS_OWN_LIMIT true
 #else

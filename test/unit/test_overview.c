@@ -1,5 +1,5 @@
 /*
- * /v1/overview and /v1/changes: what needs somebody, a line when something has changed, one look for all who ask.
+ * /v1/overview and /v1/changes: the runs that need attention, a line for each change, and one refresh for all clients.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -22,13 +22,13 @@ static int open_world(bool tokens) {
 static int open_all(void **state) { return (void)state, open_world(false); }
 static int open_guarded(void **state) { return (void)state, open_world(true); }
 
-/* The curves go by the minutes of the monotonic clock: what a test does is to fall into one. */
+/* The curves count by minutes of the monotonic clock, so a test must fit within one minute. */
 static int open_within_a_minute(void **state) {
   while (clock_monotonic_us() / 1000000 % 60 >= 35) usleep(10000);
   return open_all(state);
 }
 
-/* A claimed task of a new execution; ff_clear it. */
+/* Submits and claims a run. Free the result with ff_clear. */
 static void begin_one(const char *kind, struct ff_claim_task_result *task) {
   struct ff_claim_task_args claim = FF_ARGS(claim_task);
   struct ff_str lanes[] = {ff_text("pay")};
@@ -76,13 +76,13 @@ static void tells_what_needs_somebody(void **state) {
   assert_non_null(strstr(reply.body, "\"name\":\"sure\",\"question\":\"Pay <b>back</b>?\""));
   assert_non_null(strstr(reply.body, "{\"lane\":\"pay\",\"waiting\":0,\"running\":0"));
   assert_non_null(
-      strstr(reply.body, ",2],\"oldest_per_minute\":[")); /* have ended in the minute under way */
+      strstr(reply.body, ",2],\"oldest_per_minute\":[")); /* finished in the current minute */
   assert_non_null(strstr(reply.body, "\"newest\":[{\"execution_id\":"));
   assert_ask("HEAD /v1/overview", "", NULL, 200, "Cache-Control: no-store");
   assert_ask("POST /v1/overview", "", NULL, 405, "Allow: GET, HEAD");
 }
 
-/* The failure that came last is of the oldest execution, behind more than a page of others. */
+/* The latest failure belongs to the oldest run, which comes after more than a page of others. */
 static void counts_all_failures(void **state) {
   struct ff_claim_task_result old;
   (void)state;
@@ -100,7 +100,7 @@ static void counts_all_failures(void **state) {
   assert_non_null(strstr(reply.body, "\"more_failed\":false"));
 }
 
-/* What has waited for 150 s had waited for 90 s a minute before. */
+/* A run that has waited for 150 s had waited for 90 s a minute earlier. */
 static void ages_reach_back(void **state) {
   static struct lane_curves curves;
   static const struct overview_parts parts;
@@ -131,7 +131,7 @@ static uint64_t count_reads(void) {
   return reads;
 }
 
-/* The engine looks for due work by itself. */
+/* An idle engine still reads the store to find due work. */
 static uint64_t reads_while_quiet(void) {
   uint64_t before = count_reads();
   sleep(2);
@@ -145,7 +145,7 @@ static int open_changes(void) {
   return fd;
 }
 
-/* What has come by the time that the text is there. */
+/* Everything that was received until the expected text arrived. */
 static char seen[262144];
 static void until(int fd, const char *text) {
   size_t len = 0;
@@ -173,10 +173,10 @@ static void windows_share_a_look(void **state) {
   assert_ask("POST /v1/submit", JSON, "{\"lane_id\":\"c\",\"execution_kind\":\"seen\"}", 201, NULL);
   for (int i = 0; i < WINDOWS; i++) until(windows[i], "\"execution_kind\":\"seen\"");
   uint64_t looked = count_reads() - before;
-  assert_in_range(looked, 1, 40); /* a look or two, not one for each */
+  assert_in_range(looked, 1, 40); /* one or two refreshes, not one per client */
   for (int i = 0; i < WINDOWS; i++) wire_close(windows[i]);
   sleep(2);
-  assert_in_range(reads_while_quiet(), 0, usual + 10); /* nobody looks */
+  assert_in_range(reads_while_quiet(), 0, usual + 10); /* no refreshes */
 }
 
 static void quiet_streams_say_so(void **state) {

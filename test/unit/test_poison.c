@@ -1,6 +1,6 @@
 /*
- * Work that kills its worker each time it runs: it fails soon, and what the worker held besides comes
- * back apart from it and completes (TR-4).
+ * A run that always kills its worker fails soon. The worker's other runs are retried separately from it, and complete
+ * (TR-4).
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -56,7 +56,7 @@ static void reclaim_due(struct job *jobs) {
   }
 }
 
-/* Takes all there is. Whether the poison was among it, and the worker is dead. */
+/* Claims every available run. Returns true if that includes the poison run, which kills the worker. */
 static bool claim_all(struct job *jobs, int64_t work_ms, uint64_t lease_ms) {
   struct ff_str lane = ff_text("default");
   struct ff_claim_tasks_args args = FF_ARGS(claim_tasks);
@@ -125,7 +125,7 @@ static void check_ends(const struct job *jobs) {
   }
 }
 
-/* How often the healthy ones ran, all together. */
+/* Returns the total number of times that the healthy runs executed. */
 static int live(uint64_t seed, int64_t work_ms, uint64_t lease_ms) {
   struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
   struct job jobs[JOBS];
@@ -160,14 +160,14 @@ static void short_work_comes_back_apart(void **state) {
   assert_in_range(runs, 2 * SEEDS * (JOBS - 1), 7 * SEEDS * (JOBS - 1) / 2);
 }
 
-/* Longer than any of the waits: who comes after the poison is done before it comes again, or has a
- * death less. */
+/* The work takes longer than any of the delays. A run that follows the poison run either finishes before the poison
+ * run returns, or has one crash fewer. */
 static void long_work_survives(void **state) {
   (void)state;
   for (uint64_t seed = 1; seed <= SEEDS; seed++) live(seed, 20000, 30000);
 }
 
-/* Workers renew: a lease says nothing of how long the work takes. */
+/* Workers renew their leases, so a lease's duration doesn't show how long the work takes. */
 static void short_leases_keep_work_apart(void **state) {
   (void)state;
   int runs = 0;

@@ -1,5 +1,5 @@
 /*
- * Schedules under a test clock: every change of clocks (SC-2), a year in no time, and who comes back late.
+ * Schedules under a test clock: every DST transition (SC-2), a whole year, and catching up after downtime.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -42,7 +42,7 @@ static void open_engine_at(int64_t time) {
   assert_int_equal(now(), time);
 }
 
-/* Nobody works here: there is nobody to wait for. */
+/* These tests have no workers for the clock to wait for. */
 static void go_to(int64_t time) {
   struct ff_advance_clock_args args = FF_ARGS(advance_clock);
   struct ff_advance_clock_result result;
@@ -84,7 +84,7 @@ static uint64_t runs_of(const char *name, int64_t *last) {
   return count;
 }
 
-/* ---- changes of clocks ---- */
+/* ---- DST transitions ---- */
 
 struct day {
   const char *expression, *zone;
@@ -145,7 +145,7 @@ static void a_year_is_over_at_once(void **state) {
   put("skips", "@daily", NULL, FF_schedule_overlap_skip);
   go_to(began + INT64_C(365) * 86400000);
   assert_int_equal(runs_of("hourly", &last), 365 * 24);
-  /* nobody has run the first one */
+  /* The first run is still unfinished. */
   assert_int_equal(runs_of("skips", &last), 1);
   drop("hourly");
   drop("skips");

@@ -117,7 +117,7 @@ static void each_has_one_run(void **state) {
                 (long long)(clock_monotonic_us() - began_us) / 1000);
   assert_all_ran(1);
   assert_int_equal(executions(), SCHEDULES);
-  /* a clock that is set back brings none of them again */
+  /* Setting the clock back must not fire any of them again. */
   atomic_fetch_sub(&now, 1800000);
   for (int i = 0; i < 2; i++) do_due_work(engines[i]);
   atomic_fetch_add(&now, 1800000);
@@ -126,7 +126,7 @@ static void each_has_one_run(void **state) {
   close_engines(2);
 }
 
-/* ---- one definition, put by several at once ---- */
+/* ---- concurrent puts of one definition ---- */
 
 static struct ff_put_schedule_args daily(const char *name) {
   struct ff_put_schedule_args args = FF_ARGS(put_schedule);
@@ -172,7 +172,7 @@ static void one_of_three_makes_it(void **state) {
   close_engines(3);
 }
 
-/* ---- nobody was there while clocks were changed, forward and back ---- */
+/* ---- downtime across both DST transitions ---- */
 
 static void months_are_made_up_for(void **state) {
   const int64_t march = 1805544000000, november = 1825848000000; /* 2027-03-20, -11-10, 12:00Z */

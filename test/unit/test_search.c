@@ -1,6 +1,6 @@
 /*
- * The index of words beside a SQLite file: inputs and results where that is wanted, none that are secret; it goes on
- * after the next opening, and is made anew when somebody has deleted it.
+ * The search index next to a SQLite file. It includes inputs and results on request, but never secret ones. It resumes
+ * when the store is reopened, and is rebuilt if it was deleted.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -120,7 +120,7 @@ static void survives_its_file(void **state) {
   assert_int_equal(count_found("wombat"), 2);
   ff_close(engine);
   char line[16];
-  file = fopen(index_path, "r"); /* whose ever it is */
+  file = fopen(index_path, "r"); /* regardless of its owner */
   assert_non_null(fgets(line, sizeof line, file));
   assert_memory_equal(line, "this is no", 10);
   fclose(file);

@@ -1,6 +1,6 @@
 /*
- * Threads of the library leave signals to the program: one that blocks a signal after it has opened engines reads it
- * itself, however many threads of ours there are.
+ * The library's threads leave signals to the program. A program that blocks a signal after opening engines can read
+ * that signal itself, however many threads the library has.
  */
 #include <pthread.h>
 #include <setjmp.h>
@@ -30,7 +30,7 @@ static void *run(void *runtime) {
   struct ff_error error;
   sigset_t all;
   sigfillset(&all);
-  pthread_sigmask(SIG_BLOCK, &all, NULL); /* a thread of the program: its own business */
+  pthread_sigmask(SIG_BLOCK, &all, NULL); /* the program must do this for its own threads */
   assert_int_equal(ff_runtime_run(runtime, &error), FF_OK);
   return NULL;
 }
@@ -43,7 +43,7 @@ static void submit(struct ff_engine *engine) {
   ff_clear(&result);
 }
 
-/* A signal goes to any thread that does not block it: if one of ours did, the process would end here. */
+/* A signal goes to any thread that doesn't block it. If a library thread received it, the process would exit here. */
 static void the_program_reads_its_signals(void **state) {
   (void)state;
   struct ff_engine *file, *remote;

@@ -1,5 +1,5 @@
 /*
- * Steps of C handlers: done once in the life of an execution, whatever happens to the passes of its handler.
+ * Steps of C handlers: a saved step never runs again, however the handler's invocations end.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -23,7 +23,7 @@ static struct ff_error error;
     if ((call) != FF_OK) fail_msg("%s: %s", ff_code_name(error.code), error.detail); \
   } while (0)
 
-/* What the handlers have done to the world. */
+/* The side effects of the handlers. */
 static struct {
   atomic_int passes, charged, mailed, refused;
   char effect_key[33];
@@ -33,12 +33,12 @@ static struct ff_bytes bytes(const char *text) { return (struct ff_bytes){text, 
 
 static char said[512]; /* the last line of the runtime's log */
 
-static void hear(void *user, enum ff_log_level level, const char *message) {
+static void capture_log(void *user, enum ff_log_level level, const char *message) {
   (void)user, (void)level;
   snprintf(said, sizeof said, "%s", message);
 }
 
-/* Runs the handler until the execution has ended; answers what it came to. */
+/* Runs the handler until the execution finishes, and returns its final state. */
 static struct ff_execution run(ff_handler_fn handler, const char *policy) {
   static struct ff_str lane = {"default", 7};
   struct ff_runtime_options options = FF_RUNTIME_OPTIONS_INIT;
@@ -52,10 +52,10 @@ static struct ff_execution run(ff_handler_fn handler, const char *policy) {
   submit.policy = ff_text(policy);
   OK(ff_submit(engine, &submit, &submitted, &error));
   options.lane_ids = (struct ff_strs){&lane, 1};
-  options.log = hear;
+  options.log = capture_log;
   OK(ff_runtime_new(engine, &options, &runtime, &error));
   ff_runtime_on(runtime, "order", handler, runtime);
-  OK(ff_runtime_run(runtime, &error)); /* the last pass stops it */
+  OK(ff_runtime_run(runtime, &error)); /* the last invocation stops it */
   ff_runtime_free(runtime);
   wait.execution_id = ff_text(submitted.execution_id.text);
   OK(ff_wait_execution(engine, &wait, &ended, &error));
@@ -68,7 +68,7 @@ static struct ff_execution run(ff_handler_fn handler, const char *policy) {
 #define THREE_TRIES \
   "{\"retry_policy\":{\"max_retries\":3,\"backoff\":{\"type\":\"fixed\",\"delay_ms\":1}}}"
 
-/* Charges, mails; the first pass ends behind both, as one that crashed would. */
+/* Charges and mails. The first invocation ends after both steps, as if it had crashed. */
 static int order(struct ff_job *job, void *runtime) {
   struct ff_step_run *charge = NULL, *mail = NULL;
   bool last = ++world.passes == 2;
@@ -113,7 +113,7 @@ static void a_step_that_outlasts_the_shutdown_warns(void **state) {
   (void)run(outlasts_shutdown, THREE_TRIES);
 }
 
-/* The tries of a step are its own: the execution has one attempt. */
+/* A step has its own attempts, so the execution needs only one. */
 static int works_at_last(struct ff_job *job, void *runtime) {
   struct ff_step_run *step = NULL;
   while (ff_job_step(job, "charge", NULL, &step)) {
@@ -133,7 +133,7 @@ static void a_try_costs_the_execution_nothing(void **state) {
   assert_int_equal(world.charged, 3);
 }
 
-/* A final failure that leaves the handler ends the execution, retries or not. */
+/* An unhandled permanent step failure fails the execution, even if it has retries left. */
 static int is_refused(struct ff_job *job, void *runtime) {
   struct ff_step_run *step = NULL;
   world.passes++;
@@ -154,7 +154,7 @@ static void a_final_failure_ends_it(void **state) {
   assert_int_equal(world.passes, 1);
 }
 
-/* A handler that catches it takes the same branch in every pass. */
+/* A handler that catches the failure takes the same branch in every invocation. */
 static int refunds(struct ff_job *job, void *runtime) {
   struct ff_step_run *charge = NULL, *refund = NULL;
   bool last = ++world.passes == 2;
@@ -193,7 +193,7 @@ static void one_name_is_one_step(void **state) {
   assert_int_equal(world.charged, 0);
 }
 
-/* Sleeps, then waits for a signal that somebody sends meanwhile, then for one that never comes. */
+/* Sleeps, waits for a signal that is sent meanwhile, and then waits for one that never arrives. */
 static int waits(struct ff_job *job, void *runtime) {
   struct ff_await_step_args paid = FF_ARGS(await_step), shipped = FF_ARGS(await_step);
   struct ff_step_run *payment = NULL, *parcel = NULL;
@@ -227,7 +227,7 @@ static void a_wait_holds_nothing(void **state) {
   assert_int_equal(world.passes, 3);
 }
 
-/* A result too large for the row comes back whole. */
+/* A result that is too large for the step's row is still returned in full. */
 static int keeps_much(struct ff_job *job, void *runtime) {
   enum { SIZE = 3 << 20 };
   struct ff_step_run *step = NULL;
@@ -252,7 +252,7 @@ static void a_large_result_is_kept(void **state) {
   assert_int_equal(world.charged, 1);
 }
 
-/* ---- what a claim brings ---- */
+/* ---- steps returned with a claim ---- */
 
 enum { MANY = 3000 };
 static struct {
@@ -284,7 +284,7 @@ static int has_many(struct ff_job *job, void *runtime) {
   return last ? 0 : 1;
 }
 
-/* A few large pages behind what the claim has brought, not a call a step. */
+/* The steps that the claim omits are read in a few large pages, not with one call each. */
 static void kept_steps_are_passed_by_few_calls(void **state) {
   struct ff_layer layer = {.before = count};
   struct ff_engine *plain = engine;
@@ -298,7 +298,7 @@ static void kept_steps_are_passed_by_few_calls(void **state) {
   assert_int_equal(asked.reads, 0);
 }
 
-/* ---- what no code asks for any more ---- */
+/* ---- unused steps ---- */
 
 static int is_changed(struct ff_job *job, void *runtime) {
   static const char *const names[][2] = {{"charge", "mail"}, {"pay", "mail"}};
@@ -326,9 +326,9 @@ static void an_unused_step_is_told(void **state) {
   assert_string_equal(said, "");
 }
 
-/* ---- asked to end ---- */
+/* ---- cancellation requests ---- */
 
-/* Has no steps to hear it by. */
+/* This handler has no steps through which it could learn of the request. */
 static int is_asked_to_end(struct ff_job *job, void *runtime) {
   struct ff_cancel_execution_args cancel = FF_ARGS(cancel_execution);
   struct ff_cancel_execution_result answer;

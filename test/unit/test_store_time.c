@@ -1,6 +1,5 @@
 /*
- * The time of a store under clocks that are set, drift and stand still: the state machine by itself, and what an
- * engine makes of it.
+ * Store time under clocks that jump, drift and stand still: first the state machine alone, then within an engine.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -19,9 +18,9 @@
 #define HOUR 3600000
 #define NOON 1700000000000
 
-/* ---- the machine ---- */
+/* ---- the state machine ---- */
 
-/* A machine that was started 50 s before noon, and looks at its own clock. */
+/* A machine that booted 50 s before noon and reads its own clock. */
 static int64_t at(struct store_time *t, int64_t clock, int64_t boot) {
   return store_time_read(t, clock, boot, boot);
 }
@@ -75,12 +74,12 @@ static void it_never_goes_back(void **state) {
   struct store_time t = {0};
   (void)state;
   assert_int_equal(at(&t, NOON, 50000), NOON);
-  assert_int_equal(at(&t, NOON - 300, 50010), NOON); /* too little for a step */
+  assert_int_equal(at(&t, NOON - 300, 50010), NOON); /* too small to count as a jump */
   assert_int_equal(at(&t, NOON - 10, 50300), NOON);
   assert_int_equal(at(&t, NOON + 20, 50330), NOON + 20);
 }
 
-/* Between question and answer anything may have been the time. */
+/* The clock may have been read at any time between the request and the response. */
 static void a_slow_answer_is_no_step(void **state) {
   struct store_time t = {0};
   (void)state;
@@ -90,7 +89,7 @@ static void a_slow_answer_is_no_step(void **state) {
   assert_int_equal(atomic_load(&t.step_time), 0);
 }
 
-/* An answer that was under way when another one showed that the clock was set. */
+/* A response that was in flight when another one revealed a clock jump. */
 static void an_answer_from_before_a_step_changes_nothing(void **state) {
   struct store_time t = {0};
   (void)state;
@@ -106,7 +105,7 @@ static void a_store_goes_on_behind_what_it_holds(void **state) {
   struct store_time t = {0};
   (void)state;
   (void)at(&t, NOON, 50000);
-  store_time_begin(&t, 0, NOON - 5000, 50000); /* hours of rest would be the same */
+  store_time_begin(&t, 0, NOON - 5000, 50000); /* hours of downtime would look the same */
   assert_int_equal(at(&t, NOON, 50000), NOON);
   t = (struct store_time){0};
   (void)at(&t, NOON, 50000);
@@ -129,12 +128,12 @@ static void oversleeping_is_a_standstill(void **state) {
   store_time_wakes(&t, 51200);
   assert_int_equal(atomic_load(&t.still_ms), 0);
   store_time_sleeps(&t, 51200, 1000);
-  int64_t now = at(&t, NOON + 10000, 60000); /* somebody else wakes up first */
+  int64_t now = at(&t, NOON + 10000, 60000); /* another thread wakes first */
   assert_int_equal(atomic_load(&t.awake_from), now);
   assert_int_equal(atomic_load(&t.still_ms), 7800);
   store_time_wakes(&t, 60001);
   store_time_sleeps(&t, 60001, 10);
-  store_time_wakes(&t, 60700); /* a short one behind it hides nothing */
+  store_time_wakes(&t, 60700); /* a later, short standstill must not hide it */
   assert_int_equal(atomic_load(&t.still_ms), 7800);
   (void)at(&t, NOON + 19000, 69000); /* stopped while it was awake */
   assert_int_equal(atomic_load(&t.still_ms), 8300);
@@ -202,7 +201,7 @@ static void call(struct engine *e, enum op_id op, const void *args, void *result
   struct ff_error error;
   if (engine_call(e, op, args, result, &error) != FF_OK)
     fail_msg("%s: %s", op_infos[op].name, error.detail);
-  values_free(*(struct ff_memory **)result); /* what is looked at below is no text */
+  values_free(*(struct ff_memory **)result); /* the caller reads no strings */
 }
 
 static struct ff_id submit(struct engine *e, int64_t delay_until, uint64_t delay_ms) {
@@ -279,7 +278,8 @@ static void a_retry_comes_when_the_clock_was_set_back(void **state) {
   }
 }
 
-/* Killed, and the clock corrected by two minutes: what is there was there before, and its times move along. */
+/* The engine is killed and the clock corrected by two minutes. Existing records stay in the past, and their times
+ * shift with the clock. */
 static void an_opened_store_knows_what_came_before(void **state) {
   struct ff_server_time_ms_args args = FF_ARGS(server_time_ms);
   struct ff_server_time_ms_result now;
@@ -298,7 +298,7 @@ static void an_opened_store_knows_what_came_before(void **state) {
   settle(e);
   engine_close(e);
   pass(5000);
-  e = open_engine(); /* it was written down */
+  e = open_engine(); /* the change was persisted */
   assert_true(llabs(created_at(e, &id) - (world.clock - 5000)) < 100);
   struct ff_id delayed = submit(e, world.clock + 2000, 0);
   struct ff_handle handle;
@@ -330,7 +330,8 @@ static void a_short_standstill_does_not_end_the_grace_of_a_long_one(void **state
   engine_close(e);
 }
 
-/* Several pages of the walk that moves dates, and a second one for who had not heard of the new clock. */
+/* Allows for several pages of the scan that adjusts dates, and for a second scan that covers writers that had not
+ * seen the jump. */
 static void settle_dates(struct engine *e) {
   for (int i = 0; i < 20; i++) {
     pass(600);
@@ -353,12 +354,12 @@ static void dates_keep_to_a_clock_that_is_set(void **state) {
   (void)submit(e, 0, HOUR);
   world.clock += HOUR;
   settle_dates(e);
-  assert_int_equal(claim_all(e), MANY); /* not what waits for an hour */
+  assert_int_equal(claim_all(e), MANY); /* excludes the run that waits for an hour */
   (void)submit(e, world.clock + HOUR, 0);
   world.clock -= HOUR;
   pass(10);
   settle(e);
-  engine_close(e); /* killed on its way, and opened again */
+  engine_close(e); /* interrupted during the scan, then reopened */
   e = open_engine();
   settle_dates(e);
   pass(HOUR);
@@ -366,7 +367,7 @@ static void dates_keep_to_a_clock_that_is_set(void **state) {
   assert_int_equal(claim_all(e), 1); /* the hour is over */
   pass(HOUR);
   settle(e);
-  assert_int_equal(claim_all(e), 1); /* and the clock says what the date says */
+  assert_int_equal(claim_all(e), 1); /* the clock has reached the date */
   engine_close(e);
 }
 

@@ -1,6 +1,6 @@
 /*
- * A worker whose connection dies at each of its requests in turn: every task ends once, as its handler said, and no
- * handler runs twice (WK-33, WK-34).
+ * Cuts a worker's connection at each of its requests in turn. Every task must finish once with its handler's outcome,
+ * and no handler may run twice (WK-33, WK-34).
  */
 #include <pthread.h>
 #include <setjmp.h>
@@ -15,7 +15,7 @@
 #include "test/lib/cut_proxy.h"
 #include "test/lib/server_world.h"
 
-enum { REQUESTS = 10 }; /* of the four tasks, at least */
+enum { REQUESTS = 10 }; /* the four tasks need at least this many */
 
 static const char *const ends[] = {"complete", "fail", "delay", "cancel"};
 static struct ff_error error;
@@ -51,7 +51,7 @@ static void *run(void *runtime) {
   return NULL;
 }
 
-/* On the server itself: what the worker's connection suffers is not asked of it. */
+/* Submits directly on the server, bypassing the worker's faulty connection. */
 static struct ff_id submit(const char *kind) {
   struct ff_submit_args args = FF_ARGS(submit);
   struct ff_submit_result result;

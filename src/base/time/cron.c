@@ -7,7 +7,7 @@
 #include "base/time/cron.h"
 
 #define TEXT_MAX_BYTES 256
-#define SHOWN 32        /* of a part that is wrong */
+#define SHOWN 32        /* bytes of an invalid part that an error shows */
 #define NUMBER_CAP 1000 /* larger numbers are read as this one, which is beyond every field */
 
 enum { MINUTE, HOUR, DAY, MONTH, WEEKDAY, FIELDS };
@@ -38,9 +38,9 @@ static const struct {
 
 static int shown(struct ff_str part) { return part.len < SHOWN ? (int)part.len : SHOWN; }
 
-/* ---- parts of a text ---- */
+/* ---- splitting text ---- */
 
-/* What stands before the first `mark`; the text goes on behind it, absent when there was none. */
+/* Returns the text before the first `mark`. *text becomes the rest, or absent if there is no mark. */
 static struct ff_str cut(struct ff_str *text, char mark) {
   const char *at = text->len ? memchr(text->ptr, mark, text->len) : NULL;
   struct ff_str part = at ? text_of(text->ptr, (size_t)(at - text->ptr)) : *text;
@@ -50,7 +50,7 @@ static struct ff_str cut(struct ff_str *text, char mark) {
 
 static bool is_space(char c) { return c == ' ' || c == '\t'; }
 
-/* The next word between spaces, empty at the end. */
+/* Returns the next space-separated word, which is empty at the end of the text. */
 static struct ff_str next_word(struct ff_str *text) {
   size_t from = 0, to;
   while (from < text->len && is_space(text->ptr[from])) from++;
@@ -163,7 +163,7 @@ static enum ff_rc read_field(const struct field *f, struct ff_str text, uint64_t
   return FF_OK;
 }
 
-/* ---- all of it ---- */
+/* ---- the whole expression ---- */
 
 static enum ff_rc read_fields(struct ff_str text, struct cron *out, struct ff_error *e) {
   struct ff_str words[FIELDS], rest = text;

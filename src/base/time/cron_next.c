@@ -1,11 +1,12 @@
 /*
- * The next time that an expression names: see cron.h.
+ * Finds the next time that matches a cron expression: see cron.h.
  */
 #include "base/time/cron.h"
 
-#define HORIZON_S ((CRON_YEARS * 365 + 2) * (int64_t)DAY_S) /* from one 29 February to the next, 2096 to 2104, too */
-#define GAP_MAX_S (3 * 3600)  /* a longer one is a day that a country left out */
-#define FAR_S (3 * DAY_S)     /* more than clocks of two places can differ */
+/* Covers the leap days of 2096 and 2104. */
+#define HORIZON_S ((CRON_YEARS * 365 + 2) * (int64_t)DAY_S)
+#define GAP_MAX_S (3 * 3600)  /* a longer gap means that a country skipped a day */
+#define FAR_S (3 * DAY_S)     /* more than any two UTC offsets can differ */
 
 static unsigned days_left_in_month(struct date date, int64_t days) {
   struct date next = {date.year + (date.month == 12), date.month % 12 + 1, 1};
@@ -25,8 +26,8 @@ static bool day_matches(const struct cron *c, int64_t days) {
   return c->either_day ? day || weekday : day && weekday;
 }
 
-/* The first local time in [from, until) that the fields name. */
-static bool find(const struct cron *c, int64_t from, int64_t until, int64_t *out) {
+/* Finds the first local time in [from, until) that matches the fields. */
+static bool find_match(const struct cron *c, int64_t from, int64_t until, int64_t *out) {
   int64_t day = date_day_of(from);
   int64_t minute = (from - day * DAY_S + 59) / 60;
   for (; day * DAY_S < until; day++, minute = 0) {
@@ -42,14 +43,14 @@ static bool find(const struct cron *c, int64_t from, int64_t until, int64_t *out
   return false;
 }
 
-/* Whenever clocks show it. */
+/* Matches whenever the clock shows a matching time, even if that time repeats. */
 static bool next_shown(const struct cron *c, const struct zone *zone, int64_t after,
                        int64_t *next) {
   int64_t from = after + 1, end = after + HORIZON_S, local;
   while (from < end) {
     struct zone_span span = zone_span(zone, from);
     int64_t until = span.until < end ? span.until : end + 1;
-    if (find(c, from + span.offset_s, until + span.offset_s, &local)) {
+    if (find_match(c, from + span.offset_s, until + span.offset_s, &local)) {
       *next = local - span.offset_s;
       return true;
     }
@@ -70,7 +71,8 @@ static int64_t latest_shown(const struct zone *zone, int64_t at) {
   return latest;
 }
 
-/* When clocks first show this local time or a later one. *gap_end is that later one, when a long gap skips it. */
+/* Returns when the clock first shows this local time or a later one. If a long gap skips the time, *gap_end is the
+ * local time at which the gap ends. */
 static int64_t first_shown(const struct zone *zone, int64_t local, int64_t *gap_end) {
   struct zone_span span = zone_span(zone, local - FAR_S);
   int64_t at = local - span.offset_s, gap_s = 0;
@@ -86,11 +88,11 @@ static int64_t first_shown(const struct zone *zone, int64_t local, int64_t *gap_
   return at;
 }
 
-/* Each local time once. */
+/* Matches each local time once. */
 static bool next_named(const struct cron *c, const struct zone *zone, int64_t after,
                        int64_t *next) {
   int64_t from = latest_shown(zone, after) + 1, end = from + HORIZON_S, local, gap_end;
-  while (find(c, from, end, &local)) {
+  while (find_match(c, from, end, &local)) {
     *next = first_shown(zone, local, &gap_end);
     if (gap_end == local) return true;
     from = gap_end;

@@ -1,10 +1,10 @@
 /*
- * Zones as values: the reader of TZif files, and the span in which a time lies.
+ * Parses TZif files, and finds a time zone's offset at a given time.
  */
 #include "base/time/zone.h"
 
 #define HEADER 44
-/* What RFC 8536 wants all readers to take. */
+/* The range that RFC 8536 expects every reader to accept. */
 #define OFFSET_MIN (-89999)
 #define OFFSET_MAX 93599
 
@@ -39,7 +39,8 @@ static uint64_t number(const uint8_t *at, unsigned size) {
   return value;
 }
 
-/* The header at `at` and the size of what follows, in which a time has `wide` bytes; 0 when it does not fit. */
+/* Reads the header at `at`. Returns the size of its data block, in which times have `wide` bytes, or 0 if the header
+ * is invalid or the block doesn't fit. */
 static uint64_t read_header(const uint8_t *at, const uint8_t *end, unsigned wide,
                             struct block *out) {
   if (end - at < HEADER || memcmp(at, "TZif", 4) != 0 || at[4] < '2') return 0;
@@ -71,7 +72,7 @@ bool zone_parse(struct ff_bytes file, struct arena *arena, struct zone *out) {
   if (!file.len) return false;
   const uint8_t *at = file.ptr, *end = at + file.len;
   struct block old, block;
-  uint64_t size = read_header(at, end, 4, &old); /* for readers of 32 bits */
+  uint64_t size = read_header(at, end, 4, &old); /* the legacy 32-bit block */
   if (!size) return false;
   at = old.at + size;
   size = read_header(at, end, 8, &block);

@@ -16,7 +16,7 @@
 #define YEAR_DIGITS 4
 
 static const char *chosen_folder(void) {
-  const char *chosen = secure_getenv("TZDIR"); /* as the C library has it */
+  const char *chosen = secure_getenv("TZDIR"); /* as in the C library */
   return chosen && *chosen ? chosen : NULL;
 }
 

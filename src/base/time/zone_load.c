@@ -1,7 +1,7 @@
 /*
- * Zones by their names, from the files of the system, or from the table in the program if that is newer.
+ * Loads time zones by name from the system's files, or from the built-in table if that is newer.
  *
- * A name leads to a file below the folder of zones and nowhere else.
+ * A name can never refer to a file outside the zone directory.
  */
 #include "base/time/zone.h"
 #include "base/time/zone_data.h"
@@ -11,8 +11,8 @@
 #define FILE_MAX_BYTES 65536
 #define HISTORY_MAX 1024 /* transitions; no zone has half as many */
 
-/* Letters, digits, `_`, `+` and `-` in parts between single slashes. Files with a small letter first, as `localtime`,
- * are no zones of the IANA and differ between machines. */
+/* Accepts letters, digits, `_`, `+` and `-`, in parts separated by single slashes. Files that start with a lowercase
+ * letter, such as `localtime`, are not IANA zones and differ between machines. */
 static bool is_name(struct ff_str name) {
   char before = '/';
   if (name.ptr[0] < 'A' || name.ptr[0] > 'Z') return false;
@@ -25,7 +25,7 @@ static bool is_name(struct ff_str name) {
   return name.len <= NAME_MAX_BYTES && before != '/';
 }
 
-/* CET, EST5EDT, GMT+2, +02:00: what says how far the clocks are, and not when they are changed. */
+/* Whether the name describes an offset instead of a place, such as CET, EST5EDT, GMT+2 or +02:00. */
 static bool is_offset(struct ff_str name) {
   for (size_t i = 0; i < name.len; i++)
     if (name.ptr[i] == '/' || (name.ptr[i] >= 'a' && name.ptr[i] <= 'z')) return false;

@@ -1,8 +1,8 @@
 /*
- * Zones without files: what machines lack that have no zone data.
+ * The built-in time zones, for machines that have no zone data.
  *
- * The rules of today, and of the last years where they were others. zone_data.h decides between
- * this table and the files of the system.
+ * The table has the current rules, and the transitions of recent years that differ from them. zone_data.h chooses
+ * between this table and the system's files.
  */
 #include "base/time/zone.h"
 
@@ -14,7 +14,7 @@ static const struct {
 };
 #undef ZONE
 
-/* The changes behind a rule: an offset, then `minutes since 1970:offset in minutes`. */
+/* Parses the transitions that follow a rule: an offset, then `minutes since 1970:offset in minutes`. */
 static bool read_changes(struct ff_str text, struct arena *arena, struct zone *out) {
   size_t room = 1;
   int64_t minutes;

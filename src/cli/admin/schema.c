@@ -1,5 +1,5 @@
 /*
- * ff schema: the format of a store, who works on it, and bringing it up to date.
+ * ff schema: shows a store's format and the programs that are connected to it, and upgrades the store.
  */
 #include "cli/args.h"
 #include "cli/connect/store.h"
@@ -18,11 +18,11 @@ static const struct cli_option schema_options[] = {
     {NULL, 0, NULL, NULL},
 };
 
-/* What is shown: two tables, or one object of JSON. */
+/* The output: two tables, or one JSON object. */
 struct status {
   struct cli *cli;
   struct cli_table table;
-  uint32_t count, leave; /* programs; those that an upgrade stops */
+  uint32_t count, leave; /* all programs, and those that an upgrade stops */
 };
 
 static void print_pair(struct status *s, struct ff_pair pair) {
@@ -39,7 +39,7 @@ static void print_pair(struct status *s, struct ff_pair pair) {
   cli_json_text(stdout, pair.value.ptr, pair.value.len);
 }
 
-/* An engine whose schema does not fit does not open: what can be read here fits. */
+/* The schema is known to be compatible, because the engine would not have opened otherwise. */
 static int show_formats(struct cli *cli) {
   static const char *const headings[] = {"SETTING", "VALUE"};
   static const char *const names[] = {"schema_generation", "schema_newest", "schema_raised",
@@ -72,7 +72,7 @@ static bool is_raised(struct cli *cli) {
   return raised;
 }
 
-/* ---- who works on a store that programs share, and what an upgrade means to them ---- */
+/* ---- the programs on a shared store, and how an upgrade affects them ---- */
 
 static void print_program(const struct ff_program *p, bool first) {
   const char *const texts[][2] = {
@@ -128,7 +128,7 @@ static int show_programs(struct cli *cli, bool opened) {
   return CLI_OK;
 }
 
-/* The programs also where the store does not open, because it does not fit this one. */
+/* Lists the programs even if the store failed to open because its format is incompatible. */
 static int show_schema(struct cli *cli, int opened, bool programs) {
   bool json = cli->format != CLI_TABLE;
   if (json && (opened == CLI_OK || programs)) putchar('{');
@@ -142,9 +142,9 @@ static int show_schema(struct cli *cli, int opened, bool programs) {
   return code;
 }
 
-/* ---- the verb ---- */
+/* ---- the command ---- */
 
-/* To open a store for writing is enough; a server is asked to do it for its own. */
+/* Opening a store for writing is enough. A server has to be asked to upgrade its store. */
 static int bring_up_to_date(struct cli *cli) {
   struct ff_error error = {0};
   struct ff_prepare_args call = FF_ARGS(prepare);

@@ -1,8 +1,8 @@
 /*
- * Starting, watching, ending and reaping one command.
+ * Starts, watches, stops and reaps one command.
  *
- * What a command leaves running in its group is killed when the command itself ends. It stays a zombie until then,
- * which keeps its id, and so that of its group, from being used again.
+ * When the command exits, any processes left in its group are killed. The command stays a zombie until then, which
+ * prevents its process ID, and so its group ID, from being reused.
  */
 #include "child.h"
 
@@ -52,7 +52,7 @@ void child_close(int *fd) {
 struct launch {
   const struct child_program *program;
   const struct guard *guard;
-  char **shield; /* its arguments; NULL = none */
+  char **shield; /* the shield's arguments; NULL = no shield */
   const char *own_program;
   pid_t parent;
 };
@@ -66,9 +66,9 @@ static bool place_files(const int files[4]) {
   return true;
 }
 
-/* In the new process, which shares our memory until it is its program: it writes nothing but its own stack, and why it
- * failed. Only async-signal-safe calls. */
-static int become(void *user) {
+/* Runs in the new process, which shares our memory until exec. It may write only its own stack and its error, and
+ * may make only async-signal-safe calls. */
+static int exec_command(void *user) {
   const struct launch *launch = user;
   if (launch->guard) {
     setpgid(0, 0);
@@ -98,7 +98,7 @@ int child_start(struct child *child, const struct guard *guard,
   if (launch.shield) launch.own_program = os_own_program();
   int failed;
   *child = (struct child){.pidfd = -1, .guard = guard, .kill_at = INT64_MAX};
-  child->pid = os_spawn(become, &launch, &failed);
+  child->pid = os_spawn(exec_command, &launch, &failed);
   free(launch.shield);
   if (child->pid > 0 && failed) reap(child, NULL);
   if (failed) return failed;
@@ -113,7 +113,7 @@ bool child_may_start_later(int failed) {
 
 /* ---- ending ---- */
 
-/* To its group, when it has one of its own. */
+/* Signals the whole process group if the command has its own. */
 static void send_signal(const struct child *child, int number) {
   kill(child->guard ? -child->pid : child->pid, number);
 }
@@ -125,7 +125,7 @@ void child_end(struct child *child, int64_t grace_ms) {
   if (child->ending) return;
   child->ending = true;
   send_signal(child, SIGTERM);
-  send_signal(child, SIGCONT); /* a stopped command must hear of it */
+  send_signal(child, SIGCONT); /* a stopped command must receive the signal too */
 }
 
 void child_kill(struct child *child) {
@@ -141,7 +141,8 @@ static bool is_open(const struct child_care *care) {
   return false;
 }
 
-/* A group that was told to end is waited for until it has closed its output: its members may need their grace too. */
+/* After asking a group to stop, waits until it closes its output, because all of its processes may need the grace
+ * period. */
 static bool is_over(const struct child *child, const struct child_care *care) {
   return child->exited &&
          (!child->ending || !is_open(care) || cli_monotonic_ms() >= child->kill_at);
@@ -151,7 +152,7 @@ static int poll_timeout(const struct child *child, int64_t next) {
   int64_t now = cli_monotonic_ms();
   if (child->kill_at < next) next = child->kill_at;
   if (child->pidfd < 0 && next > now + BLIND_MS) next = now + BLIND_MS;
-  if (child->ending && next > now + ENDING_MS) next = now + ENDING_MS; /* nothing wakes us then */
+  if (child->ending && next > now + ENDING_MS) next = now + ENDING_MS; /* no event would wake us */
   if (next == INT64_MAX) return -1;
   return next <= now ? 0 : next - now > POLL_MAX_MS ? POLL_MAX_MS : (int)(next - now);
 }

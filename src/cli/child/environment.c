@@ -1,5 +1,5 @@
 /*
- * The variables a command is given: ours for it, then what we have inherited.
+ * Builds a command's environment: the variables that we set for it, then the inherited ones.
  */
 #include "cli/args.h"
 #include "child.h"
@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Of a command of ours around this one: they would say what is not true of this one. */
+/* These describe an enclosing command, so they would be wrong for this one. */
 static const char *const others[] = {
     "FF_RUN_",  "FF_TAG_",  "FF_ATTEMPT=", "FF_STEP=", "FF_RESULTS=", "FF_EXECUTION_ID=",
     "FF_KIND=", "FF_LANE=", "FF_FLOW_ID=", "FF_TASK=", "FF_STEP_KEY="};
@@ -26,7 +26,7 @@ static void put(struct child_environment *e, size_t at, char *text) {
   if (at == e->used) e->used++;
 }
 
-/* The place of "NAME=…" among the first `count`, or count. */
+/* Returns the index of "NAME=…" among the first `count` variables, or `count` if it is missing. */
 static size_t find(const struct child_environment *e, const char *text, size_t count) {
   size_t name = strcspn(text, "=") + 1, at = 0;
   while (at < count && strncmp(e->all[at], text, name) != 0) at++;

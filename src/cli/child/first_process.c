@@ -1,8 +1,8 @@
 /*
- * The first process of a container is given every orphan there, and has to reap them: commands leave some behind.
+ * The first process of a container inherits the orphans that commands leave behind, and has to reap them.
  *
- * It does nothing else. The work goes on in its child, which has no children but its own, so that neither can take the
- * other's. Signals are passed on; the terminal's reach the child by themselves.
+ * That process does nothing else. The real work continues in its child, so neither process can reap the other's
+ * children. Signals are forwarded, except the terminal's, which reach the child directly.
  */
 #include "guard.h"
 
@@ -17,7 +17,7 @@ static _Noreturn void reap_until(pid_t ours) {
   sigset_t all;
   int code;
   sigfillset(&all);
-  /* The terminal's ways to stop a job stop both of us. */
+  /* Job control signals must stop both processes. */
   sigdelset(&all, SIGTSTP), sigdelset(&all, SIGTTIN), sigdelset(&all, SIGTTOU);
   sigprocmask(SIG_SETMASK, &all, NULL);
   for (;;) {

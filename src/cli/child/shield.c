@@ -1,5 +1,5 @@
 /*
- * Starts one command, waits for it, and ends the same way. Signals to the group reach the command by themselves.
+ * Starts one command, waits for it, and exits in the same way. Signals to the group reach the command directly.
  */
 #include "shield.h"
 
@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 static char name[] = "ff-shield";
-static bool is_known; /* to the main function of this program: another one would begin anew */
+static bool is_known; /* main() handles shield arguments; any other program would restart */
 
 char **shield_arguments(const char *path, char *const *argv) {
   size_t count = 0;
@@ -32,7 +32,7 @@ bool shield_is_meant(int argc, char **argv) {
   return argc > 2 && strcmp(argv[0], name) == 0;
 }
 
-static _Noreturn void become(char **argv, pid_t parent, const sigset_t *mask) {
+static _Noreturn void exec_command(char **argv, pid_t parent, const sigset_t *mask) {
   os_die_with_parent();
   if (getppid() != parent) _exit(127);
   sigprocmask(SIG_SETMASK, mask, NULL);
@@ -45,7 +45,7 @@ static void end_by(int number) {
   sigset_t set;
   sigemptyset(&set);
   sigaddset(&set, number);
-  setrlimit(RLIMIT_CORE, &none); /* the command has left its own */
+  setrlimit(RLIMIT_CORE, &none); /* the command has already dumped core */
   signal(number, SIG_DFL);
   raise(number);
   sigprocmask(SIG_UNBLOCK, &set, NULL);
@@ -57,10 +57,10 @@ int shield_run(char **argv) {
   sigfillset(&all);
   sigprocmask(SIG_SETMASK, &all, &before);
   pid_t parent = getpid(), pid = fork();
-  if (pid == 0) become(argv, parent, &before);
+  if (pid == 0) exec_command(argv, parent, &before);
   if (pid < 0) return 126;
   for (int fd = 0; fd <= 3; fd++)
-    close(fd); /* whoever waits for the end of its output waits for the command alone */
+    close(fd); /* a reader that waits for EOF must wait only for the command */
   while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
   }
   if (WIFEXITED(status)) return WEXITSTATUS(status);

@@ -6,12 +6,12 @@
 #include "base/os/process.h"
 #include "base/os/wakeup.h"
 
-/* Those we ever wait for, catch or ignore ourselves. */
+/* Every signal that we wait for, catch or ignore. */
 static const int ours[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGPIPE, SIGXFSZ, SIGUSR1};
-static sigset_t ignored; /* of them, when we were started */
+static sigset_t ignored; /* those that were ignored at startup */
 
-/* With SIGCHLD ignored nobody learns how a command has ended; neither would the commands of theirs, so that they take
- * failures for successes: it is as usual for them too. */
+/* Resets SIGCHLD, because exit statuses are lost while it is ignored. Commands inherit the default too, or they
+ * would mistake their own children's failures for successes. */
 void cli_signals_begin(void) {
   sigemptyset(&ignored);
   for (size_t i = 0; i < CLI_COUNT(ours); i++) {
@@ -20,8 +20,8 @@ void cli_signals_begin(void) {
       sigaddset(&ignored, ours[i]);
   }
   signal(SIGCHLD, SIG_DFL);
-  signal(SIGPIPE, SIG_IGN); /* whoever reads us may go away; what writes finds out by itself, */
-  signal(SIGXFSZ, SIG_IGN); /* also that a file may not grow */
+  signal(SIGPIPE, SIG_IGN); /* a failed write reports a closed pipe */
+  signal(SIGXFSZ, SIG_IGN); /* or a file size limit */
 }
 
 sigset_t cli_signals_of_end(void) {
@@ -42,13 +42,13 @@ bool cli_signal_counts(int number, int code) {
 
 static void (*handlers[NSIG])(int number);
 
-static void hear(int number, siginfo_t *info, void *context) {
+static void dispatch_signal(int number, siginfo_t *info, void *context) {
   (void)context;
   if (cli_signal_counts(number, info->si_code)) handlers[number](number);
 }
 
 void cli_signal_catch(int number, void (*handler)(int number), bool once) {
-  struct sigaction action = {.sa_sigaction = hear, .sa_flags = SA_SIGINFO | SA_RESTART};
+  struct sigaction action = {.sa_sigaction = dispatch_signal, .sa_flags = SA_SIGINFO | SA_RESTART};
   if (!cli_signal_counts(number, SI_USER)) return;
   if (once && !sigismember(&ignored, number)) action.sa_flags |= (int)SA_RESETHAND;
   handlers[number] = handler;
@@ -59,7 +59,7 @@ void cli_signal_catch(int number, void (*handler)(int number), bool once) {
 
 static int told = -1;
 
-static void tell(int number) {
+static void wake_signal_reader(int number) {
   (void)number;
   os_wakeup_signal(told);
 }
@@ -67,7 +67,8 @@ static void tell(int number) {
 int cli_signals_open(void) {
   static const int ends[] = {SIGINT, SIGTERM, SIGHUP};
   told = os_wakeup_open();
-  for (size_t i = 0; told >= 0 && i < CLI_COUNT(ends); i++) cli_signal_catch(ends[i], tell, false);
+  for (size_t i = 0; told >= 0 && i < CLI_COUNT(ends); i++)
+    cli_signal_catch(ends[i], wake_signal_reader, false);
   return told;
 }
 

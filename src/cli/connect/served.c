@@ -1,8 +1,9 @@
 /*
- * What `ff dev` serves, told to other verbs of this user while it runs: in the directory's .flowfabric/served for those
- * who take it unasked there, and beside the default file for those in other directories, who only mention it.
+ * Announces the store of a running `ff dev` to the user's other commands. Commands in the same directory read
+ * .flowfabric/served and use that store by default. Commands elsewhere read a record next to the default file, and
+ * only mention the store.
  *
- * Each record is locked by its `ff dev`, so what a killed one has left counts for nothing.
+ * Each `ff dev` locks its records, so records left by a killed process are ignored.
  */
 #include "store.h"
 
@@ -18,24 +19,24 @@
 #include <unistd.h>
 
 #define HERE CLI_RUN_DIRECTORY "/served"
-#define ELSEWHERE "served-" /* and the number of the process */
+#define ELSEWHERE "served-" /* followed by the process ID */
 enum { URL_MAX = CLI_STORE_URL_MAX, TRIES = 20, PAUSE_MS = 10 };
 
 /* ---- one record ---- */
 
-/* The lock on the record that is there now: an older `ff dev` may have taken its own away meanwhile. */
-static bool take(int fd, const char *path) {
+/* Also checks that the file is still at `path`, because an earlier `ff dev` may have just unlinked it. */
+static bool lock_record(int fd, const char *path) {
   struct stat ours, there;
   return os_lock(fd, OS_LOCK_EXCLUSIVE, false) && fstat(fd, &ours) == 0 &&
          stat(path, &there) == 0 && ours.st_ino == there.st_ino;
 }
 
-static int put(const char *path, const char *store_url, const char *server_url) {
-  /* who only looks holds the lock for an instant */
+static int write_record(const char *path, const char *store_url, const char *server_url) {
+  /* Retry, because readers hold the lock briefly. */
   for (int i = 0; i < TRIES; i++) {
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0) return -1;
-    if (take(fd, path)) {
+    if (lock_record(fd, path)) {
       if (ftruncate(fd, 0) == 0 && dprintf(fd, "%s\n%s\n", store_url, server_url) > 0) return fd;
       (void)unlink(path);
       close(fd);
@@ -47,7 +48,7 @@ static int put(const char *path, const char *store_url, const char *server_url) 
   return -1;
 }
 
-/* What verbs open, and the server that has it. */
+/* Reads the URL that commands should open, and the URL of its server. */
 static bool read_record(const char *path, char store_url[URL_MAX], char server_url[URL_MAX]) {
   struct stat about;
   char text[2 * URL_MAX];
@@ -88,7 +89,7 @@ static void remove_directories(char *path, int count) {
 
 /* ---- announcing ---- */
 
-/* From everywhere: names of files begin at the root. */
+/* Makes a SQLite path absolute, so that it works from any directory. */
 static void make_absolute(const char *store_url, char out[URL_MAX]) {
   char folder[URL_MAX / 2];
   bool relative = strncmp(store_url, "sqlite:", 7) == 0 && !os_path_is_absolute(store_url + 7);
@@ -101,7 +102,7 @@ static void name_record(char path[URL_MAX + 32], const char *directory) {
   snprintf(path, URL_MAX + 32, "%s/" ELSEWHERE "%ld", directory, (long)getpid());
 }
 
-/* What killed ones have left. */
+/* Removes the records of killed processes. */
 static void sweep(const char *directory) {
   char path[URL_MAX + 300];
   DIR *all = opendir(directory);
@@ -109,7 +110,7 @@ static void sweep(const char *directory) {
     if (strncmp(entry->d_name, ELSEWHERE, sizeof ELSEWHERE - 1) != 0) continue;
     snprintf(path, sizeof path, "%s/%s", directory, entry->d_name);
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-    if (fd >= 0 && take(fd, path)) (void)unlink(path);
+    if (fd >= 0 && lock_record(fd, path)) (void)unlink(path);
     if (fd >= 0) close(fd);
   }
   if (all) closedir(all);
@@ -118,13 +119,13 @@ static void sweep(const char *directory) {
 struct cli_announced cli_announce(const char *store_url, const char *server_url) {
   struct cli_announced a = {-1, -1, 0};
   char directory[URL_MAX], path[URL_MAX + 32], url[URL_MAX];
-  if (cli_make_own_store() == 0) a.here = put(HERE, store_url, server_url);
+  if (cli_make_own_store() == 0) a.here = write_record(HERE, store_url, server_url);
   if (!find_directory(directory)) return a;
   a.made = cli_make_directories(directory);
   sweep(directory);
   name_record(path, directory);
   make_absolute(store_url, url);
-  a.elsewhere = put(path, url, server_url);
+  a.elsewhere = write_record(path, url, server_url);
   return a;
 }
 
@@ -133,7 +134,7 @@ void cli_withdraw(const struct cli_announced *a) {
   if (a->here >= 0) {
     (void)unlink(HERE);
     close(a->here);
-    (void)rmdir(CLI_RUN_DIRECTORY); /* stays when there is a store in it */
+    (void)rmdir(CLI_RUN_DIRECTORY); /* fails if it contains a store */
   }
   if (!find_directory(directory)) return;
   name_record(path, directory);

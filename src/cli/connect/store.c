@@ -1,8 +1,8 @@
 /*
- * Which store a verb means when nobody names one: what `ff dev` serves in this directory, else the directory's own,
- * which `ff run` and `ff dev` make, else the default file.
+ * Chooses the store for a command that names none. In order: the store that `ff dev` serves in this directory, the
+ * directory's own store (created by `ff run` and `ff dev`), and the default file.
  *
- * Others are only told of: what `ff dev` serves in another directory, and the own store of one above this.
+ * Stores that `ff dev` serves elsewhere, and the store of a parent directory, are only mentioned.
  */
 #include "store.h"
 
@@ -19,7 +19,7 @@
 #define UNENDED "waiting,delayed,rate_limited,waiting_children,active,suspended,resumable"
 enum { URL_MAX = CLI_STORE_URL_MAX, STORES_MAX = 6 };
 
-/* Those that are there, in the order in which they are taken; those behind `here` never are unasked. */
+/* The existing stores, in order of preference. Only the first `here` can be chosen automatically. */
 struct stores {
   const char *urls[STORES_MAX];
   size_t here, count;
@@ -42,14 +42,14 @@ bool cli_default_file(char *out, size_t out_size) {
 }
 
 void cli_name_default_store(struct cli *cli) {
-  static char url[URL_MAX]; /* for as long as the program runs */
+  static char url[URL_MAX]; /* must live until the program exits */
   char path[URL_MAX - 8];
   if (cli->url || !cli_default_file(path, sizeof path)) return;
   snprintf(url, sizeof url, "sqlite:%s", path);
   cli->url = url;
 }
 
-/* The nearest of its directories that is there can be written to. Who set FF_DATA_DIR wants to hear that it cannot. */
+/* Whether its nearest existing directory is writable. Always true with FF_DATA_DIR, so that the user sees the error. */
 static bool can_have_default_file(void) {
   const char *named = getenv("FF_DATA_DIR");
   char path[URL_MAX];
@@ -63,9 +63,9 @@ static bool can_have_default_file(void) {
   return access("/", W_OK | X_OK) == 0;
 }
 
-/* ---- the directory's own ---- */
+/* ---- the directory's own store ---- */
 
-/* New work can be kept there, and nobody else has laid it out for us. */
+/* Whether the store is writable and was not planted by another user. */
 static bool is_ours(const char *path) {
   struct stat about;
   return stat(path, &about) == 0 && (about.st_uid == geteuid() || geteuid() == 0) &&
@@ -109,7 +109,7 @@ static void add_elsewhere(void *user, const char *url) {
   s->urls[s->count++] = s->elsewhere[at];
 }
 
-/* The nearest store of a directory above this one. */
+/* Adds the store of the nearest parent directory that has one. */
 static void find_above(struct stores *s) {
   char path[URL_MAX - sizeof "sqlite:/" CLI_RUN_PATH], url[URL_MAX];
   if (!getcwd(path, sizeof path)) return;
@@ -123,7 +123,7 @@ static void find_above(struct stores *s) {
   }
 }
 
-/* $FF_DATA_DIR may well be this directory's own. */
+/* $FF_DATA_DIR may refer to this directory's own store. */
 static void find_stores(struct stores *s) {
   char path[URL_MAX - 8];
   bool own = access(CLI_RUN_PATH, R_OK) == 0, ours = own && is_ours(CLI_RUN_PATH);
@@ -148,8 +148,8 @@ bool cli_has_default_store(void) {
   return s.here > 0;
 }
 
-/* Looked at as by a verb that reads: after a crash the file can only be read when it was opened so. */
-static bool has(const char *url, const char *id) {
+/* Opens the store with CLI_READ, which is necessary to read the file after a crash. */
+static bool store_has_id(const char *url, const char *id) {
   struct cli look = {.url = url, .quiet = true, .timeout_ms = -1, .token = (char[]){""}};
   if (!cli_open_silently(&look, CLI_READ)) return false;
   bool there = cli_look_for(look.engine, id) == 1;
@@ -157,8 +157,7 @@ static bool has(const char *url, const char *id) {
   return there;
 }
 
-/* Somebody waits or works there: an execution that has not ended among the newest, or a live worker; with `ended` any
- * execution will do. */
+/* Whether the store has a live worker, or an unfinished run among its newest. With `ended`, any run counts. */
 static bool is_in_use(const char *url, bool ended) {
   struct cli look = {.url = url, .quiet = true, .timeout_ms = -1, .token = (char[]){""}};
   struct ff_query_executions_args query = FF_ARGS(query_executions);
@@ -182,13 +181,14 @@ static bool is_in_use(const char *url, bool ended) {
   return used;
 }
 
-/* One line, when work may lie where this verb does not look, or when it is to say where it looks. Who lists what
- * `ff dev` serves may look for what `ff run` has done here meanwhile; who lists in another directory, for all of it. */
+/* Prints one line if runs may be in a store that this command doesn't use, or if it should name its store. Finished
+ * runs count too if the user may be looking for them: those of `ff run` while `ff dev` serves another store here,
+ * and those in other directories. */
 static void note_stores(const struct cli *cli, const struct stores *s, const char *id,
                         enum cli_choice choice) {
   char others[STORES_MAX * (URL_MAX + 32)] = "";
   size_t len = 0;
-  for (size_t i = id ? s->here : 0; i < s->count; i++) { /* the others were searched for it */
+  for (size_t i = id ? s->here : 0; i < s->count; i++) { /* the others were searched for the ID */
     char url[URL_MAX];
     bool ended =
         choice != CLI_TO_WRITE && s->urls[i] != s->usual && (cli->url == s->served || i >= s->here);
@@ -208,12 +208,12 @@ static void note_stores(const struct cli *cli, const struct stores *s, const cha
            cli->url, len ? "; other stores are in use: " : "", others);
 }
 
-/* The first that has it; of several that have not the first, and it is kept where it was looked for. */
-static size_t find(struct cli *cli, struct stores *s, const char *id, bool *found) {
+/* Returns the first store that has the ID. If none has it, returns the first store and records which were searched. */
+static size_t find_store_with_id(struct cli *cli, struct stores *s, const char *id, bool *found) {
   size_t at = 0;
   *found = s->count == 1;
   if (*found) return 0;
-  while (at < s->here && !has(s->urls[at], id)) at++;
+  while (at < s->here && !store_has_id(s->urls[at], id)) at++;
   *found = at < s->here;
   if (*found || s->here == 1) return *found ? at : 0;
   for (size_t i = 0, len = 0; i < s->here; i++)
@@ -222,25 +222,25 @@ static size_t find(struct cli *cli, struct stores *s, const char *id, bool *foun
   return 0;
 }
 
-/* $FF_API_TOKEN is another server's. */
+/* $FF_API_TOKEN is meant for another server. */
 static void set_no_token(struct cli *cli) {
   if (!cli->token) cli->token = cli_copy("", 0);
 }
 
 void cli_choose_store(struct cli *cli, const char *id, enum cli_choice choice) {
-  static struct stores s; /* the texts of cli->url, for as long as the program runs */
+  static struct stores s; /* cli->url points into this until the program exits */
   if (cli->url) return;
   find_stores(&s);
   bool found = false;
-  if (s.here) cli->url = s.urls[id ? find(cli, &s, id, &found) : 0];
+  if (s.here) cli->url = s.urls[id ? find_store_with_id(cli, &s, id, &found) : 0];
   else if (!can_have_default_file()) cli->url = CLI_RUN_URL;
   if (cli->url && (cli->url == s.served || !file_of(cli->url))) set_no_token(cli);
   if (!found && !cli->quiet) note_stores(cli, &s, id, choice);
 }
 
-/* Who runs lines works for a long time, and through a server others can do that too. */
+/* Prefers the server, because `ff run` can take a long time and a server lets other processes work concurrently. */
 void cli_choose_run_store(struct cli *cli) {
-  static char store[URL_MAX], server[URL_MAX]; /* for as long as the program runs */
+  static char store[URL_MAX], server[URL_MAX]; /* must live until the program exits */
   if (cli->url) return;
   if (cli_find_served(store, server) && strcmp(store, CLI_RUN_URL) == 0) {
     cli->url = server;

@@ -1,5 +1,5 @@
 /*
- * The questions of steps that wait for people (ff ask, await_step): where ff approve answers, and ff suspended lists.
+ * Finds the questions of steps that wait for a person (ff ask, await_step), for ff approve and ff suspended.
  */
 #include "cli/args.h"
 #include "cli/operation.h"
@@ -98,8 +98,7 @@ int cli_list_waits(struct cli *cli, cli_wait_fn show, void *user) {
   struct ff_error error;
   call.limit = 1000;
   if (ff_list_waits(cli->engine, &call, &page, &error) != FF_OK)
-    return error.code == FF_CODE_unavailable ? CLI_OK
-                                             : cli_fail(cli, &error); /* a server of before */
+    return error.code == FF_CODE_unavailable ? CLI_OK : cli_fail(cli, &error); /* an older server */
   for (size_t i = 0; i < page.waits.count; i++) {
     const struct ff_wait *w = &page.waits.items[i];
     struct ff_suspended_entry entry = {

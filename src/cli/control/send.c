@@ -1,5 +1,5 @@
 /*
- * ff send: a signal for a step that waits, or will (ff receive, ff ask, ff_job_wait).
+ * ff send: sends a signal to a step that is waiting or will wait for it (ff receive, ff ask, ff_job_wait).
  */
 #include "cli/args.h"
 #include "cli/operation.h"

@@ -1,5 +1,5 @@
 /*
- * Text files of other editors: see text_file.h.
+ * Normalizes the encoding and line endings of text files: see text_file.h.
  */
 #include "text_file.h"
 
@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Behind the byte-order mark. A unit of 2 bytes becomes 3 at most. */
+/* Converts the text after the byte-order mark. Each 2-byte unit becomes at most 3 bytes. */
 static const char *from_utf16(char **data, size_t *size, bool big) {
   const unsigned char *in = (const unsigned char *)*data;
   char *text = cli_alloc(*size / 2 * 3 + 1), *out = text;
@@ -38,7 +38,7 @@ static const char *from_utf16(char **data, size_t *size, bool big) {
   return NULL;
 }
 
-/* Of CR LF stays LF; without any LF each CR is a line end. */
+/* Converts CR LF to LF. In a file without any LF, each CR ends a line. */
 static void unify_lines(char *data, size_t *size) {
   char *from = memchr(data, '\r', *size), *end = data + *size, *to = from;
   bool old = from && !memchr(data, '\n', *size);

@@ -1,6 +1,6 @@
 /*
- * Executions by the key under which they were submitted: every verb that takes an id takes that, too, and the
- * start of an id if no key matches.
+ * Finds runs by the key that they were submitted with. Every command that accepts an ID also accepts a key, or an ID
+ * prefix if no key matches.
  */
 #include "cli/args.h"
 #include "cli/output/out.h"
@@ -45,8 +45,8 @@ enum ff_rc cli_find_by_prefix(struct ff_engine *engine, const char *namespace_, 
   return rc;
 }
 
-/* Kept until the process ends: verbs use ids after the store was closed. */
-static const char *keep(struct ff_str id) {
+/* The copy lives until the process exits, because commands use IDs after closing the store. */
+static const char *retain_id(struct ff_str id) {
   static struct kept {
     struct kept *next;
     char id[FF_ID_MAX];
@@ -68,7 +68,7 @@ static int say_unknown(const struct cli *cli, const char *key) {
 }
 
 /* The last 16 digits, such as 801e-9f84c618c84b, which only the search index can find. */
-static void take_id_ending(struct cli *cli, const char **id) {
+static void resolve_id_suffix(struct cli *cli, const char **id) {
   enum { ENDING_LEN = 17 };
   struct ff_search_args args = FF_ARGS(search);
   struct ff_search_result found;
@@ -78,7 +78,8 @@ static void take_id_ending(struct cli *cli, const char **id) {
   if (ff_search(cli->engine, &args, &found, NULL) != FF_OK) return;
   const char *whole =
       found.executions.count == 1 ? found.executions.items[0].execution_id.text : "";
-  if (*whole && strcmp(whole + strlen(whole) - ENDING_LEN, *id) == 0) *id = keep(ff_text(whole));
+  if (*whole && strcmp(whole + strlen(whole) - ENDING_LEN, *id) == 0)
+    *id = retain_id(ff_text(whole));
   ff_clear(&found);
 }
 
@@ -89,7 +90,7 @@ static void print_candidate(struct ff_str id) {
 }
 
 /* Leaves *id as it is if no run matches. */
-static int take_prefix(struct cli *cli, const char **id) {
+static int resolve_prefix(struct cli *cli, const char **id) {
   struct ff_query_executions_result found;
   int code = CLI_OK;
   if (cli_find_by_prefix(cli->engine, cli->namespace_, *id, &found) != FF_OK) return CLI_OK;
@@ -98,22 +99,22 @@ static int take_prefix(struct cli *cli, const char **id) {
     for (size_t i = 0; i < found.executions.count; i++)
       print_candidate(ff_text(found.executions.items[i].execution_id.text));
   } else if (found.executions.count) {
-    *id = keep(ff_text(found.executions.items[0].execution_id.text));
+    *id = retain_id(ff_text(found.executions.items[0].execution_id.text));
   } else {
-    take_id_ending(cli, id);
+    resolve_id_suffix(cli, id);
   }
   ff_clear(&found);
   return code;
 }
 
-/* alone: there are no others that go on without it. */
-static int take_key(struct cli *cli, const char **id, bool alone) {
+/* alone: the command has no other runs to continue with. */
+static int resolve_key(struct cli *cli, const char **id, bool alone) {
   struct ff_find_executions_result found;
   struct ff_error error = {0};
   const char *given = *id, *uuid = strpbrk(given, ".}");
   bool is_id = cli_is_id(given);
   if (is_id && uuid && strlen(uuid) > UUID_LEN + (*uuid == '}')) return CLI_OK;
-  /* who is refused, or has mistyped an id, hears it of the verb's own call */
+  /* The command's own call will report a denied request or a mistyped ID. */
   if (cli_find(cli->engine, cli->namespace_, *id, &found, &error) != FF_OK)
     return !is_id && cli_exit_of(&error) == CLI_UNREACHABLE ? cli_fail_about(cli, given, &error)
                                                             : CLI_OK;
@@ -123,18 +124,18 @@ static int take_key(struct cli *cli, const char **id, bool alone) {
     for (size_t i = 0; i < found.execution_ids.count; i++)
       print_candidate(found.execution_ids.items[i]);
   } else if (found.execution_ids.count) {
-    *id = keep(found.execution_ids.items[0]);
+    *id = retain_id(found.execution_ids.items[0]);
   } else {
-    code = take_prefix(cli, id);
+    code = resolve_prefix(cli, id);
     if (code == CLI_OK && *id == given && alone && !is_id) code = say_unknown(cli, given);
   }
   ff_clear(&found);
   return code;
 }
 
-int cli_take_key(struct cli *cli, const char **id) { return take_key(cli, id, false); }
+int cli_take_key(struct cli *cli, const char **id) { return resolve_key(cli, id, false); }
 
 int cli_open_execution(struct cli *cli, enum cli_access how, const char **id) {
   int code = cli_open_of(cli, how, *id);
-  return code == CLI_OK && *id ? take_key(cli, id, true) : code;
+  return code == CLI_OK && *id ? resolve_key(cli, id, true) : code;
 }

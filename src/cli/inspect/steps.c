@@ -1,5 +1,5 @@
 /*
- * ff steps: what an execution has done once and keeps.
+ * ff steps: lists the steps of a run.
  */
 #include "cli/args.h"
 #include "cli/output/actor.h"
@@ -13,7 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SHOWN_BYTES = 300 }; /* of steps in ff get and ff why; the one that passes it is the last */
+/* Bytes of steps that ff get and ff why show. Output stops after the step that exceeds this. */
+enum { SHOWN_BYTES = 300 };
 
 /* The stored state doesn't show whether an attempt has started, so that comes from the page's details. */
 struct listed_step {
@@ -43,7 +44,7 @@ static const char *state_of(struct listed_step listed) {
   return ff_word(FF_WORD_step_state, listed.step->state);
 }
 
-/* What it has given, lacks or waits for. Of a large result only the size comes with a list. */
+/* The step's result or error, or what it is waiting for. A list includes only the size of a large result. */
 static const char *result_text(const struct ff_step *s, char *out, size_t out_size) {
   bool whole = s->result.len == s->result_size;
   char until[32];
@@ -107,7 +108,7 @@ static bool add_step(struct cli_table *table, struct cli_step_times *times,
   return has_label;
 }
 
-/* Those that are kept in the order in which they were; then those that are not yet. */
+/* Sorts saved steps in the order in which they were saved, followed by unsaved steps. */
 static int compare(const void *a, const void *b) {
   uint64_t left = ((const struct listed_step *)a)->step->saved - 1;
   uint64_t right = ((const struct listed_step *)b)->step->saved - 1;
@@ -137,7 +138,7 @@ static void print_steps(struct cli *cli, const char *id, struct listed_step *ste
   cli_step_times_fini(&times);
 }
 
-/* All of them: an execution has 10,000 at most. */
+/* Reads all pages, because a run has at most 10,000 steps. */
 static int list_steps(struct cli *cli, const char *id) {
   struct ff_list_steps_args call = FF_ARGS(list_steps);
   struct ff_list_steps_result *pages = NULL;
@@ -176,7 +177,7 @@ void cli_show_steps(const struct cli *cli, const char *id) {
   char text[1000], name[160], key[100], what[200];
   call.execution_id = ff_text(id);
   call.limit = 1000;
-  if (ff_list_steps(cli->engine, &call, &page, NULL) != FF_OK) return; /* a server of before */
+  if (ff_list_steps(cli->engine, &call, &page, NULL) != FF_OK) return; /* an older server */
   for (size_t i = 0; i < page.steps.count; i++) done += page.steps.items[i].saved != 0;
   len = (size_t)snprintf(text, sizeof text, "%zu%s saved", done, page.more ? " or more" : "");
   for (size_t i = 0; i < page.steps.count && len < SHOWN_BYTES; i++) {

@@ -1,5 +1,5 @@
 /*
- * ff limit: how much work of a name runs at once, is open, or starts in a span of time.
+ * ff limit: limits how many runs execute concurrently, are open, or start in a time window.
  */
 #include "cli/limits/subcommand.h"
 #include "cli/output/style.h"
@@ -25,7 +25,7 @@ struct wishes {
 
 static const struct cli_reply reply = {NULL, FF_outcome_already_satisfied, "unchanged"};
 
-/* With --each `tenant` is `tenant:*`. */
+/* With --each, `tenant` means `tenant:*`. */
 static const char *name_of(const char *word, const struct wishes *w, char out[256]) {
   snprintf(out, 256, "%s%s", word, w->each ? ":*" : "");
   return out;
@@ -128,7 +128,7 @@ static int delete(const struct cli_request *r) {
 
 /* ---- list ---- */
 
-static const char *taken(uint32_t n, uint32_t max, char out[32]) {
+static const char *format_usage(uint32_t n, uint32_t max, char out[32]) {
   if (max) snprintf(out, 32, "%u of %u", n, max);
   else snprintf(out, 32, "%u", n);
   return out;
@@ -153,9 +153,10 @@ static const char *detail(const struct ff_limit *l, char line[400]) {
 
 static void add_row(struct cli_table *table, const struct ff_limit *l) {
   char name[256], running[32], open[32], per[256], line[400];
-  const char *cells[] = {
-      cli_line(l->limit, name, sizeof(name)), taken(l->running, l->max_running, running),
-      taken(l->open, l->max_open, open), cli_line(l->per, per, sizeof(per)), detail(l, line)};
+  const char *cells[] = {cli_line(l->limit, name, sizeof(name)),
+                         format_usage(l->running, l->max_running, running),
+                         format_usage(l->open, l->max_open, open),
+                         cli_line(l->per, per, sizeof(per)), detail(l, line)};
   cli_table_add(table, cells);
 }
 
@@ -182,7 +183,7 @@ static int share(const struct cli_request *r) {
   return cli_apply(r->cli, "set_share", &call, r->words[1], reply);
 }
 
-/* ---- the verb ---- */
+/* ---- the command ---- */
 
 static const struct cli_subcommand subcommands[] = {
     {"list", 0, CLI_READ, list},      {"set", 1, CLI_WRITE, set},

@@ -1,7 +1,7 @@
 /*
- * Texts of users, made fit to be printed: as text for a terminal, as a word for a shell.
+ * Escapes user data for display in a terminal, or as a shell word.
  *
- * What is printed may come from anybody's payload, file name or command line: nothing in it may act on the terminal.
+ * Payloads, file names and command lines are untrusted, so nothing in them may control the terminal.
  */
 #include "cli/args.h"
 #include "base/net/password.h"
@@ -16,8 +16,8 @@ size_t cli_utf8_length(const char *text, size_t len) {
   return utf8_step(text, len, &point);
 }
 
-/* What a terminal acts on instead of showing it: controls of 7 and 8 bits, ends of lines and paragraphs, all that turns
- * the direction of writing, marks for annotations. */
+/* Whether a terminal would interpret the character: 7-bit and 8-bit controls, line and paragraph separators,
+ * bidirectional controls and annotation marks. */
 bool cli_is_control(const char *character, size_t len) {
   static const uint32_t ranges[][2] = {{0, 0x1f},        {0x7f, 0x9f},     {0x61c, 0x61c},
                                        {0x200e, 0x200f}, {0x2028, 0x202e}, {0x2066, 0x206f},
@@ -101,7 +101,7 @@ bool cli_is_text(const void *data, size_t size) {
 static const char plain[] =
     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:=@%+,";
 
-/* $'…': the only way to write what would act on the terminal. */
+/* Uses $'…', the only quoting that can escape control characters. */
 static void quote_controls(FILE *out, const char *text) {
   size_t len = strlen(text);
   fputs("$'", out);

@@ -1,8 +1,7 @@
 /*
- * One attempt of a line: runs its command, says how it ended, and shows what became of that.
+ * One attempt of a line: runs its command, reports how it exited, and shows the outcome.
  *
- * The runtime of the library claims, renews and reports. The engine decides what an end means (retry or final); this
- * file only says what happened.
+ * The library's runtime claims, renews and reports. The engine decides whether a failure is retried or final.
  */
 #include "cli/folder.h"
 #include "flow.h"
@@ -18,7 +17,7 @@
 
 enum { PARK_MIN_MS = 500, PARK_MAX_MS = 30000, PARK_GAP_MS = 5, RESTART_MS = 1000 };
 
-/* ---- how it ended, in words ---- */
+/* ---- describing the exit ---- */
 
 void run_last_line(const char *output, size_t size, char out[512]) {
   while (size && strchr(" \t\r\n", output[size - 1]) && output[size - 1]) size--;
@@ -82,7 +81,7 @@ struct verdict run_judge(const struct run_line *line, struct run_outcome outcome
   return v;
 }
 
-/* ---- what the engine has made of it ---- */
+/* ---- the engine's decision ---- */
 
 static void settle(struct run *run, struct run_line *line, enum run_state state) {
   pthread_mutex_lock(&run->lock);
@@ -90,8 +89,8 @@ static void settle(struct run *run, struct run_line *line, enum run_state state)
   pthread_mutex_unlock(&run->lock);
 }
 
-/* What the engine says became of a line whose end it has not taken. */
-static void look_up(struct run *run, struct run_line *line) {
+/* Reads the state of a line whose outcome the engine did not accept. */
+static void read_line_state(struct run *run, struct run_line *line) {
   struct ff_describe_execution_args args = FF_ARGS(describe_execution);
   struct ff_describe_execution_result found;
   struct ff_error error;
@@ -111,7 +110,7 @@ static void look_up(struct run *run, struct run_line *line) {
 static void not_recorded(struct run_attempt *a, const struct ff_error *error) {
   bool lost = error->rc == FF_OK || error->rc == FF_STATE || error->rc == FF_NOT_FOUND ||
               error->code == FF_CODE_execution_not_active;
-  look_up(a->run, a->line);
+  read_line_state(a->run, a->line);
   if (!lost) run_fatal(a->run, error);
   else if (a->outcome.end == RUN_LOST)
     run_show_event(a->run, a->line,
@@ -135,7 +134,7 @@ static void settle_failed(struct run_attempt *a, const struct ff_job_ending *end
                  cli_span_text(ending->delay_until - cli_now_ms(), span));
 }
 
-/* The same attempt comes here again when the wait of its step is over. */
+/* The same attempt resumes when its step's wait is over. */
 static void settle_waiting(struct run_attempt *a) {
   char url[2 * PATH_MAX];
   settle(a->run, a->line, RUN_WAITING);
@@ -143,7 +142,7 @@ static void settle_waiting(struct run_attempt *a) {
     run_show_event(a->run, a->line, "%s --url %s", a->question, run_url(a->run, url, sizeof url));
 }
 
-/* The same attempt comes here again when people have answered. */
+/* The same attempt resumes when the question is answered. */
 static void settle_asking(struct run *run, struct run_line *line) {
   pthread_mutex_lock(&run->lock);
   run_settle(run, line, RUN_WAITING, NULL, NULL);
@@ -167,7 +166,9 @@ static void ended(struct ff_job *job, const struct ff_job_ending *ending, void *
     case FF_outcome_delayed: settle(a->run, a->line, RUN_WAITING); break;
     default:
       if (a->verdict.how[0]) settle_failed(a, ending);
-      else look_up(a->run, a->line); /* the runtime has failed it: its result is too large, say */
+      else
+        read_line_state(a->run,
+                        a->line); /* the runtime failed it, perhaps for an oversized result */
       break;
   }
   free(a->output);
@@ -178,11 +179,11 @@ static void ended(struct ff_job *job, const struct ff_job_ending *ending, void *
 
 /* ---- the attempt ---- */
 
-static void say_end(struct run_attempt *a) {
+static void report_outcome(struct run_attempt *a) {
   struct run_outcome outcome = a->outcome;
   char reason[RUN_REASON_MAX + 1];
   if (outcome.end == RUN_LOST || outcome.end == RUN_GIVEN_BACK)
-    return; /* nothing that is said counts */
+    return; /* a report would be ignored */
   if (outcome.end == RUN_STOPPED) {
     ff_job_delay(a->job, 1);
   } else if (outcome.end == RUN_NOT_STARTED) {
@@ -205,8 +206,8 @@ static void say_end(struct run_attempt *a) {
   }
 }
 
-/* A line whose command another worker is still killing waits until that is over: two of one line never run at once
- * here. */
+/* Waits while another worker is still killing the line's previous command, so that this process never runs a line
+ * twice concurrently. */
 static bool begin(struct run *run, struct run_line *line, uint32_t attempt) {
   pthread_mutex_lock(&run->lock);
   while (line->state == RUN_RUNNING && !atomic_load(&run->runner.ending))
@@ -219,7 +220,7 @@ static bool begin(struct run *run, struct run_line *line, uint32_t attempt) {
   return ok;
 }
 
-/* Runs the command with what other steps have put out beside it. */
+/* Runs the command with the output of other steps available in a directory. */
 static struct run_outcome run_step(struct run_attempt *a) {
   struct ff_error error = {0};
   char results[PATH_MAX];
@@ -231,8 +232,8 @@ static struct run_outcome run_step(struct run_attempt *a) {
   return outcome;
 }
 
-/* The step is suspended until people have answered. */
-static void ask(struct run_attempt *a) {
+/* Suspends the step until its question is answered. */
+static void await_approval(struct run_attempt *a) {
   struct ff_error error = {0};
   char *names;
   enum run_answer answer = run_flow_ask(a->line, a->job, &names, &error);
@@ -245,7 +246,7 @@ static void ask(struct run_attempt *a) {
     free(names);
     a->outcome.end = answer == RUN_APPROVED ? RUN_EXITED : RUN_DENIED;
   }
-  say_end(a);
+  report_outcome(a);
 }
 
 /* A line that isn't in this file may belong to a concurrent `ff run` of an edited file, so it must be due again soon.
@@ -273,10 +274,10 @@ int run_handle(struct ff_job *job, void *user) {
   a->output = cli_alloc(RUN_OUTPUT_MAX);
   ff_job_on_end(job, ended, a);
   if (line->job->step && line->job->step->approve.ptr) {
-    ask(a);
+    await_approval(a);
   } else {
     a->outcome = run_step(a);
-    say_end(a);
+    report_outcome(a);
   }
   return 0;
 }

@@ -1,5 +1,5 @@
 /*
- * Where a directory was: see origin.h.
+ * Finds a directory's original path: see origin.h.
  */
 #include "origin.h"
 
@@ -18,7 +18,7 @@
 #define ORIGIN "/" CLI_RUN_DIRECTORY "/origin"
 enum { LANES_ASKED = 64, RECORD_MAX = 64 * 1024 * 1024 };
 
-/* What the store of a directory has said, for run_origin_keep. */
+/* The origin that was derived from a directory's store, for run_origin_keep. */
 static char asked[PATH_MAX], asked_of[PATH_MAX];
 
 static bool read_origin(const char *directory, char out[PATH_MAX]) {
@@ -37,16 +37,17 @@ void run_origin_keep(const char *directory) {
   char name[PATH_MAX + sizeof(ORIGIN)];
   snprintf(name, sizeof(name), "%s" ORIGIN, directory);
   int fd = open(name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (fd < 0) return; /* there is one, or there can be none: then a moved file is a new one */
+  /* It already exists or can't be created. Without it, a moved file counts as new. */
+  if (fd < 0) return;
   size_t len = strlen(origin);
   bool whole = write(fd, origin, len) == (ssize_t)len;
   close(fd);
   if (!whole) (void)unlink(name);
 }
 
-/* ---- asking the store ---- */
+/* ---- querying the store ---- */
 
-/* An execution of each lane that `ff run` has made for a file. */
+/* Finds one run in each queue that `ff run` has created for a file. */
 static size_t find_lines(const char *url, struct ff_id ids[LANES_ASKED]) {
   struct cli look = {.url = url, .quiet = true, .timeout_ms = -1};
   struct ff_list_lanes_args args = FF_ARGS(list_lanes);
@@ -71,7 +72,7 @@ static size_t find_lines(const char *url, struct ff_id ids[LANES_ASKED]) {
   return count;
 }
 
-/* Of a key as run_file_key makes it, PATH:LINE:HASH. */
+/* Extracts the path from a key of run_file_key, PATH:LINE:HASH. */
 static bool path_of_key(struct ff_str key, char out[PATH_MAX]) {
   size_t len = key.len;
   for (int part = 0; part < 2; part++) {
@@ -84,7 +85,7 @@ static bool path_of_key(struct ff_str key, char out[PATH_MAX]) {
   return true;
 }
 
-/* Among the exported records of an execution, lines of JSON. */
+/* Finds the path in a run's exported records, which are JSON lines. */
 static bool path_in(const char *records, size_t size, char out[PATH_MAX]) {
   const char *end = records + size;
   bool found = false;
@@ -102,7 +103,7 @@ static bool path_in(const char *records, size_t size, char out[PATH_MAX]) {
   return found;
 }
 
-/* No call answers the key of an execution; what ff_export writes has it. */
+/* Reads the run's key from the output of ff_export. */
 static bool file_of_line(const char *url, const char *id, char out[PATH_MAX]) {
   const char *given = getenv("TMPDIR");
   char folder[PATH_MAX], name[PATH_MAX + 16], *data = NULL;
@@ -118,8 +119,8 @@ static bool file_of_line(const char *url, const char *id, char out[PATH_MAX]) {
   return found;
 }
 
-/* The directory in which `file` was what it is in this one now. */
-static bool former(const char *directory, const char *file, char out[PATH_MAX]) {
+/* Derives the directory's former path from `file`, the former path of a file that it still contains. */
+static bool find_former_path(const char *directory, const char *file, char out[PATH_MAX]) {
   char here[2 * PATH_MAX];
   for (const char *at = strchr(file + 1, '/'); at; at = strchr(at + 1, '/')) {
     snprintf(here, sizeof(here), "%s%s", directory, at);
@@ -130,7 +131,7 @@ static bool former(const char *directory, const char *file, char out[PATH_MAX]) 
   return false;
 }
 
-static bool ask(const char *url, const char *directory, char out[PATH_MAX]) {
+static bool derive_origin(const char *url, const char *directory, char out[PATH_MAX]) {
   struct ff_id ids[LANES_ASKED];
   char file[PATH_MAX];
   size_t count = find_lines(url, ids), len = strlen(directory);
@@ -138,7 +139,7 @@ static bool ask(const char *url, const char *directory, char out[PATH_MAX]) {
   for (size_t i = 0; i < count; i++) {
     if (!file_of_line(url, ids[i].text, file)) continue;
     if (strncmp(file, directory, len) == 0 && file[len] == '/') return false;
-    if (!moved) moved = former(directory, file, out);
+    if (!moved) moved = find_former_path(directory, file, out);
   }
   return moved;
 }
@@ -153,7 +154,7 @@ bool run_origin_missing(const char *directory) {
 bool run_origin_find(const char *url, const char *directory, char out[PATH_MAX]) {
   if (read_origin(directory, out)) return true;
   if (strcmp(asked_of, directory) == 0) return snprintf(out, PATH_MAX, "%s", asked) > 0;
-  if (!run_origin_missing(directory) || !ask(url, directory, out)) return false;
+  if (!run_origin_missing(directory) || !derive_origin(url, directory, out)) return false;
   snprintf(asked, sizeof(asked), "%s", out);
   snprintf(asked_of, sizeof(asked_of), "%s", directory);
   return true;

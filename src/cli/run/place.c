@@ -20,7 +20,7 @@
 
 enum { LOOKED_AT = 100 };
 
-/* The directory whose own store cli->url is. */
+/* Finds the directory that has cli->url as its own store. */
 static bool own_directory(const struct cli *cli, char out[PATH_MAX]) {
   static const char name[] = "/" CLI_RUN_PATH;
   char path[PATH_MAX];
@@ -36,7 +36,7 @@ static bool own_directory(const struct cli *cli, char out[PATH_MAX]) {
   return strcmp(file, strrchr(name, '/') + 1) == 0;
 }
 
-/* ---- the path that a store knows ---- */
+/* ---- a file's path in the store ---- */
 
 static bool has_lane(const char *url, const char *known, const char *kind, const char *key) {
   struct cli look = {.url = url, .quiet = true, .timeout_ms = -1};
@@ -56,8 +56,8 @@ static bool has_lane(const char *url, const char *known, const char *kind, const
   return any;
 }
 
-/* A file beside or above a directory that has moved together with it: it counts when the store knows it and nothing
- * is left where it was. */
+/* Whether a file next to or above a directory has moved along with it. The store must know the old path, and no file
+ * may remain there. */
 static bool moved_along(const struct cli *cli, const char *path, const char *directory,
                         const char *origin, const char *kind, const char *key,
                         char out[2 * PATH_MAX]) {
@@ -94,7 +94,7 @@ void run_place_keep(const struct cli *cli, const char *path) {
 
 /* ---- the store that knows the file ---- */
 
-static bool knows(const char *url, const char *path, const char *kind, const char *key) {
+static bool store_knows_file(const char *url, const char *path, const char *kind, const char *key) {
   struct cli look = {.url = url};
   char *known = known_path(&look, path, kind, key);
   bool any = has_lane(url, known, kind, key);
@@ -102,28 +102,28 @@ static bool knows(const char *url, const char *path, const char *kind, const cha
   return any;
 }
 
-/* One that somebody else has laid out for us counts for nothing. */
+/* Ignores a store that another user has planted. */
 static bool is_own_store(const char *path) {
   struct stat about;
   return stat(path, &about) == 0 && S_ISREG(about.st_mode) && about.st_uid == geteuid() &&
          access(path, R_OK | W_OK) == 0;
 }
 
-/* The own store of a directory other than this one. kind NULL: any will do, and none is chosen. */
+/* Tries the own store of another directory. If `kind` is NULL, only checks that one exists, without selecting it. */
 static bool find_in(struct cli *cli, const char *directory, const char *path, const char *kind,
                     const char *key) {
-  static char url[PATH_MAX + 64]; /* for as long as the program runs */
+  static char url[PATH_MAX + 64]; /* must live until the program exits */
   char here[PATH_MAX], store[PATH_MAX + 32];
   if (!realpath(".", here) || strcmp(directory, here) == 0) return false;
   snprintf(store, sizeof(store), "%s/" CLI_RUN_PATH, directory);
   if (strpbrk(store, "?%") || !is_own_store(store)) return false;
   snprintf(url, sizeof(url), "sqlite:%s", store);
-  if (kind && !knows(url, path, kind, key)) return false;
+  if (kind && !store_knows_file(url, path, kind, key)) return false;
   if (kind) cli->url = url;
   return true;
 }
 
-/* The file's directory, those above it, and the one that it was last run from. */
+/* Searches the file's directory, its parents, and the directory that the file was last run from. */
 static bool find_elsewhere(struct cli *cli, const char *path, const char *kind, const char *key) {
   char directory[PATH_MAX];
   snprintf(directory, sizeof(directory), "%s", path);
@@ -136,7 +136,8 @@ static bool find_elsewhere(struct cli *cli, const char *path, const char *kind, 
 
 char *run_place_find(struct cli *cli, const char *path, const char *kind, const char *key) {
   bool choice = !cli->url && find_elsewhere(cli, path, NULL, NULL);
-  if (choice && access(CLI_RUN_PATH, F_OK) == 0) choice = !knows(CLI_RUN_URL, path, kind, key);
+  if (choice && access(CLI_RUN_PATH, F_OK) == 0)
+    choice = !store_knows_file(CLI_RUN_URL, path, kind, key);
   if (!choice || !find_elsewhere(cli, path, kind, key)) cli_choose_run_store(cli);
   return known_path(cli, path, kind, key);
 }
@@ -157,7 +158,7 @@ void run_place_recover(struct run *run) {
   for (uint32_t i = 0; i < file->lane_count; i++) memcpy(file->lanes[i], lane, strlen(lane));
 }
 
-/* ---- what a store knows by another path ---- */
+/* ---- files that ran under another path ---- */
 
 static bool same_command(struct ff_engine *engine, const struct ff_execution *e,
                          struct ff_str command) {
@@ -191,7 +192,7 @@ void run_place_note(struct run *run) {
     size_t len = strlen(run->file.lanes[0]);
     bool ours = e->lane_id.len >= len && memcmp(e->lane_id.ptr, run->file.lanes[0], len) == 0;
     if (ours || !same_command(run->cli->engine, e, job->command)) continue;
-    /* With -q, too: work that was done runs again. */
+    /* Printed even with -q, because completed work will run again. */
     fprintf(stderr,
             "ff: note: this store has no runs for the file's path, so every command will run, "
             "although the first one already ran from another path (see ff get %s)\n",

@@ -12,15 +12,15 @@
 #include <string.h>
 #include <unistd.h>
 
-/* INT, TERM and HUP, and USR1: the runtime is over. Every thread that is made later inherits the mask. */
-static sigset_t heard(void) {
+/* INT, TERM, HUP, and USR1, which means that the runtime has stopped. Threads created later inherit the mask. */
+static sigset_t awaited_signals(void) {
   sigset_t set = cli_signals_of_end();
   sigaddset(&set, SIGUSR1);
   return set;
 }
 
 bool runner_init(struct runner *runner) {
-  sigset_t set = heard();
+  sigset_t set = awaited_signals();
   *runner = (struct runner){.end_fd = os_wakeup_open(), .main_thread = pthread_self()};
   pthread_sigmask(SIG_BLOCK, &set, NULL);
   task_server_init(&runner->tasks);
@@ -60,7 +60,7 @@ enum ff_rc runner_start(struct runner *runner, struct ff_engine *engine,
 }
 
 bool runner_hear(int64_t wait_ms) {
-  sigset_t set = heard();
+  sigset_t set = awaited_signals();
   int code = 0, number = os_signal_wait(&set, wait_ms, &code);
   return number > 0 && number != SIGUSR1 && cli_signal_counts(number, code);
 }
@@ -90,7 +90,7 @@ void runner_wakes(const struct runner *runner, const struct task *task, int wake
 enum runner_reason runner_look(const struct runner *runner, const struct task *task,
                                struct child *child) {
   int ending = atomic_load(&runner->ending);
-  if (task->given_back) { /* a trap must not go on */
+  if (task->given_back) { /* a shell trap must not get to run */
     child_kill(child);
     return RUNNER_GIVEN_BACK;
   }

@@ -1,5 +1,5 @@
 /*
- * Where a command in shell language ends: see shell.h. A recursive walk over the text that keeps nothing but its place.
+ * Finds the end of a shell command: see shell.h. This is a recursive scanner that builds no syntax tree.
  */
 #include "shell.h"
 
@@ -12,7 +12,7 @@
 enum { NESTED_MAX = 200, DOCUMENTS_MAX = 16 };
 #define NO_PROGRAM ((struct shell_span){0, 0})
 
-/* A here-document whose text begins behind the next line end. */
+/* A here-document whose text starts after the next newline. */
 struct document {
   size_t at, len; /* its delimiter, as written */
   bool tabs, quoted;
@@ -35,9 +35,9 @@ enum end { END_LINE, END_TEXT, END_PAREN, END_BRACE, END_FI, END_DONE, END_ITEM 
 
 static bool list(struct shell *r, enum end end, size_t begin, const char *opener);
 
-/* Always false. */
+/* Records the problem and returns false. */
 CLI_PRINTF(4, 5)
-static bool wrong(struct shell *r, size_t at, bool unclosed, const char *format, ...) {
+static bool fail_at(struct shell *r, size_t at, bool unclosed, const char *format, ...) {
   va_list values;
   va_start(values, format);
   r->problem->at = at;
@@ -58,7 +58,7 @@ static bool is(const struct shell *r, const char *text) {
 
 /* ---- words ---- */
 
-/* Most of most commands: characters that mean nothing to a shell, quoted or not. */
+/* The common case: skips characters that are never special to a shell, quoted or not. */
 static void skip_plain(struct shell *r) {
   static const bool plain[256] = {['a' ... 'z'] = true, ['A' ... 'Z'] = true,  ['0' ... '9'] = true,
                                   ['-' ... '/'] = true, ['_'] = true,          ['='] = true,
@@ -75,10 +75,10 @@ static void escaped(struct shell *r) {
 
 static bool expansion(struct shell *r, bool in_quotes);
 
-/* What nests calls itself. */
+/* Limits the recursion depth. */
 static bool deeper(struct shell *r) {
   return ++r->depth <= NESTED_MAX ||
-         wrong(r, r->at, false, "nested more than %d levels deep", NESTED_MAX);
+         fail_at(r, r->at, false, "nested more than %d levels deep", NESTED_MAX);
 }
 
 /* `'…'`, and bash's `$'…'`, where a backslash hides a quote. */
@@ -88,7 +88,7 @@ static bool single_quotes(struct shell *r, bool escapes) {
     if (escapes && r->text[r->at] == '\\') escaped(r);
     else r->at++;
   }
-  if (r->at >= r->len) return wrong(r, begin, true, "missing closing quote (')");
+  if (r->at >= r->len) return fail_at(r, begin, true, "missing closing quote (')");
   r->at++;
   return true;
 }
@@ -110,7 +110,7 @@ static bool backquotes(struct shell *r) {
     if (r->text[r->at] == '\\') escaped(r);
     else r->at++;
   }
-  if (r->at >= r->len) return wrong(r, begin, true, "missing closing backquote (`)");
+  if (r->at >= r->len) return fail_at(r, begin, true, "missing closing backquote (`)");
   /* With backslashes, the command inside differs from its text. */
   if (r->found && !memchr(r->text + begin, '\\', r->at - begin))
     find_bashisms(r->text, begin + 1, r->at, r->found);
@@ -126,12 +126,12 @@ static bool double_quotes(struct shell *r) {
     else if (c == '$' ? !expansion(r, true) : c == '`' ? !backquotes(r) : false) return false;
     else if (c != '$' && c != '`') r->at++;
   }
-  if (r->at >= r->len) return wrong(r, begin, true, "missing closing quote (\")");
+  if (r->at >= r->len) return fail_at(r, begin, true, "missing closing quote (\")");
   r->at++;
   return true;
 }
 
-/* Any one thing inside of braces, brackets and arithmetic: quoted as a whole, or one character. */
+/* Skips one quoted string, expansion or character inside braces, brackets or arithmetic. */
 static bool piece(struct shell *r, bool in_quotes) {
   switch (r->text[r->at]) {
     case '\\': escaped(r); return true;
@@ -151,7 +151,7 @@ static bool is_name(char c) {
   return c == '_' || (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z');
 }
 
-/* `${…}`. Inside of double quotes a `'` is a character like others, but for patterns. */
+/* `${…}`. Inside double quotes, `'` is an ordinary character, except in patterns. */
 static bool parameter(struct shell *r, bool in_quotes) {
   size_t begin = r->at;
   r->at += 2;
@@ -160,13 +160,13 @@ static bool parameter(struct shell *r, bool in_quotes) {
   bool pattern = r->at < r->len && strchr("#%/", r->text[r->at]);
   while (r->at < r->len && r->text[r->at] != '}')
     if (!piece(r, in_quotes && !pattern)) return false;
-  if (r->at >= r->len) return wrong(r, begin, true, "\"${\" has no matching \"}\"");
+  if (r->at >= r->len) return fail_at(r, begin, true, "\"${\" has no matching \"}\"");
   r->at++;
   if (r->found) bashism_check_parameter(r->found, r->text, since(r, begin));
   return true;
 }
 
-/* Behind `((`, up to and with `))`. False without a problem: it is none, but a subshell in another. */
+/* Scans from after `((` through `))`. *closed stays false if this is a nested subshell instead. */
 static bool arithmetic(struct shell *r, bool *closed) {
   *closed = false;
   for (unsigned depth = 2; r->at < r->len;) {
@@ -180,7 +180,7 @@ static bool arithmetic(struct shell *r, bool *closed) {
   return true;
 }
 
-/* `((…))`, or commands when it turns out to be no arithmetic. */
+/* `((…))`, or commands if it turns out not to be arithmetic. */
 static bool parentheses(struct shell *r, size_t begin, const char *opener) {
   bool closed = false;
   if (is(r, "((")) {
@@ -249,7 +249,7 @@ static void skip_blanks(struct shell *r) {
   while (r->at < r->len && r->text[r->at] != '\n') r->at++;
 }
 
-/* Whether a line is the delimiter of the document, whose quotes do not count. */
+/* Whether a line is the document's delimiter, ignoring the delimiter's quotes. */
 static bool is_delimiter(const struct shell *r, const struct document *d, const char *line,
                          size_t len) {
   size_t at = 0;
@@ -274,10 +274,11 @@ static bool read_document(struct shell *r, const struct document *d) {
   }
   if (r->lenient) return true;
   int len = d->len < 40 ? (int)d->len : 40;
-  return wrong(r, d->at, true, "the here-document has no closing %.*s line", len, r->text + d->at);
+  return fail_at(r, d->at, true, "the here-document has no closing %.*s line", len,
+                 r->text + d->at);
 }
 
-/* At a line end: the text of here-documents comes first. */
+/* Skips a newline and the text of any pending here-documents. */
 static bool new_line(struct shell *r) {
   r->at++;
   for (size_t i = 0; i < r->document_count; i++)
@@ -292,11 +293,11 @@ static bool skip_lines(struct shell *r) {
   return true;
 }
 
-/* `<`, `>` and what they are combined with. *target: a word follows that is no command. */
+/* An operator that starts with `<` or `>`. *target: the next word is its target, not a command. */
 static bool redirection(struct shell *r, bool *target) {
   size_t begin = r->at;
   *target = true;
-  if (ahead(r, 1) == '(') { /* bash: a command as a file */
+  if (ahead(r, 1) == '(') { /* bash's process substitution */
     r->at += 2;
     *target = false;
     return list(r, END_PAREN, begin, r->text[begin] == '<' ? "<(" : ">(");
@@ -312,7 +313,7 @@ static bool redirection(struct shell *r, bool *target) {
   size_t at = r->at;
   if (!word(r, &plain)) return false;
   if (r->document_count == DOCUMENTS_MAX)
-    return wrong(r, begin, false, "more than %d here-documents on one line", DOCUMENTS_MAX);
+    return fail_at(r, begin, false, "more than %d here-documents on one line", DOCUMENTS_MAX);
   r->documents[r->document_count++] = (struct document){at, r->at - at, tabs, !plain};
   *target = false;
   return true;
@@ -320,7 +321,7 @@ static bool redirection(struct shell *r, bool *target) {
 
 /* ---- commands ---- */
 
-/* The pattern of an item of `case`, with the parenthesis behind it. */
+/* The pattern of a `case` item, including its closing parenthesis. */
 static bool pattern(struct shell *r, size_t begin) {
   unsigned depth = ahead(r, 0) != '(';
   while (r->at < r->len) {
@@ -330,10 +331,10 @@ static bool pattern(struct shell *r, size_t begin) {
     else if (!piece(r, false)) return false;
     if (c == ')' && !--depth) return true;
   }
-  return wrong(r, begin, true, "\"case\" has no matching \"esac\"");
+  return fail_at(r, begin, true, "\"case\" has no matching \"esac\"");
 }
 
-/* Behind `case`. */
+/* Scans the rest of a `case` command. */
 static bool items(struct shell *r, size_t begin) {
   bool plain;
   if (!skip_lines(r) || !word(r, &plain) || !skip_lines(r)) return false;
@@ -349,19 +350,19 @@ static bool items(struct shell *r, size_t begin) {
   }
 }
 
-/* `[[ … ]]` of bash: its operators are none of ours. */
+/* Bash's `[[ … ]]`, inside which operators don't separate commands. */
 static bool condition(struct shell *r, size_t begin) {
   bashism_note(r->found, BASHISM_CONDITION, begin, 2);
   while (r->at < r->len && !is(r, " ]]"))
     if (!piece(r, false)) return false;
-  if (r->at >= r->len) return wrong(r, begin, true, "\"[[\" has no matching \"]]\"");
+  if (r->at >= r->len) return fail_at(r, begin, true, "\"[[\" has no matching \"]]\"");
   r->at++;
   r->at += 2;
   return true;
 }
 
-/* Behind a word: the parentheses of a function's head, or of an array or a pattern of bash. */
-static bool behind_word(struct shell *r, bool *head) {
+/* Parentheses after a word: a function definition, or a bash array or pattern. */
+static bool parentheses_after_word(struct shell *r, bool *head) {
   size_t begin = r->at++;
   skip_blanks(r);
   *head = ahead(r, 0) == ')' && r->text[begin - 1] != '=';
@@ -372,14 +373,14 @@ static bool behind_word(struct shell *r, bool *head) {
     else if (!piece(r, false)) return false;
     if (c == ')' && !--depth) return true;
   }
-  return wrong(r, begin, true, "\"(\" has no matching \")\"");
+  return fail_at(r, begin, true, "\"(\" has no matching \")\"");
 }
 
 struct state {
   enum end end;
   bool first;         /* the next word may be a reserved one */
   bool target;        /* the next word belongs to a redirection */
-  const char *wanted; /* what a command must follow: the list cannot end here; NULL: nothing */
+  const char *wanted; /* the token that still needs a command after it, or NULL */
   bool over;
   struct shell_span program; /* of the current simple command */
 };
@@ -387,7 +388,7 @@ struct state {
 static const struct {
   const char *word;
   enum end opens, closes; /* END_LINE: none */
-  bool goes_on;           /* a part of what is open */
+  bool goes_on;           /* continues an open compound command */
 } reserved[] = {
     {"if", END_FI, END_LINE, false},       {"then", END_LINE, END_FI, true},
     {"elif", END_LINE, END_FI, true},      {"else", END_LINE, END_FI, true},
@@ -413,8 +414,8 @@ static bool first_word(struct shell *r, struct state *s, size_t begin) {
   size_t len = r->at - begin, i = 0;
   const char *text = r->text + begin, *odd = memchr(text, 0xc2, len);
   if (odd && odd + 1 < text + len && odd[1] == '\xa0')
-    return wrong(r, (size_t)(odd - r->text), false,
-                 "found a no-break space (U+00A0); replace it with a normal space");
+    return fail_at(r, (size_t)(odd - r->text), false,
+                   "found a no-break space (U+00A0); replace it with a normal space");
   s->first = false;
   s->wanted = NULL;
   if (len == 4 && memcmp(text, "case", 4) == 0) return s->first = true, items(r, begin);
@@ -426,7 +427,7 @@ static bool first_word(struct shell *r, struct state *s, size_t begin) {
     skip_blanks(r);
     s->first = true;
     s->wanted = "function";
-    return ahead(r, 0) != '(' || behind_word(r, &head);
+    return ahead(r, 0) != '(' || parentheses_after_word(r, &head);
   }
   while (i < CLI_COUNT(reserved) &&
          (strlen(reserved[i].word) != len || memcmp(reserved[i].word, text, len) != 0))
@@ -435,7 +436,7 @@ static bool first_word(struct shell *r, struct state *s, size_t begin) {
   s->first = true;
   if (reserved[i].opens) return opened(r, reserved[i].opens, begin, reserved[i].word);
   if (reserved[i].closes && reserved[i].closes != s->end)
-    return wrong(r, begin, false, "unexpected \"%s\"", reserved[i].word);
+    return fail_at(r, begin, false, "unexpected \"%s\"", reserved[i].word);
   s->over = !reserved[i].goes_on;
   return true;
 }
@@ -448,7 +449,7 @@ static bool separator(struct shell *r, struct state *s) {
   if (c == ';' && (next == ';' || next == '&')) {
     r->at += is(r, ";;&") ? 3 : 2;
     s->over = true;
-    return s->end == END_ITEM || wrong(r, begin, false, "unexpected \";;\" outside \"case\"");
+    return s->end == END_ITEM || fail_at(r, begin, false, "unexpected \";;\" outside \"case\"");
   }
   if (c == '&' && next == '>') {
     bashism_note(r->found, BASHISM_REDIRECT, begin, is(r, "&>>") ? 3 : 2);
@@ -470,14 +471,14 @@ static bool token(struct shell *r, struct state *s) {
   if (c == ')') {
     r->at++;
     s->over = true;
-    return s->end == END_PAREN || wrong(r, begin, false, "unexpected \")\"");
+    return s->end == END_PAREN || fail_at(r, begin, false, "unexpected \")\"");
   }
   if (c == '(' && s->first) {
     s->wanted = NULL;
     return parentheses(r, begin, "(");
   }
   if (c == '(') {
-    if (!behind_word(r, &head)) return false;
+    if (!parentheses_after_word(r, &head)) return false;
     s->first = head;
     s->wanted = head ? "()" : NULL;
     return true;
@@ -494,8 +495,8 @@ static bool token(struct shell *r, struct state *s) {
 static bool ended(struct shell *r, const struct state *s, size_t begin, const char *opener) {
   static const char *const closers[] = {"", "", ")", "}", "fi", "done", "esac"};
   if (s->end > END_TEXT)
-    return wrong(r, begin, true, "\"%s\" has no matching \"%s\"", opener, closers[s->end]);
-  if (s->wanted) return wrong(r, r->len, true, "expected a command after \"%s\"", s->wanted);
+    return fail_at(r, begin, true, "\"%s\" has no matching \"%s\"", opener, closers[s->end]);
+  if (s->wanted) return fail_at(r, r->len, true, "expected a command after \"%s\"", s->wanted);
   if (r->document_count && !r->lenient) return new_line(r);
   return true;
 }
@@ -524,12 +525,12 @@ static bool list(struct shell *r, enum end end, size_t begin, const char *opener
 size_t shell_command(const char *text, size_t len, struct shell_problem *problem) {
   struct shell r = {.text = text, .len = len, .problem = problem};
   if (is(&r, "&&") || is(&r, "|")) {
-    (void)wrong(&r, 0, false,
-                "the line starts with an operator; move it to the end of the previous line");
+    (void)fail_at(&r, 0, false,
+                  "the line starts with an operator; move it to the end of the previous line");
     return 0;
   }
   if (!list(&r, END_LINE, 0, "")) return 0;
-  if (r.dangling) (void)wrong(&r, len - 1, true, "expected another line after the backslash");
+  if (r.dangling) (void)fail_at(&r, len - 1, true, "expected another line after the backslash");
   return r.dangling ? 0 : r.at;
 }
 

@@ -1,8 +1,8 @@
 /*
- * ff schedule apply: the schedules of a file, and none that the file once had and has no more.
+ * ff schedule apply: puts the schedules of a file, and deletes those that were removed from it.
  *
- * A file is known by its `name`, else by its path: that is the source of the schedules that it
- * puts. Everything is checked before anything is changed.
+ * The file's `name`, or else its path, becomes the `source` of its schedules. Everything is validated before anything
+ * is changed.
  */
 #include "schedule.h"
 
@@ -158,9 +158,9 @@ static void read_plan(struct run_reader *r, const struct cli *cli, bool json, st
   }
 }
 
-/* ---- removing what the file has no more ---- */
+/* ---- deleting schedules that were removed from the file ---- */
 
-static bool has(const struct plan *plan, struct ff_str name) {
+static bool plan_has(const struct plan *plan, struct ff_str name) {
   for (size_t i = 0; i < plan->count; i++)
     if (text_equal(plan->items[i].name, name)) return true;
   return false;
@@ -171,7 +171,7 @@ struct names {
   size_t count;
 };
 
-/* Of the same namespace; none is one, too. */
+/* Searches only the current namespace, even if that is the empty one. */
 static int find_gone(struct cli *cli, const struct plan *plan, struct names *gone) {
   struct ff_list_schedules_args call = FF_ARGS(list_schedules);
   struct cli_pager pager = {cli, "list_schedules", "schedules", &call};
@@ -179,15 +179,15 @@ static int find_gone(struct cli *cli, const struct plan *plan, struct names *gon
   call.namespace_ = cli->namespace_ ? ff_text(cli->namespace_) : (struct ff_str){"", 0};
   call.limit = 1000;
   for (const struct ff_schedule *s; (s = cli_pager_next(&pager));) {
-    if (!text_equal(s->source, plan->source) || has(plan, s->name)) continue;
+    if (!text_equal(s->source, plan->source) || plan_has(plan, s->name)) continue;
     gone->items = cli_grow(gone->items, (gone->count + 1) * sizeof(*gone->items));
     gone->items[gone->count++] = cli_copy(s->name.ptr, s->name.len);
   }
   return cli_pager_end(&pager);
 }
 
-/* In a store of its own, which refuses what the real one would, before half of the file is applied. */
-static int try_out(struct cli *cli, const struct plan *plan) {
+/* Validates the schedules in an in-memory store, so that an invalid file is not partly applied. */
+static int validate_plan(struct cli *cli, const struct plan *plan) {
   struct ff_error error = {0};
   struct ff_engine *trial;
   char name[300];
@@ -206,7 +206,7 @@ static int try_out(struct cli *cli, const struct plan *plan) {
 static int bring_in_line(struct cli *cli, const struct plan *plan) {
   struct names gone = {0};
   for (size_t i = 0; i < plan->count; i++) plan->items[i].source = plan->source;
-  int code = try_out(cli, plan);
+  int code = validate_plan(cli, plan);
   for (size_t i = 0; i < plan->count && code == CLI_OK; i++)
     code = cli_schedule_put(cli, &plan->items[i]);
   if (code == CLI_OK) code = find_gone(cli, plan, &gone);

@@ -1,5 +1,5 @@
 /*
- * ff schedule next: which times an expression of the calendar names. No store is opened.
+ * ff schedule next: prints the next times that match a cron expression, without opening a store.
  */
 #include "schedule.h"
 
@@ -12,7 +12,7 @@
 
 #define DATE_SIZE 32
 
-/* A time as clocks show it that are so far ahead of UTC; answers the end of the text. */
+/* Formats a time at the given UTC offset. Returns the end of the string. */
 static char *put_date(char out[DATE_SIZE], int64_t at_ms, int32_t offset_s) {
   time_t shown = (time_t)(at_ms / 1000) + offset_s;
   struct tm tm;

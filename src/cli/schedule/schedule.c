@@ -1,5 +1,5 @@
 /*
- * ff schedule: work by the calendar.
+ * ff schedule: manages cron schedules.
  */
 #include "schedule.h"
 
@@ -65,12 +65,13 @@ static const struct cli_option options[] = {
 #define WITH(option) (1u << (option))
 
 struct wishes {
-  struct ff_put_schedule_args put; /* names come from the words */
+  struct ff_put_schedule_args put; /* names come from positional arguments */
   struct cli_pairs tags;
   char *payload, *policy;
   const char *note;
   bool make_up;
-  unsigned given, lengths;          /* a bit for each option; for times that are counted from now */
+  /* A bit for each option; lengths: its time is relative to now. */
+  unsigned given, lengths;
   int64_t from_ms, until_ms, count; /* 0 = not given */
 };
 
@@ -232,7 +233,7 @@ static int list(struct cli *cli, char **words, struct wishes *w) {
 
 /* ---- pause, resume, run, backfill ---- */
 
-static int hold(struct cli *cli, char **words, struct wishes *w) {
+static int run_pause(struct cli *cli, char **words, struct wishes *w) {
   struct ff_pause_schedule_args call = FF_ARGS(pause_schedule);
   call.namespace_ = ff_text(cli->namespace_);
   call.name = ff_text(words[0]);
@@ -265,7 +266,7 @@ static int run_now(struct cli *cli, char **words, struct wishes *w) {
   return CLI_OK;
 }
 
-/* Only the past can be filled in, so a length means `ago`. */
+/* Only the past can be backfilled, so a duration means `ago`. */
 static int64_t time_back(const struct wishes *w, int option, int64_t ms) {
   return w->lengths & WITH(option) ? cli_now_ms() - ms : ms;
 }
@@ -316,7 +317,7 @@ static int backfill(struct cli *cli, char **words, struct wishes *w) {
   return cli_apply(cli, "backfill_schedule", &call, words[0], reply);
 }
 
-/* ---- the verb ---- */
+/* ---- the command ---- */
 
 static int next(struct cli *cli, char **words, struct wishes *w) {
   char zone[300];
@@ -343,7 +344,7 @@ static const struct action {
     {"put", "NAME " EXPRESSION " TASK", 3, WRITES, put, WITH(JITTER + 1) - 1},
     {"list", "no arguments", 0, READS, list, WITH(TASK)},
     {"get", "NAME", 1, READS, get, 0},
-    {"pause", "NAME", 1, WRITES, hold, WITH(NOTE)},
+    {"pause", "NAME", 1, WRITES, run_pause, WITH(NOTE)},
     {"resume", "NAME", 1, WRITES, resume, WITH(MAKE_UP)},
     {"run", "NAME", 1, WRITES, run_now, 0},
     {"backfill", "NAME", 1, WRITES, backfill, WITH(FROM) | WITH(UNTIL)},
@@ -404,7 +405,7 @@ static int take_data(struct cli *cli, struct wishes *w, int option, const char *
   return option == PAYLOAD ? CLI_OK : cli_check_policy(cli, w->put.policy);
 }
 
-static int take(struct cli *cli, struct wishes *w, int option, const char *value) {
+static int parse_option(struct cli *cli, struct wishes *w, int option, const char *value) {
   int64_t n = 0;
   w->given |= WITH(option);
   switch (option) {
@@ -455,7 +456,7 @@ static int run_schedule(struct cli *cli, int argc, char **argv) {
   int option, code = CLI_OK;
   cli_args_init(&args, cli, argc, argv);
   while (code == CLI_OK && (option = cli_args_next(&args)) >= 0)
-    code = take(cli, &w, option, args.value);
+    code = parse_option(cli, &w, option, args.value);
   w.put.namespace_ = ff_text(cli->namespace_);
   if (code == CLI_OK)
     code = option == CLI_ARGS_END ? run_words(cli, &args, &w) : cli_args_stop(option);

@@ -1,9 +1,9 @@
 /*
- * ff step: a command inside of a task's command that runs once in the life of the execution.
+ * ff step: runs a command within a task's command and saves its result, so that later invocations skip it.
  *
- * The runner around us says whether it is to run, and keeps what it gives (task/server.h); we run it in our place: with
- * our descriptors, folder and process group. What is kept is its last try, so a failed one must not have reached a
- * program or a variable that takes our output.
+ * The enclosing runner decides whether the step runs, and saves its output (task/server.h). This process runs the
+ * command with its own descriptors, directory and process group. Only the last attempt is saved, so the output of
+ * earlier attempts must not reach a program or variable that captures our output.
  */
 #include "cli/args.h"
 #include "base/os/process.h"
@@ -40,23 +40,22 @@ struct step {
   bool cleanup;
   char **command;
   struct task_client runner;
-  /* Of the try under way: */
+  /* The current attempt: */
   struct child child;
   int out;
-  bool shows; /* its output as it comes, not behind its end */
+  bool shows; /* stream the output instead of printing it at the end */
   char *output;
-  size_t size, capacity; /* size: at most one more than is kept */
+  size_t size, capacity; /* size exceeds the limit by at most one */
 };
 
 /* ---- signals ---- */
 
-static volatile sig_atomic_t command; /* its process, 0 = none runs */
-static volatile sig_atomic_t
-    runner; /* tells the whole group, so that the command has heard it, too */
-static volatile sig_atomic_t told; /* the last signal */
+static volatile sig_atomic_t command; /* its process ID; 0 = not running */
+static volatile sig_atomic_t runner;  /* signals the whole group, including the command */
+static volatile sig_atomic_t told;    /* the last signal */
 
-/* While the command runs we stay, to say how it ends. */
-static void hand_on(int number, siginfo_t *info, void *context) {
+/* Forwards signals while the command runs, so that this process survives to report its exit. */
+static void forward_signal(int number, siginfo_t *info, void *context) {
   (void)context;
   if (!command) _exit(128 + number);
   told = number;
@@ -66,15 +65,15 @@ static void hand_on(int number, siginfo_t *info, void *context) {
 
 static void catch_signals(void) {
   static const int ends[] = {SIGINT, SIGTERM, SIGHUP};
-  struct sigaction action = {.sa_sigaction = hand_on, .sa_flags = SA_SIGINFO | SA_RESTART};
+  struct sigaction action = {.sa_sigaction = forward_signal, .sa_flags = SA_SIGINFO | SA_RESTART};
   for (size_t i = 0; i < CLI_COUNT(ends); i++)
     if (cli_signal_counts(ends[i], SI_USER)) sigaction(ends[i], &action, NULL);
 }
 
 /* ---- the runner ---- */
 
-static void ask(const struct step *step, const struct task_message *question,
-                struct task_message *answer) {
+static void call_runner(const struct step *step, const struct task_message *question,
+                        struct task_message *answer) {
   if (task_client_ask(&step->runner, question, answer)) return;
   if (told) _exit(128 + told);
   task_client_wait_for_end();
@@ -82,7 +81,7 @@ static void ask(const struct step *step, const struct task_message *question,
 
 /* ---- output ---- */
 
-/* Whoever takes it may be gone: what the step does counts all the same. */
+/* Ignores write errors, because the step counts even if the reader is gone. */
 static void show(const char *data, size_t size) {
   while (size) {
     ssize_t put = write(STDOUT_FILENO, data, size);
@@ -94,14 +93,14 @@ static void show(const char *data, size_t size) {
   }
 }
 
-/* Standard output and error that are one are a log or a terminal, for people. */
+/* If stdout and stderr are the same file, they are a log or a terminal. */
 static bool is_log(void) {
   struct stat out, err;
   return fstat(STDOUT_FILENO, &out) == 0 && fstat(STDERR_FILENO, &err) == 0 &&
          out.st_dev == err.st_dev && out.st_ino == err.st_ino;
 }
 
-static void keep(struct step *step, const char *data, size_t size) {
+static void buffer_output(struct step *step, const char *data, size_t size) {
   size_t room = (size_t)TASK_BYTES_MAX + 1 - step->size;
   if (size > room) size = room;
   if (step->size + size > step->capacity) {
@@ -122,19 +121,19 @@ static void take_output(void *user) {
     return;
   }
   if (step->shows) show(data, (size_t)got);
-  keep(step, data, (size_t)got);
+  buffer_output(step, data, (size_t)got);
 }
 
-/* ---- one try ---- */
+/* ---- one attempt ---- */
 
-/* The runner says nothing unasked: something to read is the end of the connection. */
-static int64_t look(void *user) {
+/* The runner sends only responses, so a readable socket means that the connection was closed. */
+static int64_t stop_if_disconnected(void *user) {
   struct step *step = user;
   if (os_peek(step->runner.fd) == 0) child_end(&step->child, CHILD_GRACE_MS);
   return INT64_MAX;
 }
 
-/* 0, or errno. */
+/* Returns 0 or an errno value. */
 static int start(struct step *step) {
   extern char **environ;
   int out = -1, failed = 0, in = step->reads ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 4) : -1;
@@ -148,10 +147,10 @@ static int start(struct step *step) {
   return failed;
 }
 
-/* Its exit code; -1: it could not be started. */
+/* Returns the exit code, or -1 if the command could not be started. */
 static int run_try(struct step *step) {
   struct child_stream stream = {&step->out, POLLIN, take_output};
-  struct child_care care = {&stream, 1, {step->runner.fd, -1}, look, step};
+  struct child_care care = {&stream, 1, {step->runner.fd, -1}, stop_if_disconnected, step};
   step->size = 0;
   int status = start(step);
   if (status) {
@@ -167,7 +166,7 @@ static int run_try(struct step *step) {
 
 /* ---- the step ---- */
 
-/* Nothing has run, so there is nothing to keep. */
+/* Nothing has run, so there is nothing to save. */
 static int not_started(const struct step *step) {
   int failed = errno;
   struct task_message report = {0}, answer = {0};
@@ -179,7 +178,7 @@ static int not_started(const struct step *step) {
   return child_may_start_later(failed) ? 75 : failed == ENOENT ? 127 : 126;
 }
 
-/* What the runner has answered to the end of a try, or at once: `before`. */
+/* Handles the runner's final response. `before`: the result was already saved, so no attempt ran. */
 static int finish(const struct step *step, const struct task_message *answer, bool before) {
   int code = (int)task_message_number(answer, "exit");
   const char *why = task_message_text(answer, "why");
@@ -190,7 +189,7 @@ static int finish(const struct step *step, const struct task_message *answer, bo
   return code;
 }
 
-/* Until it is kept. */
+/* Runs attempts until an outcome is saved. */
 static int run_tries(struct step *step, struct task_message *answer) {
   for (bool before = true;; before = false) {
     const char *state = task_message_text(answer, "state");
@@ -209,7 +208,7 @@ static int run_tries(struct step *step, struct task_message *answer) {
     ended.bytes = step->output;
     ended.size = cut ? 0 : step->size;
     task_message_fini(answer);
-    ask(step, &ended, answer);
+    call_runner(step, &ended, answer);
     ended.bytes = NULL;
     task_message_fini(&ended);
     char span[32];
@@ -228,7 +227,7 @@ static int run_in_task(struct step *step) {
   task_message_add_number(&question, "retries", step->retries);
   task_message_add_number(&question, "cleanup", step->cleanup);
   catch_signals();
-  ask(step, &question, &answer);
+  call_runner(step, &question, &answer);
   code = run_tries(step, &answer);
   task_message_fini(&question);
   task_message_fini(&answer);
@@ -237,7 +236,7 @@ static int run_in_task(struct step *step) {
   return code;
 }
 
-/* Everything up to `--` is ours, what follows is the command. */
+/* Arguments before `--` are ours, and the rest are the command. */
 static int run_step(struct cli *cli, int argc, char **argv) {
   struct step step = {.cli = cli, .key = ""};
   struct cli_args args;

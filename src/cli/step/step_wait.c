@@ -1,6 +1,6 @@
 /*
- * ff sleep, ff ask and ff receive: steps of a command that wait. The task is given back meanwhile, and the command
- * ended: these do not return before the wait is over, in a later pass.
+ * ff sleep, ff ask and ff receive: steps that wait. During the wait, the task is released and its command is stopped.
+ * They return only in a later invocation, once the wait is over.
  */
 #include "cli/args.h"
 #include "cli/task/client.h"
@@ -26,7 +26,7 @@ struct line {
   char **words; /* NULL: there is nothing more to do */
 };
 
-/* Prints what came, byte for byte. */
+/* Prints the received value unchanged. */
 static int wait_in_task(const struct cli *cli, const struct line *line,
                         struct task_message *question) {
   struct task_client client = {.fd = -1};
@@ -47,7 +47,7 @@ static int wait_in_task(const struct cli *cli, const struct line *line,
   return code;
 }
 
-/* The name, and the word behind it when there is to be one: `what`. */
+/* Parses the options, the name and, if `what` describes one, a second argument. */
 static int take_line(struct cli *cli, int argc, char **argv, const char *what, struct line *line) {
   struct cli_args args;
   int option;

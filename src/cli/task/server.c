@@ -1,5 +1,5 @@
 /*
- * The socket that commands of tasks ask, its connections, and the tasks they belong to: see server.h.
+ * The socket that serves the commands of tasks, its connections, and their tasks: see server.h.
  */
 #include "server.h"
 
@@ -40,7 +40,7 @@ void task_set_environment(const struct task *task, struct child_environment *env
   child_environment_set(environment, "", ff_text("FF_TASK"), ff_text(value));
 }
 
-/* Calls of the task that are under way; their connections are ended. Call with the lock held. */
+/* Shuts down the task's connections, and returns whether any remain. Call with the lock held. */
 static bool is_asking(const struct task *task) {
   bool asking = false;
   for (struct task_call *call = task->server->calls; call; call = call->next) {
@@ -136,7 +136,7 @@ static void *serve(void *user) {
   return NULL;
 }
 
-/* Without a thread for it the connection is closed, and who asks learns that nobody answers. */
+/* If no thread can be started, closes the connection so that the client doesn't hang. */
 static void take_call(struct task_server *server, int fd) {
   struct task_call *call = cli_alloc(sizeof *call);
   pthread_t thread;
@@ -164,8 +164,7 @@ static void *listen_to_calls(void *user) {
     int fd = os_accept(server->fd, NULL);
     if (fd >= 0) (void)os_socket_set_blocking(fd);
     if (fd >= 0) take_call(server, fd);
-    else if (errno != EAGAIN && errno != ECONNABORTED)
-      cli_sleep_ms(100); /* no descriptor is left */
+    else if (errno != EAGAIN && errno != ECONNABORTED) cli_sleep_ms(100); /* out of descriptors */
   }
 }
 
@@ -178,7 +177,7 @@ void task_server_init(struct task_server *server) {
   if (!folder_make("ff-run", server->folder, sizeof server->folder)) server->failed = errno;
 }
 
-/* The program that we are, by the name of our command. */
+/* Creates a link named `ff` to this executable. */
 static bool link_program(const struct task_server *server) {
   char program[4096], link[sizeof server->folder + 8];
   if (!os_executable_path(program, sizeof program)) return false;

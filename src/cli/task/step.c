@@ -1,7 +1,8 @@
 /*
- * Steps of a command (ff step): the runner's half. The other one runs what a step does, and tells how it has ended.
+ * The runner's side of `ff step`. The client runs the step's command and reports how it exited.
  *
- * What has happened is kept whatever becomes of who did it. A failure of somebody who was told to end is none.
+ * A step's outcome is saved regardless of what then happens to the client. A failure doesn't count if the command had
+ * been asked to stop.
  */
 #include "cli/args.h"
 #include "cli/output/out.h"
@@ -12,31 +13,31 @@
 #include <string.h>
 
 enum { PAUSE_MAX_MS = 1000 };
-enum { NOTHING_CAME = 1, NOBODY_ANSWERED = 124 /* not a no; as timeout(1) says it */ };
-enum { BETWEEN_TRIES_MAX_MS = 10000 }; /* with a longer pause the engine gives the task back */
+enum { NOTHING_CAME = 1, NOBODY_ANSWERED = 124 /* unlike a "no"; as in timeout(1) */ };
+enum { BETWEEN_TRIES_MAX_MS = 10000 }; /* for a longer backoff, the engine releases the task */
 
 /* ---- the engine ---- */
 
-static bool passes(const struct ff_error *error) {
+static bool is_transient(const struct ff_error *error) {
   return error->rc == FF_TRANSPORT || error->rc == FF_TIMEOUT || error->rc == FF_UNAVAILABLE ||
          error->rc == FF_RESOURCE_EXHAUSTED || error->code == FF_CODE_retry_exhausted ||
          error->code == FF_CODE_rate_limit_exceeded;
 }
 
-/* Until the store answers, the lease is lost or the call is refused. */
+/* Retries until the store responds, the lease is lost or the call is rejected. */
 static enum ff_rc call_engine(const struct task *task, const char *operation, const void *args,
                               void *result, struct ff_error *error) {
   const struct ff_operation *found = ff_operation_find(ff_text(operation));
   for (int64_t pause = 50;; pause = pause < PAUSE_MAX_MS / 2 ? 2 * pause : PAUSE_MAX_MS) {
     enum ff_rc rc = ff_call(ff_job_engine(task->job), found, args, result, error);
-    if (rc == FF_OK || !passes(error) || ff_job_cancelled(task->job)) return rc;
+    if (rc == FF_OK || !is_transient(error) || ff_job_cancelled(task->job)) return rc;
     cli_sleep_ms(error->retry_after_ms > pause ? error->retry_after_ms : pause);
   }
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-static void refuse(struct task_message *answer, const struct ff_error *error) {
+static void reply_error(struct task_message *answer, const struct ff_error *error) {
   char why[400];
   snprintf(why, sizeof why, "%s: %s%s%s", ff_code_name(error->code), error->field,
            error->field[0] && error->detail[0] ? ": " : "", error->detail);
@@ -44,20 +45,20 @@ static void refuse(struct task_message *answer, const struct ff_error *error) {
   task_message_add(answer, "why", why);
 }
 
-/* Nothing of this task counts any more, and its command is about to be ended. */
-static void say_gone(struct task_message *answer) { task_message_add(answer, "state", "gone"); }
+/* The task can no longer save anything, and its command is about to be stopped. */
+static void reply_gone(struct task_message *answer) { task_message_add(answer, "state", "gone"); }
 
 /* The next attempt would be rejected too, so a command that exits with this code is not retried. */
-static void hear_refusal(struct task_call *call, const struct ff_error *error,
-                         struct task_message *answer) {
+static void handle_rejection(struct task_call *call, const struct ff_error *error,
+                             struct task_message *answer) {
   if (error->rc != FF_VALIDATION || error->code == FF_CODE_unauthorized) {
-    say_gone(answer);
+    reply_gone(answer);
     return;
   }
   pthread_mutex_lock(&call->task->server->lock);
   call->task->failed[CLI_USAGE] = true;
   pthread_mutex_unlock(&call->task->server->lock);
-  refuse(answer, error);
+  reply_error(answer, error);
 }
 
 static void say_run(const struct task_call *call, struct task_message *answer, uint64_t pause_ms) {
@@ -67,7 +68,7 @@ static void say_run(const struct task_call *call, struct task_message *answer, u
   task_message_add_number(answer, "last", call->tries >= call->retries);
 }
 
-/* A failure is known by its category, as that of a whole command is. */
+/* A failure's exit code is stored in its category, as it is for a whole command. */
 static int exit_of(const struct ff_step *step) {
   char category[32];
   int64_t number;
@@ -80,15 +81,15 @@ static int exit_of(const struct ff_step *step) {
              : 1;
 }
 
-/* It is over, in this pass or an earlier one. */
-static void say_kept(struct task_call *call, const struct ff_step *step,
-                     struct task_message *answer) {
+/* Responds with a step that finished in this invocation or an earlier one. */
+static void reply_saved(struct task_call *call, const struct ff_step *step,
+                        struct task_message *answer) {
   struct task *task = call->task;
   char reason[1024];
   int code = exit_of(step);
   pthread_mutex_lock(&task->server->lock);
   if (step->saved > task->saved) task->saved = step->saved;
-  if (step->state == FF_step_state_failed) task->failed[code] = true; /* a time-out is no failure */
+  if (step->state == FF_step_state_failed) task->failed[code] = true; /* excludes timeouts */
   call->runs = false;
   pthread_cond_broadcast(&task->server->idle);
   pthread_mutex_unlock(&task->server->lock);
@@ -105,7 +106,7 @@ void task_step_free(struct task_step *step) {
   free(step);
 }
 
-/* False: the same name and key have been begun in this pass. */
+/* Returns false if this invocation has already started a step with the same name and key. */
 static bool note_step(struct task_call *call, const char *name, const char *key) {
   struct task *task = call->task;
   struct task_step *step = cli_alloc(sizeof *step);
@@ -152,7 +153,7 @@ bool task_step_is_over(struct task_call *call, struct task_message *answer) {
   }
   pthread_mutex_unlock(&task->reading);
   if (rc != FF_OK) {
-    hear_refusal(call, &error, answer);
+    handle_rejection(call, &error, answer);
     return true;
   }
   bool over = found.outcome == FF_outcome_ok && found.step.state != FF_step_state_trying &&
@@ -160,7 +161,7 @@ bool task_step_is_over(struct task_call *call, struct task_message *answer) {
   call->generation = found.generation;
   call->tries = found.step.tries;
   if (over) {
-    say_kept(call, &found.step, answer);
+    reply_saved(call, &found.step, answer);
     answer->size = found.step.result.len;
     answer->bytes = cli_copy(found.step.result.ptr, answer->size);
   }
@@ -192,7 +193,7 @@ bool task_step_may_begin(const struct task_call *call, const struct task_message
   return false;
 }
 
-/* Not beside a wait that may give the task back. */
+/* A step must not start concurrently with a wait that may release the task. */
 static bool may_run(struct task_call *call) {
   struct task *task = call->task;
   pthread_mutex_lock(&task->server->lock);
@@ -210,17 +211,17 @@ void task_step_begin(struct task_call *call, const struct task_message *asked,
                      call->key, call->effect_key);
   call->began_at = cli_monotonic_ms();
   if (may_run(call)) say_run(call, answer, 0);
-  else say_gone(answer);
+  else reply_gone(answer);
 }
 
-/* ---- a try has ended ---- */
+/* ---- an attempt finishes ---- */
 
 static uint64_t took_ms(const struct task_call *call) {
   int64_t took = cli_monotonic_ms() - call->began_at;
   return took > 0 ? (uint64_t)took : 0;
 }
 
-/* What it has put out. */
+/* The output of the step's command. */
 static struct ff_bytes output_of(const struct task_message *asked) {
   return (struct ff_bytes){asked->size ? asked->bytes : "", asked->size};
 }
@@ -238,16 +239,16 @@ static enum ff_rc save(struct task_call *call, struct ff_bytes output, struct ta
   args.took_ms = took_ms(call);
   enum ff_rc rc = call_engine(call->task, "save_step", &args, &saved, error);
   if (rc != FF_OK) return rc;
-  say_kept(call, &saved.step, answer);
+  reply_saved(call, &saved.step, answer);
   ff_clear(&saved);
   return FF_OK;
 }
 
-/* How a try has failed. */
+/* A failed attempt. */
 struct failure {
   char category[32], reason[400];
   bool final;
-  struct ff_bytes output; /* absent: there is none to keep */
+  struct ff_bytes output; /* absent = no output to save */
 };
 
 /* A rate-limited retry suspends the run, like a wait, once no other step is running. The engine does
@@ -297,12 +298,12 @@ static enum ff_rc fail(struct task_call *call, const struct failure *failure,
   if (rc != FF_OK) return rc;
   call->tries = failed.step.tries;
   if (failed.rate_limited && suspend_for_retry(call, args)) {
-    say_gone(answer);
+    reply_gone(answer);
   } else if (failed.outcome == FF_outcome_retry_scheduled) {
     call->began_at = cli_monotonic_ms() + (int64_t)failed.pause_ms;
     say_run(call, answer, failed.pause_ms);
   } else {
-    say_kept(call, &failed.step, answer);
+    reply_saved(call, &failed.step, answer);
   }
   ff_clear(&failed);
   return FF_OK;
@@ -315,7 +316,7 @@ void task_step_end(struct task_call *call, const struct task_message *asked,
   struct failure failure = {.final = cut, .output = output_of(asked)};
   struct ff_error error;
   if (code && call->task->child->ending) {
-    say_gone(answer);
+    reply_gone(answer);
     return;
   }
   snprintf(failure.category, sizeof failure.category, "exit_%d", code ? code : 1);
@@ -328,7 +329,7 @@ void task_step_end(struct task_call *call, const struct task_message *asked,
   }
   enum ff_rc rc =
       done ? save(call, failure.output, answer, &error) : fail(call, &failure, answer, &error);
-  if (rc != FF_OK && error.code == FF_CODE_payload_too_large) { /* for the server on the way */
+  if (rc != FF_OK && error.code == FF_CODE_payload_too_large) { /* for the server in between */
     failure.output = (struct ff_bytes){NULL, 0};
     failure.final = true;
     snprintf(failure.reason, sizeof failure.reason, "standard output is too large: %s",
@@ -337,5 +338,5 @@ void task_step_end(struct task_call *call, const struct task_message *asked,
   }
   /* The command has reported its own failure, so `ff step` need not print the reason. */
   if (rc == FF_OK && code && !failure.final) task_message_add_number(answer, "command_failed", 1);
-  if (rc != FF_OK) hear_refusal(call, &error, answer);
+  if (rc != FF_OK) handle_rejection(call, &error, answer);
 }

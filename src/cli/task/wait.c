@@ -1,6 +1,6 @@
 /*
- * Steps that wait (ff sleep, ff ask, ff receive): the runner's half. Nobody holds anything meanwhile: steps under way
- * may end, then the task is given back and its command ended. It runs again when the wait is over.
+ * The runner's side of ff sleep, ff ask and ff receive. A wait holds no resources. Running steps are allowed to
+ * finish, and then the task is released and its command stopped. The command runs again when the wait is over.
  */
 #include "cli/args.h"
 #include "base/os/wakeup.h"
@@ -12,7 +12,7 @@
 
 enum { LOOK_MS = 20, QUESTION_MAX = 4096 };
 
-static void refuse(struct task_message *answer, const char *why) {
+static void reply_error(struct task_message *answer, const char *why) {
   task_message_add(answer, "state", "refused");
   task_message_add(answer, "why", why);
 }
@@ -24,7 +24,7 @@ static bool task_has_running_step(const struct task_call *call) {
   return other != NULL;
 }
 
-/* A step that runs is waited for, so that one which has called us would never end. */
+/* A wait lets running steps finish first, so a wait inside a step would deadlock. */
 static bool is_within_step(const struct task_call *call, const char *effect_key) {
   pthread_mutex_lock(&call->server->lock);
   const struct task_call *other = call->server->calls;
@@ -52,7 +52,7 @@ bool task_begin_wait(struct task_call *call) {
   }
 }
 
-/* "asks: Deploy it? …", with the command that answers. */
+/* Formats "asks: Deploy it? …", followed by the command that sends the answer. */
 static char *describe(const struct task_call *call, const char *question) {
   char text[400], name[300], quoted[700], line[1600];
   cli_quoted(cli_str(call->name, name, sizeof name), quoted, sizeof quoted);
@@ -93,13 +93,13 @@ void task_wait(struct task_call *call, const struct task_message *asked,
   const char *question = task_message_text(asked, "question");
   int64_t length = task_message_number(asked, "wait_ms"), began = cli_monotonic_ms();
   if (strlen(question) > QUESTION_MAX || !cli_is_text(question, strlen(question))) {
-    refuse(answer, "the question must be UTF-8 text of at most 4096 bytes");
+    reply_error(answer, "the question must be UTF-8 text of at most 4096 bytes");
     return;
   }
   if (is_within_step(call, task_message_text(asked, "within"))) {
-    refuse(answer,
-           "cannot wait inside ff step, because waiting suspends the whole run; move the wait "
-           "before or after that step");
+    reply_error(answer,
+                "cannot wait inside ff step, because waiting suspends the whole run; move the wait "
+                "before or after that step");
     return;
   }
   if (!task_step_take_up(call, asked, answer) || !task_step_may_begin(call, asked, answer)) return;

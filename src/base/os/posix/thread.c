@@ -1,5 +1,5 @@
 /*
- * Starting threads: the only place where the library does.
+ * The only place where the library starts threads.
  */
 #include "base/thread.h"
 
