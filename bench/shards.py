@@ -45,7 +45,7 @@ async def measure(shards: int, runs: int) -> dict[str, float]:
     with servers.scratch_folder() as folder, cluster(folder) as nodes:
         url = nodes[0].url + (f"?shards={shards}" if shards > 1 else "")
         totals = []
-        for count in IN_FLIGHT, runs:  # the first pass creates the store
+        for count in IN_FLIGHT, runs:  # the first round creates the store
             with working(folder, url, "typical", shards * IN_FLIGHT) as workload:
                 await workload.execute(count, shards * IN_FLIGHT)
             totals.append([read_totals(node, folder) for node in nodes])

@@ -1,6 +1,6 @@
 """Causes the events of one plan, and compares what the driver reports with what the plan predicts.
 
-Nothing in a program finishes by itself. Steps block until the conductor replies, and timers follow the test clock. The
+Nothing in a program finishes unprompted. Steps block until the conductor replies, and timers use the test clock. The
 conductor causes the next event only after it has seen the effects of the last one, so timing never decides a race.
 """
 

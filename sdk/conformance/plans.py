@@ -93,7 +93,7 @@ def checkpoint_of(model: Model, events: list[Event]) -> Checkpoint:
 def make_plan(seed: int, body: Block, choose: Callable[[dict[Event, float]], Event]) -> Plan:
     model = Model(body)
     checkpoints = [checkpoint_of(model, [])]
-    # Signals that can follow the last event at once, because the server orders the two outcomes by itself.
+    # Signals that can follow the last event at once, because the server itself orders the two outcomes.
     immediate: set[str] = set()
     while not model.state:
         event = choose(possible_events(model))

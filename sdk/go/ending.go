@@ -1,6 +1,6 @@
 package flowfabric
 
-// This file reports to the server how an invocation has ended.
+// This file reports to the server how an invocation ended.
 
 import (
 	"cmp"

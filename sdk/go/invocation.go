@@ -18,7 +18,7 @@ const (
 // An invocation is the state machine of one call of a task function. Whenever all branches are waiting, it does the
 // first of these things that applies:
 //
-//  1. It abandons the operations whose contexts have ended.
+//  1. It abandons the operations whose contexts are done.
 //  2. It delivers the outcome with the lowest seq. Every invocation of a run therefore sees the same outcomes in the
 //     same order.
 //  3. It has the server record which operations receive a cancellation request.

@@ -22,7 +22,7 @@ func (w *Worker) newInvocation(claim *claimedRun) *invocation {
 	return inv
 }
 
-// load reads the saved steps and decodes the input. It returns false if that has ended the invocation.
+// load reads the saved steps and decodes the input. It returns false if that ends the invocation.
 func (inv *invocation) load() (input any, ok bool) {
 	inv.awaitStragglers(inv.ctx, inv.resources())
 	data, err := inv.worker.client.codec.decryptInput(inv.claim.Task, inv.claim.Input)

@@ -24,7 +24,7 @@ func (inv *invocation) lose() {
 	inv.loseBecause("")
 }
 
-// loseIfRunning ignores an invocation that has ended, because the result of its last command shows what happened.
+// loseIfRunning ignores a finished invocation, because the result of its last command shows what happened.
 func (inv *invocation) loseIfRunning() {
 	if inv.outcome == "" {
 		inv.lose()

@@ -22,7 +22,7 @@ func (w *Worker) Stopped() <-chan struct{} { return w.stopped }
 // cancels the remaining functions and releases their runs too. Releasing a run uses none of its retries.
 //
 // Stop waits up to two seconds for the cancelled functions to return, unless ctx ends first. It returns once the worker
-// has stopped. If ctx has ended by then, it returns the context's error.
+// has stopped. If ctx is done by then, it returns the context's error.
 func (w *Worker) Stop(ctx context.Context) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		w.endGraceBy(deadline)
@@ -99,7 +99,7 @@ func (w *Worker) findSuccessors() {
 	}
 }
 
-// leave ignores errors, because the registration also expires by itself.
+// leave ignores errors, because the registration also expires automatically.
 func (w *Worker) leave() {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// stragglers tracks the step and task functions that are still executing after their attempts have ended.
+// stragglers tracks the step and task functions that are still executing after their attempts are over.
 type stragglers struct {
 	count   atomic.Int64 // of stragglers and late results, which are rare
 	mu      sync.Mutex

@@ -6,7 +6,7 @@ import (
 )
 
 // testTransactions holds the submissions of SubmitTx for flowfabrictest, whose store is not in the user's database. Go's
-// drivers have no hook for commits, so the test shows that a transaction has ended by using its run or the clock.
+// drivers have no hook for commits, so the test shows that a transaction is over by using its run or the clock.
 type testTransactions struct {
 	mu      sync.Mutex
 	pending []heldSubmission

@@ -1,6 +1,6 @@
 package flowfabric
 
-// This file closes the operations whose contexts have ended.
+// This file closes the operations whose contexts are done.
 
 import (
 	"context"
@@ -118,7 +118,7 @@ func (inv *invocation) noteWithdrawnOutcome(op *operation) {
 	}
 }
 
-// awaitCause delays a withdrawal from an earlier invocation until the goroutine's context has ended again. An errgroup
+// awaitCause delays a withdrawal from an earlier invocation until the goroutine's context is done again. An errgroup
 // would otherwise return the withdrawal instead of the error that caused it. The wait is bounded, because a cause outside
 // steps may not happen again. It takes the lock.
 func (inv *invocation) awaitCause(op *operation) error {

@@ -107,7 +107,7 @@ type Worker struct {
 	activeHooks  atomic.Int64
 	stayingRuns  atomic.Int64
 	unsettled    sync.Map                  // the set of invocations whose final settle command is pending
-	sparedCalls  atomic.Int64              // step functions that continue after their invocations have ended
+	sparedCalls  atomic.Int64              // step functions that continue after their invocations are over
 	graceEndsAt  atomic.Pointer[time.Time] // set once the worker is stopping
 	misusedTasks sync.Map                  // the tasks whose use of CurrentStep was logged
 	loops        sync.WaitGroup

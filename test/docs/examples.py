@@ -7,7 +7,7 @@ usage: examples.py PAGE.md    or    examples.py PAGE.1: the EXAMPLES of a page f
 The fenced blocks of a page run in order, by one shell in an empty directory:
   ```sh       commands, each of which must succeed; one that follows or serves is stopped once it has said something
   ```console  commands behind `$ `, and under each what it prints: … stands for anything; ids and times may differ,
-              and so may the space between words. A command that goes on, as a stream does (FOLLOWS, STAYS), is
+              and so may the space between words. A command that keeps running, such as a stream (FOLLOWS, STAYS), is
               stopped once it has printed that. Any other command must exit with 0, or with the status that a comment
               such as `# exits with 1` names
   ```sql, ```redis  what the functions `sql` and `redis` of servers.sh read; each must succeed
@@ -46,9 +46,9 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 PATIENCE_S = 300.0  # only reports a hang, so it allows for an overloaded machine
 MEASURING_S = 600.0  # all workloads of `./dev bench`, one after the other
-QUIET_S = 0.3  # nothing more printed for so long: a stream that waits
+QUIET_S = 0.3  # a stream that is silent for this long is waiting
 FOLLOWS = re.compile(r"(^|\s)(-f|--follow|--watch)(\s|$)|^ff (dev|work)\b|\bff-server$")
-STAYS = re.compile(r"^curl -\w*N|^ff flow run\b")  # like those, where a page shows what they print
+STAYS = re.compile(r"^curl -\w*N|^ff flow run\b")  # treated like FOLLOWS if the page shows their output
 WAITS = re.compile(r"\bff (sleep|ask|receive)\b")
 BACKGROUND = re.compile(r"&\s*(#.*)?$")
 PART = re.compile(r"^<!-- examples: ([\w-]+) -->$", re.MULTILINE)
@@ -57,7 +57,7 @@ PYTHON_WORKER = re.compile(r"-m flowfabric work [^>]*$")  # prints its tasks onc
 DEFAULT_PORTS = {"http": "80", "https": "443", "postgres": "5432", "valkey": "6379", "redis": "6379", "valkeys": "6380"}
 HOSTS = re.compile(rf"\b({'|'.join(DEFAULT_PORTS)})://([^@/\s'\"]*@)?([\w.-]+)(:\d+)?(?=[/?'\"\s)]|$)")
 UUID = r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
-VARIES = [  # what differs each time, as a page shows it and as it may be
+VARIES = [  # output that varies: its pattern on the page, and what may replace it
     (re.compile(r"…"), r".*?"),
     (re.compile(r"\{fp:\d+\}"), r"\{fp:\d+\}"),
     (re.compile(UUID), UUID),
@@ -67,7 +67,7 @@ VARIES = [  # what differs each time, as a page shows it and as it may be
 ]
 
 
-KILLED = re.compile(r"^\S+: line \d+: +\d+ Killed .*\n", re.MULTILINE)  # bash says it with whatever command is next
+KILLED = re.compile(r"^\S+: line \d+: +\d+ Killed .*\n", re.MULTILINE)  # bash prints this with the next command
 
 
 class Step(NamedTuple):
@@ -92,7 +92,7 @@ def blocks(text: str) -> Iterator[tuple[int, str, list[str]]]:
 
 
 def goes_on(command: str) -> bool:
-    """Does a shell wait for another line?"""
+    """Whether a shell would wait for another line."""
     read = subprocess.run(["bash", "-n", "-c", command], capture_output=True)
     return command.endswith("\\") or read.returncode != 0 or b"here-document" in read.stderr
 
@@ -137,7 +137,7 @@ def pattern(shown: str) -> re.Pattern[str]:
 
 
 class Ports(dict[str, str]):
-    """The ports of a page, and the free ones in their place."""
+    """Maps the ports on a page to free ports."""
 
     def __missing__(self, port: str) -> str:
         self[port] = str(free_port())
@@ -160,7 +160,7 @@ class Shell:
         )
 
     def children(self, but: Set[int] = frozenset()) -> set[int]:
-        """All that it has started, itself or through others; not these, nor what they have started."""
+        """Returns all descendants of a process, except the excluded processes and their descendants."""
         table = subprocess.run(["ps", "-eo", "pid=,ppid="], capture_output=True, text=True, check=True).stdout
         parents = {int(pid): int(parent) for pid, parent in (line.split() for line in table.splitlines())}
         found = {self.bash.pid}
@@ -176,7 +176,7 @@ class Shell:
                 continue
 
     def run(self, command: str, wanted: re.Pattern[str] | None) -> tuple[bool, str]:
-        """Was it as wanted, and what it has printed."""
+        """Returns whether the command behaved as expected, and its output."""
         follows = not BACKGROUND.search(command) and (FOLLOWS.search(command) or (wanted and STAYS.search(command)))
         expected_status = int(marked[1]) if (marked := EXIT_STATUS.search(command)) else 0
         self.count += 1
@@ -239,7 +239,7 @@ def check(shell: Shell, ports: Ports, page: str, names: list[str], step: Step) -
 
 
 def left_out(page: str, found: list[Step]) -> set[Step]:
-    """What elsewhere.txt lists of a page; the list says nothing that is not so."""
+    """Returns the page's entries in elsewhere.txt, which must not be stale."""
     out: set[Step] = set()
     for line in (HERE / "elsewhere.txt").read_text().splitlines():
         if line.startswith("#") or line.split(" | ")[0] != page:
@@ -255,7 +255,7 @@ def left_out(page: str, found: list[Step]) -> set[Step]:
 
 
 def run_page(page: str, text: str, setup: pathlib.Path, given: dict[str, str]) -> bool:
-    """Are all examples as shown? given: more environment."""
+    """Whether all examples behave as shown. `given` has additional environment variables."""
     found = list(steps(text))
     listed = left_out(page, found)
     with tempfile.TemporaryDirectory(prefix="ff-docs.") as name:
@@ -305,7 +305,7 @@ def parts(name: str, text: str) -> Iterator[tuple[str, str]]:
 
 
 def shown_by_help(verb: str) -> str:
-    """The examples of a verb as a page; what stands behind three spaces explains."""
+    """Turns a command's examples into a page. Text after three spaces is an explanation."""
     shown = subprocess.run([os.environ["FF"], "help", verb], capture_output=True, text=True, check=True).stdout
     examples = shown.partition("Examples:\n")[2].partition("\n\n")[0]
     lines = [re.sub(r"(?<=\S) {3,}\S.*", "", line.strip()) for line in examples.splitlines()]

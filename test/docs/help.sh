@@ -2,7 +2,7 @@
 # What the examples of `ff help $VERB` take for granted: RUN and FLOW, the files they name, the servers they talk to.
 claim() { ff call claim_task "lane_ids=$1" worker_id=resizer worker_instance_id=host7-4711 lease_ttl_ms=600000 >claimed.json; }
 held() { jq -c .task.handle claimed.json; }
-# Until as many different people have said something.
+# Suspends a run until the given number of different people have responded.
 suspend() {
   claim default
   jq --argjson n "$1" '{handle: .task.handle, suspension_id: "00000000-0000-4000-8000-0000000000a3",
@@ -36,7 +36,7 @@ backup | restore | move)
   ff backup --url sqlite:app.db "$([ "$VERB" = restore ] && echo monday.db || echo other.db)"
   ff backup --url sqlite:app.db --portable "$([ "$VERB" = restore ] && echo monday.ffdump || echo other.ffdump)"
   if [ "$VERB" = backup ]; then ff --url postgres://ff@127.0.0.1:5432/ff submit resize; fi
-  before() { # a move that has not ended: the target refuses the execution
+  before() { # an unfinished move, because the target rejects the run
     [[ $1 = *--cancel* ]] || return 0
     rm app.db* && ff --url sqlite:app.db submit resize
     sql ff <<<'DROP SCHEMA flowfabric CASCADE' && ff schema upgrade --url postgres://ff@127.0.0.1:5432/ff
@@ -57,7 +57,7 @@ profiles)
   mkdir -p ../home/.config/flowfabric
   (umask 077 && echo "prod: {url: 'sqlite:$PWD/prod.db'}" >../home/.config/flowfabric/profiles.yaml)
   ff --profile prod submit kind ;;
-step) # the examples belong into a command: this shell takes the place of one that waits
+step) # the examples must run inside a task, so this shell stands in for a waiting command
   echo 'export -p >task; sleep 600' >jobs.txt
   ff run jobs.txt >/dev/null 2>&1 &
   for _ in $(seq 600); do if [ -s task ]; then break; else sleep 0.05; fi; done
@@ -101,6 +101,6 @@ esac
 case $VERB in
 signal) ff token "$RUN" 00000000-0000-4000-8000-0000000000b3 >./token ;;
 events)
-  ff submit resize && claim default && ff call complete "handle=$(held)" # something behind the cursor
+  ff submit resize && claim default && ff call complete "handle=$(held)" # creates events after the cursor
   CURSOR=$(ff events --family completion -o jsonl | jq -r .cursor | head -n 1) ;;
 esac

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A command that a sentence of the manual names, as `ff replay --from STEP`, has a verb and options that `ff` knows.
+"""Checks that `ff` knows every command and option that the manual mentions, such as `ff replay --from STEP`.
 
 Such commands lack their arguments, so that examples.py cannot run them. FF names the program.
 """

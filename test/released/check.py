@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""What a released program offered is still offered, and what it stored opens whole.
+"""Checks that a release's interface still exists, and that its data opens intact.
 
 usage: check.py RELEASE KIND     RELEASE: a folder beside this file, named after its commit
-  offers     every operation with its arguments and results, verb, option and route is there
+  offers     every operation with its arguments and results, command, option and route is there
   file, backup, portable, postgres, valkey, sharded
-             the store that it wrote gives the answers that it gave, and its work goes on
+             the store that it wrote returns the same responses, and its runs continue
   crashed    the same for a SQLite store that was killed with all its work still in the redo log
-FF and FFSERVER name the programs. New members, verbs and options are welcome. Ends with 77 where a server is missing.
+FF and FFSERVER name the programs. New fields, commands and options are allowed. Exits with 77 if a server is missing.
 """
 
 import contextlib
@@ -38,11 +38,11 @@ def ff(*args, env=None, ok=True):
     return done.stdout
 
 
-# ---- what was offered ----
+# ---- the released interface ----
 
 
 def stored_operations(text):
-    """{(operation, arguments or result, member, member of that …): [its type, its words]}"""
+    """{(operation, arguments or result, field, nested field …): [its type, its words]}"""
     found, operation, path = {}, "", []
     for line in text.split("\n"):
         if line.startswith("== "):
@@ -109,11 +109,11 @@ def routes(release):
                 problems.append(f"{method} {path} is gone")
 
 
-# ---- what was stored ----
+# ---- the released data ----
 
 
 def within(old, new, where):
-    """Every member that the old program gave is there with its value."""
+    """Every field that the old program returned must be present with the same value."""
     if isinstance(old, dict) and isinstance(new, dict):
         for key, value in old.items():
             if key in ("position", "now"):
@@ -125,7 +125,7 @@ def within(old, new, where):
     elif isinstance(old, list) and isinstance(new, list):
         if len(old) != len(new):
             problems.append(f"{where}: {len(old)} entries were stored, {len(new)} are shown")
-        for i, (a, b) in enumerate(zip(old, new)):  # noqa: B905  (the difference is told above)
+        for i, (a, b) in enumerate(zip(old, new)):  # noqa: B905  (the difference is reported above)
             within(a, b, f"{where}[{i}]")
     elif old != new:
         problems.append(f"{where}: {old!r} became {new!r}")
@@ -171,7 +171,7 @@ def compare(was, url, env):
     if ask("result", leased["execution_id"]) != "ok":
         problems.append("the result of an attempt that had been leased is not there")
     ask("approve", (was / "suspended.id").read_text().strip(), "--by", "ann")
-    # What the release has tagged is found by its tags, whether one has been set since or not, beside what is new.
+    # Runs that the release tagged are found by tag along with new runs, whether or not their tags changed since.
     tagged = [row["execution_id"] for row in documents((was / "list.jsonl").read_text()) if "customer" in row["tags"]]
     ask("tags", tagged[3], "app.seen=1")
     tagged.append(ask("submit", "job", "--tag", "customer=acme").strip())
@@ -195,7 +195,7 @@ def unpack(archive, work):
 
 
 def compare_upgraded(was, url, env):
-    """Its programs work beside no later format: the store is left alone until somebody says so."""
+    """The release can't work with a later format, so the store is upgraded only on request."""
     look = subprocess.run([FF, "--url", url, "list"], capture_output=True, text=True, env=env, timeout=120)
     if look.returncode != 5 or "ff schema upgrade" not in look.stderr:
         problems.append(f"ff list of a store that waits for its upgrade: exit {look.returncode}: {look.stderr}")
@@ -254,7 +254,7 @@ def psql(url, *args):
 
 @contextlib.contextmanager
 def postgres_server(release, work, archive="postgres.tar.gz"):
-    """One with what that release has stored; its URL, what the release answered, and the environment."""
+    """Starts a server with the release's data. Yields its URL, the release's responses and the environment."""
     was, env = unpack(release / archive, work)
     with empty_postgres(work, env) as url:
         psql(url, "-f", str(was / "store.sql"))
@@ -272,7 +272,7 @@ def valkey_in(folder, env):
 
 @contextlib.contextmanager
 def valkey_server(release, work, archive="valkey.tar.gz"):
-    """The same of Valkey."""
+    """The same for Valkey."""
     was, env = unpack(release / archive, work)
     with valkey_in(was, env) as url:
         yield url, was, env

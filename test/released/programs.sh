@@ -1,12 +1,12 @@
 #!/bin/sh
-# Programs that were compiled with the headers of a release run on the library of today.
+# Programs that were compiled with the headers of a release run on the current library.
 # usage: programs.sh RELEASE     a folder beside this file, named after its commit
 . "${SOURCE_DIR:?}/test/e2e/lib.inc"
 build=$(cd "$(dirname "$FF")" && pwd)
 cached() { sed -n "s/^$1:[A-Z]*=//p" "$build/CMakeCache.txt"; }
 
 catches_term() { grep -q '^SigCgt:.*[4-7c-f]...$' "/proc/$1/status"; }
-# Works for two seconds, and is not told to stop before it can hear that.
+# Runs the worker for two seconds, and signals it only once it can handle the signal.
 run_worker() {
   ./run &
   sleep 2
@@ -25,7 +25,7 @@ for source in examples/*.c "$SOURCE_DIR/test/released/grown.c"; do
   # shellcheck disable=SC2086  # flags are words
   "$(cached CMAKE_C_COMPILER)" $flags -Iinclude "$source" -L"$build" -Wl,-rpath,"$build" -lflowfabric -pthread -o "$name/run" ||
     fail "$source does not build"
-  # What a worker without a handler does with a task is another thing today; it still works until it is told to stop.
+  # A worker without a handler now treats tasks differently, but it still runs until it is stopped.
   [ "$name" = worker ] && run=run_worker || run="timeout 60 ./run"
   (cd "$name" && export FF_DEV_MODE=1 && $run) >out 2>err || fail "$source ended with $?"
 done

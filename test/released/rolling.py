@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Servers of two versions in a row on one store, replaced one after the other while clients and workers go on.
+"""A rolling upgrade between consecutive versions on one store, while clients and workers keep running.
 
 usage: rolling.py STORE NEXT     STORE: postgres or valkey; NEXT: a build with -DFF_TEST_NEXT=ON, which has a format of
                                  its own: fields, a table and an operation more (src/record/records.def)
@@ -53,14 +53,14 @@ class Load:
             thread.start()
 
     def guard(self, run: Callable[[int], None], number: int) -> None:
-        """No thread fails unseen."""
+        """Records any exception of the thread."""
         try:
             run(number)
         except Exception as problem:
             self.problems.append(f"{run.__name__}: {problem!r}")
 
     def call(self, number: int, operation: str, **args: object) -> Any:
-        """Tries the other server, for a minute at most, while one is away or too slow for its rival."""
+        """Tries the other server, for a minute at most, while one is down or too slow for its rival."""
         body = json.dumps(args)
         deadline = time.monotonic() + 60
         for server in itertools.cycle(self.servers[number:] + self.servers[:number]):
@@ -77,7 +77,7 @@ class Load:
         raise AssertionError
 
     def submit(self, number: int) -> None:
-        """Each with a key, so that a repeat is the same one."""
+        """Submits each run with a key, so that retries are idempotent."""
         for n in itertools.count():
             if not self.submitting:
                 return
@@ -86,7 +86,7 @@ class Load:
             time.sleep(0.05)
 
     def work(self, number: int) -> None:
-        """Until nothing is left."""
+        """Works until no runs are left."""
         who = {"worker_id": "w", "worker_instance_id": f"w{number}", "lane_ids": [BUSY]}
         for n in itertools.count():
             found = self.call(
@@ -99,7 +99,7 @@ class Load:
                 return
 
     def finish(self) -> None:
-        """All that was submitted has been worked on."""
+        """Waits until all submitted runs have been processed."""
         self.submitting = False
         for thread in self.threads[:2]:
             thread.join()
@@ -109,13 +109,13 @@ class Load:
 
 
 def expect(what: str, got: object, wanted: object) -> None:
-    """One line for each thing that is not as it should be."""
+    """Records a problem if the values differ."""
     if got != wanted:
         check.problems.append(f"{what}: {got!r}, expected {wanted!r}")
 
 
 def check_each(server: FfServer, load: Load) -> None:
-    """Nothing lost, nothing ended twice."""
+    """Checks that no run was lost or finished twice."""
     expect("problems", load.problems, [])
     expect("ended", sorted(load.ended), sorted(set(load.submitted)))
     for execution in load.submitted:
@@ -272,7 +272,7 @@ def forced(rollout: Rollout) -> None:
 
 
 def planned(url: str, was: pathlib.Path, env: dict[str, str], work: pathlib.Path, new: pathlib.Path) -> None:
-    """What the first release has stored waits for the word, and then all is there."""
+    """The first release's store is upgraded only on request, and then has all of its data."""
     server = dev_server(url, work / "planned.log", new)
     os.environ.update({name: env[name] for name in ("LD_PRELOAD", "CLOCK_OFFSET", "ASAN_OPTIONS")})
     server.launch()
@@ -291,7 +291,7 @@ def planned(url: str, was: pathlib.Path, env: dict[str, str], work: pathlib.Path
 
 @contextlib.contextmanager
 def stores(kind: str, work: pathlib.Path) -> Iterator[tuple[str, str, pathlib.Path, dict[str, str]]]:
-    """A server with the store of the first release; its URL, and what makes another store of it."""
+    """Starts a server with the first release's store. Yields its URL, and the query that selects another store."""
     if kind == "postgres":
         with check.postgres_server(FIRST, work) as (url, was, env):
             yield url, "?schema=", was, env
@@ -301,7 +301,7 @@ def stores(kind: str, work: pathlib.Path) -> Iterator[tuple[str, str, pathlib.Pa
 
 
 def main() -> int:
-    """All of it on one kind of store."""
+    """Runs all checks on one kind of store."""
     kind, new = sys.argv[1], pathlib.Path(sys.argv[2])
     current = pathlib.Path(check.FF).parent
     release = sys.argv[2] if sys.argv[2] in check.CAN_SHARE_STORE else ""

@@ -81,7 +81,7 @@ class Customer:
         def ask():
             try:
                 self.request(f"{self._path}/cancel", {"reason": "plans changed", "ask": True})
-            except RequestFailed:  # an earlier request may have ended the run
+            except RequestFailed:  # an earlier request may have finished the run
                 if self.request(self._path)["status"] != "cancelled":
                     raise
 

@@ -121,12 +121,12 @@ func (e *Env) endTransactions(commit bool) {
 
 func (e *Env) close() {
 	for _, worker := range slices.Backward(e.workers) {
-		_ = worker.Stop(e.t.Context()) // The context has ended, so there is no grace period.
+		_ = worker.Stop(e.t.Context()) // The context is done, so there is no grace period.
 	}
 	e.Client.Close()
 }
 
-// testLog drops what abandoned functions log after the test has ended, because that would panic.
+// testLog drops what abandoned functions log after the test has finished, because that would panic.
 type testLog struct {
 	mu sync.Mutex
 	t  testing.TB

@@ -1,4 +1,4 @@
-"""A wheel: a zip archive with a list of what is in it. The same content gives the same octets."""
+"""Writes a wheel, which is a zip archive with a manifest. The same content always gives the same bytes."""
 
 import base64
 import hashlib
@@ -13,7 +13,7 @@ THEN = (2020, 1, 1, 0, 0, 0)
 
 
 def read_project(folder: Path) -> dict[str, Any]:
-    """What pyproject.toml says, as far as it is needed here: Python 3.10 has no reader for it."""
+    """Parses the fields that we need from pyproject.toml, because Python 3.10 has no TOML reader."""
     text = (folder / "pyproject.toml").read_text(encoding="utf-8")
     project = dict(re.findall(r'^([\w-]+) = "(.*)"$', text, re.MULTILINE))
     project["plugin"] = project.pop("flowfabric")
@@ -77,11 +77,11 @@ class WheelFile:
         self._record.append(f"{name},sha256={digest},{len(content)}")
 
     def add_script(self, name: str, content: bytes) -> None:
-        """Lands beside `python`."""
+        """Adds a program that is installed next to `python`."""
         self.add(f"{self._name}.data/scripts/{name}", content, 0o755)
 
     def add_about(self, name: str, content: bytes) -> None:
-        """What is about the package, and no part of it."""
+        """Adds a metadata file."""
         self.add(f"{self._info}/{name}", content)
 
     def _add_description(self) -> None:

@@ -1,4 +1,4 @@
-"""An engine in memory whose clock tests move."""
+"""An in-memory engine whose clock is controlled by the test."""
 
 import contextlib
 import datetime
@@ -22,9 +22,9 @@ from .worker import DEFAULT_THREADS, Worker
 
 log = logging.getLogger("flowfabric")
 
-KEEP_MS = 100 * 366 * 86_400_000  # what has ended stays there to be looked at
+KEEP_MS = 100 * 366 * 86_400_000  # finished runs stay available for inspection
 ADVANCE_MS = 3_600_000  # the longest that the server takes to move the clock
-HANDLER_MS = 30_000  # of real time, until it goes on without waiting for a handler
+HANDLER_MS = 30_000  # of real time, after which the clock stops waiting for a handler
 
 open_tests: list["TestApp"] = []
 
@@ -74,7 +74,7 @@ class TestApp(App):
         BadValue: `start` is not a valid date and time.
     """
 
-    __test__ = False  # pytest would take it for a test
+    __test__ = False  # pytest would otherwise collect this class
 
     def __init__(
         self, app: App | None = None, *, start: datetime.datetime | str | None = None, inline: bool = False
@@ -102,7 +102,7 @@ class TestApp(App):
             self._workers = []
             self._open = opened.pop_all()
         try:
-            self.connect()  # the calendar may start tasks before anybody calls
+            self.connect()  # schedules may start runs before the first call
         except BaseException:
             self._open.close()
             raise
@@ -226,7 +226,7 @@ class TestApp(App):
 
 
 def start_memory_server(opened: contextlib.ExitStack, settings: dict[str, str]) -> Place:
-    import secrets  # as little as possible is loaded where nobody tests
+    import secrets  # imported late, so that only tests pay for it
     import tempfile
 
     from ._embedded.embedded import start, use

@@ -1,4 +1,4 @@
-"""Async tasks: their branches go on at the same time, and nothing is lost when the task is given back."""
+"""Async tasks: branches run concurrently, and nothing is lost when the run is suspended."""
 
 import asyncio
 import sys
@@ -143,7 +143,7 @@ async def hangs(task: AsyncTask) -> None:
 
 def test_a_cancelled_run_is_heard_of_at_once(flowfabric_app: TestApp) -> None:
     run = hangs.submit()
-    while not done:  # it is active before its function has begun
+    while not done:  # the run is active before its function starts
         time.sleep(0.01)
     run.cancel()
     over = time.monotonic() + 10
@@ -267,7 +267,7 @@ async def grouped(task: AsyncTask, fails: bool) -> None:
 def test_a_task_group_hides_nothing(flowfabric_app: TestApp) -> None:
     failing, asked = grouped.submit(True), grouped.submit(False)
     flowfabric_app.advance(0.1)
-    assert failing.state == "failed"  # and not tried again
+    assert failing.state == "failed"  # and not retried
     with pytest.raises(RunFailed, match=r"^\S*StepFailed: pay: ValueError: card declined") as caught:
         failing.result()
     assert caught.value.category == "StepFailed"

@@ -1,4 +1,4 @@
-"""Calls when there is nobody to answer."""
+"""Calls to a server that is unreachable."""
 
 import contextlib
 import socket
@@ -66,7 +66,7 @@ def test_errors_name_everything_once() -> None:
 
 
 def answers(*parts: bytes) -> Connection:
-    """A connection whose other end says this, in these parts, and is closed."""
+    """Returns a connection whose peer sends these parts and then closes."""
     near, far = socket.socketpair()
 
     def speak() -> None:

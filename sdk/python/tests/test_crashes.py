@@ -1,4 +1,4 @@
-"""Many runs while workers and the server are killed: none is lost, and what was kept does not run again."""
+"""Many runs while workers and the server are killed: none is lost, and no saved step runs again."""
 
 import os
 import signal
@@ -10,7 +10,7 @@ from conftest import Start, server_of
 from flowfabric import App, Task
 
 RUNS = int(os.environ.get("FLOWFABRIC_RUNS", "100"))  # with 10,000 it takes minutes
-KILLS = max(6, RUNS // 100)  # of a worker or the server, in turns
+KILLS = max(6, RUNS // 100)  # alternating between a worker and the server
 THREADS = 4
 
 PROGRAM = f"""
@@ -48,7 +48,7 @@ def test_nothing_is_lost(start: Start, tmp_path: Path) -> None:
             time.sleep(0.005)
         if kill % 2:
             os.kill(server_of(tmp_path), signal.SIGKILL)
-            assert runs[0].state  # this call starts another one
+            assert runs[0].state  # this call starts a new server
         else:
             worker.kill()
             worker = start(PROGRAM)
@@ -63,5 +63,5 @@ def test_nothing_is_lost(start: Start, tmp_path: Path) -> None:
         (kept if what == "kept" else did)[step] += 1
     assert len(did) == RUNS * 3
     repeated = sum(did.values()) - len(did)
-    assert repeated <= KILLS * THREADS  # what was under way
+    assert repeated <= KILLS * THREADS  # the steps that were in progress
     print(f"{RUNS} runs, {KILLS} kills, {sum(did.values())} effects, {repeated} of them repeated, none that was kept")

@@ -1,4 +1,4 @@
-"""Tasks that the calendar starts, through a change of clocks."""
+"""Scheduled tasks across a DST transition."""
 
 import pytest
 from flowfabric import App, AsyncTask, BadValue, FlowFabricError, Task, TestApp
@@ -25,7 +25,7 @@ test = TestApp(app, start="2027-03-26T07:30:00Z")  # a Friday; clocks change on 
 def test_they_begin_when_clocks_say_so() -> None:
     with test:
         test.advance(days=3)
-        assert clean.run(7) == 7  # the task is as it was
+        assert clean.run(7) == 7  # the task is unchanged
     assert began[:-1] == [
         "report Fri 08:00",
         "clean Sat 00:00",

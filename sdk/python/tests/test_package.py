@@ -1,4 +1,4 @@
-"""The package in an empty environment, from a wheel and from a git URL, far from this checkout.
+"""The package in an empty environment, from a wheel and from a git URL, outside this checkout.
 
 With the programs of the build that is tested; FLOWFABRIC_WHEEL names a finished wheel instead.
 """
@@ -24,7 +24,7 @@ Install = Callable[..., Path]
 
 @pytest.fixture
 def install(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Install:
-    """Makes an environment with what pip is told to install, and nothing from elsewhere; returns its `bin`."""
+    """Creates an environment with only the given packages, and returns its `bin` directory."""
     programs = str(Path(os.environ.get("FLOWFABRIC_SERVER", "")).parent)
     for variable in ("FLOWFABRIC_SERVER", "PYTHONPATH"):
         monkeypatch.delenv(variable, raising=False)

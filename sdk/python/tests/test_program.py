@@ -53,7 +53,7 @@ print("stopped")
 
 
 def wait_for_end(pattern: str) -> None:
-    """Of every process with this in its command line."""
+    """Waits until every process with this text in its command line has exited."""
     over = time.monotonic() + 60
     while time.monotonic() < over:
         if not processes(pattern):
@@ -67,8 +67,8 @@ def test_the_first_program_of_the_readme(start: Start, tmp_path: Path) -> None:
     process = start(program)
     assert process.communicate()[0] == "paid 4200 with visa\n" * 2  # mailed, and the result
     assert process.returncode == 0
-    wait_for_end(str(tmp_path))  # the server goes with its last user
-    assert start(program).communicate()[0] == "paid 4200 with visa\n"  # the result alone: all is kept
+    wait_for_end(str(tmp_path))  # the server exits after its last user
+    assert start(program).communicate()[0] == "paid 4200 with visa\n"  # only the saved result
 
 
 def test_killed_between_steps(start: Start, tmp_path: Path) -> None:
@@ -181,7 +181,7 @@ def test_two_processes_share_a_file(start: Start, tmp_path: Path) -> None:
     assert process.stdout.readline() == "begun\n"
     run = App(tmp_path / "shop.db").find("1")
     process.terminate()
-    assert run.result() is None  # its starter has gone, the server has not
+    assert run.result() is None  # the server outlives the process that started it
 
 
 NEWER = """
@@ -278,7 +278,7 @@ def test_a_server_that_is_killed_during_startup(tmp_path: Path, monkeypatch: pyt
 def test_no_server_at_the_url() -> None:
     import socket
 
-    with socket.socket() as taken:  # bound and not listening: nobody answers there
+    with socket.socket() as taken:  # bound but not listening, so connections fail
         taken.bind(("127.0.0.1", 0))
         app = App(f"http://127.0.0.1:{taken.getsockname()[1]}")
         app.client.patience_s = 0

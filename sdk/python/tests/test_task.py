@@ -1,4 +1,4 @@
-"""Steps, waits and children, by the clock of a TestApp."""
+"""Steps, waits and children, under the clock of a TestApp."""
 
 import asyncio
 import datetime
@@ -94,7 +94,7 @@ def test_a_step_that_is_not_asked_for_is_unused(test_app: TestApp) -> None:
 
 def test_signal_and_approval(test_app: TestApp) -> None:
     run = ship.submit()
-    run.signal("shipped", Shipment(42))  # before anybody waits
+    run.signal("shipped", Shipment(42))  # before the run waits for it
     test_app.advance(days=6)
     run.approve("ship")
     assert run.result() == "parcel 42"
@@ -123,7 +123,7 @@ def fragile(task: Task) -> str:
     except StepFailed as failed:
         assert (failed.category, failed.reason.splitlines()[0]) == ("ValueError", "ValueError: no")
         task.step("compensate", note, "compensate")
-    task.sleep("pause", "1h")  # in the pass after it, the step fails at once
+    task.sleep("pause", "1h")  # in the next invocation, the step fails immediately
     return "answered"
 
 
@@ -216,7 +216,7 @@ def letters(task: Task, photo: str) -> int:
 def test_waits_on_threads_begin_at_once(test_app: TestApp) -> None:
     run = asks_both.submit(["a", "bc"])
     over = time.monotonic() + 60
-    while len(test_app.connect().call("list_waits").body["waits"]) < 2:  # nobody has answered yet
+    while len(test_app.connect().call("list_waits").body["waits"]) < 2:  # not answered yet
         assert time.monotonic() < over
         time.sleep(0.01)
     run.approve("bob")
@@ -239,7 +239,7 @@ def test_swallowed_unwinding_does_no_harm(test_app: TestApp) -> None:
     run = swallows.submit()
     test_app.advance("2h")
     assert run.result() == "in time"
-    over = time.monotonic() + 10  # the thread of the first pass may be later than the second pass
+    over = time.monotonic() + 10  # the first invocation's thread may outlast the second invocation
     while not done and time.monotonic() < over:
         time.sleep(0.01)
     assert done == ["swallowed"]
@@ -355,7 +355,7 @@ def test_nobody_waits_for_a_clock_that_stands(monkeypatch: pytest.MonkeyPatch, t
     assert run.result() == "refunded"
     asked = ship.submit()
     test_app.advance(seconds=1)
-    threading.Timer(0.5, asked.reject, ["ship"]).start()  # it has a timeout, and needs no clock all the same
+    threading.Timer(0.5, asked.reject, ["ship"]).start()  # despite its timeout, the clock needn't move
     assert asked.result() == "rejected"
     monkeypatch.setattr("flowfabric.run.ROUND_MS", 20)
     forgotten = ship.submit()

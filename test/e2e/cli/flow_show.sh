@@ -1,5 +1,5 @@
 #!/bin/sh
-# ff flow show reads the members of a flow a page at a time, whoever lies between them, and a chain of any length.
+# ff flow show pages through a flow's runs, even with unrelated runs between them, and handles a chain of any length.
 . "$SOURCE_DIR/test/e2e/lib.inc"
 export FF_URL=sqlite:flows.db
 chain=11111111-1111-4111-8111-111111111111
@@ -22,7 +22,7 @@ json.dump(ids, open("ids", "w"))' || fail 'not the flow as it is'
 }
 shown
 
-# twenty executions of nobody's behind each of the first members
+# twenty unrelated runs after each of the flow's first runs
 python3 -c 'import json
 def behind(id, n):
     head, tail = id.rsplit("-", 1)

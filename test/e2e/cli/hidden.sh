@@ -1,9 +1,9 @@
 #!/bin/sh
-# A password in a URL on the command line: whoever lists the processes of the machine does not see it, and the store still does.
+# A password in a URL on the command line is hidden from the process list, but still reaches the store.
 . "$(dirname "$0")/../lib.inc"
 : "${FFSERVER:?FFSERVER must be the path of ff-server}"
 
-# A server of any kind that never answers: says its port, then the first bytes of each who comes.
+# A server that never responds. It prints its port, and then the first bytes from each client.
 cat >silent.py <<'PY'
 import socket
 listener = socket.create_server(("127.0.0.1", 0))
@@ -20,7 +20,7 @@ port=$(head -n 1 heard)
 
 called() { [ "$(lines heard)" -gt "$1" ]; }
 
-# hides PROGRAM ARGS…: it runs, has called, and its arguments name the store without the password.
+# hides PROGRAM ARGS…: the program runs and connects, and its arguments show the store without the password.
 hides() {
   callers=$(lines heard)
   "$@" >out 2>err &

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Whoever starts us: with signals ignored, as the first process of a container, with a log that nobody reads any more.
+# Unusual ways to start ff: with signals ignored, as a container's first process, and with a log whose reader is gone.
 . "$(dirname "$0")/../lib.inc"
 : "${FFSERVER:?FFSERVER must be the path of ff-server}"
 
@@ -12,13 +12,13 @@ signal.signal(getattr(signal, sys.argv[1]), signal.SIG_IGN)
 os.execvp(sys.argv[2], sys.argv[2:])
 PY
 there() { [ -e "$1" ]; }
-goes_on() { # NAME: its command has begun; the hangup ends neither
+goes_on() { # NAME: once its command has started, a hangup must stop neither process
   until_true 60 there "$1.up" || fail "$1: the command did not start"
   kill -HUP $pid
   touch "$1.go"
   until_true 60 there "$1.done" || fail "$1: the hangup ended the command"
 }
-# What a command is given: HUP ignored as for us, PIPE and CHLD as usual.
+# A command inherits an ignored HUP, and gets the defaults for PIPE and CHLD.
 cat >task.sh <<'SH'
 touch "$1.up"
 while [ ! -e "$1.go" ]; do sleep 0.05; done
@@ -56,7 +56,7 @@ kill -TERM $pid
 wait $pid || fail "ff work ended with $?"
 unset FF_URL
 
-# ---- the keyboard's INT is not for what a shell has started with `&`; one that is sent to it is ----
+# ---- a job started with `&` ignores the keyboard's INT, but not an INT that is sent to it ----
 echo 'touch up; sleep 60' >int.txt
 "$FF" run int.txt >run.out 2>run.err &
 pid=$!
@@ -79,7 +79,7 @@ kill -TERM $pid
 wait $pid || fail "ff dev ended with $?"
 
 # ---- the first process of a container ----
-first="unshare -pf --kill-child --mount-proc" # words, so that what runs in the background is itself
+first="unshare -pf --kill-child --mount-proc" # not a function, so that the background job is unshare itself
 if $first true 2>/dev/null; then
   export FF_URL="sqlite:$work/first.db"
   for i in 1 2 3; do "$FF" submit any --lane lane >/dev/null || fail "submit $i"; done

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A store that does not answer holds no verb for its usual 30 s when --timeout says less.
+"""With a shorter --timeout, no command waits the usual 30 s for an unresponsive store.
 
 usage: timeouts.py STORE     postgres or valkey
 """
@@ -29,7 +29,7 @@ SELECT format('LOCK own.%I', tablename) FROM pg_tables WHERE schemaname = 'own' 
 
 @contextlib.contextmanager
 def silenced(url: str) -> Iterator[None]:
-    """It takes connections, and answers nothing about its records."""
+    """Makes the store accept connections, but not respond to reads of its records."""
     if url.startswith("valkey"):
         with socket.create_connection(("127.0.0.1", urllib.parse.urlsplit(url).port)) as server:
             server.sendall(b"CLIENT PAUSE 600000 ALL\r\n")
@@ -46,7 +46,7 @@ def silenced(url: str) -> Iterator[None]:
 
 
 def main() -> int:
-    """Each ends with the code of a store that cannot be reached, and leaves nothing."""
+    """Each command must exit with the code for an unreachable store, and leave nothing behind."""
     os.environ["FF_DEV_MODE"] = "1"
     with empty_store(sys.argv[1]) as (url, work):
 

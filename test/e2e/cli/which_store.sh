@@ -1,5 +1,5 @@
 #!/bin/sh
-# Which store a verb works on when none is named: the one served here, else this directory's own, else the default file.
+# Which store a command uses when none is named: the one served here, else this directory's own, else the default file.
 . "$SOURCE_DIR/test/e2e/lib.inc"
 unset FF_DATA_DIR XDG_STATE_HOME
 HOME="$work/home of ann"
@@ -7,7 +7,7 @@ mkdir -p "$HOME" one two
 own=sqlite:.flowfabric/flowfabric.db
 usual="$HOME/.local/state/flowfabric/flowfabric.db"
 
-# ---- no store here: the default file, from any directory; who finds nothing says where ----
+# ---- without a store here, any directory uses the default file; a failed lookup names the store ----
 cd one || exit 1
 expect 5 list
 has err "$usual"
@@ -20,7 +20,7 @@ has err "no matching runs in sqlite:$usual"
 expect 0 -q list --kind none
 equal "$(cat err)" '' 'notes of -q'
 
-# ---- what `ff run` made here is found by verbs without a flag; the other store is told of as it can be copied ----
+# ---- commands find the store of `ff run` without a flag, and mention the other store in a form to copy ----
 echo 'echo hi' >jobs.txt
 expect 0 run jobs.txt
 expect 0 list
@@ -35,7 +35,7 @@ expect 0 submit second
 second=$(cat out)
 expect 0 list --url "$own"
 has out "$second"
-expect 0 get "$first" # an id is looked for in all of them
+expect 0 get "$first" # an ID is looked up in every store
 expect 3 get '{fp:7}:550e8400-e29b-41d4-a716-446655440000'
 has err "$own"
 has err "$usual"
@@ -47,7 +47,7 @@ has err "$usual"
 cd ../one || exit 1
 expect 3 get "$second"
 
-# ---- a wait says that nobody works; it ends with a worker that names no store either ----
+# ---- a wait reports that no worker is running, and ends with a worker that names no store either ----
 "$FF" submit greet --lane mail --wait >waited 2>wait.err &
 waiter=$!
 ids="$ids $waiter"
@@ -61,9 +61,9 @@ equal "$(cat waited)" sent
 kill $worker
 wait $worker
 
-# ---- what `ff dev` serves here comes first, also from memory; a killed one counts for nothing ----
+# ---- the store that `ff dev` serves here comes first, even in memory; a killed `ff dev` is ignored ----
 cd ../two || exit 1
-: >said # of the last one
+: >said # clear the previous output
 "$FF" dev --memory --port 0 >said 2>noted &
 dev=$!
 ids="$ids $dev"
@@ -82,12 +82,12 @@ wait $dev 2>/dev/null
 expect 0 list
 has out "$second"
 
-# ---- a list beside ff dev on another store names the command that shows what has run here, though it has ended ----
+# ---- while ff dev serves another store, a list names the command that shows this directory's finished runs ----
 mkdir ../four
 cd ../four || exit 1
 echo 'echo hi' >jobs.txt
 for other in --memory --file=my.db; do
-  : >said # of the last one
+  : >said # clear the previous output
   "$FF" dev "$other" --no-demo --port 0 >said 2>noted &
   dev=$!
   ids="$ids $dev"
@@ -107,8 +107,8 @@ for other in --memory --file=my.db; do
 done
 cd ../two || exit 1
 
-# ---- lines of a job file run beside ff dev, and go on without it ----
-: >said # of the last one
+# ---- a job file runs concurrently with ff dev, and continues without it ----
+: >said # clear the previous output
 "$FF" dev --no-demo --port 0 >said 2>noted &
 dev=$!
 ids="$ids $dev"
@@ -123,11 +123,11 @@ wait $dev
 expect 0 run jobs.txt
 has out '2 finished earlier'
 
-# ---- from another directory: what ff dev serves is told of ----
+# ---- commands in another directory mention the store that ff dev serves ----
 mkdir -p ../five/inner ../six
 cd ../five || exit 1
 for store in --memory --file=my.db; do
-  : >said # of the last one
+  : >said # clear the previous output
   "$FF" dev "$store" --port 0 >said 2>noted &
   dev=$!
   ids="$ids $dev"
@@ -184,7 +184,7 @@ if [ "$(id -u)" = 0 ] && command -v setpriv >/dev/null; then
     has ../out bobs
   fi
 fi
-# ---- a state directory that is named from here: who reads looks where who writes has written ----
+# ---- a relative state directory: readers and writers use the same store ----
 mkdir "$work/relative" && cd "$work/relative" || exit 1
 XDG_STATE_HOME=state "$FF" submit job >id 2>../err || fail 'not submitted'
 XDG_STATE_HOME=state "$FF" list >../out 2>../err || fail 'no list'

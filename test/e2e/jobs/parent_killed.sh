@@ -1,5 +1,6 @@
 #!/bin/sh
-# A command that kills its parent takes the others of `ff work` along once; they go on at once and together, and its worker lives.
+# A command that kills its parent interrupts the other commands of `ff work` only once. They resume immediately and
+# concurrently, and the worker then survives.
 . "$SOURCE_DIR/test/e2e/lib.inc"
 export FF_URL="sqlite:$work/jobs.db"
 cat >task.sh <<'EOF'

@@ -1,12 +1,13 @@
 #!/bin/sh
-# ff run and ff flow run are killed in the middle and started again with the clock set back: what has ended stays ended, failures
-# too, what was interrupted and what is left runs.
+# ff run and ff flow run are killed halfway and restarted with the clock set back. Finished work stays finished,
+# including failures. Interrupted and remaining work runs.
 . "$(dirname "$0")/../lib.inc"
 command -v cc >/dev/null || exit 77
 cc -shared -fPIC -o clock.so "$SOURCE_DIR/test/released/clock.c" -ldl || fail 'clock.c does not compile'
 both_wait() { grep -qx 7 log && grep -qx 8 log; }
 
-# goes_on VERB… FILE: it has twelve pieces of work, two at once; 7 and 8 wait for the file go, 4 fails for good.
+# goes_on COMMAND… FILE: FILE has twelve jobs, run two at a time. 7 and 8 wait for the file `go`, and 4 fails
+# permanently.
 goes_on() {
   rm -f log go
   : >log

@@ -1,12 +1,12 @@
 #!/bin/sh
-# Where a job file is run from and where its directory goes do not matter: what has completed does not run again.
+# Completed lines don't run again, wherever a job file is run from and wherever its directory is moved.
 . "$(dirname "$0")/../lib.inc"
 
 log=$work/log
 mkdir -p one/jobs two
 echo "echo jobs >>$log" >one/jobs/jobs.txt
 printf 'steps:\n  a: {run: "echo flow >>%s"}\n' "$log" >one/flow.yaml
-# begin DIRECTORY: both files are run there, as often as one likes.
+# begin DIRECTORY: runs both files there, and can be repeated.
 begin() {
   cd "$work/$1" || exit 1
   expect 0 run jobs/jobs.txt
@@ -33,7 +33,7 @@ cd "$work/copied" || exit 1
 expect 0 list --run jobs/jobs.txt -o jsonl
 equal "$(lines out)" 1
 
-# a store of a release that did not write down where its directory was: the keys of its lines tell
+# an older release didn't save the directory's path, so it is derived from the keys of the lines
 cd "$work" || exit 1
 rm copied/.flowfabric/origin
 mv copied old
@@ -65,11 +65,11 @@ mv "$work/both" "$work/gone"
 cd "$work/gone/inner" || exit 1
 expect 0 run ../beside.txt
 has out '1 finished earlier'
-mv ../beside.txt ../renamed.txt # is new, and that is said whatever the options
+mv ../beside.txt ../renamed.txt # counts as a new file, which is reported regardless of the options
 expect 0 -q run ../renamed.txt
 has err 'already ran from another path'
 
-# in a store of several directories equal files are several; whoever renames one is told
+# a store that several directories share keeps identical files separate, and renaming one prints a note
 cd "$work" || exit 1
 mkdir a b
 echo "echo shared >>$log" | tee a/jobs.txt >b/jobs.txt

@@ -1,11 +1,12 @@
 #!/bin/sh
-# ff step: a script whose parts run once, however often it is killed and run again. Each effect is a line in a file.
+# ff step: a script's saved steps don't run again, however often it is killed and restarted. Each effect is a line in a
+# file.
 . "$(dirname "$0")/../lib.inc"
 : >effects
 rows() { "$FF" -q list --run "$1" --all -o jsonl >rows.jsonl || fail 'no list'; }
 effects() { equal "$(grep -c "^$1" effects)" "$2" "effects of $1"; }
 
-# The runner is killed between two steps; the next run goes on behind what is kept.
+# The runner is killed between two steps. The next run resumes after the saved steps.
 cat >order.sh <<'EOF'
 set -e
 id=$(ff step order -- sh -c 'echo order >>effects; echo 4711')
@@ -33,7 +34,7 @@ id=$(json rows.jsonl '["execution_id"]')
 expect 0 result "$id"
 equal "$(cat out)" "$(printf 'paid\norder 4711')" 'output of the second pass'
 
-# What people see of it.
+# How the steps are displayed.
 expect 0 steps "$id"
 equal "$(awk 'NR > 1 { print $1, $2 }' out | tr '\n' ' ')" 'order - pay - mail ann mail bob mail eve ' 'steps'
 has out 4711
@@ -46,7 +47,8 @@ expect 0 get "$id"
 has out '5 saved'
 expect 3 steps '{fp:7}:550e8400-e29b-41d4-a716-446655440000'
 
-# A failed try is made again, and nothing of it reaches a variable; the last failure is kept with its output and code.
+# A failed attempt is retried, and its output never reaches a variable. The last failure is saved with its output and
+# exit code.
 cat >fails.sh <<'EOF'
 value=$(ff step flaky --retries 1 -- sh -c 'echo flaky >>effects; echo value; [ -e once ] || { touch once; exit 3; }')
 bad=$(ff step bad --retries 0 -- sh -c 'echo bad >>effects; echo half; [ -e mended ] || exit 7')
@@ -72,7 +74,7 @@ expect 0 run fails.txt --retry-failed
 effects flaky 2
 effects bad 2
 
-# Who has done more behind a failed step says what becomes of that.
+# If more steps ran after a failed step, the user must choose what happens to them.
 cat >behind.sh <<'EOF'
 ff step broken --retries 0 -- sh -c 'echo broken >>effects; [ -e whole ] || exit 7'
 code=$?
@@ -92,7 +94,7 @@ expect 0 run behind.txt
 effects broken 2
 effects refund 2
 
-# Several at once; bytes as they are, in both passes; more than is kept fails for good.
+# Concurrent steps. Output bytes are unchanged in both invocations, and oversized output fails permanently.
 cat >bytes.sh <<'EOF'
 for i in 1 2 3; do
   ff step part --key $i -- sh -c "echo part >>effects; head -c 300000 /bin/sh" >part.$i.$FF_ATTEMPT &
@@ -110,7 +112,7 @@ expect 0 run bytes.txt
 effects part 3
 effects much 1
 
-# A log has the output while the step runs.
+# A log receives the output while the step runs.
 cat >talks.sh <<'EOF'
 ff step talk -- sh -c 'echo first words; while [ ! -e heard ]; do sleep 0.05; done; echo last words'
 EOF
@@ -123,7 +125,7 @@ until_true 60 heard || fail "nothing is shown: $(cat run.out)"
 touch heard
 wait $runner || fail "ff run ended with $?"
 
-# Standard input is empty unless it is asked for; a refused step runs nothing.
+# Standard input is empty unless requested. A rejected step runs nothing.
 long=$(printf '%0129d' 0)
 cat >refused.sh <<EOF
 printf 'a line' | ff step reads --stdin -- cat
@@ -148,7 +150,7 @@ expect 2 step name -- sh -c 'echo refused >>effects'
 has err 'must be called from a command started by'
 effects refused 0
 
-# Who is told to end has not failed: the step is done by the next run.
+# A step that is asked to stop has not failed, so the next run executes it.
 cat >ended.sh <<'EOF'
 ff step long -- sh -c 'echo long >>effects; [ -e enough ] || { touch under_way; sleep 600; }'
 EOF
@@ -166,7 +168,7 @@ equal "$(cat out)" '[]' 'steps of a command that was ended'
 expect 0 run ended.txt
 effects long 2
 
-# In a flow, and for a worker beside the store's owner.
+# In a flow, and in a worker that doesn't own the store.
 cat >flow.yaml <<'EOF'
 steps:
   a:

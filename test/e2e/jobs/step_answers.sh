@@ -1,6 +1,6 @@
 #!/bin/sh
-# What a script hears from its steps and waits, and what people are told of them.
-# shellcheck disable=SC2016 # backquotes are part of what is said
+# What steps and waits return to a script, and what they print for the user.
+# shellcheck disable=SC2016 # backquotes are part of the messages
 . "$(dirname "$0")/../lib.inc"
 export FF_URL="sqlite:$work/work.db"
 # Runs the script on standard input as the one line of a file of that name; its execution is $id.
@@ -14,7 +14,7 @@ line() {
   id=$(json row.json '["execution_id"]')
 }
 
-# Only a yes is a yes. An answer that comes late serves no other question.
+# Only a yes approves. A late answer is not applied to another question.
 line answers 0 <<'EOT'
 i=0
 for answer in yes Yes true '"ok"' no No '{"approved":false}' nope ''; do
@@ -46,7 +46,7 @@ EOT
 expect 0 result "$id"
 equal "$(grep -c 'cannot wait inside ff step' out) $(grep -c 'code 2' out)" '3 3'
 
-# A time-out takes no retry from the execution. A step has as many as that, unless it says otherwise.
+# A timeout doesn't use one of the run's retries. By default, a step has as many retries as the run.
 line timeout 0 <<'EOT'
 ff receive x --timeout 100ms || true
 [ -e second ] || { touch second; exit 1; }
@@ -62,7 +62,7 @@ ff step primary -- sh -c 'echo primary >>calls; exit 1' || echo fallback >>calls
 EOT
 equal "$(xargs <calls)" 'primary fallback' calls
 
-# The replay that is suggested can be typed, for a step with a key too.
+# The suggested replay command works, including for a step with a key.
 line keyed 1 --retries 0 <<'EOT'
 ff step mail --key "ann's" -- test -e whole
 code=$?
@@ -77,7 +77,7 @@ eval "\"\$FF\" $suggested" >out 2>err || fail "ff $suggested"
 touch whole
 expect 0 run keyed.txt
 
-# A step that the script asks for no more is shown as unused.
+# A step that the script no longer calls is shown as unused.
 line renamed 0 <<'EOT'
 ff step stays -- true
 [ -e renamed ] || { ff step old -- touch renamed; exit 1; }

@@ -1,5 +1,6 @@
 #!/bin/sh
-# ff sleep, ff ask and ff receive: a script that waits holds nothing, and goes on behind its steps, runner or not.
+# ff sleep, ff ask and ff receive: a waiting script holds no resources and needs no runner. It resumes after its saved
+# steps.
 . "$(dirname "$0")/../lib.inc"
 : >effects
 effects() { equal "$(grep -c "^$1" effects)" "$2" "effects of $1"; }
@@ -12,7 +13,7 @@ start() {
   ids="$ids $runner"
 }
 
-# Neither a pipe, nor a subshell, nor a trap hides the wait. What runs beside it may finish.
+# A wait works inside a pipe or a subshell, and despite a trap. Concurrent steps may finish.
 cat >order.sh <<'EOF'
 trap 'echo trapped >>effects' TERM
 ff step order -- sh -c 'echo order >>effects'
@@ -40,7 +41,7 @@ line=$(sed -n 's/^ *ff send/send/p' run.out | sed 's/ANSWER/"yes, do"/') # the c
 kill -9 $runner
 wait $runner 2>/dev/null
 
-# Answered while nobody works; signals that come early are kept in their order.
+# Answered while no worker is running. Early signals are buffered in order.
 eval "\"\$FF\" $line" >out 2>err || fail "the printed command does not work: ff $line"
 has out resumed
 expect 0 send "$id" shipped one --key 1
@@ -58,7 +59,7 @@ equal "$(json out '["total_attempt_count"]')" 1 'attempts'
 expect 0 steps "$id"
 has out timed_out
 
-# Asked to end, a script hears it from its next step, at work or asleep, and cleans up.
+# A running or sleeping script receives a cancellation request at its next step, and cleans up.
 cat >asked.sh <<'EOF'
 touch "begun.$1"
 [ "$1" != sleeps ] || ff sleep rest 1h
@@ -88,7 +89,7 @@ for what in works sleeps; do
   rows $what.txt
   equal "$(json rows.jsonl '["public_state"]')" cancelled "who $what"
 done
-effects 'heard 143' 4 # twice each: a sleep gives the task back
+effects 'heard 143' 4 # twice each, because a sleep releases the task
 effects refund 2
 
 # A retry would reuse the results that the refund has undone, so it warns.

@@ -1,6 +1,6 @@
 #!/bin/sh
-# What operators see of a server at work: operations, work by namespace, kind and lane, the store's room; and that the dashboard
-# and the alerts in packaging/ ask for what there is.
+# The metrics of a working server: operations, runs by namespace, kind and lane, and the store's capacity. The dashboard
+# and alerts in packaging/ must use only metrics that exist.
 . "$(dirname "$0")/../lib.inc"
 : "${FFSERVER:?FFSERVER must be the path of ff-server}"
 packaging=$SOURCE_DIR/packaging
@@ -8,12 +8,12 @@ packaging=$SOURCE_DIR/packaging
 start_server --store-url sqlite:a.db
 url=http://127.0.0.1:$port
 export FF_URL="$url"
-# post OPERATION ARGUMENTS: the answer in ./out
+# post OPERATION ARGUMENTS: writes the response to ./out
 post() { curl -sS -H 'Content-Type: application/json' -d "$2" "$url/v1/ops/$1" >out || fail "$1 was not answered"; }
 # told SAMPLE VALUE
 told() { grep -qxF -e "$1 $2" told || fail "$1 is not $2 but: $(grep -F -e "${1%%\{*}" told | grep -v _bucket | head -n 20)"; }
 
-# ---- one execution that ends, one nobody takes, waits in vain, an error ----
+# ---- a finished run, an unclaimed run, waits that time out, and an error ----
 work='"lane_id":"mail","execution_kind":"say \"hi\"","namespace":"acme"'
 post submit "{$work}"
 post claim_task '{"lane_ids":["mail"],"worker_id":"w","worker_instance_id":"w1","lease_ttl_ms":60000,"max_wait_ms":10000}'
@@ -39,10 +39,10 @@ told 'ff_operation_duration_seconds_count{operation="claim_task",wait="yes"}' 1
 told 'ff_operation_duration_seconds_count{operation="wait_execution",wait="yes"}' 2
 hasnt told 'ff_operation_errors_total{operation="wait_execution"'
 grep '^ff_operation_errors_total{operation="complete",code="[a-z_]*",status="4..".* 1$' told >/dev/null || fail 'the error is not counted'
-hasnt log error # nor is a wait one in the log
+hasnt log error # a wait is not logged as an error either
 for gauge in size free capacity; do grep -q "^ff_store_${gauge}_bytes [1-9]" told || fail "no $gauge of the store"; done
 
-# ---- what packaging/ asks for ----
+# ---- the metrics that packaging/ uses ----
 for file in grafana-dashboard.json alerts.yaml; do
   # Only Valkey reports its peak, and only a sharded store has shards.
   grep -o 'ff_[a-z0-9_]*' "$packaging/$file" | grep -v -e ff_store_peak_bytes -e ff_shard_unhealthy | sort -u >names

@@ -1,4 +1,4 @@
-"""prometheus.py SERVER PROMETHEUS PACKAGING: what is shipped for Prometheus, tried in one that scrapes.
+"""prometheus.py SERVER PROMETHEUS PACKAGING: tests the shipped dashboard and alerts in a real Prometheus.
 
 Each query of the dashboard and each side of an alert that compares has to give a value, but for those of what has not
 happened. Work that no worker takes has to set off its alert.
@@ -16,7 +16,7 @@ from urllib.parse import quote
 
 server, prometheus, packaging = int(sys.argv[1]), int(sys.argv[2]), Path(sys.argv[3])
 WAIT_S = 40
-# Of Valkey and shards; of refusals and failures of which there are none here.
+# Metrics of Valkey and shards, and of errors that don't occur in this test.
 NOT_HERE = re.compile(
     r'ff_store_peak_bytes|ff_shard_|status="429"|status=~"5|ff_(quota|budget)_hit|absent\(|ff_worker_at_capacity'
 )
@@ -24,7 +24,7 @@ over = threading.Event()
 
 
 def work() -> None:
-    """Executions come, are taken, kept and end; some fail, and some calls are wrong."""
+    """Generates runs that are submitted, claimed and finished, with some failures and some invalid calls."""
     connection = http.client.HTTPConnection("127.0.0.1", server, timeout=60)
 
     def ask(operation: str, **arguments: object) -> dict[str, dict[str, dict[str, object]]]:

@@ -1,4 +1,4 @@
-"""Random JSON through /v1/runs: runs.py PORT. Input and result must come back in the octets in which they were sent.
+"""Random JSON through /v1/runs: runs.py PORT. Input and result must come back byte for byte.
 
 runs.py --tables OPENAPI.json prints the routes with their members as doc/reference/http.md has them.
 """
@@ -29,7 +29,7 @@ def value(dice: random.Random, depth: int) -> str:
     items = [value(dice, depth - 1) for _ in range(dice.randrange(5))]
     if kind == 5:
         return "[" + space + ("," + space).join(items) + space + "]"
-    names = [dice.choice(TEXTS) for _ in items]  # one may stand twice
+    names = [dice.choice(TEXTS) for _ in items]  # may contain duplicates
     members = [f"{name}{space}:{space}{item}" for name, item in zip(names, items, strict=True)]
     return "{" + space + ("," + space).join(members) + space + "}"
 
@@ -59,7 +59,7 @@ def there_and_back(server: Client, text: str, member: str = "input") -> None:
     wanted = json.loads(text) if member == "text" else text
     if given != wanted.encode():
         sys.exit(f"a worker gets {given!r}, not {wanted!r}")
-    said = {"result_encoding": task["payload_encoding"]} if len(text) % 2 == 0 else {}  # nothing explains itself, too
+    said = {"result_encoding": task["payload_encoding"]} if len(text) % 2 == 0 else {}  # the encoding is optional
     server.operation("complete", handle=task["handle"], result_payload=task["input_payload"], **said)
     answer = server.ask("GET", f"/v1/runs/{run['id']}")
     if member == "text":

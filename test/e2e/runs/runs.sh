@@ -1,10 +1,10 @@
 #!/bin/sh
-# /v1/runs as people type it: curl against ff-server, with workers of every kind; what comes back is what was sent; what is wrong
-# is said in a sentence; tokens; the tables of doc/reference/http.md.
-# shellcheck disable=SC2016 # backquotes are part of what is said
+# /v1/runs through curl, against ff-server and workers of every kind. Covers round trips, error messages, tokens and the
+# tables of doc/reference/http.md.
+# shellcheck disable=SC2016 # backquotes are part of the messages
 . "$SOURCE_DIR/test/e2e/lib.inc"
 
-# type STATUS PATH CURL-ARGS…: the answer in ./out.
+# type_in STATUS PATH CURL-ARGS…: writes the response to ./out.
 type_in() {
   want=$1 path=$2
   shift 2
@@ -13,7 +13,7 @@ type_in() {
 }
 # without_ids FILE: the answer with ID for its id, and T for its times.
 without_ids() { sed 's/"id":"[0-9]*\.[0-9a-f-]*"/ID/; s/_at":[0-9]*/_at":T/g; s/_until":[0-9]*/_until":T/' "$1"; }
-# says TEXT: the refusal's `error`.
+# says TEXT: checks the response's `error`.
 says() { equal "$(json out '["error"]')" "$1"; }
 
 start_server --store-url "sqlite:$work/a.db"
@@ -43,7 +43,7 @@ expect 0 get "$(json out '["id"]')" -o jsonl
 has out '"lane_id":"l"'
 has out '"priority":9'
 
-# ---- an id without braces is one everywhere ----
+# ---- an ID without braces is accepted everywhere ----
 for verb in get state why attempts events steps tags input; do expect 0 $verb "$first"; done
 expect 0 call describe_execution "{\"execution_id\":\"$first\"}"
 old=$(json out '["execution"]["execution_id"]')
@@ -96,7 +96,7 @@ type_in 409 /order-7/signals/shipped -X POST
 # ---- everything comes back as it was sent ----
 python3 "$SOURCE_DIR/test/e2e/runs/runs.py" "$port" || fail 'something was changed on its way'
 
-# ---- what is wrong, and what was meant ----
+# ---- errors and suggestions ----
 refuse() {
   status=$1 body=$2
   type_in "$status" '' -d "$body"
@@ -162,7 +162,7 @@ has out '"task":"report","queue":"slow","kind":"report"'
 type_in 404 '/r/steps?task=other'
 type_in 200 '/r/cancel?task=report&kind=report' -X POST
 
-# ---- a key names one run of its kind, whatever its lane; every verb takes it ----
+# ---- a key identifies one run of its task in any queue, and every command accepts it ----
 type_in 200 '' -d '{"kind": "invoice", "key": "7", "lane": "a"}'
 invoice=$(json out '["id"]')
 type_in 200 '' -d '{"kind": "invoice", "key": "7", "lane": "b"}'
@@ -199,7 +199,7 @@ has out 'Content-Type: text/plain'
 curl -sSI "$FF_URL/v1/changes" >out
 has out 'Content-Type: application/x-ndjson'
 
-# ---- who hangs up, and a server that ends ----
+# ---- a client that disconnects, and a server that stops ----
 curl -sS -m 0.3 "$FF_URL/v1/runs" -d '{"kind": "nobody", "wait": "1h"}' >out 2>err && fail 'it has not waited'
 curl -sS "$FF_URL/v1/runs" -d '{"kind": "last", "wait": "1h"}' >last &
 waiting=$!
@@ -213,7 +213,7 @@ wait "$server" || fail "the server ended with $?: $(tail -n 20 log)"
 start_server --store-url "sqlite:$work/a.db"
 export FF_URL="http://127.0.0.1:$port"
 
-# ---- today's routes go on, and name what they ignore ----
+# ---- the older routes still work, and list the fields that they ignore ----
 curl -sSi "$FF_URL/v1/ops/submit" -H 'Content-Type: application/json' \
   -d '{"lane_id": "q", "kind": 1, "policy": "{\"retry_policy\": {\"retries\": 1}}"}' >out
 has out 'HTTP/1.1 200 OK'

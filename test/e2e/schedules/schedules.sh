@@ -1,5 +1,5 @@
 #!/bin/sh
-# ff schedule: made, listed, paused, run by hand and by the clock, and brought in line with a file.
+# ff schedule: creating, listing and pausing schedules, firing them manually and on time, and applying a file.
 . "$(dirname "$0")/../lib.inc"
 FF_URL=sqlite:work.db
 export FF_URL
@@ -32,7 +32,7 @@ expect 0 schedule backfill report --from 2h --until 1h # ago
 hasnt err warning
 expect 3 schedule get nothing
 
-# whoever works on the store starts the runs
+# any worker on the store starts the runs
 # shellcheck disable=SC2016 # for those shells
 "$FF" work ticks -- sh -c 'cat; echo "$FF_TAG_schedule" >>ran' >work.out 2>&1 &
 ids="$ids $!"

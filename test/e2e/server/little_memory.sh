@@ -1,10 +1,10 @@
 #!/bin/bash
-# A server with a gigabyte of address space refuses what it has no room for, and goes on. Sanitizers need more than that: this runs in the
-# release build.
+# A server with a gigabyte of address space rejects requests that don't fit, and keeps running. Sanitizers need more
+# than that, so this runs in the release build.
 . "$(dirname "$0")/../lib.inc"
 : "${FFSERVER:?FFSERVER must be the path of ff-server}"
 (ulimit -S -v 1000000 && "$FFSERVER" --version >/dev/null 2>&1) || exit 77
-export MALLOC_ARENA_MAX=2 # each reserves 64 MiB of addresses, which are what is limited here
+export MALLOC_ARENA_MAX=2 # each arena reserves 64 MiB of the limited address space
 for store in memory sqlite; do
   ulimit -S -v 1000000
   start_server --backend $store

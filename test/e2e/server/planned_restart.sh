@@ -11,13 +11,13 @@ seq 300 | sed 's/.*/echo & >>ran/' >jobs.txt
 "$FF" run jobs.txt -j 2 >run.out 2>run.err &
 run=$!
 ids="$ids $busy $run"
-# a server that nobody asks ends at once
+# an idle server exits immediately
 are_busy() { [ -s ran ] && [ -n "$("$FF" -q list --lane busy --limit 1 -o jsonl)" ]; }
 until_true 60 are_busy || fail "they do not begin: $(cat busy run.err)"
 sleep 1
 
 kill -TERM "$server"
-# balancers are told at once, and everybody else is served
+# load balancers see the drain immediately, while other clients are still served
 until_true 60 grep -q draining log || fail 'not draining'
 curl -s -i "$FF_URL/readyz" >out
 has out ' 503 '

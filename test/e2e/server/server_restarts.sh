@@ -1,5 +1,6 @@
 #!/bin/sh
-# A server that is killed and started again while commands run, and end while it is away: each has run once and ended once.
+# A server is killed and restarted while commands run, and they finish while it is down. Each runs once and finishes
+# once.
 . "$(dirname "$0")/../lib.inc"
 
 there() { [ -e "$1" ]; }

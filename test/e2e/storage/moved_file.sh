@@ -1,8 +1,8 @@
 #!/bin/sh
-# The SQLite file is moved or removed under a server: what was acknowledged is there once it is back.
+# The SQLite file is moved or removed under a server. Acknowledged writes must be there once the file is back.
 . "$(dirname "$0")/../lib.inc"
 
-# submit_until_refused: the ids of what was acknowledged go to ./acknowledged.
+# submit_until_refused: writes the IDs of acknowledged runs to ./acknowledged.
 submit_until_refused() {
   tries=0
   while "$FF" submit kind >out 2>err; do
@@ -37,13 +37,13 @@ mv served.db away.db
 submit_until_refused
 equal "$(grep -c 'warn .*moved or deleted' log)" 1 'lines of the log about it'
 
-# back while the server works: it goes on
+# moved back while the server is running, which then continues
 mv away.db served.db
 until_true 60 "$FF" submit kind >submitted 2>err || fail 'a file that is back takes nothing'
 cat submitted >>acknowledged
 all_are_there
 
-# back when it has ended
+# moved back after the server has exited
 mv served.db away.db
 submit_until_refused
 stop
@@ -52,7 +52,7 @@ mv away.db served.db
 start
 all_are_there
 
-# moved at rest, and ended before anybody writes: the log says so all the same
+# moved while idle, and stopped before any write: the log still reports the move
 sleep 1
 mv served.db away.db
 stop
@@ -71,7 +71,7 @@ mv kept.db served.db
 start
 all_are_there
 
-# moved, and its server killed: nobody makes a new store where its logs wait, whatever opens it
+# moved, and its server killed: no command may create a new store next to the remaining logs
 has_ended_checkpoint() { # since its server began
   python3 -c 'import sqlite3, sys
 rows = sqlite3.connect(sys.argv[1]).execute("SELECT value FROM meta WHERE name = \"log_beside\"")
@@ -100,7 +100,7 @@ unset FF_URL
 for left in none empty; do
   [ $left = none ] || : >served.db
   for verb in list 'submit kind' 'work default -- true' 'schema upgrade' doctor; do
-    # shellcheck disable=SC2086 # a verb and its arguments
+    # shellcheck disable=SC2086 # a command and its arguments
     refused 'was moved or deleted while in use' sqlite:served.db $verb
   done
   ! "$FFSERVER" --listen 127.0.0.1:0 --store-url sqlite:served.db >out 2>&1 || fail 'a server on nothing'
@@ -108,7 +108,7 @@ for left in none empty; do
 done
 refused 'was copied or moved while in use' sqlite:away.db submit kind
 
-# another file under that name gets nothing of that log
+# the log is not applied to another file with the same name
 expect 0 --url sqlite:other.db submit another
 cp other.db served.db
 refused 'is not the database that' sqlite:served.db list
@@ -118,7 +118,7 @@ mv away.db served.db
 start
 all_are_there
 
-# nor does its own backup
+# or to the store's own backup
 expect 0 backup --url sqlite:served.db saved.db
 until_true 20 write_and_see_checkpoint || fail 'no checkpoint'
 kill -9 "$server"

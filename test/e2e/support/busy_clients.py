@@ -1,7 +1,7 @@
-"""busy_clients.py PORT FILE: clients that keep their connections ask a server until FILE is there.
+"""busy_clients.py PORT FILE: clients send requests over persistent connections until FILE exists.
 
-Prints how often they were answered, and fails when a connection ended under a request. That nobody listens
-for a moment is no fault: nothing was asked then.
+Prints the number of responses, and fails if a connection closed during a request. Being unable to connect
+for a moment is not a failure, because no request was sent.
 """
 
 import http.client

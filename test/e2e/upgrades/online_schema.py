@@ -62,7 +62,7 @@ def build_index(postgres: Postgres, url: str) -> None:
 
 
 def direct_and_pooled(work: pathlib.Path) -> None:
-    """A new store starts raised. A role that doesn't own an older store is told what to run."""
+    """A new store starts raised. A role that doesn't own an older store gets the command to run."""
     postgres = Postgres(work)
     pooler = PgBouncer(work, postgres.port, "pool_mode = transaction")
     with running(postgres), running(pooler):

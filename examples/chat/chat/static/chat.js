@@ -38,7 +38,7 @@ function readStream(url) {
       if (JSON.parse(data).code === 'stream_diverged') [events, lastEventId] = [[], 0];
       close(false);
     });
-    // After a network error, EventSource reconnects and resumes by itself. After an HTTP error, it stays closed.
+    // After a network error, EventSource reconnects and resumes automatically. After an HTTP error, it stays closed.
     source.onerror = () => source.readyState === EventSource.CLOSED && close(false);
   });
 }

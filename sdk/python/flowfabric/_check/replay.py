@@ -50,7 +50,7 @@ class ReplayedStep(Step):
 class Replay(Invocation):
     on_step: Callable[[StepId], None] | None = None  # called before the function receives a step's outcome
     on_end: Callable[[], object] | None = None
-    ending = ""  # the command that would have ended the lease
+    ending = ""  # the command that would have released the lease
     result: str | None = None  # as JSON
     error: BaseException | None = None  # that left the task function, which includes a suspension
     conflict: tuple[Step, str] | None = None  # a stored step, and the kind that the function used it as

@@ -1,4 +1,4 @@
-"""A value as JSON, by what it is."""
+"""Converts a value to JSON according to its runtime type."""
 
 import base64
 import collections.abc
@@ -17,7 +17,7 @@ from .models import is_model, write_model
 
 Json: TypeAlias = Any  # None, bool, int, float, str, lists and dicts of these with str as keys
 
-PLAIN = {bool, int, str}  # are what their JSON is
+PLAIN = {bool, int, str}  # need no conversion
 
 in_own_field = contextvars.ContextVar("flowfabric.in_own_field", default=False)
 
@@ -69,14 +69,14 @@ def fields_of(value: Any, where: str) -> dict[str, Json]:
         if field.init:
             members[field.name] = to_json(getattr(value, field.name), f"{where}.{field.name}")
             continue
-        # What the class makes itself may be a lock, a link to its owner, or not there yet: it is made anew then.
+        # A field that the class initializes may be a lock, a link to its owner, or unset. It is then recreated.
         is_inner, token = in_own_field.get(), in_own_field.set(True)
         try:
             members[field.name] = to_json(getattr(value, field.name), f"{where}.{field.name}")
         except (BadValue, AttributeError):
             pass
         except RecursionError:
-            if is_inner:  # a circle is left out where it begins
+            if is_inner:  # a cycle is omitted at the field where it starts
                 raise
         finally:
             in_own_field.reset(token)

@@ -30,7 +30,7 @@ def dump_json(value: Any, where: str, annotation: Any = Any) -> str:
 
 
 def dump_and_read(value: Any, where: str, annotation: Any) -> tuple[str, Any]:
-    """Also what the check has read, or None. Unlike what load gives, it may hold subclasses of str and float."""
+    """Also returns the value that validation decoded, or None. Unlike load's, it may hold str and float subclasses."""
     try:
         written = to_json(value, where)
     except RecursionError:
@@ -40,7 +40,7 @@ def dump_and_read(value: Any, where: str, annotation: Any) -> tuple[str, Any]:
         read = from_json(written, annotation, where, value)
     except WouldChange:
         raise
-    except Exception:  # its reader is told: the value is kept, and a mended annotation can read it
+    except Exception:  # the reader gets the error; the value is saved, so a fixed annotation can read it
         read = None
     if annotation is not Any and type(annotation) is not type and has_type_variable(annotation):
         advice = "Type variables are not resolved, so wrap the call in a function with a concrete return annotation."
@@ -49,11 +49,11 @@ def dump_and_read(value: Any, where: str, annotation: Any) -> tuple[str, Any]:
 
 
 def dump_step(value: Any, where: str, annotation: Any) -> str:
-    """Without the members that load_step would take for a sign of change, as a dictionary may bring for a model."""
+    """Omits fields that load_step would mistake for a changed model, such as the extra keys of a dictionary."""
     if not may_be_model(annotation):
         return dump_json(value, where, annotation)
     data, read = dump_and_read(value, where, annotation)
-    with contextlib.suppress(Exception):  # its reader is told
+    with contextlib.suppress(Exception):  # the reader gets the error
         if has_model(read):
             kept = json.loads(data)
             read = from_json(json.loads(data), annotation, where)
@@ -66,7 +66,7 @@ def load_step(data: str, annotation: Any, where: str) -> Any:
     value, member = from_json(loads_compact(data), annotation, where), ""
     if not may_be_model(annotation):
         return value
-    with contextlib.suppress(Exception):  # a model that cannot be written does not show its members
+    with contextlib.suppress(Exception):  # the fields of a model that can't be encoded are unknown
         if has_model(value):
             member = renamed_member(json.loads(data), value, reader(annotation, where), where)
     if member:

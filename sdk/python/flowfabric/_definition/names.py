@@ -1,4 +1,4 @@
-"""What tasks and lanes may be called. One name that the server refuses would refuse a worker's claim for all tasks."""
+"""Valid task and queue names. One invalid name would make the server reject a worker's claim for all tasks."""
 
 import re
 import zlib
@@ -7,7 +7,7 @@ from collections.abc import Collection
 from ..errors import BadValue
 
 LANE = re.compile(r"[ -~]{1,64}")
-NAME_MAX = 256  # octets
+NAME_MAX = 256  # bytes
 
 
 def check_name(name: str) -> str:
@@ -44,7 +44,7 @@ def choose_queues(queues: Collection[str], lanes: Collection[str]) -> list[str]:
 
 
 def lane_of(name: str) -> str:
-    """The name of a task, or what is left of it in ASCII and a checksum."""
+    """Returns the task's name if it is a valid queue name, or else its ASCII part and a checksum."""
     if LANE.fullmatch(name):
         return name
     return f"{re.sub('[^ -~]', '_', name)[:55]}-{zlib.crc32(name.encode()):08x}"

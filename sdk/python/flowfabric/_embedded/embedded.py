@@ -1,4 +1,4 @@
-"""An ff-server of one's own: joined when it runs, started when it does not."""
+"""The embedded ff-server: joins a running server, or starts one."""
 
 import contextlib
 import fcntl
@@ -34,28 +34,28 @@ NOT_INHERITED = (
 )
 SHELL = "/bin/sh"
 MAX_STARTS = 3  # a server that exits without an error from its store may have been killed
-NAME_MAX = 80  # octets: with /proc/self/fd/N/ and .sock it must fit into the address of a socket
-NOBODY = (FileNotFoundError, ConnectionRefusedError)  # serves the file
+NAME_MAX = 80  # bytes; with /proc/self/fd/N/ and .sock, the name must fit in a socket address
+NOBODY = (FileNotFoundError, ConnectionRefusedError)  # no process serves the file
 
 child_servers: "list[subprocess.Popen[bytes]]" = []  # those started without a shell
 
 
 def use(lock: Path) -> int:
-    """Says that this process uses a server, until it ends; waits while an old one is ending."""
+    """Registers this process as a user of the server until it exits. Waits while an old server is stopping."""
     users = os.open(lock, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     fcntl.flock(users, fcntl.LOCK_SH)
     return users
 
 
 def start(store_url: str, lock: Path, log: Path, listen: str, settings: Mapping[str, str]) -> int:
-    """The port on which it listens. The caller holds the lock."""
+    """Returns the port that the server listens on. The caller must hold the lock."""
     environment = {
         name: value
         for name, value in os.environ.items()
         if name not in NOT_INHERITED and not name.startswith(NOT_INHERITED_PREFIXES)
     }
     environment |= {"FF_LOG": "warn,server=info", "FF_LOG_FORMAT": "text"}
-    environment |= {"FF_SHUTDOWN_GRACE_MS": "300", **settings}  # it ends when nobody is there
+    environment |= {"FF_SHUTDOWN_GRACE_MS": "300", **settings}  # it exits only when it has no users
     command = [*server_command(), "--listen", listen, "--users", str(lock)]
     if store_url.startswith(("sqlite:", "memory:")):
         command += ["--store-url", store_url]
@@ -111,7 +111,7 @@ class Embedded(Owner):
         begin_anew_in_children(self)
 
     def begin_anew(self) -> None:
-        self._lock = threading.Lock()  # the lock on the file is held together with the parent
+        self._lock = threading.Lock()  # the file lock is shared with the parent
 
     def connect(self, timeout_s: float) -> Connection:
         with self._lock:

@@ -1,4 +1,4 @@
-"""Where the server is: at a URL, or beside a file."""
+"""The server's location: a URL, or a socket next to a file."""
 
 import os
 import socket
@@ -24,11 +24,11 @@ class Place(Protocol):
     name: str
 
     def connect(self, timeout_s: float) -> Connection:
-        """A connection that is open. OSError: not now."""
+        """Returns an open connection. Raises OSError if the server is unavailable."""
         ...
 
     def terms(self) -> dict[str, str]:
-        """What another process needs for place_from."""
+        """Returns the value that another process passes to place_from."""
         ...
 
 
@@ -62,7 +62,7 @@ class Url:
 
 
 class Owner:
-    """The process that owns a file. It is not started when there is none."""
+    """The process that owns a file. This class never starts one."""
 
     def __init__(self, file: str) -> None:
         self.name = self.path = file
@@ -96,8 +96,8 @@ def place_from(terms: dict[str, str]) -> Place:
 
 
 def connect_file(path: str, timeout_s: float) -> Connection:
-    """Through the socket of the process that owns the file; only the file's user can reach it."""
-    folder = os.open(os.path.dirname(path), os.O_PATH | os.O_DIRECTORY)  # an address holds 107 octets of path
+    """Connects to the socket of the process that owns the file. Only the file's user can reach it."""
+    folder = os.open(os.path.dirname(path), os.O_PATH | os.O_DIRECTORY)  # an address holds a path of 107 bytes
     opened = socket.socket(socket.AF_UNIX)
     try:
         opened.settimeout(timeout_s)

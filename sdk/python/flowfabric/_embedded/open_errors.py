@@ -6,7 +6,7 @@ from pathlib import Path
 
 from ..errors import FlowFabricError, ServerAway
 
-LITTLE = 1 << 20  # octets: a new file needs about as much
+LITTLE = 1 << 20  # bytes; about what a new file needs
 
 TOO_OLD = "cannot be opened because the installed ff-server is too old"
 
@@ -45,7 +45,7 @@ def read_start_failure(log: str) -> StartFailed:
 
 
 def refusal(path: Path, said: str, store_code: str = "") -> FlowFabricError:
-    """said: the last line of ff-server."""
+    """`said` is the last line of ff-server's log."""
     for words, problem, advice in () if store_code == "store_full" else KNOWN:
         if words in said:
             return FlowFabricError(f"{path} {problem}", code="config", field="store", advice=advice)
@@ -56,7 +56,7 @@ def refusal(path: Path, said: str, store_code: str = "") -> FlowFabricError:
 
 
 def not_yours(path: Path, problem: OSError) -> FlowFabricError:
-    """Of the files that lie beside it."""
+    """Explains a failure to open the files next to the store."""
     advice = "make sure that its directory exists and is writable by this user"
     if isinstance(problem, PermissionError) and os.access(path.parent, os.W_OK):
         advice = "another user has opened this file, so run as that user or pass the URL of an ff-server to App"

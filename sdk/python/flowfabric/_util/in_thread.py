@@ -27,7 +27,7 @@ async def in_thread(function: Callable[[], R]) -> R:
             result.append(context.run(function))
         except BaseException as caught:
             problem = caught
-        with contextlib.suppress(RuntimeError):  # the loop was closed: nobody waits any more
+        with contextlib.suppress(RuntimeError):  # the loop was closed, so nothing is waiting
             loop.call_soon_threadsafe(settle, result, problem)
 
     threading.Thread(target=work, name="flowfabric-call", daemon=True).start()

@@ -208,7 +208,7 @@ export class IsolatedProcess {
   #enforceTimeout(id: string, timeoutFields: object): void {
     const [step, note] = [this.job?.[0].steps.get(id), this.#notes.get(id)];
     if (!step || !note) return;
-    // If the worker was blocked, the report that the step has ended is read before the immediate runs.
+    // If the worker was blocked, the report that the step has finished is read before the immediate runs.
     const killIfRunning = () => this.#notes.get(id) === note && this.#stopOverdueStep(id);
     const delayMs = Math.min(Math.ceil(timeLeftMs(step)) + 1, MAX_TIMER_MS);
     Object.assign(note, { timeoutFields, timer: setTimeout(() => setImmediate(killIfRunning), Math.max(delayMs, 0)) });

@@ -1,4 +1,4 @@
-// Reports to the server how a handler has ended.
+// Reports to the server how a handler ended.
 
 import { inInput, inStep } from "../client/encrypted-parts.js";
 import { BadValue, BudgetExceeded, CancelRequested, FlowFabricError, hasCode, StepFailed } from "../client/errors.js";

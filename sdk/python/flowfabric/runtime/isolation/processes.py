@@ -194,7 +194,7 @@ class Processes:
                 return
             self._usable.remove(process)
             self._starting.pop(process, None)
-            if process in self._idle:  # a process that dies by itself is replaced on demand, which cannot loop
+            if process in self._idle:  # a process that dies on its own is replaced on demand, which cannot loop
                 self._idle.remove(process)
             elif process.is_ready and not self._is_stopping:
                 self._start_process()

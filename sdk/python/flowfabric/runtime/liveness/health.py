@@ -73,4 +73,4 @@ class Health:
         if all(slots.is_usable() for slots in self._slots):
             self._usable_at = now
         self.is_stuck = now - self._usable_at > self._worker.grace_s
-        self._worker.fill_slots()  # abandoned calls may have returned, or a freeze may have ended
+        self._worker.fill_slots()  # abandoned calls may have returned, or a freeze may be over

@@ -237,7 +237,7 @@ class FunctionStep(Operation):
                 self.is_interruptible = True
                 self.check_result(machine, result)
 
-        self.is_interruptible = False  # until this attempt has ended
+        self.is_interruptible = False  # until this attempt has finished
         if self.limits:
             self.is_started = True
             machine.request("acquire", self.id, {"limits": list(self.limits), "attempt": self.attempt}, acquired)
