@@ -28,9 +28,7 @@ def work() -> None:
     connection = http.client.HTTPConnection("127.0.0.1", server, timeout=60)
 
     def ask(operation: str, **arguments: object) -> dict[str, dict[str, dict[str, object]]]:
-        connection.request(
-            "POST", f"/v1/ops/{operation}", json.dumps(arguments), {"Content-Type": "application/json"}
-        )
+        connection.request("POST", f"/v1/ops/{operation}", json.dumps(arguments), {"Content-Type": "application/json"})
         answer: dict[str, dict[str, dict[str, object]]] = json.loads(connection.getresponse().read())
         return answer
 
