@@ -33,7 +33,7 @@ struct ff_calendar_time {
  *
  * `@yearly`, `@monthly`, `@weekly`, `@daily` and `@hourly` have their usual cron meanings. An interval such as `every
  * 90s` (units `s`, `m`, `h`, `d`) is counted from the Unix epoch, so every machine computes the same times. See
- * doc/reference/cron.md for the full syntax.
+ * doc/guides/schedules.md for the full syntax.
  *
  * `zone` is an IANA time zone name, such as `Europe/Berlin`, and defaults to UTC. A leading `CRON_TZ=ZONE` or `TZ=ZONE`
  * in the expression also sets the time zone. In that case, `zone` must be absent, UTC or the same zone.

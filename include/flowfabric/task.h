@@ -1,5 +1,5 @@
 /*
- * Task definitions and the workers that register them. See doc/reference/tasks.md.
+ * Task definitions and the workers that register them. See doc/guides/workers.md.
  *
  * A worker registers its tasks when it starts. The engine then applies a task's current definition to every run of the
  * task, however the run was submitted. Settings in the submission take precedence.

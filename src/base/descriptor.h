@@ -1,16 +1,14 @@
 /*
- * Descriptors 0 to 2 belong to the program: what is open there in their place would be sent all that it
- * prints. A program may run with any of them closed.
+ * Keeps the library off descriptors 0 to 2. A program may run with any of them closed, and a file that the library
+ * opened in that position would receive everything that the program prints.
  */
 #ifndef BASE_DESCRIPTOR_H
 #define BASE_DESCRIPTOR_H
 
-/* Of a descriptor just made: itself, or when it is one of those three another one in its place. -1 and
- * errno when there is none. */
+/* Returns a newly opened descriptor as it is, or moves it if it is 0 to 2. Returns -1 and sets errno on failure. */
 int descriptor_above(int fd);
 
-/* Around calls of libraries that open descriptors for good: those of the three that are closed are taken
- * meanwhile. */
+/* Occupies any closed descriptors from 0 to 2 while another library opens long-lived descriptors. */
 struct descriptor_guard {
   int taken[3], count;
 };

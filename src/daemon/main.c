@@ -326,7 +326,7 @@ static int serve(struct config *c, const char *users) {
     return failed(where, &e);
   }
   say_listening(c, server, engine);
-  if (users) users_tell(server ? httpd_port(server) : 0);
+  if (users) users_announce_port(server ? httpd_port(server) : 0);
   notify_state("READY=1");
   await_signal(c, server);
   notify_state("STOPPING=1");

@@ -34,7 +34,7 @@ bool users_await(const char *file) {
   return true;
 }
 
-void users_tell(unsigned port) {
+void users_announce_port(unsigned port) {
   printf("{\"port\":%u}\n", port);
   (void)!freopen("/dev/null", "w", stdout);
 }

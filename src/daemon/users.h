@@ -1,18 +1,18 @@
 /*
- * A server that a program has started for itself, and for all who use the same file (`--users FILE`).
+ * A server that a program starts for itself and for other processes that use the same file (`--users FILE`).
  *
- * Each user holds a shared lock on FILE, which the kernel drops however a process ends.
+ * Each user holds a shared lock on FILE, which the kernel releases however the process exits.
  */
 #ifndef DAEMON_USERS_H
 #define DAEMON_USERS_H
 
 #include "base/error.h"
 
-/* From here on SIGTERM comes when the last user has gone. Who comes after that waits for its lock until this process
- * has ended. False, with errno: FILE cannot be opened, or there is no thread. */
+/* Arranges for SIGTERM when the last user is gone. A later user blocks on its lock until this process has exited.
+ * Returns false and sets errno if FILE can't be opened or no thread can be started. */
 bool users_await(const char *file) MUST_USE;
-/* Tells the program that waits on our standard output where we listen, and closes it. 0: only beside the file. */
-void users_tell(unsigned port);
+/* Writes our port to standard output for the waiting program, and closes it. 0 = only the socket next to the file. */
+void users_announce_port(unsigned port);
 /* Logs why the store did not open as a line such as {"open_error":"store_busy","retryable":true}. Call it before the
  * message is logged. Released SDKs show the last line of the log, and take any standard output for success. */
 void users_report_open_error(const struct ff_error *);

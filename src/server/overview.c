@@ -197,7 +197,7 @@ static void *run(void *user) {
     for (size_t i = 0; i < o->waiting; i++)
       with_failed |= o->waiters[i].view == wanted && o->waiters[i].wants_failed;
     pthread_mutex_unlock(&o->lock);
-    curves_go_on(&o->curves, now);
+    curves_advance(&o->curves, now);
     if (wanted) refresh_view(o, wanted, with_failed);
     pthread_mutex_lock(&o->lock);
     now = now_ms();

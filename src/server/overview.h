@@ -1,10 +1,10 @@
 /*
- * What /v1/overview and /v1/changes show (doc/reference/http.md): one thread looks at the store for all who ask,
- * once a second at most, and not at all while nobody does.
+ * The data of /v1/overview and /v1/changes (doc/reference/http.md). One thread reads the store for all clients, at
+ * most once a second, and only while a client is waiting.
  *
- *   overview.c        the thread, who waits for it, answers
- *   overview_read.c   what it reads: work that needs somebody, the newest executions
- *   overview_lanes.c  lanes, and how many attempts ended there and how long work waited in each minute of the last hour
+ *   overview.c            the thread, its waiters and the responses
+ *   overview_read.c       store reads: runs that need attention, and the newest runs
+ *   overview_lanes.c      lanes, with finished attempts and waiting times for each minute of the last hour
  *   overview_incidents.c  runs that need attention, by cause, and the backlog
  */
 #ifndef SERVER_OVERVIEW_H
@@ -17,18 +17,18 @@
 
 #define CURVE_MINUTES 60
 struct lane_curves {
-  int64_t minute;                             /* since the machine was started; of the last column */
-  uint64_t ended[METRIC_NAMES];               /* attempts that had ended when it began */
-  /* Rings: column `minute % CURVE_MINUTES` is under way. */
-  uint32_t past[METRIC_NAMES][CURVE_MINUTES];      /* attempts that ended then */
-  uint32_t waited_ms[METRIC_NAMES][CURVE_MINUTES]; /* the longest that one had waited which began then */
+  int64_t minute;                             /* of the last column, counted from boot */
+  uint64_t ended[METRIC_NAMES];               /* attempts finished before that minute */
+  /* Ring buffers. Column `minute % CURVE_MINUTES` is the current minute. */
+  uint32_t past[METRIC_NAMES][CURVE_MINUTES];      /* attempts finished in the minute */
+  uint32_t waited_ms[METRIC_NAMES][CURVE_MINUTES]; /* longest wait of those started in it */
 };
 void curves_begin(struct lane_curves *, int64_t now_ms);
-void curves_go_on(struct lane_curves *, int64_t now_ms);
+void curves_advance(struct lane_curves *, int64_t now_ms);
 
 struct overview_parts;
-/* Appends the lists `lanes` and, to the other buffer, `lanes_without_worker`, without brackets. ages: with how long the
- * oldest has waited, which is another number at every look. */
+/* Appends the lists `lanes` and `lanes_without_worker` to their buffers, without brackets. `ages` includes the
+ * oldest run's waiting time, which changes on every refresh. */
 void lanes_write(const struct lane_curves *, const struct overview_parts *, bool ages,
                  struct buffer *lanes, struct buffer *without);
 
@@ -38,17 +38,17 @@ struct skipped_schedule;
 struct overview_parts {
   const struct backend *backend;
   const struct caller *caller; /* whose limits apply; NULL for all unlimited callers */
-  struct ff_error error; /* of the last look, when it failed */
+  struct ff_error error; /* set if the last refresh failed */
   struct buffer failed, approvals, full, schedules, newest; /* lists without brackets */
-  uint32_t approvals_count;                                 /* `approvals` has the first of them */
-  bool more_failed, more_approvals;                         /* than were counted */
+  uint32_t approvals_count;                                 /* `approvals` lists only the first */
+  bool more_failed, more_approvals;                         /* the counts are incomplete */
   struct skipped_schedule *skipped;
   size_t skipped_count;
   struct incident_sources *incidents; /* NULL until they were read */
   int64_t incidents_at;               /* when they are read again */
-  int64_t rare_at;   /* when what changes seldom is read again */
-  int64_t failed_at; /* and what has failed */
-  bool known;        /* all of it was read at least once */
+  int64_t rare_at;   /* when to reread data that rarely changes */
+  int64_t failed_at; /* when to reread the failures */
+  bool known;        /* everything was read at least once */
 };
 void parts_init(struct overview_parts *, const struct backend *);
 void parts_fini(struct overview_parts *);

@@ -27,7 +27,7 @@ static void note_wait(uint32_t *longest_ms, unsigned lane) {
 }
 
 /* After a late wakeup, everything since the last call is attributed to the minute of that call. */
-void curves_go_on(struct lane_curves *c, int64_t now_ms) {
+void curves_advance(struct lane_curves *c, int64_t now_ms) {
   int64_t minute = now_ms / MINUTE_MS, behind = minute - c->minute;
   for (unsigned i = 0; i < METRIC_NAMES; i++) {
     uint64_t ended = count_ended(i);

@@ -1,8 +1,7 @@
 /*
- * /v1/runs: requests and answers of the API that people type (runs.def, doc/reference/http.md). server/runs.c makes
- * the calls.
+ * The requests and responses of /v1/runs (runs.def, doc/reference/http.md). server/runs.c makes the engine calls.
  *
- * Input, results and values of signals are passed on as they are written: nothing here rebuilds them.
+ * Inputs, results and signal values are passed through verbatim, and never re-encoded.
  */
 #ifndef WIRE_RUNS_H
 #define WIRE_RUNS_H
@@ -37,7 +36,7 @@ enum run_type {
 struct run_member {
   enum run_name route;
   enum run_place place;
-  const char *name; /* `name!`: it must be there */
+  const char *name; /* `name!` = required */
   enum run_type type;
   const char *argument, *others, *about;
 };
@@ -46,13 +45,13 @@ struct run_route {
   const char *id, *method, *path, *op, *about;
 };
 extern const struct run_route run_routes[RUNS];
-/* The next member of a route, NULL behind the last one; first *at = 0. */
+/* Returns a route's next field, or NULL after the last. Start with *at = 0. */
 const struct run_member *run_member_next(const struct run_route *, size_t *at);
-/* Its name without the mark. */
+/* The field's name without the `!`. */
 struct ff_str run_member_name(const struct run_member *);
 
-/* Is a path one of these, whatever the method? *route: the one that is meant, NULL: none, then *allow names the methods
- * of that path, "" for no such path. */
+/* Whether the path belongs to this API, for any method. *route is the matching route. If it is NULL, *allow lists
+ * the methods of the path, or is "" for an unknown path. */
 bool runs_own(struct ff_str method, struct ff_str path, const struct run_route **route,
               const char **allow, const char **template);
 
@@ -60,12 +59,12 @@ bool runs_own(struct ff_str method, struct ff_str path, const struct run_route *
 
 struct run_request {
   const struct run_route *route;
-  struct ff_str run;  /* the id or the key of the path; absent: it has none */
-  struct ff_str kind; /* of runs with that key */
+  struct ff_str run;  /* the ID or key in the path, if any */
+  struct ff_str kind; /* the task that the key belongs to */
   struct ff_str subject; /* of a submitted run; it becomes a tag */
-  void *args;         /* of the operation, but for the execution */
-  uint64_t wait_ms;   /* 0: it does not */
-  bool plain;         /* its input is plain text: the result is, too, unless the worker says otherwise */
+  void *args;         /* the operation's arguments, except the execution ID */
+  uint64_t wait_ms;   /* 0 = don't wait */
+  bool plain;         /* the input is plain text, and so is a result without an encoding */
   struct ff_str start_at, expires, signal_key; /* of a submission, as written */
   struct ff_str end_at;                        /* of a schedule, which has start_at too */
   struct ff_strs task_defaults;
@@ -80,8 +79,8 @@ struct run_request {
   size_t batch_count;
   uint32_t given; /* a bit for each TEXT member of the route that has a value */
 };
-/* What a request says, in the arena, where it points to the texts too. False: the error says what is wrong, the status
- * is 400, 409 or 422. The config is NULL if the engine is in another process. */
+/* Parses a request into the arena. The result also points into the given strings. On failure, sets the error and a
+ * status of 400, 409 or 422. The config is NULL if the engine is in another process. */
 struct op_config;
 bool run_request_read(const struct op_config *, const struct run_route *, struct ff_str path,
                       struct ff_str query, struct ff_str body, struct arena *, struct run_request *,
@@ -96,17 +95,17 @@ enum ff_rc run_request_apply_start(const struct run_request *, struct arena *,
 /* Marks which options of a debounced submission replace those of its run. */
 enum ff_rc run_request_apply_debounce(const struct run_request *, struct arena *,
                                       struct ff_error *) MUST_USE;
-/* An error of the engine names a member of ours, not its argument. */
+/* Rewrites an engine error to name the request's field instead of the operation's argument. */
 void run_error_name(const struct run_request *, struct ff_error *);
 
-/* ---- answers: `begin`, then what there is, then a brace ---- */
+/* ---- responses: `begin`, then any fields, then a closing brace ---- */
 
 void run_write_begin(struct buffer *, struct ff_str execution_id, int public_state, int status);
 void run_write_created(struct buffer *, bool created);
 void run_write_progress(struct buffer *, bool has_percent, uint32_t percent, struct ff_str message);
 /* Everything but the input, the result and `why`. */
 void run_write_details(struct buffer *, const struct ff_execution *, const struct ff_run_details *);
-/* `input` and `result`: JSON as it is written, or text, or `…_base64`. plain: what has no encoding is text. */
+/* `input` and `result` are verbatim JSON, text or `…_base64`. plain: a value without an encoding is text. */
 /* Appends the types of a value as a field. Returns false if its encoding has none. */
 bool run_write_types(struct buffer *out, const char *name, struct ff_str encoding);
 /* Appends the field `original` to an error object, unless it would equal the error's own type and message. */

@@ -120,7 +120,7 @@ static bool mark_unused(struct ff_job *job, const struct ff_step *step) {
   return true;
 }
 
-void kept_tell_unused(struct ff_job *job) {
+void kept_report_unused(struct ff_job *job) {
   char names[400] = "";
   size_t len = 0, count = 0;
   struct ff_error error;

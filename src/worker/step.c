@@ -222,7 +222,7 @@ const char *ff_job_cancel_asked(struct ff_job *job) { return atomic_load(&job->c
 void job_end_steps(struct ff_job *job, int code) {
   const char *asked = ff_job_cancel_asked(job);
   if (code != 0 && asked && job->end == JOB_RETURNED) ff_job_cancel(job, asked);
-  if (code == 0 && !asked && !job_is_over(job)) kept_tell_unused(job);
+  if (code == 0 && !asked && !job_is_over(job)) kept_report_unused(job);
   struct job_steps *s = job->steps;
   if (!s) return;
   if (code != 0 && s->failed && job->end == JOB_RETURNED)

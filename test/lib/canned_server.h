@@ -17,11 +17,11 @@ struct canned {
   int listener;
   pthread_t thread;
   char url[64];
-  const char *answers[8]; /* of one connection each; NULL ends it without one */
+  const char *answers[8]; /* one per connection; NULL closes it without a response */
   int count;
   atomic_int served;
   uint16_t port;
-  char requests[8][256]; /* how each began */
+  char requests[8][256]; /* the start of each request */
 };
 
 void canned_start(struct canned *);

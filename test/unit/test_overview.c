@@ -111,7 +111,7 @@ static void ages_reach_back(void **state) {
   buffer_init(&without);
   curves_begin(&curves, 0);
   metric_add(METRIC_wait_to_claim, lane, 0, 150000000);
-  curves_go_on(&curves, 60000);
+  curves_advance(&curves, 60000);
   lanes_write(&curves, &parts, true, &lanes, &without);
   buffer_append_char(&lanes, '\0');
   assert_non_null(strstr(lanes.ptr, ",0,30000,90000,150000,0]"));

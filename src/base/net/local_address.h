@@ -1,6 +1,6 @@
 /*
  * What takes the place of a Unix socket on macOS and Windows: a loopback port, and a private file at the socket's path
- * that holds the port and a token (doc/reference/server.md).
+ * that holds the port and a token (doc/reference/configuration.md).
  *
  * Any user can take the port of a server that has exited, so a client sends the token only after the server has proven
  * on the same connection that it knows the token. Every server has a new token.

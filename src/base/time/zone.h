@@ -1,8 +1,8 @@
 /*
- * What the clocks of a place show: the zones of the IANA data, from the files of the system.
+ * IANA time zones.
  *
- * A zone that was read is a value: asking it reads no file and no clock. Times are seconds since the Unix epoch, local
- * times count the same way as if there were no offset.
+ * A loaded zone is a plain value, so lookups read no file and no clock. Times are seconds since the Unix epoch. Local
+ * times are counted in the same way, with the offset added.
  */
 #ifndef BASE_TIME_ZONE_H
 #define BASE_TIME_ZONE_H
@@ -11,14 +11,15 @@
 
 #define DAY_S 86400
 
-/* A day of each year, and a time on it that may lie outside of the day. */
+/* A day that recurs each year, and a time relative to its start. The time may fall outside the day. */
 struct zone_date {
-  char kind;                /* 'M' the week'th weekday of a month, 'J' a day but 29 February, '0' any */
+  /* 'M' = nth weekday of a month; 'J' = day of the year without 29 February; '0' = with it. */
+  char kind;
   uint16_t month, week, day; /* week 5 is the last; day 0 of 'M' is Sunday */
   int32_t time_s;
 };
 
-/* How it goes on behind the last change that is listed. */
+/* The rule that applies after the last listed transition. */
 struct zone_rule {
   bool present, has_summer;
   int32_t standard_s, summer_s; /* east of UTC */
@@ -28,13 +29,13 @@ struct zone_rule {
 struct zone {
   size_t count;
   const int64_t *changes;   /* ascending */
-  const int32_t *offsets_s; /* count + 1: the first is that before all changes */
+  const int32_t *offsets_s; /* count + 1 items; the first applies before any transition */
   struct zone_rule rule;
 };
 
-/* A time in which the clocks are not changed: from <= t < until. Two that follow may have the same offset. */
+/* A period without a transition: from <= t < until. Adjacent periods may have the same offset. */
 struct zone_span {
-  int64_t from, until; /* INT64_MIN, INT64_MAX: always */
+  int64_t from, until; /* INT64_MIN, INT64_MAX = unbounded */
   int32_t offset_s;    /* east of UTC */
 };
 
@@ -42,16 +43,16 @@ extern const struct zone zone_utc;
 
 struct zone_span zone_span(const struct zone *zone, int64_t at);
 
-/* The zone of a name; absent and "" is UTC. Errors name the field `zone`. */
+/* Loads a zone by name. An absent or empty name means UTC. Errors have the field `zone`. */
 enum ff_rc zone_load(struct ff_str name, struct arena *arena, struct zone *out,
                      struct ff_error *error) MUST_USE;
-/* The copy inside the program (tool/gen-zones): false when there is no such zone. */
+/* Loads a zone from the built-in table (tool/gen-zones). Returns false if there is no such zone. */
 bool zone_of_table(struct ff_str name, struct arena *arena, struct zone *out) MUST_USE;
-/* A TZif file of version 2 or later (RFC 8536); false when it is none, or counts leap seconds. */
+/* Parses a TZif file of version 2 or later (RFC 8536). Returns false if it is invalid or counts leap seconds. */
 bool zone_parse(struct ff_bytes file, struct arena *arena, struct zone *out) MUST_USE;
-/* A rule as the variable TZ has them: `CET-1CEST,M3.5.0,M10.5.0/3`. */
+/* Parses a rule in the format of the TZ variable, such as `CET-1CEST,M3.5.0,M10.5.0/3`. */
 bool zone_rule_parse(struct ff_str text, struct zone_rule *out) MUST_USE;
-/* The span of a rule. */
+/* The rule's period that contains `at`. */
 struct zone_span zone_rule_span(const struct zone_rule *rule, int64_t at);
 
 /* ---- dates: days since 1970-01-01 ---- */
@@ -64,7 +65,7 @@ struct date date_of_days(int64_t days);
 static inline unsigned date_weekday(int64_t days) { /* 0 is Sunday */
   return (unsigned)(((days + 4) % 7 + 7) % 7);
 }
-/* The day in which a local time lies. */
+/* The day that contains a local time. */
 static inline int64_t date_day_of(int64_t local) {
   return local / DAY_S - (local % DAY_S < 0);
 }

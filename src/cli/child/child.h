@@ -1,9 +1,8 @@
 /*
- * A command under our care, whoever starts it: in a process group of its own, watched until it ends, told to end,
- * killed and reaped.
+ * A supervised command, which runs in its own process group and is watched, stopped and reaped here.
  *
- * The verbs say what is on its descriptors and when it is to end; nobody else forks, signals or waits. The parent-death
- * signal belongs to the thread that forked: it must outlive the command.
+ * Callers choose its descriptors and decide when it must stop, but never fork, signal or wait themselves. The thread
+ * that starts a command must outlive it, because the parent-death signal is tied to that thread.
  */
 #ifndef CLI_CHILD_CHILD_H
 #define CLI_CHILD_CHILD_H
@@ -18,55 +17,57 @@ enum { CHILD_GRACE_MS = 5000 }; /* from TERM to KILL */
 
 /* ---- environment.c ---- */
 
-/* The variables of a command; the arena holds them. */
+/* A command's environment variables, allocated in the arena. */
 struct child_environment {
-  char **all; /* ended by NULL once child_environment_inherit was called */
+  char **all; /* NULL-terminated after child_environment_inherit */
   size_t used, capacity;
   struct arena *arena;
 };
-/* Sets the variable; what was set before under its name is gone. With a prefix the rest may be any text: characters
- * that no variable's name has become `_`. */
+/* Sets or replaces a variable. With a prefix, `name` may be any string, and characters that are invalid in a
+ * variable name become `_`. */
 void child_environment_set(struct child_environment *environment, const char *prefix,
                            struct ff_str name, struct ff_str value);
-/* Puts a folder in front of those in which the command finds programs. */
+/* Prepends a directory to the command's PATH. */
 void child_environment_add_path(struct child_environment *environment, const char *folder);
-/* Adds our own variables, but for those that are set, those of a command around us, and tokens. */
+/* Adds our own variables, except tokens, variables that are already set, and those of an enclosing command. */
 void child_environment_inherit(struct child_environment *environment, const struct cli *cli);
 
 /* ---- starting ---- */
 
 struct child_program {
-  const char *path;  /* without a '/' $PATH finds it */
-  char *const *argv; /* ended by NULL */
+  const char *path;  /* searched for in $PATH unless it contains '/' */
+  char *const *argv; /* NULL-terminated */
   char *const *environment;
-  int files[4]; /* what it has as 0 to 3, all of them above 3; -1: /dev/null as 0, else as we have it */
-  bool shielded; /* its parent is another process than ours (shield.h) */
+  /* Its descriptors 0 to 3. Each must be above 3, or -1, which means /dev/null for 0 and inherited otherwise. */
+  int files[4];
+  bool shielded; /* run under an intermediate parent process (shield.h) */
 };
 
 struct child {
   pid_t pid;
-  int pidfd; /* -1: the kernel has none */
+  int pidfd; /* -1 if the kernel doesn't support it */
   const struct guard *guard;
   bool exited, killed;
-  atomic_bool ending; /* it was told to end; others may look */
+  atomic_bool ending; /* asked to stop; other threads may read this */
   int64_t kill_at; /* monotonic ms; INT64_MAX = never */
 };
 
-/* A pipe between us and a command, both ends above 3; ours never blocks. False with errno. */
+/* Opens a pipe to a command. Both ends are above 3, and ours is nonblocking. Sets errno on failure. */
 bool child_pipe(int *ours, int *theirs, bool we_read);
 ssize_t child_read(int fd, void *bytes, size_t size); /* from our end */
-void child_close(int *fd); /* which becomes -1 */
+void child_close(int *fd); /* sets *fd to -1 */
 
-/* 0, or errno of why it does not run; the descriptors stay the caller's. Without a guard it stays in our group, and is
- * ended with it. */
+/* Returns 0 or an errno value. The caller still owns the descriptors. Without a guard, the command stays in our
+ * process group and is stopped with it. */
 int child_start(struct child *child, const struct guard *guard,
                 const struct child_program *program);
-/* Whether the same start may work later: the system lacks something for now. */
+/* Whether the failure was a temporary lack of resources, so that a retry may succeed. */
 bool child_may_start_later(int failed);
 
 /* ---- while it runs ---- */
 
-/* One of our ends of its pipes; -1 = closed. take reads or writes what can be, and closes it at its end. */
+/* Our end of one of the command's pipes; -1 = closed. `take` reads or writes as much as it can, and closes the pipe
+ * when it is done. */
 struct child_stream {
   int *fd;
   short events;
@@ -75,19 +76,19 @@ struct child_stream {
 struct child_care {
   const struct child_stream *streams;
   size_t count; /* at most 4 */
-  int wake[2];  /* readable for as long as there is a reason to end the command; -1 = none */
-  /* Called before each wait: may call child_end. Answers when to be called again though nothing happens, monotonic ms;
-   * INT64_MAX = never. */
+  int wake[2];  /* readable while the command should stop; -1 = none */
+  /* Called before each wait, and may call child_end. Returns when to call it again if nothing happens, in monotonic
+   * ms; INT64_MAX = never. */
   int64_t (*look)(void *user);
   void *user;
 };
 
-/* Until it has ended; kills what it leaves running in its group, takes what is still in its pipes, and reaps it.
- * Answers the status of waitpid. */
+/* Waits for the command to exit, kills the rest of its group, drains its pipes and reaps it. Returns the status from
+ * waitpid. */
 int child_watch(struct child *child, const struct child_care *care);
-/* Tells all of its group to end, and kills it when the grace is over. Again: may only shorten that. */
+/* Asks the whole group to stop, and kills it after the grace period. Later calls can only shorten that period. */
 void child_end(struct child *child, int64_t grace_ms);
-/* Kills all of its group, which hears nothing before. */
+/* Kills the whole group without warning. */
 void child_kill(struct child *child);
 
 #endif

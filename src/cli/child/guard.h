@@ -1,5 +1,5 @@
 /*
- * The guard: a small process that kills every command still running when we are gone, however we went.
+ * The guard: a small process that kills all running commands when this process exits, for whatever reason.
  */
 #ifndef CLI_CHILD_GUARD_H
 #define CLI_CHILD_GUARD_H
@@ -8,25 +8,25 @@
 
 #include <sys/types.h>
 
-enum { GUARD_GROUPS_MAX = 512 }; /* commands at once */
+enum { GUARD_GROUPS_MAX = 512 }; /* concurrent commands */
 
 struct guard {
-  int fd;    /* what it listens to; -1 = there is none */
+  int fd;    /* our connection to the guard; -1 = no guard */
   pid_t pid;
 };
 
-/* Forks it; call before there are threads, and before the store is open. folder: removed at the end with all it has; ""
- * is none. As the first process of a container we also become two: one reaps what commands leave behind, the other goes
- * on here. False with errno. */
+/* Forks the guard. Call this before starting threads or opening the store. `folder` is removed with its contents at
+ * the end; "" = none. The first process of a container also splits in two (see first_process_split). Sets errno on
+ * failure. */
 bool guard_start(struct guard *guard, const char *folder);
-/* Again, or for one that was not started: nothing. */
+/* Does nothing if the guard is not running. */
 void guard_stop(struct guard *guard);
-/* A group that must die with us, and one that is gone. Async-signal-safe. */
+/* Add and remove a process group that must die with us. Async-signal-safe. */
 void guard_add(const struct guard *guard, pid_t group);
 void guard_remove(const struct guard *guard, pid_t group);
 
-/* first_process.c: when orphans are given to this process, it forks, reaps them here, and goes on in the child, whose
- * end is its own. False with errno. */
+/* first_process.c: forks if this process inherits orphans. The call returns in the child, while the parent reaps
+ * orphans and exits with the child's status. Sets errno on failure. */
 bool first_process_split(void);
 
 #endif

@@ -1,19 +1,19 @@
 /*
- * A process between a command and us: a command that ends its parent, again and again, ends this one.
+ * A process between us and a command, so that a command that keeps killing its parent kills only this process.
  *
- * It costs a start of our program, so commands that run for the first time have none.
+ * A shield costs an extra start of our program, so a command's first attempt runs without one.
  */
 #ifndef CLI_CHILD_SHIELD_H
 #define CLI_CHILD_SHIELD_H
 
 #include <stdbool.h>
 
-/* What this program gets to run `path` with argv; free() it. NULL in a program that does not begin with the question
- * below. */
+/* Returns the arguments that make this program run `path` with argv. Free them with free(). Returns NULL if the
+ * program has not called shield_is_meant. */
 char **shield_arguments(const char *path, char *const *argv);
-/* Whether these are such arguments: asked first of all. */
+/* Whether the arguments came from shield_arguments. Call this first in main(). */
 bool shield_is_meant(int argc, char **argv);
-/* Runs the command, and ends as it has ended. */
+/* Runs the command, and exits in the same way as it did. */
 int shield_run(char **argv);
 
 #endif

@@ -1,9 +1,9 @@
 /*
- * What signals mean to `ff`: one that was ignored when it was started stays ignored, and commands get what it was
- * given.
+ * Signal handling in `ff`. A signal that was ignored at startup stays ignored, and commands inherit the dispositions
+ * that `ff` started with.
  *
- * A shell ignores INT and QUIT for what it starts with `&`, so that the keyboard does not reach it; an INT that
- * somebody sends to that process by its id still counts.
+ * A shell ignores INT and QUIT in jobs that it starts with `&`, to protect them from the keyboard. An INT that is sent
+ * to such a process by its ID still takes effect.
  */
 #ifndef CLI_CHILD_SIGNALS_H
 #define CLI_CHILD_SIGNALS_H
@@ -12,22 +12,22 @@
 
 #include <signal.h>
 
-/* First thing in main(): remembers what we were given. */
+/* Records the inherited dispositions. Call this early in main(). */
 void cli_signals_begin(void);
-/* INT, TERM and HUP, those that can end us. */
+/* The signals that stop this process: INT, TERM and HUP. */
 sigset_t cli_signals_of_end(void);
-/* Whether a signal that was waited for is to be acted on; code is its si_code. */
+/* Whether to act on a received signal. `code` is its si_code. */
 bool cli_signal_counts(int number, int code);
-/* Calls the handler when it comes and counts; once = the next one ends the program. */
+/* Calls the handler for each signal that counts. With `once`, the second signal terminates the program. */
 void cli_signal_catch(int number, void (*handler)(int number), bool once);
-/* A descriptor that is readable once INT, TERM or HUP has come and counts; -1 with errno. One for the process, which
- * may close it when nothing waits for it any more. */
+/* Returns a descriptor that becomes readable when an INT, TERM or HUP counts, or -1 with errno set. A process has
+ * only one, and may close it when nothing waits on it any more. */
 int cli_signals_open(void);
-/* Forgets what came, so that the next one can be told from it. How many there were. */
+/* Consumes the pending signals, so that the next one can be detected. Returns their number. */
 unsigned cli_signals_take(int fd);
-/* "KILL" of SIGKILL; NULL = it has no name. */
+/* Returns "KILL" for SIGKILL, or NULL for an unknown signal. */
 const char *cli_signal_name(int number);
-/* In a new process, before it becomes another program: what we were given. Async-signal-safe. */
+/* Restores the inherited dispositions between fork and exec. Async-signal-safe. */
 void cli_signals_hand_on(void);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * Steps that wait for somebody (question.c).
+ * Steps that wait for a signal or an answer (question.c).
  */
 #ifndef CLI_CONTROL_QUESTION_H
 #define CLI_CONTROL_QUESTION_H
@@ -18,7 +18,7 @@ int cli_answer(struct cli *cli, const char *id, const char *signal, const char *
 bool cli_step_waits_for(const struct cli *cli, const char *id, const char *signal);
 
 typedef void (*cli_wait_fn)(void *user, const struct ff_suspended_entry *entry);
-/* Those that wait for a signal or an answer, the first 1,000. */
+/* Lists the first 1,000 steps that are waiting for a signal or an answer. */
 int cli_list_waits(struct cli *cli, cli_wait_fn show, void *user);
 
 #endif

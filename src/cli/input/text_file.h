@@ -1,13 +1,14 @@
 /*
- * Text as editors and spreadsheets save it, made UTF-8 with LF as line ends: the one place for byte-order marks, UTF-16
- * and the line ends of other systems.
+ * Converts text saved by editors and spreadsheets to UTF-8 with LF line endings. All handling of byte-order marks,
+ * UTF-16 and other line endings is here.
  */
 #ifndef CLI_INPUT_TEXT_FILE_H
 #define CLI_INPUT_TEXT_FILE_H
 
 #include <stddef.h>
 
-/* `data` is from malloc and may become another allocation, with a NUL behind `size`. NULL, or why it is no text. */
+/* `data` must come from malloc and may be reallocated. A NUL follows its `size` bytes. Returns NULL, or the reason
+ * why the data is not text. */
 const char *cli_text_decode(char **data, size_t *size);
 
 #endif

@@ -195,7 +195,7 @@ static int64_t look(void *user) {
   struct command *c = user;
   struct run_attempt *a = c->attempt;
   bool first = !c->child.ending;
-  enum runner_reason reason = runner_look(&a->run->runner, &c->task, &c->child);
+  enum runner_reason reason = runner_stop_if_needed(&a->run->runner, &c->task, &c->child);
   if (first && reason != RUNNER_GOES_ON) c->end = reason == RUNNER_LOST ? RUN_LOST : RUN_STOPPED;
   int64_t now = cli_monotonic_ms();
   if (now >= c->timeout_at && !c->child.ending) {

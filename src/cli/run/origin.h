@@ -1,8 +1,8 @@
 /*
- * The path that a directory had when its own store was made, by which that store knows the files of `ff run`.
+ * The path that a directory had when its own store was created. The store identifies the files of `ff run` by it.
  *
- * It is in .flowfabric/origin. A store of a release that did not write it down is asked: the idempotency keys of its
- * lines begin with the paths of their files.
+ * The path is saved in .flowfabric/origin. For stores of releases that didn't save it, it is derived from the
+ * idempotency keys of the lines, which start with the paths of their files.
  */
 #ifndef CLI_RUN_ORIGIN_H
 #define CLI_RUN_ORIGIN_H
@@ -11,11 +11,11 @@
 
 #include <limits.h>
 
-/* url: the directory's own store. False: nobody knows, and so it is where it has always been. */
+/* `url` is the directory's own store. Returns false if the origin is unknown, which is treated as not moved. */
 bool run_origin_find(const char *url, const char *directory, char out[PATH_MAX]);
-/* There is a store, and neither a file nor its keys have told yet. */
+/* Whether a store exists whose origin is not yet known from the origin file or from its keys. */
 bool run_origin_missing(const char *directory);
-/* Writes it down, once. */
+/* Saves the origin, unless it is already saved. */
 void run_origin_keep(const char *directory);
 
 #endif

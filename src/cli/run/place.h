@@ -1,27 +1,27 @@
 /*
- * Where the earlier runs of a job or flow file are kept, and the path by which they know it.
+ * Finds the store with the earlier runs of a job or flow file, and the path that identifies the file there.
  *
- * A directory's own store (.flowfabric) goes where the directory goes: files in it keep the path they had when the
- * store was made, and so do files beside it that have moved along. In any other store a file is its absolute path, so
- * that equal files of several projects stay apart.
+ * A directory's own store (.flowfabric) moves with the directory. Files in the directory keep the path they had when
+ * the store was created, and so do neighboring files that moved along. Any other store identifies a file by its
+ * absolute path, so that identical files of different projects stay separate.
  */
 #ifndef CLI_RUN_PLACE_H
 #define CLI_RUN_PLACE_H
 
 #include "run.h"
 
-/* Chooses the store when none was named: of this directory's own, the file's, those above it and the one that it was
- * last run from the first that knows the file, else this directory's own. Answers the path by which it knows it; free
- * that. kind, key: of the lanes (file.h). */
+/* If no store was named, chooses the first that knows the file: that of this directory, of the file's directory, of
+ * its parents, or of the directory that it was last run from. Defaults to this directory's own store. Returns the
+ * file's path in that store, which the caller frees. `kind` and `key` identify the queues (file.h). */
 char *run_place_find(struct cli *cli, const char *path, const char *kind, const char *key);
-/* Before a run opens its store. One of an earlier release, with what a killed run has left, tells where its directory
- * was only once it is brought up to date. */
+/* Call before the run opens its store. If an earlier release was killed while it used the store, the origin can be
+ * read only after the store is brought up to date. */
 void run_place_recover(struct run *run);
-/* The store is open for writing: remembers where its directory is, for the time after a move, and that it has the
- * file. */
+/* Records the directory's path, in case it is moved later, and that its store has this file. The store must be open
+ * for writing. */
 void run_place_keep(const struct cli *cli, const char *path);
-/* All was submitted: says so when nothing of it was there, but the first command has run before, from a file of another
- * path. */
+/* Call after submitting. Prints a note if all lines were new, but the first command has already run from a file with
+ * another path. */
 void run_place_note(struct run *run);
 
 #endif

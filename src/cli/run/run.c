@@ -269,7 +269,7 @@ static void stop(struct run *run) {
 }
 
 void run_poll_signals(struct run *run) {
-  if (runner_hear(0)) stop(run);
+  if (runner_await_signal(0)) stop(run);
 }
 
 /* Why the first line that is left does not run, in the engine's words; the others mostly wait for the same. */
@@ -317,7 +317,7 @@ static void wait_for_end(struct run *run) {
   int64_t next_line = run->started + LINE_EVERY_MS, quiet_since = 0;
   for (;;) {
     if (atomic_load(&run->runner.over)) return;
-    if (runner_hear(TICK_MS)) stop(run);
+    if (runner_await_signal(TICK_MS)) stop(run);
     if (terminal) run_show_progress(run, false);
     else if (cli_monotonic_ms() >= next_line) {
       run_show_progress(run, false);

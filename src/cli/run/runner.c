@@ -59,7 +59,7 @@ enum ff_rc runner_start(struct runner *runner, struct ff_engine *engine,
   return error->rc;
 }
 
-bool runner_hear(int64_t wait_ms) {
+bool runner_await_signal(int64_t wait_ms) {
   sigset_t set = awaited_signals();
   int code = 0, number = os_signal_wait(&set, wait_ms, &code);
   return number > 0 && number != SIGUSR1 && cli_signal_counts(number, code);
@@ -87,8 +87,8 @@ void runner_wakes(const struct runner *runner, const struct task *task, int wake
   wake[1] = runner->end_fd;
 }
 
-enum runner_reason runner_look(const struct runner *runner, const struct task *task,
-                               struct child *child) {
+enum runner_reason runner_stop_if_needed(const struct runner *runner, const struct task *task,
+                                         struct child *child) {
   int ending = atomic_load(&runner->ending);
   if (task->given_back) { /* a shell trap must not get to run */
     child_kill(child);

@@ -1,8 +1,9 @@
 /*
- * How `ff` works on tasks: the runtime of the library on threads of its own, while the main thread hears signals.
+ * Runs tasks in `ff`. The library's runtime uses its own threads, while the main thread handles signals.
  *
- * The runtime claims, renews and reports; a handler here starts a command and says how it ended. It may end the command
- * at any time and give the task back (ff_job_delay, ff_job_suspend): the lease is ours, never the command's.
+ * The runtime claims, renews and reports. A handler starts a command and reports how it exited. The handler may stop
+ * the command at any time and release the task (ff_job_delay, ff_job_suspend), because the lease belongs to this
+ * process and never to the command.
  */
 #ifndef CLI_RUN_RUNNER_H
 #define CLI_RUN_RUNNER_H
@@ -14,40 +15,42 @@
 #include <stdatomic.h>
 
 struct runner {
-  struct ff_runtime *runtime; /* NULL until it was started */
+  struct ff_runtime *runtime; /* NULL until started */
   pthread_t thread, main_thread;
-  atomic_bool over;  /* the runtime */
-  atomic_int ending; /* 0; 1 = commands are told to end, and get their grace; 2 = they are killed */
-  int end_fd;        /* readable from the first on */
-  enum ff_rc rc;     /* of the runtime, once it is over */
+  atomic_bool over;  /* the runtime has stopped */
+  atomic_int ending; /* 1 = commands are stopping gracefully; 2 = they are being killed */
+  int end_fd;        /* readable once `ending` is nonzero */
+  enum ff_rc rc;     /* the runtime's result, once it has stopped */
   struct ff_error error;
-  struct task_server tasks; /* what their commands ask for */
+  struct task_server tasks; /* serves requests from the commands */
 };
 
-/* Makes the folder of tasks, which the guard is to remove; INT, TERM and HUP wait for runner_hear from here on. Main
- * thread, before there are others. False with errno. */
+/* Creates the task directory, which the guard must remove, and blocks INT, TERM and HUP until runner_await_signal.
+ * Call on the main thread before starting others. Sets errno on failure. */
 bool runner_init(struct runner *runner);
 void runner_fini(struct runner *runner);
-/* Begins to work; kinds as of ff_runtime_on. Errors: of ff_runtime_new, resource_exhausted. */
+/* Starts the runtime. Kinds are as in ff_runtime_on. Errors: those of ff_runtime_new, resource_exhausted. */
 enum ff_rc runner_start(struct runner *runner, struct ff_engine *engine,
                       const struct ff_runtime_options *options, ff_handler_fn handler, void *user,
                       struct ff_error *error);
-/* Main thread: waits so long for a signal, or for the end of the runtime. True: one came, and counts. */
-bool runner_hear(int64_t wait_ms);
-/* Nothing new is begun; what is under way goes on. Any thread. */
+/* Waits up to wait_ms for a signal or for the runtime to stop. Returns true for a signal that counts. Main thread
+ * only. */
+bool runner_await_signal(int64_t wait_ms);
+/* Stops claiming tasks, and lets running tasks continue. Thread-safe. */
 void runner_drain(struct runner *runner);
-/* Drains, and tells commands to end; again: kills them. Answers how often it was called before. Any thread. */
+/* Drains, and asks commands to stop. A second call kills them. Returns the number of earlier calls. Thread-safe. */
 int runner_end(struct runner *runner);
-/* Once it is over; what ff_runtime_run has answered. */
+/* Returns the result of ff_runtime_run. Call after the runtime has stopped. */
 enum ff_rc runner_join(struct runner *runner, struct ff_error *error);
 
 /* ---- for handlers ---- */
 
-/* What has to wake who watches the command of a task. */
+/* The descriptors that must wake the thread that watches a task's command. */
 void runner_wakes(const struct runner *runner, const struct task *task, int wake[2]);
-/* Why a command has to end; it is told so. LOST: the lease. GIVEN_BACK: the task, by a step that waits. */
+/* Why runner_stop_if_needed stopped a command. LOST: the lease was lost. GIVEN_BACK: a waiting step released the
+ * task. */
 enum runner_reason { RUNNER_GOES_ON, RUNNER_LOST, RUNNER_ENDS, RUNNER_GIVEN_BACK };
-enum runner_reason runner_look(const struct runner *runner, const struct task *task,
-                               struct child *child);
+enum runner_reason runner_stop_if_needed(const struct runner *runner, const struct task *task,
+                                         struct child *child);
 
 #endif

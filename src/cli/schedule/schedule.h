@@ -11,9 +11,9 @@ int cli_schedule_next(const struct cli *cli, const char *expression, const char 
 /* Brings the schedules of a store in line with those of a file. `options`: task, queue and zone of a crontab. */
 int cli_schedule_apply(struct cli *cli, const char *file,
                        const struct ff_put_schedule_args *options);
-/* Puts one, and says what became of it. */
+/* Creates or replaces a schedule, and prints the outcome. */
 int cli_schedule_put(struct cli *cli, const struct ff_put_schedule_args *args);
-/* Removes one, and says so. */
+/* Deletes a schedule, and prints the outcome. */
 int cli_schedule_delete(struct cli *cli, struct ff_str namespace_, const char *name);
 
 #endif

@@ -1,8 +1,7 @@
 /*
- * What goes between a runner and the programs in its commands that ask it for something: named texts, and bytes behind
- * them.
+ * Messages between a runner and the programs in its commands: named strings, followed by bytes.
  *
- * A message is two 32-bit lengths in the machine's order, `name=value` and a NUL for each text, and the bytes.
+ * A message is two 32-bit lengths in native byte order, `name=value` and a NUL for each string, and the bytes.
  */
 #ifndef CLI_TASK_MESSAGE_H
 #define CLI_TASK_MESSAGE_H
@@ -10,9 +9,9 @@
 #include "cli/cli.h"
 
 enum { TASK_TEXTS_MAX = 64 * 1024, TASK_BYTES_MAX = 16 << 20 };
-enum { TASK_IS_TO_END = 143 }; /* how a step ends that does not begin for that: as who was told so by TERM */
+enum { TASK_IS_TO_END = 143 }; /* the exit code of a step that may not start, as after SIGTERM */
 
-/* Zero it; fini it. */
+/* Initialize to zero, and free with task_message_fini. */
 struct task_message {
   char *texts;
   size_t texts_len;
@@ -23,14 +22,14 @@ struct task_message {
 void task_message_fini(struct task_message *message);
 void task_message_add(struct task_message *message, const char *name, const char *value);
 void task_message_add_number(struct task_message *message, const char *name, int64_t value);
-/* "" when it has no such text. */
+/* Returns "" if the field is missing. */
 const char *task_message_text(const struct task_message *message, const char *name);
-/* 0 when it has no such number. */
+/* Returns 0 if the field is missing. */
 int64_t task_message_number(const struct task_message *message, const char *name);
 
 /* False when the other end is gone. */
 bool task_message_send(int fd, const struct task_message *message);
-/* Into a message that is empty. False when the other end is gone, or does not speak so. */
+/* `message` must be empty. Returns false if the peer is gone or sends a malformed message. */
 bool task_message_receive(int fd, struct task_message *message);
 
 #endif

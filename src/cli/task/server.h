@@ -1,8 +1,8 @@
 /*
- * What programs in the command of a task may ask of the runner that has started it: steps that run once (ff step).
+ * Serves step requests (ff step) from the programs in a task's command.
  *
- * A command finds $FF_TASK and, first in its $PATH, the `ff` that runs it. The runner alone has the lease and the
- * store. Each question is a connection to a socket of this user, with a thread of its own here.
+ * A command gets $FF_TASK, and the `ff` that runs it comes first in its $PATH. Only the runner holds the lease and
+ * accesses the store. Each request connects to a socket that is private to this user, and is served by its own thread.
  */
 #ifndef CLI_TASK_SERVER_H
 #define CLI_TASK_SERVER_H
@@ -13,57 +13,57 @@
 #include <pthread.h>
 
 struct task_server {
-  char folder[96]; /* of this runner, for results that are handed on, too; "" = there is none */
-  int failed;      /* errno of what is missing */
+  char folder[96]; /* also holds the results passed to other steps; "" = none */
+  int failed;      /* errno if the setup failed */
   bool serves; /* this thread listens to the socket */
   int fd, stop_fd;
   pthread_t thread;
-  pthread_mutex_t lock; /* guards what follows, and the tasks and calls themselves where they say so */
-  pthread_cond_t idle;  /* a call is over */
-  uint64_t last;        /* number of a task */
+  pthread_mutex_t lock; /* guards the fields below, and the marked fields of tasks and calls */
+  pthread_cond_t idle;  /* signaled when a call finishes */
+  uint64_t last;        /* the latest task number */
   struct task *tasks;
   struct task_call *calls;
 };
 
-/* A step that was begun in this pass. */
+/* A step that was started in this invocation. */
 struct task_step {
   struct task_step *next;
   char *name, *key;
 };
 
-/* The command of a task, from before its start until after its end. */
+/* A task's command. This object exists from before the command starts until after it exits. */
 struct task {
   struct task *next;
   struct task_server *server;
   struct ff_job *job;
   const struct child *child;
   uint64_t number;
-  pthread_mutex_t reading; /* the steps of the job, which are for one thread at a time */
-  uint32_t step_count;     /* under `reading`; 0 until this pass has begun a new step */
+  pthread_mutex_t reading; /* guards the job's steps, which are not thread-safe */
+  uint32_t step_count;     /* under `reading`; 0 until this invocation starts a new step */
   /* Under the server's lock: */
   struct task_step *steps;
-  uint64_t saved;   /* so many steps of the execution were kept with the last one that is over */
-  bool failed[256]; /* exit codes of steps that have failed for good */
+  uint64_t saved;   /* the highest `saved` among the finished steps */
+  bool failed[256]; /* exit codes of permanently failed steps */
   bool lost_step;   /* the process of a step ended before its result was saved */
-  bool ended;       /* the command */
-  bool waits;       /* the engine is being asked whether the task has to wait */
-  char *question;   /* that people are asked meanwhile; NULL = none. Free it */
-  atomic_bool given_back; /* it has: nothing more is begun, and the command is to end */
+  bool ended;       /* the command has exited */
+  bool waits;       /* the engine is deciding whether to suspend the task */
+  char *question;   /* the pending question, or NULL; the caller frees it */
+  atomic_bool given_back; /* released, so no step may start and the command must stop */
 };
 
-/* Makes the folder. Before there are threads. */
+/* Creates the directory. Call before starting threads. */
 void task_server_init(struct task_server *server);
-/* Begins to listen. When that fails commands run all the same, and are told why when they ask. */
+/* Starts listening. If that fails, commands still run, and get the error when they make a request. */
 void task_server_start(struct task_server *server);
 void task_server_fini(struct task_server *server);
 
 void task_begin(struct task *task, struct task_server *server, struct ff_job *job,
                 const struct child *child);
-/* Adds what the command needs to ask; before child_environment_inherit. */
+/* Adds the variables that the command needs for requests. Call before child_environment_inherit. */
 void task_set_environment(const struct task *task, struct child_environment *environment);
-/* The command has ended; nothing it has asked for is under way afterwards. The members stay. */
+/* Call after the command exits. On return, none of its requests is in progress. The task's fields stay valid. */
 void task_end(struct task *task);
-/* Whether one of its steps has failed for good with this exit code, so that there is no use in running it again. */
+/* Whether a step has failed permanently with this exit code, in which case retrying the command is pointless. */
 bool task_has_failed(const struct task *task, int code);
 /* After task_end: a warning if the command exited by itself and a step was killed, or NULL. */
 const char *task_lost_step_warning(const struct task *task);
@@ -74,10 +74,10 @@ const char *task_lost_step_warning(const struct task *task);
 struct task_call {
   struct task_call *next;
   struct task_server *server;
-  struct task *task; /* NULL until it has said which */
+  struct task *task; /* NULL until the client names its task */
   int fd;
-  bool runs; /* the step, or waits for its next try; under the server's lock */
-  /* Of the step that it is about: */
+  bool runs; /* the step is running or backing off; under the server's lock */
+  /* The requested step: */
   struct ff_str name, key;
   char effect_key[FF_EFFECT_KEY_SIZE]; /* set before it runs */
   uint32_t generation, tries;
@@ -87,15 +87,15 @@ struct task_call {
 };
 
 void task_step_free(struct task_step *step);
-/* Whether there is anything left to do of the step that is asked about; else it is answered. */
+/* Returns true if the requested step is unfinished. Otherwise, fills in the response. */
 bool task_step_take_up(struct task_call *call, const struct task_message *asked,
                        struct task_message *answer);
-/* Whether something new may begin; else the answer says that the execution is to end. */
+/* Whether a new step may start. If not, the response reports that the run must stop. */
 bool task_step_may_begin(const struct task_call *call, const struct task_message *asked,
                          struct task_message *answer);
-/* The same again, for a step that was taken up. */
+/* Checks again whether the step has finished, after task_step_take_up. */
 bool task_step_is_over(struct task_call *call, struct task_message *answer);
-/* Answers a message: of a step that begins, and of how it has ended. */
+/* Handle the messages for the start and the end of a step. */
 void task_step_begin(struct task_call *call, const struct task_message *asked,
                      struct task_message *answer);
 void task_step_end(struct task_call *call, const struct task_message *asked,
@@ -108,7 +108,7 @@ void task_step_end(struct task_call *call, const struct task_message *asked,
 bool task_begin_wait(struct task_call *call);
 void task_end_wait(struct task_call *call, bool over, const char *question);
 
-/* Answers a step that waits for a time or a signal, unless the task has to be given back for it. */
+/* Responds to a step that waits for a time or a signal, or releases the task for the duration of the wait. */
 void task_wait(struct task_call *call, const struct task_message *asked,
                struct task_message *answer);
 

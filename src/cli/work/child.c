@@ -168,7 +168,7 @@ static void take_errors(void *user) {
 
 static int64_t look(void *user) {
   struct command *c = user;
-  (void)runner_look(&c->work->runner, &c->task, &c->child);
+  (void)runner_stop_if_needed(&c->work->runner, &c->task, &c->child);
   if (c->told.breach[0]) child_end(&c->child, CHILD_GRACE_MS);
   return INT64_MAX;
 }

@@ -45,7 +45,7 @@ static void wait_for_end(struct work *work) {
   while (!atomic_load(&runner->over)) {
     int64_t left = end_at == INT64_MAX ? DRAIN_MS : end_at - cli_monotonic_ms();
     if (work->cli->joined && !work->owner && left > LOOK_MS) left = LOOK_MS;
-    bool told = runner_hear(left > 0 ? left : 0);
+    bool told = runner_await_signal(left > 0 ? left : 0);
     if (!told) look_after_owner(work);
     if (told && end_at == INT64_MAX) {
       end_at = cli_monotonic_ms() + DRAIN_MS;
