@@ -65,7 +65,7 @@ void task_set_environment(const struct task *task, struct child_environment *env
 void task_end(struct task *task);
 /* Whether a step has failed permanently with this exit code, in which case retrying the command is pointless. */
 bool task_has_failed(const struct task *task, int code);
-/* After task_end: a warning if the command exited by itself and a step was killed, or NULL. */
+/* After task_end: a warning if the command exited on its own and a step was killed, or NULL. */
 const char *task_lost_step_warning(const struct task *task);
 
 /* ---- step.c ---- */
