@@ -1,7 +1,7 @@
 """Counts the work of a bulk job, a lone job and a step on PostgreSQL, and fails if it has grown since the last release.
 
 Each release uses its own SDKs. The instructions are those of ff-server, without its timers. Unrelated work adds to some
-samples, so each figure is the lowest one.
+samples, so each figure is the second lowest, which also ignores one unusually cheap sample.
 """
 
 import argparse
@@ -70,7 +70,7 @@ def measure(sdk: str, checkout: Path, program: Path) -> Figures:
                 _warm_up, *samples = (take_sample(session, callgrind, workload) for _ in range(1 + workload.samples))
                 for count in TOLERANCES:
                     values = sorted(sample[count] for sample in samples)
-                    figures[name, count] = values[0] / workload.size
+                    figures[name, count] = values[1] / workload.size
                     print(f"{checkout.name}, {sdk}, {name}, {count}:", *values, file=sys.stderr)
     return figures
 
