@@ -152,6 +152,27 @@ static void test_pages_follow_mixed_directions(void **state) {
   }
 }
 
+static void test_seek_skips_a_backlog(void **state) {
+  (void)state;
+  enum { BACKLOG = 300 };
+  struct execution end = {
+      .lane_id = TEXT_LIT("lane"), .required_capabilities = TEXT_LIT(""), .priority = -1};
+  struct record_scan scan = {
+      .index = INDEX_execution_eligible_all, .from = &end, .after = true, .limit = 1};
+  int64_t now;
+  int steps = 0;
+  for (uint32_t i = 0; i < BACKLOG; i++)
+    fixture_insert(&f, RECORD_KIND_execution, fixture_execution(&f, i, 1000));
+  assert_int_equal(sqlite_flush(sqlite_store_of(f.store), &f.error), FF_OK);
+  assert_int_equal(f.store->vtable->fetch(f.reader, &f.arena, NULL, 0, &scan, 1, &now, &f.error),
+                   FF_OK);
+  assert_int_equal(scan.count, 0);
+  for (unsigned level = 1; level <= sqlite_scan_levels(scan.index); level++)
+    steps += sqlite3_stmt_status(sqlite_session_of(f.reader)->scans[false][scan.index][level].st,
+                                 SQLITE_STMTSTATUS_VM_STEP, 0);
+  assert_in_range(steps, 1, BACKLOG);
+}
+
 /* ---- operators ---- */
 
 static void expect_sql(const char *sql, const char *expected) {
@@ -369,6 +390,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(test_every_key_statement_seeks),         TEST(test_every_scan_follows_its_index),
       TEST(test_pages_follow_mixed_directions),     TEST(test_views_speak_words),
+      TEST(test_seek_skips_a_backlog),
       TEST(test_public_state_is_derived),           TEST(test_a_newer_schema_is_refused),
       TEST(test_migrating_twice_does_nothing),      TEST(test_an_older_file_is_brought_up),
       TEST(test_damaged_rows_name_kind_and_field),  TEST(test_rows_are_read_as_written),

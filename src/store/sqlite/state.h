@@ -147,7 +147,7 @@ enum sqlite_fixed_statement {
 };
 /* Level 0 reads a range from its start; levels 1 … n continue behind a record, deepest run of equal
  * direction first. */
-#define SQLITE_SCAN_LEVELS 4
+#define SQLITE_SCAN_LEVELS 5
 
 struct sqlite_session {
   struct sqlite_store *store;

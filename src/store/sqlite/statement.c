@@ -119,12 +119,18 @@ void sqlite_index_condition(enum index_id index, struct buffer *out) {
   if (info->unless_field) buffer_printf(out, " AND +%s=0", info->unless_field->name);
 }
 
+/* A comparison of row values reads every entry that equals them. For a lane and its capabilities that is a whole
+ * backlog, so each has a level of its own. */
+static bool begins_run(const struct index_info *info, unsigned part) {
+  if (part == info->prefix_count) return true;
+  if (info == &index_infos[INDEX_execution_eligible_all] && part == 1) return true;
+  return info->parts[part].descending != info->parts[part - 1].descending;
+}
+
 unsigned sqlite_scan_levels(enum index_id index) {
   const struct index_info *info = &index_infos[index];
   unsigned levels = 0;
-  for (unsigned i = info->prefix_count; i < info->part_count; i++)
-    if (i == info->prefix_count || info->parts[i].descending != info->parts[i - 1].descending)
-      levels++;
+  for (unsigned i = info->prefix_count; i < info->part_count; i++) levels += begins_run(info, i);
   return levels;
 }
 
@@ -135,7 +141,7 @@ void sqlite_scan_run(enum index_id index, unsigned level, unsigned *first, unsig
   for (unsigned skipped = 0;; skipped++) {
     *first = at;
     do at++;
-    while (at < info->part_count && info->parts[at].descending == info->parts[at - 1].descending);
+    while (at < info->part_count && !begins_run(info, at));
     *end = at;
     if (skipped == run) return;
   }
