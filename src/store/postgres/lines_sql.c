@@ -75,7 +75,7 @@ static void append_roots_and_result(const char *schema, struct buffer *out) {
                   "FROM root WHERE wanted");
 }
 
-/* Starting the recursive plan costs more than running it. In a function, it starts only if the store has a ready run. */
+/* Starting the recursive plan costs more than running it. In a function, it starts only if a run is ready. */
 static void append_idle_listing(const char *schema, struct buffer *out) {
   buffer_append_c(out, "SELECT * FROM ");
   postgres_table(out, schema, "ready_lines", "");

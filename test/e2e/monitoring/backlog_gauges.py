@@ -32,7 +32,7 @@ def case_postgres(work: pathlib.Path) -> None:
     ):
 
         def calls(pattern: str) -> int:
-            return int(postgres.sql(f"SELECT coalesce(sum(calls), 0) FROM pg_stat_statements WHERE query ~ '{pattern}'"))
+            return int(postgres.sql(f"SELECT sum(calls) FROM pg_stat_statements WHERE query ~ '{pattern}'") or 0)
 
         postgres.sql("CREATE EXTENSION pg_stat_statements")
         expected = submit_backlog(server)
