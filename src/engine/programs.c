@@ -1,5 +1,6 @@
 /*
- * ff_programs: who is at work on a store. The store is opened without an engine, so that it need not fit this program.
+ * ff_programs: lists the programs that are connected to a store. It opens the store without an engine, so the store's
+ * format needn't be compatible with this program.
  */
 #include "engine/transfer/transfer.h"
 
@@ -13,7 +14,7 @@ struct listing {
   void *user;
 };
 
-static void judge(void *user, const struct ff_program *found) {
+static void report_program(void *user, const struct ff_program *found) {
   const struct listing *l = user;
   struct ff_program program = *found;
   const struct store_format next = {RECORD_FORMAT, RECORD_FORMAT};
@@ -31,7 +32,7 @@ enum ff_rc engine_programs(const char *url, void (*each)(void *user, const struc
   enum ff_rc rc = store_open(ff_text(reading), &options, &store, e);
   free(reading);
   if (rc) return rc;
-  rc = store->vtable->programs(store, judge, &listing, e);
+  rc = store->vtable->programs(store, report_program, &listing, e);
   store_close(store);
   return rc;
 }

@@ -17,7 +17,7 @@ static bool is_name(struct ff_str t) {
   return t.len > 0;
 }
 
-/* Texts of users: everything that shows and leaves no gap. */
+/* Keys come from users, and may be any UTF-8 without spaces or control characters. */
 static bool is_key(struct ff_str t) {
   for (size_t i = 0; i < t.len; i++)
     if ((unsigned char)t.ptr[i] <= ' ' || t.ptr[i] == 0x7f) return false;
@@ -70,7 +70,7 @@ enum ff_rc share_check(struct ff_str share, const char *field, struct ff_error *
                      TEXT_ARG(share));
 }
 
-/* ---- making ---- */
+/* ---- building ---- */
 
 struct parts {
   struct ff_str items[PLACE_PARTS_MAX];
@@ -188,7 +188,7 @@ struct ff_str place_of_child(struct ff_str place, struct ff_str parents, struct 
   return p.count ? join(&p, arena) : (struct ff_str){NULL, 0};
 }
 
-/* Is `name` there on account of a key of it? */
+/* Whether the place contains a key of the limit `name`. */
 static bool has_key(struct ff_str place, struct ff_str name) {
   for (struct ff_str part; place_next(&place, &part);) {
     struct ff_str other = part_name(part);
@@ -248,7 +248,8 @@ struct ff_str limit_base(struct ff_str name) { return text_of(name.ptr, colon_in
 bool limit_of_each(struct ff_str name, struct arena *arena, struct ff_str *out) {
   size_t colon = colon_in(name);
   if (colon == name.len) return false;
-  char *text = arena_alloc(arena, colon + sizeof ":*"); /* no printf: each claim asks many times */
+  char *text = arena_alloc(
+      arena, colon + sizeof ":*"); /* avoids printf, because each claim calls this often */
   memcpy(text, name.ptr, colon);
   memcpy(text + colon, ":*", sizeof ":*");
   *out = text_of(text, colon + 2);

@@ -1,12 +1,12 @@
 /*
- * How long a call asks to wait: read off its arguments, whatever the operation.
+ * Reads from the arguments of any operation how long the call may wait.
  */
 #include "op/op.h"
 
 #define WAIT_MAX_MS 3600000  /* no operation waits longer */
-#define INDEFINITE_MS 300000 /* what cancel_flow takes `indefinite` for (FX-19) */
+#define INDEFINITE_MS 300000 /* the meaning of `indefinite` in cancel_flow (FX-19) */
 
-/* A timeout of what only writes is that of the execution: nobody waits for it here. */
+/* In a plain write, timeout_ms applies to the execution, and the call doesn't wait for it. */
 static bool is_wait(enum op_id op, const struct ff_field *f) {
   return f->type == FF_FIELD_U64 &&
          (strcmp(f->name, "max_wait_ms") == 0 || strcmp(f->name, "block_ms") == 0 ||

@@ -1,8 +1,8 @@
 /*
- * Files of databases: see file_use.h.
+ * Recognizes the files of SQLite databases: see file_use.h.
  *
- * A connection holds record locks on its database and on the index of its log as long as it is open.
- * Logs have no locks, but beginnings of their own, and lie beside their database.
+ * An open connection holds record locks on its database and on the WAL index. Log files have no locks, so they are
+ * recognized by their magic numbers and their names.
  */
 #include "store/file_use.h"
 
@@ -19,8 +19,8 @@
 
 static const char *const beside[] = {"-wal", "-redo0", "-redo1", "-journal",
                                      "-shm", ".lock",  ".sock"};
-#define LOGS 4   /* the first of them: what a database left there, the next one of its name takes for its own */
-#define NEWEST 3 /* of these: never there before the file has something in it */
+#define LOGS 4   /* the first suffixes are logs, which a new database of the same name would adopt */
+#define NEWEST 3 /* the first of those logs, which never exist while the database is empty */
 
 static bool same(int fd, const struct stat *file) {
   struct stat st;
@@ -71,40 +71,41 @@ static bool has_owner(const char *path, bool is_linked_without_wal) {
 
 enum { WRITE_VERSION_OFFSET = 18 }; /* in a database's header; 1 means a rollback journal */
 
-struct look {
+struct file_info {
   bool exists, here, locked;
-  uint8_t head[20]; /* zeros of a locked file, and of one that cannot be read */
+  uint8_t head[20]; /* all zeros if the file is locked or unreadable */
 };
 
-static bool is_database(const struct look *look) {
-  return look->locked || memcmp(look->head, "SQLite format 3", 16) == 0;
+static bool is_database(const struct file_info *file_info) {
+  return file_info->locked || memcmp(file_info->head, "SQLite format 3", 16) == 0;
 }
 
-static struct look look_at(const char *path) {
-  struct look look = {.exists = false};
+static struct file_info inspect_file(const char *path) {
+  struct file_info file_info = {.exists = false};
   struct stat st;
-  if (stat(path, &st) != 0) return look;
-  look.exists = true;
-  if (!S_ISREG(st.st_mode)) return look;
+  if (stat(path, &st) != 0) return file_info;
+  file_info.exists = true;
+  if (!S_ISREG(st.st_mode)) return file_info;
   int fd = os_find_descriptor(&st);
-  look.here = fd >= 0;
-  if (!look.here) fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  look.locked = fd >= 0 && os_has_database_lock(fd);
-  if (fd >= 0 && !look.locked && pread(fd, look.head, sizeof look.head, 0) < 0)
-    memset(look.head, 0, sizeof look.head);
-  if (fd >= 0 && !look.here) close(fd);
-  if (!look.locked && is_database(&look))
-    look.locked = has_owner(path, st.st_nlink > 1 && look.head[WRITE_VERSION_OFFSET] == 1);
-  return look;
+  file_info.here = fd >= 0;
+  if (!file_info.here) fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  file_info.locked = fd >= 0 && os_has_database_lock(fd);
+  if (fd >= 0 && !file_info.locked && pread(fd, file_info.head, sizeof file_info.head, 0) < 0)
+    memset(file_info.head, 0, sizeof file_info.head);
+  if (fd >= 0 && !file_info.here) close(fd);
+  if (!file_info.locked && is_database(&file_info))
+    file_info.locked =
+        has_owner(path, st.st_nlink > 1 && file_info.head[WRITE_VERSION_OFFSET] == 1);
+  return file_info;
 }
 
-/* SQLite's write-ahead log in either order of bytes, its rollback journal, and the redo log: each is there
- * only while a database is in use, or when it was not closed. */
-static bool is_log(const struct look *look) {
-  return memcmp(look->head, "\x37\x7f\x06\x82", 4) == 0 ||
-         memcmp(look->head, "\x37\x7f\x06\x83", 4) == 0 ||
-         memcmp(look->head, "\xd9\xd5\x05\xf9\x20\xa1\x63\xd7", 8) == 0 ||
-         memcmp(look->head, "FfRedo01", 8) == 0;
+/* Matches SQLite's write-ahead log in either byte order, its rollback journal, and the redo log. These exist only while
+ * a database is in use, or if it was not closed. */
+static bool is_log(const struct file_info *file_info) {
+  return memcmp(file_info->head, "\x37\x7f\x06\x82", 4) == 0 ||
+         memcmp(file_info->head, "\x37\x7f\x06\x83", 4) == 0 ||
+         memcmp(file_info->head, "\xd9\xd5\x05\xf9\x20\xa1\x63\xd7", 8) == 0 ||
+         memcmp(file_info->head, "FfRedo01", 8) == 0;
 }
 
 bool file_use_no_room(int problem) {
@@ -119,8 +120,8 @@ static enum ff_rc reject_url(const char *path, struct ff_error *e) {
 
 enum ff_rc file_use_check_read(const char *path, struct ff_error *e) {
   TRY(reject_url(path, e));
-  struct look look = look_at(path);
-  if (!look.here || !look.locked) return FF_OK;
+  struct file_info file_info = inspect_file(path);
+  if (!file_info.here || !file_info.locked) return FF_OK;
   return error_field(e, FF_CODE_config, "file",
                      "cannot read %s while this process has it open as a database; read a backup "
                      "of it instead",
@@ -135,9 +136,9 @@ enum ff_rc file_use_check_name(const char *path, struct ff_error *e) {
     if (len <= end || strcmp(path + len - end, beside[i]) != 0) continue;
     char *database = heap_zalloc(len);
     memcpy(database, path, len - end);
-    struct look look = look_at(database);
+    struct file_info file_info = inspect_file(database);
     enum ff_rc rc = FF_OK;
-    if (is_database(&look))
+    if (is_database(&file_info))
       rc = error_field(e, FF_CODE_config, "file",
                        "the file name %s is reserved for the database %s; choose another "
                        "name",
@@ -148,19 +149,19 @@ enum ff_rc file_use_check_name(const char *path, struct ff_error *e) {
   return FF_OK;
 }
 
-/* The first log that a database of this name has left there. */
+/* Finds the first log file that a database with this name has left behind. */
 static bool find_left(const char *path, size_t kinds, struct buffer *name) {
   bool found = false;
   for (size_t i = 0; i < kinds && !found; i++) {
     buffer_clear(name);
     buffer_printf(name, "%s%s", path, beside[i]);
-    struct look look = look_at(name->ptr);
-    found = is_log(&look);
+    struct file_info file_info = inspect_file(name->ptr);
+    found = is_log(&file_info);
   }
   return found;
 }
 
-/* It would be taken for the new file's. */
+/* A leftover log would be mistaken for the new file's log. */
 static enum ff_rc check_left(const char *path, struct ff_error *e) {
   enum ff_rc rc = FF_OK;
   struct buffer name;
@@ -184,7 +185,7 @@ enum ff_rc file_use_check_gone(const char *path, struct ff_error *e) {
   enum ff_rc rc = FF_OK;
   struct buffer name;
   buffer_init(&name);
-  /* Who makes the file at this moment makes its log after it. */
+  /* Check the file again, because another process may be creating it, and creates the log afterwards. */
   if (find_left(path, NEWEST, &name) && is_gone(path))
     rc = error_set(e, FF_CODE_corruption,
                    "%s was moved or deleted while in use, and %s holds its latest writes; put the "
@@ -196,11 +197,11 @@ enum ff_rc file_use_check_gone(const char *path, struct ff_error *e) {
 
 enum ff_rc file_use_check_write(const char *path, struct ff_error *e) {
   TRY(reject_url(path, e));
-  struct look look = look_at(path);
-  if (look.locked)
+  struct file_info file_info = inspect_file(path);
+  if (file_info.locked)
     return error_field(e, FF_CODE_config, "file",
                        "%s is a database that is in use; choose another file", path);
-  if (is_log(&look))
+  if (is_log(&file_info))
     return error_field(e, FF_CODE_config, "file",
                        "%s is the log of a database that is in use or was not closed; choose "
                        "another file",
@@ -209,14 +210,14 @@ enum ff_rc file_use_check_write(const char *path, struct ff_error *e) {
   return check_left(path, e);
 }
 
-/* Who uses it under this name has the index of its log locked, too. */
+/* A process that uses the database under this name also holds a lock on its WAL index. */
 static enum ff_rc check_links(const char *database, struct ff_error *e) {
   struct stat st;
-  if (stat(database, &st) != 0 || st.st_nlink < 2 || !look_at(database).locked) return FF_OK;
+  if (stat(database, &st) != 0 || st.st_nlink < 2 || !inspect_file(database).locked) return FF_OK;
   struct buffer name;
   buffer_init(&name);
   buffer_printf(&name, "%s-shm", database);
-  bool by_this_name = look_at(name.ptr).locked || file_use_is_owned(database);
+  bool by_this_name = inspect_file(name.ptr).locked || file_use_is_owned(database);
   buffer_fini(&name);
   if (by_this_name) return FF_OK;
   return error_set(e, FF_CODE_store_busy,

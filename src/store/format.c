@@ -1,5 +1,5 @@
 /*
- * Deciding from the formats of a program and of a store: see format.h.
+ * Compares the formats of a program and a store: see format.h.
  */
 #include "store/format.h"
 

@@ -1,8 +1,7 @@
 /*
- * The index of search_file.h as tables of SQLite: `words` is one of its full-text tables (FTS5), `docs` says whose
- * words they are.
+ * The search index (search_file.h) as SQLite tables. `words` is an FTS5 table, and `docs` maps its rows to executions.
  *
- * The key of both is the time of creation with some bits of the id behind it: the newest are found first, without
+ * The key of both is the creation time followed by some bits of the ID's hash, so the newest hits come first without
  * sorting.
  */
 #include "store/search_file.h"
@@ -78,7 +77,7 @@ static enum ff_rc failed(const struct search_file *f, struct ff_error *e) {
 
 /* ---- opening ---- */
 
-/* The whole path: the program may go to another folder before anybody searches. */
+/* The path is absolute, because the program may change its directory before the first search. */
 void search_file_place(struct ff_str url, char out[SEARCH_PATH_MAX]) {
   static const char scheme[] = "sqlite:";
   size_t skip = sizeof scheme - 1;
@@ -103,7 +102,7 @@ static int64_t user_version(sqlite3 *db) {
   return version;
 }
 
-/* Somebody may have a database of that name: only an index, or what is empty, is opened or removed. */
+/* A user may have a database with this name, so only an index or an empty file is opened or deleted. */
 static bool is_ours(const char *path) {
   static const char format[] = "SQLite format 3";
   uint8_t head[72] = {0};
@@ -117,7 +116,7 @@ static bool is_ours(const char *path) {
   return len == 0 || (memcmp(head, format, sizeof format) == 0 && id == APPLICATION);
 }
 
-/* Has what the store holds: nobody else may read it. */
+/* The index contains the store's data, so only its owner may read it. */
 static bool open_file(const char *path, struct search_file *f) {
   if (*path) {
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -199,17 +198,17 @@ static void id_bytes(struct uuid id, uint16_t partition, uint8_t out[ID_BYTES]) 
   out[17] = (uint8_t)partition;
 }
 
-static void bind_octets(sqlite3_stmt *s, int at, const uint8_t *octets, size_t len) {
-  sqlite3_bind_blob(s, at, octets, (int)len, SQLITE_TRANSIENT);
+static void bind_bytes(sqlite3_stmt *s, int at, const uint8_t *bytes, size_t len) {
+  sqlite3_bind_blob(s, at, bytes, (int)len, SQLITE_TRANSIENT);
 }
 
-/* The ids that begin so: from there to what comes behind all of them. */
-static void bind_beginning(sqlite3_stmt *s, const uint8_t *octets, size_t len) {
+/* Binds the range of IDs that have this prefix. */
+static void bind_prefix(sqlite3_stmt *s, const uint8_t *bytes, size_t len) {
   uint8_t end[ID_BYTES + 1];
-  memcpy(end, octets, len);
+  memcpy(end, bytes, len);
   memset(end + len, 0xff, sizeof end - len);
-  bind_octets(s, 1, octets, len);
-  bind_octets(s, 2, end, sizeof end);
+  bind_bytes(s, 1, bytes, len);
+  bind_bytes(s, 2, end, sizeof end);
 }
 
 static enum ff_rc step(struct search_file *f, enum statement which, struct ff_error *e) {
@@ -228,11 +227,11 @@ enum ff_rc search_end(struct search_file *f, struct ff_error *e) {
   return rc;
 }
 
-/* *place 0: there is none. */
+/* *place is 0 if the execution is not indexed. */
 static enum ff_rc find_doc(struct search_file *f, struct uuid id, int64_t *place, uint64_t *version,
                            struct ff_error *e) {
   sqlite3_stmt *s = f->statements[FIND_DOC];
-  bind_beginning(s, id.b, sizeof id.b);
+  bind_prefix(s, id.b, sizeof id.b);
   int code = sqlite3_step(s);
   *place = code == SQLITE_ROW ? sqlite3_column_int64(s, 0) : 0;
   *version = code == SQLITE_ROW ? (uint64_t)sqlite3_column_int64(s, 1) : 0;
@@ -269,7 +268,7 @@ enum ff_rc search_scrub(struct search_file *f, struct ff_error *e) {
   return code == SQLITE_OK ? FF_OK : failed(f, e);
 }
 
-/* Two of one ms may have the same bits: the next place that is free. */
+/* Two runs of the same millisecond can have the same hash bits, so this takes the next free key. */
 static enum ff_rc free_place(struct search_file *f, const struct search_doc *d, int64_t *place,
                              struct ff_error *e) {
   uint64_t word;
@@ -295,7 +294,7 @@ enum ff_rc search_put(struct search_file *f, const struct search_doc *d, struct 
   id_bytes(d->id, d->partition, id);
   sqlite3_stmt *s = f->statements[ADD_DOC];
   sqlite3_bind_int64(s, 1, place);
-  bind_octets(s, 2, id, sizeof id);
+  bind_bytes(s, 2, id, sizeof id);
   sqlite3_bind_int64(s, 3, (int64_t)d->version);
   sqlite3_bind_int64(s, 4, d->purge_at);
   TRY(step(f, ADD_DOC, e));
@@ -337,7 +336,7 @@ enum ff_rc search_position(struct search_file *f, struct arena *arena, struct ff
 
 enum ff_rc search_set_position(struct search_file *f, struct ff_bytes position,
                                struct ff_error *e) {
-  bind_octets(f->statements[SET_POSITION], 1, position.ptr, position.len);
+  bind_bytes(f->statements[SET_POSITION], 1, position.ptr, position.len);
   return step(f, SET_POSITION, e);
 }
 
@@ -360,7 +359,7 @@ static enum ff_rc take_hits(struct search_file *f, sqlite3_stmt *s, struct searc
   return rc;
 }
 
-/* Each word in quotes: between them nothing has a meaning. */
+/* Quotes each word, so that FTS5 doesn't parse it as syntax. */
 static void write_match(struct ff_str words, struct buffer *out) {
   for (size_t at = 0; at < words.len;) {
     const char *blank = memchr(words.ptr + at, ' ', words.len - at);
@@ -390,10 +389,10 @@ enum ff_rc search_find(struct search_file *f, struct ff_str words, int64_t befor
   return rc;
 }
 
-enum ff_rc search_find_id(struct search_file *f, const uint8_t *octets, size_t len, uint32_t limit,
+enum ff_rc search_find_id(struct search_file *f, const uint8_t *bytes, size_t len, uint32_t limit,
                           struct search_hit *hits, uint32_t *count, struct ff_error *e) {
   sqlite3_stmt *s = f->statements[FIND_ID];
-  bind_beginning(s, octets, len);
+  bind_prefix(s, bytes, len);
   sqlite3_bind_int64(s, 3, limit);
   return take_hits(f, s, hits, count, e);
 }

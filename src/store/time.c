@@ -1,5 +1,22 @@
 /*
- * The time of a store, told from its clock and the time since boot: see time.h.
+ * A store_time turns readings of a clock that can be set into a time that is safe for leases and delays (time.h).
+ *
+ * It holds two offsets from this machine's time since boot: clock_base predicts the store's clock, and time_base gives
+ * the store's time. Each reading was taken at some point between a request and its response. It is compared with the
+ * prediction for that whole interval, so network latency is not mistaken for a change of the clock.
+ *
+ * Rules:
+ * - A small deviation is drift, and moves both offsets. A large one is a step, and moves only clock_base, so the time
+ *   continues smoothly. The threshold is TIME_STEP_MS plus a thousandth of the time since the last reading.
+ * - A reading that was requested before the latest step can't cause another step, because it may show the old clock.
+ * - store_time_read never returns less than it did before. Only store_time_begin and store_time_agree can move the time
+ *   back, the latter if the stored offset differs from ours by more than TIME_STEP_MS.
+ * - A thread that oversleeps or is held up, an outage of the store, and such a correction all count as standstills,
+ *   during which workers may have been unable to renew their leases (lease_over_at).
+ * - An injected clock (`given`) has no steps or drift. It is only kept from going back.
+ *
+ * Costs: no locks, allocations or system calls. A typical reading is a few atomic loads, and a compare-and-swap if the
+ * millisecond has changed.
  */
 #include "store/time.h"
 
@@ -20,7 +37,7 @@ static void note_long_still(struct store_time *t, int64_t still_ms, int64_t now)
   atomic_store(&t->long_awake_from, now);
 }
 
-/* One of a busy machine does not hide a long one whose sleepers are still waking up. */
+/* A short standstill on a busy machine must not replace a long one from which workers are still recovering. */
 static void note_still(struct store_time *t, int64_t still_ms, int64_t now) {
   int64_t before_ms = atomic_load(&t->still_ms);
   note_long_still(t, still_ms, now);
@@ -29,8 +46,8 @@ static void note_still(struct store_time *t, int64_t still_ms, int64_t now) {
   atomic_store(&t->awake_from, now);
 }
 
-/* Whoever sees first that a thread has overslept says so, be it another one. */
-static void look_up(struct store_time *t, int64_t boot_ms) {
+/* The first thread to notice that the sleeper is overdue records the standstill. */
+static void detect_oversleep(struct store_time *t, int64_t boot_ms) {
   int64_t by = atomic_load(&t->look_by), late_ms = boot_ms - by;
   if (!by || late_ms <= TIME_STILL_MS) return;
   if (atomic_compare_exchange_strong(&t->look_by, &by, 0))
@@ -62,7 +79,7 @@ int64_t store_time_read(struct store_time *t, int64_t clock_ms, int64_t asked_ms
   }
   note_outage(t, last ? answered_ms - last : 0, answered_ms);
   if (!last || answered_ms > last + 1000) atomic_store(&t->read_at, answered_ms);
-  look_up(t, answered_ms);
+  detect_oversleep(t, answered_ms);
   int64_t base = atomic_load(&t->clock_base);
   for (;;) {
     int64_t at = clock_ms - base, beyond = at > to ? at - to : at < from ? at - from : 0;
@@ -102,7 +119,7 @@ void store_time_begin(struct store_time *t, int64_t ahead, int64_t latest, int64
     (void)time_at(t, latest);
     return;
   }
-  back++; /* what is there came before */
+  back++; /* the stored times must be strictly earlier */
   move(t, ahead - back, boot_ms);
   note_step(t, -back, boot_ms);
 }
@@ -121,8 +138,8 @@ void store_time_sleeps(struct store_time *t, int64_t boot_ms, int64_t for_ms) {
 }
 
 void store_time_wakes(struct store_time *t, int64_t boot_ms) {
-  look_up(t, boot_ms);
-  if (!t->given) atomic_store(&t->look_by, boot_ms); /* what it does now may be held up as well */
+  detect_oversleep(t, boot_ms);
+  if (!t->given) atomic_store(&t->look_by, boot_ms); /* its next work may be stalled too */
 }
 
 void store_time_held_up(struct store_time *t, int64_t since_boot_ms, int64_t boot_ms) {

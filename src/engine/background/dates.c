@@ -1,16 +1,16 @@
 /*
- * Dates that users have named keep to the clock when it is set: a walk through all that waits for a time moves them.
+ * After the clock is set, scans all runs that wait for a time and adjusts the absolute dates that users have given.
  *
- * Page by page on the service thread. A process that has not heard of the new clock yet turns dates into times by
- * the old one, so the last walk begins when all have. How far the clock was ahead then is written down, so that
- * whoever opens the store next goes on with what is left.
+ * The scan runs page by page in the background. A process that hasn't noticed the change still converts dates with the
+ * old offset, so the final scan starts only when all processes have noticed. The offset of that scan is then stored, so
+ * that the next engine to open the store knows whether dates still need adjusting.
  */
 #include "engine/impl.h"
 #include "store/calls.h"
 
 #define PAGE 256
-#define ALL_KNOW_MS 5000 /* of a clock that was set */
-#define PAUSE_MS 1000    /* before what failed is tried again */
+#define ALL_KNOW_MS 5000 /* until every process has noticed that the clock was set */
+#define PAUSE_MS 1000    /* before a retry */
 
 static bool is_near(int64_t a, int64_t b) { return a - b <= TIME_STEP_MS && b - a <= TIME_STEP_MS; }
 
@@ -57,7 +57,7 @@ static enum ff_rc next_page(struct engine *e, bool *ended, bool *any, struct ff_
   return rc;
 }
 
-static enum ff_rc write_down(struct engine *e, int64_t ahead_ms, struct ff_error *error) {
+static enum ff_rc save_offset(struct engine *e, int64_t ahead_ms, struct ff_error *error) {
   struct keep_time_args args = {sizeof args, {.dates_ahead_ms = ahead_ms}, true, TIME_STEP_MS};
   struct keep_time_result kept;
   TRY(run_step(e, OP_keep_time, &args, &kept, error));
@@ -76,7 +76,7 @@ bool dates_keep(struct engine *e) {
   if (rc == FF_OK && ended) {
     bool last = w->began_at - e->time.kept.step_time >= ALL_KNOW_MS;
     *w = (struct date_walk){.go_on_at = now + ALL_KNOW_MS};
-    if (last) rc = write_down(e, ahead_ms, &error);
+    if (last) rc = save_offset(e, ahead_ms, &error);
   }
   if (rc == FF_OK) return any;
   w->go_on_at = now + PAUSE_MS;

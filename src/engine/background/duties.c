@@ -1,13 +1,14 @@
 /*
- * Duties: what an engine does without being asked. One table: what says when each is due, and what it runs.
+ * Duties are an engine's background jobs. A table lists two functions for each: one returns the time until the duty is
+ * due, and the other runs it.
  *
- * The service thread, or on a network store the scanner thread, runs those that are due and sleeps until the next.
- * They all work from stored data, so the next engine to open the store finds the work that a crash has left.
+ * The service thread, or on a network store the scanner thread, runs those that are due and sleeps until the next. They
+ * all work from stored data, so the next engine to open the store finds the work that a crash has left.
  */
 #include "engine/impl.h"
 
-#define SWEEP_AGAIN_MS 10 /* while the last one found all it may take: events come faster */
-#define QUIET_MS 3        /* of no commits, less what a ms is cut off by: then the store may tidy up */
+#define SWEEP_AGAIN_MS 10 /* after a sweep that filled its batch, to keep up with new events */
+#define QUIET_MS 3        /* without commits, less up to 1 ms of rounding, before the store does housekeeping */
 #define REMOTE_QUIET_MS 100 /* a network store has only memory to free, which is not worth frequent wake-ups */
 
 static int64_t left(int64_t due_at, int64_t now) {
@@ -16,8 +17,8 @@ static int64_t left(int64_t due_at, int64_t now) {
 
 /* ---- work that falls due: the index of due times ---- */
 
-/* Half of the way to what falls due, as long as it is far: who wakes up much too late knows that this process stood
- * still, and that a lease which ran out meanwhile may have an owner that did, too. */
+/* Sleeps only halfway to a distant due time. If the thread then wakes much too late, the process was stalled, and the
+ * owner of a lease that expired meanwhile may have been stalled too. */
 static int64_t due_left(const struct engine *e, int64_t now) {
   int64_t ms = left(scan_next(e), now);
   return ms > 2 * TIME_STILL_MS && ms != INT64_MAX && !e->clock ? ms / 2 : ms;
@@ -28,7 +29,7 @@ static bool run_due(struct engine *e, int64_t now) {
   return scan_due(e, e->duties.scanning, now, &errors) > 0;
 }
 
-/* ---- the rest of cascades, when nothing else is looked for here (FK-3) ---- */
+/* ---- unfinished cascades, if the scanners are not running (FK-3) ---- */
 
 static int64_t cascade_left(const struct engine *e, int64_t now) {
   (void)now;
@@ -42,7 +43,7 @@ static bool run_cascades(struct engine *e, int64_t now) {
   return any;
 }
 
-/* ---- members that cancelled flows owe: the index of owing flows ---- */
+/* ---- members of cancelled flows that still have to be cancelled ---- */
 
 static int64_t cancels_left(const struct engine *e, int64_t now) {
   return left(atomic_load(&e->duties.next_cancel), now);
@@ -53,7 +54,7 @@ static bool run_cancels(struct engine *e, int64_t now) {
   return scan_cancels(e, false, now, &errors) > 0 || cancels_left(e, now) <= 0;
 }
 
-/* ---- schedules whose time has come: their index, by the clock ---- */
+/* ---- due schedules, whose index is in clock time ---- */
 
 static int64_t schedules_left(const struct engine *e, int64_t now) {
   return left(atomic_load(&e->duties.next_schedule), now + store_clock_ahead(e));
@@ -64,7 +65,7 @@ static bool run_schedules(struct engine *e, int64_t now) {
   return scan_schedules(e, now, &errors) > 0 || schedules_left(e, now) <= 0;
 }
 
-/* ---- work for want of a worker or a budget: the index of blocked work ---- */
+/* ---- runs that are blocked for lack of a worker or a budget ---- */
 
 static int64_t unblock_left(const struct engine *e, int64_t now) {
   return left(atomic_load(&e->duties.next_unblock), now);
@@ -75,7 +76,7 @@ static bool run_unblock(struct engine *e, int64_t now) {
   return scan_unblock(e, now, &errors) > 0;
 }
 
-/* ---- what has expired: an index of expiry for each kind of record ---- */
+/* ---- expired records: each kind has an expiry index ---- */
 
 static int64_t sweep_left(const struct engine *e, int64_t now) {
   return left(atomic_load(&e->duties.next_sweep), now);
@@ -89,7 +90,7 @@ static bool run_sweep(struct engine *e, int64_t now) {
   return true;
 }
 
-/* ---- dates, after the clock was set: how far it was ahead is written down ---- */
+/* ---- dates to adjust after the clock was set ---- */
 
 static int64_t dates_left(const struct engine *e, int64_t now) { return left(dates_due(e), now); }
 
@@ -98,7 +99,7 @@ static bool run_dates(struct engine *e, int64_t now) {
   return dates_keep(e);
 }
 
-/* ---- lanes that a fail-over may have lost: this process knows those it has used ---- */
+/* ---- lanes that this process has used, and that a failover may have lost ---- */
 
 static int64_t lanes_left(const struct engine *e, int64_t now) {
   (void)now;
@@ -137,7 +138,7 @@ static bool run_stats(struct engine *e, int64_t now) {
   return true;
 }
 
-/* ---- tidying up in the store, once nobody commits ---- */
+/* ---- the store's housekeeping, while there are no commits ---- */
 
 static int64_t tidy_left(const struct engine *e, int64_t now) {
   (void)now;
@@ -154,7 +155,7 @@ static bool run_tidy(struct engine *e, int64_t now) {
   if (!slot) return false;
   bool more = false;
   e->store->vtable->idle(slot->writer, &more);
-  if (!more) arena_fini(&slot->arena); /* it keeps the room of the largest batch */
+  if (!more) arena_fini(&slot->arena); /* it retains the memory of the largest batch */
   atomic_store(&e->duties.housekeeping, more);
   slot_give(slot);
   return true;
@@ -185,15 +186,15 @@ static bool run_claim_poll(struct engine *e, int64_t now) {
 /* ---- the table ---- */
 
 enum when {
-  LOOKS = 1,   /* only where due work is looked for (`no_scanners`) */
+  LOOKS = 1,   /* only if the scanners are running (`no_scanners`) */
   BY_HAND = 2, /* in a manual engine, too */
   STOPS = 4,   /* a test clock does not pass the time at which it is due */
   REAL = 8,    /* it is due by engine time */
 };
 static const struct duty {
   int64_t (*left_ms)(const struct engine *,
-                     int64_t now);           /* 0 and less: due; INT64_MAX: nothing to do */
-  bool (*run)(struct engine *, int64_t now); /* did it get anything done? */
+                     int64_t now);           /* due if <= 0; INT64_MAX if there is no work */
+  bool (*run)(struct engine *, int64_t now); /* returns whether it made progress */
   unsigned when;
 } duties[] = {
     {lanes_left, run_lanes, REAL},
@@ -237,7 +238,7 @@ int64_t duties_left_ms(const struct engine *e, int64_t now) {
   for (size_t i = 0; i < ARRAY_LEN(duties); i++) {
     int64_t ms = is_ours(e, &duties[i]) ? duties[i].left_ms(e, now) : INT64_MAX;
     if (e->clock && ms > 0 && !(duties[i].when & REAL))
-      continue; /* sleeping does not bring it nearer */
+      continue; /* sleeping doesn't advance a test clock */
     if (ms < least) least = ms;
   }
   return least;

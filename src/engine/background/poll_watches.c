@@ -1,8 +1,8 @@
 /*
  * Checks all watches together (poll.h).
  *
- * A watch depends on the same kinds of row that wake it after a local commit (effects.c). Calls can
- * finish while the store is being probed, so they are found again by the ID of their look.
+ * A watch depends on the same kinds of row that wake it after a local commit (effects.c). Calls can finish while the
+ * store is being probed, so they are found again by the ID of their latest read.
  */
 #include "engine/impl.h"
 #include "store/calls.h"

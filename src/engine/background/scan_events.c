@@ -92,7 +92,7 @@ int64_t scan_events_left_ms(const struct engine *e, int64_t now) {
   return due_at == INT64_MAX ? INT64_MAX : due_at - now;
 }
 
-/* An injected clock doesn't advance by itself, so a pause would never end. */
+/* An injected clock doesn't advance automatically, so a pause would never end. */
 static int64_t next_page_at(struct engine *e, struct page page, int64_t began_at) {
   if (!page.fans_out || e->clock || e->store->time.given) return began_at;
   int64_t now = store_now(e);

@@ -1,18 +1,18 @@
 /*
- * Schedules whose time has come: each is fired by an operation of its own, many in one commit.
+ * Fires the schedules that are due. Each is a separate operation, and many share one commit.
  *
- * Any number of engines may look at once. Whoever comes second finds the next time moved and does
- * nothing.
+ * Any number of engines may scan concurrently. An engine that loses the race finds that the next time has changed, and
+ * does nothing.
  */
 #include "engine/impl.h"
 #include "engine/background/schedule_times.h"
 
 #define PAGE 1024
 #define BATCH 256
-#define ROUNDS 4       /* then others get their turn on the service thread */
-#define BEHIND_MS 20   /* before it is looked whether another engine has left any */
-#define PAUSE_MS 1000  /* before what failed is tried again */
-#define AGAIN_MS 60000 /* before one is looked at again whose times this machine cannot tell */
+#define ROUNDS 4       /* before it yields to other duties */
+#define BEHIND_MS 20   /* before checking whether another engine has left any schedules unfired */
+#define PAUSE_MS 1000  /* before a retry */
+#define AGAIN_MS 60000 /* before retrying a schedule whose times this machine can't compute */
 
 /* ---- reading expressions and zones ---- */
 
@@ -54,11 +54,11 @@ enum ff_rc schedule_fill_times(struct engine *e, struct store_schedule_args *sto
   store->put = a;
   TRY(calendar_read(a->expression, a->zone, arena, &c, error));
   TRY(check_calendar(e, &c, error));
-  a->start_at = c.start_at; /* by the clock, like next_at */
+  a->start_at = c.start_at; /* in clock time, like next_at */
   a->end_at = c.end_at;
   store->shortest_gap_ms = cron_shortest_gap_ms(&c.cron);
   store->next_at = calendar_next(&c, now);
-  c.end_at = 0; /* an application may repeat its call after the schedule has ended */
+  c.end_at = 0; /* an application may repeat its call after the schedule's end */
   if (store->next_at || calendar_next(&c, now)) return FF_OK;
   return error_field(error, FF_CODE_invalid_input, "expression",
                      "expression: matches no date in the next %d years", CRON_YEARS);
@@ -66,7 +66,7 @@ enum ff_rc schedule_fill_times(struct engine *e, struct store_schedule_args *sto
 
 /* ---- one page ---- */
 
-/* Most schedules of a page have the zone of the one before. */
+/* Most schedules of a page have the same zone as the previous one. */
 struct last_zone {
   struct ff_str name;
   struct zone zone;
@@ -112,8 +112,8 @@ static void warn_about_fired_times(struct engine *e, const struct schedule *s,
                TEXT_ARG(s->name), fired);
 }
 
-static void ask(struct engine *e, struct call *call, const struct schedule *s,
-                struct last_zone *last, int64_t clock) {
+static void add_fire_request(struct engine *e, struct call *call, const struct schedule *s,
+                             struct last_zone *last, int64_t clock) {
   struct fire_schedule_args *a = ARENA_NEW(&call->arena, struct fire_schedule_args);
   struct calendar calendar = {.start_at = s->start_at, .end_at = s->end_at}, backfill = calendar;
   struct ff_error error;
@@ -138,7 +138,7 @@ static void ask(struct engine *e, struct call *call, const struct schedule *s,
   call_request(e, call, OP_fire_schedule, a);
 }
 
-/* In one commit. *theirs: another engine was first, at the last of them. */
+/* Fires the schedules in one commit. Sets *theirs if another engine had already fired the last one. */
 static uint32_t fire(struct engine *e, const void *const *schedules, uint32_t count, int64_t now,
                      uint32_t *errors, bool *theirs) {
   struct fire_schedule_result end = {.outcome = FF_outcome_applied};
@@ -149,7 +149,7 @@ static uint32_t fire(struct engine *e, const void *const *schedules, uint32_t co
   arena_init(&call.arena);
   call_reserve(&call, count + 1);
   for (uint32_t i = 0; i < count; i++)
-    ask(e, &call, schedules[i], &last, now + store_clock_ahead(e));
+    add_fire_request(e, &call, schedules[i], &last, now + store_clock_ahead(e));
   enum ff_rc rc = internal_run(e, &call, &error);
   if (rc != FF_OK) scan_log_failure(e, SCANNER_SCHEDULES, &error);
   for (uint32_t i = 0; i < count && rc == FF_OK; i++) {
@@ -163,8 +163,8 @@ static uint32_t fire(struct engine *e, const void *const *schedules, uint32_t co
   return fired;
 }
 
-/* Engines that look at the same time begin at different parts of a page. Who comes to what another one has done looks
- * again instead of reading the rest of it. */
+/* Concurrent engines start at different parts of a page. An engine that reaches a part which another has fired stops,
+ * and reads the index again. */
 static uint32_t fire_page(struct engine *e, const struct list_schedules_due_result *due,
                           int64_t now, uint32_t *errors, bool *theirs) {
   uint32_t parts = (due->count + BATCH - 1) / BATCH, fired = 0;
@@ -180,7 +180,7 @@ uint32_t scan_schedules(struct engine *e, int64_t now, uint32_t *errors) {
   int64_t began_us = clock_monotonic_us();
   uint32_t fired = 0, failed = 0, count = PAGE;
   bool theirs = false;
-  /* Before it looks: a commit that lowers it meanwhile must not be overwritten. */
+  /* Reset it before the scan, so that an earlier time from a concurrent commit is not overwritten. */
   atomic_store(&e->duties.next_schedule, INT64_MAX);
   if (config_is_home(&e->config)) return 0; /* schedules fire in their shards */
   for (int round = 0; round < ROUNDS && (count == PAGE || theirs) && !failed; round++) {

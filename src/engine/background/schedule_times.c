@@ -1,8 +1,8 @@
 /*
- * Walks over the times of a schedule, from the one it waits for to now.
+ * Enumerates the times of a schedule from next_at until now.
  *
- * Nobody may have looked for years, at a schedule that comes every second: behind a few thousand
- * times the walk starts again near its end, as only the last ones matter.
+ * A schedule that fires every second may be years behind. Only the latest times matter, so after a few thousand the
+ * walk restarts closer to the present.
  */
 #include "engine/background/schedule_times.h"
 
@@ -27,7 +27,7 @@ struct walk {
   uint64_t count;
   int64_t older_until;
   bool has_jumped; /* over thousands of times, which `count` lacks */
-  int64_t at;      /* the first that has not come; 0 = none */
+  int64_t at;      /* the first time that is not due yet, or 0 */
 };
 
 int64_t calendar_next(const struct calendar *c, int64_t after) {
@@ -65,8 +65,8 @@ static int64_t next_time(const struct walk *w, int64_t after) {
   return calendar_next(w->calendar, after > changed_at ? after : changed_at);
 }
 
-/* Answers whether it has come to the end within so many steps. */
-static bool go(struct walk *w, int64_t from, uint64_t steps) {
+/* Returns whether the walk reached the present within `steps` times. */
+static bool walk_times(struct walk *w, int64_t from, uint64_t steps) {
   w->count = 0;
   w->at = from;
   while (w->at && schedule_due_at(w->schedule, w->at) <= w->now) {
@@ -80,15 +80,15 @@ static bool go(struct walk *w, int64_t from, uint64_t steps) {
   return true;
 }
 
-static void go_all(struct walk *w, int64_t from) {
-  if (go(w, from, STEPS_MAX)) return;
+static void walk_to_present(struct walk *w, int64_t from) {
+  if (walk_times(w, from, STEPS_MAX)) return;
   int64_t length = w->at - from;
   w->has_jumped = true;
   do {
     length *= 2;
     bool whole = length >= w->now - from;
     int64_t begin = whole ? from : next_time(w, w->now - length);
-    (void)go(w, begin, UINT64_MAX);
+    (void)walk_times(w, begin, UINT64_MAX);
     if (whole) return;
   } while (w->count <= SCHEDULE_TIMES_MAX);
 }
@@ -99,7 +99,7 @@ void calendar_come(const struct calendar *c, const struct schedule *s, int64_t n
   *w = (struct walk){.calendar = c, .schedule = s, .now = now};
   read_earlier_times(w, arena);
   int64_t first = s->starts_after && !s->next_at ? next_time(w, 0) : s->next_at;
-  if (first) go_all(w, first);
+  if (first) walk_to_present(w, first);
   bool more = w->count > SCHEDULE_TIMES_MAX;
   uint32_t count = more ? SCHEDULE_TIMES_MAX : (uint32_t)w->count;
   int64_t *times = ARENA_ARRAY(arena, int64_t, count + 1);

@@ -1,9 +1,9 @@
 /*
- * The test clock: a store's time that stands still until advance_clock moves it, from one due instant to the next.
+ * The test clock: a store time that is frozen until advance_clock moves it from one due time to the next.
  *
- * The service thread moves it, between its duties; who asked for it waits like one who watches an execution. Before
- * each move the workers finish what there is for them (schedule.h says how long they may take). What they have at hand
- * is seen in what operations change, and who is about to claim again in the ends of leases and claims.
+ * The service thread moves the clock between its duties, and the caller waits like a watch on a run. Before each move,
+ * the workers get time to finish the available work (schedule.h documents how long). The clock tracks leased runs
+ * through the changes that operations make. It expects a worker to claim again soon after its lease or claim ends.
  */
 #include "engine/impl.h"
 
@@ -13,21 +13,21 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define WAIT_MS 3000           /* for a task at hand, unless the caller says how long */
-#define WAIT_MAX_MS 3600000    /* of that, and of a call */
-#define COME_US 1000000        /* from the end of a task, or of a claim, to the next; until the first worker is there */
+#define WAIT_MS 3000           /* the default wait for a leased run */
+#define WAIT_MAX_MS 3600000    /* the maximum for that wait, and for a whole call */
+#define COME_US 1000000        /* how long to wait for a worker's next claim, or for the first worker */
 #define LATEST INT64_C(253402300799999) /* the last ms of the year 9999 */
-#define WORKERS 64             /* of those that were there last */
+#define WORKERS 64             /* the most recent workers that are tracked */
 #define ABANDONED 16           /* the latest calls whose callers have hung up */
-#define MOVES 256              /* before others have their turn on the service thread */
+#define MOVES 256              /* before the service thread does other work */
 
-/* A task that a worker has. Real time in us. */
+/* A leased run. Fields in microseconds are real time. */
 struct held {
   struct exec_id execution;
   struct uuid lease_id, attempt_id;
   uint64_t epoch;
   int64_t expires_at, ttl_ms;
-  int64_t since_us, heard_us; /* claimed; the last sign of life behind that, 0 = none */
+  int64_t since_us, heard_us; /* the claim, and the last heartbeat since then (0 if none) */
   uint64_t worker;
   int64_t idle_since_us; /* 0 unless its worker reports that it only waits */
   bool has_children;
@@ -36,14 +36,14 @@ struct held {
 struct test_clock {
   _Atomic int64_t now;
   pthread_mutex_t duties; /* see test_clock_lock_duties; taken before engine.lock */
-  pthread_mutex_t lock;   /* guards the rest; taken behind engine.lock */
+  pthread_mutex_t lock;   /* guards the rest; taken after engine.lock */
   _Atomic bool moving;
   int64_t target, began_us, wait_us;
   int64_t stopped_at;
-  uint64_t stops, calls, ended; /* ended: the last call that is over */
+  uint64_t stops, calls, ended; /* `ended` is the number of the last finished call */
   struct held *held;
   uint32_t held_count, held_room;
-  int64_t claimable; /* tasks */
+  int64_t claimable; /* the number of ready runs */
   struct seen_worker {
     uint64_t worker;
     int64_t seen_us;
@@ -55,7 +55,7 @@ struct test_clock {
     uint32_t sequence; /* a later call may have the same `user` */
   } abandoned[ABANDONED];
   uint32_t next_worker, next_abandoned;
-  bool had_workers; /* or nobody came in time */
+  bool had_workers; /* or the wait for the first worker has timed out */
 };
 
 static int64_t read_clock(void *user) { return atomic_load(&((struct test_clock *)user)->now); }
@@ -65,7 +65,7 @@ enum ff_rc test_clock_open(struct engine *e, struct ff_str url, struct ff_error 
   if (!text || !*text || strcmp(text, "0") == 0 || e->options.manual) return FF_OK;
   char *end;
   errno = 0;
-  long long start = strtoll(text, &end, 10); /* 1 = at the present */
+  long long start = strtoll(text, &end, 10); /* 1 starts at the current time */
   if (*end || errno || start < 1 || start > LATEST)
     return error_field(error, FF_CODE_config, "FF_TEST_CLOCK",
                        "must be 0, 1 or a start time in milliseconds since the epoch, got "
@@ -94,7 +94,7 @@ void test_clock_close(struct engine *e) {
   free(e->clock);
 }
 
-/* ---- what workers have at hand ---- */
+/* ---- tracking workers and their runs ---- */
 
 static uint64_t worker_hash(struct ff_str instance) {
   return hash_fnv1a64(instance.ptr, instance.len);
@@ -195,7 +195,7 @@ void test_clock_abandoned(struct engine *e, const void *user) {
   pthread_mutex_unlock(&c->lock);
 }
 
-/* ---- is there anything that workers may still do at this instant? ---- */
+/* ---- whether workers still have work at this instant ---- */
 
 static bool is_over(int64_t since_us, int64_t us) { return clock_monotonic_us() - since_us >= us; }
 
@@ -229,7 +229,7 @@ static bool is_full_of_waiting_runs(const struct test_clock *c, const struct see
 }
 
 /* Both locks held. */
-static bool somebody_comes(struct engine *e, struct test_clock *c) {
+static bool expects_claim(struct engine *e, struct test_clock *c) {
   if (!c->claimable || !c->wait_us) return false;
   if (e->shard && shards_have_waiting_claim(e->shard, 0)) c->had_workers = true;
   if (e->waiters.claims.first || is_over(c->began_us, COME_US)) c->had_workers = true;
@@ -244,7 +244,7 @@ static bool somebody_comes(struct engine *e, struct test_clock *c) {
   return false;
 }
 
-/* The runtime asks for a lease every 1 to 2 s, and whoever has died does not. */
+/* A live worker's runtime checks its lease every 1 to 2 s, which distinguishes it from a dead worker. */
 static bool may_pass(const struct test_clock *c, const struct held *h) {
   if (!is_over(h->since_us, c->wait_us)) return false;
   return h->heard_us >= c->began_us || is_over(h->heard_us, c->wait_us);
@@ -264,13 +264,13 @@ static bool work_is_done(struct engine *e, struct test_clock *c) {
       done = may_pass(c, h);
     }
   }
-  done = done && !somebody_comes(e, c) && !(e->shard && shards_are_busy(e->shard));
+  done = done && !expects_claim(e, c) && !(e->shard && shards_are_busy(e->shard));
   pthread_mutex_unlock(&c->lock);
   pthread_mutex_unlock(&e->lock);
   return done;
 }
 
-/* ---- leases of workers that live: they outlast the rest of the way ---- */
+/* ---- extending the leases of live workers past the target time ---- */
 
 static bool next_to_renew(struct test_clock *c, int64_t until, struct held *out) {
   bool found = false;
@@ -299,7 +299,7 @@ static void renew(struct engine *e, struct test_clock *c, const struct held *hel
   pthread_mutex_lock(&c->lock);
   struct held *h = held_find(c, held->execution);
   if (h && h->epoch == held->epoch)
-    h->heard_us = renewed ? held->heard_us : 0; /* this was no sign of life */
+    h->heard_us = renewed ? held->heard_us : 0; /* our own renewal is not a heartbeat */
   pthread_mutex_unlock(&c->lock);
 }
 

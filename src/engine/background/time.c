@@ -1,20 +1,20 @@
 /*
- * The store's time (src/store/time.h) in an engine: where it goes on when a store is opened, and what is written
- * down when somebody sets the clock.
+ * Persists the store's time (src/store/time.h). Restores the clock's offset when the store is opened, and saves it when
+ * the clock is set.
  *
- * A process that is at work goes on by itself; what is written down is for who comes later, and so that all
- * who share a store agree.
+ * A running process tracks the offset in memory. The stored offset is for processes that start later, and keeps all
+ * processes on a shared store in agreement.
  */
 #include "engine/impl.h"
 #include "store/calls.h"
 #include "store/log_cursor.h"
 
-#define NEWEST_EVENTS 64 /* the last ids of a log may belong to nothing */
-#define LOOK_MS 1000     /* at what others may have written down */
+#define NEWEST_EVENTS 64 /* the last IDs of a log may be unused */
+#define LOOK_MS 1000     /* between reads of the offset, which other processes may change */
 
 /* ---- opening ---- */
 
-/* When the last event was: about when somebody last wrote. */
+/* The time of the last event, which approximates the last write. */
 static enum ff_rc latest_event(struct engine *e, struct store_session *reader, struct arena *arena,
                                int64_t *at, struct ff_error *error) {
   enum ff_backend backend = e->store->traits.backend;
@@ -34,10 +34,10 @@ static enum ff_rc latest_event(struct engine *e, struct store_session *reader, s
   return FF_OK;
 }
 
-/* The newest execution and the newest event tell. What cannot be read tells nothing, and keeps no store closed: a
- * damaged row, the log of a replica. */
-static enum ff_rc look_back(struct engine *e, struct arena *arena, struct read_time_result *found,
-                            struct ff_error *error) {
+/* Finds the latest stored time, from the newest execution and the newest event. A corrupt row or the unreadable log of
+ * a replica is ignored, so that the store still opens. */
+static enum ff_rc find_latest_time(struct engine *e, struct arena *arena,
+                                   struct read_time_result *found, struct ff_error *error) {
   struct read_time_args args = {sizeof args, true};
   struct store_session *reader;
   int64_t at;
@@ -60,7 +60,7 @@ enum ff_rc time_open(struct engine *e, struct ff_error *error) {
   struct arena arena;
   if (e->store->time.given) return FF_OK;
   arena_init(&arena);
-  enum ff_rc rc = look_back(e, &arena, &found, &problem);
+  enum ff_rc rc = find_latest_time(e, &arena, &found, &problem);
   arena_fini(&arena);
   if (rc != FF_OK && error) *error = problem;
   if (rc != FF_OK) return rc;
@@ -70,7 +70,7 @@ enum ff_rc time_open(struct engine *e, struct ff_error *error) {
   return FF_OK;
 }
 
-/* ---- at work ---- */
+/* ---- while the engine runs ---- */
 
 static void log_step(const struct engine *e, const struct kept_time *time) {
   long long ms = time->step_ms;
@@ -80,8 +80,9 @@ static void log_step(const struct engine *e, const struct kept_time *time) {
              ms < 0 ? "back" : "forward", ms < 0 ? -ms : ms);
 }
 
-/* Writes down what this process has seen, unless others have. Who only reads leaves that to them. */
-static void keep(struct engine *e) {
+/* Saves the offset that this process has measured, unless another process already has. A read-only
+ * engine saves nothing. */
+static void save_offset(struct engine *e) {
   const struct store_time *t = &e->store->time;
   struct keep_time_args args = {
       sizeof args,
@@ -105,8 +106,8 @@ static void keep(struct engine *e) {
   log_step(e, &args.time);
 }
 
-/* What others have written down since. Reads the clock, too. */
-static void hear(struct engine *e) {
+/* Adopts an offset that another process has saved. The read also samples the clock. */
+static void reload_offset(struct engine *e) {
   struct read_time_args args = {sizeof args, false};
   struct read_time_result found;
   struct ff_error error;
@@ -125,7 +126,7 @@ void time_keep(struct engine *e) {
   if (e->store->time.given) return;
   if (now >= e->time.hear_at) {
     e->time.hear_at = now + LOOK_MS;
-    hear(e);
+    reload_offset(e);
   }
-  if (time_stepped(e)) keep(e);
+  if (time_stepped(e)) save_offset(e);
 }

@@ -1,5 +1,6 @@
 /*
- * Collects what a batch changes, and tells those whom it concerns (effects.h). Never holds a lock during a store call.
+ * Collects the changes of a batch and notifies the affected calls and threads (effects.h). Never holds a lock during a
+ * store call.
  */
 #include "engine/impl.h"
 #include "op/create/order.h"
@@ -53,7 +54,8 @@ void effects_add_declined(struct batch *b, struct call *claim, const struct decl
   claim->follows_decline = false;
 }
 
-/* A claim that waits for such work gets it with this commit. more: there may be some for others, too. */
+/* Lets a suitable waiting claim take the run in this commit. `more` means that there may be runs
+ * for other claims too. */
 static void offer(struct batch *b, const struct execution *work, bool more) {
   struct engine *e = b->engine;
   bool waits = e->waiters.claims.count > 0, room = b->pending_count < b->pending_room;
@@ -63,7 +65,7 @@ static void offer(struct batch *b, const struct execution *work, bool more) {
     waits = false;
   }
   if (waits && !room)
-    b->effects.retry_all = true; /* more have come to wait since the batch began */
+    b->effects.retry_all = true; /* more claims are waiting than when the batch began */
   struct call *claim = waits && room ? claims_take_for(e, work) : NULL;
   if (claim) {
     claim->polled = more;
@@ -93,7 +95,7 @@ static void changed(void *user, const struct execution *before, const struct exe
   offer(b, after, false);
 }
 
-/* A limit has room for work that has waited all the time. */
+/* A limit has regained capacity for runs that were already waiting. */
 static void opened(void *user, const struct queue *q) {
   struct batch *b = user;
   struct execution *work = ARENA_NEW(&b->arena, struct execution);
@@ -149,7 +151,7 @@ static bool wakes_feeds(const struct store_group *group) {
   return false;
 }
 
-/* Taken after the commit and not while the batch runs: who comes to wait in between has looked too early to see it. */
+/* Runs after the commit, not during the batch, because a watch that starts in between can't have seen the change. */
 void effects_on_watches(struct engine *e, const struct store_group *group, int64_t sent_us) {
   struct call_list taken = {.first = NULL};
   if (!e->waiters.watch_count) return;
@@ -167,7 +169,7 @@ void effects_on_watches(struct engine *e, const struct store_group *group, int64
 
 /* ---- claims ---- */
 
-/* The batch itself made work for a claim that ran before that. */
+/* Whether the batch made a suitable run ready after this claim had run. */
 static bool made_here(const struct batch *b, const struct call *claim) {
   for (const struct ready_work *r = b->effects.ready; r; r = r->next)
     if (claim_suits(claim, r->execution)) return true;
@@ -176,7 +178,8 @@ static bool made_here(const struct batch *b, const struct call *claim) {
 
 static uint64_t lane_hash(struct ff_str lane) { return hash_fnv1a64(lane.ptr, lane.len); }
 
-/* Another writer made work in one of its lanes since its batch began, which had perhaps read by then. */
+/* Whether another writer has made a run ready in one of the claim's lanes since the batch began.
+ * The batch's reads may have missed that run. */
 static bool made_elsewhere(const struct batch *b, const struct call *claim) {
   const struct waiters *w = &b->engine->waiters;
   const struct acquire_args *args = claim->requests[0].args;
@@ -191,7 +194,7 @@ static bool made_elsewhere(const struct batch *b, const struct call *claim) {
   return false;
 }
 
-/* It blocked as many as it may in one go and got nothing: there may be work behind. */
+/* Whether the claim stopped at its limit of runs to block, so that claimable runs may follow. */
 static bool found_more(const struct call *claim) {
   const struct acquire_result *found = claim->requests[0].result;
   return found->more;
@@ -201,8 +204,8 @@ bool effects_missed_by(const struct batch *b, const struct call *claim) {
   return made_here(b, claim) || found_more(claim) || made_elsewhere(b, claim);
 }
 
-/* With several writers claims may have come to wait while this batch was on its way, and others, which looked before
- * its commit, are about to. */
+/* With several writers, claims may have started waiting during this batch. Other claims, which read
+ * before this commit, may be about to wait. */
 void effects_on_claims(struct batch *b) {
   struct engine *e = b->engine;
   struct waiters *w = &e->waiters;

@@ -140,7 +140,7 @@ void call_run_deferred(struct engine *e, struct call *c) {
 
 static size_t align_up(size_t size) { return (size + 15) & ~(size_t)15; }
 
-/* One block: the call, its arguments, its result. */
+/* Allocates the call, its arguments and its result in one block. */
 struct call *call_new_async(const struct engine *e, enum op_id op, const void *args,
                             engine_done_fn *done, void *user) {
   const struct op_info *info = &op_infos[op];

@@ -1,8 +1,9 @@
 /*
- * Runs calls: whoever calls leads batches until it is answered, or sleeps until a leader has answered it.
+ * Runs calls with group commit. A calling thread either leads batches until its own call has finished, or sleeps until
+ * another leader has finished it.
  *
- * slots.h says who leads when. Nobody holds a lock during a batch. A leader passes its slot on before it wakes those it
- * has answered, so that the next batch begins meanwhile.
+ * slots.h explains which thread leads. No lock is held for the duration of a batch. A leader hands over its slot before
+ * it wakes the callers, so that the next batch can start meanwhile.
  */
 #include "engine/executor/event_loop.h"
 #include "engine/impl.h"
@@ -15,7 +16,7 @@ static void wake_answered(struct call *chain) {
   uint32_t bits = 0;
   for (struct call *next; chain; chain = next) {
     next = chain->next;
-    uint32_t its_bits = chain->park.bits; /* it may be gone once it is told */
+    uint32_t its_bits = chain->park.bits; /* the call may be freed as soon as it is signalled */
     struct wake_group *its_group = park_tell(&chain->park, WAKE_DONE);
     if (!its_group) continue;
     if (group && its_group != group) {
@@ -41,9 +42,9 @@ void batch_announce(struct batch *b) {
 
 /* ---- leading ---- */
 
-/* Leads until `own` is answered, waits or is in another's batch; the service thread (own NULL) for
- * one batch, because callbacks and due work wait for it meanwhile. True when this leader answered
- * `own`; an answer by anybody else comes with a wake-up, which must be awaited. */
+/* Leads batches until `own` finishes, starts waiting or joins another leader's batch. The service thread passes NULL
+ * and leads only one batch, because callbacks and due work are waiting for it. Returns true if this leader finished
+ * `own`. Any other leader sends a wake-up, which the caller must wait for. */
 static bool lead(struct batch *b, struct call *own) {
   b->own = own;
   b->own_answered = false;
@@ -63,8 +64,8 @@ static bool lead(struct batch *b, struct call *own) {
   return answered;
 }
 
-/* Behind a batch that only asynchronous calls were in, the slot is given up: more come in the meantime, 32 a batch
- * instead of 28. */
+/* Releases the slot after a batch of only asynchronous calls. More calls arrive in the meantime,
+ * which raises the batch size from 28 to 32. */
 bool executor_lead(struct engine *e) {
   struct batch *b = slot_take(e);
   if (!b) return false;
@@ -85,12 +86,12 @@ void executor_drain(struct engine *e) {
 
 /* ---- calling ---- */
 
-/* The engine's own work comes in batches of bounded size and must not starve behind callers. */
+/* Internal calls are exempt from the limit, because their size is bounded and callers must not starve them. */
 static enum ff_rc enqueue(struct engine *e, struct call *call, struct ff_error *error) {
   uint32_t limit = call->internal ? UINT32_MAX : e->options.open.inbox_limit, waiting;
-  if (call->internal) e->gate.calls++; /* also while it closes */
+  if (call->internal) e->gate.calls++; /* even while the engine closes */
   else TRY(gate_enter(e, error));
-  /* Who waits for the same batch to begin is mostly answered by the same, and a batch answers neighbours. */
+  /* Calls that wait for the same batch to start usually finish together, as do calls with adjacent sequence numbers. */
   call->park.group = &e->queue.groups[e->counts.batches % WAKE_GROUPS];
   call->park.bits = 1u << call->requests[0].sequence / 2 % 32;
   count_begin(call);
@@ -110,7 +111,7 @@ enum ff_rc executor_submit(struct engine *e, struct call *call, struct ff_error 
   return rc;
 }
 
-/* True when the call is over. One that waits watches its own clock. */
+/* Returns true when the call has finished. A waiting caller enforces its own timeout. */
 static bool sleep_once(struct engine *e, struct call *call) {
   int64_t left = -1;
   if (call->state == CALL_WAITING) {
@@ -136,7 +137,7 @@ enum ff_rc executor_run(struct engine *e, struct call *call, struct ff_error *er
   bool done = b && lead(b, call);
   while (!done) done = sleep_once(e, call);
   rc = call->rc;
-  gate_leave(e); /* the last touch: the engine may be gone now */
+  gate_leave(e); /* the last access, because the engine may now be freed */
   return rc;
 }
 
@@ -155,7 +156,7 @@ enum ff_rc executor_run_internal(struct engine *e, struct call *call, struct ff_
   return FF_OK;
 }
 
-/* A call like others, whose one request is over from the start. */
+/* A job is queued as an ordinary call, whose only request is already marked as done. */
 void executor_run_job(struct engine *e, session_job_fn *job, void *user) {
   struct call call = {.op = OP_run_scanner, .alone = true, .job = job, .user = user};
   call.requests = &call.one;
@@ -163,6 +164,6 @@ void executor_run_job(struct engine *e, session_job_fn *job, void *user) {
   call.one = (struct request){.op = OP_run_scanner, .refused = true, .done = true};
   arena_init(&call.arena);
   enum ff_rc rc = internal_run(e, &call, NULL);
-  INVARIANT(rc == FF_OK); /* nobody refuses it */
+  INVARIANT(rc == FF_OK); /* internal calls are never rejected */
   arena_fini(&call.arena);
 }

@@ -1,5 +1,5 @@
 /*
- * The queue's calls come and go here; who leads what is in it, slots.c and executor.c say.
+ * Adds calls to the request queue and moves them into batches. slots.c and executor.c choose the leaders.
  */
 #include "engine/executor/queue.h"
 

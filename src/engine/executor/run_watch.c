@@ -2,7 +2,7 @@
  * The runs that a call of watch_runs watches, as a hash table.
  *
  * The call waits among the other watches and has no thread. After a commit, each written run is looked up here, and the
- * call looks again only if the run's new state can have an event for it.
+ * call reads again only if the run's new state can have an event for it.
  */
 #include "engine/composite/commands.h"
 #include "op/command/watch.h"

@@ -1,15 +1,27 @@
 /*
- * Who leads: slots change hands, leader threads start, sleep and stop. Never looks into a batch.
+ * Hands writer slots from thread to thread, and runs the leader threads.
  *
- * Whoever gives a slot up looks at the queue afterwards, and whoever adds to the queue looks at the slots afterwards:
- * one of the two sees the other, so nothing is left lying.
+ * A slot is a writer session and its batch, and `slots.free` has a bit for each. The thread that clears a bit owns that
+ * slot and leads its batches. It then either sets the bit again, or passes the slot directly to a sleeping caller.
+ * slots.h explains which threads lead under which load.
+ *
+ * Rules:
+ * - A slot has at most one owner, and only the owner may use or release it.
+ * - A thread that releases a slot checks the queue afterwards, and a thread that queues a call checks the slots
+ *   afterwards. At least one of them sees the other's change, so no call is stranded.
+ * - For the same reason, a leader thread marks itself as idle before it checks the queue for the last time.
+ * - Callers leave the leading to leader threads only once there is a thread for every slot.
+ *
+ * Costs: taking a free slot is a compare-and-swap. Passing it to a caller takes the queue's lock and a wake-up, during
+ * which the slot is unused. Leader threads avoid that gap, but every caller then has to sleep, so callers defer to them
+ * only from MANY_CALLS active calls.
  */
 #include "engine/impl.h"
 
 #include "base/thread.h"
 
-/* A caller that leads hands its slot to one of those who sleep, and until that one is awake nobody puts a batch
- * together: with so many calls at work that is a good part of the time. */
+/* When a caller hands its slot to a sleeping caller, no batch is assembled until that thread wakes. With this many
+ * active calls, the gap is a large part of the time. */
 #define MANY_CALLS 8
 
 /* ---- slots ---- */
@@ -46,7 +58,7 @@ bool slot_defers(struct batch *b) {
   return true;
 }
 
-/* Its own call is in the batch it is going to lead. */
+/* The caller's own call joins the batch that it will lead. */
 static bool give_to_caller(struct batch *b) {
   struct call *next = queue_take_sleeper(&b->engine->queue, &b->calls);
   if (!next) return false;
@@ -68,7 +80,7 @@ void slot_give(struct batch *b) {
     }
     b = atomic_load(&e->queue.arrivals) ? slot_take(e) : NULL;
   } while (b);
-  /* Asynchronous calls have nobody who sleeps for them. */
+  /* Asynchronous calls have no sleeping caller that could lead. */
   if (e->queue.calls.count) writes_wake(e);
 }
 
@@ -83,7 +95,7 @@ static void *leader_main(void *user) {
     while (e->queue.requests && executor_lead(e)) {
     }
     atomic_fetch_or(&s->idle_leaders, bit);
-    /* What came in between found nobody to wake. */
+    /* A call that arrived just before the bit was set found no idle leader to wake. */
     if (e->queue.requests && s->free && atomic_fetch_and(&s->idle_leaders, ~bit) & bit) continue;
     (void)park_wait(&me->park, -1);
   }
@@ -92,7 +104,7 @@ static void *leader_main(void *user) {
 
 void leaders_wake(struct engine *e) {
   struct slots *s = &e->slots;
-  if (!s->free) return; /* whoever gives one up sees to it */
+  if (!s->free) return; /* the next thread to release a slot checks the queue */
   uint32_t idle = atomic_load(&s->idle_leaders);
   while (idle) {
     uint32_t bit = idle & -idle;

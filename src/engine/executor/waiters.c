@@ -1,5 +1,21 @@
 /*
- * The lists of those who wait (waiters.h): claims by how long, watches by what they watch.
+ * The calls that are blocked until a commit changes something (waiters.h). A claim waits for a run to become ready, and
+ * a watch waits for a change to a run, flow, stream or the event log.
+ *
+ * Claims are in one list, ordered by how long they have waited. Watches are in a hash table, keyed by the ID that they
+ * watch. Watches without a single ID use the nil ID. Asynchronous watches are also hashed by their `user`, so that
+ * engine_end_wait can find them.
+ *
+ * Rules:
+ * - engine.lock guards all lists, and a call in a list has the state CALL_WAITING.
+ * - A watch is added before it reads the store, so it can't miss a commit. If an asynchronous watch is woken during its
+ *   read, it stays in its list, and `was_woken` makes the reader repeat the read.
+ * - A claim that only polled for others returns to its old position, so polling doesn't change the order.
+ * - A blocking caller enforces its own timeout. waiters_expire handles only asynchronous calls.
+ *
+ * Costs: offering a run is linear in the number of waiting claims. A changed record visits only its own bucket and, if
+ * it is a run, the nil ID's bucket. waiters_expire visits all claims, but only the buckets whose deadline has passed. A
+ * poll retries one claim from each group of equivalent claims, and two more after each success.
  */
 #include "engine/composite/commands.h"
 #include "engine/executor/effects.h"
@@ -129,7 +145,7 @@ const struct acquire_args *claims_peek(struct engine *e, const struct execution 
     *copy = *(const struct acquire_args *)c->requests[0].args;
     copy->lane_ids = copy_names(copy->lane_ids, arena);
     copy->kinds = copy_names(copy->kinds, arena);
-    copy->max = 1; /* while it waits there is as a rule nothing else for it */
+    copy->max = 1; /* a waiting claim usually has no other run to take */
     copy->capabilities = arena_text(arena, copy->capabilities);
     copy->worker_instance_id = arena_text(arena, copy->worker_instance_id);
     copy->request_id = arena_text(arena, copy->request_id);
@@ -195,7 +211,7 @@ static bool same_texts(struct ff_strs p, struct ff_strs q) {
   return i == p.count && i == q.count;
 }
 
-/* Whoever finds nothing for the one finds nothing for the other. */
+/* Whether two claims are equivalent: if one finds nothing, so would the other. */
 bool claims_are_alike(const struct call *a, const struct call *b) {
   const struct acquire_args *p = claim_args(a), *q = claim_args(b);
   if (a->is_draining != b->is_draining) return false;
@@ -212,7 +228,7 @@ static void poll_with(struct engine *e, struct call *call) {
 
 #define POLL_KINDS 64
 
-/* More kinds than that: the others try themselves. */
+/* If there are more than POLL_KINDS groups of equivalent claims, each remaining claim polls individually. */
 void claims_poll(struct engine *e) {
   const struct call *kinds[POLL_KINDS];
   uint32_t count = 0;
@@ -226,7 +242,7 @@ void claims_poll(struct engine *e) {
   }
 }
 
-/* Two, so that n finds take log n batches. */
+/* Wakes two claims, so that n successful claims take log n batches. */
 void claims_poll_next(struct engine *e, const struct call *found) {
   uint32_t more = 2;
   for (struct call *c = e->waiters.claims.first, *next; c && more; c = next) {
@@ -294,7 +310,7 @@ void watch_sleep(struct engine *e, struct call *call) {
   if (missed_hint && !atomic_exchange(&e->service.hinted_watches, true)) service_wake(e);
 }
 
-/* False if a thread is reading for the call. That thread then repeats the look. */
+/* False if a thread is reading for the call. That thread then repeats the read. */
 static bool take_watch(struct engine *e, struct call *c) {
   if (c->is_looking) {
     c->was_woken = true;
@@ -319,7 +335,7 @@ void watch_remove(struct engine *e, struct call *call) {
   if (call->next_by_user) call->next_by_user->link_by_user = call->link_by_user;
 }
 
-/* A stream may end with a change of the state; a state does not change with a frame. */
+/* A state change can end a stream, but a new frame never changes the state. */
 void watches_take(struct engine *e, struct exec_id id, enum watch_change change,
                   struct call_list *taken) {
   for (struct call *c = watch_bucket(e, id)->first, *next; c; c = next) {
@@ -393,7 +409,7 @@ void watches_drop(struct engine *e, void (*drop)(struct call_list *)) {
 
 /* ---- both ---- */
 
-/* Ends the wait of an asynchronous call. If its result is outdated, it looks once more. */
+/* Ends the wait of an asynchronous call. If its result is outdated, it reads once more. */
 static void time_out(struct engine *e, struct call *c) {
   if (c->is_looking) {
     c->deadline = 0;
@@ -413,7 +429,7 @@ static void time_out(struct engine *e, struct call *c) {
 static void expire_list(struct engine *e, struct call_list *list, int64_t now) {
   for (struct call *c = list->first, *next; c; c = next) {
     next = c->next;
-    if (c->blocking || c->deadline > now) continue; /* a sleeping caller watches its own clock */
+    if (c->blocking || c->deadline > now) continue; /* a blocking caller enforces its own timeout */
     time_out(e, c);
   }
 }

@@ -1,9 +1,9 @@
 /*
- * search: the operation, and the thread that goes on following the store (search.h).
+ * The search operation, and the thread that keeps the index up to date (search.h).
  *
- * Nothing is followed before somebody has searched, unless $FF_SEARCH says so. A search first looks at what is new,
- * for a moment: in a store of usual size it finds everything. Callers of asynchronous forms wait for the thread here,
- * not for the service thread, which others need.
+ * Indexing starts with the first search, unless $FF_SEARCH starts it earlier. A search first spends a short time on
+ * indexing new data, which is enough to catch up on a store of typical size. Asynchronous searches run on this thread,
+ * so that they don't block the service thread.
  */
 #include "engine/search/search.h"
 
@@ -18,12 +18,12 @@ enum {
   PAGE_MAX = 1000,
   CHUNK = 128, /* hits looked up at once */
   WORDS_MAX_BYTES = 1024,
-  ID_BEGINNING = 8 /* digits */
+  ID_BEGINNING = 8 /* the shortest ID prefix, in hex digits */
 };
-#define CATCH_UP_US 25000   /* of a server, which has others to answer */
-#define PATIENCE_US 2000000 /* of a program that has nobody else to see to it */
-#define LOOK_US 40000 /* through hits that a filter leaves out */
-#define BUSY_SHARE 8 /* an eighth of the time at most, while there are calls */
+#define CATCH_UP_US 25000   /* for a server, which has other requests to serve */
+#define PATIENCE_US 2000000 /* for a program that has no server to index for it */
+#define LOOK_US 40000 /* for scanning hits that a filter may exclude */
+#define BUSY_SHARE 8 /* under load, indexing takes at most an eighth of the time */
 #define REST_US 1000000
 #define REST_MAX_US 60000000
 #define AGAIN_US 5000000 /* after a failure */
@@ -31,11 +31,11 @@ enum {
 struct search {
   char path[SEARCH_PATH_MAX]; /* of the index */
   enum { WHEN_ASKED, PAYLOADS, OFF } setting;
-  pthread_mutex_t lock; /* of the follower */
+  pthread_mutex_t lock; /* guards the follower */
   struct search_follower follower;
-  uint64_t seen; /* engine.batches when there was nothing new; the follower's */
-  bool knows;    /* and there was a time like that */
-  bool fills;    /* the thread has much to look at: whoever searches does not wait for that */
+  uint64_t seen; /* counts.batches when the index was last current; guarded by `lock` */
+  bool knows;    /* `seen` is valid */
+  bool fills;    /* the thread has a backlog, which searches don't wait for */
   /* engine.lock */
   pthread_t thread;
   bool started, stopping;
@@ -57,7 +57,7 @@ enum ff_rc search_configure(struct engine *e, struct ff_str url, struct ff_error
                      "must be tags, payloads or off, got \"%.64s\"", text);
 }
 
-/* ---- following; the lock is held ---- */
+/* ---- indexing; the lock is held ---- */
 
 static enum ff_rc open_index(struct engine *e, struct ff_error *error) {
   struct search *s = e->search;
@@ -65,13 +65,15 @@ static enum ff_rc open_index(struct engine *e, struct ff_error *error) {
   return follower_open(&s->follower, e, s->path, s->setting == PAYLOADS, error);
 }
 
-/* Nothing has been written since there was nothing new: only where all that is written comes through here. */
+/* Whether nothing was written since the index was last current. That is known only if this engine
+ * is the sole writer. */
 static bool is_current(const struct engine *e) {
   const struct search *s = e->search;
   return s->knows && !e->store->traits.shared && s->seen == atomic_load(&e->counts.batches);
 }
 
-/* A batch counts when it begins, and has its slot until it has taken effect. */
+/* A batch is counted when it starts and holds its slot until it commits, so the count is reliable
+ * only if all slots are free. */
 static enum ff_rc follow(struct engine *e, bool *more, struct ff_error *error) {
   struct search *s = e->search;
   uint64_t batches = atomic_load(&e->counts.batches);
@@ -105,14 +107,14 @@ enum ff_rc search_erase(struct engine *e, struct ff_error *error) {
   return rc;
 }
 
-/* ---- what is asked for ---- */
+/* ---- parsing the query ---- */
 
 struct question {
-  struct ff_search_args args; /* what is empty is absent: forms send it so */
+  struct ff_search_args args; /* empty strings become absent, because HTML forms send them */
   struct buffer words;        /* folded, with marks */
   uint32_t states, limit;
-  int64_t before; /* a place; INT64_MAX: from the newest on */
-  uint8_t id[16]; /* the ids that begin so, when id_len */
+  int64_t before; /* a position in the index; INT64_MAX starts at the newest */
+  uint8_t id[16]; /* an ID prefix, if id_len is set */
   size_t id_len;
 };
 
@@ -142,7 +144,7 @@ static enum ff_rc read_states(struct ff_str words, uint32_t *states, struct ff_e
   return FF_OK;
 }
 
-/* How those states end, when it is one way. */
+/* Adds a mark for the outcome, if all requested states have the same one. */
 static void mark_end(struct question *q) {
   static const uint8_t ends[FF_public_state_COUNT] = {
       [FF_public_state_completed] = FF_terminal_outcome_success,
@@ -160,7 +162,7 @@ static void mark_end(struct question *q) {
   if (found >= 0) words_mark(WORDS_END, text_of(&end, 1), &q->words);
 }
 
-/* `149.01a2a08b-8d76`, `{fp:149}:01a2…` and `01a2a08b`: what people copy, whole or in part. */
+/* Accepts whole or partial IDs in the forms that users copy: `149.01a2a08b-8d76`, `{fp:149}:01a2…` and `01a2a08b`. */
 static void read_id(struct question *q) {
   struct ff_str text = q->args.words;
   uint8_t digits = 0;
@@ -223,15 +225,15 @@ static enum ff_rc read_question(const struct ff_search_args *args, struct questi
 
 static void start_thread(struct engine *);
 
-/* ---- answering ---- */
+/* ---- running the query ---- */
 
 struct answer {
   struct arena arena;
   struct ff_search_result view;
   struct ff_execution *items;
   uint32_t count, looked;
-  int64_t place; /* of the last one that was looked at */
-  bool over;     /* nothing lies behind it */
+  int64_t place; /* the position of the last hit examined */
+  bool over;     /* there are no more hits */
 };
 
 static bool suits(const struct question *q, const struct execution *x) {
@@ -242,7 +244,7 @@ static bool suits(const struct question *q, const struct execution *x) {
          (!text_present(a->execution_kind) || text_equal(a->execution_kind, x->execution_kind));
 }
 
-/* What the index says may be old: the store is asked. */
+/* Loads the hits from the store, because the index may be stale. */
 static enum ff_rc look_up(struct engine *e, const struct question *q, const struct search_hit *hits,
                           uint32_t count, struct answer *a, struct ff_error *error) {
   struct record_get *gets = ARENA_ARRAY(&a->arena, struct record_get, count + 1);
@@ -285,7 +287,7 @@ static enum ff_rc find_page(struct engine *e, const struct question *q, struct a
   return FF_OK;
 }
 
-/* Where an id ends with these digits, its mark takes the place of the words. */
+/* If an ID ends with these digits, searches for its mark instead of the words. */
 static enum ff_rc try_id_tail(struct engine *e, struct question *q, struct ff_error *error) {
   struct search_hit hit;
   struct buffer mark;
@@ -302,9 +304,9 @@ static enum ff_rc try_id_tail(struct engine *e, struct question *q, struct ff_er
   return rc;
 }
 
-/* A number may be the beginning of an id or a word: ids go first, when there are any. Of many alike only the newest are
- * told: who wants another one writes more of it. */
-static enum ff_rc choose_way(struct engine *e, struct question *q, struct ff_error *error) {
+/* A number can be an ID prefix or a word, and matching IDs take precedence. If many IDs match, only the newest are
+ * returned, and the user must type more digits to find the others. */
+static enum ff_rc choose_id_or_words(struct engine *e, struct question *q, struct ff_error *error) {
   struct search_hit hit;
   uint32_t count = 0;
   if (q->id_len)
@@ -323,7 +325,7 @@ static enum ff_rc answer_words(struct engine *e, struct question *q, struct answ
   const struct caller *caller = caller_swap(NULL); /* all callers share the index */
   enum ff_rc rc = catch_up(e, error);
   caller_swap(caller);
-  if (rc == FF_OK) rc = choose_way(e, q, error);
+  if (rc == FF_OK) rc = choose_id_or_words(e, q, error);
   if (rc == FF_OK) rc = find_page(e, q, a, error);
   a->view.behind_ms = (uint64_t)s->follower.behind_ms;
   a->view.payloads = s->setting == PAYLOADS;
@@ -334,7 +336,7 @@ static enum ff_rc answer_words(struct engine *e, struct question *q, struct answ
   return rc;
 }
 
-/* Without words it is a list. */
+/* A search without words is a listing. */
 static enum ff_rc answer_list(struct engine *e, const struct question *q, struct answer *a,
                               struct ff_error *error) {
   struct ff_query_executions_args args = {.size = sizeof args,
@@ -388,8 +390,8 @@ static void answer_calls(struct engine *e) {
   }
 }
 
-/* One page, and how long to rest then: as long as callers are busy most of the time is theirs. */
-static int64_t go_on(struct engine *e, int64_t rested_us) {
+/* Indexes one page, and returns how long to sleep. Under load, it leaves most of the time to callers. */
+static int64_t index_next_page(struct engine *e, int64_t rested_us) {
   struct search *s = e->search;
   uint64_t batches = atomic_load(&e->counts.batches);
   struct ff_error why;
@@ -418,7 +420,7 @@ static void *run(void *user) {
     bool stop = s->stopping;
     pthread_mutex_unlock(&e->lock);
     if (stop) return NULL;
-    rest_us = go_on(e, rest_us ? rest_us : REST_US);
+    rest_us = index_next_page(e, rest_us ? rest_us : REST_US);
     if (rest_us) (void)park_wait(&s->park, rest_us);
   }
 }

@@ -1,10 +1,10 @@
 /*
- * From the store into the index: what was made since, in the order of creation; what happened to others, from the event
- * log. A page of both at a time, each with one load of the store or two.
+ * Updates the search index from the store. New runs are read in order of creation, and changed runs are found through
+ * the event log. Each step handles a page of both, with one or two loads.
  *
- * An execution that is there in the same version is passed over, so that going over something twice costs little: the
- * positions may be old, never ahead of what the index has. Nobody is told of purges: what may have been purged by now
- * is looked up.
+ * A run that is already indexed in the same version is skipped, so repeating work is cheap. The saved positions may
+ * therefore lag behind the index, but must never be ahead of it. Purges produce no events, so runs whose retention may
+ * have expired are looked up in the store.
  */
 #include "engine/search/search.h"
 #include "op/encrypted.h"
@@ -16,11 +16,11 @@
 
 enum {
   EVENTS = 512,
-  ROWS = 64, /* made, of each part */
+  ROWS = 64, /* new runs from each part */
   PURGES = 256,
-  TEXT_MAX = 65536 /* octets of a payload */
+  TEXT_MAX = 65536 /* bytes of a payload that are indexed */
 };
-#define LATE_MS 2000 /* what others make may be seen so much later than its time says */
+#define LATE_MS 2000 /* another engine's run may become visible this long after its creation time */
 #define PURGES_EACH_MS 5000
 #define SECRET_TAG "ff.secret"
 
@@ -70,7 +70,7 @@ static void put_payload(struct ff_bytes payload, struct buffer *out) {
   put_unless_encrypted(text_cut(text_of(payload.ptr, payload.len), TEXT_MAX), out);
 }
 
-/* What lies in records of its own, in the order of the rows that have any. */
+/* Inputs and results that are stored in separate records, in the order of their runs. */
 struct large {
   struct record_get *gets;
   uint32_t count, next;
@@ -132,7 +132,7 @@ static enum ff_rc load_large(struct search_follower *f, struct store_session *se
   return out->count ? store_fetch(session, arena, out->gets, out->count, NULL, 0, &now, e) : FF_OK;
 }
 
-/* Those that the index does not have as they are. */
+/* Selects the rows whose current version is not indexed. */
 static enum ff_rc pick_new(struct search_follower *f, const struct execution **rows,
                            uint32_t *count, struct ff_error *e) {
   uint32_t kept = 0;
@@ -172,25 +172,26 @@ static enum ff_rc put_rows(struct search_follower *f, const struct execution **r
 struct page {
   struct arena arena;
   struct store_session *session;
-  struct record_get *gets; /* executions that events tell of */
+  struct record_get *gets; /* the executions that the events refer to */
   struct record_scan scans[KIND_PARTS];
   uint32_t get_count;
-  struct ff_bytes next; /* behind the events */
-  int64_t now, oldest;  /* oldest: of what comes behind this page */
+  struct ff_bytes next; /* the cursor after the events */
+  int64_t now, oldest;  /* `oldest` is the time of the oldest change after this page */
   bool more;
 };
 
-/* An attempt that failed or ran out of time leaves its error, though the execution goes on. */
-static bool tells_retry(const struct event *event) {
+/* An attempt that failed or timed out stores its error, although the execution continues. */
+static bool is_retry_event(const struct event *event) {
   return text_equal_c(event->reason, "failed_retry_scheduled") ||
          text_equal_c(event->reason, "worker_delay") || /* for example, until a step is retried */
          text_equal_c(event->reason, "expired:attempt_timeout");
 }
 
-/* Renewals change no word. What others make may have been passed by the walk over creations. */
+/* Renewals change no words. Claims count on a shared store, because the creation scan may have
+ * missed another engine's run. */
 static bool may_change_words(const struct search_follower *f, const struct event *event) {
   return event->completion != FF_terminal_outcome_none || text_present(event->tag_key) ||
-         event->lease_event == FF_lease_event_replay_initiated || tells_retry(event) ||
+         event->lease_event == FF_lease_event_replay_initiated || is_retry_event(event) ||
          text_equal_c(event->reason, EVENT_REASON_ERASED) ||
          (event->lease_event == FF_lease_event_acquired && f->engine->store->traits.shared);
 }
@@ -201,8 +202,8 @@ static int by_key(const void *a, const void *b) {
   return uuid_compare(x->id, y->id);
 }
 
-/* Each once. */
-static void drop_doubles(struct page *p) {
+/* Removes duplicate keys. */
+static void drop_duplicates(struct page *p) {
   uint32_t kept = 0;
   qsort(p->gets, p->get_count, sizeof *p->gets, by_key);
   for (uint32_t i = 0; i < p->get_count; i++)
@@ -229,7 +230,7 @@ static enum ff_rc read_events(struct search_follower *f, struct page *p, struct 
     key->id = events[i]->execution_id;
     p->gets[p->get_count++] = (struct record_get){.kind = RECORD_KIND_execution, .key = key};
   }
-  drop_doubles(p);
+  drop_duplicates(p);
   if (count == EVENTS) p->more = true, p->oldest = events[count - 1]->at;
   return FF_OK;
 }
@@ -249,8 +250,8 @@ static void ask_for_created(struct search_follower *f, struct page *p) {
   }
 }
 
-/* As far as it is sure that nothing comes before it any more. */
-static void move_on(struct search_follower *f, struct page *p) {
+/* Advances the positions, but not into the period in which earlier runs may still appear. */
+static void advance_positions(struct search_follower *f, struct page *p) {
   bool shared = f->engine->store->traits.shared;
   for (uint32_t i = 0; i < KIND_PARTS; i++) {
     const struct record_scan *s = &p->scans[i];
@@ -285,7 +286,7 @@ static enum ff_rc write_page(struct search_follower *f, struct page *p, struct f
   TRY(pick_new(f, rows, &count, e));
   TRY(load_large(f, p->session, rows, count, &p->arena, &large, e));
   TRY(put_rows(f, rows, count, &large, &p->arena, e));
-  move_on(f, p);
+  advance_positions(f, p);
   return save_position(f, e);
 }
 
@@ -298,7 +299,7 @@ static enum ff_rc read_page(struct search_follower *f, struct page *p, struct ff
   return rc == FF_OK ? end : rc;
 }
 
-/* ---- what was purged ---- */
+/* ---- purged runs ---- */
 
 static struct record_get *runs_of_hits(struct arena *arena, const struct search_hit *hits,
                                        uint32_t count) {
@@ -359,7 +360,7 @@ enum ff_rc follower_remove_deleted(struct search_follower *f, struct ff_error *e
   return rc == FF_OK ? end : rc;
 }
 
-/* ---- together ---- */
+/* ---- the follower ---- */
 
 enum ff_rc follower_step(struct search_follower *f, bool *more, struct ff_error *e) {
   struct page *p = heap_zalloc(sizeof *p);
@@ -386,7 +387,7 @@ enum ff_rc follower_open(struct search_follower *f, struct engine *engine, const
   *f = (struct search_follower){.engine = engine, .payloads = payloads, .follows = true};
   TRY(search_file_open(path, payloads, &f->file, &fresh, e));
   enum ff_rc rc = fresh ? FF_OK : load_position(f, e);
-  if (!f->log.len) start_over(f); /* what happens from now on is behind an empty cursor */
+  if (!f->log.len) start_over(f); /* an empty cursor starts at the end of the log */
   if (rc != FF_OK) follower_close(f);
   return rc;
 }

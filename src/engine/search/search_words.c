@@ -1,9 +1,9 @@
 /*
- * Texts as words, the same for what is indexed and for what is looked for: so no text of users is ever syntax.
+ * Splits strings into words, identically for documents and queries, so that user input is never parsed as query syntax.
  */
 #include "engine/search/search.h"
 
-/* A character of its own, or 0 at the end of the text, which is UTF-8. */
+/* Decodes the code point at *at and advances. The string must be valid UTF-8. */
 static uint32_t next_character(struct ff_str text, size_t *at) {
   static const uint8_t masks[] = {0, 0x7f, 0x1f, 0x0f, 0x07};
   const uint8_t *p = (const uint8_t *)text.ptr + *at;
@@ -31,8 +31,8 @@ static void put_character(uint32_t c, struct buffer *out) {
 
 static bool is_between(uint32_t c, uint32_t from, uint32_t to) { return c >= from && c <= to; }
 
-/* Latin, Greek and Cyrillic letters; others have no small form, or few look for it. */
-static uint32_t small(uint32_t c) {
+/* Handles Latin, Greek and Cyrillic. Other scripts have no lower case, or are rarely searched. */
+static uint32_t to_lower_case(uint32_t c) {
   if (is_between(c, 'A', 'Z') || (is_between(c, 0xc0, 0xde) && c != 0xd7)) return c + 32;
   if (is_between(c, 0x100, 0x137) || is_between(c, 0x14a, 0x177)) return c | 1;
   if (is_between(c, 0x139, 0x148) || is_between(c, 0x179, 0x17e)) return c + (c & 1);
@@ -41,7 +41,7 @@ static uint32_t small(uint32_t c) {
   return c;
 }
 
-/* Signs, punctuation, and the private characters that marks begin with. */
+/* Symbols, punctuation, and the private-use characters that marks begin with. */
 static bool is_gap(uint32_t c) {
   if (c < 0x80) return !is_between(c, '0', '9') && !is_between(c, 'a', 'z');
   return is_between(c, 0x80, 0xbf) || c == 0xd7 || c == 0xf7 || is_between(c, 0x2000, 0x2bff) ||
@@ -49,7 +49,7 @@ static bool is_gap(uint32_t c) {
          is_between(c, 0xff00, 0xff0f);
 }
 
-/* Without blanks between words. */
+/* Scripts that are written without spaces between words. */
 static bool stands_alone(uint32_t c) {
   return is_between(c, 0x3040, 0x9fff) || is_between(c, 0xf900, 0xfaff) ||
          is_between(c, 0x20000, 0x3ffff);
@@ -63,7 +63,7 @@ void words_fold(struct ff_str text, struct buffer *out) {
   if (!text.len || !text_is_utf8(text)) return;
   put_blank(out);
   for (size_t at = 0; at < text.len;) {
-    uint32_t c = small(next_character(text, &at));
+    uint32_t c = to_lower_case(next_character(text, &at));
     bool alone = stands_alone(c);
     if (is_gap(c) || alone) put_blank(out);
     if (!is_gap(c)) put_character(c, out);

@@ -99,7 +99,7 @@ static void send_claim(struct claim *claim, struct shard *shard, bool only_repea
       route_send(claim->call, shard, claim->op, commands ? commands : claim->args);
   part->only_repeats = only_repeats;
   part->may_abandon = !commands || claim->call->done; /* see is_awaited in commands.c */
-  /* A grant is not a lease, and lapses by itself. */
+  /* A grant is not a lease, and expires automatically. */
   if (!only_repeats && claim->op != OP_claim_for_worker) part->on_late_result = release_late_runs;
   if (commands) claim->applied[shard->index] = part;
 }

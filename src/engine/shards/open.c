@@ -108,7 +108,7 @@ static struct engine *boot_shard(struct shard *shard, bool is_starting, struct f
   struct engine *e = new_shard_engine(shard);
   enum ff_rc rc = engine_boot(e, buffer_text(&shard->shards->url), error);
   if (rc == FF_OK) rc = membership_join(e, is_starting, error);
-  /* An injected clock doesn't advance by itself, so a held timer would never fire. */
+  /* An injected clock doesn't advance automatically, so a held timer would never fire. */
   if (rc == FF_OK && !e->store->time.given) e->config.relayed_through = shard->relayed_through;
   if (rc == FF_OK) return e;
   engine_close(e);

@@ -1,5 +1,5 @@
 /*
- * Limits and queues of executions that are brought into another store: see import_limits.h.
+ * Rebuilds the limit counters and the admission tree for imported runs: see import_limits.h.
  */
 #include "engine/transfer/import_limits.h"
 
@@ -17,7 +17,7 @@ static enum ff_rc fetch(struct transfer_side *to, struct arena *arena, enum reco
   return get.unreadable ? get.unreadable->rc : FF_OK;
 }
 
-/* `read` is what is stored, NULL when nothing is; `record` begins with its head. */
+/* `read` is the stored record, or NULL. `record` must begin with a record_head. */
 static enum ff_rc put(struct transfer_side *to, enum record_kind kind, const void *read,
                       void *record, struct ff_error *e) {
   struct record_head *head = record;

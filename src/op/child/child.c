@@ -1,9 +1,9 @@
 /*
- * Children: executions that a handler starts as steps (command/start_child.c) and waits for (await_children).
+ * Child runs, which a handler starts as steps (command/start_child.c) and waits for (await_children).
  *
- * A child lies in the partition of its parent, so that its end and what the parent learns of it are one commit. Its id
- * follows from the parent, the step's name and key: started again it is the same one. Its result stays with it and is
- * read there.
+ * A child is stored in its parent's partition, so one commit finishes the child and updates the parent. The child's ID
+ * is derived from the parent and from the step's name and key, so starting a child is idempotent. The result is stored
+ * only with the child, and the parent reads it from there.
  */
 #include "op/child/child.h"
 #include "op/child/child_cancel.h"
@@ -26,8 +26,8 @@ void child_end_step(struct tx *tx, struct execution *parent, struct step *s,
   if (failed) s->details = x->failure_details;
 }
 
-static enum ff_rc tell_parent(struct tx *tx, const struct execution *x,
-                              enum ff_terminal_outcome outcome) {
+static enum ff_rc notify_parent(struct tx *tx, const struct execution *x,
+                                enum ff_terminal_outcome outcome) {
   struct execution key = {.partition = x->partition, .id = x->parent_id};
   struct step at = {.partition = x->partition,
                     .execution_id = x->parent_id,
@@ -69,7 +69,7 @@ enum ff_rc family_end(struct tx *tx, struct execution *x, enum ff_terminal_outco
   bool has_start_time = !x->total_attempt_count && !x->task_hold && x->delay_until != STEP_FOREVER;
   if (has_start_time && x->delay_until > tx_now(tx))
     x->unreached_start_at = tx_clock(tx, x->delay_until);
-  return tell_parent(tx, x, outcome);
+  return notify_parent(tx, x, outcome);
 }
 
 /* ---- await_children ---- */
@@ -83,7 +83,7 @@ static enum ff_rc await_prepare(const struct op_config *config, const void *args
   return handle_decode(&a->handle, config->backend, config->flow_partitions, prep, e);
 }
 
-/* How many more of them have to end. */
+/* How many more children must finish. */
 static enum ff_rc missing(struct tx *tx, const struct execution *x,
                           const struct ff_await_children_args *a, uint32_t *out,
                           struct ff_error *e) {
@@ -132,7 +132,7 @@ static enum ff_rc await_run(struct tx *tx, const void *args, const void *prep, v
 const struct op_code op_code_await_children = {sizeof(struct handle_body), await_prepare,
                                                declare_prepared_execution, await_run};
 
-/* ---- cancel_children: those that go on after their parent has ended, some at a time ---- */
+/* ---- cancel_children: cancels a page of the children that outlive their parent ---- */
 
 static void cancel_declare(struct declare *d, const void *args, const void *prep) {
   const struct cancel_children_args *a = args;
@@ -208,13 +208,13 @@ static enum ff_rc cancel_run(struct tx *tx, const void *args, const void *prep, 
   if (spares) return children_cancel_overdue(tx, read, reason);
   TRY(children_find(tx, read, CHILDREN_AT_ONCE, &open));
   if (!open.count)
-    tx_edit_execution(tx, read)->open_children = 0; /* what is gone needs no cancelling */
+    tx_edit_execution(tx, read)->open_children = 0; /* deleted children need no cancellation */
   return children_cancel_page(tx, open, reason);
 }
 
 const struct op_code op_code_cancel_children = {0, NULL, cancel_declare, cancel_run};
 
-/* ---- how long a child is kept ---- */
+/* ---- retention of children ---- */
 
 enum ff_rc child_reader(struct tx *tx, const struct execution *x, const struct execution **out) {
   struct execution key = {.partition = x->partition, .id = x->parent_id};

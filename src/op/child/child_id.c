@@ -1,5 +1,5 @@
 /*
- * The id of a child: apart from child.c, which compares texts that are no secrets.
+ * Derives the ID of a child run. The hashing is kept out of child.c, whose string comparisons are not constant-time.
  */
 #include "base/hash/hmac.h"
 #include "op/child/child.h"

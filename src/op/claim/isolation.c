@@ -122,8 +122,9 @@ static enum ff_rc find_least_busy(struct tx *tx, const struct worker_pool *pool,
   return FF_OK;
 }
 
-static enum ff_rc judge_busy_worker(struct tx *tx, struct isolation_claim *claim,
-                                    const struct execution *x, enum isolation_verdict *verdict) {
+static enum ff_rc decide_for_busy_worker(struct tx *tx, struct isolation_claim *claim,
+                                         const struct execution *x,
+                                         enum isolation_verdict *verdict) {
   struct isolation_fleet *fleet = claim->fleet;
   const struct reserved_worker *drain = reserved_workers_find(&fleet->reserved, x);
   struct worker_pool pool = {0};
@@ -155,7 +156,7 @@ enum ff_rc isolation_judge(struct tx *tx, struct isolation_claim *claim, const s
   if (!claim->fleet) return FF_OK;
   if (claim->args->apart && !has_runs) TRY(find_pool(tx, claim->fleet, x, &pool));
   if (pool.is_self_reserved || may_reserve_another(&pool)) TRY(check_idle(tx, claim, &is_idle));
-  if (!is_idle) TRY(judge_busy_worker(tx, claim, x, verdict));
+  if (!is_idle) TRY(decide_for_busy_worker(tx, claim, x, verdict));
   claim->has_left_run |= *verdict != ISOLATION_TAKE;
   claim->is_draining = *verdict == ISOLATION_DRAIN;
   return FF_OK;

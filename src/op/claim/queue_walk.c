@@ -1,8 +1,24 @@
 /*
- * The way of a claim through the queues of a lane: see queue_walk.h.
+ * A queue_walk searches the admission tree of a lane (op/limit/queue.h) for the first run whose limits all have
+ * capacity. It lives in the arena of one operation. A node of the tree is a `struct queue`, and a `struct branch` holds
+ * the walk's knowledge of a node. The caller adds one root for each requirement set, and then alternates between
+ * queue_walk_first and taking, skipping or closing the run that was found.
  *
- * Looks first where the rank says that the first work may be, and goes no deeper than it must. What it finds out about
- * queues on the way is written down with the claim.
+ * Rules:
+ * - A node's stored rank is a lower bound on the ranks of its runs. The walk therefore opens children in rank order,
+ *   and stops at the first child that can't beat the best run so far.
+ * - Following `best` from the root leads to the branch with the first run, whose `best` is itself. The caller may take,
+ *   skip or close a run only after the walk has returned one.
+ * - The walk saves its findings in the claim's commit. It closes a node whose limit is full, deletes an empty node,
+ *   marks a node as idle if none of its runs can be claimed, and corrects ranks that are too early.
+ * - If the walk has skipped something below a node (`later`), it neither corrects that node's rank nor marks it as
+ *   idle, because that would hide the skipped runs from later claims.
+ * - Limit records are updated after the operation, so `let_in` counts the slots that the operation has already taken.
+ *
+ * Costs: opening a node takes two index scans and a read of its limit or share. Closed and idle nodes are not opened,
+ * so the number of runs that they hold back doesn't matter. A walk opens at most LOOKED_MAX nodes, plus an allowance
+ * for each root and for runs that were requeued or taken by other claims. It then sets `cut` and returns no run, and
+ * the next claim benefits from the saved findings.
  */
 #include "op/claim/queue_walk.h"
 
@@ -19,8 +35,7 @@
 enum {
   INSIDE_EXPECTED = 4,
   FORESEEN_MIN = 1,
-  LOOKED_MAX =
-      512, /* beside one way down for each requirement: bounds what a walk loads and writes */
+  LOOKED_MAX = 512, /* nodes that a walk may open, besides one path for each requirement set */
   FORESEEN_MAX = 2 * LOOKED_MAX,
   TIES_LOOKED_MAX = LOOKED_MAX / 2, /* after so many nodes, ties between tasks stay unresolved */
   WANTED_MAX = 32
@@ -32,27 +47,28 @@ struct share_place {
   struct share_place *next;
 };
 
-/* A queue, as this walk has found it. */
+/* The walk's view of one node. */
 struct branch {
-  struct branch *next;        /* beside it */
-  const struct queue *row;    /* NULL: around all queues for one requirement, or for all */
-  struct share_place *share;  /* of the work in it, as far as they all have one */
-  struct candidate_head work; /* its own */
-  struct tx_scan inside;      /* queues in it; the shut ones come last */
+  struct branch *next;        /* its next sibling */
+  const struct queue *row;    /* NULL for the root of a requirement set or of the whole walk */
+  struct share_place *share;  /* the share of its runs, if they all have the same one */
+  struct candidate_head work; /* the runs that wait directly in this node */
+  struct tx_scan inside;      /* its child nodes; shut nodes come last */
   const struct queue **given; /* instead of `inside`: see queue_walk_add_nodes */
   uint32_t given_count, given_seen;
-  const struct queue *unseen; /* the next of them that nobody has looked into */
-  struct branch *seen;        /* those in which there is something */
-  struct branch *best;    /* where the first work is: in one of them, or itself; NULL = nowhere */
-  struct queue_rank rank; /* of that work */
+  const struct queue *unseen; /* the next child that has not been opened */
+  struct branch *seen;        /* the opened children that have a run to offer */
+  struct branch
+      *best; /* the child with the first run, or this branch itself; NULL if there is no run */
+  struct queue_rank rank; /* the rank of that run */
   struct uuid id;
   bool scans, all_seen, keeps, gone, closed, listed;
   bool one_share,
-      known;  /* `best` is known until it is taken; among several shares any turn changes it */
-  bool later; /* somebody stepped over work that he, or another, may have soon */
+      known; /* with one share, `best` stays valid until it is taken; with several, any turn changes it */
+  bool later; /* the walk has skipped runs that this claim or another may soon be able to take */
 };
 
-/* ---- shares, and what was let in ---- */
+/* ---- shares, and the slots that this operation has taken ---- */
 
 static enum ff_rc share_find(struct queue_walk *w, struct ff_str name, struct share_place **out) {
   if (w->peer) w = w->peer;
@@ -99,7 +115,7 @@ static struct limit_want wants_now(struct queue_walk *w, const struct queue *q) 
   return want;
 }
 
-static enum ff_rc ask(struct queue_walk *w, const struct queue *q, int64_t *free_at) {
+static enum ff_rc check_limit(struct queue_walk *w, const struct queue *q, int64_t *free_at) {
   struct limit_want want = wants_now(w, q);
   return limit_ask(w->tx, part_name(queue_name(q)), &want, free_at);
 }
@@ -120,7 +136,7 @@ static enum ff_rc scans_open(struct queue_walk *w, struct branch *b, struct uuid
   return worst;
 }
 
-/* All that it needs is asked for at once. */
+/* Requests all records that the branch needs in one round. */
 static enum ff_rc branch_open(struct queue_walk *w, const struct branch *around,
                               const struct queue *row, struct branch **out) {
   struct branch *b = ARENA_NEW(tx_arena(w->tx), struct branch);
@@ -133,14 +149,14 @@ static enum ff_rc branch_open(struct queue_walk *w, const struct branch *around,
   b->share = around->share;
   b->one_share = place_has_one_share(row->place);
   if (part_is_share(name)) tx_note(share_find(w, part_name(name), &b->share), &worst);
-  else if (part_is_limit(name)) tx_note(ask(w, row, &free_at), &worst);
-  if (!free_at) tx_note(scans_open(w, b, row->id), &worst); /* a full one is closed unread */
+  else if (part_is_limit(name)) tx_note(check_limit(w, row, &free_at), &worst);
+  if (!free_at) tx_note(scans_open(w, b, row->id), &worst); /* a full node is closed unread */
   return worst;
 }
 
 void queue_walk_new(struct queue_walk *w, struct tx *tx, struct ff_str lane_id, uint32_t expect,
                     struct let_in **let_in) {
-  /* and the one behind what is taken, which gives the queue its rank */
+  /* Expect one more run, because the first run that remains determines the node's rank. */
   *w = (struct queue_walk){.tx = tx, .lane_id = lane_id, .expect = expect + 1, .let_in = let_in};
   w->root = ARENA_NEW(tx_arena(tx), struct branch);
 }
@@ -171,12 +187,12 @@ enum ff_rc queue_walk_add_nodes(struct queue_walk *w, const struct queue **nodes
   return share_find(w, TEXT_LIT(""), &b->share);
 }
 
-/* ---- writing down what was found ---- */
+/* ---- saving the findings ---- */
 
-/* With those in it that have its first work: who arrives there looks no further out than a rank that suits him. So no
- * rank is earlier than that of a queue around it. */
+/* Also updates the descendants on the path to the first run. An arriving run stops climbing at the first node whose
+ * rank is early enough, so no node's rank may be earlier than its parent's. */
 static void rank_write(struct queue_walk *w, struct branch *b) {
-  if (b->later) return; /* what was stepped over comes earlier */
+  if (b->later) return; /* the skipped runs may rank earlier */
   for (struct branch *in = b;; in = in->best) {
     struct queue_rank rank = queue_rank_at(in->row->place, b->rank);
     if (queue_rank_before(queue_rank_of(in->row), rank)) {
@@ -204,7 +220,7 @@ static enum ff_rc close_full(struct queue_walk *w, struct branch *b, int64_t fre
   return limit_closes(w->tx, name, &want, free_at);
 }
 
-/* An empty one goes away; one with work that is not to be had now stays. */
+/* Deletes an empty node. A node whose runs can't be claimed now is marked as idle. */
 static enum ff_rc close_idle(struct queue_walk *w, struct branch *b) {
   if (b->later) return FF_OK;
   b->gone = b->work.ended && !b->work.passed && !b->keeps;
@@ -219,9 +235,9 @@ static enum ff_rc close_idle(struct queue_walk *w, struct branch *b) {
   return FF_OK;
 }
 
-/* ---- looking ---- */
+/* ---- searching ---- */
 
-/* The turn of a share moves while others are known. */
+/* Reads the current turn, because a share's turn can advance while a branch's `best` is cached. */
 static int64_t turn_of(const struct branch *b) {
   while (b->best != b) b = b->best;
   return b->share->turn;
@@ -259,7 +275,7 @@ static void prefer(struct branch *b, struct branch *in) {
   b->rank = in->rank;
 }
 
-/* A claim by kinds steps over the outermost queues of all other work. */
+/* A claim for certain tasks skips the top-level nodes of all other runs. */
 static bool is_for(const struct queue_walk *w, const struct queue *q) {
   if ((!w->kinds && !w->tasks) || place_around(q->place).len) return true;
   if (w->tasks)
@@ -293,14 +309,14 @@ static enum ff_rc next_unseen(struct queue_walk *w, struct branch *b) {
   return FF_OK;
 }
 
-static enum ff_rc look(struct queue_walk *w, struct branch *b);
+static enum ff_rc search_branch(struct queue_walk *w, struct branch *b);
 
-/* All ask for what they lack in the same round: there is one for each requirement. */
-static enum ff_rc look_at_seen(struct queue_walk *w, struct branch *b) {
+/* There is a branch for each requirement set, and all request their missing records in the same round. */
+static enum ff_rc search_seen(struct queue_walk *w, struct branch *b) {
   enum ff_rc worst = FF_OK;
   for (struct branch **at = &b->seen; *at;) {
     struct branch *in = *at;
-    tx_note(look(w, in), &worst);
+    tx_note(search_branch(w, in), &worst);
     if (worst == FF_OK && in->best) prefer(b, in);
     if (worst != FF_OK || in->best || !in->row) {
       at = &in->next;
@@ -325,8 +341,8 @@ static bool may_come_first(const struct queue_walk *w, const struct queue *q,
          memcmp(q->id.b, b->best->id.b, QUEUE_ID_PATH_BYTES) <= 0;
 }
 
-/* As long as one of them may have earlier work than was found. */
-static enum ff_rc look_at_unseen(struct queue_walk *w, struct branch *b) {
+/* Opens more children while the next one may have an earlier run than the best so far. */
+static enum ff_rc search_unseen(struct queue_walk *w, struct branch *b) {
   while (b->unseen && may_come_first(w, b->unseen, b)) {
     struct branch *in;
     uint32_t ways = w->requirements + w->taken_by_others;
@@ -339,7 +355,7 @@ static enum ff_rc look_at_unseen(struct queue_walk *w, struct branch *b) {
       break;
     }
     enum ff_rc rc = branch_open(w, b, b->unseen, &in);
-    if (!skips_missing(w, b, rc)) TRY(rc == FF_OK ? look(w, in) : rc);
+    if (!skips_missing(w, b, rc)) TRY(rc == FF_OK ? search_branch(w, in) : rc);
     b->keeps |= !in->best && !in->gone;
     b->later |= in->later;
     if (in->best) {
@@ -352,7 +368,7 @@ static enum ff_rc look_at_unseen(struct queue_walk *w, struct branch *b) {
   return FF_OK;
 }
 
-static enum ff_rc look_at_work(struct queue_walk *w, struct branch *b) {
+static enum ff_rc search_own_runs(struct queue_walk *w, struct branch *b) {
   if (!b->row) return FF_OK;
   enum ff_rc rc = candidate_head_fill(w->tx, &b->work);
   if (!skips_missing(w, b, rc)) TRY(rc);
@@ -363,23 +379,24 @@ static enum ff_rc look_at_work(struct queue_walk *w, struct branch *b) {
   return FF_OK;
 }
 
-static enum ff_rc look_inside(struct queue_walk *w, struct branch *b) {
+static enum ff_rc search_inside(struct queue_walk *w, struct branch *b) {
   if (b->scans && !b->unseen) TRY(next_unseen(w, b));
-  TRY(look_at_work(w, b));
-  TRY(look_at_seen(w, b));
-  return look_at_unseen(w, b);
+  TRY(search_own_runs(w, b));
+  TRY(search_seen(w, b));
+  return search_unseen(w, b);
 }
 
-/* Finds the first work in it that may be claimed now; without time for another load, ends with what it has found. */
-static enum ff_rc look(struct queue_walk *w, struct branch *b) {
+/* Finds the branch's first run that can be claimed now. If there is no time for another load, it
+ * cuts the walk short. */
+static enum ff_rc search_branch(struct queue_walk *w, struct branch *b) {
   int64_t free_at = 0;
   if (b->known) return FF_OK;
   b->known = b->one_share;
   b->best = NULL;
   if (b->closed) return FF_OK;
-  if (b->row && part_is_limit(queue_name(b->row))) TRY(ask(w, b->row, &free_at));
+  if (b->row && part_is_limit(queue_name(b->row))) TRY(check_limit(w, b->row, &free_at));
   if (free_at) return close_full(w, b, free_at);
-  enum ff_rc rc = look_inside(w, b);
+  enum ff_rc rc = search_inside(w, b);
   if (rc == FF_MISS && tx_hurried(w->tx)) w->cut = b->later = true;
   else TRY(rc);
   for (struct branch *in = b->seen; in; in = in->next)
@@ -389,8 +406,8 @@ static enum ff_rc look(struct queue_walk *w, struct branch *b) {
 
 static void foresee_node(struct queue_walk *w, const struct queue *q, uint32_t *left);
 
-/* Before FF_MISS is handed up: asks for what looking into the queues in `id` will read, as deep as they are loaded, so
- * that the rounds do not grow with the number of those in which there is nothing. */
+/* Called before FF_MISS is returned. Prefetches the records that a search below `id` will read, as deep as the nodes
+ * are loaded, so that the number of rounds doesn't grow with the number of empty nodes. */
 static void foresee(struct queue_walk *w, struct uuid id, uint32_t *left) {
   struct queue from = {.around = id};
   struct execution work = {.queue_id = id};
@@ -411,12 +428,12 @@ static void foresee_node(struct queue_walk *w, const struct queue *q, uint32_t *
   int64_t free_at;
   --*left;
   if (part_is_share(name)) (void)!share_find(w, part_name(name), &ignored);
-  else if (part_is_limit(name) && ask(w, q, &free_at) == FF_OK && free_at) return;
+  else if (part_is_limit(name) && check_limit(w, q, &free_at) == FF_OK && free_at) return;
   foresee(w, q->id, left);
 }
 
-/* For all claims of the batch together: half of its operations, as a rule, each with a queue in a queue. Who has looked
- * into many in vain will look into as many again. */
+/* Prefetches for all claims of the batch. Typically half of its operations are claims, and each opens two nested nodes.
+ * A walk that has opened many nodes without success is likely to open as many again. */
 void queue_walk_foresee(struct queue_walk *w) {
   uint32_t left = FORESEEN_MIN + tx_company(w->tx) + 2 * w->looked;
   if (left > FORESEEN_MAX) left = FORESEEN_MAX;
@@ -426,20 +443,21 @@ void queue_walk_foresee(struct queue_walk *w) {
   }
 }
 
-/* From the lane to the queue of the first work; what was known of them is over. */
+/* Descends from the root to the branch with the first run, and invalidates the cached results on that path. */
 static struct branch *go_down(struct queue_walk *w) {
   struct branch *b = w->root;
   for (b->known = false; b->best != b; b->known = false) b = b->best;
   return b;
 }
 
-/* A limit stands in many queues, of other lanes too: its last place may have gone through one of those since the way to
- * the first work was looked at. */
-static enum ff_rc way_is_full(struct queue_walk *w, const struct branch *b, bool *full) {
+/* A limit can have many nodes, also in other lanes. Its last slot may have been taken through one of them since the
+ * path to the first run was checked. */
+static enum ff_rc path_is_full(struct queue_walk *w, const struct branch *b, bool *full) {
   int64_t free_at = 0;
   while (!free_at && b->best && b->best != b) {
     b = b->best;
-    if (*w->let_in && b->row && part_is_limit(queue_name(b->row))) TRY(ask(w, b->row, &free_at));
+    if (*w->let_in && b->row && part_is_limit(queue_name(b->row)))
+      TRY(check_limit(w, b->row, &free_at));
   }
   *full = free_at != 0;
   return FF_OK;
@@ -448,8 +466,8 @@ static enum ff_rc way_is_full(struct queue_walk *w, const struct branch *b, bool
 enum ff_rc queue_walk_first(struct queue_walk *w, const struct execution **out,
                             struct queue_rank *rank) {
   for (bool full = true; full;) {
-    TRY(look(w, w->root));
-    TRY(way_is_full(w, w->root, &full));
+    TRY(search_branch(w, w->root));
+    TRY(path_is_full(w, w->root, &full));
     if (full) (void)go_down(w);
   }
   const struct branch *b = w->root;
@@ -488,7 +506,7 @@ void queue_walk_list_heads(struct queue_walk *w, struct share_heads *heads) {
   list_heads(w, w->root, heads);
 }
 
-/* Changes only branches with several shares, whose `best` the next look computes again. */
+/* Changes only branches with several shares, whose `best` the next search computes again. */
 static bool point_at(struct branch *b, const struct branch *target) {
   if (b->one_share) return b == target;
   struct branch *in = b == target ? b : b->seen;
@@ -499,7 +517,7 @@ static bool point_at(struct branch *b, const struct branch *target) {
 
 enum ff_rc queue_walk_select(const struct share_head *head, bool *is_selected) {
   bool full = false;
-  if (head->branch->one_share) TRY(way_is_full(head->tree, head->branch, &full));
+  if (head->branch->one_share) TRY(path_is_full(head->tree, head->branch, &full));
   *is_selected = !full && point_at(head->tree->root, head->branch);
   return FF_OK;
 }
@@ -569,8 +587,8 @@ enum ff_rc queue_budget_close(struct queue_walk *w, struct uuid budget_id) {
   struct budget key = budget_key(tx_config(w->tx), budget_id);
   const struct budget *b = NULL;
   TRY(tx_get_budget(w->tx, &key, &b));
-  (void)tx_edit_budget(w->tx,
-                       b); /* room that comes at the same moment must see the queue or be seen */
+  (void)tx_edit_budget(
+      w->tx, b); /* forces a conflict with a commit that frees budget, which would miss this node */
   queue_walk_close(w, queue_budget_name(tx_arena(w->tx), budget_id));
   return FF_OK;
 }

@@ -9,7 +9,7 @@ static struct requirement_set set_key(struct ff_str lane_id, struct ff_str requi
   return (struct requirement_set){.lane_id = lane_id, .required_capabilities = required};
 }
 
-/* ---- work begins to wait ---- */
+/* ---- a run starts waiting ---- */
 
 enum ff_rc set_keep(struct tx *tx, struct ff_str lane_id, struct ff_str required) {
   struct requirement_set key = set_key(lane_id, required);
@@ -66,8 +66,8 @@ const struct op_code op_code_list_stale_sets = {0, NULL, stale_declare, stale_ru
 
 /* ---- drop_set ---- */
 
-/* Not by the index of claims, in which a store may leave out what a rival is looking at. A row that cannot be read may
- * be such work. */
+/* Avoids the index that claims use, because a store may omit runs from it that a concurrent claim is examining. An
+ * unreadable row counts as eligible. */
 static enum ff_rc has_eligible(struct tx *tx, const struct drop_set_args *a, bool *any) {
   struct execution from = {.lane_id = a->lane_id,
                            .required_capabilities = a->required,

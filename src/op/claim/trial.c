@@ -1,7 +1,8 @@
 /*
- * Who was tried last, as a setting: a line for each, with the worker that died and when the first of its work was.
+ * Isolates runs that may have crashed their worker: see trial.h.
  *
- * What became of that one is read off its execution, so nobody has to write down how a trial ended.
+ * A setting lists the most recent trials. Each line holds the crashed worker, the time of that worker's first trial,
+ * and the run. The outcome of a trial is derived from the run's state, so it never has to be stored.
  */
 #include "op/claim/trial.h"
 
@@ -70,7 +71,8 @@ static struct ff_str print(struct arena *arena, const struct entries *all) {
   return arena_text(arena, text_of(text, (size_t)len));
 }
 
-/* Whether it is about the death that x comes back from: a later one may be of a worker with the same name. */
+/* Whether the entry refers to the crash that interrupted x. A worker with the same name may have
+ * crashed again later. */
 static bool is_about(const struct entry *t, const struct execution *x) {
   return t->worker == worker_of(x) && x->attempt_ended_at < t->since + TRIAL_MS;
 }
@@ -81,7 +83,7 @@ static const struct entry *find(const struct entries *all, const struct executio
   return t < end ? t : NULL;
 }
 
-/* ---- judging ---- */
+/* ---- deciding ---- */
 
 bool trial_is_running(const struct tx *tx, const struct execution *x) {
   return x->ownership_state == FF_ownership_state_leased && !lease_is_over(tx, x) &&
@@ -93,7 +95,7 @@ static bool has_killed_again(const struct tx *tx, const struct execution *x) {
          text_equal_c(x->failure_reason, "max_reclaims_exceeded");
 }
 
-static bool can_go(struct tx *tx, const struct execution *x) {
+static bool is_claimable(struct tx *tx, const struct execution *x) {
   bool refused = false;
   return x->grant_expires_at <= tx_now(tx) && candidate_load(tx, x, true) != FF_UNREADABLE &&
          !(flow_refuses(tx, x, false, &refused) == FF_OK && refused);
@@ -101,10 +103,10 @@ static bool can_go(struct tx *tx, const struct execution *x) {
 
 static bool is_likelier(struct tx *tx, const struct execution *y, const struct execution *x) {
   return trial_is_needed(y) && worker_of(y) == worker_of(x) &&
-         y->attempt_started_at > x->attempt_started_at && can_go(tx, y);
+         y->attempt_started_at > x->attempt_started_at && is_claimable(tx, y);
 }
 
-/* What kills its worker does so soon, as a rule: whoever had begun last is tried first. */
+/* A run that crashes its worker usually does so quickly, so the run that started last is tried first. */
 static enum ff_rc find_likelier(const struct candidates *c, const struct execution *x,
                                 bool *found) {
   *found = false;
@@ -122,9 +124,9 @@ static enum ff_rc find_likelier(const struct candidates *c, const struct executi
   return FF_OK;
 }
 
-/* What became of those that were tried before. */
-static enum ff_rc look_at_others(struct tx *tx, const struct entries *all,
-                                 const struct execution *x, bool *killed, bool *any_goes_on) {
+/* Finds the outcomes of the earlier trials for the same crash. */
+static enum ff_rc check_other_trials(struct tx *tx, const struct entries *all,
+                                     const struct execution *x, bool *killed, bool *any_goes_on) {
   enum ff_rc worst = FF_OK;
   *killed = *any_goes_on = false;
   for (unsigned i = 0; i < all->count; i++) {
@@ -153,7 +155,7 @@ enum ff_rc trial_judge(const struct candidates *c, const struct execution *x, en
   *out = TRIAL_ALONE;
   TRY(load(c->tx, &stored, &all));
   const struct entry *first = find(&all, x);
-  TRY(look_at_others(c->tx, &all, x, &killed, &any_goes_on));
+  TRY(check_other_trials(c->tx, &all, x, &killed, &any_goes_on));
   if (killed || (first && tx_now(c->tx) >= first->since + TRIAL_MS))
     *out = has_used_up_its_crashes(x) ? TRIAL_ALONE : TRIAL_NONE;
   else if (any_goes_on) *out = c->apart ? TRIAL_ALONE : TRIAL_WAITS;
@@ -162,8 +164,8 @@ enum ff_rc trial_judge(const struct candidates *c, const struct execution *x, en
   return FF_OK;
 }
 
-/* Of a full list the oldest of this worker goes, else the oldest. */
-static void make_room(struct entries *all, const struct entry *of) {
+/* If the list is full, evicts this worker's oldest entry, or else the oldest of all. */
+static void evict_if_full(struct entries *all, const struct entry *of) {
   if (all->count < TRIALS_MAX) return;
   unsigned at = of ? (unsigned)(of - all->items) : 0;
   memmove(all->items + at, all->items + at + 1, (--all->count - at) * sizeof *all->items);
@@ -175,7 +177,7 @@ enum ff_rc trial_begin(struct tx *tx, const struct execution *x) {
   TRY(load(tx, &stored, &all));
   const struct entry *first = find(&all, x);
   struct entry next = {worker_of(x), first ? first->since : tx_now(tx), execution_id_of(x)};
-  make_room(&all, first);
+  evict_if_full(&all, first);
   all.items[all.count++] = next;
   struct setting *edit = stored ? tx_edit_setting(tx, stored) : tx_insert_setting(tx, &row);
   edit->value = print(tx_arena(tx), &all);

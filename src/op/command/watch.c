@@ -1,5 +1,5 @@
 /*
- * watch_runs: one look at the watched runs. The engine repeats it when a commit may have produced an event.
+ * watch_runs: checks the watched runs once. The engine repeats it when a commit may have produced an event.
  */
 #include "op/command/watch.h"
 
@@ -183,8 +183,8 @@ static enum ff_rc explain_loss(struct tx *tx, const struct execution *x,
 }
 
 /* A lease that is overdue counts as held until it is marked as expired, which wakes the watch. */
-static enum ff_rc look_at_run(struct look *l, const struct ff_watched_run *w,
-                              struct ff_watch_options options, const struct handle_body *lease) {
+static enum ff_rc check_run(struct look *l, const struct ff_watched_run *w,
+                            struct ff_watch_options options, const struct handle_body *lease) {
   struct execution key = {.partition = lease->execution.partition, .id = lease->execution.uuid};
   struct fence fence = fence_of_handle(lease);
   const struct execution *x = NULL;
@@ -213,7 +213,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   for (; l.run < a->runs.count && has_room(&l); l.run++) {
     size_t before = l.count;
     const struct ff_watched_run *w = &a->runs.items[l.run];
-    enum ff_rc rc = look_at_run(&l, w, options_of(a, w), &p->leases[l.run]);
+    enum ff_rc rc = check_run(&l, w, options_of(a, w), &p->leases[l.run]);
     if (rc == FF_UNREADABLE)
       l.count = before; /* a corrupt run must not hide the events of others */
     else tx_note(rc, &worst);

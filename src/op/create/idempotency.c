@@ -1,13 +1,12 @@
 /*
- * Idempotency keys: what they stand for, and the removal of those whose time is over (drop_idempotency,
- * list_stale_idempotency).
+ * Looks up and stores idempotency keys, and removes expired ones (drop_idempotency, list_stale_idempotency).
  */
 #include "op/create/idempotency.h"
 
 #include "op/create/create.h"
 #include "op/step/dismissal.h"
 
-#define STILL_HELD_MS 3600000 /* until the next look at an execution that takes long */
+#define STILL_HELD_MS 3600000 /* between checks of a key whose run outlasts the window */
 #define MOVED_KEY_CHECK_MS 60000
 
 uint16_t key_partition(struct ff_str key, const struct op_config *config) {

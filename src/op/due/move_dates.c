@@ -51,7 +51,7 @@ static void move_declare(struct declare *d, const void *args, const void *prep) 
   declare_execution(d, a->execution);
 }
 
-/* What waits for the same time-out as the execution. */
+/* Updates the suspension and its waitpoints, which share the execution's timeout. */
 static enum ff_rc move_suspension(struct tx *tx, const struct execution *x, struct ff_error *e) {
   const struct suspension *s = NULL;
   struct bindings bindings;

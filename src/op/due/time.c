@@ -1,8 +1,8 @@
 /*
- * read_time, keep_time: what lies between the store's clock and its time, as a setting (src/store/time.h).
+ * read_time and keep_time: the offset between the store's clock and its time (src/store/time.h), stored as a setting.
  *
- * There is none until somebody has set the clock. Its value is four numbers: how far the clock is ahead, the
- * size of its last step, when that was, and how far the clock was ahead when all dates had been moved to it.
+ * The setting doesn't exist until the clock has been set. Its value has four numbers: the clock's offset, the size of
+ * its last step, the time of that step, and the offset to which all dates have been adjusted.
  */
 #include "op/execution/execution.h"
 
@@ -34,7 +34,7 @@ static void read_declare(struct declare *d, const void *args, const void *prep) 
                            false, 1);
 }
 
-/* When the newest execution of all kinds was made. */
+/* The creation time of the newest execution of any kind. */
 static enum ff_rc find_latest(struct tx *tx, int64_t *latest) {
   for (unsigned i = 0; i < KIND_PARTS; i++) {
     const struct execution from = {.kind_part = (uint8_t)i};

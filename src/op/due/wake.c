@@ -1,9 +1,9 @@
 /*
- * wake_due: executions whose delay is over, many at once.
+ * wake_due: wakes a batch of runs whose delay has elapsed.
  *
- * For an instant at which thousands wake up: their rows are read as one range, and the claim that waits for them joins
- * the commit. What cannot be read is left to promote_delayed, which says so. Only where one operation may write all
- * partitions.
+ * Thousands of runs can be due at the same instant. Their rows are read as one range, and a waiting claim joins the
+ * commit. Unreadable runs are left to promote_delayed, which reports them. This operation requires a store on which one
+ * operation may write to all partitions.
  */
 #include "op/commit_budget.h"
 #include "op/step/open_steps.h"
@@ -39,7 +39,7 @@ static enum ff_rc find_due(struct tx *tx, const struct wake_due_args *a, struct 
   return FF_OK;
 }
 
-/* All that is missing is asked for at once. */
+/* Requests all missing records in one round. */
 static enum ff_rc load_steps(struct tx *tx, struct due_list *due, const struct step **awaited) {
   bool missing = false;
   uint32_t kept = 0;

@@ -5,7 +5,7 @@
 
 static bool has(uint32_t phases, unsigned phase) { return phases >> phase & 1; }
 
-/* Most of what one look finds is of one phase. */
+/* Most of the runs that one scan finds are in the same phase. */
 static uint32_t share(uint32_t expect) { return expect / 4 + 1; }
 
 static struct execution start(const struct execution *from, unsigned phase) {

@@ -1,13 +1,13 @@
 /*
- * Times that were named by the calendar (`delay_until`, `deadline_at`, `timeout_at`), and a clock that is set.
+ * Keeps absolute dates (`delay_until`, `deadline_at`, `timeout_at`) correct when the clock is set.
  *
- * Records hold the store's time, which does not follow the clock. So whoever turns a date into it notes that it is one;
- * when the clock is set the engine lists those that are elsewhere by now and moves them, and whatever changes the state
- * of an execution moves its dates, too, since the walk may have passed the place it goes to.
+ * Records hold the store's time, which doesn't follow the clock. Code that converts a date to store time therefore
+ * flags the field as a date. When the clock is set, the engine scans for stale dates and adjusts them. Every state
+ * change of a run also adjusts its dates, because the run may move to an index position that the scan has passed.
  */
 #include "op/execution/execution.h"
 
-/* Two processes do not read a server's clock alike. */
+/* A tolerance, because two processes measure a server's clock slightly differently. */
 #define NEAR_MS 500
 
 static int64_t ahead_ms(const struct tx *tx) { return tx_clock(tx, 0); }
@@ -20,7 +20,7 @@ bool execution_dates_are_stale(const struct tx *tx, const struct execution *x) {
 static void move(int64_t *at, int64_t by_ms) {
   if (!*at || *at == INT64_MAX) return;
   *at = add_saturating(*at, by_ms);
-  if (*at < 1) *at = 1; /* 0 is none */
+  if (*at < 1) *at = 1; /* 0 means unset */
 }
 
 void execution_move_dates(struct tx *tx, struct execution *x) {

@@ -1,5 +1,5 @@
 /*
- * count_next: counts in a column, in a table and in a text that this program does not know. See op/next.h.
+ * count_next: increments counters in a column, a table and a string that only the next format has. See op/next.h.
  */
 #include "op/next.h"
 

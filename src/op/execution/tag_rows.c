@@ -1,5 +1,5 @@
 /*
- * The rows by which executions are found by a tag: see tag_rows.h.
+ * The rows that index executions by tag: see tag_rows.h.
  */
 #include "op/execution/tag_rows.h"
 

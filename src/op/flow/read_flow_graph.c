@@ -1,6 +1,6 @@
 /*
- * read_flow_graph: what somebody needs who draws a flow. The members with their states, how far each is from the start,
- * and the edges between them.
+ * read_flow_graph: the data needed to draw a flow. It returns the members with their states and depths, and the edges
+ * between them.
  */
 #include "op/execution/read.h"
 #include "op/flow/edge.h"
@@ -27,8 +27,8 @@ static void graph_declare(struct declare *d, const void *args, const void *prep)
 
 /* ---- levels ---- */
 
-/* The longest way from a node without upstreams to each: a node is reached when all before it have been. place: of a
- * node among the members. */
+/* A node's level is the length of the longest path to it from a node without upstreams. Nodes are
+ * visited in topological order. */
 static void set_levels(struct tx *tx, const struct graph *g, uint32_t *levels) {
   uint32_t *left = ARENA_ARRAY(tx_arena(tx), uint32_t, g->node_count + 1);
   uint32_t *queue = ARENA_ARRAY(tx_arena(tx), uint32_t, g->node_count + 1), count = 0;
@@ -50,7 +50,7 @@ static void set_levels(struct tx *tx, const struct graph *g, uint32_t *levels) {
 
 /* ---- members ---- */
 
-/* Of one that was purged its end is known. */
+/* For a purged execution, the member record still has the outcome. */
 static enum ff_public_state state_of(const struct flow_member *m, const struct execution *x) {
   static const uint8_t ends[FF_terminal_outcome_COUNT] = {
       [FF_terminal_outcome_success] = FF_public_state_completed,
@@ -75,7 +75,7 @@ static void view_member(struct tx *tx, const struct flow_member *m, const struct
   if (text_present(x->tags)) out->tags = tags_decode(tx_arena(tx), x->tags);
 }
 
-/* places: of the nodes of the graph among the members, + 1. */
+/* Fills `places` with each graph node's index among the members, plus 1. */
 static enum ff_rc read_members(struct tx *tx, struct flow_id id, const struct graph *g,
                                uint32_t *places, struct ff_read_flow_graph_result *r) {
   struct flow_member from = {.partition = id.partition, .flow_id = id.uuid};
@@ -94,7 +94,7 @@ static enum ff_rc read_members(struct tx *tx, struct flow_id id, const struct gr
     if (!m || r->more) break;
     struct execution key = {.partition = m->partition, .id = m->execution_id};
     enum ff_rc rc =
-        tx_get_execution(tx, &key, &x); /* all are asked for before FF_MISS is handed up */
+        tx_get_execution(tx, &key, &x); /* requests all members before returning FF_MISS */
     if (rc == FF_MISS) worst = rc;
     const struct graph_node *node = graph_find(g, m->execution_id);
     view_member(tx, m, x, &members[count++]);

@@ -23,7 +23,7 @@ static void set_earlier(int64_t *time, int64_t at) {
   if (!*time || at < *time) *time = at;
 }
 
-static bool has_come(const struct tx *tx, int64_t time) { return time && time <= tx_now(tx); }
+static bool is_reached(const struct tx *tx, int64_t time) { return time && time <= tx_now(tx); }
 
 /* A counter that will be merged can be negative (limit.c). */
 static int64_t in_use(const struct named_limit *l, enum permit_kind kind) {
@@ -74,7 +74,7 @@ static void store(struct tx *tx, struct named_limit *l, const struct holding *h)
   const int64_t timers[] = {h->return_at, h->report_at, h->retry_at};
   bool needed = !is_empty(h);
   for (size_t i = 0; i < ARRAY_LEN(timers); i++) {
-    if (timers[i]) limit_due_by(l, has_come(tx, timers[i]) ? tx_now(tx) : timers[i]);
+    if (timers[i]) limit_due_by(l, is_reached(tx, timers[i]) ? tx_now(tx) : timers[i]);
     needed |= timers[i] != 0;
   }
   permit_state_encode(tx, l, h, needed ? sizeof *h : 0);
@@ -229,7 +229,7 @@ static void return_spares(const struct tx *tx, struct holding *h, const struct n
   if (has_spares(h, l) || is_empty(h)) set_earlier(&h->report_at, tx_now(tx));
   for (enum permit_kind kind = 0; kind < PERMIT_KINDS; kind++)
     if (h->held[kind] > in_use(l, kind)) h->held[kind] = in_use(l, kind);
-  if (has_come(tx, h->offered_at + RESERVE_MAX_MS)) h->offered_at = 0;
+  if (is_reached(tx, h->offered_at + RESERVE_MAX_MS)) h->offered_at = 0;
   h->return_at = 0;
 }
 
@@ -239,8 +239,8 @@ static enum ff_rc return_spares_if_due(struct tx *tx, struct holding *h,
                                        const struct named_limit *l) {
   struct invited_steps invited = {0};
   if (has_spares(h, l)) TRY(step_slots_find_invited(tx, l, &invited));
-  if (has_come(tx, h->return_at) && invited.count) h->return_at = invited.until;
-  else if (has_come(tx, h->return_at)) return_spares(tx, h, l);
+  if (is_reached(tx, h->return_at) && invited.count) h->return_at = invited.until;
+  else if (is_reached(tx, h->return_at)) return_spares(tx, h, l);
   else if (l->steps_wait && !invited.count && has_spares(h, l)) schedule_return(tx, h);
   return FF_OK;
 }

@@ -1,5 +1,5 @@
 /*
- * Limits by name: see limit.h.
+ * Named limits: see limit.h.
  */
 #include "op/limit/limit.h"
 
@@ -26,7 +26,7 @@ enum ff_rc limit_find(struct tx *tx, struct ff_str name, const struct named_limi
   return FF_OK;
 }
 
-/* ---- room ---- */
+/* ---- capacity ---- */
 
 unsigned limit_lacks(const struct tx *tx, const struct named_limit *own,
                      const struct named_limit *bounds, const struct limit_want *w) {
@@ -62,7 +62,7 @@ struct named_limit *limit_edit(struct tx *tx, struct ff_str name, const struct n
               : tx_insert_named_limit(tx, &(struct named_limit){.name = name});
 }
 
-/* Written each time: a place that comes back at the same moment must see it or be seen. */
+/* Always writes the limit, to force a conflict with a commit that releases a slot and would miss the closed queue. */
 enum ff_rc limit_closes(struct tx *tx, struct ff_str name, const struct limit_want *want,
                         int64_t free_at) {
   const struct named_limit *read = NULL;
@@ -99,9 +99,9 @@ static enum ff_rc open_staged(struct tx *tx, struct named_limit *l) {
   return worst;
 }
 
-/* Queues come in the order of their demands: behind the first without room none has any. Those that were closed first
- * are opened first, so that all have their turn when there are more than one commit opens. What opening them reads is
- * asked for at once. */
+/* Queues are ordered by demand, so if one lacks capacity, all later ones do too. Those that were closed first are
+ * opened first, so that none starves if there are too many for one commit. All missing records are requested in one
+ * round. */
 enum ff_rc limit_opens(struct tx *tx, struct named_limit *l) {
   struct queue from = {.closed_by = l->name};
   struct tx_scan scan;

@@ -1,5 +1,5 @@
 /*
- * The operations on limits and shares: set_limit, delete_limit, list_limits, set_share, and what time does to a limit.
+ * The operations on limits and shares: set_limit, delete_limit, list_limits, set_share and settle_limit.
  */
 #include "op/limit/limit.h"
 
@@ -22,10 +22,10 @@ static void declare_limit(struct declare *d, struct ff_str name) {
   declare_get(d, RECORD_KIND_named_limit, &key);
 }
 
-/* `tenant:*`: `tenant:`; absent for another. */
+/* Returns `tenant:` for `tenant:*`, and an absent string for a name without a wildcard. */
 static struct ff_str of_each(struct ff_str name) {
   bool each = name.len > 2 && name.ptr[name.len - 1] == '*' && name.ptr[name.len - 2] == ':';
-  each = each && limit_base(name).len == name.len - 2; /* a key may end so, too */
+  each = each && limit_base(name).len == name.len - 2; /* a key can also end in `:*` */
   return each ? text_of(name.ptr, name.len - 1) : (struct ff_str){NULL, 0};
 }
 
@@ -84,7 +84,7 @@ static bool must_report(const struct tx *tx, const struct named_limit *l) {
   return config_is_shard(tx_config(tx)) && (l->running || l->open || l->permits.len);
 }
 
-/* Work that waits for one of many keys is looked for behind this commit. */
+/* For `name:*`, the runs that wait for the individual keys are handled after this commit. */
 enum ff_rc limit_reconsider(struct tx *tx, struct named_limit *l) {
   if (l->steps_wait || must_report(tx, l)) limit_due_by(l, tx_now(tx));
   if (!text_present(of_each(l->name))) return l->closes ? limit_opens(tx, l) : FF_OK;
@@ -144,7 +144,7 @@ static void delete_declare(struct declare *d, const void *args, const void *prep
   declare_limit(d, ((const struct ff_delete_limit_args *)args)->limit);
 }
 
-/* The row goes on counting what runs; it goes away with it. */
+/* The row keeps counting the runs that hold its slots, and is deleted after the last of them. */
 static enum ff_rc delete_run(struct tx *tx, const void *args, const void *prep, void *result,
                              struct ff_error *e) {
   struct named_limit key = limit_key(((const struct ff_delete_limit_args *)args)->limit);
@@ -186,7 +186,7 @@ static enum ff_rc list_open(struct tx *tx, const struct ff_list_limits_args *a,
   return tx_scan_open(tx, INDEX_limit_by_name, &from, true, page_size(a) + 1, scan);
 }
 
-/* The first of the queues that it has closed. */
+/* Reports the first queue that the limit has closed. */
 static enum ff_rc view_waiting(struct tx *tx, const struct named_limit *l, struct ff_limit *out) {
   struct tx_scan scan;
   const void *record = NULL;
@@ -199,7 +199,7 @@ static enum ff_rc view_waiting(struct tx *tx, const struct named_limit *l, struc
   return FF_OK;
 }
 
-/* With what bounds it: a key's may be those of `name:*`. */
+/* Reports the effective bounds, which a key may inherit from `name:*`. */
 static enum ff_rc view(struct tx *tx, const struct named_limit *l, struct ff_limit *out) {
   const struct named_limit *own, *found = NULL;
   TRY(limit_find(tx, l->name, &own, &found));
@@ -279,14 +279,14 @@ static enum ff_rc share_run(struct tx *tx, const void *args, const void *prep, v
 
 const struct op_code op_code_set_share = {0, share_prepare, NULL, share_run};
 
-/* ---- settle_limit: what time has made due ---- */
+/* ---- settle_limit: handles a limit that is due ---- */
 
 static void settle_declare(struct declare *d, const void *args, const void *prep) {
   (void)prep;
   declare_limit(d, ((const struct settle_limit_args *)args)->name);
 }
 
-/* Makes the keys of a name due that hold work back, some at a time: each opens its own queues. */
+/* Scans a page of a name's keys, and makes those due that hold runs back. Each key then reopens its own queues. */
 static enum ff_rc settle_keys(struct tx *tx, struct named_limit *l, struct ff_str keys) {
   struct named_limit from = limit_key(text_present(l->settled_to) ? l->settled_to : keys);
   struct tx_scan scan;

@@ -1,5 +1,23 @@
 /*
- * Queues as records: see queue.h. Claims go through them in queue_walk.c.
+ * Maintains the admission tree (queue.h) as runs change state. Claims search the tree in op/claim/queue_walk.c.
+ *
+ * A node is a `struct queue`. Its path (`place`, see op/place.h) lists the task, limits, share and budgets that its
+ * runs have in common, and its parent has the same path without the last part. The main entry point is queue_follow,
+ * which compares a run before and after an operation, updates the slot counts of its limits, and assigns its node.
+ *
+ * Rules:
+ * - A node's ID is a hash of its lane, requirement set, stage and path. Concurrent transactions therefore create the
+ *   same node, and can find a node without reading its parent. IDs are stored, so the hash and the numbers of the
+ *   stages must never change.
+ * - An arriving run creates the missing nodes of its path, clears their `idle` flags, and moves their ranks earlier if
+ *   necessary. It never reopens a node that a limit or budget has closed.
+ * - A node is `shut` if it is idle or closed.
+ * - A run holds a `running` slot while it is active or granted, and an `open` slot from its start until it finishes.
+ *   Both follow from the run's state, and the counters change in the same commit as that state.
+ *
+ * Costs: a path has at most PLACE_PARTS_MAX nodes. An arrival climbs from the leaf and stops at the first node that is
+ * closed or needs no change, which is usually the leaf if there is a backlog. On a store that merges, it stages the
+ * whole path. Taking or releasing slots writes one record for each limit in the run's place.
  */
 #include "op/limit/queue.h"
 
@@ -26,7 +44,7 @@ struct line { /* the queues of one lane, requirement and stage */
   enum queue_stage stage;
 };
 
-/* Derived, so that two who put the first work there make one queue. */
+/* The ID is derived, so that concurrent transactions create the same node. */
 static struct uuid id_of(struct arena *arena, const struct line *l, struct ff_str place) {
   uint8_t digest[HMAC_SIZE];
   struct uuid id;
@@ -66,7 +84,7 @@ struct limit_want limit_wants(enum queue_stage stage, struct ff_str part) {
                              .starts = stage != QUEUE_RESUMED};
 }
 
-/* ---- work arrives, or room ---- */
+/* ---- a run arrives, or capacity is freed ---- */
 
 static enum ff_rc note_lane(struct tx *tx, struct ff_str lane_id) {
   const struct lane *lane = NULL;
@@ -158,14 +176,14 @@ uint32_t queue_rows(struct arena *arena, const struct execution *x,
   }
 }
 
-/* The turn of a share goes on while a rank stands in its row. */
+/* A share's turn can advance after a rank was stored. */
 static struct queue_rank rank_by_now(int64_t turn, struct ff_str place, struct queue_rank rank) {
   if (place_has_one_share(place) && rank.turn < turn) rank.turn = turn;
   return rank;
 }
 
-/* Makes the queue `id` of that place, and those around it, findable for work of that rank. What is missing is asked for
- * at once. A store that merges gets the whole path, because a concurrent claim may be deleting any of its nodes. */
+/* Updates the node `id` and its ancestors, so that claims find a run of that rank. Requests all missing records in one
+ * round. A store that merges gets the whole path, because a concurrent claim may be deleting any of its nodes. */
 static enum ff_rc announce(struct tx *tx, const struct line *l, struct uuid id, struct ff_str place,
                            struct queue_rank rank) {
   enum ff_rc worst = FF_OK;
@@ -181,7 +199,7 @@ static enum ff_rc announce(struct tx *tx, const struct line *l, struct uuid id, 
     findable |= read && !read->idle &&
                 !queue_rank_before(rank, rank_by_now(rank.turn, place, queue_rank_of(read)));
     if (read && findable) {
-      if (tx_config(tx)->rivals) (void)tx_edit_queue(tx, read); /* a claim may find it empty now */
+      if (tx_config(tx)->rivals) (void)tx_edit_queue(tx, read); /* a claim may see it as empty */
       if (!tx_merges(tx)) return worst;
       id = read->around;
       continue;
@@ -237,7 +255,7 @@ enum ff_rc queue_restore_path(struct tx *tx, struct execution *x) {
   return worst;
 }
 
-/* ---- work has left ---- */
+/* ---- removing empty nodes ---- */
 
 enum ff_rc queue_remove(struct tx *tx, const struct queue *q) {
   struct ff_str name = queue_name(q);
@@ -275,9 +293,9 @@ enum ff_rc queues_prune(struct tx *tx, struct ff_str lane_id, struct ff_str requ
   return prune(tx, queue_root(tx_arena(tx), lane_id, required), &allowed, left);
 }
 
-/* ---- what the step of an execution means ---- */
+/* ---- following a run's state changes ---- */
 
-/* A grant takes the place for the claim to come. */
+/* A grant reserves the slot for the claim that follows. */
 bool execution_runs(const struct execution *x) {
   return x && (x->lifecycle_phase == FF_lifecycle_phase_active ||
                (x->lifecycle_phase == FF_lifecycle_phase_runnable && x->grant_expires_at));
@@ -359,9 +377,9 @@ enum ff_rc queue_follow(struct tx *tx, const struct execution *before, struct ex
   return counted;
 }
 
-/* ---- why it waits ---- */
+/* ---- why a run waits ---- */
 
-/* A grant has its places, also one that has lapsed. */
+/* A granted run holds its slots, even if the grant has expired. */
 static bool waits_its_turn(const struct execution *x) {
   return x->eligibility_state == FF_eligibility_state_eligible_in_turn && !execution_runs(x);
 }
@@ -376,7 +394,7 @@ enum ff_rc queue_refusal(struct tx *tx, const struct execution *x, struct queue_
     struct queue_refusal found = {.name = part_name(part)};
     if (part_is_share(part)) continue;
     enum ff_rc rc = limit_say(tx, found.name, &want, &found.free_at, &found.words);
-    if (rc != FF_OK) worst = rc; /* the others ask for theirs in the same round */
+    if (rc != FF_OK) worst = rc; /* continue, so that all missing records load in one round */
     else if (found.free_at && !r->name.len) *r = found;
   }
   return worst;

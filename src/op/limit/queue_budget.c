@@ -1,5 +1,5 @@
 /*
- * Budgets among the queues (LI-9): see queue_budget.h.
+ * Budgets in the admission tree (LI-9): see queue_budget.h.
  */
 #include "op/limit/queue_budget.h"
 
@@ -29,7 +29,7 @@ enum ff_rc queue_budget_open(struct tx *tx, const struct budget *b, bool *more) 
   struct tx_scan scan;
   enum ff_rc worst = FF_OK;
   *more = false;
-  if (is_exhausted(tx, b)) return FF_OK; /* again: it falls due with the next room */
+  if (is_exhausted(tx, b)) return FF_OK; /* it becomes due again when it regains capacity */
   TRY(tx_scan_open(tx, INDEX_queue_closed, &from, true, 4, &scan));
   for (uint32_t opened = 0; opened < QUEUES_OPENED_MAX; opened++) {
     const void *record = NULL;
@@ -49,5 +49,5 @@ enum ff_rc queue_budget_stops(struct tx *tx, const struct execution *x, bool *st
   if (!text_present(x->budget_ids)) return FF_OK;
   enum ff_rc rc = admission_judge(&admission, x, &v, NULL);
   *stops = rc == FF_OK && !v.admitted;
-  return rc == FF_MISS ? rc : FF_OK; /* a budget that cannot be read hides no execution */
+  return rc == FF_MISS ? rc : FF_OK; /* an unreadable budget must not hide the run */
 }

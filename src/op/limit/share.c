@@ -1,5 +1,5 @@
 /*
- * Whose turn it is: see share.h.
+ * Fair scheduling among shares: see share.h.
  */
 #include "op/limit/share.h"
 
@@ -33,15 +33,15 @@ enum ff_rc share_joins(struct tx *tx, struct ff_str lane_id, struct ff_str name)
   TRY(tx_get_lane_share(tx, &rest_key, &rest));
   TRY(rc);
   if (own && own->queues) return FF_OK;
-  if (!rest) rest = tx_insert_lane_share(tx, &rest_key); /* the lane keeps turns from here on */
+  if (!rest) rest = tx_insert_lane_share(tx, &rest_key); /* the lane tracks turns from now on */
   struct lane_share *s = edit(tx, &key, own);
-  int64_t last = rest->latest + step_of(s) - 1; /* still ahead of the one that was served last */
+  int64_t last = rest->latest + step_of(s) - 1; /* still ahead of the share that was served last */
   if (s->turn < last) s->turn = last;
   return FF_OK;
 }
 
-/* A share that was held back while others went on has what is left of its turn, and no more: so weights count among
- * those that are held back, too. Its next turn is a whole one again. */
+/* A share that was held back while others advanced gets only the rest of its current turn, so weights also apply among
+ * such shares. Its next turn is a full one again. */
 static int64_t turn_after(const struct lane_share *s, int64_t latest) {
   int64_t step = step_of(s), next = s->turn + step;
   bool same_turn = (next + step / 2) / SHARE_TURN == (s->turn + step / 2) / SHARE_TURN;

@@ -1,8 +1,21 @@
 /*
- * Sliding windows: see window.h.
+ * The sliding windows of a rate limit. These are pure functions over two fields of the limit's record: the definition
+ * `per`, such as "60000=500", and the counters `starts`.
  *
- * What is kept is one block for each window: its length, the number of its newest slice since the
- * epoch, and the starts in that slice and the 32 before it. Numbers are big-endian.
+ * A window is divided into 32 slices. `starts` has one block for each window, with big-endian numbers: the window's
+ * duration (8 bytes), the index of its newest slice since the epoch (8 bytes), and the number of starts in that slice
+ * and in each of the 32 before it (4 bytes each).
+ *
+ * Rules:
+ * - The layout of a block is part of the stored format.
+ * - The count covers 33 slices, which always include a whole window, so no interval of that duration exceeds the
+ *   maximum. In exchange, capacity returns up to about one slice late.
+ * - A window never moves backwards. If the stored slice is newer than `now`, it remains the newest.
+ * - If a duration is redefined, the new window takes over the counts of the longest old window that is at most four
+ *   times as long. Without such a window, it starts empty.
+ *
+ * Costs: a limit stores 148 bytes for each of its windows, of which it has at most WINDOWS_MAX. Neither space nor time
+ * depends on the rate.
  */
 #include "op/limit/window.h"
 
@@ -11,7 +24,7 @@
 enum { SLICES = 32, KEPT = SLICES + 1, BLOCK = 16 + 4 * KEPT };
 
 struct window {
-  int64_t length_ms, newest; /* slice */
+  int64_t length_ms, newest; /* `newest` is the index of a slice */
   uint64_t max;
   uint32_t starts[KEPT]; /* the newest first */
 };
@@ -86,7 +99,7 @@ enum ff_rc windows_parse(struct ff_str text, const char *field, struct arena *ar
   return FF_OK;
 }
 
-/* The next of what is kept, which parses. */
+/* Reads the next window of a stored definition, which was validated earlier. */
 static bool next_window(struct ff_str *per, struct window *w) {
   uint64_t length_ms = 0;
   if (!per->len) return false;
@@ -112,7 +125,7 @@ struct ff_str windows_print(struct ff_str per, struct arena *arena) {
   return out;
 }
 
-/* ---- what is kept ---- */
+/* ---- the stored counters ---- */
 
 static uint64_t get(const uint8_t *at, unsigned bytes) {
   uint64_t n = 0;
@@ -126,8 +139,8 @@ static void put(uint8_t *at, uint64_t n, unsigned bytes) {
 
 static int64_t slice_ms(const struct window *w) { return (w->length_ms + SLICES - 1) / SLICES; }
 
-/* The block of a window of that length, else, since the definition has changed, the longest one whose slices are short
- * enough to tell what lies in it. NULL: there is none. */
+/* Returns the block with the window's duration. If the definition has changed, returns the longest block whose slices
+ * are fine enough for this window, or NULL. */
 static const uint8_t *block_for(const struct window *w, struct ff_bytes kept) {
   const uint8_t *longest = NULL;
   for (size_t at = 0; at + BLOCK <= kept.len; at += BLOCK) {
@@ -140,7 +153,7 @@ static const uint8_t *block_for(const struct window *w, struct ff_bytes kept) {
   return longest;
 }
 
-/* Starts that were counted in slices of another length count as late as they may have been. */
+/* Converts slices of another duration. Each start is assumed to have happened as late as possible. */
 static void load_other(struct window *w, const uint8_t *block, int64_t now) {
   int64_t other_ms = slice_ms(&(struct window){.length_ms = (int64_t)get(block, 8)});
   uint64_t newest = get(block + 8, 8), present = (uint64_t)(now / other_ms);
@@ -152,7 +165,7 @@ static void load_other(struct window *w, const uint8_t *block, int64_t now) {
   }
 }
 
-/* What is kept, as it looks at `now`. A clock that stood still may be behind. */
+/* Loads the counters, shifted to `now`. After the clock was stopped, `now` may be earlier than the newest slice. */
 static void load(struct window *w, struct ff_bytes kept, int64_t now) {
   const uint8_t *block = block_for(w, kept);
   int64_t slice = now / slice_ms(w);
@@ -177,7 +190,7 @@ static uint64_t total(const struct window *w) {
   return n;
 }
 
-/* When so many of its starts have left it that another fits behind `more`. INT64_MAX = never. */
+/* The time when enough starts have left the window to allow `more` + 1 new ones. INT64_MAX means never. */
 static int64_t free_at(const struct window *w, uint32_t more) {
   uint64_t n = total(w) + more;
   if (n < w->max) return 0;

@@ -1,8 +1,8 @@
 /*
- * send_signal: a signal by its name, for the step that waits for it or will.
+ * send_signal: delivers a named signal to the step that waits for it, now or later.
  *
- * It needs no waitpoint and no token: who may send is a matter of the caller's rights. A signal that nobody waits for
- * is kept until a step asks, in the order in which they came.
+ * No waitpoint or token is needed, because the caller's permissions decide whether it may send. Signals that no step is
+ * waiting for are buffered in order of arrival.
  */
 #include "op/message/send_signal.h"
 #include "op/access/access.h"

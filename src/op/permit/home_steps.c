@@ -1,5 +1,5 @@
 /*
- * Home's steps in the permit protocol: lend_permits answers a report, and review_loans does what time has made due.
+ * Home's steps in the permit protocol: lend_permits answers a report, and review_loans handles the limits that are due.
  *
  * An *audit* rebuilds the loans in a new or restored store, and after either side has lost commits. First every shard
  * reports all its limits, and home lends nothing. Then home asks for a report on each loan, which removes the loans

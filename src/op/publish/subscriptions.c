@@ -81,7 +81,7 @@ static enum ff_rc edit_subscription(struct tx *tx, struct ff_str event,
   return FF_OK;
 }
 
-/* Also removes the subscriptions that have ended by themselves. */
+/* Also removes the subscriptions that have expired. */
 static void remove_endings(struct tx *tx, struct event_subscription *s, struct ff_str option,
                            struct ff_str tasks) {
   struct ff_str kept = {0};

@@ -33,7 +33,7 @@ static enum ff_rc find_prepare(const struct op_config *config, const void *args,
   return text_check(a->execution_kind, "execution_kind", KEY_MAX_BYTES, e);
 }
 
-/* One that was purged is found no more, though its key may stand. */
+/* A purged run is not found, even if its key still exists. */
 static void add_found(struct finding *f, const struct execution *x) {
   struct ff_str kind = f->a->execution_kind;
   if (!access_sees_run(f->tx, x)) return;
@@ -76,7 +76,7 @@ static enum ff_rc find_by_kind(struct finding *f) {
   return worst;
 }
 
-/* In the lanes of every partition. The run that has the key among those of its kind hides them. */
+/* Searches the lane keys of every partition. A run that was found by its task's key hides other runs of that task. */
 static enum ff_rc find_by_lane(struct finding *f) {
   struct arena *arena = tx_arena(f->tx);
   uint32_t partitions = tx_config(f->tx)->flow_partitions, of_kind = f->count;

@@ -1,5 +1,5 @@
 /*
- * read_step and list_steps: what is kept of the steps of an execution.
+ * read_step and list_steps: read the saved steps of an execution.
  */
 #include "op/execution/read.h"
 #include "op/step/approvers.h"
@@ -10,7 +10,7 @@ enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000, PAGE_BYTES = 1 << 20 };
 READ_TAKES_ID(read_step);
 READ_TAKES_ID(list_steps);
 
-/* What an earlier attempt did not ask for, a later one may. */
+/* A step counts as unused only in the attempt that marked it, because a later attempt may use it. */
 static void view(const struct execution *x, const struct step *s, struct ff_step *out) {
   step_view(s, out);
   out->unused = s->unused_in == x->attempt_index + 1;

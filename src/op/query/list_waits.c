@@ -1,5 +1,5 @@
 /*
- * list_waits: the steps that wait for somebody.
+ * list_waits: the steps that wait for a signal or an answer.
  */
 #include "op/access/access.h"
 #include "op/execution/read.h"

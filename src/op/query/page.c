@@ -17,7 +17,7 @@ enum ff_rc read_page_view(struct tx *tx, const struct read_page *page, struct ff
   for (uint32_t i = 0; i < page->count; i++) {
     TRY(read_view(page->op, page->rows[i], tx_arena(tx), &items[i], e));
     enum ff_rc rc = queue_shown_state(tx, page->rows[i], &items[i].public_state);
-    if (rc != FF_OK) worst = rc; /* the others ask for their limits in the same round */
+    if (rc != FF_OK) worst = rc; /* continue, so that all missing limits load in one round */
   }
   *out = (struct ff_executions){items, page->count};
   return worst;

@@ -1,8 +1,8 @@
 /*
- * begin_again: a handler ends its pass and begins anew under the same id, with another input.
+ * begin_again (continue as new): ends the invocation and restarts the run with the same ID and a new input.
  *
- * Steps, children and effect keys belong to a generation, which this counts up. So a loop without an end has a history
- * as short as one turn.
+ * Steps, children and effect keys belong to a generation, which this operation increments. An endless loop therefore
+ * stores the history of only one iteration.
  */
 #include "op/execution/rewrite.h"
 #include "op/retry/child_resume.h"

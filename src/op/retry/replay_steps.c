@@ -1,5 +1,6 @@
 /*
- * Steps when an execution begins anew: by a replay, which keeps what is good, or in a new generation, which has none.
+ * Clears the steps of a run that restarts. A replay keeps the steps that are still valid, and a new generation keeps
+ * none.
  */
 #include "op/retry/replay_steps.h"
 #include "op/child/child.h"
@@ -10,7 +11,7 @@
 #include "op/step/step_log.h"
 #include "op/stream/run_stream.h"
 
-enum { OPEN_CHILDREN_MAX = 1000 }; /* that one commit cancels */
+enum { OPEN_CHILDREN_MAX = 1000 }; /* the most that one commit cancels */
 
 enum ff_rc step_delete(struct tx *tx, struct execution *x, const struct step *s) {
   struct step_result key = {.partition = s->partition,
@@ -30,8 +31,8 @@ enum ff_rc step_delete(struct tx *tx, struct execution *x, const struct step *s)
 
 /* ---- a new generation ---- */
 
-/* A length begins anew. It is noted only here, so that other work stores none. A date stays; a replay lifts one that is
- * over, and then the policy's length holds. */
+/* A deadline that is a duration restarts. The duration is recorded here, so that runs that never restart needn't store
+ * it. A deadline that is a date stays, except that a replay replaces a past date with the policy's duration. */
 static enum ff_rc renew_deadline(struct tx *tx, struct execution *x, struct ff_error *e) {
   struct policy_facts policy;
   execution_move_dates(tx, x);
@@ -111,7 +112,8 @@ static struct step_list list_cleared_steps(struct arena *arena, const struct ret
   return cleared;
 }
 
-/* A child that the end of its parent has not reached yet would run concurrently with the one that replaces it. */
+/* Also cancels children that the parent's end hasn't cancelled yet. They would run concurrently
+ * with their replacements. */
 static enum ff_rc carry_out(struct tx *tx, struct execution *x, const struct retry_plan *plan) {
   struct children open = {
       ARENA_ARRAY(tx_arena(tx), const struct execution *, plan->steps.count + 1), 0};

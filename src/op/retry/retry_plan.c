@@ -1,5 +1,21 @@
 /*
- * See retry_plan.h.
+ * A retry_plan assigns a fate to each step of a run that is about to be retried (retry_plan.h). Every step starts as
+ * STEP_STAYS, and the functions here mark the steps to clear.
+ *
+ * The options choose the first set. `fresh` clears all steps, `keep` clears none, and from_step clears one step and
+ * those that started after it. A plain retry clears the failed steps. The last two also clear interrupted steps, and
+ * the steps that were withdrawn as a consequence.
+ *
+ * Rules:
+ * - Planning writes nothing, so a preview and the retry itself use the same code.
+ * - A step that started after a failure may have compensated for it. A plain retry is then rejected with a suggestion.
+ *   The exceptions are failed_steps, a cleanup that ended with its own failure, and a request that may retry just the
+ *   step that ended the run (retries_cause).
+ * - A step that the failure handler has undone is always cleared, even with `keep`.
+ * - A finished run can't be retried while its failure handler is unfinished.
+ *
+ * Costs: a plan loads all steps of the run and needs one byte for each. Most passes over the steps are linear. With
+ * failed_steps, each withdrawn step is compared with all others.
  */
 #include "op/retry/retry_plan.h"
 

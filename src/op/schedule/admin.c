@@ -1,8 +1,7 @@
 /*
  * pause_schedule, resume_schedule, run_schedule, backfill_schedule, delete_schedule.
  *
- * What a pause or a span of time means for runs is found out by fire_schedule: these only make it
- * due.
+ * Resuming and backfilling only make the schedule due. fire_schedule then decides which runs to create.
  */
 #include "op/schedule/schedule.h"
 
@@ -59,7 +58,7 @@ const struct op_code op_code_resume_schedule = {sizeof(struct schedule), schedul
 
 /* ---- run_schedule ---- */
 
-/* Others wait for it, unless they wait for one that was begun before. */
+/* The new run becomes the one that later runs wait for, unless an earlier run is still unfinished. */
 static enum ff_rc now_run(struct tx *tx, const void *args, const void *prep, void *result,
                           struct ff_error *e) {
   struct ff_run_schedule_result *r = result;

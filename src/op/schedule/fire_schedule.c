@@ -1,10 +1,22 @@
 /*
- * fire_schedule: the runs of a schedule whose time has come, and its next time, in one commit.
+ * fire_schedule: creates the due runs of a schedule and stores its next time, in one commit.
  *
- * The engine says which times the expression names, and what it has looked at: when the schedule is
- * another by now, somebody else was first and nothing is done. Whatever comes is judged here: times
- * that were missed, that lie in a pause or meet a run. Those that make no run leave one event for a
- * span.
+ * Operations can't read time zone rules, so the engine evaluates the expression (engine/background/scan_schedule.c) and
+ * passes in the times that are due. This file applies the schedule's policies to them: first for times during a pause,
+ * then for missed times, then for overlap with an unfinished run. Each time starts a run, joins the list `waiting`, or
+ * is skipped.
+ *
+ * Rules:
+ * - The arguments include the revision and next_at that the engine read. If either has changed, the operation does
+ *   nothing, so several engines can fire the same schedule concurrently.
+ * - A run's ID is derived from the schedule and the time. A time whose run is still stored never gets a second run.
+ * - Waiting times start one after another. The end of each run makes the schedule due again.
+ * - Skipped times are counted by reason, with one event for a whole range. A run that is rejected, for example by a
+ *   draining queue, counts as skipped and doesn't fail the operation.
+ * - All times are clock times, not store times (store/time.h).
+ *
+ * Costs: a call receives at most SCHEDULE_TIMES_MAX due times and as many backfill times, however long the outage was.
+ * It checks at most LOOK_AHEAD waiting times for existing runs, and loads those in one round.
  */
 #include "op/schedule/schedule.h"
 #include "op/task/roster.h"
@@ -14,17 +26,17 @@ enum { LOOK_AHEAD = 16 };
 struct fire {
   struct tx *tx;
   const struct fire_schedule_args *args;
-  struct schedule *s;            /* being written */
-  const struct execution *going; /* its run was under way before */
-  struct execution *made;        /* the last one of now */
+  struct schedule *s;            /* the staged record */
+  const struct execution *going; /* the schedule's unfinished run from before this call */
+  struct execution *made;        /* the last run that this call created */
   int64_t now;
-  int64_t skipped_from, skipped_until; /* for an overlap; 0 = none */
+  int64_t skipped_from, skipped_until; /* the times skipped because of overlap; 0 if none */
   uint32_t skipped;
 };
 
 static bool is_busy(const struct fire *f) { return f->going || f->made; }
 
-/* ---- times that make no run ---- */
+/* ---- skipped times ---- */
 
 static void skip(struct fire *f, enum metric_skip reason, int64_t from, int64_t until,
                  uint32_t count) {
@@ -57,7 +69,7 @@ static void skip_overlap(struct fire *f, int64_t at) {
 
 /* ---- runs ---- */
 
-/* *there: that time has its run already. A lane that takes no work is a reason to skip. */
+/* Sets *there if that time already has a run. Skips the time if its lane doesn't accept runs. */
 static enum ff_rc start(struct fire *f, int64_t at, bool *there) {
   struct schedule *s = f->s;
   struct execution key = {.partition = s->partition, .id = schedule_run_id(s, at)};
@@ -79,7 +91,7 @@ static enum ff_rc start(struct fire *f, int64_t at, bool *there) {
   return FF_OK;
 }
 
-static enum ff_rc cancel_going(struct fire *f) {
+static enum ff_rc cancel_previous(struct fire *f) {
   if (!f->going) return FF_OK;
   TRY(execution_cancel(f->tx, f->going, TEXT_LIT("replaced by the next run of its schedule"),
                        TEXT_LIT("schedule"), FF_revoked_by_reconciler));
@@ -87,7 +99,7 @@ static enum ff_rc cancel_going(struct fire *f) {
   return FF_OK;
 }
 
-static enum ff_rc come_beside(struct fire *f, int64_t at) {
+static enum ff_rc start_unless_busy(struct fire *f, int64_t at) {
   struct schedule *s = f->s;
   if (!is_busy(f) && !text_nonempty(s->waiting)) return start(f, at, NULL);
   if (s->overlap != FF_schedule_overlap_queue || s->queued) return skip_overlap(f, at), FF_OK;
@@ -96,16 +108,16 @@ static enum ff_rc come_beside(struct fire *f, int64_t at) {
   return FF_OK;
 }
 
-/* A time that was found in time, or is the one that stands for those that were missed. */
-static enum ff_rc come(struct fire *f, int64_t at, bool last) {
+/* Applies the overlap policy to a time that is punctual, or that substitutes for the missed times. */
+static enum ff_rc apply_overlap_policy(struct fire *f, int64_t at, bool last) {
   if (f->s->overlap == FF_schedule_overlap_allow) return start(f, at, NULL);
-  if (f->s->overlap != FF_schedule_overlap_cancel) return come_beside(f, at);
+  if (f->s->overlap != FF_schedule_overlap_cancel) return start_unless_busy(f, at);
   if (!last) return skip_overlap(f, at), FF_OK;
-  TRY(cancel_going(f));
+  TRY(cancel_previous(f));
   return start(f, at, NULL);
 }
 
-/* ---- what the times that have come mean ---- */
+/* ---- applying the policies to the due times ---- */
 
 static bool is_late(const struct fire *f, int64_t at) {
   /* A change that shortens the jitter must not make the waiting time late. */
@@ -113,8 +125,8 @@ static bool is_late(const struct fire *f, int64_t at) {
          (f->s->earlier_times.len || f->now - f->s->starts_after > SCHEDULE_LATE_MS);
 }
 
-/* Runs for these times, one behind the other: for the last ones, as far as there is room. */
-static void make_up(struct fire *f, const int64_t *times, uint32_t count, uint32_t older) {
+/* Queues these times to run one after another. If the list has no space for all, the oldest are skipped. */
+static void queue_missed(struct fire *f, const int64_t *times, uint32_t count, uint32_t older) {
   struct schedule *s = f->s;
   uint32_t there = waiting_count(s->waiting);
   uint32_t room = there < SCHEDULE_TIMES_MAX ? SCHEDULE_TIMES_MAX - there : 0;
@@ -125,26 +137,26 @@ static void make_up(struct fire *f, const int64_t *times, uint32_t count, uint32
   s->waiting = waiting_add(tx_arena(f->tx), s->waiting, times + over, count - over);
 }
 
-/* Answers how many of the times lie in a pause that is over. */
+/* Handles the times that fell in the pause before a resume, and returns their number. */
 static uint32_t take_pause(struct fire *f, uint32_t older) {
   struct schedule *s = f->s;
   const struct fire_schedule_args *a = f->args;
   uint32_t count = 0;
   while (count < a->count && a->times[count] <= s->resumed_at) count++;
-  if (count && s->makes_up) make_up(f, a->times, count, older);
+  if (count && s->makes_up) queue_missed(f, a->times, count, older);
   else if (count) skip(f, METRIC_skip_paused, a->next_at, a->times[count - 1], older + count);
   s->resumed_at = 0;
   s->makes_up = 0;
   return count;
 }
 
-/* Answers how many of them were missed, and make no run by themselves. */
+/* Skips or queues the missed times, and returns their number. */
 static uint32_t take_missed(struct fire *f, const int64_t *times, uint32_t count, uint32_t older) {
   struct schedule *s = f->s;
   int64_t from = older ? f->args->next_at : times[0];
   uint32_t missed = 0;
   if (s->missed == FF_schedule_missed_all && (count > 1 || is_late(f, times[0]))) {
-    make_up(f, times, count, older);
+    queue_missed(f, times, count, older);
     return count;
   }
   if (s->missed == FF_schedule_missed_none)
@@ -159,12 +171,12 @@ static enum ff_rc take_times(struct fire *f) {
   uint32_t older = a->older_count, i = 0;
   if (f->s->resumed_at) i = take_pause(f, older);
   if (i < a->count) i += take_missed(f, a->times + i, a->count - i, i ? 0 : older);
-  for (; i < a->count; i++) TRY(come(f, a->times[i], i + 1 == a->count));
+  for (; i < a->count; i++) TRY(apply_overlap_policy(f, a->times[i], i + 1 == a->count));
   if (f->skipped) skip(f, METRIC_skip_overlap, f->skipped_from, f->skipped_until, f->skipped);
   return FF_OK;
 }
 
-/* ---- those that wait for the run before them ---- */
+/* ---- times that wait for the previous run ---- */
 
 static void take_span(struct fire *f) {
   const struct fire_schedule_args *a = f->args;
@@ -174,14 +186,14 @@ static void take_span(struct fire *f) {
   if (!a->span_goes_on) f->s->backfill_expression = f->s->backfill_zone = (struct ff_str){0};
 }
 
-/* Times that have their run already are passed over, some in one go. */
-static enum ff_rc go_on(struct fire *f) {
+/* Starts the first waiting time that has no run yet, checking up to LOOK_AHEAD of them. */
+static enum ff_rc start_next_waiting(struct fire *f) {
   struct schedule *s = f->s;
   int64_t times[LOOK_AHEAD];
   uint32_t count = is_busy(f) ? 0 : waiting_read(s->waiting, times, LOOK_AHEAD), i = 0;
   enum ff_rc worst = FF_OK;
   bool there = true;
-  for (uint32_t n = 0; n < count; n++) { /* asks for all of them at once */
+  for (uint32_t n = 0; n < count; n++) { /* loads all of them in one round */
     struct execution key = {.partition = s->partition, .id = schedule_run_id(s, times[n])};
     const struct execution *read = NULL;
     enum ff_rc rc = tx_get_execution(f->tx, &key, &read);
@@ -221,7 +233,7 @@ static struct execution key_of_last(const struct schedule *s, const struct fire_
                             .id = schedule_run_id(s, a->times[a->count - 1])};
 }
 
-/* The time that mostly runs is the last one. */
+/* Usually, the last time is the one that gets a run. */
 static void fire_declare(struct declare *d, const void *args, const void *prep) {
   const struct fire_schedule_args *a = args;
   schedule_declare(d, args, prep);
@@ -230,8 +242,8 @@ static void fire_declare(struct declare *d, const void *args, const void *prep) 
   declare_get(d, RECORD_KIND_execution, &run);
 }
 
-/* The run before, and the lane of the next one: asked for at once. */
-static enum ff_rc look_around(struct fire *f, const struct schedule *s) {
+/* Loads the previous run and the lane of the next run in one round. */
+static enum ff_rc load_run_and_lane(struct fire *f, const struct schedule *s) {
   const struct lane *lane = NULL;
   enum ff_rc rc = schedule_running(f->tx, s, &f->going);
   return tx_get_lane(f->tx, &(struct lane){.lane_id = s->lane_id}, &lane) == FF_MISS ? FF_MISS : rc;
@@ -258,7 +270,7 @@ static enum ff_rc fire_run(struct tx *tx, const void *args, const void *prep, vo
   if (!read || read->revision != a->revision || read->next_at != a->next_at || !read->due_at ||
       read->due_at > f.now)
     return FF_OK;
-  TRY(look_around(&f, read));
+  TRY(load_run_and_lane(&f, read));
   TRY(move_stranded_run(&f, read));
   r->outcome = FF_outcome_applied;
   f.s = tx_edit_schedule(tx, read);
@@ -268,7 +280,7 @@ static enum ff_rc fire_run(struct tx *tx, const void *args, const void *prep, vo
   }
   TRY(take_times(&f));
   take_span(&f);
-  TRY(go_on(&f));
+  TRY(start_next_waiting(&f));
   settle(&f);
   return FF_OK;
 }

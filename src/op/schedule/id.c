@@ -1,5 +1,5 @@
 /*
- * Ids of schedules and of their runs, and their jitter: the same on every machine.
+ * Derives the IDs of schedules and their runs, and their jitter, identically on every machine.
  */
 #include "base/hash/hmac.h"
 #include "op/schedule/schedule.h"
@@ -12,7 +12,8 @@ struct schedule schedule_key(struct arena *arena, uint32_t partitions, struct ff
                                     TEXT_ARG(namespace_), TEXT_ARG(name));
   sha256((struct ff_bytes){text.ptr, text.len}, digest);
   memcpy(key.schedule_id.b, digest, sizeof key.schedule_id.b);
-  key.schedule_id.b[6] = (uint8_t)(0x80 | (digest[6] & 0x0f)); /* version 8: made by who uses it */
+  key.schedule_id.b[6] =
+      (uint8_t)(0x80 | (digest[6] & 0x0f)); /* UUID version 8: application-defined */
   key.schedule_id.b[8] = (uint8_t)(0x80 | (digest[8] & 0x3f));
   key.partition = partition_of_uuid(key.schedule_id, partitions);
   return key;

@@ -1,5 +1,5 @@
 /*
- * get_schedule, list_schedules: what schedules are, and which of their times made no run.
+ * get_schedule and list_schedules: read schedules and their skipped times.
  */
 #include "op/access/access.h"
 #include "op/schedule/schedule.h"
@@ -9,7 +9,7 @@
 
 enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000 };
 
-/* Without the payload and the policy, which a page has no room for. */
+/* Omits the payload and the policy, which are too large for a listing. */
 static struct ff_schedule view(struct tx *tx, const struct schedule *s) {
   struct ff_schedule out = {.namespace_ = s->namespace_,
                             .name = s->name,
@@ -62,7 +62,7 @@ static struct ff_schedule_skip view_skip(struct tx *tx, const struct event *even
   return out;
 }
 
-/* Those that lie together, behind what there is. */
+/* Appends the events of one group to `items`. */
 static enum ff_rc read_some(struct tx *tx, const struct schedule *s, uint64_t group,
                             struct ff_schedule_skip *items, size_t *count) {
   struct event from = {.execution_created_at = (int64_t)group + 1,
@@ -119,8 +119,7 @@ static enum ff_rc get_run(struct tx *tx, const void *args, const void *prep, voi
 const struct op_code op_code_get_schedule = {sizeof(struct schedule), schedule_prepare,
                                              schedule_declare, get_run};
 
-/* ---- list_schedules: a cursor is the namespace and the name of the last one, with a newline
- * between ---- */
+/* ---- list_schedules: a cursor is the last schedule's namespace and name, separated by a newline ---- */
 
 struct list_prep {
   struct schedule from;
@@ -153,7 +152,7 @@ static enum ff_rc list_prepare(const struct op_config *config, const void *args,
   return FF_OK;
 }
 
-/* Nothing lies at its beginning: names are not empty. */
+/* The exclusive start skips nothing on the first page, because names are never empty. */
 static void list_declare(struct declare *d, const void *args, const void *prep) {
   const struct list_prep *p = prep;
   const struct ff_list_schedules_args *a = args;

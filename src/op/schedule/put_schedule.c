@@ -1,8 +1,8 @@
 /*
- * put_schedule: a schedule is made, or changed, or just like this already.
+ * put_schedule: creates or updates a schedule.
  *
- * The next time comes as an argument: the engine reads zone rules, no operation does. Who puts the
- * same definition again, or at the same moment as others, changes nothing.
+ * The next time is an argument, because only the engine reads time zone rules. Putting the same definition again
+ * changes nothing, even if the calls are concurrent.
  */
 #include "base/lines.h"
 #include "op/encrypted.h"
@@ -14,7 +14,7 @@
 #define JITTER_MAX_MS 86400000u
 
 struct put_prep {
-  struct schedule key; /* first: schedule_declare */
+  struct schedule key; /* first, for schedule_declare */
   struct ff_str lane, tags, extra_limits, place;
   uint64_t jitter_ms;
 };
@@ -33,7 +33,7 @@ static enum ff_rc check_words(const struct ff_put_schedule_args *a, struct ff_er
   return text_check(a->source, "source", NAME_MAX_BYTES, e);
 }
 
-/* As its runs are created later. */
+/* Applies the checks that the schedule's runs must pass when they are created. */
 static enum ff_rc check_runs(const struct op_config *config, const struct ff_put_schedule_args *a,
                              struct put_prep *p, struct arena *arena, struct ff_error *e) {
   struct ff_create_execution_args args = {.size = sizeof args,
@@ -66,7 +66,7 @@ static enum ff_rc store_prepare(const struct op_config *config, const void *args
   struct put_prep *p = prep;
   TRY(schedule_prepare(config, a->put, &p->key, arena, e));
   TRY(check_words(a->put, e));
-  /* A run that began behind the next time would make that one a missed or an overlapping one. */
+  /* If jitter delayed a run past the next time, that time would count as missed or overlapping. */
   uint64_t most = (uint64_t)a->shortest_gap_ms - 1;
   p->jitter_ms = a->put->jitter_ms < most ? a->put->jitter_ms : most;
   return check_runs(config, a->put, p, arena, e);

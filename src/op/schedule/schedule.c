@@ -1,8 +1,8 @@
 /*
- * Schedules as records: finding them, starting a run, and what the end of one sets off.
+ * Schedule records: loading them, starting a run, and reacting when that run finishes.
  *
- * A run is an execution in the partition of its schedule. Who lets others wait for a run writes
- * that into the run's record: the two commits cannot pass each other, and the end of the run makes
+ * A run is stored in its schedule's partition. An operation that makes other times wait for a run marks the run's
+ * record. It therefore conflicts with a commit that finishes the run concurrently, and the end of the run always makes
  * the schedule due.
  */
 #include "op/schedule/schedule.h"
@@ -103,7 +103,7 @@ static struct ff_str date_text(struct arena *arena, int64_t at_ms) {
                       date.day, of_day / 3600, of_day / 60 % 60, of_day % 60);
 }
 
-/* Those of the schedule itself win: the last of the same key does. */
+/* The built-in tags come last, so they override user tags with the same key. */
 static struct ff_pairs tags_of_run(struct arena *arena, const struct schedule *s, int64_t at) {
   struct ff_pairs own = tags_decode(arena, s->tags);
   struct ff_pair *all = ARENA_ARRAY(arena, struct ff_pair, own.count + 2);

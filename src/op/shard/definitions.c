@@ -23,7 +23,7 @@ static bool is_global_setting(const struct op_config *config, const void *row) {
 
 /* ---- queues and shares ---- */
 
-/* A shard also registers the queues of its runs by itself. */
+/* A shard also registers the queues of its runs locally. */
 static bool is_configured_lane(const struct op_config *config, const void *row) {
   const struct lane *lane = row;
   (void)config;

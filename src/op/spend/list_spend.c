@@ -1,5 +1,5 @@
 /*
- * list_spend: what an execution has used of budgets.
+ * list_spend: an execution's usage of each budget.
  */
 #include "op/budget/budget.h"
 #include "op/execution/read.h"
@@ -15,7 +15,8 @@ static enum ff_rc add_spend(struct tx *tx, const struct budget_ledger *l, struct
   struct budget_share share;
   struct ff_budget_limits ignored = {NULL, 0};
   TRY(tx_get_budget(tx, &key, &b));
-  TRY(budget_ledger_decode(l, l->epoch + 1, tx_arena(tx), &share, e)); /* all of it together */
+  TRY(budget_ledger_decode(l, l->epoch + 1, tx_arena(tx), &share,
+                           e)); /* the total over all epochs */
   *out = (struct ff_spend){.scope_type = b ? b->scope_type : (struct ff_str){NULL, 0},
                            .scope_id = b ? b->scope_id : (struct ff_str){NULL, 0}};
   budget_view(&share.kept, tx_arena(tx), &out->used, &ignored);
@@ -40,7 +41,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
     if (!record) break;
     enum ff_rc rc = add_spend(tx, record, &spends[count++], e);
     if (rc != FF_OK && worst != FF_MISS)
-      worst = rc; /* the others ask for theirs in the same round */
+      worst = rc; /* continue, so that all missing records load in one round */
   }
   r->spends = (struct ff_spends){spends, count};
   return worst;

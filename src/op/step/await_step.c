@@ -1,8 +1,8 @@
 /*
- * await_step: a step that waits for a time, a signal or an answer. Nobody holds the execution meanwhile.
+ * await_step: a step that waits for a time, a signal or an answer. No worker holds the run meanwhile.
  *
- * What is waited for, and until when, is kept with the step by the first call. What ends the wait writes it there in
- * the commit that lets the execution go on, so that every later pass finds the same.
+ * The first call saves the condition and the deadline in the step. The commit that resumes the run also saves the
+ * outcome there, so every later invocation sees the same outcome.
  */
 #include "op/hooks.h"
 #include "op/step/approvers.h"
@@ -16,7 +16,8 @@ static const struct ff_str absent;
 
 /* ---- late answers ---- */
 
-/* It is there once a question of that name is over. No step could say so: begin_again removes those. */
+/* The key of a marker that exists once a question with that name is closed. A step can't record this, because
+ * begin_again deletes steps. */
 static struct mail lapse_of(const struct execution *x, struct ff_str signal) {
   return (struct mail){.partition = x->partition, .execution_id = x->id, .name = signal};
 }
@@ -28,11 +29,11 @@ enum ff_rc step_note_lapse(struct tx *tx, struct execution *x, const struct step
   TRY(tx_get_mail(tx, &at, &lapse));
   if (lapse) return FF_OK;
   tx_insert_mail(tx, &at)->sent_at = tx_now(tx);
-  x->mail_seq++; /* a purge looks for so many */
+  x->mail_seq++; /* a purge expects this many records */
   return FF_OK;
 }
 
-/* Whether what is there for a new question may be meant for an earlier one. */
+/* Whether a buffered answer may have been meant for an earlier question. */
 static enum ff_rc is_late(struct tx *tx, const struct execution *x, struct ff_str signal,
                           bool *late) {
   struct mail at = lapse_of(x, signal);
@@ -186,10 +187,10 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   return step_call_prepare(config, &a->handle, a->name, a->key, prep, e);
 }
 
-/* The oldest signal of that name which nobody has taken. */
+/* The oldest unread signal with that name. */
 enum ff_rc step_find_mail(struct tx *tx, const struct execution *x, struct ff_str signal,
                           const struct mail **out) {
-  struct mail from = lapse_of(x, signal); /* signals stand behind it */
+  struct mail from = lapse_of(x, signal); /* signals sort after the marker */
   struct tx_scan scan;
   const void *record = NULL;
   *out = NULL;
@@ -212,11 +213,11 @@ static void begin_wait(struct tx *tx, struct step *s, const struct ff_await_step
   s->due_is_date = a->until > now;
 }
 
-/* Grows with all that may end a wait. */
+/* A counter that increases whenever something happens that may end a wait. */
 static uint64_t news_of(const struct execution *x) { return 1 + x->mail_seq + x->steps_saved; }
 
-static void let_go(struct tx *tx, struct execution *x, const struct step *s,
-                   const struct ff_await_step_args *a, bool began) {
+static void suspend_run(struct tx *tx, struct execution *x, const struct step *s,
+                        const struct ff_await_step_args *a, bool began) {
   execution_delay(tx, x, s->due_at ? s->due_at : STEP_FOREVER);
   if (a->until && (began || a->news)) execution_add_date(tx, x, DATE_DELAY);
   x->awaited_step = s->name;
@@ -272,7 +273,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
       bool stays = a->stay || (a->news && a->news != news_of(c.x));
       r->outcome = stays ? FF_outcome_accepted : FF_outcome_delayed;
       if (!is_sleep(c.step) && !c.step->asked_at) c.step->asked_at = tx_now(tx);
-      if (!stays) let_go(tx, c.x, c.step, a, !waits);
+      if (!stays) suspend_run(tx, c.x, c.step, a, !waits);
     }
     step_track(c.x, c.step);
   }

@@ -28,7 +28,7 @@ static enum ff_rc cancel_execution_prepare(const struct op_config *config, const
   return fence_check_syntax(&a->fence, e);
 }
 
-/* L-127: what a source without privilege must show. */
+/* L-127: an unprivileged source must present the lease. */
 static enum ff_rc check_holder(struct tx *tx, const struct ff_cancel_execution_args *a,
                                const struct execution *x, struct ff_error *e) {
   struct fence fence;

@@ -1,9 +1,12 @@
 /*
- * What a claim brings of the steps that earlier passes have kept: so many that most handlers need no further call.
+ * Returns saved steps together with a claim. It includes enough of them that most handlers need no further call.
  */
 #include "op/step/step.h"
 
-enum { BROUGHT_BYTES = 64 * 1024, ROW_BYTES = 288 /* beside its texts, as a struct or as JSON */ };
+enum {
+  BROUGHT_BYTES = 64 * 1024,
+  ROW_BYTES = 288 /* a step without its strings, as a struct or as JSON */
+};
 enum { STEPS_BROUGHT_MAX = BROUGHT_BYTES / ROW_BYTES, FORESEEN_MAX = 16 };
 
 bool steps_are_kept(const struct execution *x) {
@@ -21,7 +24,7 @@ static uint32_t expected(const struct execution *x) {
   return fit < x->step_count ? (uint32_t)fit : x->step_count;
 }
 
-static enum ff_rc bring(struct tx *tx, const struct execution *x, struct ff_kept_steps *out) {
+static enum ff_rc load_steps(struct tx *tx, const struct execution *x, struct ff_kept_steps *out) {
   struct step from = step_key_of(x, TEXT_LIT(""), TEXT_LIT(""));
   uint32_t room = x->step_count < STEPS_BROUGHT_MAX ? x->step_count : STEPS_BROUGHT_MAX;
   struct ff_step *items = ARENA_ARRAY(tx_arena(tx), struct ff_step, room);
@@ -53,5 +56,5 @@ enum ff_rc steps_bring(struct tx *tx, const struct execution *x, struct ff_kept_
   *out = (struct ff_kept_steps){
       .saved = x->steps_saved, .generation = x->generation, .cancel_asked = x->cancel_asked};
   exec_id_format(execution_id_of(x), &out->execution_id);
-  return x->step_count ? bring(tx, x, out) : FF_OK;
+  return x->step_count ? load_steps(tx, x, out) : FF_OK;
 }

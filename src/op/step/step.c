@@ -1,8 +1,22 @@
 /*
- * save_step and fail_step: the holder of a lease keeps what a step gave, or counts a failed try.
+ * The step record, and the operations save_step and fail_step.
  *
- * Both extend the lease in the same commit, so that a handler which gets on with its steps never loses it. A step that
- * is kept is never changed again: who repeats a call, or runs beside another handler, gets what was kept first.
+ * A step is identified by its run, the run's generation, a name and a key. It is open while it is `trying` or
+ * `waiting`, and step_end gives it its outcome. A call on a step has two phases: step_call_read loads the records and
+ * checks the lease, and step_call_write stages the changes.
+ *
+ * Rules:
+ * - The first outcome wins. For a finished step, step_call_write leaves `step` NULL, so a repeated or concurrent call
+ *   gets the outcome that was saved first.
+ * - `saved` numbers the steps of a generation in the order in which they finished, starting at 1.
+ * - A call extends the lease in the same commit, so a handler that saves steps often enough keeps its lease. The
+ *   extension is skipped if the lease is still fresh and the worker sends heartbeats.
+ * - A result that is too large fails the step permanently, because a retry would repeat the step's side effects.
+ * - A run has at most STEPS_MAX steps. A result is too large if it would bring their total above STEP_BYTES_MAX.
+ *
+ * Costs: saving a step reads and writes the run and that step, however many steps the run has. In the first generation,
+ * save_step loads both in one round. A result above STEP_INLINE_BYTES gets a separate record, so that scans of the
+ * steps don't load it.
  */
 #include "op/hooks.h"
 #include "op/step/cause.h"
@@ -14,7 +28,7 @@
 
 #define REASON_MAX_BYTES 65536
 #define WORD_MAX_BYTES 256
-#define PAUSE_KEPT_MS 10000 /* a longer pause gives the lease back */
+#define PAUSE_KEPT_MS 10000 /* a longer backoff releases the lease */
 
 enum ff_rc step_check_name(struct ff_str name, struct ff_str key, struct ff_error *e) {
   if (!text_nonempty(name))
@@ -55,7 +69,7 @@ void step_view(const struct step *s, struct ff_step *out) {
   exec_id_format((struct exec_id){s->partition, s->child_id}, &out->child_execution_id);
 }
 
-/* ---- what the calls on a step share ---- */
+/* ---- helpers for all calls on a step ---- */
 
 enum ff_rc step_call_prepare(const struct op_config *config, const struct ff_handle *handle,
                              struct ff_str name, struct ff_str key, void *prep,
@@ -160,7 +174,7 @@ static enum ff_rc save_prepare(const struct op_config *config, const void *args,
   return step_call_prepare(config, &a->handle, a->name, a->key, prep, e);
 }
 
-/* Its effect has happened, so it must not run again. */
+/* The step's side effects have happened, so an oversized result must not cause a retry. */
 static bool too_large(const struct step_call *c, size_t size, struct ff_str *reason) {
   uint64_t each = tx_config(c->tx)->max_result_payload_bytes;
   bool alone = size > each;
@@ -239,9 +253,9 @@ const struct op_code op_code_save_step = {sizeof(struct handle_body), save_prepa
 /* ---- fail_step ---- */
 
 struct fail_prep {
-  struct handle_body handle; /* first: declare_prepared_execution */
+  struct handle_body handle; /* first, for declare_prepared_execution */
   struct retry_policy retry;
-  bool counts; /* it says how often */
+  bool counts; /* the policy sets the number of retries */
 };
 
 static enum ff_rc fail_prepare(const struct op_config *config, const void *args, void *prep,
@@ -255,9 +269,9 @@ static enum ff_rc fail_prepare(const struct op_config *config, const void *args,
   return step_call_prepare(config, &a->handle, a->name, a->key, &p->handle, e);
 }
 
-/* A pause that the worker sits out, or one in which others can use its place. */
-static void try_again(struct step_call *c, const struct ff_fail_step_args *a, int64_t pause_ms,
-                      struct ff_fail_step_result *r) {
+/* The worker waits through a short backoff. A long backoff suspends the run, which frees the worker's slot. */
+static void schedule_retry(struct step_call *c, const struct ff_fail_step_args *a, int64_t pause_ms,
+                           struct ff_fail_step_result *r) {
   int64_t at = add_saturating(tx_now(c->tx), pause_ms);
   c->step->next_try_at = at;
   r->pause_ms = (uint64_t)pause_ms;
@@ -274,7 +288,7 @@ static void try_again(struct step_call *c, const struct ff_fail_step_args *a, in
 }
 
 /* A result that does not fit is dropped, and the reason says so. */
-static void fail_for_good(struct step_call *c, const struct ff_fail_step_args *a) {
+static void fail_permanently(struct step_call *c, const struct ff_fail_step_args *a) {
   struct ff_str reason = a->reason;
   step_end(c->tx, c->x, c->step, FF_step_state_failed);
   if (a->result.ptr && !too_large(c, a->result.len, &reason))
@@ -312,8 +326,8 @@ static enum ff_rc fail_run(struct tx *tx, const void *args, const void *prep, vo
     if (again && !repeated) tx_count(tx, METRIC_step_outcome, c.x->lane_id, METRIC_step_retry, 1);
     if (again && !repeated) step_log_failure(tx, c.x, c.step, a->took_ms);
     c.step->max_attempts = retry_max_attempts(&retry);
-    if (again) try_again(&c, a, retry_backoff_ms(tx, &retry, c.step->tries - 1), r);
-    else fail_for_good(&c, a);
+    if (again) schedule_retry(&c, a, retry_backoff_ms(tx, &retry, c.step->tries - 1), r);
+    else fail_permanently(&c, a);
     step_track(c.x, c.step);
     TRY(run_stream_step_finished(tx, c.x, c.step));
   }

@@ -112,7 +112,7 @@ bool task_claim_has_room(const struct task_claim *c) {
   return (c->slots || c->batch_room) && c->taken < RUNS_MAX && c->skipped < SKIPPED_MAX;
 }
 
-/* ---- judging ---- */
+/* ---- deciding ---- */
 
 static enum ff_rc leave_to_others(struct task_claim *c, const struct registered_task *task,
                                   const struct execution *x, enum task_verdict *verdict) {
@@ -125,7 +125,7 @@ static enum ff_rc leave_to_others(struct task_claim *c, const struct registered_
   return FF_OK;
 }
 
-static enum ff_rc judge_definition(struct task_claim *c, const struct registered_task *task,
+static enum ff_rc check_definition(struct task_claim *c, const struct registered_task *task,
                                    const struct execution *x, enum task_verdict *verdict) {
   struct ff_str own;
   struct worker key = roster_key(c->worker_instance_id);
@@ -141,7 +141,7 @@ static enum ff_rc judge_definition(struct task_claim *c, const struct registered
   return leave_to_others(c, task, x, verdict);
 }
 
-static enum ff_rc judge_handler(struct task_claim *c, const struct registered_task *task,
+static enum ff_rc check_handler(struct task_claim *c, const struct registered_task *task,
                                 const struct execution *x, enum task_verdict *verdict) {
   bool defers = false;
   TRY(handler_version_defers(c->tx, &c->roster, c->worker_instance_id, task, x, &defers));
@@ -156,7 +156,7 @@ static void follow_moved_task(struct tx *tx, const struct execution *x,
   tx_edit_execution(tx, x)->task_lane = has_other_queue ? task->lane_id : (struct ff_str){0};
 }
 
-static enum ff_rc judge_holds(struct task_claim *c, const struct registered_task *task,
+static enum ff_rc check_holds(struct task_claim *c, const struct registered_task *task,
                               const struct execution *x, enum task_verdict *verdict) {
   enum task_pause pause;
   bool moved = false;
@@ -166,10 +166,10 @@ static enum ff_rc judge_holds(struct task_claim *c, const struct registered_task
   if (pause || moved) *verdict = TASK_CHANGED;
   if (pause) return hold_park(c->tx, x);
   c->moved |= moved;
-  if (hold_needs_definition(x)) TRY(judge_definition(c, task, x, verdict));
+  if (hold_needs_definition(x)) TRY(check_definition(c, task, x, verdict));
   if (*verdict != TASK_TAKE) return FF_OK;
   if (task->after_failure) handler_version_note_claim(c->tx, task, x);
-  return x->outdated_definitions.len ? judge_handler(c, task, x, verdict) : FF_OK;
+  return x->outdated_definitions.len ? check_handler(c, task, x, verdict) : FF_OK;
 }
 
 enum ff_rc task_claim_judge(struct task_claim *c, const struct execution *x,
@@ -180,7 +180,7 @@ enum ff_rc task_claim_judge(struct task_claim *c, const struct execution *x,
   c->joins = NULL;
   TRY(find_task_of(c->tx, x, &task));
   if (task && task->batch_size && c->takes_batches) TRY(find_batch(c, task, x));
-  if (can_take(c)) return task ? judge_holds(c, task, x, verdict) : FF_OK;
+  if (can_take(c)) return task ? check_holds(c, task, x, verdict) : FF_OK;
   *verdict = TASK_SKIP;
   c->skipped++;
   return FF_OK;

@@ -196,10 +196,10 @@ bool open_slots_are_shared(const struct tx *tx, const struct execution *ancestor
          ancestor->attempt_state == FF_attempt_state_pending_retry_attempt;
 }
 
-/* A mutex that its parent holds, or one further up, must not keep it out. */
+/* A mutex that an ancestor holds must not block the child. */
 enum ff_rc child_share_open_slots(struct tx *tx, struct execution *x,
                                   const struct execution *parent) {
-  enum { PARENTS_MAX = 16 }; /* each is a round of loading */
+  enum { PARENTS_MAX = 16 }; /* each costs a round of loading */
   bool is_above_retry = x->replay_count > 0;
   for (int n = 0; x->place.len && parent && n < PARENTS_MAX; n++) {
     struct execution above = {.partition = parent->partition, .id = parent->parent_id};

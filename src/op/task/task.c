@@ -59,8 +59,8 @@ enum ff_rc task_options_prepare(const struct task_options *o, struct create_prep
   return place_make(all, place_share(*place), arena, place, e);
 }
 
-/* With `strict`, too many limits are an error. Otherwise the last extra limits are dropped, because the submitter is
- * not there to be told. */
+/* With `strict`, too many limits are an error. Otherwise the last extra limits are dropped, because there is no
+ * submitter to report an error to. */
 static enum ff_rc apply_place(struct arena *arena, struct execution *x,
                               const struct registered_task *task, bool names_limits, bool strict,
                               struct ff_error *e) {

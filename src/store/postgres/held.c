@@ -1,17 +1,25 @@
 /*
- * What a transaction has locked, and how it gets more.
+ * The list of rows that a transaction has locked, which lets it lock more rows without a deadlock.
  *
- * Rows are locked in one order: all others by kind and key, then executions. Only the first load of a
- * transaction knows what it needs and can wait in that order. Later ones take what is free; when something is
- * not, a new transaction waits for old and new rows together in their order, and goes on if the old ones are as
- * they were. So nobody waits for a row while he holds one that comes later.
+ * A batch loads in several rounds, and doesn't know in advance which rows it needs. Each entry of session.held is a
+ * record as it was loaded. A "head" is a run that a claim's scan or reservation has locked.
  *
- * The heads of a claim are taken when they are free: nobody else waits for them but who names work that has not
- * begun. A scan, one without an answer too, may also have locked what it does not answer, a row that a rival had
- * claimed a moment ago and soon wants to change: the new transaction locks no more than the heads themselves.
+ * Rules:
+ * - Rows are locked in one order: other records by kind and key, and then executions. A transaction never waits for a
+ *   row while it holds a later one.
+ * - Only the first load can wait in that order, so later loads take only free rows. If a row is taken, a new
+ *   transaction waits for the old and new rows together, in order. The batch continues only if the old rows still have
+ *   their versions.
+ * - Heads are an exception, and are taken only if they are free. Only a call that names a waiting run by its ID ever
+ *   waits for one.
+ * - A scan, even an empty one, can lock rows that it doesn't return, such as a run that another engine has just claimed
+ *   and will soon update. The new transaction therefore locks the heads by key, and doesn't repeat the scan.
+ * - Engines lock nothing in the admission tree until they commit (admission.sql). Imports instead take one lock on the
+ *   whole tree, before any row. So do engines until the store's format is raised, because older engines rely on that
+ *   lock.
  *
- * Engines lock nothing in the admission tree until they commit (admission.sql). Imports take one lock on the whole tree
- * instead, before all rows. So do engines until the store's format is raised, because older engines rely on that lock.
+ * Costs: an entry points to the loaded record, so tracking copies no rows and sends nothing. A restart adds a ROLLBACK,
+ * a BEGIN and one statement for all heads to the pipeline, and loads the other held rows again.
  */
 #include "store/postgres/transaction.h"
 

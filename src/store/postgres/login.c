@@ -9,11 +9,12 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#define FORK_WAITS_MS 500 /* a login that takes longer waits for the network, and holds no lock */
+#define FORK_WAITS_MS 500 /* a slower login is waiting for the network, and holds no lock */
 
 static void silence(void *user, const PGresult *r) { (void)user, (void)r; }
 
-/* A login takes locks of Kerberos and OpenSSL, which a child would find held for ever: a fork waits for its end. */
+/* A login takes locks in Kerberos and OpenSSL, which would stay locked in a forked child. A fork
+ * therefore waits for logins. */
 static pthread_rwlock_t logins = PTHREAD_RWLOCK_INITIALIZER;
 static pthread_mutex_t fork_lock = PTHREAD_MUTEX_INITIALIZER;
 static bool has_logins; /* fork_lock */
@@ -35,8 +36,9 @@ static void in_child(void) {
 
 static void watch_forks(void) { (void)pthread_atfork(before_fork, after_fork, in_child); }
 
-/* libpq has no SQLSTATE for a refused login, but writes it into its message when told to; it can be told only once
- * there is a connection. Its own words are English in the C locale, the server's are in any language. */
+/* libpq exposes the SQLSTATE of a rejected login only in verbose messages. Verbosity can only be set on an existing
+ * connection, so the login is repeated. The C locale keeps libpq's own messages in English, but the server's can be in
+ * any language. */
 static PGconn *log_in(const char *const *keywords, const char *const *values) {
   static pthread_once_t once = PTHREAD_ONCE_INIT;
   pthread_once(&once, watch_forks);

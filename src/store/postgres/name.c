@@ -1,5 +1,5 @@
 /*
- * Names in SQL: of tables, types, columns' types and defaults, and the numbers of advisory locks.
+ * Builds SQL identifiers, column types and defaults, and the keys of advisory locks.
  */
 #include "store/postgres/sql.h"
 

@@ -1,12 +1,12 @@
 /*
- * Who is here: engines share an advisory lock, who wants none here takes it alone.
+ * Tracks the connected engines. Engines hold an advisory lock in shared mode, and a process that needs to keep them out
+ * takes it exclusively.
  *
- * Each engine's writers hold it, and since format 5 one more, whose number says the version and the format that the
- * program knows.
+ * Since format 5, each writer also holds a second lock, whose key encodes the program's version and format.
  *
  * Behind a pooler, each write transaction takes these locks (pipe.c), which keeps copies safe. To be visible between
- * transactions, the engine also renews a row in the table `setting`, whose version is its expiry time. The row is
- * not copied (store/mark.h).
+ * transactions, the engine also renews a row in the table `setting`, whose version is its expiry time. The row is not
+ * copied (store/mark.h).
  */
 #include "store/mark.h"
 #include "store/postgres/connection.h"
@@ -23,7 +23,7 @@
 /* The row is not worth waiting for a disk or a standby. */
 #define ASYNC_COMMIT " RETURNING set_config('synchronous_commit','off',true)"
 
-/* Of the locks that say it; the other half of their key is the number. */
+/* The first half of the second lock's key. The other half is program_number(). */
 static int32_t class_of(const char *schema) {
   return (int32_t)(postgres_lock_key(schema, "programs") & INT32_MAX);
 }
@@ -191,7 +191,7 @@ void postgres_guard_close(struct postgres_store *s) {
   s->guard = NULL;
 }
 
-/* A connection that was just closed may still be there for a moment. */
+/* Retries briefly, because a connection that was just closed may still hold its lock. */
 enum ff_rc postgres_others(struct store *store, bool *any, struct ff_error *e) {
   struct postgres_store *s = postgres_store_of(store);
   PGresult *pooled;
@@ -213,7 +213,7 @@ enum ff_rc postgres_others(struct store *store, bool *any, struct ff_error *e) {
   return rc;
 }
 
-/* ---- which programs ---- */
+/* ---- listing the programs ---- */
 
 static void report_engine(PGresult *r, int row, void (*each)(void *user, const struct ff_program *),
                           void *user) {

@@ -1,16 +1,27 @@
 /*
- * One engine works on one database: the primary with the newest history.
+ * Keeps an engine on the newest primary after a failover, and reports writes that the failover has lost.
  *
- * Each promotion of a standby begins a timeline, with a higher number. The primary from before it, once it is back,
- * takes writes that nobody else will see. So the highest timeline seen is remembered, an older one is left for the
- * next host of the URL or refused, and who connects looks at every host. What a fail-over has lost is told.
+ * Promoting a standby starts a timeline with a higher number. If the old primary returns, it accepts writes that no
+ * other engine will see. The store therefore remembers the highest timeline of each recent cluster. Its counter
+ * `history` increases when it moves to another timeline or cluster.
  *
- * Timelines are compared only within one cluster. A restored dump or a major upgrade starts again at timeline 1.
+ * Rules:
+ * - A new connection prefers the host of the URL with the highest timeline. It fails if that is lower than a timeline
+ *   which this process has already seen.
+ * - Timelines are compared only within one cluster, because a restored dump or a major upgrade starts again at timeline
+ *   1.
+ * - These checks are skipped for a read-only URL, and if the server's timeline is unknown.
+ * - A connection from an earlier history or epoch is retired. Its session replaces it before the next transaction.
+ * - Each writer's last write to a run is remembered. After a change of history, a missing write causes one warning.
+ *
+ * Costs: if the URL has several hosts, connecting tries each of the others, with a timeout of 2 s each. That is skipped
+ * for a second after the last check, unless a connection was lost or the timeline differs. A commit that writes a run
+ * takes one mutex, and sends no extra statement.
  */
 #include "store/postgres/connection.h"
 
-#define LOOK_S "2"        /* for one host beside the one that answered */
-#define LOOKED_US 1000000 /* so long nobody looks again, unless a connection was lost */
+#define LOOK_S "2"        /* the connect timeout for each of the other hosts */
+#define LOOKED_US 1000000 /* between checks of all hosts, unless a connection was lost */
 
 static const char *value_of(const PQconninfoOption *all, const char *keyword) {
   for (const PQconninfoOption *o = all; o && o->keyword; o++)
@@ -24,7 +35,7 @@ static unsigned pieces(const char *list) {
   return count;
 }
 
-/* A port may stand alone for all hosts. */
+/* Extracts one item of a comma-separated list. A single port applies to all hosts. */
 static void piece(const char *list, unsigned which, char out[256]) {
   if (pieces(list) == 1) which = 0;
   for (; which > 0 && *list; which--) {
@@ -34,7 +45,7 @@ static void piece(const char *list, unsigned which, char out[256]) {
   snprintf(out, 256, "%.*s", (int)strcspn(list, ","), list);
 }
 
-/* The same settings for one of the hosts. */
+/* Connects to one of the hosts, with otherwise unchanged settings. */
 static PGconn *connect_one(struct postgres_store *s, const PQconninfoOption *all, unsigned which) {
   char host[256], address[256], port[256];
   struct ff_error ignored;
@@ -58,7 +69,7 @@ static bool is_preferred(const struct postgres_link *a, const struct postgres_li
 }
 
 /* Replaces the connection if another host of the URL is preferred. */
-static void look_elsewhere(struct postgres_store *s, PGconn **conn, int64_t current_system) {
+static void try_other_hosts(struct postgres_store *s, PGconn **conn, int64_t current_system) {
   PQconninfoOption *all = PQconninfo(*conn);
   unsigned hosts = pieces(value_of(all, "host")), addresses = pieces(value_of(all, "hostaddr"));
   unsigned count = hosts > addresses ? hosts : addresses;
@@ -77,8 +88,8 @@ static void look_elsewhere(struct postgres_store *s, PGconn **conn, int64_t curr
   atomic_store(&s->hosts_looked_us, clock_monotonic_us());
 }
 
-static enum ff_rc refuse(const struct postgres_store *s, uint32_t timeline, uint32_t newest,
-                         struct ff_error *e) {
+static enum ff_rc reject_old_primary(const struct postgres_store *s, uint32_t timeline,
+                                     uint32_t newest, struct ff_error *e) {
   enum ff_rc rc = error_set(
       e, FF_CODE_store_read_only,
       "%s: the server is an old primary on timeline %u, and a promoted standby is on timeline %u; "
@@ -103,7 +114,7 @@ static enum ff_rc adopt_server(struct postgres_store *s, struct postgres_link *l
   }
   link->history = atomic_load(&s->history);
   pthread_mutex_unlock(&s->clusters_lock);
-  return link->timeline < newest ? refuse(s, link->timeline, newest, e) : FF_OK;
+  return link->timeline < newest ? reject_old_primary(s, link->timeline, newest, e) : FF_OK;
 }
 
 static enum ff_rc choose_primary(struct postgres_store *s, PGconn **out, struct ff_error *e) {
@@ -114,7 +125,7 @@ static enum ff_rc choose_primary(struct postgres_store *s, PGconn **out, struct 
   pthread_mutex_unlock(&s->clusters_lock);
   bool looked = clock_monotonic_us() - atomic_load(&s->hosts_looked_us) < LOOKED_US;
   if (!looked || link->timeline != current.timeline || link->system != current.system)
-    look_elsewhere(s, out, current.system);
+    try_other_hosts(s, out, current.system);
   return adopt_server(s, postgres_link(*out), e);
 }
 
@@ -162,9 +173,9 @@ static uint32_t history_of(const struct postgres_session *c) {
   return postgres_link(c->conn)->history;
 }
 
-/* ---- what a fail-over has lost ---- */
+/* ---- detecting lost writes ---- */
 
-/* The place of a writer, or a free one. Lock held. */
+/* Returns the writer's entry, or else a free one. wrote_lock must be held. */
 static struct postgres_wrote *place_of(struct postgres_session *c) {
   struct postgres_wrote *all = c->store->wrote, *free_one = NULL;
   for (size_t i = 0; i < POSTGRES_WROTE_MAX; i++) {
@@ -213,7 +224,7 @@ static bool is_there(struct postgres_session *c, const struct postgres_wrote *w,
   return is;
 }
 
-static void tell_of_loss(struct postgres_session *c, const struct postgres_wrote *w) {
+static void report_if_lost(struct postgres_session *c, const struct postgres_wrote *w) {
   struct postgres_store *s = c->store;
   char id[37], text[700];
   uuid_format(w->id, id);
@@ -228,7 +239,7 @@ static void tell_of_loss(struct postgres_session *c, const struct postgres_wrote
   s->warn(s->warn_user, text);
 }
 
-/* The commits of a writer follow one another: if any of them is lost, so is the last. */
+/* A writer's commits are sequential, so if any of them is lost, the last one is too. */
 void postgres_look_for_losses(struct postgres_session *c) {
   struct postgres_store *s = c->store;
   struct postgres_wrote old[POSTGRES_WROTE_MAX];
@@ -240,5 +251,5 @@ void postgres_look_for_losses(struct postgres_session *c) {
     s->wrote[i].history = 0;
   }
   pthread_mutex_unlock(&s->wrote_lock);
-  for (size_t i = 0; i < count; i++) tell_of_loss(c, &old[i]);
+  for (size_t i = 0; i < count; i++) report_if_lost(c, &old[i]);
 }

@@ -1,5 +1,5 @@
 /*
- * Ranges of indexes: what a load asks for, and what comes back.
+ * Sends the index scans of a load, and reads their results.
  */
 #include "record/eligible_key.h"
 #include "store/event_rows.h"
@@ -15,9 +15,9 @@ void postgres_ranges_init(struct postgres_ranges *r, struct postgres_session *c,
                                 ARENA_ARRAY(&c->scratch, struct postgres_answer, count + 1)};
 }
 
-/* ---- asking ---- */
+/* ---- sending ---- */
 
-/* The heads of what can be claimed: rivals take different ones. */
+/* Whether the scan finds runs to claim. Concurrent claims must lock different runs. */
 static bool is_claim(const struct postgres_ranges *r, const struct record_scan *s) {
   return r->c->writer && postgres_gives_work(s->index);
 }
@@ -58,7 +58,8 @@ static void add_scan(struct postgres_ranges *r, uint32_t scan) {
   buffer_fini(&limit);
 }
 
-/* A claim looks into many queues at once: a statement for each would cost more than what it finds. */
+/* Whether the scan can share a statement. A claim scans many queues, and a statement for each would
+ * dominate its cost. */
 static bool is_plain(const struct postgres_ranges *r, const struct record_scan *s) {
   if (s->listing || (is_claim(r, s) && s->index != INDEX_execution_ready)) return false;
   return !s->after && !s->backwards && !s->keys_only && index_infos[s->index].prefix_count &&
@@ -115,7 +116,7 @@ void postgres_ranges_ask(struct postgres_ranges *r, uint32_t from, uint32_t to) 
 
 /* ---- reading ---- */
 
-/* The first row of that place, or of a later one. */
+/* The first row of the range with this number, or of a later range. */
 static int row_of(const PGresult *r, uint32_t place) {
   int low = 0, high = place ? PQntuples(r) : 0;
   while (low < high) {

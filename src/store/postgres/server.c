@@ -1,5 +1,5 @@
 /*
- * What the server is and promises: version, encoding, durability, and whether it takes writes.
+ * Checks the server's version, encoding and durability, and whether it accepts writes.
  */
 #include "store/postgres/completeness.h"
 #include "store/postgres/index_build.h"
@@ -44,8 +44,8 @@ static enum ff_rc demand_consent(struct postgres_store *s, const char *what, str
                    s->target.shown, what);
 }
 
-static enum ff_rc look_at_durability(struct postgres_store *s, const PGresult *r,
-                                     struct ff_error *e) {
+static enum ff_rc check_durability(struct postgres_store *s, const PGresult *r,
+                                   struct ff_error *e) {
   struct store_traits *t = &s->base.traits;
   const char *missing = read_unsafe_setting(s, r, 0);
   bool is_neon = *PQgetvalue(r, 0, 1) == 't';
@@ -73,7 +73,7 @@ enum ff_rc postgres_look(struct postgres_store *s, PGconn *conn, struct ff_error
                    "%s: the server is a read-only replica; connect to the primary "
                    "(target_session_attrs=read-write), or read with mode=ro",
                    s->target.shown);
-  if (!rc) rc = look_at_durability(s, r, e);
+  if (!rc) rc = check_durability(s, r, e);
   PQclear(r);
   return rc;
 }
@@ -113,8 +113,8 @@ static enum ff_rc check_keys_and_indexes(struct postgres_store *s, PGconn *conn,
   return FF_OK;
 }
 
-/* What the server would let us do: mode=ro, which is our own setting, says nothing of it. Who is no member of
- * pg_read_all_stats does not see how a standby takes part, but whether there is one. */
+/* Reports whether the server would accept writes, regardless of our own mode=ro. A role outside pg_read_all_stats can
+ * see that a standby exists, but not its sync state. */
 enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_error *e) {
   struct postgres_store *s = postgres_store_of(store);
   PGconn *conn;

@@ -1,8 +1,8 @@
 /*
- * Sessions: connected when they are needed, made again when lost, freed of a transaction that ends without a commit.
+ * The lifecycle of a session: connecting on demand, reconnecting, and rolling back.
  *
- * A stopped process is thrown out by the server (idle in transaction), so that it holds neither rows nor readers of
- * the event log.
+ * The server terminates a stalled client that is idle in a transaction, so that the client blocks neither rows nor
+ * readers of the event log.
  */
 #include "store/postgres/session.h"
 
@@ -11,7 +11,7 @@
 #define BACKOFF_MAX_MS 1000
 #define FROZEN_PAUSE_MS 200
 
-/* Everything: a fail-over may have lost what was written. */
+/* Clears all cached state, because a failover may have lost writes. */
 static void forget(struct postgres_store *s) {
   recall_forget_all(s->recall);
   atomic_store(&s->changes, -1);
@@ -21,8 +21,7 @@ static void forget(struct postgres_store *s) {
 void postgres_session_drop(struct postgres_session *c) {
   postgres_pipe_clear(c);
   if (c->conn)
-    atomic_store(&c->store->hosts_looked_us,
-                 0); /* its server may be an old primary when it is back */
+    atomic_store(&c->store->hosts_looked_us, 0); /* its server may return as an old primary */
   PQfinish(c->conn);
   c->conn = NULL;
   c->in_transaction = c->frozen = false;
@@ -47,9 +46,9 @@ bool postgres_is_replica(const struct postgres_session *c) {
   return standby && strcmp(standby, "on") == 0;
 }
 
-/* After a fail-over the name may still lead to the old primary: nobody settles there, who writes no more
- * than who reads what was written. */
-static enum ff_rc refuse_standby(const struct postgres_session *c, struct ff_error *e) {
+/* After a failover, the host name may still lead to the old primary, which is now a standby. Readers reject it too,
+ * because they must see the latest writes. */
+static enum ff_rc reject_standby(const struct postgres_session *c, struct ff_error *e) {
   if (c->store->target.read_only || !postgres_is_replica(c)) return FF_OK;
   return error_set(e, FF_CODE_store_read_only,
                    "%s: the server has become a read-only replica; work resumes when the URL leads "
@@ -57,8 +56,9 @@ static enum ff_rc refuse_standby(const struct postgres_session *c, struct ff_err
                    c->store->target.shown);
 }
 
-/* A COMMIT that was cancelled while it waited for its standby succeeds with a warning, in any language. */
-static void hear_notice(void *user, const PGresult *r) {
+/* A COMMIT that is cancelled while it waits for a standby succeeds with a warning. The text may be localized, so this
+ * checks the source function. */
+static void handle_notice(void *user, const PGresult *r) {
   struct postgres_session *c = user;
   const char *function = PQresultErrorField(r, PG_DIAG_SOURCE_FUNCTION);
   c->unreplicated |= function && strcmp(function, "SyncRepWaitForLSN") == 0;
@@ -68,7 +68,7 @@ static enum ff_rc connect_session(struct postgres_session *c, struct ff_error *e
   enum ff_rc rc = FF_OK;
   c->conn = take_spare(c->store);
   if (!c->conn) rc = postgres_connect(c->store, &c->conn, e);
-  if (!rc) rc = refuse_standby(c, e);
+  if (!rc) rc = reject_standby(c, e);
   if (!rc) rc = postgres_schema_check(c->store, c->conn, e);
   if (!rc && c->writer) rc = postgres_enter(c->store, c->conn, e);
   /* A move cannot see an engine that has no connection. It checks for engines after it has written its marks. */
@@ -79,7 +79,7 @@ static enum ff_rc connect_session(struct postgres_session *c, struct ff_error *e
     postgres_session_drop(c);
     return rc;
   }
-  PQsetNoticeReceiver(c->conn, hear_notice, c);
+  PQsetNoticeReceiver(c->conn, handle_notice, c);
   if (c->writer) postgres_presence_renew(c->store, c->conn);
   postgres_skip_lost_event_ids(c);
   postgres_look_for_losses(c);
@@ -104,12 +104,12 @@ enum ff_rc postgres_session_ready(struct postgres_session *c, struct ff_error *e
   return rc;
 }
 
-/* ---- ends without a commit ---- */
+/* ---- transactions that don't commit ---- */
 
-/* While a pipeline is under way the server waits for its rest, or until its answers are taken, without any
- * time-out: to it the client is not idle. One that has been there for so long, and has changed or locked rows of
- * this schema or holds up the readers of its events (horizon.c), has stopped. */
-static void throw_out(struct postgres_session *c, int64_t older_than_ms) {
+/* In the middle of a pipeline, the server waits for the client to send or read with no timeout, because the session
+ * doesn't count as idle. This terminates sessions that have been in that state for too long, if they have changed or
+ * locked rows of this schema or are blocking the readers of its events (horizon.c). */
+static void terminate_stalled(struct postgres_session *c, int64_t older_than_ms) {
   char age[24], events[24];
   const char *params[] = {c->store->target.schema, age, events, NULL};
   snprintf(events, sizeof events, "%d", postgres_horizon_class(c->store->target.schema));
@@ -127,17 +127,17 @@ static void throw_out(struct postgres_session *c, int64_t older_than_ms) {
 }
 
 void postgres_free_locks(struct postgres_session *c) {
-  throw_out(c, c->store->target.idle_timeout_ms);
+  terminate_stalled(c, c->store->target.idle_timeout_ms);
 }
 
-/* Claims pass over what is locked, so that nobody may be waiting for it: now and then somebody looks. Who only is slow
- * has taken all the time that a statement may by then. */
+/* Claims skip locked rows, so a stalled client's locks may never cause a timeout, and need this periodic check. The
+ * threshold includes the statement timeout, to spare clients that are only slow. */
 void postgres_free_forgotten(struct postgres_session *c) {
   const struct postgres_target *t = &c->store->target;
   int64_t now = clock_monotonic_us(), looked = atomic_load(&c->store->looked_us);
   if (!c->conn || now - looked < t->idle_timeout_ms * 1000) return;
   if (atomic_compare_exchange_strong(&c->store->looked_us, &looked, now))
-    throw_out(c, t->idle_timeout_ms + t->statement_timeout_ms);
+    terminate_stalled(c, t->idle_timeout_ms + t->statement_timeout_ms);
 }
 
 void postgres_session_failed(struct postgres_session *c, const PGresult *r) {
@@ -146,7 +146,8 @@ void postgres_session_failed(struct postgres_session *c, const PGresult *r) {
   c->frozen |= postgres_state_is(r, "25006");
 }
 
-/* Who has been let in when only reading was allowed stays so: the next connection may write again. */
+/* A session that connected while the server was read-only stays read-only, but a new connection may
+ * be able to write. */
 static void thaw(struct postgres_session *c) {
   postgres_session_drop(c);
   c->retry_at_us = clock_monotonic_us() + FROZEN_PAUSE_MS * 1000;

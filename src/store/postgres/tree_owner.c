@@ -2,9 +2,21 @@
  * Lets the only engine that uses the admission tree cache it, and write it without merging.
  *
  * Every commit that changes the tree draws a number from the sequence queue_version, while it holds the tree's lock in
- * shared mode. An engine that has drawn many consecutive numbers becomes the tree's owner. Its writers then take turns,
- * and each commit checks under the exclusive lock that no other number was drawn. Other engines don't know of an owner,
- * and wait only for its commits. Any failed commit ends the ownership. See doc/internals/admission-tree.md.
+ * shared mode. An engine that has drawn many consecutive numbers becomes the tree's owner. Ownership is only that
+ * engine's assumption. Other engines don't know of an owner, and wait only for its commits. See
+ * doc/internals/admission-tree.md.
+ *
+ * Rules:
+ * - Each commit of an owner checks that no other number was drawn. If it changes the tree, it does so under the
+ *   exclusive lock. A stale cache therefore causes a conflict.
+ * - The owner's writers take turns, and only the writer with the turn may use the cache or end the turn.
+ * - A batch is an owner or a sharer from its first use of the tree until it ends. Only a sharer merges.
+ * - Any failed commit ends the ownership and clears the cache. Ownership also ends if a writer waits too long for its
+ *   turn, or if the batches become too small.
+ *
+ * Costs: an owner saves loads and merges, but its batches on the tree can't overlap. Ownership therefore starts only
+ * after WINDOW_COMMITS commits with an average of CHANGES_TO_START changes. Each short-lived ownership doubles that
+ * number of commits, up to DOUBLINGS_MAX times. The cache is cleared when it gets too old or too large.
  */
 #include "base/os/wait.h"
 #include "store/postgres/transaction.h"
@@ -206,7 +218,7 @@ static bool deserves_ownership(struct postgres_tree *tree, int64_t drawn, uint32
   return is_busy;
 }
 
-/* The exclusive lock proves that every commit with a lower number has ended. */
+/* The exclusive lock proves that every commit with a lower number has finished. */
 static bool draw_first_version(struct postgres_session *c) {
   struct postgres_tree *tree = &c->store->tree;
   if (!c->conn) return false;

@@ -1,12 +1,12 @@
 /*
- * A database file that was copied without the logs beside it: known, and refused.
+ * Detects and rejects a database file that was copied without its logs.
  *
- * Between checkpoints the file is an old state that looks whole. So each checkpoint puts a row into it that says there
- * is more, and the log changes the row at once: nobody sees it so who reads the file with its log. There the row says
- * that a redo log belongs to them. Its first value is the last redo log entry that is in the tables; with another entry
- * there it is out of date.
+ * Between checkpoints, the file alone is an old state that looks complete. Each checkpoint therefore writes a marker
+ * row into the file, and the WAL immediately overwrites its value with -1, which means that a redo log belongs to the
+ * pair. A reader sees the original value only if the WAL is missing. That value is the last redo log entry in the
+ * tables, and the marker is obsolete if the tables have another entry.
  *
- * The other way round, a log beside a file that was put there later: what the log was made for has the row.
+ * The marker also detects a log next to a file that was replaced, because the log's own database has the row.
  *
  * A file with a rollback journal has no checkpoints. Its row has the value LOG_ROW_WITHOUT_WAL until a clean close.
  */
@@ -61,7 +61,7 @@ static bool is_there(const struct sqlite_store *s, const char *suffix, off_t siz
   return there;
 }
 
-/* A copy of two files of four, taken while it was in use. */
+/* The database and its WAL were copied while in use, without the two redo files. */
 static void warn(const struct sqlite_store *s) {
   struct buffer text;
   if (!s->warn) return;
@@ -91,11 +91,11 @@ enum ff_rc sqlite_alone_check(struct sqlite_store *s, sqlite3 *db, struct ff_err
                    s->target.path, s->target.path);
 }
 
-enum row { ROW_UNKNOWN, ROW_MISSING, ROW_UNSAID, ROW_SAID, ROW_SPOILED };
+enum row { ROW_UNKNOWN, ROW_MISSING, ROW_CLEARED, ROW_SET, ROW_CORRUPT };
 
-/* As the file has it, or as it is with the log: spoiled when both together are no database. That somebody holds it
- * locked says nothing. */
-static enum row look(struct sqlite_store *s, bool with_log) {
+/* Reads the marker from the file alone, or with its WAL. Returns ROW_CORRUPT if they don't form a valid database, and
+ * ROW_UNKNOWN if the file is locked. */
+static enum row read_marker(struct sqlite_store *s, bool with_log) {
   static const char sql[] =
       "SELECT coalesce((SELECT 2+(value<>-1) FROM meta WHERE name='" LOG_ROW "'),1)";
   enum row row = ROW_UNKNOWN;
@@ -113,14 +113,14 @@ static enum row look(struct sqlite_store *s, bool with_log) {
   }
   sqlite3_close(db);
   code &= 0xff;
-  bool spoiled = code == SQLITE_CORRUPT || code == SQLITE_NOTADB || code == SQLITE_ERROR;
-  return spoiled ? ROW_SPOILED : row;
+  bool is_corrupt = code == SQLITE_CORRUPT || code == SQLITE_NOTADB || code == SQLITE_ERROR;
+  return is_corrupt ? ROW_CORRUPT : row;
 }
 
 enum ff_rc sqlite_alone_check_log(struct sqlite_store *s, struct ff_error *e) {
-  if (!is_there(s, "-wal", 1) || look(s, false) != ROW_MISSING) return FF_OK;
-  enum row row = look(s, true);
-  if (row != ROW_SPOILED && row != ROW_UNSAID) return FF_OK;
+  if (!is_there(s, "-wal", 1) || read_marker(s, false) != ROW_MISSING) return FF_OK;
+  enum row row = read_marker(s, true);
+  if (row != ROW_CORRUPT && row != ROW_CLEARED) return FF_OK;
   return error_set(e, FF_CODE_corruption,
                    "%s is not the database that %s-wal belongs to; put the original back, or "
                    "delete %s-wal, -redo0 and -redo1 to use this file and discard the original's "

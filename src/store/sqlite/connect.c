@@ -1,5 +1,5 @@
 /*
- * Connections, with every setting the store rests on, and sessions on them.
+ * Opens connections with all settings that the store relies on, and creates sessions on them.
  */
 #include "store/sqlite/connection.h"
 
@@ -29,8 +29,8 @@ static enum ff_rc configure(struct sqlite_store *s, sqlite3 *db, bool writer, st
   char sql[320];
   /* Deleting a rollback journal commits its transaction, and only EXTRA syncs that deletion. */
   const char *const words[] = {"OFF", "NORMAL", s->target.rollback_journal ? "EXTRA" : "FULL"};
-  /* A log that a stuck reader let grow is cut back to 32 MiB; the usual one is far shorter and
-   * written over, never cut. */
+  /* A WAL that has grown because of a stuck reader is truncated to 32 MiB. A normal WAL is far
+   * shorter, and is overwritten instead. */
   snprintf(sql, sizeof sql,
            "PRAGMA temp_store=MEMORY;PRAGMA mmap_size=0;PRAGMA trusted_schema=OFF;PRAGMA "
            "cache_size=%d;%s%s%s",
@@ -38,8 +38,8 @@ static enum ff_rc configure(struct sqlite_store *s, sqlite3 *db, bool writer, st
            writer ? "PRAGMA journal_size_limit=33554432;PRAGMA secure_delete=ON;" : "",
            writer ? "PRAGMA synchronous=" : "PRAGMA query_only=ON",
            writer ? words[s->target.synchronous] : "");
-  /* Allocations are counted under a mutex of the process, which its program may want. A connection takes
-   * fewer when it has memory of its own. */
+  /* SQLite counts allocations under a process-wide mutex, and the host program may rely on those counts. Lookaside
+   * memory reduces the number of allocations. */
   (void)sqlite3_db_config(db, SQLITE_DBCONFIG_LOOKASIDE, NULL, 1200, writer ? 400 : 100);
   /* On macOS, only F_FULLFSYNC flushes the drive's cache. Other systems ignore this setting. */
   int code = sqlite3_exec(db, "PRAGMA fullfsync=ON", NULL, NULL, NULL);
@@ -49,7 +49,7 @@ static enum ff_rc configure(struct sqlite_store *s, sqlite3 *db, bool writer, st
   return code ? sqlite_error(s, db, code, "configure", e) : FF_OK;
 }
 
-/* A plain name as a SQLite URI; everything that means something there is escaped. */
+/* Appends a path as a SQLite URI, escaping the reserved characters. */
 static void append_uri(struct buffer *out, const char *path, const char *query) {
   buffer_append_c(out, strncmp(path, "//", 2) == 0 ? "file://" : "file:"); /* a Windows share */
   for (const char *p = path; *p; p++) {

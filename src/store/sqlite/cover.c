@@ -1,5 +1,5 @@
 /*
- * Covers: see cover.h.
+ * The index ranges that are completely in memory: see cover.h.
  */
 #include "store/sqlite/cover.h"
 
@@ -19,7 +19,7 @@ static struct sqlite_cover_pool *pool_of(struct sqlite_covers *all, enum index_i
   return &all->common;
 }
 
-/* ---- by prefix ---- */
+/* ---- the hash table ---- */
 
 static struct sqlite_cover **find(struct sqlite_covers *all, enum index_id index,
                                   const uint8_t *prefix, size_t len) {
@@ -31,7 +31,7 @@ static struct sqlite_cover **find(struct sqlite_covers *all, enum index_id index
   return at;
 }
 
-/* ---- by use ---- */
+/* ---- the LRU list ---- */
 
 static void leave(struct sqlite_cover_pool *pool, struct sqlite_cover *c) {
   *(c->newer ? &c->newer->older : &pool->newest) = c->older;
@@ -64,7 +64,7 @@ void sqlite_covers_clear(struct sqlite_covers *all) {
   while (all->owned.newest) drop(all, all->owned.newest);
 }
 
-static struct sqlite_cover *make(enum index_id index, const struct memory_key *prefix) {
+static struct sqlite_cover *cover_new(enum index_id index, const struct memory_key *prefix) {
   struct sqlite_cover *c = heap_zalloc(sizeof *c);
   c->index = index;
   arena_init(&c->arena);
@@ -84,7 +84,7 @@ struct sqlite_cover *sqlite_cover_of(struct sqlite_covers *all, enum index_id in
     leave(pool, c);
   } else {
     if (pool->count == pool->most) drop(all, pool->oldest);
-    c = make(index, &prefix);
+    c = cover_new(index, &prefix);
     *find(all, index, prefix.ptr, prefix.len) = c;
     all->counts[index]++;
   }

@@ -1,6 +1,5 @@
 /*
- * Marks in the meta table, and where the ids of events go on: behind the newest event, or behind the highest id that
- * trimming removed.
+ * Marks in the meta table. Event IDs continue after the newest event, or after the highest ID that was trimmed.
  */
 #include "store/sqlite/transaction.h"
 

@@ -1,8 +1,9 @@
 /*
  * The queue between apply and the thread that writes the tables.
  *
- * The thread sleeps while there is nothing to write. While nobody waits for it, it works in bouts with rests between:
- * it writes more bytes than all callers together, and on the same cores and medium they would wait behind it.
+ * The thread sleeps while there is nothing to write. Unless a caller is waiting for it, it alternates between writing
+ * and pausing. It writes more bytes than all callers together, and would otherwise delay them on the same cores and
+ * disk.
  */
 #include "store/sqlite/flush.h"
 
@@ -13,7 +14,7 @@
 #define REST_US 1000
 #define BACKLOG_WAIT_US 3000
 #define RETRY_MS 100 /* after a failed attempt */
-#define QUIET_MS 500 /* of nothing to write: then SQLite's pages are given back */
+#define QUIET_MS 500 /* of idleness, after which SQLite's page cache is released */
 
 /* True when woken before that time. */
 static bool wait_until(struct sqlite_flusher *f, int64_t us) {
@@ -30,10 +31,10 @@ void sqlite_rest(struct sqlite_store *s) {
   f->bout_us = clock_monotonic_us();
 }
 
-/* ---- who applies ---- */
+/* ---- for apply ---- */
 
-/* A full disk takes nothing more from the first failure on, nor does a file that was moved; a tool that holds the file
- * only delays. */
+/* A full disk or a moved file blocks writes from the first failure. A tool that has locked the file
+ * only delays the flush. */
 static bool crowded(const struct sqlite_store *s) {
   const struct sqlite_flusher *f = s->flusher;
   return f->bytes > s->behind_bytes || f->moved ||

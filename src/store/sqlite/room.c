@@ -1,5 +1,5 @@
 /*
- * How much of its disk a store takes: the file and those beside it.
+ * The disk usage of a store: its database file and its logs.
  */
 #include "store/sqlite/connection.h"
 

@@ -1,9 +1,8 @@
 /*
- * Giving back to the file system what removed records leave in the file: some pages at a time, on the one connection
- * that writes, between what it has to write.
+ * Returns free pages to the file system, a few at a time, between the other writes of the writer connection.
  *
- * A quarter of the file stays free for what comes next. That takes pointers from page to page (auto_vacuum), which cost
- * every write some 3 %: a file has them from the first time on that it was written anew.
+ * A quarter of the file stays free for future writes. Shrinking needs the pointer maps of auto_vacuum, which cost about
+ * 3% on every write, so a file gets them only when it is first rebuilt.
  */
 #include "store/sqlite/transaction.h"
 
@@ -21,18 +20,18 @@ static bool is_true(sqlite3 *db, const char *sql) {
 
 bool sqlite_is_loose(sqlite3 *db) { return is_true(db, LOOSE); }
 
-/* 1 MiB: some milliseconds. */
-static int give_back(sqlite3 *db) {
+/* Releases 1 MiB, which takes a few milliseconds. */
+static int release_pages(sqlite3 *db) {
   return sqlite3_exec(db, "PRAGMA incremental_vacuum(256)", NULL, NULL, NULL);
 }
 
-/* A failure is met again by whoever writes next. */
+/* Errors are ignored, because the next write hits them too. */
 bool sqlite_shrink(struct sqlite_session *c) {
   if (c->store->target.memory || atomic_load(&c->store->failed)) return false;
   if (!is_true(c->db, LOOSE ",pragma_auto_vacuum WHERE auto_vacuum=2")) {
-    if (c->shrunk) sqlite_checkpoint(c); /* which cuts the file */
+    if (c->shrunk) sqlite_checkpoint(c); /* which truncates the file */
     return c->shrunk = false;
   }
   sqlite_checkpoint_if_long(c);
-  return c->shrunk = sqlite_write_beside(c, give_back) == SQLITE_OK;
+  return c->shrunk = sqlite_write_beside(c, release_pages) == SQLITE_OK;
 }

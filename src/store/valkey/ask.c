@@ -1,5 +1,5 @@
 /*
- * Questions on a connection of their own: a request, and all its answers.
+ * Sends a request on a dedicated connection, and reads all its replies.
  */
 #include "store/valkey/connection.h"
 

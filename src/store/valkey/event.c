@@ -1,10 +1,10 @@
 /*
- * Events as the log has them.
+ * Encodes and decodes the events of the log.
  */
 #include "record/tag_events.h"
 #include "store/valkey/session.h"
 
-/* When, what its index entry begins with, its fields. */
+/* A row has the event's time, the prefix of its index entry, and its fields. */
 static void event_put(const struct valkey_store *s, const struct event *event, int earlier,
                       const struct buffer *prefix, struct buffer *out) {
   uint8_t head[VALKEY_EVENT_HEAD];
@@ -69,7 +69,7 @@ enum ff_rc valkey_event_load(struct valkey_store *s, uint64_t event_id,
     return store_corrupt(RECORD_KIND_event, &blank, "row", "too short", e);
   enum ff_rc rc = valkey_row_load(s, RECORD_KIND_event, 0, body, arena, &record, &why);
   if (rc) return store_corrupt(RECORD_KIND_event, &blank, why.field, "cannot be parsed", e);
-  *out = (struct event *)(uintptr_t)record; /* made just now */
+  *out = (struct event *)(uintptr_t)record; /* newly allocated, so it may be modified */
   restore_from_head(text_of(row->text.ptr, row->text.len - body.len), *out);
   (*out)->head.store_row = (*out)->event_id;
   (*out)->event_id = event_id;

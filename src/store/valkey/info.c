@@ -1,5 +1,5 @@
 /*
- * The text of INFO, by which a Sentinel is known too.
+ * Parses the output of INFO, and detects a Sentinel from it.
  */
 #include "store/valkey/connection.h"
 

@@ -78,7 +78,7 @@ static void quotas_declare(struct declare *d, const void *args, const void *prep
                QUOTAS_PER_CALL + 1);
 }
 
-/* A policy with more admissions than can be counted at once counts as right. */
+/* If a policy has too many admissions to count in one call, its counter is assumed to be correct. */
 static enum ff_rc recount(struct tx *tx, const struct quota *q, bool *right) {
   struct quota_admission from = {.partition = q->partition, .quota_policy_id = q->quota_policy_id};
   struct tx_scan scan;
@@ -116,7 +116,7 @@ static enum ff_rc quotas_run(struct tx *tx, const void *args, const void *prep, 
     enum ff_rc rc = recount(tx, last, &right);
     if (rc == FF_OK && last->next_due_at && last->next_due_at <= tx_now(tx))
       rc = quota_settle(tx, last);
-    if (rc != FF_OK) worst = rc; /* the others ask for what they need in the same round */
+    if (rc != FF_OK) worst = rc; /* continue, so that all missing records load in one round */
     r->errors += !right;
     r->processed++;
   }
