@@ -69,7 +69,7 @@ const struct cli_verb cli_verb_ready = {
     .usage = "ready",
     .examples = "ff ready --url http://127.0.0.1:9090",
     .notes =
-        "Requests /readyz once, without a token. The URL defaults to\n"
+        "Requests /readyz once, without a token. The URL defaults to FF_URL, or else\n"
         "http://127.0.0.1:9090. To check a worker, use its health address.\n"
         "\n"
         "Exits with 0 if the status is 200, with 1 for any other status, and with 5\n"
