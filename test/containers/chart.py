@@ -80,9 +80,21 @@ def invalid_values_are_rejected(cluster: Cluster) -> None:
         ("ingress.enabled=true", "Set ingress.host"),
         ("workers.video.graceSeconds=5m", "want integer"),
         ("workers.video.grace=5", "not allowed"),
+        ("workers.video.command={npx,flowfabric,work}", "may not pass on SIGTERM"),
+        ("workers.video.command={/bin/sh,-c,work}", "may not pass on SIGTERM"),
+        ("workers.video.args={--grace,5m}", "Set graceSeconds instead"),
+        ("server.podSpec.containers[0].name=proxy", "would replace"),
     ):
         with pytest.raises(AssertionError, match=message):
-            cluster.shell(f"helm template {CHART} --values values.yaml --set {value}")
+            cluster.shell(f"helm template {CHART} --values values.yaml --set '{value}'")
+
+
+def workers_get_grace_and_probes_unless_they_opt_out(cluster: Cluster) -> None:
+    render = f"helm template {CHART} --values values.yaml --show-only templates/workers.yaml --set-json"
+    manifest = cluster.shell(f"""{render} 'workers.video.args=["--processes=2"]'""")
+    assert all(part in manifest for part in ("--processes=2", "--grace=300s", "livenessProbe")), manifest
+    manifest = cluster.shell(f"{render} 'workers.video.args=[],workers.video.probes=false'")
+    assert "--grace" not in manifest and "Probe" not in manifest, manifest
 
 
 def installs_under_restricted(cluster: Cluster) -> None:
@@ -113,6 +125,8 @@ def schema_job_can_run_twice(cluster: Cluster) -> None:
 
 def database_outage_fails_no_liveness_probe(cluster: Cluster) -> None:
     pods = cluster.active("server") + cluster.active("worker-video")
+    period = "{.spec.template.spec.containers[0].readinessProbe.periodSeconds}"
+    assert cluster.shell(f"kubectl get deployment flowfabric -o 'jsonpath={period}'") == "1", "leases would expire"
     cluster.start_runs("outage")
     cluster.postgres.stop()
     until(lambda: [pod.readiness for pod in pods] == ["store", "store", "server"], "the outage")
@@ -165,6 +179,7 @@ def await_probes(pod: Pod) -> None:
 
 CHECKS = (  # each continues with the release that the previous one has left
     invalid_values_are_rejected,
+    workers_get_grace_and_probes_unless_they_opt_out,
     installs_under_restricted,
     rollout_repeats_no_step,
     schema_job_can_run_twice,

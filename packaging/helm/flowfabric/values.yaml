@@ -40,7 +40,8 @@ workers: {}
 #    image: shop:1.0                                     # required
 #    command: [python, -m, flowfabric, work, "shop:app"] # required
 #    graceSeconds: 30
-#    args: []       # replaces the argument --grace=30s, for a program that has no such option
+#    args: []       # an empty list omits --grace, for a program that has no such option
+#    probes: false  # for a program that serves none, such as `ff work`
 #    replicas: 1    # ignored with autoscaling
 #    autoscaling: {queue: video, slots: 8, min: 0, max: 20}
 #    # env, resources, podAnnotations, podSpec and volumeMounts work as they do for the server.

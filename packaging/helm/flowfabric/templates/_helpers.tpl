@@ -25,6 +25,8 @@ app.kubernetes.io/component: {{ last . }}
 {{- range $field, $value := last . -}}
   {{- if eq $field "volumes" -}}
     {{- $value = concat (get $spec $field | default list) $value -}}
+  {{- else if eq $field "containers" -}}
+    {{- fail "podSpec.containers would replace the chart's container. Add a sidecar to podSpec.initContainers, with restartPolicy: Always." -}}
   {{- end -}}
   {{- $_ := set $spec $field $value -}}
 {{- end -}}
@@ -62,5 +64,6 @@ securityContext:
 {{- define "flowfabric.probes" -}}
 startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 150}
 livenessProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
-readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 3, timeoutSeconds: 3, failureThreshold: 3}
+# After a database outage, workers have only a third of their lease to reach a server through the Service.
+readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 1, timeoutSeconds: 3, failureThreshold: 6}
 {{- end }}

@@ -1,3 +1,19 @@
+{{/* Takes a worker and its grace period. A worker that misses --grace or SIGTERM repeats steps in each rollout. */}}
+{{- define "flowfabric.workerArgs" -}}
+{{- $worker := first . -}}
+{{- $args := $worker.args | default list -}}
+{{- if or $args (not (hasKey $worker "args")) -}}
+  {{- $line := concat $worker.command $args | join " " -}}
+  {{- if regexMatch `^(\S*/)?(npm|npx|(ba|da|a)?sh -[a-z]*c) ` $line -}}
+    {{- fail (printf "The worker command %q may not pass on SIGTERM and --grace. Start the worker directly, as with node_modules/.bin/flowfabric. If your command handles both, set args: []." $line) -}}
+  {{- else if regexMatch ` --grace[ =]` $line -}}
+    {{- fail (printf "The worker command %q has --grace. Set graceSeconds instead, which also sets the pod's termination period." $line) -}}
+  {{- end -}}
+  {{- $args = append $args (printf "--grace=%ds" (last .)) -}}
+{{- end -}}
+{{ toJson $args }}
+{{- end -}}
+
 {{- define "flowfabric.workerPod" -}}
 {{- $worker := last . -}}
 {{- $grace := dig "graceSeconds" 30 $worker | int -}}
@@ -7,13 +23,15 @@ containers:
   - name: worker
     image: {{ quote $worker.image }}
     command: {{ toJson $worker.command }}
-    args: {{ dig "args" (list (printf "--grace=%ds" $grace)) $worker | toJson }}
+    args: {{ include "flowfabric.workerArgs" (list $worker $grace) }}
     env: {{ include "flowfabric.env" (list $env $worker.env) }}
     ports: [{name: http, containerPort: 9091}]
     resources: {{ $worker.resources | default dict | toJson }}
     securityContext: {{ include "flowfabric.containerSecurity" false }}
     volumeMounts: {{ $worker.volumeMounts | default list | toJson }}
+    {{- if dig "probes" true $worker }}
     {{- include "flowfabric.probes" . | nindent 4 }}
+    {{- end }}
 {{- end -}}
 
 {{- range $key, $worker := .Values.workers }}
