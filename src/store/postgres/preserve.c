@@ -5,7 +5,9 @@
 
 const char postgres_preserve_begin_sql[] =
     "SELECT set_config('flowfabric.schema',n.oid::text,true),set_config('flowfabric.existing',"
-    "ARRAY(SELECT c.oid FROM pg_class c WHERE c.relnamespace=n.oid)::text,true) "
+    "ARRAY(SELECT c.oid FROM pg_class c WHERE c.relnamespace=n.oid)::text,true),"
+    "set_config('flowfabric.functions',"
+    "ARRAY(SELECT p.oid FROM pg_proc p WHERE p.pronamespace=n.oid)::text,true) "
     "FROM pg_namespace n WHERE n.nspname=$1";
 
 static const char declarations[] =
@@ -56,6 +58,23 @@ static const char adopt_relations[] =
     "    END IF;\n"
     "  END LOOP;\n";
 
+/* Every engine calls event_horizon, so a new function gets the same grants, unless it runs with its owner's
+ * privileges. The owner matters because only that role can replace the function in the next upgrade. */
+static const char adopt_functions[] =
+    "  FOR item IN SELECT oid::regprocedure AS name,proowner FROM pg_proc "
+    "WHERE pronamespace=home AND NOT prosecdef AND xmin=pg_current_xact_id()::xid AND "
+    "oid<>ALL(current_setting('flowfabric.functions')::oid[]) LOOP\n"
+    "    FOR shared IN SELECT a.grantee FROM pg_proc p,"
+    "aclexplode(coalesce(p.proacl,acldefault('f',p.proowner))) a "
+    "WHERE p.pronamespace=home AND p.proname='event_horizon' LOOP\n"
+    "      EXECUTE format('GRANT EXECUTE ON FUNCTION %s TO %s',item.name,"
+    "CASE shared.grantee WHEN 0 THEN 'PUBLIC' ELSE shared.grantee::regrole::text END);\n"
+    "    END LOOP;\n"
+    "    IF item.proowner<>owner AND has_schema_privilege(owner,home,'CREATE') THEN\n"
+    "      EXECUTE format('ALTER FUNCTION %s OWNER TO %s',item.name,owner);\n"
+    "    END IF;\n"
+    "  END LOOP;\n";
+
 void postgres_preserve_finish_sql(struct buffer *out) {
   buffer_append_c(out, "DO $preserve$\nDECLARE\n  tables text[]:='{");
   for (unsigned kind = 0; kind < RECORD_KIND_COUNT; kind++)
@@ -64,5 +83,6 @@ void postgres_preserve_finish_sql(struct buffer *out) {
   buffer_append_c(out, declarations);
   buffer_append_c(out, replace_views);
   buffer_append_c(out, adopt_relations);
+  buffer_append_c(out, adopt_functions);
   buffer_append_c(out, "END $preserve$;\n");
 }

@@ -11,7 +11,7 @@
 
 #define POSTGRES_OLD_VIEW "flowfabric old "
 
-/* A query that notes which relations exist before the upgrade. $1 is the name of the schema. */
+/* A query that notes which relations and functions exist before the upgrade. $1 is the name of the schema. */
 extern const char postgres_preserve_begin_sql[];
 
 /* Appends the statements that follow the upgrade's own. */

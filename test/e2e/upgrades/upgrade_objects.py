@@ -23,6 +23,7 @@ GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA flowfabric TO engin
 GRANT USAGE ON ALL SEQUENCES IN SCHEMA flowfabric TO engine;
 GRANT SELECT ON flowfabric.v_execution, flowfabric.execution TO reports;
 GRANT EXECUTE ON FUNCTION flowfabric.submit TO shop;
+ALTER DEFAULT PRIVILEGES FOR ROLE admin REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC;
 CREATE VIEW public.all_runs AS SELECT * FROM flowfabric.v_execution;
 CREATE INDEX runs_by_priority ON flowfabric.execution (priority);
 CREATE FUNCTION public.send_mail() RETURNS text BEGIN ATOMIC SELECT flowfabric.submit('mail'); END;
@@ -84,6 +85,9 @@ def postgres_schema(work: pathlib.Path) -> None:
         readable = f"SELECT relname {IN_SCHEMA} AND has_table_privilege('reports', oid, 'SELECT') ORDER BY 1"
         assert sql(readable).split() == ["execution", "v_execution"]
         assert sql(f"SELECT DISTINCT relowner::regrole {IN_SCHEMA}") == "app"
+        functions = "FROM pg_proc WHERE pronamespace = 'flowfabric'::regnamespace"
+        assert sql(f"SELECT DISTINCT proowner::regrole {functions}") == "app"
+        assert sql(f"SELECT proname {functions} AND NOT has_function_privilege('engine', oid, 'EXECUTE')") == "submit"
         assert sql(f"SELECT relname {IN_SCHEMA} AND relname ~ 'runs_by_priority| '") == "runs_by_priority"
         with serving(url_of("engine"), work) as server:
             server.call("list_tasks")
