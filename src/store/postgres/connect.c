@@ -23,6 +23,7 @@ static const struct {
     {"enable_bitmapscan", "off"},
     {"enable_sort", "off"},
     {"enable_memoize", "off"},
+    {"enable_material", "off"}, /* or a lookup by keys reads all of a table that was analyzed while empty */
     {"max_parallel_workers_per_gather", "0"},
 };
 
