@@ -406,7 +406,7 @@ enum ff_rc engine_open(struct ff_str url, const struct engine_options *options, 
 
 static void end_waits(struct engine *e) {
   claims_retry_all(e);
-  watches_look_again(e);
+  watches_wake_all(e);
 }
 
 /* Calls or threads inside, or a slot taken by the service thread. */
@@ -502,7 +502,7 @@ bool engine_step(struct engine *e, int64_t now) {
   if (waiters_count(&e->waiters) != waiting) return true;
   if (atomic_exchange(&e->service.hinted, false) && waiting) {
     claims_poll(e);
-    watches_look_again(e);
+    watches_wake_all(e);
     return true;
   }
   return duties_run(e, now);

@@ -504,7 +504,7 @@ void test_clock_close(struct engine *);
 void test_clock_changed(struct engine *, const struct execution *before,
                         const struct execution *after); /* either may be NULL */
 /* A call has been answered that may have asked for leases. */
-void test_clock_heard(struct engine *, const struct call *);
+void test_clock_note_renewals(struct engine *, const struct call *);
 /* A claim is over and may have got nothing. */
 void test_clock_claim_ended(struct engine *, const struct call *);
 /* A worker has registered its tasks, or has left. */
@@ -516,10 +516,10 @@ void test_clock_abandoned(struct engine *, const void *user);
 void test_clock_stopped(struct engine *, int64_t now);
 bool test_clock_moves(const struct engine *);
 /* From one due instant to the next, as far as workers let it. The service thread's. */
-void test_clock_go_on(struct engine *);
+void test_clock_step(struct engine *);
 /* advance_clock as a call that waits. */
 enum ff_rc test_clock_begin(struct engine *, struct call *, struct ff_error *) MUST_USE;
-void test_clock_look(struct engine *, const struct call *, bool *over);
+void test_clock_poll(struct engine *, const struct call *, bool *over);
 
 /* ---- time.c: the store's time (src/store/time.h) ---- */
 /* Finds where the time goes on from; before anything is written. */

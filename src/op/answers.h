@@ -1,14 +1,14 @@
 /*
- * How much the answers of one batch hold of what others have stored: together they must fit into memory (tx.c).
+ * Tracks how much stored data the results of one batch contain, because they must all fit in memory together (tx.c).
  */
 #ifndef OP_ANSWERS_H
 #define OP_ANSWERS_H
 
 #include "op/tx.h"
 
-/* The answer of this operation holds so many octets. */
+/* Records that this operation's result contains this many bytes. */
 void tx_answers(struct tx *, size_t octets);
-/* Those of this batch so far. */
+/* The total for this batch so far. */
 size_t tx_answered(const struct tx *);
 
 #endif

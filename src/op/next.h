@@ -1,5 +1,5 @@
 /*
- * The operation that the program after this one has more (src/record/records.def): tests of upgrades build it.
+ * Operations of a simulated next release (src/record/records.def), which the upgrade tests build.
  */
 #ifndef OP_NEXT_H
 #define OP_NEXT_H
@@ -13,7 +13,7 @@ struct ff_count_next_args {
 };
 struct ff_count_next_result {
   struct ff_memory *memory;
-  uint32_t column, row; /* what both count to now */
+  uint32_t column, row; /* the new values of both counters */
   struct ff_str note;
 };
 FF_OPERATION(count_next, .summary = "Counts in what the next format adds", .class = "write",

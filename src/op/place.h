@@ -1,12 +1,13 @@
 /*
- * The names of limits and shares: how they are checked, ordered and kept with an execution.
+ * Validates the names of limits and shares, and encodes them as a place.
  *
- * The text that an execution keeps lists what it passes on its way to a worker, with a blank between: limits without a
- * key, among them those over all keys of a name, then `/share`, then limits with a key. A `^` before a limit: the
- * execution is open on the account of a parent, which names the same. The places of queues for work that was submitted
- * without a lane begin with `=` and the hash of its kind, and in queues a bare `/` stands before keys and budgets
- * without a share; those of work that draws on budgets end with `$` and their ids. A requeued run adds `$~` and its
- * time.
+ * A run's place is a list of parts, separated by spaces. Limits without a key come first, including the base name of
+ * each keyed limit. Then come `/share` and the limits with a key. A `^` before a limit means that the run shares the
+ * `open` slot of an ancestor with the same limit.
+ *
+ * The place of a node in the admission tree has more parts. For runs that were submitted without a lane, it begins with
+ * `=` and the hash of the task. If there is no share, a bare `/` precedes keys and budgets. For runs with budgets, it
+ * ends with `$` and their IDs. A requeued run adds `$~` and its time.
  */
 #ifndef OP_PLACE_H
 #define OP_PLACE_H
@@ -17,12 +18,12 @@
 
 enum { PLACE_PARTS_MAX = 2 * LIMITS_MAX + 4 };
 
-/* `name` or `name:key`; with `all` also `name:*`, which stands for each key. */
+/* Accepts `name` or `name:key`. If `all` is set, also accepts `name:*`, which matches every key. */
 enum ff_rc limit_name_check(struct ff_str name, const char *field, bool all,
                             struct ff_error *) MUST_USE;
 enum ff_rc share_check(struct ff_str share, const char *field, struct ff_error *) MUST_USE;
 
-/* *out absent when nothing is named. */
+/* *out is absent if there are no limits and no share. */
 enum ff_rc place_make(struct ff_strs limits, struct ff_str share, struct arena *,
                       struct ff_str *out, struct ff_error *) MUST_USE;
 /* Replaces the limits of *place if any are given, and its share if one is given. Each leaves the other as it is. */
@@ -57,24 +58,24 @@ uint64_t part_queue_hash(struct ff_str part);
 struct ff_str part_of_budgets(struct ff_str budget_ids, struct arena *);
 /* The limits with a key that follow a run's share. Empty if the run has no share. */
 struct ff_str place_after_share(struct ff_str place);
-/* The place of the queue for work of that place; task_part may be empty. Bit N of `outer_keys` moves
- * part N of place_after_share in front of the share. */
+/* The place of the node for runs with that place. task_part may be empty. Bit N of `outer_keys` moves part N of
+ * place_after_share in front of the share. */
 struct ff_str place_of_queue(struct ff_str place, struct ff_str task_part, unsigned outer_keys,
                              struct ff_str budget_ids, struct arena *);
-/* Of a queue: all its work is of one share. Work of any share may pass the others. */
+/* Whether all runs below the node belong to one share. Other nodes can hold runs of any share. */
 bool place_has_one_share(struct ff_str place);
 /* The place without its last part; empty when that is the only one. */
 struct ff_str place_around(struct ff_str place);
 /* The same place with a mark at each limit that `parents` names, too. */
 struct ff_str place_of_child(struct ff_str place, struct ff_str parents, struct arena *);
 
-/* The limits that the caller named, without those that stand for all keys of one. */
+/* The limits that the caller named, without the base names that were added for keyed limits. */
 struct ff_strs place_limits(struct ff_str place, struct arena *);
 struct ff_str place_share(struct ff_str place); /* empty = none */
 
-/* Without its key. */
+/* The name without its key. */
 struct ff_str limit_base(struct ff_str name);
-/* `tenant:acme`: `tenant:*`; false without a key. */
+/* Turns `tenant:acme` into `tenant:*`. Returns false if the name has no key. */
 bool limit_of_each(struct ff_str name, struct arena *, struct ff_str *out);
 
 #endif

@@ -11,7 +11,7 @@
     type *items;              \
     uint32_t count, capacity; \
   }
-/* Grows in the arena: old space is left behind until the batch ends. */
+/* The old array stays allocated in the arena until the batch ends. */
 #define VEC_PUSH(arena, vec, value)                                                    \
   do {                                                                                 \
     if ((vec).count == (vec).capacity) {                                               \

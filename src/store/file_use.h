@@ -1,8 +1,8 @@
 /*
- * Whether a file that somebody names is one of a SQLite database in use, here or in another process.
+ * Checks whether a path belongs to a SQLite database that this or another process is using.
  *
- * Asks by inode, so that links hide nothing, and opens no file that this process has open: closing any
- * descriptor of it would drop the locks of the database.
+ * Files are compared by inode, so links are detected. A file that this process already has open is not opened again,
+ * because closing any of its descriptors would release the database's locks.
  */
 #ifndef STORE_FILE_USE_H
 #define STORE_FILE_USE_H
@@ -10,19 +10,20 @@
 #include "base/base.h"
 #include "flowfabric/error.h"
 
-/* Whether a write failed with this errno for want of room: on the disk, in a quota, or in a file that may not grow. */
+/* Whether this errno means a full disk, an exceeded quota or a file size limit. */
 bool file_use_no_room(int problem);
-/* Before a file is opened for reading: config when this process has it open as a database. */
+/* Call before reading a file. Fails with `config` if this process has it open as a database. */
 enum ff_rc file_use_check_read(const char *path, struct ff_error *) MUST_USE;
-/* Before a file is written, made or replaced: config when it belongs to a database in use, or would be
- * taken for a part of one. */
+/* Call before writing, creating or replacing a file. Fails with `config` if the file belongs to a database in use, or
+ * would be mistaken for a part of one. */
 enum ff_rc file_use_check_write(const char *path, struct ff_error *) MUST_USE;
-/* Before a database is opened under its canonical name: store_busy when it is in use under another one,
- * which gives it another log; config when standard output or errors go to it, or to a file beside it. */
+/* Call before opening a database by its canonical name. Fails with store_busy if it is in use under another name, and
+ * therefore with another log. Fails with `config` if stdout or stderr is redirected to one of its files. */
 enum ff_rc file_use_check_database(const char *path, struct ff_error *) MUST_USE;
-/* Before one is made, or an empty one is opened: corruption when the logs of another one wait for it there. */
+/* Call before creating a database or opening an empty one. Fails with `corruption` if another
+ * database's logs remain. */
 enum ff_rc file_use_check_gone(const char *path, struct ff_error *) MUST_USE;
-/* Before one is made: config when another one would take it for a part of itself. */
+/* Call before creating a database. Fails with `config` if the name is reserved for a file of another database. */
 enum ff_rc file_use_check_name(const char *path, struct ff_error *) MUST_USE;
 /* Whether some process owns the file, this one included. */
 bool file_use_is_owned(const char *canonical);

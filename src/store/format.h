@@ -1,8 +1,8 @@
 /*
  * Which programs may work on one store at the same time (doc/reference/stores.md).
  *
- * A store says two numbers: its format, and the oldest format whose programs can work beside it. What follows from
- * them is decided here, for every store.
+ * A store records two numbers: its format, and the oldest format whose programs can still use it. This file derives
+ * compatibility from them, for every kind of store.
  *
  * An upgrade has two phases, and neither stops the engines. The first new engine adds its tables and fields and sets
  * `format`. Older engines keep working, so the release can be rolled back. `ff schema upgrade` then raises `oldest` to
@@ -16,17 +16,17 @@
 
 struct store_format {
   int64_t format; /* 0: nothing is stored yet */
-  int64_t oldest; /* a store that does not say it takes no other format than its own */
+  int64_t oldest; /* a store without this number accepts only its own format */
 };
 
 enum store_fit {
-  STORE_FITS,  /* this program works on what is there as it is */
-  STORE_ADDS,  /* who works here adds what is missing; older programs go on */
-  STORE_WAITS, /* older programs would have to stop: that waits for `ff schema upgrade` */
-  STORE_BEYOND /* a newer program has changed it so that this one must not go on */
+  STORE_FITS,  /* this program can use the store unchanged */
+  STORE_ADDS,  /* this program adds the missing parts, and older programs keep working */
+  STORE_WAITS, /* older programs would have to stop, so it needs `ff schema upgrade` */
+  STORE_BEYOND /* a newer program has upgraded the store, and this one must stop */
 };
 
-/* same: what is stored is declared as this program declares it, whatever the numbers say. */
+/* `same` means that the stored schema equals this program's, regardless of the numbers. */
 enum store_fit store_fit(struct store_format own, struct store_format stored, bool same);
 
 /* The numbers of a store after this program has changed its schema. A store that no older engine could be using, such
@@ -43,7 +43,7 @@ bool store_is_raised(const struct store *);
 /* The oldest format among the connected engines and this program. */
 enum ff_rc store_oldest_engine(struct store *, int64_t *format, struct ff_error *) MUST_USE;
 
-/* What a program says that cannot work on the store now; `shown` names that. */
+/* The error for a program that can't use the store now. `shown` is the store's name in the message. */
 enum ff_rc store_fit_error(enum store_fit fit, const char *shown, struct store_format own,
                            struct store_format stored, struct ff_error *e);
 

@@ -1,5 +1,6 @@
 /*
- * Tells FlowFabric's views and indexes from those that users have added to a SQL store, which an upgrade must not drop.
+ * Distinguishes FlowFabric's views and indexes from those that users have added to a SQL store, which an upgrade must
+ * not drop.
  */
 #ifndef STORE_OWN_OBJECTS_H
 #define STORE_OWN_OBJECTS_H

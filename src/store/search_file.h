@@ -1,9 +1,9 @@
 /*
- * An index of words in a SQLite file of its own: which executions have them, the newest first. It is no part of a
- * store: whoever deletes it loses nothing, it is filled again from what the store holds (engine/search/search.c).
+ * An index from words to executions, newest first, in a separate SQLite file. It is not part of the store. If it is
+ * deleted, it is rebuilt from the store (engine/search/search.c).
  *
- * One thread at a time. Texts come folded (engine/search/search.h): words of ASCII letters, digits and octets above 127
- * with blanks between them, so that nothing that users write is ever read as syntax.
+ * Only one thread may use it at a time. Text must be normalized by words_fold (engine/search/search.h) to words of
+ * ASCII letters, digits and bytes above 127, separated by spaces. User input is therefore never parsed as syntax.
  */
 #ifndef STORE_SEARCH_FILE_H
 #define STORE_SEARCH_FILE_H
@@ -18,35 +18,35 @@ struct search_doc {
   uint16_t partition;
   int64_t created_at;
   uint64_t version;  /* of the execution when it was read */
-  int64_t purge_at;  /* when it may be gone; 0: not soon */
+  int64_t purge_at;  /* when it may be purged; 0 if no purge is scheduled */
   struct ff_str text;
 };
 
 #define SEARCH_PATH_MAX 4200
-/* Where the index of an open store is kept: beside a SQLite file, "" for others. */
+/* The path of an open store's index: next to a SQLite file, or "" for other stores. */
 void search_file_place(struct ff_str url, char out[SEARCH_PATH_MAX]);
-/* path "" = one that is gone when it is closed, as when another process uses that file, or it is no index. One that
- * cannot be used, or was made for another `content`, is made anew: *fresh. Errors: transport. */
+/* Opens a temporary index if `path` is "", is in use by another process, or is not an index. An index that is unusable
+ * or was built for another `content` is recreated, which sets *fresh. Fails with `transport`. */
 enum ff_rc search_file_open(const char *path, uint32_t content, struct search_file **, bool *fresh,
                             struct ff_error *) MUST_USE;
 bool search_file_exists(const char *path);
 void search_file_close(struct search_file *); /* NULL is fine */
 
-/* What is written takes effect together, at `end`. */
+/* The writes between these two calls are one transaction. */
 enum ff_rc search_begin(struct search_file *, struct ff_error *) MUST_USE;
 enum ff_rc search_end(struct search_file *, struct ff_error *) MUST_USE;
-/* The version that is there, 0 = it is not. */
+/* The indexed version of an execution, or 0 if it is not indexed. */
 enum ff_rc search_version(struct search_file *, struct uuid id, uint64_t *version,
                           struct ff_error *) MUST_USE;
-/* Takes the place of what was there of that execution. */
+/* Inserts or replaces the execution's document. */
 enum ff_rc search_put(struct search_file *, const struct search_doc *, struct ff_error *) MUST_USE;
 enum ff_rc search_remove(struct search_file *, struct uuid id, struct ff_error *) MUST_USE;
 /* Rewrites the file without any bytes of removed documents. Outside a transaction. */
 enum ff_rc search_scrub(struct search_file *, struct ff_error *) MUST_USE;
-/* Asks again for it later. */
+/* Postpones the next check of whether the execution was purged. */
 enum ff_rc search_keep(struct search_file *, struct uuid id, int64_t purge_at, struct ff_error *)
     MUST_USE;
-/* Where whoever fills it goes on; absent when nobody has said. */
+/* The position from which indexing resumes. Absent if none was saved. */
 enum ff_rc search_position(struct search_file *, struct arena *, struct ff_bytes *,
                            struct ff_error *) MUST_USE;
 enum ff_rc search_set_position(struct search_file *, struct ff_bytes, struct ff_error *) MUST_USE;
@@ -56,16 +56,17 @@ struct search_hit {
   struct uuid id;
   uint16_t partition;
 };
-/* Up to `limit` before a place. words: folded, one at least; all of them must be there. */
+/* Finds up to `limit` documents before a position that contain all `words`. There must be at least
+ * one word, normalized. */
 enum ff_rc search_find(struct search_file *, struct ff_str words, int64_t before, uint32_t limit,
                        struct search_hit *, uint32_t *count, struct ff_error *) MUST_USE;
-/* Up to `limit` whose id begins so, the largest first: they are the newest where ids begin with a time. */
+/* Finds up to `limit` documents by ID prefix, in descending order. For time-based IDs, that is newest first. */
 enum ff_rc search_find_id(struct search_file *, const uint8_t *octets, size_t len, uint32_t limit,
                           struct search_hit *, uint32_t *count, struct ff_error *) MUST_USE;
 /* The next documents after a place, oldest first. */
 enum ff_rc search_list(struct search_file *, int64_t after, uint32_t limit, struct search_hit *,
                        uint32_t *count, struct ff_error *) MUST_USE;
-/* Those that may have been purged by now. */
+/* Finds the documents whose executions may have been purged by now. */
 enum ff_rc search_find_old(struct search_file *, int64_t now, uint32_t limit, struct search_hit *,
                            uint32_t *count, struct ff_error *) MUST_USE;
 

@@ -1,13 +1,13 @@
 /*
- * The time of a store: it never goes back, and a second of it lasts a second whatever is done to the clock.
+ * The time of a store, which advances steadily even if the clock is set.
  *
- * A store has a clock: this machine's of a file, the server's of a database. Between two readings of it the time
- * since boot says how far it should have come. When it has come elsewhere somebody has set it: the time goes on as if
- * nothing had happened, and what lies between clock and time is another from then on. Smaller differences are
- * drift, which the time follows.
+ * The store's clock is this machine's for a file, and the server's for a database. The time since boot predicts how far
+ * the clock should advance between two readings. A large deviation means that the clock was set. The time then
+ * continues unaffected, and the offset between clock and time changes. Smaller deviations are drift, which the time
+ * follows.
  *
- * Pure: whoever reads the clocks hands the readings in (calls.h). Any thread, without a lock. What lies between the
- * two is kept in the store by src/engine/time.c, for who opens it later.
+ * These functions read no clocks, so the caller passes the readings in (calls.h). They are thread-safe and take no
+ * locks. src/engine/background/time.c saves the offset in the store, for processes that open it later.
  */
 #ifndef STORE_TIME_H
 #define STORE_TIME_H
@@ -16,24 +16,24 @@
 
 #include <stdatomic.h>
 
-/* A smaller difference is no step; nor is a thousandth of the time between two readings. */
+/* A deviation is a step if it exceeds this plus a thousandth of the time between the two readings. */
 #define TIME_STEP_MS 500
-/* Who oversleeps by more has stood still: the process was stopped, or the machine slept. */
+/* Oversleeping by more than this is a standstill: the process was stopped, or the machine was suspended. */
 #define TIME_STILL_MS 500
 /* The longest standstill that an outage counts as. A server's unknown downtime counts as this too. */
 #define TIME_OUTAGE_MAX_MS 60000
 
 struct store_time {
-  bool given; /* by who opened the store: the clock is the time (tests) */
+  bool given; /* the clock was injected, and is used as the time (tests) */
   int64_t (*boot_ms)(void *user); /* NULL: this machine's */
   void *boot_user;
-  /* Each is this plus the time since boot here. */
+  /* Adding this machine's time since boot gives the store's clock and the store's time. */
   _Atomic int64_t clock_base, time_base;
-  _Atomic int64_t told;       /* no time before it is told again */
-  _Atomic int64_t read_at;    /* since boot: the last reading, about; 0 = none */
-  _Atomic int64_t stepped_at; /* since boot: readings asked for before it may be of the clock as it was */
-  _Atomic int64_t look_by;    /* since boot: a thread that sleeps wants to be awake by then; 0 = none sleeps */
-  /* The last standstill, by how much somebody overslept, and the time at which it ended; 0 = there was none. */
+  _Atomic int64_t told;       /* the highest time returned so far */
+  _Atomic int64_t read_at;    /* since boot: the approximate time of the last reading; 0 = none */
+  _Atomic int64_t stepped_at; /* since boot: readings requested before this may show the old clock */
+  _Atomic int64_t look_by;    /* since boot: when a sleeping thread should wake; 0 = none sleeps */
+  /* The duration of the last standstill, and the time at which it ended; 0 = there was none. */
   _Atomic int64_t still_ms, awake_from;
   /* The longest recent one. A shorter standstill after it may be too short to protect the same leases. */
   _Atomic int64_t long_still_ms, long_awake_from;
@@ -43,21 +43,22 @@ struct store_time {
   _Atomic int64_t step_ms, step_time; /* the last step of the clock, and when; 0 = there was none */
 };
 
-/* What the clock said to a question asked and answered at these times since boot. Answers the time. */
+/* Takes a reading of the clock that was requested and received at these times since boot. Returns the store's time. */
 int64_t store_time_read(struct store_time *, int64_t clock_ms, int64_t asked_ms,
                         int64_t answered_ms);
-/* The time, as far as it can be told without asking. */
+/* Estimates the store's time without reading its clock. */
 int64_t store_time_at(const struct store_time *, int64_t boot_ms);
-/* How far the clock is ahead of the time: what is told to people is the time and this. */
+/* How far the clock is ahead of the store's time. Add this to times that are shown to users. */
 int64_t store_time_ahead(const struct store_time *);
 
-/* Once, behind the first reading: what was kept in the store as `ahead`, and the latest time that is written
- * there. When the clock lies before that, it was set back while nobody was at work. */
+/* Call once, after the first reading, with the stored offset and the latest time in the store. If the clock is earlier
+ * than that, it was set back while no engine was running. */
 void store_time_begin(struct store_time *, int64_t ahead, int64_t latest, int64_t boot_ms);
-/* Somebody else has kept another one, and knows better. */
+/* Adopts the offset that another process has stored. */
 void store_time_agree(struct store_time *, int64_t ahead, int64_t boot_ms);
 
-/* A thread goes to sleep for so long (-1: until it is woken), and is awake again: then it looks soon, too. */
+/* Call when a thread sleeps for `for_ms` (-1 = until woken), and when it wakes. It is then expected
+ * to read the time soon. */
 void store_time_sleeps(struct store_time *, int64_t boot_ms, int64_t for_ms);
 void store_time_wakes(struct store_time *, int64_t boot_ms);
 /* A thread has been busy since then. If that is long, it counts as a standstill. */

@@ -80,7 +80,7 @@ bool dates_keep(struct engine *e) {
   }
   if (rc == FF_OK) return any;
   w->go_on_at = now + PAUSE_MS;
-  if (!service_told(&error))
+  if (!outage_was_logged(&error))
     engine_log(e, FF_LOG_WARN, "cannot adjust scheduled times after a clock change: %s",
                error.detail);
   return any;

@@ -22,7 +22,7 @@ struct gauge_sweep {
 
 struct queue_sample {
   struct gauge_sweep sweep;
-  struct arena arena; /* exists while the sweep is under way */
+  struct arena arena; /* exists while the sweep is in progress */
   enum queue_run_range range;
   const struct execution *after;
   struct line_sweep *lines; /* set while the store counts */

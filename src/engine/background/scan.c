@@ -205,7 +205,7 @@ static uint32_t scan_page(struct engine *e, struct look *look, uint32_t *errors)
   uint32_t seen = rc == FF_OK ? due.seen : 0;
   if (rc != FF_OK) {
     ++*errors;
-    if (!service_told(&error))
+    if (!outage_was_logged(&error))
       engine_log(e, FF_LOG_WARN, "scanner: %s: %s", ff_code_name(error.code), error.detail);
     scan_hint(e, look->now + PAUSE_MS);
   } else if (seen) {

@@ -1,5 +1,5 @@
 /*
- * Finds runs whose retention has ended although their stored purge time is still ahead.
+ * Finds runs whose retention has expired although their stored purge time is still ahead.
  *
  * The due index has such a run under the time that the finishing engine calculated. So this scan
  * uses the creation index, where few runs are normally older than the retention. It changes no run

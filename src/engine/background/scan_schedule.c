@@ -128,7 +128,7 @@ static void add_fire_request(struct engine *e, struct call *call, const struct s
     rc = calendar_read(s->backfill_expression, s->backfill_zone, &call->arena, &backfill, &error);
   if (rc == FF_OK) rc = lane_assure(e, s->lane_id, s->policy, &error);
   if (rc == FF_OK) {
-    calendar_come(&calendar, s, clock, &call->arena, a);
+    calendar_due(&calendar, s, clock, &call->arena, a);
     calendar_span(has_own_times ? &backfill : &calendar, s, &call->arena, a);
     if (a->span_count) warn_about_fired_times(e, s, a, &call->arena);
   } else {

@@ -93,8 +93,8 @@ static void walk_to_present(struct walk *w, int64_t from) {
   } while (w->count <= SCHEDULE_TIMES_MAX);
 }
 
-void calendar_come(const struct calendar *c, const struct schedule *s, int64_t now,
-                   struct arena *arena, struct fire_schedule_args *out) {
+void calendar_due(const struct calendar *c, const struct schedule *s, int64_t now,
+                  struct arena *arena, struct fire_schedule_args *out) {
   struct walk *w = ARENA_NEW(arena, struct walk);
   *w = (struct walk){.calendar = c, .schedule = s, .now = now};
   read_earlier_times(w, arena);

@@ -114,7 +114,7 @@ static void poll_waiters(struct engine *e) {
   bool probes_watches = e->is_remote && look && !atomic_exchange(&s->reconnected, false);
   pthread_mutex_lock(&e->lock);
   if ((told || due) && !probes_claims) claims_poll(e);
-  if (look && !probes_watches && watches_blind(e)) watches_look_again(e);
+  if (look && !probes_watches && watches_blind(e)) watches_wake_all(e);
   pthread_mutex_unlock(&e->lock);
   if (probes_watches && e->waiters.watch_count) background_wake(&s->watcher);
   if (!probes_claims) return;
@@ -153,7 +153,7 @@ static int64_t local_round(struct engine *e, struct background_thread *self) {
     poll_waiters(e);
     leaders_serve(e);
     answered = service_answer(e);
-    test_clock_go_on(e);
+    test_clock_step(e);
   } while (answered && self->stopping);
   return announce_sleep(e, sleep_ms(e, duties_left_ms(e, store_now(e))));
 }

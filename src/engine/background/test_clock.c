@@ -156,7 +156,7 @@ void test_clock_changed(struct engine *e, const struct execution *before,
   pthread_mutex_unlock(&c->lock);
 }
 
-void test_clock_heard(struct engine *e, const struct call *call) {
+void test_clock_note_renewals(struct engine *e, const struct call *call) {
   struct test_clock *c = e->clock;
   pthread_mutex_lock(&c->lock);
   for (uint32_t i = 0; i < call->request_count; i++) {
@@ -323,7 +323,7 @@ static void arrive(struct engine *e, struct test_clock *c) {
   c->ended = c->calls;
   atomic_store(&c->moving, false);
   pthread_mutex_unlock(&c->lock);
-  watches_look_again(e);
+  watches_wake_all(e);
   pthread_mutex_unlock(&e->lock);
   service_wake(e);
 }
@@ -357,7 +357,7 @@ void test_clock_stopped(struct engine *e, int64_t now) {
   pthread_mutex_unlock(&c->lock);
 }
 
-void test_clock_go_on(struct engine *e) {
+void test_clock_step(struct engine *e) {
   for (int i = 0; i < MOVES && test_clock_moves(e); i++) {
     pthread_mutex_lock(&e->clock->duties);
     bool has_duties = move(e, e->clock);
@@ -417,7 +417,7 @@ enum ff_rc test_clock_begin(struct engine *e, struct call *call, struct ff_error
   return FF_OK;
 }
 
-void test_clock_look(struct engine *e, const struct call *call, bool *over) {
+void test_clock_poll(struct engine *e, const struct call *call, bool *over) {
   struct ff_advance_clock_result *out = call->out;
   struct test_clock *c = e->clock;
   pthread_mutex_lock(&c->lock);

@@ -96,7 +96,7 @@ static void save_offset(struct engine *e) {
     return;
   }
   if (run_step(e, OP_keep_time, &args, &kept, &error) != FF_OK) {
-    if (!service_told(&error))
+    if (!outage_was_logged(&error))
       engine_log(e, FF_LOG_WARN, "cannot save the offset of the store's clock: %s", error.detail);
     return;
   }

@@ -19,7 +19,7 @@ void engine_log(const struct engine *e, enum ff_log_level level, const char *for
 
 void scan_log_failure(const struct engine *e, enum scanner_id scanner,
                       const struct ff_error *error) {
-  if (service_told(error)) return; /* one line for all of them */
+  if (outage_was_logged(error)) return; /* one line for all of them */
   engine_log(e, FF_LOG_WARN, "%s: %s: %s", scanner_infos[scanner].name, ff_code_name(error->code),
              error->detail);
 }

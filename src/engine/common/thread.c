@@ -27,7 +27,7 @@ void service_waited(const struct engine *e, int64_t since_us, const struct ff_er
   if (clock_monotonic_us() - since_us >= SILENT_US) outage->error = *error;
 }
 
-bool service_told(const struct ff_error *error) {
+bool outage_was_logged(const struct ff_error *error) {
   if (!outage || error->code != FF_CODE_transport) return false;
   bool was_logged = outage->is_logged;
   outage->is_logged = true;

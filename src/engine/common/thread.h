@@ -40,6 +40,6 @@ bool service_store_silent(struct ff_error *error);
 /* Reports that a read which began at since_us has failed. */
 void service_waited(const struct engine *, int64_t since_us, const struct ff_error *);
 /* True for every transport error of the round but the first, so that an outage is logged once. */
-bool service_told(const struct ff_error *);
+bool outage_was_logged(const struct ff_error *);
 
 #endif

@@ -13,7 +13,7 @@ enum ff_rc commands_finish(struct engine *, struct call *, void *view, struct ar
 /* Builds call.run_watch, the table of the runs that the call watches. */
 enum ff_rc run_watch_begin(struct engine *, struct call *, struct ff_error *) MUST_USE;
 void run_watch_end(struct call *);
-/* Whether the call must look again after a commit that wrote this run. */
+/* Whether the call must read again after a commit that wrote this run. */
 bool run_watch_wakes(const struct call *, const struct execution *);
 /* Whether the call lists this lease among its idle runs. */
 bool run_watch_lists_idle(const struct call *, struct uuid run, uint64_t lease_epoch);

@@ -1,5 +1,5 @@
 /*
- * One batch: calls whose requests take effect in one commit of the store. Its leader alone touches it.
+ * A batch is a set of calls whose requests take effect in one commit. Only its leader thread accesses it.
  *
  * doc/internals/batching.md explains the steps and their invariants.
  */
@@ -10,7 +10,7 @@
 #include "engine/executor/effects.h"
 #include "op/execution/execution.h"
 
-/* The arena of a batch that took effect in part lives until the calls that run again are over. */
+/* If a batch is only partly applied, its arena lives until the calls that are retried have finished. */
 struct kept_arena {
   struct arena arena;
   _Atomic uint32_t users;
@@ -20,13 +20,13 @@ struct kept_link {
   struct kept_arena *kept;
 };
 
-/* A writer slot (slots.h): its session, and the batch under way on it. */
+/* A writer slot (slots.h): its session and its current batch. */
 struct batch {
   struct engine *engine;
   struct store_session *writer;
-  struct arena arena; /* of the batch under way */
-  uint32_t last_size; /* requests in the latest batch: so many callers may come back */
-  struct call *own;   /* the leader's own call: its answer needs no wake-up */
+  struct arena arena; /* of the current batch */
+  uint32_t last_size; /* requests in the latest batch, which estimates how many callers will return */
+  struct call *own;   /* the leader's own call, which needs no wake-up */
   uint8_t uncached_rounds, undeferred_batches; /* the backoff of `defers_claims` */
   /* while it runs */
   bool defers_claims; /* claims declare their reads after the first round */
@@ -39,21 +39,21 @@ struct batch {
   uint32_t pending_count, pending_room;
   /* Of divisible calls: their finished requests, and those with the others of the current pass. */
   struct commit_cost spent, planned;
-  bool progress; /* a request has come to its end */
-  bool loaded;   /* and run: it is to be applied */
+  bool progress; /* a request has finished */
+  bool loaded;   /* the batch has loaded and run, and is ready to be applied */
   /* after its commit */
   struct effects effects;
   struct call *answered; /* a chain (next) of sleeping callers to be woken */
   bool own_answered;
-  struct kept_arena *kept; /* reply has given the arena away */
+  struct kept_arena *kept; /* set if the reply has taken ownership of the arena */
 };
 
-/* Takes calls from the queue and runs them up to the apply; false when nothing waits. */
+/* Takes calls from the queue and runs them, but doesn't commit. Returns false if no call is queued. */
 bool batch_begin(struct batch *);
 /* A waiting claim joins while the batch runs. */
 void batch_add(struct batch *, struct call *claim);
-/* Applies, makes the answers. Its leader then wakes the callers in batch.answered, and after them tells others of
- * batch.effects (batch_announce). */
+/* Commits the batch and builds the results. The leader then wakes the callers in batch.answered, and after that
+ * publishes batch.effects (batch_announce). */
 void batch_end(struct batch *);
 
 #endif

@@ -1,17 +1,17 @@
 /*
- * One API call on its way through the engine, and the requests it is made of.
+ * An API call inside the engine, and the requests that it consists of.
  *
- * At each moment a call is in one place, and its state says where:
+ * A call has one owner at a time, which its state identifies:
  *
- *   state         where it is                            where it goes from there
- *   CALL_QUEUED   the queue (queue.h)                    into a batch
- *   CALL_RUNNING  a batch (batch.h): its leader alone    back to the queue, to the waiters, or it is answered
- *   CALL_WAITING  the waiters (waiters.h)                claims: into a batch, or to the queue to try again; watches:
- *                                                        to their thread, which looks again; answered in time
- *   CALL_DONE     its caller; asynchronous ones: the     nowhere
- *                 service thread, for the callback
+ *   State         Owner                            Next
+ *   CALL_QUEUED   the queue (queue.h)              joins a batch
+ *   CALL_RUNNING  the leader of a batch (batch.h)  returns to the queue, starts waiting, or finishes
+ *   CALL_WAITING  the waiters (waiters.h)          a claim joins a batch or the queue, and a watch returns
+ *                                                  to its thread to read again; either can time out
+ *   CALL_DONE     the caller, or the thread that   nothing
+ *                 runs its callback
  *
- * A caller without a callback sleeps in `park` meanwhile. It is woken with a word of enum wake_word.
+ * Meanwhile, a caller without a callback sleeps in `park`. It is woken with a value of enum wake_word.
  */
 #ifndef ENGINE_EXECUTOR_CALL_H
 #define ENGINE_EXECUTOR_CALL_H
@@ -23,7 +23,7 @@
 
 #include <stdatomic.h>
 
-/* One operation on its way through the executor. */
+/* One operation of a call. */
 struct request {
   enum op_id op;
   const void *args;
@@ -33,35 +33,35 @@ struct request {
   enum ff_rc rc;
   uint64_t seed;
   uint32_t sequence;
-  uint8_t tries; /* in parts: batch.c */
+  uint8_t tries; /* counted in fractions of an attempt: see batch.c */
   uint8_t walks; /* of a claim: commits in which it only blocked work */
   bool done, wrote;
   bool met_outage; /* a lost connection has used up one of its tries */
-  /* an earlier one of the call without which this one fails too (OC-1: lane, then create) */
+  /* An earlier request of the call. If that fails, so does this one (OC-1: lane, then create). */
   const struct request *needs;
   const struct audit_action *audit; /* engine/executor/audit.h */
-  bool refused;  /* by its argument checks: it never runs */
-  bool settled;  /* by an earlier batch of a call that runs again in part */
-  bool optional; /* its error does not end the call (slots of many-forms, lane registration) */
+  bool refused;  /* its arguments are invalid, so it never runs */
+  bool settled;  /* finished in an earlier batch of a call that is partly retried */
+  bool optional; /* its error doesn't fail the call (items of batch operations, lane registration) */
   struct ff_error error; /* last: large, and seldom written */
 };
 
 enum call_state { CALL_QUEUED, CALL_RUNNING, CALL_WAITING, CALL_DONE };
 
 enum wake_word {
-  WAKE_DONE = 1,    /* answered; a call that watches looks again */
-  WAKE_LEAD = 2,    /* call.batch is the caller's to lead, with its own call in it */
-  WAKE_WAITING = 3, /* the call goes on waiting: the caller watches the clock */
+  WAKE_DONE = 1,    /* the call has finished, or a watch should read again */
+  WAKE_LEAD = 2,    /* the caller must lead call.batch, which contains its call */
+  WAKE_WAITING = 3, /* the call is now waiting, and the caller must enforce its timeout */
 };
 
-/* Has a writer session of the store to itself. */
+/* A job that has exclusive use of a writer session. */
 typedef void session_job_fn(struct store_session *, void *user);
 
 struct batch;
 
 /* One API call: its requests take effect in order. */
 struct call {
-  struct call *next, *previous; /* in the list of the place where it is */
+  struct call *next, *previous; /* in its current owner's list */
   enum op_id op;
   const void *args;
   const struct caller *caller;   /* of an async call, which holds a reference */
@@ -84,15 +84,16 @@ struct call {
   void (*work)(void *user);    /* runs instead of a direct composite */
   bool blocking;               /* a thread sleeps in `park` */
   bool is_from_loop;           /* any thread may run its callback (event_loop.h) */
-  bool missed;                 /* in the pass under way: its later requests run dry */
-  bool polled;                 /* tries for all waiting claims like it */
-  bool waits;                  /* concluded: it found nothing and goes on waiting */
-  bool internal; /* of the engine's own: not refused while closing, no answer is made but the last
-                    request's result at `out`, if set, whose texts are gone */
+  bool missed;                 /* it missed a record in the current round, so its later requests are dry runs */
+  bool polled;                 /* it polls on behalf of all equivalent waiting claims */
+  bool waits;                  /* it found nothing and continues to wait */
+  /* The engine's own call, which is accepted even while the engine closes. Its only output is the last request's result
+   * at `out`, if that is set, and the strings of that result are no longer valid. */
+  bool internal;
   bool acknowledges; /* an internal call that waits for replicas even if it writes nothing */
   bool is_divisible; /* a batch lowers request_count if its commit is full (internal.c) */
   bool chained;  /* a failed request fails the following ones */
-  bool alone;    /* shares its batch with nobody: a job, or it met a row that cannot be read, or has lost many races */
+  bool alone;    /* needs its own batch: it is a job, hit an unreadable row, or lost many races */
   _Atomic enum call_state state;
   struct park park;
   struct batch *batch; /* WAKE_LEAD */
@@ -100,7 +101,7 @@ struct call {
   void (*copy_texts)(void *out, void *user); /* of an internal call, while they are still valid */
   engine_done_fn *done;
   void *user;
-  struct kept_link *kept; /* what holds the answers of batches that took effect in part */
+  struct kept_link *kept; /* the arenas with its results from partly applied batches */
   struct arena arena;     /* preps, composite arguments, copies of async arguments */
   /* while it waits */
   int64_t deadline; /* engine time; 0 = the call never waits */
@@ -109,28 +110,28 @@ struct call {
   struct feed_wait *feed; /* of subscriptions */
   struct run_watch *run_watch; /* of watch_runs, with the number of its runs */
   uint32_t watched_runs;
-  uint64_t move;          /* of advance_clock: which one it is */
-  char passed[48];        /* of tail_stream: up to this frame all are left out */
-  bool found;             /* what it waits for is in its result: nobody looks again */
-  bool is_outdated;       /* its run has changed since it looked, but has not finished */
+  uint64_t move;          /* of advance_clock: the call's sequence number */
+  char passed[48];        /* of tail_stream: all frames up to this one were filtered out */
+  bool found;             /* the result is complete, so no further read is needed */
+  bool is_outdated;       /* its run has changed since the last read, but has not finished */
   bool is_looking;        /* asynchronous: a thread is reading for it, and no other may take it */
   bool was_woken;         /* during that read */
   bool is_last_look;      /* the engine was closing when that read began */
-  uint64_t hints_before;  /* service.hint_count when its latest look began */
-  /* For a watcher on a network store: unique to that look, and 0 until it has ended. For a claim: its waiting order. */
+  uint64_t hints_before;  /* service.hint_count when its latest read began */
+  /* For a watch on a network store: unique to that read, and 0 until it finishes. For a claim: its waiting order. */
   uint64_t look_id;
   struct buffer seen_rows; /* the versions that it read (poll_watches.c) */
   /* Of wait_execution. */
   int64_t waits_since_us;
   const struct execution *finished_run; /* engine.lock; as this engine committed it, in `arena` */
-  const struct execution *looked_run; /* of the current look; if it is set beforehand, the store is not read */
-  bool look_again;        /* it looked at much and found nothing: there is more */
-  int64_t began_us;       /* of a claim: when it came, or work for it while it waited */
+  const struct execution *looked_run; /* from the current read; if it is set beforehand, the store is not read */
+  bool look_again;        /* the read reached its limit without a match, and must continue */
+  int64_t began_us;       /* of a claim: when it arrived or, if it waited, when work arrived */
 };
 
 struct call_list {
   struct call *first, *last;
-  _Atomic uint32_t count; /* read without the lock to skip what nobody waits for */
+  _Atomic uint32_t count; /* read without the lock to skip an empty list */
 };
 void list_push(struct call_list *, struct call *);
 void list_push_first(struct call_list *, struct call *);

@@ -1,8 +1,8 @@
 /*
- * The queue of requests: calls that wait for a batch, oldest first.
+ * The request queue: calls that wait for a batch, oldest first.
  *
- * Callers add to it without a lock. The lock is the leaders', who take calls out of it, and is held for that alone.
- * Knows neither stores nor batches.
+ * Callers add calls without a lock. Leaders take the lock only to remove calls. The queue doesn't depend on stores or
+ * on how batches run.
  */
 #ifndef ENGINE_EXECUTOR_QUEUE_H
 #define ENGINE_EXECUTOR_QUEUE_H
@@ -15,26 +15,26 @@
 
 struct request_queue {
   _Atomic(struct call *) arrivals; /* a stack, newest first */
-  pthread_mutex_t lock;            /* guards `calls`, into which leaders turn the arrivals */
+  pthread_mutex_t lock;            /* guards `calls`, to which leaders move the arrivals */
   struct call_list calls;
-  _Atomic uint32_t requests;             /* of the calls that wait */
-  _Atomic uint32_t running_requests;     /* of those in batches */
-  _Atomic uint32_t active_calls;         /* both */
+  _Atomic uint32_t requests;             /* of the queued calls */
+  _Atomic uint32_t running_requests;     /* of the calls in batches */
+  _Atomic uint32_t active_calls;         /* queued or in a batch */
   struct wake_group groups[WAKE_GROUPS]; /* callers that wait for the same batch share one */
 };
 
 void queue_push(struct request_queue *, struct call *);
-/* The same unless more than `limit` requests would wait then. An empty queue takes any call: a larger one would be
- * refused for ever. *waiting: how many there were. */
+/* Like queue_push, but fails if more than `limit` requests would be queued. An empty queue accepts any call, because a
+ * call above the limit could otherwise never run. *waiting is the previous number of requests. */
 bool queue_offer(struct request_queue *, struct call *, uint32_t limit, uint32_t *waiting) MUST_USE;
-/* Moves calls of up to `limit` requests to a batch, which may have its leader's already; answers how many requests it
- * has then. */
+/* Moves calls to a batch, up to `limit` requests. The batch may already hold its leader's call. Returns the batch's
+ * total number of requests. */
 uint32_t queue_take(struct request_queue *, uint32_t limit, struct call_list *batch);
-/* The first call whose caller sleeps goes to a batch, for that caller to lead; NULL = there is none. */
+/* Moves the first blocking call to a batch, for its caller to lead. Returns NULL if there is none. */
 struct call *queue_take_sleeper(struct request_queue *, struct call_list *batch);
-/* Turns the arrivals into the end of `calls`. Lock held. */
+/* Appends the arrivals to `calls`. The lock must be held. */
 void queue_settle(struct request_queue *);
-/* A batch is over: its calls have been answered, wait or have been pushed again. */
+/* Called after a batch, when its calls have finished, are waiting or were queued again. */
 void queue_batch_over(struct request_queue *, uint32_t calls, uint32_t requests);
 
 #endif

@@ -205,7 +205,7 @@ enum ff_rc wait_look(struct engine *e, struct call *call, bool *over, struct ff_
   if (wait_is_read(call->op)) return look_by_read(e, call, over, error);
   clear_result(call);
   if (op_is_feed(call->op)) return subscribe_look(e, call, over, error);
-  test_clock_look(e, call, over);
+  test_clock_poll(e, call, over);
   return FF_OK;
 }
 

@@ -395,7 +395,7 @@ uint32_t watches_count_runs(const struct engine *e) {
   return runs;
 }
 
-void watches_look_again(struct engine *e) {
+void watches_wake_all(struct engine *e) {
   for (uint32_t i = 0; i < WATCH_BUCKETS && e->waiters.watch_count; i++)
     for (struct call *c = e->waiters.watches[i].first, *next; c; c = next) {
       next = c->next;

@@ -1,10 +1,10 @@
 /*
- * search: executions by the words that stand in them. An index in a file of its own (store/search_file.h) follows what
- * the store holds; every hit is looked up there before it is told, so that nothing old is ever shown.
+ * Full-text search over executions. The index is a separate file (store/search_file.h) that follows the store. Every
+ * hit is loaded from the store before it is returned, so results never show stale data.
  *
- *   search.c         the operation, the thread that answers it and goes on following
- *   search_follow.c  from the store into the index
- *   search_words.c   texts as words
+ *   search.c         the operation, and the thread that serves it and updates the index
+ *   search_follow.c  copies changes from the store into the index
+ *   search_words.c   splits strings into words
  */
 #ifndef ENGINE_SEARCH_SEARCH_H
 #define ENGINE_SEARCH_SEARCH_H
@@ -20,12 +20,12 @@ enum ff_rc search_erase(struct engine *, struct ff_error *) MUST_USE;
 
 /* ---- search_words.c ---- */
 
-/* Appends the words of a text with blanks between them: letters small, what is neither letter nor digit left out, each
- * Chinese or Japanese character by itself. A text that is no UTF-8 has none. */
+/* Appends the words of a string, in lower case and separated by spaces. Omits everything except letters and digits.
+ * Each Chinese or Japanese character is a separate word. Invalid UTF-8 yields no words. */
 void words_fold(struct ff_str text, struct buffer *out);
-/* One word that no text of users can have: this one is of that lane, kind or end, or its id ends so. */
+/* A mark is a word that user data can't contain. It encodes a run's lane, kind or outcome, or the end of its ID. */
 enum words_facet { WORDS_LANE = 'l', WORDS_KIND = 'k', WORDS_END = 'e', WORDS_ID_TAIL = 'i' };
-enum { ID_TAIL_BYTES = 8 }; /* what the lists of the console show of an id */
+enum { ID_TAIL_BYTES = 8 }; /* the part of an ID that the console's lists show */
 void words_mark(enum words_facet, struct ff_str value, struct buffer *out);
 
 /* ---- search_follow.c ---- */
@@ -33,25 +33,25 @@ void words_mark(enum words_facet, struct ff_str value, struct buffer *out);
 struct search_follower {
   struct engine *engine;
   struct search_file *file;
-  bool payloads;       /* the words of inputs and results, too */
-  int64_t behind_ms;   /* how old the oldest is that it has not looked at; 0: there is none */
-  int64_t purged_at;   /* when it last looked for what was purged */
-  bool follows;        /* the event log can be read: not of a replica */
-  struct buffer log;   /* cursor behind the last event */
-  /* In each part of the index of creation: behind the last execution. */
+  bool payloads;       /* also index inputs and results */
+  int64_t behind_ms;   /* the age of the oldest change that is not indexed, or 0 */
+  int64_t purged_at;   /* when it last checked for purged runs */
+  bool follows;        /* the event log is readable, which it isn't on a replica */
+  struct buffer log;   /* the cursor after the last event */
+  /* The last indexed execution in each part of the creation index. */
   struct created_position {
     int64_t created_at;
     struct uuid id;
     uint16_t partition;
   } created[KIND_PARTS];
 };
-/* path: of the index, "" = one for as long as it is open. */
+/* `path` is the index file, or "" for a temporary index. */
 enum ff_rc follower_open(struct search_follower *, struct engine *, const char *path,
                          bool payloads, struct ff_error *) MUST_USE;
 void follower_close(struct search_follower *);
 /* Checks every run of the index against the store, because retention reports no deletions. */
 enum ff_rc follower_remove_deleted(struct search_follower *, struct ff_error *) MUST_USE;
-/* One page more of each; *more: there is another. */
+/* Indexes a page of new runs and a page of events. Sets *more if another page follows. */
 enum ff_rc follower_step(struct search_follower *, bool *more, struct ff_error *) MUST_USE;
 
 #endif

@@ -1,8 +1,8 @@
 /*
- * Tells a member that has lost its data from a new one.
+ * Distinguishes a member that has lost its data from a new one.
  *
- * Each member has a setting that names its place in the store. Home gets its setting last, so from
- * then on a member without one has been emptied. An emptied home is recognized by its shards.
+ * Each member has a setting that names its place in the store. Home gets its setting last, so from then on a member
+ * without one has been emptied. An emptied home is recognized by its shards.
  */
 #ifndef ENGINE_SHARDS_MEMBERSHIP_H
 #define ENGINE_SHARDS_MEMBERSHIP_H

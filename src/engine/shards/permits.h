@@ -9,7 +9,7 @@
 #include "engine/shards/shards.h"
 
 void permits_open(struct shard *shard);
-/* Finishes the exchange that is under way, so that other engines need not wait for it to expire. */
+/* Finishes the exchange in progress, so that other engines need not wait for it to expire. */
 void permits_finish(struct shard *shard);
 void permits_close(struct shard *shard);
 

@@ -249,7 +249,7 @@ static void begin_page(struct shard *shard) {
     record_copy_key(RECORD_KIND_event_relay, last, &pass->last_copied);
     if (pass->skipped) return;
     pass->after = pass->last_copied;
-    /* Newer events are left to the next pass, or a busy topic would keep this pass from ending. */
+    /* Newer events are left to another pass, or a busy topic would keep this pass from ending. */
     if (last->published_at > pass->began_at[shard->index]) pass->after.position = INT64_MAX;
     return;
   }

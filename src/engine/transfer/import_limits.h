@@ -1,5 +1,5 @@
 /*
- * Limits and queues of executions that are brought into another store: there they count, and are found by claims.
+ * Makes imported runs count against their limits, and adds them to the admission tree so that claims find them.
  */
 #ifndef ENGINE_TRANSFER_IMPORT_LIMITS_H
 #define ENGINE_TRANSFER_IMPORT_LIMITS_H
@@ -7,14 +7,14 @@
 #include "engine/transfer/transfer.h"
 #include "op/execution/execution.h"
 
-/* Before the execution is there: the queues it waits in, as if no claim had looked into them. Repeating it does no
- * harm. Nobody else may be at work on the store. */
+/* Call before the run is imported. Writes its nodes as if no claim had visited them. Idempotent. No
+ * other process may be using the store. */
 enum ff_rc import_queues(struct transfer_side *, struct arena *, const struct execution *,
                          struct ff_error *) MUST_USE;
-/* Before a step is there: the limit that throttles it, if any, looks at its line. Repeating it does no harm. */
+/* Call before a step is imported. Makes the limit that throttles it, if any, check its waiting steps. Idempotent. */
 enum ff_rc import_throttled_step(struct transfer_side *, struct arena *, const struct step *,
                                  struct ff_error *) MUST_USE;
-/* Once it is there: the places it takes. */
+/* Call after the run is imported. Counts the slots that it holds. */
 enum ff_rc import_places(struct transfer_side *, struct arena *, const struct execution *,
                          struct ff_error *) MUST_USE;
 

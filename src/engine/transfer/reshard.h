@@ -15,7 +15,7 @@ struct reshard {
   uint32_t shards; /* of the target; 0 = an ordinary store, whose only member is 0 */
   uint32_t partitions;
   struct tally tally;
-  uint64_t last_event[UNION_MEMBERS_MAX]; /* zero these before each pass over the records */
+  uint64_t last_event[UNION_MEMBERS_MAX]; /* zero these before a pass over the records */
 };
 
 /* Kinds must come in their declared order. The arena is for temporary use. */

@@ -43,7 +43,7 @@ struct permit_message {
   int64_t superseded_by;      /* home ignored the report, because it has seen this sequence number */
   uint32_t audit_mask;        /* the shards that have yet to finish home's audit */
   int64_t next_due_at;        /* when to run report_permits or review_loans again; INT64_MAX means never */
-  bool busy;                  /* another exchange of this shard is under way */
+  bool busy;                  /* another exchange of this shard is in progress */
 };
 
 struct report_permits_args {

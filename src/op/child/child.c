@@ -40,7 +40,7 @@ static enum ff_rc notify_parent(struct tx *tx, const struct execution *x,
   TRY(tx_get_step(tx, &at, &stored));
   TRY(parent);
   /* A child counts once, however often it is replayed, and only for the step that started it. */
-  if (!read || !stored || !child_goes_on(stored) || !uuid_equal(stored->child_id, x->id))
+  if (!read || !stored || !child_is_open(stored) || !uuid_equal(stored->child_id, x->id))
     return FF_OK;
   struct execution *p = tx_edit_execution(tx, read);
   child_end_step(tx, p, tx_edit_step(tx, stored), x, outcome);
@@ -143,7 +143,7 @@ static void cancel_declare(struct declare *d, const void *args, const void *prep
 enum ff_rc children_add(struct tx *tx, const struct step *s, struct children *to) {
   struct execution at = {.partition = s->partition, .id = s->child_id};
   const struct execution *child = NULL;
-  if (!child_goes_on(s)) return FF_OK;
+  if (!child_is_open(s)) return FF_OK;
   TRY(tx_get_execution(tx, &at, &child));
   if (child && child->lifecycle_phase != FF_lifecycle_phase_terminal)
     to->items[to->count++] = child;

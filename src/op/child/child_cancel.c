@@ -39,7 +39,7 @@ static enum ff_rc find_asking_step(struct tx *tx, const struct execution *x,
                      .step_key = x->parent_key};
   const struct step *s = NULL;
   if (!uuid_is_nil(x->parent_id)) TRY(tx_get_step(tx, &key, &s));
-  *out = s && s->child_asked && child_goes_on(s) && uuid_equal(s->child_id, x->id) ? s : NULL;
+  *out = s && s->child_asked && child_is_open(s) && uuid_equal(s->child_id, x->id) ? s : NULL;
   return FF_OK;
 }
 
@@ -102,7 +102,7 @@ enum ff_rc children_ask_next(struct tx *tx, const struct execution *read) {
   uint32_t asked = 0;
   TRY(steps_load_all(tx, read, &all));
   for (uint32_t i = 0; i < all.count && asked < CHILDREN_AT_ONCE; i++) {
-    if (!child_goes_on(all.items[i]) || all.items[i]->child_asked) continue;
+    if (!child_is_open(all.items[i]) || all.items[i]->child_asked) continue;
     tx_note(child_ask(tx, read, tx_edit_step(tx, all.items[i])), &worst);
     asked++;
     if (tx_is_full(tx)) return worst;
@@ -153,7 +153,7 @@ enum ff_rc children_cancel_overdue(struct tx *tx, const struct execution *read,
   TRY(steps_load_all(tx, read, &all));
   for (uint32_t i = 0; i < all.count && checked < CHILDREN_AT_ONCE; i++) {
     const struct step *s = all.items[i];
-    if (!child_goes_on(s)) continue;
+    if (!child_is_open(s)) continue;
     checked += s->spared_until <= tx_now(tx);
     if (s->spared_until <= tx_now(tx)) tx_note(spare_or_list(tx, s, &overdue, &next_at), &worst);
     else if (s->spared_until < next_at) next_at = s->spared_until;

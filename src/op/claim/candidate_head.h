@@ -1,5 +1,5 @@
 /*
- * A stretch of an index of eligible work, in claim order: what one requirement set or one queue offers.
+ * A cursor over the eligible runs of one requirement set or one queue, in claim order.
  */
 #ifndef OP_CLAIM_CANDIDATE_HEAD_H
 #define OP_CLAIM_CANDIDATE_HEAD_H
@@ -8,7 +8,7 @@
 
 struct candidate_head {
   struct tx_scan scan;
-  const struct execution *next; /* NULL = not read yet, or ended */
+  const struct execution *next; /* NULL if not read yet, or at the end */
   uint32_t passed;              /* skipped because of a live grant or a cancelled flow */
   uint32_t cancelling;          /* of the skipped runs, members of a cancelled flow */
   bool ended;
@@ -31,7 +31,7 @@ enum ff_rc candidate_head_read(struct tx *, struct candidate_head *,
                                const struct execution **) MUST_USE;
 /* Like tx_scan_next_unseen, for prefetching. */
 const struct execution *candidate_head_foresee(struct candidate_head *, enum tx_foresight);
-/* Makes head->next the first one that may be taken, or ends the head. */
+/* Sets head->next to the first run that may be claimed, or sets head->ended. */
 enum ff_rc candidate_head_fill(struct tx *, struct candidate_head *) MUST_USE;
 
 #endif

@@ -372,7 +372,7 @@ static enum ff_rc hold_back(struct candidates *c, const struct execution *x,
 /* in: the walk that found it, which goes on to other work; NULL when it is in no queue. */
 static enum ff_rc refuse(struct candidates *c, const struct execution *x, struct queue_walk *in,
                          const struct verdict *v) {
-  if (in && queue_budget_refuses_all(x, v)) return queue_budget_close(in, v->on);
+  if (in && queue_budget_blocks_all(x, v)) return queue_budget_close(in, v->on);
   if (in) queue_walk_pass(in);
   return hold_back(c, x, v);
 }
@@ -398,7 +398,7 @@ static enum ff_rc admit(struct candidates *c, const struct execution *x, struct 
 
 static enum ff_rc judge_by_task(struct candidates *c, const struct execution *x, bool *takes) {
   enum task_verdict verdict;
-  enum ff_rc rc = task_claim_judge(c->by_task, x, &verdict);
+  enum ff_rc rc = task_claim_check(c->by_task, x, &verdict);
   c->admission.tx = c->tx;
   if (rc == FF_MISS) want_more(c, false);
   if (rc == FF_MISS) return rc;
@@ -412,8 +412,8 @@ static enum ff_rc judge_death(struct candidates *c, const struct execution *x, e
   *out = TRIAL_NONE;
   if (!c->tasks || !trial_is_needed(x) || c->waiting >= WAITING_MAX) return FF_OK;
   enum isolation_verdict verdict = ISOLATION_TAKE;
-  TRY(trial_judge(c, x, out));
-  if (*out == TRIAL_ALONE) TRY(isolation_judge(c->tx, c->isolation, x, c->in_company, &verdict));
+  TRY(trial_decide(c, x, out));
+  if (*out == TRIAL_ALONE) TRY(isolation_decide(c->tx, c->isolation, x, c->in_company, &verdict));
   if (verdict != ISOLATION_TAKE) {
     struct declined_run declined = {c->by_task->declined, x};
     c->by_task->declined = arena_copy(tx_arena(c->tx), &declined, sizeof declined);

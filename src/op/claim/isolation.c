@@ -146,8 +146,8 @@ static enum ff_rc decide_for_busy_worker(struct tx *tx, struct isolation_claim *
   return FF_OK;
 }
 
-enum ff_rc isolation_judge(struct tx *tx, struct isolation_claim *claim, const struct execution *x,
-                           bool has_runs, enum isolation_verdict *verdict) {
+enum ff_rc isolation_decide(struct tx *tx, struct isolation_claim *claim, const struct execution *x,
+                            bool has_runs, enum isolation_verdict *verdict) {
   struct worker_pool pool = {0};
   bool is_idle = false;
   *verdict = ISOLATION_TAKE;

@@ -28,8 +28,8 @@ struct isolation_claim {
 /* Sets is_draining if the worker is still busy, and its drain is still needed. */
 enum ff_rc isolation_check_drain(struct tx *, struct isolation_claim *) MUST_USE;
 /* `has_runs`: the claim has already chosen other runs. */
-enum ff_rc isolation_judge(struct tx *, struct isolation_claim *, const struct execution *,
-                           bool has_runs, enum isolation_verdict *) MUST_USE;
+enum ff_rc isolation_decide(struct tx *, struct isolation_claim *, const struct execution *,
+                            bool has_runs, enum isolation_verdict *) MUST_USE;
 /* Saves the decisions of a claim that has a fleet. `taken` is the run that it has chosen to execute alone, or NULL. */
 enum ff_rc isolation_save(struct tx *, const struct isolation_claim *,
                           const struct execution *taken) MUST_USE;

@@ -1,8 +1,8 @@
 /*
- * How long a requirement set stays in the registry: while work waits for it, and a while longer.
+ * A requirement set stays in the registry while runs wait for it, and for some time afterwards.
  *
- * Nothing counts the work that needs a set. Work that begins to wait makes sure that its set will be there for some
- * time; once that time is over, a sweep removes the set unless it finds work waiting.
+ * Sets have no reference count. Instead, a run that starts waiting extends the lifetime of its set. When that lifetime
+ * expires, a sweep removes the set unless it finds a waiting run.
  */
 #ifndef OP_CLAIM_SET_KEEP_H
 #define OP_CLAIM_SET_KEEP_H
@@ -11,9 +11,9 @@
 
 #define SET_KEPT_MS 7200000
 
-/* Writes the set when it is missing or half of its time has passed. */
+/* Writes the set if it is missing or half of its lifetime has passed. */
 enum ff_rc set_keep(struct tx *, struct ff_str lane_id, struct ff_str required) MUST_USE;
-/* After each operation, for every execution that requires something and was changed. before NULL: it is new. */
+/* Called after each operation for every changed run that has requirements. `before` is NULL for a new run. */
 enum ff_rc set_follow(struct tx *, const struct execution *before,
                       const struct execution *after) MUST_USE;
 

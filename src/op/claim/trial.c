@@ -148,7 +148,7 @@ static bool has_used_up_its_crashes(const struct execution *x) {
   return x->lease_reclaim_count >= 2 && x->lease_reclaim_count >= reclaim_cap(x, false, 0);
 }
 
-enum ff_rc trial_judge(const struct candidates *c, const struct execution *x, enum trial *out) {
+enum ff_rc trial_decide(const struct candidates *c, const struct execution *x, enum trial *out) {
   const struct setting *stored;
   struct entries all;
   bool killed, any_goes_on, other = false;

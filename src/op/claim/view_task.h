@@ -6,7 +6,7 @@
 
 #include "op/execution/execution.h"
 
-/* Of a claimed one. *next_signal as of suspension_signals. FF_MISS until all of it is loaded (candidate_load). */
+/* See suspension_signals for *next_signal. Returns FF_MISS until all records of the run are loaded (candidate_load). */
 enum ff_rc view_task(struct tx *, const struct execution *, uint64_t ttl_ms, struct ff_task *,
                      uint64_t *next_signal, struct ff_error *) MUST_USE;
 

@@ -69,7 +69,7 @@ static enum ff_rc load_child(struct command_call *c, struct operation *o, struct
   TRY(tx_get_step(c->tx, &at, &s));
   if (!s || step_kind_of(s) != FF_step_kind_child) return FF_OK;
   o->children[o->child_count++] = s;
-  o->open_children += child_goes_on(s);
+  o->open_children += child_is_open(s);
   return children_add(c->tx, s, &(struct children){&child, 0});
 }
 
@@ -101,7 +101,7 @@ static enum ff_rc load_operation(struct command_call *c, struct operation *o) {
     lists_first |= text_equal(keys.items[i], at.step_key);
   }
   tx_note(decide_to_spare_child(c, o), &worst);
-  if (o->step && child_goes_on(o->step) && !lists_first && !o->spares_child)
+  if (o->step && child_is_open(o->step) && !lists_first && !o->spares_child)
     tx_note(load_child(c, o, at.step_key), &worst);
   return worst;
 }
@@ -175,7 +175,7 @@ static enum ff_rc attach_children(struct tx *tx, const struct operation *o, stru
   for (uint32_t i = 0; i < o->child_count; i++) {
     const struct step *s = NULL;
     TRY(tx_get_step(tx, o->children[i], &s));
-    if (!child_goes_on(s) || s->cancel_record.len) continue;
+    if (!child_is_open(s) || s->cancel_record.len) continue;
     tx_edit_step(tx, s)->cancel_record = record->step_key;
     record->asked_children++;
   }
@@ -210,7 +210,7 @@ static enum ff_rc ask_children(struct delivery *d, const struct operation *o) {
   for (uint32_t i = 0; i < o->child_count; i++) {
     const struct step *s = NULL;
     TRY(tx_get_step(tx, o->children[i], &s));
-    if (!child_goes_on(s)) continue;
+    if (!child_is_open(s)) continue;
     report(d, s);
     tx_note(child_ask(tx, d->call->x, tx_edit_step(tx, s)), &worst);
   }

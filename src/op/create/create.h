@@ -1,5 +1,5 @@
 /*
- * Making executions, shared by the operations that create one and the one that makes a whole graph.
+ * Helpers for the operations that create a single execution or a whole graph.
  */
 #ifndef OP_CREATE_CREATE_H
 #define OP_CREATE_CREATE_H
@@ -23,16 +23,16 @@ enum ff_rc create_fill(struct tx *, struct execution *, const struct ff_create_e
                        const struct create_prep *) MUST_USE;
 /* Declares what create_check_lane and a new execution of that lane read. */
 void create_declare_lane(struct declare *, const struct create_prep *);
-/* L-59: the key stands for this execution. window_ms 0: the default. */
+/* L-59: maps the key to this execution. A window_ms of 0 selects the default. */
 void create_remember_key(struct tx *, const struct execution *, const struct key_name *,
                          const struct key_entry *found, int64_t window_ms);
 
 /* ---- composites declare what the caller's engine needs to know before a create (OC-1) ---- */
-/* The lane that must be registered before this create_execution / submit runs; it points into args. Work that is
- * refused for its id, lane or policy needs none. */
+/* The lane that must be registered before this create_execution or submit runs. It points into args. A request with an
+ * invalid ID, lane or policy needs no lane. */
 enum ff_rc op_create_needs(enum op_id op, const void *args, struct arena *arena,
                            struct ff_str *lane, struct ff_error *e);
-/* The same, not judged. */
+/* The same, without validation. */
 struct ff_str op_create_lane(enum op_id op, const void *args);
 
 #endif

@@ -177,7 +177,7 @@ static struct event_delivery previous_key(const struct event_delivery *d) {
       .partition = d->partition, .topic = d->topic, .position = d->previous};
 }
 
-/* The ranges are not declared, because they must be read after the previous delivery has ended. */
+/* The ranges are not declared, because they must be read after the previous delivery has finished. */
 static void declare(struct declare *d, const void *args, const void *prep) {
   const struct event_delivery *listed = ((const struct deliver_event_args *)args)->item.listed;
   struct event_delivery previous = previous_key(listed);

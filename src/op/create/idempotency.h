@@ -1,6 +1,6 @@
 /*
- * What an idempotency key stands for: the first execution that was created under it in a partition (RC-18) or, when
- * it names one of a kind, in the namespace.
+ * An idempotency key maps to the first execution that was created with it. Its scope is a partition (RC-18) or, for a
+ * key by kind, that kind within the namespace.
  */
 #ifndef OP_CREATE_IDEMPOTENCY_H
 #define OP_CREATE_IDEMPOTENCY_H
@@ -27,15 +27,16 @@ bool key_is_held_by(const struct execution *, enum ff_unique_until);
 enum ff_rc key_check_holder(struct tx *, const struct execution *, enum ff_unique_until,
                             bool *holds) MUST_USE;
 
-/* Where all kinds of a key are. */
+/* The partition that stores this key for all kinds. */
 uint16_t key_partition(struct ff_str key, const struct op_config *);
 void key_declare(struct declare *, const struct key_name *);
 enum ff_rc key_find(struct tx *, const struct key_name *, struct key_entry *) MUST_USE;
-/* Whether it still stands: for its window and, where the policy names none, until its execution has ended. */
+/* Whether the key is still in force. It holds for its window and, if the policy sets no window,
+ * until its run finishes. */
 enum ff_rc key_holds(struct tx *, const struct key_name *, const struct key_entry *,
                      bool *holds) MUST_USE;
-/* found: as key_find has answered. A dead entry is taken over, so that its row is never removed and inserted in one
- * step. */
+/* `found` is the result of key_find. An expired entry is overwritten, so that one operation never
+ * deletes and inserts the same row. */
 void key_put(struct tx *, const struct key_name *, const struct key_entry *found,
              struct uuid execution_id, int64_t expires_at);
 /* After key_put, for a queue's key whose run is in another partition. */

@@ -27,8 +27,8 @@ struct create_prep {
   struct ff_str lane;
   struct policy_facts policy;
   size_t policy_bytes;
-  bool delay_lasts, deadline_lasts; /* of a submit: lengths from now, no dates */
-  bool key_by_kind;                 /* its idempotency key names one of its kind */
+  bool delay_lasts, deadline_lasts; /* submit: the value is a duration from now, not a date */
+  bool key_by_kind;                 /* its idempotency key is scoped to its kind */
   enum run_origin origin;
   enum queue_choice queue;
   struct ff_str kind, definition, trace;

@@ -1,5 +1,5 @@
 /*
- * The leases of a run that have ended while their workers may still be calling steps.
+ * The former leases of a run whose workers may still be calling steps.
  *
  * execution.unsettled has a line for each of them, with the lease's epoch and the time at which undos stop waiting for
  * its worker. A call can outlive several later leases, for example if the run sleeps after a step has timed out.

@@ -16,7 +16,7 @@ struct history_reader {
 };
 bool history_has_room(const struct history_reader *);
 
-/* After FF_MISS the caller may go on to other steps, so that all values load in one round. */
+/* After FF_MISS the caller may continue with other steps, so that all values load in one round. */
 enum ff_rc history_view_step(struct history_reader *, const struct execution *, const struct step *,
                              struct ff_history_step *) MUST_USE;
 /* The steps after the seq `after`, as read_history returns them. */

@@ -27,7 +27,7 @@ enum ff_rc capacity_may_overbook(struct tx *, const struct named_limit *, bool *
 
 /* Requests what the shard lacks for a closed node or a throttled step. */
 enum ff_rc capacity_request(struct tx *, struct named_limit *, const struct limit_want *) MUST_USE;
-/* The same for a caller that will try again by itself. */
+/* The same for a caller that will retry without being woken. */
 enum ff_rc capacity_request_standing(struct tx *, struct ff_str name,
                                      const struct limit_want *) MUST_USE;
 /* A claim has passed the limit without using it. `blocked`: it found work that waits for something else. */

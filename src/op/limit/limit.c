@@ -44,8 +44,8 @@ enum ff_rc limit_ask(struct tx *tx, struct ff_str name, const struct limit_want 
   return FF_OK;
 }
 
-enum ff_rc limit_say(struct tx *tx, struct ff_str name, const struct limit_want *w,
-                     int64_t *free_at, struct ff_str *words) {
+enum ff_rc limit_explain(struct tx *tx, struct ff_str name, const struct limit_want *w,
+                         int64_t *free_at, struct ff_str *words) {
   const struct named_limit *own = NULL, *bounds = NULL;
   *words = (struct ff_str){NULL, 0};
   TRY(limit_ask(tx, name, w, free_at));

@@ -384,16 +384,16 @@ static bool waits_its_turn(const struct execution *x) {
   return x->eligibility_state == FF_eligibility_state_eligible_in_turn && !execution_runs(x);
 }
 
-enum ff_rc queue_refusal(struct tx *tx, const struct execution *x, struct queue_refusal *r) {
+enum ff_rc queue_blocker(struct tx *tx, const struct execution *x, struct queue_blocker *r) {
   struct ff_str place = x->place;
   enum ff_rc worst = FF_OK;
-  *r = (struct queue_refusal){.free_at = 0};
+  *r = (struct queue_blocker){.free_at = 0};
   if (!waits_its_turn(x)) return FF_OK;
   for (struct ff_str part; place_next(&place, &part);) {
     struct limit_want want = limit_wants(queue_stage_of(x), part);
-    struct queue_refusal found = {.name = part_name(part)};
+    struct queue_blocker found = {.name = part_name(part)};
     if (part_is_share(part)) continue;
-    enum ff_rc rc = limit_say(tx, found.name, &want, &found.free_at, &found.words);
+    enum ff_rc rc = limit_explain(tx, found.name, &want, &found.free_at, &found.words);
     if (rc != FF_OK) worst = rc; /* continue, so that all missing records load in one round */
     else if (found.free_at && !r->name.len) *r = found;
   }
@@ -402,7 +402,7 @@ enum ff_rc queue_refusal(struct tx *tx, const struct execution *x, struct queue_
 
 /* Requests the permits of the first limit for which the shard has none, so that the caller can try again. */
 static enum ff_rc request_permits(struct tx *tx, const struct execution *x,
-                                  struct queue_refusal *r) {
+                                  struct queue_blocker *r) {
   struct ff_str place = x->place;
   for (struct ff_str part; waits_its_turn(x) && place_next(&place, &part);) {
     struct limit_want want = limit_wants(queue_stage_of(x), part);
@@ -410,7 +410,7 @@ static enum ff_rc request_permits(struct tx *tx, const struct execution *x,
     if (part_is_limit(part)) TRY(limit_ask(tx, part_name(part), &want, &free_at));
     if (!free_at) continue;
     if (!r->name.len)
-      *r = (struct queue_refusal){part_name(part), TEXT_LIT("waiting for a permit"), free_at};
+      *r = (struct queue_blocker){part_name(part), TEXT_LIT("waiting for a permit"), free_at};
     tx_commit_on_error(tx);
     TRY(capacity_note_blocked(tx, x->place, part));
     return capacity_request_standing(tx, part_name(part), &want);
@@ -419,8 +419,8 @@ static enum ff_rc request_permits(struct tx *tx, const struct execution *x,
 }
 
 enum ff_rc queue_check_room(struct tx *tx, const struct execution *x, struct ff_error *e) {
-  struct queue_refusal r;
-  TRY(queue_refusal(tx, x, &r));
+  struct queue_blocker r;
+  TRY(queue_blocker(tx, x, &r));
   if (config_is_shard(tx_config(tx))) TRY(request_permits(tx, x, &r));
   if (!r.name.len) return FF_OK;
   return error_set(e, FF_CODE_execution_not_eligible,
@@ -443,11 +443,11 @@ enum ff_rc queue_undefined(struct tx *tx, const struct execution *x, struct ff_s
 }
 
 enum ff_rc queue_shown_state(struct tx *tx, const struct execution *x, uint8_t *state) {
-  struct queue_refusal r;
+  struct queue_blocker r;
   bool stopped = false;
   *state = (uint8_t)execution_public_state(x);
   if (!waits_its_turn(x)) return FF_OK;
-  enum ff_rc worst = queue_refusal(tx, x, &r);
+  enum ff_rc worst = queue_blocker(tx, x, &r);
   tx_note(queue_budget_stops(tx, x, &stopped), &worst);
   if (r.name.len || stopped) *state = FF_public_state_rate_limited;
   return worst;

@@ -40,8 +40,8 @@ enum ff_rc run_throttled_by(struct tx *tx, const struct execution *x, struct ff_
     *limit = throttled ? throttled->throttled_by : (struct ff_str){0};
     return rc == FF_MISS ? rc : FF_OK;
   }
-  struct queue_refusal refusal;
-  enum ff_rc rc = queue_refusal(tx, x, &refusal);
+  struct queue_blocker refusal;
+  enum ff_rc rc = queue_blocker(tx, x, &refusal);
   *limit = refusal.name;
   return rc;
 }

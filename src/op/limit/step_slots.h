@@ -18,7 +18,7 @@
 enum ff_rc step_slots_acquire(struct tx *, struct execution *, struct step *, struct ff_str place,
                               bool *acquired) MUST_USE;
 bool step_holds_slots(const struct execution *, const struct step *);
-/* The step's attempt has ended. Also takes the step out of a limit's line. */
+/* The step's attempt has finished. Also takes the step out of a limit's line. */
 enum ff_rc step_slots_release(struct tx *, struct execution *, struct step *) MUST_USE;
 /* Runs after each operation that changed a run whose steps held slots. `after` is NULL if the run was deleted. */
 enum ff_rc step_slots_follow(struct tx *, const struct execution *before,

@@ -12,7 +12,7 @@ struct loan {
   int64_t lent[PERMIT_KINDS];    /* at least what the shard holds */
   int64_t started, acknowledged; /* as last reported, so that a repeated report counts no start twice */
   int64_t needs;
-  int64_t sharers;     /* as last told to the shard */
+  int64_t sharers;     /* as last sent to the shard */
   int64_t prompted_at; /* since when home has wanted a report; 0 if it doesn't */
 };
 

@@ -6,11 +6,11 @@
 
 #include "op/execution/read.h"
 
-/* Rows of a listing as they are found, viewed once the page is complete. */
+/* Collects the rows of a listing, which are converted to results once the page is complete. */
 struct read_page {
   const char *op;
   uint32_t limit, count;
-  const struct execution **rows; /* limit of them */
+  const struct execution **rows; /* has space for `limit` rows */
 };
 struct read_page read_page_new(const char *op, uint32_t limit, struct arena *);
 enum ff_rc read_page_view(struct tx *, const struct read_page *, struct ff_executions *,

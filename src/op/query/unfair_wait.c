@@ -51,9 +51,9 @@ static enum ff_rc mention_shared_turns(struct tx *tx, const struct execution *x,
 /* A free slot is not held while another limit of the run is full. */
 static enum ff_rc mention_several_limits(struct tx *tx, const struct execution *x,
                                          struct ff_str *sentence) {
-  struct queue_refusal refusal;
+  struct queue_blocker refusal;
   if (tx_now(tx) - x->last_transition_at < LONG_WAIT_MS) return FF_OK;
-  TRY(queue_refusal(tx, x, &refusal));
+  TRY(queue_blocker(tx, x, &refusal));
   if (refusal.name.len && place_limits(x->place, tx_arena(tx)).count > 1)
     *sentence = arena_printf(tx_arena(tx),
                              TEXT_FMT

@@ -326,9 +326,9 @@ static enum ff_rc why_behind_others(struct inquiry *q) {
 /* It names limits or a share. */
 static enum ff_rc why_in_turn(struct inquiry *q) {
   const struct execution *x = q->x;
-  struct queue_refusal refusal;
+  struct queue_blocker refusal;
   if (x->grant_expires_at > tx_now(q->tx)) return why_granted(q);
-  TRY(queue_refusal(q->tx, x, &refusal));
+  TRY(queue_blocker(q->tx, x, &refusal));
   if (lane_is_closed(q)) return FF_OK;
   if (!refusal.name.len) return why_behind_others(q);
   int64_t until = refusal.free_at == INT64_MAX ? 0 : refusal.free_at;

@@ -45,7 +45,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   TRY(execution_load(tx, handle->execution, &read, e));
   TRY(fence_check(tx, read, &fence, FENCE_FULL, e));
   struct execution *x = tx_edit_execution(tx, read);
-  TRY(steps_begin_anew(tx, x, e));
+  TRY(steps_new_generation(tx, x, e));
   if (!a->keep_input) TRY(child_remember_input(tx, x));
   if (!a->keep_input) TRY(execution_replace_input(tx, x, a->input_payload));
   TRY(task_inherit_current(tx, read, &x, e));

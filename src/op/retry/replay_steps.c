@@ -49,7 +49,7 @@ static enum ff_rc renew_deadline(struct tx *tx, struct execution *x, struct ff_e
   return FF_OK;
 }
 
-enum ff_rc steps_begin_anew(struct tx *tx, struct execution *x, struct ff_error *e) {
+enum ff_rc steps_new_generation(struct tx *tx, struct execution *x, struct ff_error *e) {
   struct step_list steps;
   struct children open;
   if (x->open_children > OPEN_CHILDREN_MAX)
@@ -125,7 +125,7 @@ static enum ff_rc carry_out(struct tx *tx, struct execution *x, const struct ret
     const struct step *s = plan->steps.items[i];
     if (plan->fates[i] == STEP_STAYS && s->saved > last_kept) last_kept = s->saved;
     if (plan->fates[i] == STEP_STAYS) continue;
-    if (child_goes_on(s) && x->open_children) x->open_children--;
+    if (child_is_open(s) && x->open_children) x->open_children--;
     tx_note(children_add(tx, s, &open), &worst);
     tx_note(request_close_for_retry(tx, x, s), &worst);
     tx_note(step_delete(tx, x, s), &worst);
@@ -167,5 +167,5 @@ enum ff_rc replay_steps(struct tx *tx, struct execution *x, const struct retry_p
   TRY(run_stream_reset_generation(tx, x));
   TRY(exposed_values_delete(tx, x));
   x->value_count = 0;
-  return steps_begin_anew(tx, x, e);
+  return steps_new_generation(tx, x, e);
 }

@@ -1,5 +1,5 @@
 /*
- * What becomes of the steps of an execution that begins anew (replay_steps.c).
+ * Clears the steps of a run that restarts (replay_steps.c).
  */
 #ifndef OP_RETRY_REPLAY_STEPS_H
 #define OP_RETRY_REPLAY_STEPS_H
@@ -8,8 +8,8 @@
 
 /* Deletes an untracked step and its result. */
 enum ff_rc step_delete(struct tx *, struct execution *, const struct step *) MUST_USE;
-/* Another generation: no steps, no children, other effect keys, all of its time. */
-enum ff_rc steps_begin_anew(struct tx *, struct execution *, struct ff_error *) MUST_USE;
+/* Starts a new generation, with no steps or children, new effect keys and a renewed deadline. */
+enum ff_rc steps_new_generation(struct tx *, struct execution *, struct ff_error *) MUST_USE;
 /* Clears the steps that the plan doesn't keep, and restarts the duration of a deadline that hasn't passed. */
 enum ff_rc replay_steps(struct tx *, struct execution *, const struct retry_plan *,
                         struct ff_error *) MUST_USE;

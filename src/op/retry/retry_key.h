@@ -8,7 +8,7 @@
 
 /* Fails with duplicate_run if another unfinished run has the key. */
 enum ff_rc retry_check_key(struct tx *, const struct execution *, struct ff_error *) MUST_USE;
-/* Gives the key back to the run, so that the next submission finds the run instead of starting another. */
+/* Returns the key to the run, so that the next submission finds the run instead of starting another. */
 enum ff_rc retry_take_key(struct tx *, const struct execution *, struct ff_error *) MUST_USE;
 
 #endif

@@ -47,7 +47,7 @@ static const struct step *find_compensation(const struct retry_plan *p, const st
   return first;
 }
 
-/* An undo matches only its own key, so an undo without a key misses the steps of a loop. Finds a kept step whose name
+/* An undo matches only its own key, so an undo without a key misses the steps of a loop. Finds a reused step whose name
  * was declared, although no step of that name was matched. Both lists are sorted by name. */
 static const struct step *find_missed_by_key(const struct retry_plan *p) {
   for (uint32_t u = 0, i = 0; u < p->phase.undone.count; u++) {

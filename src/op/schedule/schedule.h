@@ -1,6 +1,5 @@
 /*
- * What the operations on schedules share (flowfabric/calendar.h). All times of the record are those
- * of the clock.
+ * Helpers for the operations on schedules (flowfabric/calendar.h). All times in the record are clock times.
  */
 #ifndef OP_SCHEDULE_SCHEDULE_H
 #define OP_SCHEDULE_SCHEDULE_H
@@ -9,24 +8,24 @@
 
 #include "flowfabric/calendar.h"
 
-enum { SCHEDULE_TIMES_MAX = 1000, SCHEDULE_EVENTS = 20 /* that lie together */ };
+enum { SCHEDULE_TIMES_MAX = 1000, SCHEDULE_EVENTS = 20 /* in each group */ };
 enum { SCHEDULE_LATE_MS = 60000 }; /* a time that is overdue by more than this was missed */
 
-/* ---- id.c: what follows from names and times ---- */
+/* ---- id.c: values derived from names and times ---- */
 struct schedule schedule_key(struct arena *, uint32_t partitions, struct ff_str namespace_,
                              struct ff_str name);
-/* One for each time: a run that there is already is never made again. */
+/* Each time has one ID, so an existing run is never created again. */
 struct uuid schedule_run_id(const struct schedule *, int64_t at);
-/* When the run of that time starts: up to jitter_ms later, the same everywhere. */
+/* When the run for that time starts: up to jitter_ms later. Every engine computes the same value. */
 int64_t schedule_due_at(const struct schedule *, int64_t at);
 
-/* A time of the record as answers tell it; none stays none. */
+/* Converts a time of the record for use in a result. 0 stays 0. */
 static inline int64_t schedule_shown(const struct tx *tx, int64_t at) {
   return at ? tx_from_clock(tx, at) : 0;
 }
 
 /* ---- schedule.c ---- */
-/* The first two members of the arguments behind `size` are namespace and name. prep is the key. */
+/* The arguments must begin with the fields size, namespace and name. `prep` receives the key. */
 enum ff_rc schedule_prepare(const struct op_config *, const void *args, void *prep, struct arena *,
                             struct ff_error *) MUST_USE;
 enum ff_rc schedule_check_name(struct ff_str namespace_, struct ff_str name,
@@ -44,14 +43,14 @@ static inline enum index_id schedule_static_index(const struct tx *tx) {
 /* invalid_input if the schedule exists and a task's definition declares it. */
 enum ff_rc schedule_check_undeclared(const struct schedule *, struct ff_error *) MUST_USE;
 
-/* Its run goes on; *run is NULL when it does not. */
+/* Sets *run to the schedule's unfinished run, or to NULL. */
 enum ff_rc schedule_running(struct tx *, const struct schedule *,
                             const struct execution **run) MUST_USE;
-/* Whether others wait for the run to end. */
+/* Whether other times are waiting for the run to finish. */
 static inline bool schedule_has_more(const struct schedule *s) {
   return text_nonempty(s->waiting) || s->backfill_from;
 }
-/* The end of this run is the turn of those that wait: it will say so. */
+/* Marks the run, so that the schedule becomes due when the run finishes. */
 void schedule_await(struct schedule *, struct execution *run);
 /* Moves the unfinished run of a declared schedule to its task's new queue, if the task has workers only there. A run
  * that is executing stays, and so does a run in a paused queue. *run may be replaced. */
@@ -73,17 +72,17 @@ static inline bool schedule_can_return(const struct schedule *s, int64_t now) {
 }
 /* Call before a withdrawn schedule is defined again. It keeps its state only if it is the same and can return. */
 void schedule_reinstate(struct schedule *, bool is_same, int64_t first_at, int64_t now);
-/* When it is looked at next, by next_at, its pause and what waits. */
+/* Computes due_at from next_at, the pause state and the waiting times. */
 void schedule_settle(struct schedule *, bool running, int64_t now);
 
-/* What the end of an execution means for a schedule that has more to run. */
+/* Called when a run finishes. Makes its schedule due if times are waiting for that run. */
 enum ff_rc schedule_run_ended(struct tx *, struct execution *) MUST_USE;
 
-/* ---- times that wait: numbers with a comma between ---- */
+/* ---- waiting times, stored as comma-separated numbers ---- */
 uint32_t waiting_count(struct ff_str waiting);
 struct ff_str waiting_add(struct arena *, struct ff_str waiting, const int64_t *times,
                           uint32_t count);
-/* Up to `max` of the first; answers how many. */
+/* Reads the first times, up to `max`, and returns their number. */
 uint32_t waiting_read(struct ff_str waiting, int64_t *times, uint32_t max);
 /* Without the first `count`; absent when none is left. */
 struct ff_str waiting_drop(struct ff_str waiting, uint32_t count);

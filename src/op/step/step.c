@@ -133,7 +133,7 @@ static unsigned metric_of(enum ff_step_state state) {
 void step_end(struct tx *tx, struct execution *x, struct step *s, enum ff_step_state state) {
   if (state != FF_step_state_withdrawn)
     tx_count(tx, METRIC_step_outcome, x->lane_id, metric_of(state), 1);
-  if (child_goes_on(s) && x->open_children) x->open_children--; /* also if save_step ends it */
+  if (child_is_open(s) && x->open_children) x->open_children--; /* also if save_step ends it */
   s->state = (uint8_t)state;
   s->saved = ++x->steps_saved;
   s->ended_at = tx_now(tx);
@@ -340,6 +340,6 @@ static enum ff_rc fail_run(struct tx *tx, const void *args, const void *prep, vo
 const struct op_code op_code_fail_step = {sizeof(struct fail_prep), fail_prepare,
                                           declare_prepared_execution, fail_run};
 
-bool child_goes_on(const struct step *s) {
+bool child_is_open(const struct step *s) {
   return !uuid_is_nil(s->child_id) && s->state == FF_step_state_waiting;
 }

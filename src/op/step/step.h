@@ -1,5 +1,5 @@
 /*
- * What the operations on steps share (flowfabric/step.h).
+ * Helpers for the operations on steps (flowfabric/step.h).
  */
 #ifndef OP_STEP_STEP_H
 #define OP_STEP_STEP_H
@@ -14,20 +14,20 @@ enum {
   STEPS_MAX = FF_STEPS_MAX
 };
 #define STEP_BYTES_MAX (64u << 20) /* results of all steps of an execution */
-#define STEP_INLINE_BYTES 65536   /* larger results are records of their own */
+#define STEP_INLINE_BYTES 65536   /* larger results get a separate record */
 #define STEP_CHARGE_PREFIX "charge " /* of the name of a charge (op/command/charge.c) */
 
 enum ff_rc step_check_name(struct ff_str name, struct ff_str key, struct ff_error *) MUST_USE;
-/* Of the present generation; never with an absent text. */
+/* The key of a step in the current generation. An absent `key` becomes an empty string. */
 struct step step_key_of(const struct execution *, struct ff_str name, struct ff_str key);
-/* Without a result that is a record of its own. */
+/* Omits a result that is stored in a separate record. */
 void step_view(const struct step *, struct ff_step *);
 
-/* Whether a claim has anything to tell of steps, and what it brings of them (kept_steps.c). */
+/* Whether a claim has any step state to return, and that state (kept_steps.c). */
 bool steps_are_kept(const struct execution *);
 enum ff_rc steps_bring(struct tx *, const struct execution *, struct ff_kept_steps *) MUST_USE;
-/* Who wakes an execution loads its steps, when they are few, in the round in which it needs one of them: the claim that
- * waits for it runs in the same batch and reads them all. */
+/* Prefetches the steps of a run that is being woken, if there are few. A waiting claim runs in the
+ * same batch and reads all of them. */
 enum ff_rc steps_foresee(struct tx *, const struct execution *) MUST_USE;
 
 /* A worker's call on one of its steps. */
@@ -35,14 +35,14 @@ struct step_call {
   struct tx *tx;
   const struct handle_body *handle;
   const struct execution *read;
-  struct execution *x;       /* being written, with a longer lease */
+  struct execution *x;       /* the staged run, with its lease extended */
   const struct step *stored; /* NULL = there is none */
-  struct step *step;         /* being written; NULL = it has ended */
+  struct step *step;         /* the staged step; NULL if it has already finished */
   bool lease_lost;           /* the caller has allowed a lost lease, so it is neither checked nor extended */
 };
 enum ff_rc step_call_prepare(const struct op_config *, const struct ff_handle *, struct ff_str name,
                              struct ff_str key, void *prep, struct ff_error *) MUST_USE;
-/* Everything that is read is read before step_call_write. */
+/* Do all reads before step_call_write. */
 enum ff_rc step_call_read(struct step_call *, struct ff_str name, struct ff_str key,
                           struct ff_error *) MUST_USE;
 void step_call_write(struct step_call *, struct ff_str name, struct ff_str key, uint64_t behind,
@@ -52,9 +52,9 @@ void step_call_write(struct step_call *, struct ff_str name, struct ff_str key, 
 enum ff_rc step_call_save(struct step_call *, struct ff_bytes result,
                           struct ff_str encoding) MUST_USE;
 
-/* The step is over, and stays so. */
+/* Gives the step its final state. */
 void step_end(struct tx *, struct execution *, struct step *, enum ff_step_state);
-/* Up to 64 KiB ride in the step. */
+/* A result of up to 64 KiB is stored inline in the step. */
 void step_put_result(struct tx *, struct execution *, struct step *, struct ff_bytes result,
                      struct ff_str encoding);
 
@@ -66,7 +66,7 @@ static inline uint32_t retry_max_attempts(const struct retry_policy *retry) {
 
 /* The step that an execution waits in; NULL = none. */
 enum ff_rc step_awaited(struct tx *, const struct execution *, const struct step **) MUST_USE;
-/* Its time is over: says so in the commit that lets the execution go on. */
+/* Records that the wait has elapsed, in the commit that resumes the run. */
 enum ff_rc step_wait_over(struct tx *, struct execution *, const struct step *) MUST_USE;
 /* Finishes a sleep, or times out a wait for a signal. */
 enum ff_rc step_time_is_over(struct tx *, struct execution *, struct step *) MUST_USE;
@@ -78,16 +78,16 @@ enum ff_rc step_find_mail(struct tx *, const struct execution *, struct ff_str s
 /* Rejects a late answer, which the next question would drop (KS-8). */
 enum ff_rc step_reject_late_answer(struct tx *, const struct execution *, struct ff_str signal,
                                    struct ff_error *) MUST_USE;
-/* Removes the signals that no step has taken: those of a name or, when it is absent, all. */
+/* Deletes the unread signals with that name, or all unread signals if the name is absent. */
 enum ff_rc step_drop_mail(struct tx *, struct execution *, struct ff_str name) MUST_USE;
-/* The execution does not wait any more, and the wait is not over: nobody is asked until it waits again. */
+/* The run stops waiting although the wait is unfinished. Its question is hidden until the run waits again. */
 void step_forget_wait(struct tx *, struct execution *, const struct step *);
-/* Something has happened that may end another wait than the one the execution was given back in. */
+/* Wakes a run with several waits, after an event that may end a wait other than the one in which it was suspended. */
 void step_wake_any(struct tx *, struct execution *);
-/* A signal that came: the step has it. */
+/* Completes the step with a signal. */
 enum ff_rc step_take(struct tx *, struct execution *, struct step *, const struct mail *) MUST_USE;
 
 /* Whether the step is a child that counts as open. */
-bool child_goes_on(const struct step *);
+bool child_is_open(const struct step *);
 
 #endif

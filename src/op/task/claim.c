@@ -172,7 +172,7 @@ static enum ff_rc check_holds(struct task_claim *c, const struct registered_task
   return x->outdated_definitions.len ? check_handler(c, task, x, verdict) : FF_OK;
 }
 
-enum ff_rc task_claim_judge(struct task_claim *c, const struct execution *x,
+enum ff_rc task_claim_check(struct task_claim *c, const struct execution *x,
                             enum task_verdict *verdict) {
   const struct registered_task *task;
   *verdict = TASK_TAKE;

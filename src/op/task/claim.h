@@ -23,7 +23,7 @@ struct task_claim {
   const struct declined_run *declined;
   struct claim_batch *batches;
   uint32_t batch_room;       /* free places in all of them */
-  uint32_t capacity;         /* of a batch for the run that was judged last; 0 = it joins none */
+  uint32_t capacity;         /* of a batch for the run that was checked last; 0 = it joins none */
   struct claim_batch *joins; /* the batch of that run; NULL = a new one, until task_claim_take */
   struct roster roster;      /* loaded when it is first needed */
 };
@@ -35,11 +35,11 @@ enum task_verdict {
 };
 
 void task_claim_declare(struct declare *, struct ff_strs kinds);
-/* Requests what task_claim_judge will read for this run. */
+/* Requests what task_claim_check will read for this run. */
 void task_claim_prefetch(struct tx *, const struct execution *);
-enum ff_rc task_claim_judge(struct task_claim *, const struct execution *,
+enum ff_rc task_claim_check(struct task_claim *, const struct execution *,
                             enum task_verdict *) MUST_USE;
-/* The run that was judged last is claimed. Returns its batch, or NULL. */
+/* The run that was checked last is claimed. Returns its batch, or NULL. */
 const struct claim_batch *task_claim_take(struct task_claim *, const struct execution *);
 /* Whether the claim has a batch of this task that is not full yet. */
 bool task_claim_fills_batch(const struct task_claim *, struct ff_str task);

@@ -34,7 +34,7 @@ enum ff_rc hold_for_key(struct tx *, struct execution *leased, struct ff_str key
 struct ff_str hold_missing_key(const struct execution *);
 
 enum ff_rc hold_park(struct tx *, const struct execution *read) MUST_USE;
-/* Has the parked runs of the task looked at again. */
+/* Schedules a check of the task's parked runs. */
 enum ff_rc hold_recheck(struct tx *, struct ff_str task) MUST_USE;
 /* The same for every task whose queue this is. */
 enum ff_rc hold_recheck_lane(struct tx *, const struct lane *) MUST_USE;

@@ -1,5 +1,5 @@
 /*
- * Connections: errors, the newest primary, the schema that is stored there, and who else is at work.
+ * Connections: errors, choosing the primary, checking the schema, and finding other engines.
  */
 #ifndef STORE_POSTGRES_CONNECTION_H
 #define STORE_POSTGRES_CONNECTION_H
@@ -21,9 +21,9 @@ bool postgres_state_is(const PGresult *r, const char *sqlstate);
 enum ff_rc postgres_error(const struct postgres_store *s, const PGconn *conn, const PGresult *r,
                           const char *doing, struct ff_error *e);
 enum store_failure postgres_classify(const struct ff_error *e);
-/* Does the message of a connection that failed hold an answer of the server's? */
+/* Whether the message of a failed connection contains a response from the server. */
 bool postgres_server_said(const char *message);
-/* A race was lost, not a fault: a version that moved, a key that exists, a deadlock. */
+/* Whether the error is a lost race: a changed version, a duplicate key or a deadlock. */
 bool postgres_is_conflict(const PGresult *r);
 
 /* ---- query.c ---- */
@@ -50,7 +50,7 @@ enum ff_rc postgres_log_in(struct postgres_store *s, const char *const *override
 /* Records in the connection's link which server and backend it has reached. */
 enum ff_rc postgres_identify(struct postgres_store *s, PGconn *conn, int64_t timeout_ms,
                              struct ff_error *e) MUST_USE;
-/* A connection with every setting made, whichever primary answers; *out is NULL on errors. */
+/* A fully configured connection to whichever primary responds. *out is NULL on errors. */
 enum ff_rc postgres_connect_with(struct postgres_store *s, const char *const *overrides,
                                  PGconn **out, struct ff_error *e) MUST_USE;
 /* Appends a SELECT that applies our settings to the session or, if it is pooled, to the transaction. */
@@ -59,11 +59,11 @@ void postgres_settings_sql(const struct postgres_store *s, const PGconn *conn, s
  * where our settings apply only to a transaction that `sql` opens with "BEGIN;". */
 enum ff_rc postgres_run(struct postgres_store *s, PGconn *conn, const char *sql, const char *doing,
                         PGresult **out, struct ff_error *e) MUST_USE;
-/* Is the connection still there, as far as can be told without sending? */
+/* Whether the connection appears to be open. Sends nothing. */
 bool postgres_alive(PGconn *conn);
 
 /* ---- primary.c ---- */
-/* A connection to the newest primary; none to one that a fail-over has left behind. */
+/* Connects to the newest primary. Rejects a primary that a failover has replaced. */
 enum ff_rc postgres_connect(struct postgres_store *s, PGconn **out, struct ff_error *e) MUST_USE;
 /* Makes the store replace `conn` and all connections of the same age before their next use. */
 void postgres_retire_connections(struct postgres_store *s, const PGconn *conn);
@@ -71,22 +71,23 @@ void postgres_retire_connections(struct postgres_store *s, const PGconn *conn);
 bool postgres_is_retired(const struct postgres_store *s, const PGconn *conn);
 /* The same for the connection of a session. */
 bool postgres_is_left(const struct postgres_session *c);
-/* After a commit; and once a session is connected again: are the last commits of all still there? */
+/* Records each writer's last commit, and checks after a reconnect that those commits still exist. */
 void postgres_wrote(struct postgres_session *c, const struct store_group *g);
 void postgres_writes_no_more(struct postgres_session *c);
-void postgres_look_for_losses(struct postgres_session *c);
+void postgres_check_lost_writes(struct postgres_session *c);
 
 /* ---- lost_ids.c ---- */
 /* Keeps new events from reusing lost IDs that this engine's subscribers have already passed. */
 void postgres_skip_lost_event_ids(struct postgres_session *c);
 
 /* ---- server.c ---- */
-/* What the server is and promises: version, encoding, durability. Fills the traits. */
-enum ff_rc postgres_look(struct postgres_store *s, PGconn *conn, struct ff_error *e) MUST_USE;
+/* Checks the server's version, encoding and durability, and fills in the traits. */
+enum ff_rc postgres_check_server(struct postgres_store *s, PGconn *conn,
+                                 struct ff_error *e) MUST_USE;
 enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_error *e);
 
-/* ---- presence.c: who is at work here ---- */
-/* Tells others that an engine writes here, as long as the connection lasts. */
+/* ---- presence.c: which engines are connected ---- */
+/* Announces this engine as a writer, for as long as the connection lasts. */
 enum ff_rc postgres_enter(struct postgres_store *s, PGconn *conn, struct ff_error *e) MUST_USE;
 /* Appends a condition that does so, for one transaction if `pooled`. It is false while the store is being copied. */
 void postgres_enter_sql(const struct postgres_store *s, bool pooled, struct buffer *out);
@@ -121,10 +122,10 @@ enum ff_rc postgres_detect_pooler(struct postgres_store *s, PGconn *conn,
 uint64_t postgres_schema_fingerprint(const char *schema);
 enum ff_rc postgres_schema_migrate(struct postgres_store *s, PGconn *conn, bool *applied,
                                    struct ff_error *e) MUST_USE;
-/* Refuses to go on where this program cannot work on the stored schema as it is. */
+/* Fails if this program can't use the stored schema as it is. */
 enum ff_rc postgres_schema_check(struct postgres_store *s, PGconn *conn,
                                  struct ff_error *e) MUST_USE;
-/* The same, by what a transaction has read of it: usually that has not changed. */
+/* The same, from the format and fingerprint that a transaction has read, which are usually unchanged. */
 enum ff_rc postgres_schema_compare(struct postgres_store *s, PGconn *conn, int64_t format,
                                    uint64_t fingerprint, struct ff_error *e) MUST_USE;
 enum ff_rc postgres_types_load(struct postgres_session *c, struct ff_error *e) MUST_USE;

@@ -150,7 +150,7 @@ static void fill(struct fetch *f, uint32_t from, uint32_t to, bool first, bool l
   struct postgres_store *s = c->store;
   postgres_pipe_begin(c);
   bool opens = c->writer && (!c->in_transaction || f->anew);
-  if (f->anew) postgres_held_anew(c, f->queues);
+  if (f->anew) postgres_held_restart(c, f->queues);
   else if (opens) (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_BEGIN), NULL, 0);
   f->queues_entry = UINT32_MAX;
   if (f->queues && !f->anew && (opens || !c->queues)) lock_queues(f, opens);

@@ -1,5 +1,5 @@
 /*
- * Which columns a record has, and which of them travel in which statement.
+ * The columns of each kind of record, and which of them each statement sends.
  */
 #ifndef STORE_POSTGRES_LAYOUT_H
 #define STORE_POSTGRES_LAYOUT_H
@@ -13,26 +13,25 @@ static inline bool postgres_shape_changes(enum postgres_shape_id s) { return s =
 struct postgres_shape {
   uint16_t count; /* 0: this kind has no such shape */
   bool cold;
-  const struct field *fields[POSTGRES_HOT_MAX]; /* keys first; a log's key is the store's */
+  const struct field *fields[POSTGRES_HOT_MAX]; /* keys first; the store assigns a log's key */
 };
 struct postgres_layout {
   uint16_t hot_count;
-  unsigned since; /* the format that brought its newest field */
-  bool log;   /* append-only: no version, its key is the store's */
-  bool locks; /* rows of this kind change: writers lock what they load */
+  unsigned since; /* the format that added its newest field */
+  bool log;   /* append-only: it has no version, and the store assigns its key */
+  bool locks; /* rows of this kind can change, so writers lock them when they load them */
   const struct field *hot[POSTGRES_HOT_MAX]; /* keys first */
-  uint64_t fresh; /* bits of those that an execution has which nobody has claimed yet */
+  uint64_t fresh; /* bits of the columns that an execution uses before its first claim */
   uint64_t fixed, change_times, worker_instance; /* bits of the columns that columns.c treats specially */
   uint8_t column_of_field[UINT8_MAX];            /* the position in `hot`, or POSTGRES_HOT_MAX if it is cold */
   struct postgres_shape shapes[POSTGRES_TYPES];
   const void *blank; /* a record with every field at its default */
 };
 const struct postgres_layout *postgres_layout(enum record_kind kind);
-extern const char *const postgres_shape_types[POSTGRES_TYPES]; /* what ends the names of their types */
+extern const char *const postgres_shape_types[POSTGRES_TYPES]; /* the suffixes of the type names */
 void postgres_type_name(enum record_kind kind, unsigned type, char out[POSTGRES_NAME_MAX + 1]);
-/* Every step of an execution moves it in some index, and a row that moves in one gets new entries in
- * all indexes of its table. Those over what never changes are therefore on a table of their own,
- * `execution_fixed`, written once. */
+/* Every state change of an execution moves it in some index, and PostgreSQL then adds entries to all indexes of the
+ * table. Indexes on immutable fields are therefore on a separate table, `execution_fixed`, which is written once. */
 #define POSTGRES_ASIDE_KIND RECORD_KIND_execution
 bool postgres_index_is_aside(enum index_id index);
 bool postgres_field_is_aside(const struct field *f);

@@ -155,7 +155,7 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   atomic_store(&s->looked_us, clock_monotonic_us());
   s->hints = hints_new(&s->base, &postgres_hints_link, s->target.shown, s->target.schema);
   rc = postgres_connect(s, &s->spare, e);
-  if (!rc) rc = postgres_look(s, s->spare, e);
+  if (!rc) rc = postgres_check_server(s, s->spare, e);
   if (rc) close_store(&s->base);
   else *out = &s->base;
   return rc;

@@ -1,5 +1,5 @@
 /*
- * The calls of the store.
+ * The entry points of the PostgreSQL store.
  */
 #ifndef STORE_POSTGRES_POSTGRES_H
 #define STORE_POSTGRES_POSTGRES_H
@@ -9,7 +9,7 @@
 /* ---- vacuum.c ---- */
 void postgres_vacuum_init(struct postgres_vacuum *v);
 void postgres_vacuum_fini(struct postgres_vacuum *v); /* waits for its thread */
-/* So many executions were changed. Any thread. */
+/* Counts changed executions. Thread-safe. */
 void postgres_vacuum_note(struct postgres_store *s, uint32_t changes);
 
 /* ---- the entries of the vtable ---- */

@@ -240,7 +240,7 @@ static void report_if_lost(struct postgres_session *c, const struct postgres_wro
 }
 
 /* A writer's commits are sequential, so if any of them is lost, the last one is too. */
-void postgres_look_for_losses(struct postgres_session *c) {
+void postgres_check_lost_writes(struct postgres_session *c) {
   struct postgres_store *s = c->store;
   struct postgres_wrote old[POSTGRES_WROTE_MAX];
   size_t count = 0;

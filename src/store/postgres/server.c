@@ -56,7 +56,7 @@ static enum ff_rc check_durability(struct postgres_store *s, const PGresult *r,
   return missing ? demand_consent(s, missing, e) : FF_OK;
 }
 
-enum ff_rc postgres_look(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
+enum ff_rc postgres_check_server(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
   const char *encoding = PQparameterStatus(conn, "server_encoding");
   if (!encoding || strcmp(encoding, "UTF8") != 0)
     return error_set(e, FF_CODE_config,

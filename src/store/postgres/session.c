@@ -82,7 +82,7 @@ static enum ff_rc connect_session(struct postgres_session *c, struct ff_error *e
   PQsetNoticeReceiver(c->conn, handle_notice, c);
   if (c->writer) postgres_presence_renew(c->store, c->conn);
   postgres_skip_lost_event_ids(c);
-  postgres_look_for_losses(c);
+  postgres_check_lost_writes(c);
   c->reconnected = true;
   return FF_OK;
 }

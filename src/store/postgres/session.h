@@ -1,6 +1,6 @@
 /*
- * What a session sends: rows as parameters, statements as one pipeline, over a connection that is made again when it
- * is lost.
+ * A session encodes rows as parameters and sends its statements as one pipeline. It reconnects if its connection is
+ * lost.
  */
 #ifndef STORE_POSTGRES_SESSION_H
 #define STORE_POSTGRES_SESSION_H
@@ -56,7 +56,7 @@ bool postgres_await(struct postgres_session *c, bool writing, uint32_t *extensio
 
 /* ---- pipe.c ---- */
 void postgres_pipe_begin(struct postgres_session *c);
-/* Queues a statement, prepared on the way when it is not; answers its entry. */
+/* Queues a statement, preparing it first if necessary, and returns its entry. */
 uint32_t postgres_pipe_add(struct postgres_session *c, unsigned statement,
                            const struct postgres_param *params, int param_count);
 /* Returns the number of the statement that these bytes identify, or 0 if its family has no free slot. */
@@ -68,7 +68,7 @@ uint32_t postgres_pipe_add_variant(struct postgres_session *c, unsigned statemen
 /* Queues SQL that is built at run time. Without a pooler, a session prepares its first few distinct statements. */
 uint32_t postgres_pipe_add_text(struct postgres_session *c, const char *sql,
                                 const struct postgres_param *params, int param_count);
-/* Sends everything and gathers the results. False: look at pipe.failed and pipe.lost. */
+/* Sends the pipeline and collects the results. If it returns false, check pipe.failed and pipe.lost. */
 bool postgres_pipe_run(struct postgres_session *c);
 void postgres_pipe_clear(struct postgres_session *c);
 const PGresult *postgres_pipe_result(const struct postgres_session *c, uint32_t entry);
@@ -84,13 +84,13 @@ void postgres_pipe_named(struct postgres_session *c, enum postgres_kind_statemen
                          enum record_kind kind, const struct postgres_named *rows, uint32_t count);
 
 /* ---- session.c ---- */
-/* Connects the session again when it is not; waits for its turn after failures (at most a second). */
+/* Reconnects the session if necessary, with a backoff of up to a second after failures. */
 enum ff_rc postgres_session_ready(struct postgres_session *c, struct ff_error *e) MUST_USE;
 bool postgres_is_replica(const struct postgres_session *c);
 void postgres_session_drop(struct postgres_session *c);
-/* What a failed statement says about the session; looked at when its transaction ends. */
+/* Notes a timeout or read-only error, which is handled when the transaction ends. */
 void postgres_session_failed(struct postgres_session *c, const PGresult *r);
-/* Throws out who holds locks here and has stopped in the middle of what it was sending. */
+/* Terminates clients that hold locks in this schema and have stalled in the middle of a pipeline. */
 void postgres_free_locks(struct postgres_session *c);
 void postgres_free_forgotten(struct postgres_session *c);
 /* Ends the transaction, if any, without writing. */

@@ -1,5 +1,5 @@
 /*
- * The SQL that the store speaks: names, declarations and statements, of which each has a number.
+ * The store's SQL: identifiers, DDL and numbered statements.
  */
 #ifndef STORE_POSTGRES_SQL_H
 #define STORE_POSTGRES_SQL_H
@@ -17,16 +17,16 @@ void postgres_table(struct buffer *out, const char *schema, const char *name, co
 /* The columns of a SELECT, each with `alias`. */
 void postgres_columns(struct buffer *out, enum record_kind kind, const char *alias);
 const char *postgres_type(const struct field *f);
-/* What a column holds when its field says nothing: NULL, or this literal. */
+/* The value of a column whose field is unset: NULL, or this literal. */
 bool postgres_default_is_null(const struct field *f);
 void postgres_default(struct buffer *out, const struct field *f);
 /* A function's argument that names the sequence of event ids. */
 void postgres_event_sequence(const char *schema, struct buffer *out);
 void postgres_sequence(const char *schema, const char *sequence, struct buffer *out);
-/* Keys of advisory locks: writers of events, engines, who migrates. */
+/* The key of an advisory lock, such as those for event writers, engines and migrations. */
 int64_t postgres_lock_key(const char *schema, const char *what);
 
-/* ---- horizon.c: up to where the event log may be read ---- */
+/* ---- horizon.c: how far the event log is safe to read ---- */
 /* The function event_horizon. */
 void postgres_horizon_ddl(const char *schema, struct buffer *out);
 /* The SELECT that a writer runs before it draws ids. */
@@ -47,15 +47,15 @@ void postgres_tag_events_source(const char *schema, struct buffer *out);
 /* A restore keeps the fingerprint, but gives the table meta a new OID. */
 #define POSTGRES_SCHEMA_IDENTITY "(fingerprint#meta.tableoid::int8)"
 #define POSTGRES_ROW_CHANGED "another transaction changed the same row"
-#define POSTGRES_GUESS_MS 2000 /* a guess of the time may be so far behind when it is proven */
+#define POSTGRES_GUESS_MS 2000 /* how far an estimated time may lag when the commit checks it */
 enum postgres_kind_statement {
   POSTGRES_GET,
   POSTGRES_GET_LOCK,
-  POSTGRES_GET_FREE, /* locks, too, but leaves out what others have locked */
-  POSTGRES_COUNT,    /* how many there are, whoever has locked them */
+  POSTGRES_GET_FREE, /* also locks, but skips rows that are already locked */
+  POSTGRES_COUNT,    /* counts the rows, including locked ones */
   POSTGRES_DELETE,
   POSTGRES_PROVE,
-  POSTGRES_PROVE_FREE, /* the same, and that nobody else has locked them */
+  POSTGRES_PROVE_FREE, /* the same, and checks that no other transaction has locked them */
   POSTGRES_PROVE_ABSENT,
   POSTGRES_WRITE, /* an INSERT or UPDATE for each shape */
   POSTGRES_WRITE_LAST = POSTGRES_WRITE + POSTGRES_TYPES - 1,
@@ -65,7 +65,7 @@ enum postgres_scan_statement { /* bits */
   POSTGRES_SCAN_AFTER = 1,
   POSTGRES_SCAN_LOCK = 2,
   POSTGRES_SCAN_BACKWARDS = 4, /* never locks */
-  POSTGRES_SCAN_MANY = 6,      /* of several prefixes, each row behind the number of its own; nothing else */
+  POSTGRES_SCAN_MANY = 6,      /* a value, not bits: scans several prefixes, and numbers each row's prefix */
   POSTGRES_SCAN_PROVE_EMPTY,   /* a value of its own too: fails if the range has a row */
   POSTGRES_SCAN_MANY_LOCKED,   /* POSTGRES_SCAN_MANY for a claim */
   POSTGRES_SCAN_STATEMENTS
@@ -74,14 +74,14 @@ enum postgres_fixed_statement {
   POSTGRES_BEGIN,
   POSTGRES_BEGIN_READ,
   POSTGRES_LOCK_QUEUES, /* held.c; waits */
-  POSTGRES_TRY_QUEUES,  /* the same, now or not at all */
+  POSTGRES_TRY_QUEUES,  /* the same, without waiting */
   POSTGRES_COMMIT,
-  POSTGRES_REPLICATED, /* the COMMIT behind it waits for the standbys, though nothing is written */
+  POSTGRES_REPLICATED, /* makes the next COMMIT wait for the standbys, even without writes */
   POSTGRES_ROLLBACK,
   POSTGRES_SAVEPOINT,
   POSTGRES_ROLLBACK_TO,
   POSTGRES_CLOCK,
-  POSTGRES_CLOCK_CHECK, /* the clock and which schema this is */
+  POSTGRES_CLOCK_CHECK, /* reads the clock and the schema's identity */
   POSTGRES_VALID_UNTIL,
   POSTGRES_PROVE_CACHE, /* guard_sql.c */
   POSTGRES_LIST_LINES, /* these five: lines_sql.c */
@@ -89,7 +89,7 @@ enum postgres_fixed_statement {
   POSTGRES_LIST_FORMAT9_LINES,
   POSTGRES_PROVE_NO_LINES,
   POSTGRES_PROVE_NO_FORMAT9_LINES,
-  POSTGRES_CHANGED, /* one more change of what is counted */
+  POSTGRES_CHANGED, /* increments the change counter */
   POSTGRES_SUBTREES, /* up to POSTGRES_MERGE: admission_sql.c */
   POSTGRES_SUBTREES_RESERVING,
   POSTGRES_RESERVE,
@@ -108,7 +108,7 @@ enum postgres_fixed_statement {
   POSTGRES_LOG_TRIM,
   POSTGRES_LOG_DELETE,
   POSTGRES_LOG_RESTORE,
-  POSTGRES_LOG_RESUME, /* ids go on behind those that were restored */
+  POSTGRES_LOG_RESUME, /* makes IDs continue after the restored ones */
   POSTGRES_FIXED_STATEMENTS
 };
 /* A statement's number. */
@@ -145,9 +145,9 @@ void postgres_else_conflict(const char *schema, const char *reason, struct buffe
 void postgres_deadline_sql(const char *schema, unsigned param, struct buffer *out);
 /* Selects the first row of the range whose prefix is k.p1, k.p2 and so on, without any columns. */
 void postgres_range_head_sql(const char *schema, unsigned index, struct buffer *out);
-/* The columns that fresh ones have, and one with all others: NULL when these are at their defaults. */
+/* The columns of unclaimed runs, and one column with all others, which is NULL if they are at their defaults. */
 void postgres_fresh_columns(struct buffer *out, enum record_kind kind, const char *alias);
-/* Rows of the table aside that are missing: a schema of an older program had none. */
+/* Inserts the missing rows of execution_fixed, which older schemas lack. */
 void postgres_fill_aside(const char *schema, struct buffer *out);
 
 /* ---- admission_sql.c ---- */

@@ -21,7 +21,7 @@
 #include <stdatomic.h>
 
 struct postgres_vacuum {
-  pthread_mutex_t lock; /* guards what follows but `changes` */
+  pthread_mutex_t lock; /* guards the fields below, except `changes` */
   pthread_cond_t wake;
   pthread_t thread;
   bool started, stop;
@@ -118,12 +118,12 @@ struct postgres_store {
   void *clock_user;
   bool dev_mode;
   uint64_t fingerprint;         /* of the schema this program declares */
-  _Atomic int64_t accepted_format; /* of what is stored, when it was last found fit */
+  _Atomic int64_t accepted_format; /* of the stored schema, when it was last accepted */
   _Atomic uint64_t accepted_fingerprint; /* XORed with meta_oid */
   _Atomic int64_t meta_oid;              /* of the table meta; 0 until a schema is accepted */
-  bool upgrades;                /* it has the word */
+  bool upgrades;                /* an upgrade was explicitly requested */
   pthread_mutex_t spare_lock;
-  PGconn *spare;                /* the connection that opening made, for the first session */
+  PGconn *spare;                /* the connection from opening the store, for the first session */
   PGconn *guard;                /* keeps engines out (others) */
   bool visitor;
   atomic_bool running; /* an engine's writer has connected and found no marks */
@@ -133,11 +133,11 @@ struct postgres_store {
   _Atomic int64_t changes; /* the last count seen; -1 = none */
   struct server_clock clock;
   atomic_bool has_written;   /* since it was opened */
-  _Atomic int64_t looked_us; /* for forgotten locks, monotonic */
+  _Atomic int64_t looked_us; /* monotonic: the last check for abandoned locks */
   _Atomic int64_t freed_us; /* when locks were last freed for a reader of the log, monotonic */
   pthread_mutex_t turn_lock;
   pthread_cond_t turn_ended;
-  struct postgres_session *applying; /* those that rest on guesses of executions */
+  struct postgres_session *applying; /* the sessions that are committing with cached executions */
   _Atomic int64_t early_from_us, early_until_us; /* monotonic: when prefetches reserve runs (early_reserve.c) */
   _Atomic uint32_t early_waste;                  /* rises with unused early reservations, and falls with used ones */
   struct postgres_tree tree;
@@ -150,7 +150,7 @@ struct postgres_store {
   struct arena database_ids; /* clusters_lock; another thread may still read an earlier one */
   _Atomic uint32_t history;     /* incremented by each failover, and when the cluster or schema is replaced */
   _Atomic uint32_t epoch;       /* incremented to replace all connections */
-  _Atomic uint32_t lost_before; /* the history before which losses were last told of */
+  _Atomic uint32_t lost_before; /* the history in which lost writes were last reported */
   _Atomic int64_t hosts_looked_us; /* when every host was last asked for its timeline, monotonic */
   _Atomic uint64_t log_read_to; /* the highest event ID that this engine has put in a cursor */
   _Atomic uint64_t log_lost_after, log_lost_to; /* the IDs that it last skipped (lost_ids.c) */
@@ -166,7 +166,7 @@ struct postgres_entry {
   uint16_t statement;
   bool prepare;
   bool prologue;    /* added by the pipe at the start of a pooled transaction */
-  PGresult *result; /* NULL: none came */
+  PGresult *result; /* NULL if none arrived */
 };
 /* Statements sent together, and their results. */
 struct postgres_pipe {
@@ -179,48 +179,48 @@ struct postgres_pipe {
   bool is_implicit;    /* a commit without BEGIN, which takes effect at the end of the pipeline */
   bool sent;       /* something may have reached the server */
   bool lost;       /* the connection broke meanwhile */
-  bool too_large;  /* a parameter no server takes; nothing of it was sent */
+  bool too_large;  /* a parameter exceeds the server's limit, and was not sent */
 };
 
 struct postgres_session {
   struct postgres_store *store; /* first (store.h) */
   bool writer;
-  PGconn *conn; /* NULL: lost, made again by the next fetch */
+  PGconn *conn; /* NULL if lost; the next fetch reconnects */
   bool in_transaction;
-  bool blocked; /* a statement took too long: perhaps for a lock that a stopped process holds */
-  bool frozen;  /* a write was refused: only reading is allowed for now */
+  bool blocked; /* a statement timed out, perhaps on a lock that a stalled process holds */
+  bool frozen;  /* a write was rejected because the session is read-only */
   bool unreplicated;  /* a commit was cancelled while it waited for a standby */
   bool reconnected;   /* the connection was opened for the current transaction */
-  bool doomed; /* locks of this transaction were lost on the way: its apply is a conflict */
-  bool queues;        /* it has the lock of the queues */
-  struct buffer held; /* what this transaction of a recaller has locked (held.c) */
+  bool doomed; /* the transaction has lost its locks, so its apply reports a conflict */
+  bool queues;        /* it holds the lock on the admission tree */
+  struct buffer held; /* the rows that this transaction has locked, if `recalls` is set (held.c) */
   uint32_t held_count;
-  bool held_unseen; /* a scan of this transaction may have locked more than it has answered */
+  bool held_unseen; /* a scan may have locked more rows than it returned */
   struct postgres_tree_use tree;
   struct postgres_early early;
-  uint32_t failures;      /* attempts to connect in a row that failed */
-  int64_t retry_at_us;    /* not before then, monotonic */
+  uint32_t failures;      /* consecutive failed attempts to connect */
+  int64_t retry_at_us;    /* monotonic: the earliest time to reconnect */
   bool prepared[POSTGRES_ST_COUNT];
   uint64_t variants[POSTGRES_FAMILIES][POSTGRES_VARIANTS]; /* a hash of each one, or 0 if the slot is free */
   struct column_plan column_plans[POSTGRES_FAMILIES][POSTGRES_VARIANTS]; /* columns.c uses these instead */
   Oid types[RECORD_KIND_COUNT][POSTGRES_TYPES];
   struct postgres_pipe pipe;
-  bool recalls;           /* its fetches may be answered from memory (guess.c) */
+  bool recalls;           /* its fetches may be served from the cache (guess.c) */
   bool is_contended;      /* see set_contended in store.h */
-  /* What was since the last apply: executions, a range, the time, and the count of changes that the rest
-   * was known for (-1 = nothing else). */
+  /* The values served from the cache since the last apply: executions, a range, the time, and the change count for
+   * which the other records were valid (-1 if there were none). */
   bool guessed;
   struct buffer guesses;
   uint32_t guess_count;
   struct buffer absent_rows, empty_ranges; /* the gets and scans that absence.c has answered */
-  struct buffer seen;     /* executions as fetches have answered them since the last apply */
+  struct buffer seen;     /* the executions that fetches have returned since the last apply */
   uint32_t seen_count;
   bool seen_sorted;
   struct postgres_session *applying_next;
   const struct execution *guessed_range;
   int64_t guessed_now, guessed_changes;
   struct buffer out[INDEX_PARTS_MAX + 1]; /* parameters being encoded */
-  struct arena scratch;   /* cold texts and sorted keys of one call */
+  struct arena scratch;   /* cold strings and sorted keys of one call */
 };
 
 static inline struct postgres_store *postgres_store_of(struct store *s) {

@@ -1,5 +1,5 @@
 /*
- * What a transaction rests on: rows that it has locked, and answers from memory that its commit proves.
+ * What a transaction depends on: the rows that it has locked, and the cached reads that its commit verifies.
  */
 #ifndef STORE_POSTGRES_TRANSACTION_H
 #define STORE_POSTGRES_TRANSACTION_H
@@ -7,7 +7,7 @@
 #include "record/ready.h"
 #include "store/postgres/guard.h"
 
-/* Ranges from whose heads claims take. */
+/* Whether claims take runs from the head of this index. */
 static inline bool postgres_gives_work(enum index_id index) {
   return index == INDEX_execution_eligible || index == INDEX_execution_ready ||
          index == INDEX_execution_offered;
@@ -15,15 +15,15 @@ static inline bool postgres_gives_work(enum index_id index) {
 
 /* ---- held.c ---- */
 void postgres_held_none(struct postgres_session *c);
-/* What a load has locked, but for gets that were known. */
+/* Records the rows that a load has locked, except for gets that the cache has served. */
 void postgres_held_add(struct postgres_session *c, const struct record_get *gets, const bool *known,
                        uint32_t get_count, const struct record_scan *scans, uint32_t scan_count);
-/* Queues a transaction in place of the open one, that locks the heads of claims again, if nobody has taken
- * them in between; behind the lock of the queues, if it needs that. */
-void postgres_held_anew(struct postgres_session *c, bool queues);
-/* The loads of what else is held, in room for held_count; answers how many. */
+/* Queues statements that restart the transaction and lock the claims' heads again, unless another transaction has taken
+ * them meanwhile. With `queues`, the admission tree is locked first. */
+void postgres_held_restart(struct postgres_session *c, bool queues);
+/* Fills `gets`, which needs held_count elements, with the other held rows. Returns their number. */
 uint32_t postgres_held_ask(const struct postgres_session *c, struct record_get *gets);
-/* Did these answer what this transaction knew? */
+/* Whether the reloaded rows still have the versions that the transaction saw. */
 bool postgres_held_same(const struct record_get *gets, uint32_t count);
 
 /* ---- early_reserve.c, in the order of a transaction ---- */
@@ -79,7 +79,7 @@ void postgres_lines_read(const PGresult *, struct arena *, struct record_scan *)
 int postgres_compare_runs(const struct execution *a, const struct execution *b);
 int postgres_compare_run_pointers(const void *a, const void *b);
 void postgres_see(struct postgres_session *c, const void *execution);
-/* An execution as it is stored, if a fetch has answered that version since the last apply. */
+/* An execution as it is stored, if a fetch has returned that version since the last apply. */
 const void *postgres_seen(struct postgres_session *c, const void *key, uint64_t version);
 /* The same, for any version. */
 const struct execution *postgres_seen_run(struct postgres_session *c, const void *key);
@@ -112,15 +112,15 @@ void postgres_append_events(struct postgres_session *, const struct event *const
 /* ---- range.c ---- */
 struct postgres_answer {
   uint32_t entry; /* the statement */
-  uint32_t place; /* which of several in it; 0: it is alone */
+  uint32_t place; /* the range's number within the statement, or 0 if it is the only one */
 };
 /* The scans of a load. */
 struct postgres_ranges {
   struct postgres_session *c;
-  struct arena *arena; /* for what is read */
+  struct arena *arena; /* for the loaded records */
   struct record_scan *scans;
   uint32_t count;
-  uint32_t *extra; /* rows asked for beyond the limit of each, in place of unreadable ones */
+  uint32_t *extra; /* rows requested beyond each scan's limit, to replace unreadable ones */
   struct postgres_answer *answers;
 };
 void postgres_ranges_init(struct postgres_ranges *, struct postgres_session *, struct arena *,
@@ -129,8 +129,8 @@ void postgres_ranges_init(struct postgres_ranges *, struct postgres_session *, s
 void postgres_ranges_ask(struct postgres_ranges *, uint32_t from, uint32_t to);
 enum ff_rc postgres_ranges_read(struct postgres_ranges *, uint32_t from, uint32_t to,
                                 struct ff_error *);
-/* True: unreadable rows left some short of their limits. Everything is read again with larger ones, so that it stays
- * one snapshot. */
+/* Returns true if unreadable rows left some scans short of their limits. The whole load is then repeated with higher
+ * limits, so that it remains one snapshot. */
 bool postgres_ranges_widen(struct postgres_ranges *);
 
 /* ---- absence.c ---- */
@@ -151,28 +151,29 @@ void postgres_absence_loaded(struct postgres_session *, const struct record_get 
 void postgres_absence_applied(struct postgres_session *, const struct record_changes *);
 
 /* ---- guess.c ---- */
-/* Fills what is known and says so of each get; true: that was all, the clock too. */
+/* Serves gets from the cache and marks them in `known`. Returns true if the whole fetch was served,
+ * including the time. */
 bool postgres_guess(struct postgres_session *c, struct arena *arena, struct record_get *gets,
                     uint32_t get_count, struct record_scan *scans, uint32_t scan_count, bool *known,
                     int64_t *now);
-/* Of a fetch that opens the transaction and reads the count of changes: fills the lanes and settings that
- * are known, and answers for which count (-1 = none). */
+/* For a fetch that opens the transaction and reads the change count. Fills in the cached lanes and settings, and
+ * returns the count for which they are valid, or -1. */
 int64_t postgres_guess_globals(struct postgres_session *c, struct arena *arena,
                                struct record_get *gets, uint32_t get_count, bool *known);
-/* Sorts the guesses and waits until no other session of this process changes one of them: several
- * statements lock them, and two sessions would wait for each other crosswise. False: it had to wait, its
- * guesses are old; the transaction is over. */
+/* Sorts the cached runs, and waits until no other session of this process is changing any of them. They are locked by
+ * several statements, so two sessions could deadlock. If it had to wait, the cached values are stale, so it ends the
+ * transaction and returns false. */
 bool postgres_turn_take(struct postgres_session *c);
 void postgres_turn_end(struct postgres_session *c);
 /* Queues the statements that fail if a guess was wrong. Returns the entry that reads the clock, or UINT32_MAX. */
 uint32_t postgres_prove(struct postgres_session *c, const struct store_group *g);
-/* The group's writes, those of executions in the order of their keys: nobody has locked them yet. */
+/* The group's writes, with the executions sorted by key because they are not locked yet. */
 const struct record_write *postgres_in_order(struct postgres_session *c,
                                             const struct store_group *g);
 void postgres_learn_loaded(struct postgres_session *c, const struct record_get *gets,
                            uint32_t get_count, const struct record_scan *scans, uint32_t scan_count,
                            int64_t before, int64_t changes);
-/* Takes in what the group wrote, if it did; there are no guesses afterwards. */
+/* Caches the group's writes if they were applied, and clears the session's guesses. */
 void postgres_learn_applied(struct postgres_session *c, const struct store_group *g, bool applied);
 
 #endif

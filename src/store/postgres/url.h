@@ -1,5 +1,5 @@
 /*
- * What the URL of a store said.
+ * The parsed URL of a PostgreSQL store.
  */
 #ifndef STORE_POSTGRES_URL_H
 #define STORE_POSTGRES_URL_H
@@ -9,7 +9,7 @@
 #define POSTGRES_NAME_MAX 63 /* bytes of an identifier */
 
 struct postgres_target {
-  char **keywords, **values; /* heap, for PQconnectdbParams; NULL behind the last */
+  char **keywords, **values; /* heap, for PQconnectdbParams; NULL-terminated */
   char schema[POSTGRES_NAME_MAX + 1];
   char shown[256]; /* host:port/database, for messages; no secret in it */
   uint32_t writers;
@@ -21,7 +21,7 @@ struct postgres_target {
   char **listen; /* heap: the keywords and values of listen_url in turn, then NULL; NULL without one */
   enum { POSTGRES_ACCEPT_UNSET, POSTGRES_ACCEPT_STRICT, POSTGRES_ACCEPT_INVALID } sslaccept;
 };
-/* Takes our own parameters out of the URL and hands the rest to libpq. Connects to nothing. */
+/* Extracts our own parameters from the URL and passes the rest to libpq. Doesn't connect. */
 enum ff_rc postgres_target_parse(struct ff_str url, struct postgres_target *out,
                                  struct ff_error *e) MUST_USE;
 void postgres_target_fini(struct postgres_target *t);

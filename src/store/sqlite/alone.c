@@ -16,14 +16,14 @@
 
 #include <sys/stat.h>
 
-int sqlite_alone_say(sqlite3 *db) {
+int sqlite_alone_mark(sqlite3 *db) {
   return sqlite3_exec(db,
                       "INSERT OR REPLACE INTO meta SELECT '" LOG_ROW
                       "',value FROM meta WHERE name='" SQLITE_META_REDO_MARK "'",
                       NULL, NULL, NULL);
 }
 
-int sqlite_alone_unsay(sqlite3 *db) {
+int sqlite_alone_clear(sqlite3 *db) {
   return sqlite3_exec(db, "UPDATE meta SET value=-1 WHERE name='" LOG_ROW "'", NULL, NULL, NULL);
 }
 
@@ -46,7 +46,7 @@ static int find_row(sqlite3 *db, const char *sql, bool *out) {
   return sqlite3_finalize(st);
 }
 
-int sqlite_alone_says(sqlite3 *db, bool *out) {
+int sqlite_alone_is_marked(sqlite3 *db, bool *out) {
   return find_row(db, LOG_ROW_IS("(SELECT value FROM meta WHERE name='" SQLITE_META_REDO_MARK "')"),
                   out);
 }
@@ -77,7 +77,7 @@ static void warn(const struct sqlite_store *s) {
 enum ff_rc sqlite_alone_check(struct sqlite_store *s, sqlite3 *db, struct ff_error *e) {
   bool alone = false, with_logs = false, without_wal = false;
   if (s->target.memory || (!s->db && file_use_is_owned(s->name))) return FF_OK;
-  int code = sqlite_alone_says(db, &alone);
+  int code = sqlite_alone_is_marked(db, &alone);
   if (!code) code = find_row(db, LOG_ROW_IS("-1"), &with_logs);
   if (!code) code = find_row(db, LOG_ROW_IS(LOG_ROW_WITHOUT_WAL), &without_wal);
   if (code) return sqlite_error(s, db, code, "check the log files", e);

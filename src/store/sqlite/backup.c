@@ -56,7 +56,7 @@ static enum ff_rc snapshot(struct sqlite_store *s, sqlite3 *db, struct ff_error 
     if (i) code = sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL);
     if (i) usleep(LOOK_MS * 1000);
     if (!code) code = sqlite3_exec(db, "BEGIN", NULL, NULL, NULL);
-    if (!code) code = sqlite_alone_says(db, &says);
+    if (!code) code = sqlite_alone_is_marked(db, &says);
   }
   if (code) return sqlite_error(s, db, code, "start reading", e);
   if (!says) return FF_OK;

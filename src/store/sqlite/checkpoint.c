@@ -26,14 +26,14 @@ void sqlite_checkpoint_watch(struct sqlite_session *c) {
 void sqlite_checkpoint(struct sqlite_session *c) {
   if (c->store->target.rollback_journal) return;
   int frames = 0, done = 0;
-  bool said = sqlite_write_beside(c, sqlite_alone_say) == SQLITE_OK;
+  bool said = sqlite_write_beside(c, sqlite_alone_mark) == SQLITE_OK;
   c->said |= said;
   int code = sqlite3_wal_checkpoint_v2(c->db, "main", SQLITE_CHECKPOINT_PASSIVE, &frames, &done);
   if (code == SQLITE_OK && said && done == frames) c->file_says = true;
   c->wal_tried = c->wal_frames;
   if (code == SQLITE_OK && frames >= 0) c->wal_checkpointed = (uint32_t)done;
   /* Should that fail, the next one does it. */
-  if (said) (void)sqlite_write_beside(c, c->file_says ? sqlite_alone_unsay : sqlite_alone_forget);
+  if (said) (void)sqlite_write_beside(c, c->file_says ? sqlite_alone_clear : sqlite_alone_forget);
   if (((code & 0xff) == SQLITE_IOERR && !sqlite_write_refused(code)) ||
       (code & 0xff) == SQLITE_CORRUPT)
     sqlite_poison(c->store, code);

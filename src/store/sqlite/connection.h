@@ -1,5 +1,5 @@
 /*
- * Connections to a file: whose it is, who else has it open, what its schema is, and the statements of a session.
+ * Connections to a SQLite file: its owner, its other users, its schema, and the statements of a session.
  */
 #ifndef STORE_SQLITE_CONNECTION_H
 #define STORE_SQLITE_CONNECTION_H
@@ -8,20 +8,20 @@
 
 /* ---- error.c ---- */
 enum ff_code sqlite_code(int code); /* of a result code, extended or not */
-/* Extended codes after which nothing of the last write is there, and the next one may be taken. What a failed sync
- * leaves behind nobody knows. */
+/* Whether this extended code means that nothing of the write was stored, so that later writes can proceed. After a
+ * failed sync, the state is unknown. */
 bool sqlite_write_refused(int code);
 /* The typed error of a failed SQLite call; `doing` says what was tried. */
 enum ff_rc sqlite_error(struct sqlite_store *s, sqlite3 *db, int code, const char *doing,
                         struct ff_error *e);
-/* Nothing is trusted from here on: the store refuses everything until it is opened again. */
+/* Marks the store as failed. It rejects every call until it is reopened. */
 void sqlite_poison(struct sqlite_store *s, int code);
 enum ff_rc sqlite_usable(struct sqlite_store *s, struct ff_error *e) MUST_USE;
 
 /* ---- row.c ---- */
 #define SQLITE_HOT_MAX 64
 #define SQLITE_HOT_WORDS 128 /* of the struct */
-/* Words of the struct, and the bits of them that count. */
+/* Words of the struct, with a mask of the relevant bits in each. */
 struct sqlite_blank {
   uint16_t count, word[SQLITE_HOT_WORDS];
   uint64_t bits[SQLITE_HOT_WORDS];
@@ -43,18 +43,19 @@ struct sqlite_layout {
   const struct field **texts; /* TEXT and BYTES fields, hot ones first */
   const void *blank;          /* a record with every field at its default */
   struct sqlite_column_list inserted[SQLITE_COLUMNS_COUNT];
-  /* What is at its default before and after most changes: an UPDATE that leaves it out has fewer indexes to look at. */
-  uint16_t still_count, moving_count; /* moving: the others that may change */
+  /* Fields that are at their defaults before and after most changes. An UPDATE that omits them
+   * maintains fewer indexes. */
+  uint16_t still_count, moving_count; /* `moving` has the other mutable fields */
   const struct field *still[SQLITE_HOT_MAX], *moving[SQLITE_HOT_MAX];
-  struct sqlite_blank still_blank; /* what must be at its default for that */
+  struct sqlite_blank still_blank; /* the fields that must be at their defaults for such an UPDATE */
 };
 const struct sqlite_layout *sqlite_layout(enum record_kind kind);
 enum sqlite_columns sqlite_columns_for(enum record_kind kind, const void *record);
 bool sqlite_is_still(enum record_kind kind, const void *record);
-/* Binds one field at parameter `at`; texts and bytes must stay until the statement is reset. */
+/* Binds one field at parameter `at`. Strings and bytes must stay valid until the statement is reset. */
 void sqlite_bind_field(struct sqlite_prepared *p, int at, const struct field *f,
                        const void *record);
-/* Several, from parameter `at` on; answers the next free one. */
+/* Binds several fields, starting at parameter `at`. Returns the next free parameter. */
 int sqlite_bind_fields(struct sqlite_prepared *p, int at, const struct field *const *fields,
                        unsigned count, const void *record);
 /* The current row of a SELECT made by statement.c as a record in the arena. */
@@ -67,7 +68,7 @@ void sqlite_view_ddl(enum record_kind kind, struct buffer *out);
 
 /* ---- statement.c ---- */
 void sqlite_index_name(enum index_id index, struct buffer *out);
-/* Which records are in a partial index: the same text where it is made and where it is read. */
+/* The condition of a partial index. Its definition and its queries must use the same text. */
 void sqlite_index_condition(enum index_id index, struct buffer *out);
 enum ff_rc sqlite_prepare_kind(struct sqlite_session *c, enum record_kind kind,
                                enum sqlite_statement which, struct sqlite_prepared **out,
@@ -77,20 +78,19 @@ enum ff_rc sqlite_prepare_scan(struct sqlite_session *c, enum index_id index, un
                                struct ff_error *e) MUST_USE;
 enum ff_rc sqlite_prepare_fixed(struct sqlite_session *c, enum sqlite_fixed_statement which,
                                 sqlite3_stmt **out, struct ff_error *e) MUST_USE;
-/* Runs a statement without parameters and rows; answers the SQLite code. */
+/* Runs a statement that has no parameters or rows. Returns a SQLite result code. */
 int sqlite_run_fixed(struct sqlite_session *c, enum sqlite_fixed_statement which);
 void sqlite_finalize_all(struct sqlite_session *c);
 /* The SQL of each, for tests that look at query plans. */
 void sqlite_kind_sql(enum record_kind kind, enum sqlite_statement which, struct buffer *out);
 void sqlite_scan_sql(enum index_id index, unsigned level, bool backwards, bool has_index,
                      struct buffer *out);
-/* Answers a code of SQLite. */
+/* Returns a SQLite result code. */
 int sqlite_has_index(sqlite3 *db, enum index_id index, bool *has);
-/* Levels that continue an index scan behind a record: how many runs of equal direction its order
- * has. */
+/* The number of levels needed to resume a scan after a record. There is one for each group of consecutive index parts
+ * with the same direction. */
 unsigned sqlite_scan_levels(enum index_id index);
-/* Order parts [*first, *end) of the run a level compares; those before are compared for equality.
- */
+/* The group of index parts [*first, *end) that a level compares. Earlier parts are compared for equality. */
 void sqlite_scan_run(enum index_id index, unsigned level, unsigned *first, unsigned *end);
 
 /* ---- connect.c ---- */
@@ -104,8 +104,7 @@ struct sqlite_session *sqlite_session_new(struct sqlite_store *s, sqlite3 *db);
 void sqlite_session_free(struct sqlite_session *c);
 
 /* ---- schema.c ---- */
-/* The generation stored in the file, 0 when it holds no schema of ours; refuses databases of other
- * programs. */
+/* Reads the file's schema generation, which is 0 if it has no schema yet. Rejects other programs' databases. */
 enum ff_rc sqlite_schema_read(struct sqlite_store *s, sqlite3 *db, int64_t *generation,
                               uint64_t *fingerprint, struct ff_error *e) MUST_USE;
 enum ff_rc sqlite_schema_migrate(struct sqlite_store *s, bool *applied,
@@ -113,29 +112,29 @@ enum ff_rc sqlite_schema_migrate(struct sqlite_store *s, bool *applied,
 /* Whether the tables are as this program declares them. */
 enum ff_rc sqlite_schema_current(struct sqlite_store *s, bool *current,
                                  struct ff_error *e) MUST_USE;
-/* Refuses to go on unless the file has exactly the generation this code knows. */
+/* Fails unless this program can use the file's schema generation. A reader also accepts some older generations. */
 enum ff_rc sqlite_schema_check(struct sqlite_store *s, sqlite3 *db, struct ff_error *e) MUST_USE;
-/* For who only looks: refuses a file, before anything is written, that has not the schema of this program. */
+/* For callers that must not migrate. Rejects a file with another schema before anything is written. */
 enum ff_rc sqlite_schema_keep(struct sqlite_store *s, int64_t generation, uint64_t fingerprint,
                               struct ff_error *e) MUST_USE;
-/* For a connection that only reads: what the file has not yet reads as empty. */
+/* For a read-only connection. Parts of the schema that the file lacks read as empty. */
 enum ff_rc sqlite_schema_read_as_it_is(struct sqlite_store *s, sqlite3 *db,
                                        struct ff_error *e) MUST_USE;
 
 /* ---- place.c ---- */
-/* transport when the file of the connection that writes is no longer under its name. */
+/* Fails with `transport` if the writer's file has been moved or deleted. */
 enum ff_rc sqlite_in_place(const struct sqlite_store *s, struct ff_error *e) MUST_USE;
 
 /* ---- hint.c: stores that this process has open ---- */
 void sqlite_registry_add(struct sqlite_store *s);
 void sqlite_registry_remove(struct sqlite_store *s);
-/* Whom sqlite_hear tells. */
+/* Registers a listener for sqlite_hear. */
 void sqlite_listener_add(struct sqlite_store *s, store_hint_fn fn, void *user);
-/* Tells who listens to this store; any thread. */
+/* Notifies this store's listeners. Thread-safe. */
 void sqlite_hear(struct sqlite_store *s, const struct store_hint *hint);
-/* Tells who reads the file in this process. */
+/* Notifies the file's readers in this process. */
 void sqlite_tables_changed(const struct sqlite_store *owner);
-/* Around a fork: so that the child does not find it locked for ever. */
+/* Called around a fork, so that the registry doesn't stay locked in the child. */
 void sqlite_registry_fork(void);
 void sqlite_registry_forked(bool child);
 void sqlite_unlisten(struct store *, void *user);
@@ -143,13 +142,13 @@ void sqlite_notify(struct store *, const void *sender_user, const struct store_h
                    uint32_t count);
 
 /* ---- lock.c: one process owns a file ---- */
-/* Canonical path of the file, created empty (0600) when it is missing and `create` says so. */
+/* The file's canonical path. If `create` is set, a missing file is created empty, with mode 0600. */
 enum ff_rc sqlite_file_locate(const char *path, bool create, char **canonical,
                               struct ff_error *e) MUST_USE;
-/* For the store's name, in lock_fd. In a child of this process the store is of no use, and the lock its parent's. */
+/* Locks the store's name, using lock_fd. A forked child can't use the store, and the lock stays with the parent. */
 enum ff_rc sqlite_lock_take(struct sqlite_store *s, struct ff_error *e) MUST_USE;
 void sqlite_lock_drop(struct sqlite_store *s);
-/* Refuses a file whose owner died with work acknowledged that only an owner can put into the tables. */
+/* Rejects a file whose owner has died with acknowledged writes that only a new owner can recover. */
 enum ff_rc sqlite_left_behind(const char *canonical, struct ff_error *e) MUST_USE;
 
 /* ---- catch_up.c ---- */
@@ -159,16 +158,19 @@ enum ff_rc sqlite_await_owner(struct sqlite_store *s, sqlite3 *db, int timeout_m
                               struct ff_error *e) MUST_USE;
 
 /* ---- alone.c: a database file without its logs ---- */
-/* Around a checkpoint: what the file has of it says that it is not alone, what the log has does not. SQLite's codes. */
-int sqlite_alone_say(sqlite3 *db);
-int sqlite_alone_unsay(sqlite3 *db);
-int sqlite_alone_forget(sqlite3 *db); /* nothing is beside it */
-int sqlite_alone_says(sqlite3 *db, bool *out);
+/* Set the marker before a checkpoint and clear it afterwards, so that it is set in the file but not in the WAL. These
+ * functions return SQLite result codes. */
+int sqlite_alone_mark(sqlite3 *db);
+int sqlite_alone_clear(sqlite3 *db);
+int sqlite_alone_forget(sqlite3 *db); /* the file no longer needs its logs */
+int sqlite_alone_is_marked(sqlite3 *db, bool *out);
 /* With a rollback journal: records that the file has a redo log, until sqlite_alone_forget. */
 enum ff_rc sqlite_alone_mark_open(struct sqlite_session *c, struct ff_error *e) MUST_USE;
-/* corruption when the file has lost its logs, a warning when it has lost one. Before anything makes new ones. */
+/* Fails with `corruption` if all logs are missing, and warns if only the redo log is. Call it
+ * before logs are created. */
 enum ff_rc sqlite_alone_check(struct sqlite_store *s, sqlite3 *db, struct ff_error *e) MUST_USE;
-/* corruption when a dead owner's log is another file's. Before a connection that would write it to this one. */
+/* Fails with `corruption` if a dead owner's WAL belongs to another file. Call it before a
+ * connection can apply that WAL. */
 enum ff_rc sqlite_alone_check_log(struct sqlite_store *s, struct ff_error *e) MUST_USE;
 
 /* ---- recover.c, room.c ---- */

@@ -99,7 +99,7 @@ static int scrub_file(struct sqlite_session *c) {
 
 /* Like sqlite_checkpoint, this notes in the file that it has logs (alone.c). */
 static int checkpoint_and_scrub(struct sqlite_session *c) {
-  int code = sqlite_write_beside(c, sqlite_alone_say);
+  int code = sqlite_write_beside(c, sqlite_alone_mark);
   if (code) return code;
   c->said = true;
   code = sqlite3_wal_checkpoint_v2(c->db, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
@@ -108,7 +108,7 @@ static int checkpoint_and_scrub(struct sqlite_session *c) {
     c->wal_frames = c->wal_checkpointed = c->wal_tried = 0;
     code = scrub_file(c);
   }
-  (void)sqlite_write_beside(c, c->file_says ? sqlite_alone_unsay : sqlite_alone_forget);
+  (void)sqlite_write_beside(c, c->file_says ? sqlite_alone_clear : sqlite_alone_forget);
   return code;
 }
 

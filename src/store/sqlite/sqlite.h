@@ -1,12 +1,12 @@
 /*
- * The calls of the store, and what they read the tables with.
+ * The entry points of the SQLite store, and their functions for reading the tables.
  */
 #ifndef STORE_SQLITE_SQLITE_H
 #define STORE_SQLITE_SQLITE_H
 
 #include "store/sqlite/flush.h"
 
-/* ---- table.c: the tables, as a session reads them; until it leaves them in one view ---- */
+/* ---- table.c: a session reads one snapshot of the tables until sqlite_table_leave ---- */
 enum ff_rc sqlite_table_view(struct sqlite_session *c, struct ff_error *e) MUST_USE;
 enum ff_rc sqlite_table_get(struct sqlite_session *c, struct arena *arena, struct record_get *g,
                             struct ff_error *e) MUST_USE;

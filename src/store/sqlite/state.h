@@ -1,9 +1,9 @@
 /*
  * A store and its sessions.
  *
- * What is applied goes to a redo log and into memory at once, and into the tables behind that. One
- * connection, the store's own, writes the tables and checkpoints; every session has its own query-only
- * connection. A store is shared by threads, a session belongs to one thread at a time.
+ * A commit goes to a redo log and into memory immediately, and into the tables later. One connection, the store's own,
+ * writes the tables and checkpoints; every session has its own query-only connection. A store is shared by threads, a
+ * session belongs to one thread at a time.
  */
 #ifndef STORE_SQLITE_STATE_H
 #define STORE_SQLITE_STATE_H
@@ -24,26 +24,25 @@
 #define SQLITE_APPLICATION_ID 0x46664462 /* "FfDb" */
 /* The meta table's row of the highest event id that trimming removed. */
 #define SQLITE_META_EVENT_MARK "event_mark"
-/* The one of the last redo log entry whose changes the tables have. */
+/* The row for the last redo log entry that is in the tables. */
 #define SQLITE_META_REDO_MARK "redo_mark"
 /* The file has this row if every deletion since its creation or last VACUUM used secure_delete. */
 #define SQLITE_META_ZEROED "deletions_zeroed"
 #define SQLITE_SET_ZEROED "INSERT OR IGNORE INTO meta VALUES('" SQLITE_META_ZEROED "',1)"
 
-/* When the tables are brought up to date: at the latest so long after an apply, earlier when so much
- * has come together. When there is much to do they are later: what is created, claimed and completed
- * meanwhile is written once. */
+/* The tables are flushed this long after a commit, or earlier if the backlog reaches SQLITE_FLUSH_BYTES. Under load the
+ * delay is longer, so that a run that is created, claimed and completed meanwhile is written only once. */
 #define SQLITE_FLUSH_MS 50
 #define SQLITE_FLUSH_BUSY_MS 200
 #define SQLITE_BUSY_BYTES ((size_t)256 << 10)
 #define SQLITE_FLUSH_BYTES ((size_t)8 << 20)
-/* The tables are synced when the redo log holds so much only for that. */
+/* The tables are synced when this much of the redo log is retained only because they are unsynced. */
 #define SQLITE_REDO_BYTES (8u << 20)
-/* With more than this on the way applies wait. */
+/* Commits block while the backlog exceeds this. */
 #define SQLITE_BEHIND_BYTES ((size_t)32 << 20)
 
-/* Frames (pages) in SQLite's log at which a checkpoint runs: when nothing waits, and whatever waits.
- * A checkpoint syncs the log and the tables, and the redo log's syncs are slower meanwhile. */
+/* Frames (pages) in SQLite's log at which a checkpoint runs: when the store is idle, and regardless of load. A
+ * checkpoint syncs the log and the tables, and the redo log's syncs are slower meanwhile. */
 #define SQLITE_WAL_IDLE_FRAMES 128
 #define SQLITE_WAL_HARD_FRAMES 2000
 /* Calls of idle() without an apply in between after which a writer needs no caches. */
@@ -65,25 +64,24 @@ struct sqlite_store {
   struct sqlite_target target;
   char *name;  /* heap; canonical path, or the memdb name of a memory store */
   int lock_fd; /* -1 when none */
-  void (*warn)(void *user, const char *text); /* NULL: nobody listens */
+  void (*warn)(void *user, const char *text); /* may be NULL */
   void *warn_user;
   int64_t (*clock_ms)(void *user);
   void *clock_user;
   sqlite3 *db;                       /* the connection that writes; NULL when read-only */
   sqlite3_file *file;                /* its database file */
   _Atomic bool writing;              /* there is a writer session */
-  pthread_mutex_t start_lock;        /* for making the next two */
-  struct sqlite_recent *recent;      /* NULL when read-only, and before the schema is there */
+  pthread_mutex_t start_lock;        /* guards the creation of the next two */
+  struct sqlite_recent *recent;      /* NULL when read-only, and until the schema exists */
   struct sqlite_flusher *flusher;    /* the same; the only user of db from then on */
   uint32_t idle_frames, hard_frames; /* log lengths at which to checkpoint; tests lower them */
   uint32_t flush_ms;                 /* these too */
   size_t flush_bytes, behind_bytes;
-  bool immutable;                    /* read-only medium without a log: nobody can be writing */
+  bool immutable;                    /* on a read-only medium without a log, so there can be no writer */
   bool keeps_schema;
-  /* Memory databases have no write-ahead log: who writes the tables and who reads them exclude each
-   * other for their duration. */
+  /* Memory databases have no write-ahead log, so this lock keeps readers and the writer of the tables apart. */
   pthread_mutex_t memory_lock;
-  atomic_int failed; /* the SQLite code after which nothing more is trusted, 0 = none */
+  atomic_int failed; /* the SQLite code that made the store unusable, or 0 */
   struct sqlite_listener *listeners; /* under the registry lock of hint.c */
   struct sqlite_watch *watch;        /* of a store opened for reading; NULL = none */
   struct sqlite_store *next_open, *next_owner;
@@ -98,7 +96,7 @@ struct sqlite_prepared {
   bool writes_short_rows;
 };
 
-/* So many rows a statement inserts: each opens all indexes. */
+/* The numbers of rows in one INSERT. Batching saves work, because each statement opens all indexes. */
 #define SQLITE_INSERT_ROWS {1, 4, 16, 64}
 #define SQLITE_INSERT_SIZES 4
 #define SQLITE_INSERT_ROWS_MAX 64
@@ -115,9 +113,9 @@ enum sqlite_statement {
   SQLITE_ST_INSERT, /* for each column list, one for each of SQLITE_INSERT_ROWS */
   SQLITE_ST_INSERT_LAST = SQLITE_ST_INSERT + SQLITE_COLUMNS_COUNT * SQLITE_INSERT_SIZES - 1,
   SQLITE_ST_UPDATE,
-  SQLITE_ST_MOVE, /* an update of what may move, where the rest was still and is */
+  SQLITE_ST_MOVE, /* updates only the `moving` fields, if the others stay at their defaults */
   SQLITE_ST_DELETE,
-  SQLITE_ST_CLEAR, /* a deletion whatever the version */
+  SQLITE_ST_CLEAR, /* deletes a row regardless of its version */
   SQLITE_ST_COUNT
 };
 enum sqlite_fixed_statement {
@@ -145,26 +143,26 @@ enum sqlite_fixed_statement {
   SQLITE_FIXED_KEYS_BELOW_PRIORITY,
   SQLITE_FIXED_COUNT
 };
-/* Level 0 reads a range from its start; levels 1 … n continue behind a record, deepest run of equal
- * direction first. */
+/* Level 0 reads a range from its start. Levels 1 to n resume after a record, starting with the last group of index
+ * parts that have the same direction. */
 #define SQLITE_SCAN_LEVELS 5
 
 struct sqlite_session {
   struct sqlite_store *store;
   sqlite3 *db;
   bool writer;
-  bool viewing;        /* reads the tables, in one view */
-  bool in_transaction; /* that writes; the flusher's only, as the next seven */
-  bool lax;            /* commits are not synced, the redo log has it all */
-  bool said;           /* sqlite_alone_say without forget */
+  bool viewing;        /* it holds a read snapshot of the tables */
+  bool in_transaction; /* a write transaction; only the flusher uses this and the next seven */
+  bool lax;            /* commits are not synced, because the redo log has them */
+  bool said;           /* the marker row of alone.c exists */
   bool shrunk;         /* the last step of sqlite_shrink made the file shorter */
-  bool file_says;      /* the database file has it: a checkpoint has ended since the opening */
+  bool file_says;      /* a checkpoint since the open has put the marker into the database file */
   uint32_t wal_frames; /* in the log, as of the last commit */
   uint32_t wal_checkpointed;  /* of those, already in the database file */
   uint32_t wal_tried;         /* wal_frames when the last checkpoint was tried */
   unsigned data_version;      /* SQLite's, as of the end of our last transaction */
   uint32_t rests;             /* calls of idle() since the last apply */
-  struct arena scratch;       /* cold texts of the group being applied */
+  struct arena scratch;       /* cold strings of the group being applied */
   sqlite3_stmt *fixed[SQLITE_FIXED_COUNT];
   struct sqlite_prepared kinds[RECORD_KIND_COUNT][SQLITE_ST_COUNT];
   struct sqlite_prepared scans[2][INDEX_COUNT][SQLITE_SCAN_LEVELS]; /* [1]: backwards */
@@ -176,7 +174,7 @@ static inline struct sqlite_store *sqlite_store_of(struct store *s) {
 static inline struct sqlite_session *sqlite_session_of(struct store_session *s) {
   return (struct sqlite_session *)s;
 }
-/* The machine's when no clock was given. */
+/* The machine's clock, unless a clock was injected. */
 static inline int64_t sqlite_clock(const struct sqlite_store *s) {
   return s->clock_ms ? s->clock_ms(s->clock_user) : clock_wall_ms();
 }

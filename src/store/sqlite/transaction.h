@@ -7,22 +7,22 @@
 #include "store/sqlite/connection.h"
 
 /* ---- transaction.c ---- */
-/* Whether commits from now on are on the medium when they return, as far as the URL wants that at all. */
+/* Sets whether later commits are synced to disk before they return, unless the URL disables syncing. */
 enum ff_rc sqlite_sync_commits(struct sqlite_session *c, bool on, struct ff_error *e) MUST_USE;
 enum ff_rc sqlite_begin_write(struct sqlite_session *c, struct ff_error *e) MUST_USE;
-/* An error whose code is transport leaves the outcome unknown and the store refusing. */
+/* After a `transport` error, the outcome is unknown and the store rejects further calls. */
 enum ff_rc sqlite_commit(struct sqlite_session *c, struct ff_error *e) MUST_USE;
-/* Ends the transaction unless there is none any more. */
+/* Rolls back the transaction, if it is still open. */
 void sqlite_rollback(struct sqlite_session *c);
-/* The SQLite code; a failure that may have reached the medium ends all trust in it. Rolls back
- * nothing. */
+/* Returns a SQLite result code. A failure that may have reached the disk makes the store unusable.
+ * Doesn't roll back. */
 int sqlite_commit_or_poison(struct sqlite_session *c);
 bool sqlite_surely_not_committed(int code);
-/* A transaction of one write that is not in the redo log, such as a note on the files themselves. The SQLite code. */
+/* Commits one write that bypasses the redo log, such as a marker about the files. Returns a SQLite result code. */
 int sqlite_write_beside(struct sqlite_session *c, int (*write)(sqlite3 *));
 
 /* ---- meta.c: marks in the meta table ---- */
-/* The highest event id ever given, as far as the tables know. */
+/* The highest event ID ever assigned, according to the tables. */
 enum ff_rc sqlite_log_end(struct sqlite_session *c, uint64_t *end, struct ff_error *e) MUST_USE;
 enum ff_rc sqlite_mark_get(struct sqlite_session *c, enum sqlite_fixed_statement which,
                            uint64_t *out, struct ff_error *e) MUST_USE;
@@ -31,19 +31,19 @@ enum ff_rc sqlite_mark_set(struct sqlite_session *c, enum sqlite_fixed_statement
                            struct ff_error *e) MUST_USE;
 
 /* ---- checkpoint.c ---- */
-/* Watches the size of the log behind every commit of this session. */
+/* Tracks the size of the WAL after every commit of this session. */
 void sqlite_checkpoint_watch(struct sqlite_session *c);
 void sqlite_checkpoint(struct sqlite_session *c);
-/* A step when the log has become too long for waiting any further; outside a transaction. */
+/* Checkpoints if the WAL is too long to wait for idle time. Call it outside a transaction. */
 void sqlite_checkpoint_if_long(struct sqlite_session *c);
 void sqlite_checkpoint_at_rest(struct sqlite_session *c);
-/* The first one, soon after the first work. */
+/* The first checkpoint, soon after the first write. */
 void sqlite_checkpoint_once(struct sqlite_session *c);
 
 /* ---- shrink.c ---- */
-/* Is more of the file free than it is to keep? */
+/* Whether the file has more free pages than it should retain. */
 bool sqlite_is_loose(sqlite3 *db);
-/* Makes the file some pages shorter, if it is loose; outside a transaction. True: there may be more to do. */
+/* Shrinks such a file by some pages. Call it outside a transaction. Returns true if there may be more to do. */
 bool sqlite_shrink(struct sqlite_session *c);
 
 #endif

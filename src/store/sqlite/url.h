@@ -1,5 +1,5 @@
 /*
- * What the URL of a store said.
+ * The parsed URL of a SQLite store.
  */
 #ifndef STORE_SQLITE_URL_H
 #define STORE_SQLITE_URL_H
@@ -14,7 +14,7 @@ struct sqlite_target {
   uint32_t pool;
   bool ordinary_rows; /* compact=0 */
 };
-/* Parses, and demands consent for what can lose acknowledged work; touches no file. */
+/* Parses the URL without accessing any file. Settings that can lose acknowledged work need explicit consent. */
 enum ff_rc sqlite_target_parse(struct ff_str url, bool dev_mode, struct sqlite_target *out,
                                struct ff_error *e) MUST_USE;
 void sqlite_target_fini(struct sqlite_target *t);

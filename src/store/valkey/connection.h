@@ -1,6 +1,6 @@
 /*
- * Connections to the node that serves a deployment: what the server is, which functions and which schema are there, and
- * who else is at work.
+ * Connections to the node that serves a deployment: checking the server, its functions and the schema, and finding
+ * other engines.
  */
 #ifndef STORE_VALKEY_CONNECTION_H
 #define STORE_VALKEY_CONNECTION_H
@@ -8,23 +8,23 @@
 #include "store/valkey/state.h"
 
 /* ---- error.c ---- */
-/* The typed error of an answer. */
+/* The typed error for an error reply. */
 enum ff_rc valkey_error(const struct valkey_store *s, const struct valkey_reply *r,
                         const char *doing, struct ff_error *e);
 enum ff_rc valkey_lost(const struct valkey_store *s, const struct valkey_wire *w, const char *doing,
                        struct ff_error *e);
-/* Neither an error nor what was expected. */
+/* The error for a reply of an unexpected shape. */
 enum ff_rc valkey_strange(const struct valkey_store *s, const char *doing, struct ff_error *e);
 /* Whether the server doesn't have the command, or the user may not run it. */
 bool valkey_is_blocked(const struct valkey_reply *r);
 enum store_failure valkey_classify(const struct ff_error *e);
 
 /* ---- ask.c ---- */
-/* Sends a request and receives so many answers; every error answer is an error. */
+/* Sends a request and receives `count` replies. Fails if any of them is an error. */
 enum ff_rc valkey_ask(struct valkey_store *s, struct valkey_wire *w, const struct buffer *request,
                       struct arena *arena, const struct valkey_reply **replies, uint32_t count,
                       const char *doing, struct ff_error *e) MUST_USE;
-/* Calls what was put into the words, and frees them; the answer is a number. */
+/* Sends the command in `words`, frees it, and reads an integer reply. */
 enum ff_rc valkey_ask_number(struct valkey_store *s, struct valkey_wire *w,
                              struct valkey_words *words, const char *doing, int64_t *out,
                              struct ff_error *e) MUST_USE;
@@ -35,8 +35,8 @@ struct ff_str valkey_info(struct ff_str text, const char *name);
 enum ff_rc valkey_read_info(struct valkey_store *s, struct valkey_wire *w, const char *section,
                             struct arena *arena, struct ff_str *out, struct ff_error *e) MUST_USE;
 bool valkey_is_sentinel(struct ff_str info);
-enum ff_rc valkey_refuse_sentinel(const struct valkey_store *s, struct ff_error *e);
-/* Whatever went wrong with that server: if it is a Sentinel, that is the error. */
+enum ff_rc valkey_reject_sentinel(const struct valkey_store *s, struct ff_error *e);
+/* Replaces the error with a clearer one if the server is a Sentinel. */
 void valkey_name_sentinel(struct valkey_store *s, struct valkey_wire *w, struct ff_error *e);
 
 /* ---- memory.c ---- */
@@ -81,24 +81,24 @@ enum ff_rc valkey_route_find(struct valkey_store *s, struct valkey_node *out,
 /* Fills in the node and the number of primaries. */
 enum ff_rc valkey_route_describe(struct valkey_store *s, struct valkey_wire *w, struct arena *arena,
                                  struct store_use *out, struct ff_error *e) MUST_USE;
-/* A connection that is let in and has its database. */
+/* Opens an authenticated connection with its database selected. */
 enum ff_rc valkey_connect(struct valkey_store *s, struct valkey_wire **out,
                           struct ff_error *e) MUST_USE;
-/* An answer that sends elsewhere. True: nothing was done, and the same is to be sent again, behind
- * a pause of *pause_ms, on a new connection when *reconnect. */
+/* Returns true if the reply is a redirect, so the request had no effect. Send it again after *pause_ms, on a new
+ * connection if *reconnect is set. */
 bool valkey_route_redirected(struct valkey_store *s, const struct valkey_reply *r, bool *reconnect,
                              uint32_t *pause_ms);
 
 /* ---- script.c ---- */
-/* Loads what is not there yet. */
+/* Loads the functions that the server lacks. */
 enum ff_rc valkey_library_load(struct valkey_store *s, struct valkey_wire *w,
                                struct ff_error *e) MUST_USE;
-/* The words in front of a call's keys. */
+/* Appends the arguments that precede a function call's keys. */
 void valkey_call(const struct valkey_store *s, enum valkey_function f, uint32_t keys,
                  struct valkey_words *w);
-/* The words of a call that reads or changes the log, up to its keys. */
+/* Appends the arguments of a call that reads or changes the log, up to its keys. */
 void valkey_log_call(const struct valkey_store *s, enum valkey_function f, struct valkey_words *w);
-/* Does the answer say that the function is not there (any more)? */
+/* Whether the reply reports that the function is not loaded. */
 bool valkey_is_unloaded(const struct valkey_reply *r);
 
 /* ---- build.c ---- */
@@ -111,10 +111,10 @@ enum ff_rc valkey_build_clean_up(struct valkey_store *s, struct valkey_wire *w,
                                  struct ff_error *e) MUST_USE;
 
 /* ---- schema.c ---- */
-/* Refuses to go on where this program cannot work on what is stored as it is. */
+/* Fails if this program can't use the stored schema as it is. */
 enum ff_rc valkey_schema_check(struct valkey_store *s, struct valkey_wire *w,
                                struct ff_error *e) MUST_USE;
-/* The same over a connection of its own, for who came upon another mark. */
+/* The same on a new connection, for a session that has found an unknown schema mark. */
 enum ff_rc valkey_schema_learn(struct valkey_store *s, struct ff_error *e) MUST_USE;
 void valkey_schema_fini(struct valkey_store *s);
 /* valkey_row_decode of a row just read. */
@@ -134,14 +134,14 @@ enum ff_rc valkey_check_marks(struct valkey_store *s, struct valkey_wire *w,
 const struct buffer *valkey_move_fence(const struct valkey_store *s);
 
 /* ---- presence.c ---- */
-/* Tells others that an engine writes here, as long as the connection lasts. */
+/* Announces this engine as a writer, for as long as the connection lasts. */
 enum ff_rc valkey_enter(struct valkey_store *s, struct valkey_wire *w, struct ff_error *e) MUST_USE;
 enum ff_rc valkey_others(struct store *, bool *any, struct ff_error *);
 enum ff_rc valkey_programs(struct store *, void (*each)(void *user, const struct ff_program *),
                            void *user, struct ff_error *);
 
 /* ---- look.c ---- */
-/* What the server is and promises. Fills the traits. */
+/* Checks the server and its guarantees, and fills in the traits. */
 enum ff_rc valkey_look(struct valkey_store *s, struct valkey_wire *w, struct ff_error *e) MUST_USE;
 enum ff_rc valkey_room(struct store *, struct store_use *, struct ff_error *);
 

@@ -2,7 +2,7 @@
  * How an engine writes while other engines compete for the same runs or limits.
  *
  * An engine that is alone commits fastest with plain transactions (alone.c). After it loses a race, it reserves the
- * runs that it claims and merges its changes to the admission tree (contention.lua), until the contention has ended.
+ * runs that it claims and merges its changes to the admission tree (contention.lua), until the contention stops.
  * An engine that is far from the server always merges, because a claim of limited runs then needs fewer round trips.
  */
 #ifndef STORE_VALKEY_CONTENTION_H

@@ -82,8 +82,8 @@ void valkey_saw(struct valkey_store *s, uint64_t last_event) {
     if (atomic_compare_exchange_weak(&s->last_event, &known, last_event)) return;
 }
 
-enum ff_rc valkey_log_go_on(struct valkey_store *s, struct valkey_wire *w, uint64_t end,
-                            struct ff_error *e) {
+enum ff_rc valkey_log_resume(struct valkey_store *s, struct valkey_wire *w, uint64_t end,
+                             struct ff_error *e) {
   struct valkey_words words = {.count = 0};
   int64_t ignored;
   buffer_init(&words.text);

@@ -33,7 +33,7 @@ bool valkey_is_sentinel(struct ff_str text) {
          text_equal_c(valkey_info(text, "server_mode"), "sentinel");
 }
 
-enum ff_rc valkey_refuse_sentinel(const struct valkey_store *s, struct ff_error *e) {
+enum ff_rc valkey_reject_sentinel(const struct valkey_store *s, struct ff_error *e) {
   return error_set(e, FF_CODE_config,
                    "%s: this is the port of a Sentinel, which stores no data; use the address of "
                    "the primary in the URL",
@@ -48,7 +48,7 @@ void valkey_name_sentinel(struct valkey_store *s, struct valkey_wire *w, struct 
   valkey_command(&request, "INFO", "server", NULL);
   const struct valkey_reply *r =
       valkey_wire_send(w, request.ptr, request.len) ? valkey_wire_receive(w, &arena) : NULL;
-  if (r && valkey_is_sentinel(valkey_text(r))) (void)valkey_refuse_sentinel(s, e);
+  if (r && valkey_is_sentinel(valkey_text(r))) (void)valkey_reject_sentinel(s, e);
   buffer_fini(&request);
   arena_fini(&arena);
 }

@@ -165,7 +165,7 @@ enum ff_rc valkey_look(struct valkey_store *s, struct valkey_wire *w, struct ff_
   else if (replies[0]->type == VALKEY_ERROR)
     rc = valkey_error(s, replies[0], "query the server's status", e);
   struct ff_str text = rc ? text_of("", 0) : replies[0]->text;
-  if (!rc && valkey_is_sentinel(text)) rc = valkey_refuse_sentinel(s, e);
+  if (!rc && valkey_is_sentinel(text)) rc = valkey_reject_sentinel(s, e);
   if (!rc) rc = look_at_version(s, text, e);
   if (!rc && !s->cluster && text_equal_c(valkey_info(text, "cluster_enabled"), "1")) {
     s->cluster = true; /* what else there is to see is at the node that serves the slot */

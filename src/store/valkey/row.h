@@ -1,5 +1,5 @@
 /*
- * Rows, indexes and keys as the server has them.
+ * The encoding of rows, indexes and keys on the server.
  */
 #ifndef STORE_VALKEY_ROW_H
 #define STORE_VALKEY_ROW_H
@@ -8,7 +8,7 @@
 #include "store/valkey/url.h"
 
 #define VALKEY_HEADER 16u
-#define VALKEY_EVENT_HEAD 10u /* when, and the length of what the index entry begins with */
+#define VALKEY_EVENT_HEAD 10u /* the event's time, and the length of its index prefix */
 
 /* ---- row.c ---- */
 #define VALKEY_FIELDS_MAX 252
@@ -17,18 +17,19 @@
 #define VALKEY_OVERFLOW 223
 #define VALKEY_OVERFLOW_FORMAT 10
 enum valkey_shape { VALKEY_SHAPE_NUMBER, VALKEY_SHAPE_UUID, VALKEY_SHAPE_OCTETS };
-/* Which number of a stored row is which field. Numbers are given once and never change: the schema
- * in the store lists the names of each kind in their order. */
+/* Maps the field numbers of stored rows to fields. A number is assigned once and never changes. The stored schema lists
+ * each kind's field names in that order. */
 struct valkey_layout {
-  uint16_t field_count;                 /* numbers given */
-  uint8_t field_of[VALKEY_FIELDS_MAX];  /* by number: position in the table of fields, or, of one that
-                                           is unknown here, VALKEY_FIELDS_MAX + the shape of its values */
+  uint16_t field_count;                 /* how many numbers are assigned */
+  /* By number: the position in the field table or, for an unknown field, VALKEY_FIELDS_MAX + the
+   * shape of its values. */
+  uint8_t field_of[VALKEY_FIELDS_MAX];
   uint8_t number_of[VALKEY_FIELDS_MAX]; /* by position */
 };
 struct valkey_layouts {
   struct valkey_layout kinds[RECORD_KIND_COUNT];
 };
-/* What is stored, as this program understands it. Never changes: another one takes its place. */
+/* This program's view of the stored schema. It is immutable, and is replaced when the schema changes. */
 struct valkey_schema {
   struct valkey_layouts layouts;
   char mark[17]; /* "" = none */
@@ -44,7 +45,7 @@ enum valkey_form {
  * `out`. The bytes before it don't depend on the form in a run. */
 size_t valkey_row_encode(const struct valkey_layouts *, enum record_kind, const void *record,
                          enum valkey_form, struct buffer *out);
-/* A record in the arena with that version; corruption naming field and row. */
+/* Decodes a record with that version into the arena. A `corruption` error names the field and the row. */
 enum ff_rc valkey_row_decode(const struct valkey_layouts *, enum record_kind, uint64_t version,
                              struct ff_str body, struct arena *arena, const void **out,
                              struct ff_error *e) MUST_USE;
@@ -63,16 +64,16 @@ enum valkey_name {
   VALKEY_APPLIES,
   VALKEY_CLASH,
   VALKEY_HEAD,
-  VALKEY_WAITS, /* written by who has nothing else to wait for */
+  VALKEY_WAITS, /* a dummy write, for a connection that must wait for replicas */
   VALKEY_RESERVED, /* contention.lua */
   VALKEY_NAMES
 };
 #define VALKEY_KIND_INDEXES_MAX 24
 struct valkey_names {
   struct ff_str fixed[VALKEY_NAMES];
-  struct ff_str kinds[RECORD_KIND_COUNT]; /* what goes before the key of a row */
+  struct ff_str kinds[RECORD_KIND_COUNT]; /* the prefix of a row's key */
   struct ff_str indexes[INDEX_COUNT];     /* a kind's PRIMARY indexes share one */
-  enum index_id indexes_of[RECORD_KIND_COUNT][VALKEY_KIND_INDEXES_MAX]; /* kept for a kind */
+  enum index_id indexes_of[RECORD_KIND_COUNT][VALKEY_KIND_INDEXES_MAX]; /* maintained for each kind */
   uint8_t index_counts[RECORD_KIND_COUNT];
   struct arena arena;
 };
@@ -81,29 +82,29 @@ void valkey_names_fini(struct valkey_names *);
 /* The key of a row, in the arena. */
 struct ff_str valkey_row_key(const struct valkey_names *, enum record_kind, const void *record,
                              struct arena *);
-/* The member of an index that stands for a record, appended; events without their id and tail. */
+/* Appends a record's member in an index's sorted set. For an event, it omits the ID and the tail. */
 void valkey_member(enum index_id, const void *record, struct buffer *out);
-/* Makes a whole member of what an event's index entry begins with. */
+/* Completes an event's index prefix to a whole member. */
 void valkey_event_tail(struct buffer *member, uint64_t event_id);
 /* The bounds of a range, each appended to its buffer. */
 void valkey_range(const struct record_scan *, struct buffer *low, struct buffer *high);
 
-/* ---- rows.c: what a writer knows of rows, until its apply ---- */
+/* ---- rows.c: the rows that a writer has seen since its last apply ---- */
 struct valkey_row {
   struct valkey_row *next; /* of its bucket */
   uint64_t hash;
   struct ff_str key;
   enum record_kind kind;
   bool known;          /* `value` is what the store held */
-  bool unseen;         /* to be inserted, and not looked for */
-  struct ff_str value; /* absent text: no such row */
+  bool unseen;         /* it will be inserted, and was not loaded */
+  struct ff_str value; /* absent if the row doesn't exist */
   const void *loaded;  /* the same as a record, if it was read already */
-  /* in the group under way */
+  /* in the current group */
   uint32_t group;
   uint64_t base;         /* the version its first write names; 0 = absent */
-  bool present;          /* behind its writes so far */
-  uint64_t version;      /* then */
-  const void *record;    /* what it becomes; NULL = it goes */
+  bool present;          /* after the group's writes so far */
+  uint64_t version;      /* after those writes */
+  const void *record;    /* its new value; NULL if it is deleted */
   struct valkey_row *next_touched;
   struct valkey_row *next_assumed;
 };

@@ -100,7 +100,7 @@ static enum ff_rc pass_lost_ids(struct valkey_store *s, struct valkey_wire *w, u
                                 struct ff_error *e) {
   if (!end || s->target.read_only) return FF_OK;
   enum ff_rc rc = valkey_library_load(s, w, e);
-  if (!rc) rc = valkey_log_go_on(s, w, end + SEEN_BY_OTHERS, e);
+  if (!rc) rc = valkey_log_resume(s, w, end + SEEN_BY_OTHERS, e);
   valkey_saw(s, end); /* if that failed, the next connection sees to it */
   return rc;
 }

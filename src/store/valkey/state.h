@@ -1,11 +1,10 @@
 /*
  * A store and its sessions.
  *
- * A row is one string: a header of 16 bytes that no other write ever carries (the version, then a
- * random stamp) and the fields. Indexes are sorted sets whose members compare as bytes. All keys of
- * a deployment share one hash tag, so that one function call is one transaction, on a server of its
- * own as in a cluster. Every session has a connection of its own, but for the writers of an engine, which
- * share one (line.c); a session belongs to one thread at a time.
+ * A row is one string, with a 16-byte header and the fields. The header has the version and a random stamp, so it is
+ * unique to one write. Indexes are sorted sets whose members compare as bytes. All keys of a deployment share one hash
+ * tag, so a function call is one transaction, even in a cluster. An engine's writers share one connection (line.c), and
+ * every other session has its own. A session belongs to one thread at a time.
  */
 #ifndef STORE_VALKEY_STATE_H
 #define STORE_VALKEY_STATE_H
@@ -43,7 +42,7 @@ enum valkey_function {
 struct valkey_library {
   char name[40];
   char functions[VALKEY_FUNCTIONS][56]; /* FCALL: their names; EVALSHA: the digests */
-  bool scripts;                         /* the server has no functions for us: EVALSHA */
+  bool scripts;                         /* functions are unavailable, so EVALSHA is used */
 };
 
 #define VALKEY_NODES_MAX 16
@@ -52,35 +51,35 @@ struct valkey_route {
   pthread_mutex_t lock;
   bool known;
   struct valkey_node node;
-  struct valkey_node nodes[VALKEY_NODES_MAX]; /* whom to ask, besides the URL's */
+  struct valkey_node nodes[VALKEY_NODES_MAX]; /* nodes to ask, besides those of the URL */
   uint32_t count;
   uint32_t first_to_ask; /* counts through the URL's nodes and then `nodes` */
   int64_t check_at_us;   /* monotonic; until then, quiet connections rely on the last check */
 };
 
-/* What a writer needs to commit without a look at its rows (alone.c). */
+/* The state with which a writer commits without checking its rows again (alone.c). */
 struct valkey_alone {
-  bool refused;         /* the server has no transactions for us */
-  uint32_t may_fail;    /* replies in front of the next call's own: a slot that moves refuses absent keys */
+  bool refused;         /* the server rejects our transactions */
+  uint32_t may_fail;    /* leading replies that may be errors, because a migrating slot rejects absent keys */
   bool opened;          /* something was loaded since the last apply */
-  bool watching;        /* the connection watches, since before that */
+  bool watching;        /* a WATCH has been active since before that load */
   bool is_stale;        /* the cache was dropped, and the watched values haven't been read again */
-  uint64_t applies;     /* as watched */
-  uint64_t known;       /* how many there were when what is recalled was so */
-  uint64_t last_event;  /* likewise */
-  uint64_t head;        /* what the transaction before leaves in VALKEY_HEAD */
-  int64_t until;        /* server time at which the watched key goes; 0 = it is not there */
+  uint64_t applies;     /* the count of commits when the WATCH began */
+  uint64_t known;       /* the count for which the cache is valid */
+  uint64_t last_event;  /* the last event ID at that point */
+  uint64_t head;        /* the value that the previous transaction leaves in VALKEY_HEAD */
+  int64_t until;        /* server time at which the watched key expires; 0 if it doesn't exist */
   char until_key[VALKEY_PREFIX_MAX + 32];
-  bool renew, renewed;  /* that key, with the next watch; with the one under way */
-  int64_t renew_at_us;  /* not before then, monotonic */
-  uint32_t rests, rest; /* applies that look again before they try, after others were in the way */
+  bool renew, renewed;  /* the next WATCH renews that key; the WATCH in flight does */
+  int64_t renew_at_us;  /* monotonic: the earliest time to renew it */
+  uint32_t rests, rest; /* after a conflict: the remaining and total applies that reload first */
 };
-/* A connection and what is known of it. */
+/* A connection and its state. */
 struct valkey_link {
-  struct valkey_wire *wire; /* NULL: lost, made again by the next call */
-  uint32_t demotions;       /* the store's when it was made */
-  uint32_t failures;        /* attempts to connect in a row that failed */
-  int64_t retry_at_us;      /* not before then, monotonic */
+  struct valkey_wire *wire; /* NULL if lost; the next call reconnects */
+  uint32_t demotions;       /* the store's count when it connected */
+  uint32_t failures;        /* consecutive failed attempts to connect */
+  int64_t retry_at_us;      /* monotonic: the earliest time to reconnect */
   struct valkey_alone alone;
 };
 
@@ -89,11 +88,11 @@ struct valkey_line {
   pthread_mutex_t lock;
   pthread_cond_t changed;
   uint32_t sessions;
-  bool turn, taken;         /* somebody has the turn; somebody has the line */
-  uint64_t sent, read;      /* transactions, and those whose answers were */
-  bool hope;                /* nothing is known against the success of those under way */
-  struct valkey_link link;  /* as the last answer left it, while nobody has the line */
-  struct valkey_link hoped; /* what it will be behind the last one sent */
+  bool turn, taken;         /* a session has the turn; a session has the line */
+  uint64_t sent, read;      /* transactions sent, and those whose replies were read */
+  bool hope;                /* the transactions in flight are still expected to succeed */
+  struct valkey_link link;  /* the state after the last reply, while the line is free */
+  struct valkey_link hoped; /* the expected state after the last transaction sent */
   struct recall *recall;
 };
 
@@ -111,16 +110,16 @@ struct valkey_store {
   struct valkey_library library;
   _Atomic uint32_t demotions;  /* replaces all connections: the server became a replica, or one went silent */
   _Atomic uint64_t last_event; /* the highest id this process has seen acknowledged */
-  pthread_mutex_t schema_lock; /* who changes the following */
+  pthread_mutex_t schema_lock; /* guards changes to the next two fields */
   const struct valkey_schema *_Atomic schema;
-  struct valkey_schema *schemas; /* all there were */
-  bool upgrades; /* it has the word */
+  struct valkey_schema *schemas; /* all schemas seen so far */
+  bool upgrades; /* an upgrade was explicitly requested */
   struct hints *hints;
   bool visitor;
   atomic_bool running;       /* an engine's writer has connected and found no marks */
   atomic_bool nameless;      /* the server rejects CLIENT, so a move may overlook this engine (marks.c) */
   struct buffer mark_keys[MARK_PLACES];
-  uint64_t token;            /* tells this store's connections from others' */
+  uint64_t token;            /* distinguishes this store's connections from others */
   struct valkey_wire *guard; /* keeps engines out (others) */
   struct valkey_line line;
   _Atomic int64_t contended_until_us; /* monotonic (contention.h) */
@@ -139,8 +138,8 @@ struct valkey_session {
   struct valkey_link link;
   /* of writers that share a line (line.c) */
   bool has_turn, has_line;
-  bool hopes, mistaken; /* `link` is what it will be if all goes well; it did not */
-  bool waits;           /* for the answers to its transaction, which has this number */
+  bool hopes, mistaken; /* `link` is a prediction; the prediction was wrong */
+  bool waits;           /* for the replies to its transaction, identified by `number` */
   uint64_t number;
   uint64_t head; /* what it leaves in VALKEY_HEAD */
   struct arena replies;     /* a writer's: until its apply */
@@ -149,17 +148,17 @@ struct valkey_session {
   struct buffer request, body, low, high;
   struct valkey_words words, watch_words;
   struct valkey_words adds[INDEX_COUNT], removes[INDEX_COUNT];
-  uint64_t stamp, stamps; /* of the apply under way; what they are made of */
+  uint64_t stamp, stamps; /* the stamp of the current apply, and the state that generates stamps */
   uint32_t group;
-  struct recall *recall; /* NULL: this session asks for everything */
-  bool recalled;         /* something, since the last apply */
+  struct recall *recall; /* NULL if this session has no cache */
+  bool recalled;         /* a read was served from the cache since the last apply */
   bool contends;         /* the current fetch reserves runs and bypasses the cache (contention.h) */
   bool reserved;         /* it holds reservations */
   bool lost_race;        /* another writer had changed a row that this batch loaded */
-  uint32_t load_ahead;   /* so many eligible rows more than are asked for */
-  const struct store_group *expected; /* remembered already */
-  int64_t answer_us;     /* what the last transaction took */
-  const struct valkey_reply *const *ahead; /* of the watch behind a transaction; not read yet */
+  uint32_t load_ahead;   /* how many eligible rows to read ahead */
+  const struct store_group *expected; /* the group whose writes are already cached */
+  int64_t answer_us;     /* the duration of the last transaction */
+  const struct valkey_reply *const *ahead; /* unread replies of the WATCH after a transaction */
   uint32_t ahead_count;
   bool found[INDEX_COUNT]; /* the last range read of that index had rows */
 };

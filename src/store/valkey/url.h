@@ -1,5 +1,5 @@
 /*
- * What the URL of a store said.
+ * The parsed URL of a Valkey store.
  */
 #ifndef STORE_VALKEY_URL_H
 #define STORE_VALKEY_URL_H
@@ -31,7 +31,7 @@ struct valkey_target {
   bool ordinary_rows; /* compact=0 */
   bool wait_aof;
   uint32_t wait_replicas;
-  bool reached; /* a server of it was found fit: what is wrong now may pass */
+  bool reached; /* a server has passed the checks, so later errors may be temporary */
 };
 static inline bool valkey_node_equal(const struct valkey_node *a, const struct valkey_node *b) {
   return a->port == b->port && strcmp(a->host, b->host) == 0;
@@ -40,7 +40,7 @@ static inline bool valkey_node_equal(const struct valkey_node *a, const struct v
 static inline int64_t valkey_patience_ms(const struct valkey_target *t) {
   return t->timeout_ms * 3 / 4;
 }
-/* Connects to nothing. */
+/* Doesn't connect. */
 enum ff_rc valkey_target_parse(struct ff_str url, struct valkey_target *out,
                                struct ff_error *e) MUST_USE;
 /* Changes the prefix to the hash tag of a shard. Stored keys depend on the result. */

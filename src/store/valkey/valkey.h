@@ -1,5 +1,5 @@
 /*
- * The calls of the store.
+ * The entry points of the Valkey store.
  */
 #ifndef STORE_VALKEY_VALKEY_H
 #define STORE_VALKEY_VALKEY_H

@@ -22,29 +22,29 @@ struct valkey_reply {
   struct ff_str text; /* of strings, statuses and errors */
   const struct valkey_reply **items;
   uint32_t count;
-  uint32_t room; /* for items, while they arrive */
+  uint32_t room; /* the capacity of `items`, while they arrive */
 };
 struct valkey_reader;
 struct valkey_reader *valkey_reader_new(void);
 void valkey_reader_free(struct valkey_reader *);
-/* False: not the protocol. */
+/* Returns false on a protocol error. */
 bool valkey_reader_feed(struct valkey_reader *, const void *ptr, size_t len) MUST_USE;
-/* The next whole reply in the arena; NULL = more is to come. False: not the protocol. The arena
- * must stay the same and untouched while a reply is under way. */
+/* Parses the next complete reply into the arena, or sets *out to NULL if it needs more data. Returns false on a
+ * protocol error. While a reply is incomplete, pass the same arena and leave it untouched. */
 bool valkey_reader_next(struct valkey_reader *, struct arena *,
                         const struct valkey_reply **out) MUST_USE;
 bool valkey_is(const struct valkey_reply *r, enum valkey_reply_type type, uint32_t count);
-/* Is it an error whose text begins so? */
+/* Whether the reply is an error with this prefix. */
 bool valkey_error_is(const struct valkey_reply *r, const char *begin);
-/* Of a string; absent text of anything else. */
+/* The content of a string reply. Absent for other types. */
 struct ff_str valkey_text(const struct valkey_reply *r);
 /* NULL when there is no such item. */
 const struct valkey_reply *valkey_item(const struct valkey_reply *r, uint32_t i);
-/* Of TIME, or of a function. */
+/* Parses the time from the reply to TIME or to a function. */
 bool valkey_time(const struct valkey_reply *r, int64_t *ms);
 
 /* ---- reply.c: requests ---- */
-/* The words of a command while their number is not known yet. */
+/* Collects the arguments of a command until their number is known. */
 struct valkey_words {
   struct buffer text;
   uint32_t count;
@@ -57,9 +57,9 @@ void valkey_word_id(struct valkey_words *w, uint64_t event_id);
 uint64_t valkey_event_id(const struct valkey_reply *r);
 /* Appends the command to a request and empties the words. */
 void valkey_words_flush(struct valkey_words *w, struct buffer *request);
-/* The same of a command with so many words more, which the caller appends. */
+/* The same for a command with `more` further arguments, which the caller appends. */
 void valkey_words_begin(struct valkey_words *w, uint32_t more, struct buffer *request);
-/* A command of C strings, NULL behind the last. */
+/* Appends a command from a NULL-terminated list of C strings. */
 void valkey_command(struct buffer *request, ...) __attribute__((sentinel));
 
 /* ---- wire.c ---- */
@@ -75,23 +75,23 @@ struct valkey_watchdog {
   void *user;
   _Atomic uint32_t *retirements;
 };
-/* TCP, TLS, nothing said yet. */
+/* Opens the TCP or TLS connection, and sends no command. */
 enum ff_rc valkey_wire_open(const struct valkey_target *t, const struct valkey_node *node,
                             const struct valkey_watchdog *watchdog, struct valkey_wire **out,
                             struct ff_error *e) MUST_USE;
 void valkey_wire_close(struct valkey_wire *w); /* NULL is fine */
-/* False: the connection is lost; `problem` says why. */
+/* Returns false if the connection is lost. valkey_wire_problem has the reason. */
 bool valkey_wire_send(struct valkey_wire *w, const void *ptr, size_t len) MUST_USE;
-/* NULL: lost. */
+/* Returns NULL if the connection is lost. */
 const struct valkey_reply *valkey_wire_receive(struct valkey_wire *w, struct arena *arena) MUST_USE;
-/* The next reply when it is there already, without waiting; false: lost. Until there is one, every
- * call takes the same arena. */
+/* Gets the next reply if it has arrived, without blocking. Returns false if the connection is lost. Pass the same arena
+ * until a reply is complete. */
 bool valkey_wire_poll(struct valkey_wire *w, struct arena *arena,
                       const struct valkey_reply **out) MUST_USE;
-/* Has the other side hung up while nothing was asked, as far as can be told without sending? */
+/* Whether an idle connection appears to be open. Sends nothing. */
 bool valkey_wire_alive(const struct valkey_wire *w);
 int valkey_wire_socket(const struct valkey_wire *w);
-/* It is lost from now on, also to another thread that sends or receives. */
+/* Marks the connection as lost, also for another thread that is sending or receiving. */
 void valkey_wire_break(struct valkey_wire *w, const char *why);
 const char *valkey_wire_problem(const struct valkey_wire *w);
 
