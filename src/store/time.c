@@ -20,6 +20,8 @@
  */
 #include "store/time.h"
 
+_Static_assert(TIME_OUTAGE_MAX_MS > 1000 + TIME_STILL_MS, "a capped outage is still a standstill");
+
 static int64_t size_of(int64_t ms) { return ms < 0 ? -ms : ms; }
 
 static int64_t time_at(struct store_time *t, int64_t now) {

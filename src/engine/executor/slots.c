@@ -18,11 +18,14 @@
  */
 #include "engine/impl.h"
 
+#include "base/debug_invariant.h"
 #include "base/thread.h"
 
 /* When a caller hands its slot to a sleeping caller, no batch is assembled until that thread wakes. With this many
  * active calls, the gap is a large part of the time. */
 #define MANY_CALLS 8
+
+_Static_assert(SLOTS_MAX < 32, "slots and leaders are bits of a uint32_t");
 
 /* ---- slots ---- */
 
@@ -70,6 +73,7 @@ static bool give_to_caller(struct batch *b) {
 void slot_give(struct batch *b) {
   struct engine *e = b->engine;
   struct slots *s = &e->slots;
+  DEBUG_INVARIANT(!(s->free & slot_bit(b)));
   do {
     bool by_threads = leaders_lead(e);
     if (!by_threads && give_to_caller(b)) return;

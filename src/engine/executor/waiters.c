@@ -17,6 +17,7 @@
  * it is a run, the nil ID's bucket. waiters_expire visits all claims, but only the buckets whose deadline has passed. A
  * poll retries one claim from each group of equivalent claims, and two more after each success.
  */
+#include "base/debug_invariant.h"
 #include "engine/composite/commands.h"
 #include "engine/executor/effects.h"
 #include "engine/impl.h"
@@ -167,6 +168,7 @@ struct call *claims_take_for(struct engine *e, const struct execution *x) {
 }
 
 void claim_retry(struct engine *e, struct call *c) {
+  DEBUG_INVARIANT(c->state == CALL_WAITING);
   list_remove(&e->waiters.claims, c);
   c->began_us = clock_monotonic_us();
   queue_push(&e->queue, c);
@@ -328,6 +330,7 @@ void watch_wake(struct engine *e, struct call *c) {
 }
 
 void watch_remove(struct engine *e, struct call *call) {
+  DEBUG_INVARIANT(call->state == CALL_WAITING && !call->is_looking);
   list_remove(watch_bucket(e, call->watched), call);
   e->waiters.watch_count--;
   if (call->blocking) return;

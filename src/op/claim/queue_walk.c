@@ -22,6 +22,7 @@
  */
 #include "op/claim/queue_walk.h"
 
+#include "base/debug_invariant.h"
 #include "op/budget/budget.h"
 #include "op/claim/candidate_head.h"
 #include "op/claim/name_table.h"
@@ -473,6 +474,7 @@ enum ff_rc queue_walk_first(struct queue_walk *w, const struct execution **out,
   const struct branch *b = w->root;
   while (b->best && b->best != b) b = b->best;
   *out = b->best && !w->cut ? b->work.next : NULL;
+  DEBUG_INVARIANT(*out || w->cut || !w->root->best);
   *rank = b->rank;
   return FF_OK;
 }

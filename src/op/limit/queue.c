@@ -44,6 +44,9 @@ struct line { /* the queues of one lane, requirement and stage */
   enum queue_stage stage;
 };
 
+_Static_assert(QUEUE_FIRST == 0 && QUEUE_RETRY == 1 && QUEUE_RESUMED == 2, "stages are stored");
+_Static_assert(QUEUE_ID_PATH_BYTES == 8, "stored node IDs depend on it");
+
 /* The ID is derived, so that concurrent transactions create the same node. */
 static struct uuid id_of(struct arena *arena, const struct line *l, struct ff_str place) {
   uint8_t digest[HMAC_SIZE];

@@ -22,6 +22,7 @@
 #include "base/error.h"
 
 enum { SLICES = 32, KEPT = SLICES + 1, BLOCK = 16 + 4 * KEPT };
+_Static_assert(BLOCK == 148, "blocks are stored, and each store's merge rules parse them");
 
 struct window {
   int64_t length_ms, newest; /* `newest` is the index of a slice */

@@ -31,6 +31,8 @@
 
 enum { REPLAYS_DEFAULT = 10 }; /* PO-1, also without a policy */
 
+_Static_assert(STEP_STAYS == 0, "fates start zeroed, and are tested as booleans");
+
 /* A step that was withdrawn because of a failure or cancellation has to run again (WP-12). These are the steps that
  * were withdrawn after the step with the seq `first_cleared`, or after the last step that finished otherwise. */
 static void clear_withdrawn(struct retry_plan *p, uint64_t first_cleared) {

@@ -223,6 +223,7 @@ static enum ff_rc fire_prepare(const struct op_config *config, const void *args,
                                struct arena *arena, struct ff_error *e) {
   const struct fire_schedule_args *a = args;
   (void)config, (void)arena, (void)e;
+  INVARIANT(a->count <= SCHEDULE_TIMES_MAX && a->span_count <= SCHEDULE_TIMES_MAX);
   *(struct schedule *)prep =
       (struct schedule){.partition = a->partition, .schedule_id = a->schedule_id};
   return FF_OK;

@@ -18,6 +18,7 @@
  * save_step loads both in one round. A result above STEP_INLINE_BYTES gets a separate record, so that scans of the
  * steps don't load it.
  */
+#include "base/debug_invariant.h"
 #include "op/hooks.h"
 #include "op/step/cause.h"
 #include "op/step/open_steps.h"
@@ -205,6 +206,7 @@ bool step_is_charge(struct ff_str name) {
 enum ff_rc step_call_save(struct step_call *c, struct ff_bytes result, struct ff_str encoding) {
   struct step *s = c->step;
   struct ff_str reason;
+  DEBUG_INVARIANT(!c->stored || is_open(c->stored));
   s->tries++;
   if (step_is_charge(s->name)) c->x->charge_totals = (struct ff_str){NULL, 0};
   bool large = too_large(c, result.len, &reason);

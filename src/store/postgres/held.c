@@ -63,6 +63,7 @@ void postgres_held_add(struct postgres_session *c, const struct record_get *gets
 }
 
 void postgres_held_restart(struct postgres_session *c, bool queues) {
+  INVARIANT(c->held.len == c->held_count * sizeof(struct held));
   struct postgres_named *heads = ARENA_ARRAY(&c->scratch, struct postgres_named, c->held_count + 1);
   uint32_t count = 0;
   for (uint32_t i = 0; i < c->held_count; i++) {

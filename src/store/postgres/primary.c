@@ -104,6 +104,7 @@ static enum ff_rc adopt_server(struct postgres_store *s, struct postgres_link *l
                                struct ff_error *e) {
   struct postgres_cluster *seen = s->clusters;
   size_t i = 0;
+  INVARIANT(link->timeline != 0);
   pthread_mutex_lock(&s->clusters_lock);
   while (i + 1 < ARRAY_LEN(s->clusters) && !is_same_cluster(seen[i].system, link->system)) i++;
   uint32_t newest = is_same_cluster(seen[i].system, link->system) ? seen[i].timeline : 0;

@@ -18,6 +18,7 @@
  * after WINDOW_COMMITS commits with an average of CHANGES_TO_START changes. Each short-lived ownership doubles that
  * number of commits, up to DOUBLINGS_MAX times. The cache is cleared when it gets too old or too large.
  */
+#include "base/debug_invariant.h"
 #include "base/os/wait.h"
 #include "store/postgres/transaction.h"
 
@@ -58,6 +59,7 @@ static void clear_cache(struct postgres_tree *tree) {
 }
 
 static void end_turn(struct postgres_store *s, bool stays_owned) {
+  DEBUG_INVARIANT(s->tree.turn_taken);
   if (!stays_owned) set_owned(s, false);
   if (!s->tree.owned) clear_cache(&s->tree);
   s->tree.turn_taken = false;
@@ -235,6 +237,7 @@ static bool draw_first_version(struct postgres_session *c) {
 static void end_merge(struct postgres_session *c, const struct record_changes *applied) {
   struct postgres_store *s = c->store;
   struct postgres_tree *tree = &s->tree;
+  DEBUG_INVARIANT(c->tree.role == TREE_SHARER && tree->merging > 0);
   tree->merging--;
   if (tree->owned) pthread_cond_broadcast(&s->turn_ended);
   if (!applied || tree->owned || tree->turn_taken ||
