@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 from flowfabric import App, AsyncTask, BadValue, FlowFabricError, RequestUnanswered, Run, Task, TestApp
+from helpers import until
 
 
 @dataclasses.dataclass
@@ -137,4 +138,4 @@ def test_a_race_warns_only_if_its_winner_is_not_the_oldest(
     app.advance("1m")
     assert warnings_of(run) == warnings
     app.advance("1d")
-    assert caplog.text.count("list both names in one `receive`") == len(warnings)
+    until(lambda: caplog.text.count("list both names in one `receive`") == len(warnings))  # logged after the finish
