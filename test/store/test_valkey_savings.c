@@ -175,7 +175,8 @@ static void a_patched_run_reads_back_whole(void **state) {
     uint64_t dice = hash_mix64(version);
     struct execution *run = leased(1, version);
     run->payload = (struct ff_bytes){text, sizeof text};
-    run->packed_steps = text_of(text + sizeof text - dice % 300, dice % 300); /* grows at its start */
+    run->packed_steps =
+        text_of(text + sizeof text - dice % 300, dice % 300); /* grows at its start */
     run->worker_id = TEXT_LIT("a-long-name-of-a-worker");
     run->worker_instance_id = dice >> 16 & 3 ? run->worker_id : TEXT_LIT("other");
     if (!(dice >> 20 & 7)) run->progress_message = TEXT_LIT("half");
