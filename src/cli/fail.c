@@ -197,7 +197,8 @@ static void print_failed_steps(const char *id, unsigned long count) {
 /* Prints the commands that a rejected retry suggests, the most suitable first. */
 static void print_retries(const struct cli *cli, const char *id, const struct ff_error *error) {
   const char *repeats = ff_error_context_get(error, "repeats"); /* "from_step=9 failed_steps=1" */
-  bool has_counts = id && repeats && strchr(repeats, '=') && cli->verb == &cli_verb_retry;
+  bool is_retry = cli->verb && strcmp(cli->verb->name, "retry") == 0;
+  bool has_counts = is_retry && id && repeats && strchr(repeats, '=');
   bool is_preferred = ff_error_context_get(error, "failed_steps") != NULL;
   unsigned long from_count = has_counts ? strtoul(strchr(repeats, '=') + 1, NULL, 10) : 0;
   unsigned long failed_count = has_counts ? strtoul(strrchr(repeats, '=') + 1, NULL, 10) : 0;
