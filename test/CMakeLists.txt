@@ -236,6 +236,7 @@ if(TARGET ff)
   list(TRANSFORM python_tests PREPEND sdk/python/)
   ff_test(examples/go_worker e2e 1800 ${CMAKE_CURRENT_SOURCE_DIR}/go_worker.sh)
   ff_test(sdk/python_libraries e2e 900 python3 ${CMAKE_SOURCE_DIR}/sdk/python/tests/libraries.py)
+  ff_test(sdk/python_exactly_once e2e 900 python3 ${CMAKE_SOURCE_DIR}/sdk/python/tests/libraries.py test_exactly_once.py)
   ff_test(sdk/conformance e2e 600 python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/run.py
     python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/async_driver.py -- python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/driver.py)
   if(FF_PURITY AND NOT FF_SOAK)
@@ -277,7 +278,8 @@ if(TARGET ff)
   ff_test(sdk/saga_recovery "e2e;long" 3600
     python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/recovery_programs.py --count ${recovery_sagas} ${saga_driver})
   ff_test(sdk/behavior_tables e2e 1200 python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/behavior_tables.py ${saga_driver})
-  set_property(TEST sdk/random_programs sdk/sagas sdk/saga_recovery sdk/behavior_tables ${python_tests} sdk/python_libraries sdk/conformance APPEND PROPERTY ENVIRONMENT
+  set_property(TEST sdk/random_programs sdk/sagas sdk/saga_recovery sdk/behavior_tables ${python_tests} sdk/python_libraries
+    sdk/python_exactly_once sdk/conformance APPEND PROPERTY ENVIRONMENT
     "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python" "PYTHONDONTWRITEBYTECODE=1" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>")
 endif()
 
@@ -583,7 +585,7 @@ if(TARGET ff)
   set_property(TEST examples/document_service examples/django_shop examples/chat crash/streams APPEND PROPERTY ENVIRONMENT
     "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python:${CMAKE_CURRENT_SOURCE_DIR}" "PYTHONDONTWRITEBYTECODE=1" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>"
     "CONSOLE_BUILD=${CMAKE_BINARY_DIR}/console")
-  set_tests_properties(examples/document_service examples/chat sdk/python_libraries PROPERTIES # one virtualenv
+  set_tests_properties(examples/document_service examples/chat sdk/python_libraries sdk/python_exactly_once PROPERTIES # one virtualenv
     WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/sdk/python_libraries RESOURCE_LOCK python_libraries)
 endif()
 

@@ -1,7 +1,7 @@
 """Runs the tests that need third-party libraries, which skip where these are not installed.
 
 The versions of libraries.txt are installed from PyPI into the folder where this runs, and stay there. Ends with 77
-where that fails, as without a network; under CI=true it fails too.
+where that fails, as without a network; under CI=true it fails too. Arguments name the test files to run instead of all.
 """
 
 import os
@@ -23,4 +23,5 @@ if subprocess.run([*pip, "-r", str(HERE / "libraries.txt")], check=False).return
     sys.exit(1 if os.environ.get("CI") == "true" else SKIPPED)
 files = [file for file in sorted(HERE.glob("test_*.py")) if "importorskip(" in file.read_text()]
 files.sort(key=lambda file: ORDER.get(file.stem, 0))
+files = [HERE / name for name in sys.argv[1:]] or files
 os.execv(python, [python, "-m", "pytest", "-q", "-rfEs", "-p", "no:cacheprovider", *files])
