@@ -440,6 +440,10 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     if (run.outcome === "suspended") {
       const advice = "Outside steps, await only promises from `task`.";
       run.host.hooks.warn(`run ${this.id} reached "${name}" after it was suspended. ${advice}`);
+    } else if (run.outcome === "completed" || run.outcome === "continued") {
+      const problem = `run ${this.id} reached "${name}" after its task had returned, so that step or wait was skipped`;
+      const advice = run.awaitLateCallbacks ? ", or pass the AI SDK's onFinish to durable()" : "";
+      run.host.hooks.warn(`${problem}. Await the code that starts it${advice}.`, true);
     }
     run.onHandlerStopped?.();
     if (run.outcome) return never();

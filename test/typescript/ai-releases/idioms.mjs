@@ -1,5 +1,6 @@
 // Equivalents of the examples in the AI SDK's docs on tools, approvals, streaming, chat history and testing.
 // `agent(options)` calls durable(). The reviewer rejects order 2, and approves all others.
+import { setTimeout } from "node:timers/promises";
 import * as ai from "ai";
 import { z } from "zod";
 import { calls, says, version } from "./support.mjs";
@@ -132,23 +133,27 @@ const ALL_RELEASES = {
     result: "Let me check that. Done: sent 1",
   },
   "steps in onFinish": {
-    run: ({ agent, save }) => stream({ ...agent(), onFinish: ({ text }) => save(text).then(() => save("usage")) }).text,
+    run({ agent, save }) {
+      async function onFinish({ text }) {
+        await setTimeout(1);
+        await save(text);
+        await save("usage");
+      }
+      return stream(agent({ onFinish })).text;
+    },
     effects: ["refund 1", "saved Done: sent 1", "saved usage"],
   },
-  "a step after onFinish": {
+  "a step concurrent with onFinish": {
     async run({ agent, save }) {
-      const result = stream({
-        ...agent(),
-        onFinish: () =>
-          save("1")
-            .then(() => save("2"))
-            .then(() => save("3")),
-      });
-      await result.consumeStream();
+      const text = await stream(agent({ onFinish: () => save("1").then(() => save("2")) })).text;
       await save("later");
-      return result.text;
+      return text;
     },
-    effects: ["refund 1", "saved 1", "saved 2", "saved 3", "saved later"],
+    effects: ["refund 1", "saved 1", "saved 2", "saved later"],
+  },
+  "onFinish outside durable": {
+    run: ({ agent, save }) => stream({ ...agent(), onFinish: () => setTimeout(1).then(() => save("chat")) }).text,
+    result: /^failed: .*Pass your onFinish or onEnd callback to durable/s,
   },
   "sources and usage": {
     replies: [[{ type: "source", sourceType: "url", id: "1", url: "urn:policy" }, says("Yes.")]],

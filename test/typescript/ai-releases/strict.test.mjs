@@ -1,6 +1,7 @@
 // A strict app fails where a conversation could otherwise complete wrongly. Other apps keep their released behavior.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import * as ai from "ai";
 import { App, TestApp } from "flowfabric";
 import { durable } from "flowfabric/ai";
@@ -9,10 +10,13 @@ import { calls, fakeModel, says, version } from "./support.mjs";
 
 const prompt = "Hi";
 const model = fakeModel([[says("Hello.")]]);
+const refund = { inputSchema: z.object({ order: z.number() }), execute: () => "sent" };
+const refunding = fakeModel([[calls("refund", 1)], [says("Hello.")]]);
+const stopWhen = ai.stepCountIs(5);
 const untilAborted = ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", () => resolve()));
 
-async function outcome(strict, handler) {
-  const app = new App("unused.db", { strict, logger: { warn() {} } });
+async function outcome(strict, handler, warnings = []) {
+  const app = new App("unused.db", { strict, logger: { warn: (text) => warnings.push(text) } });
   const task = app.task("reply", { retries: 1, backoff: [0] }, handler);
   const store = await TestApp.start(app);
   return (await task.submit())
@@ -21,8 +25,7 @@ async function outcome(strict, handler) {
     .finally(() => store.close());
 }
 
-// AI SDK 6 has no callback for the end of a model call, so only a tool call reveals a plain model there.
-for (const part of [calls("refund", 1), ...(version.startsWith("6.") ? [] : [says("Hello.")])]) {
+for (const part of [calls("refund", 1), says("Hello.")]) {
   for (const method of ["generateText", "streamText"]) {
     test(`a plain model from prepareStep returns a ${part.type} to ${method}`, async () => {
       let refunds = 0;
@@ -36,6 +39,59 @@ for (const part of [calls("refund", 1), ...(version.startsWith("6.") ? [] : [say
   }
 }
 
+const finalAnswer = (options) => (step) => (step.stepNumber === 1 ? options : {});
+const PLAIN_MODELS = {
+  "a later option": (task) => ({ ...durable(task, { model }), model }),
+  "a final step without tools": (task) => ({
+    ...durable(task, { model: refunding, tools: { refund } }),
+    prepareStep: finalAnswer({ model: refunding, activeTools: [] }),
+  }),
+  "a final step with copied tools"(task) {
+    const agent = durable(task, { model: refunding, tools: { refund } });
+    return { ...agent, tools: { ...agent.tools }, prepareStep: finalAnswer({ model: refunding }) };
+  },
+};
+for (const [name, options] of Object.entries(PLAIN_MODELS)) {
+  for (const method of ["generateText", "streamText"]) {
+    test(`${name} gives ${method} a plain model`, async () => {
+      const handler = async (task) => (await ai[method]({ ...options(task), prompt, stopWhen })).text;
+      const warnings = [];
+      assert.match(await outcome(1, handler), /strict mode.*another durable/s);
+      assert.equal(await outcome(0, handler, warnings), "Hello.");
+      assert.match(warnings.join(), /not saved.*another durable/);
+    });
+  }
+}
+
+test("streams can borrow models and tools, stop after a tool and run concurrently", async () => {
+  async function handler(task) {
+    const agent = () => durable(task, { model: refunding, tools: { refund } });
+    const stream = (options) => ai.streamText({ ...agent(), prompt, stopWhen, ...options }).text;
+    return [
+      await stream({ prepareStep: finalAnswer({ model: agent().model }) }),
+      await stream({ tools: { ...agent().tools } }),
+      ...(await Promise.all([stream(), stream({ stopWhen: ai.stepCountIs(1) })])),
+    ];
+  }
+  const warnings = [];
+  assert.deepEqual([await outcome(1, handler, warnings), warnings], [["Hello.", "Hello.", "Hello.", ""], []]);
+});
+
+test("a strict app waits for the steps that are running after streamText", async () => {
+  let isSaved = false;
+  async function handler(task) {
+    await ai.streamText({ ...durable(task, { model }), prompt }).text;
+    task.step("load", () => undefined).then(() => task.step("save", () => (isSaved = true)));
+  }
+  await outcome(1, handler);
+  assert.ok(isSaved);
+});
+
+test("a failed model call fails a run that awaits result.text", async () => {
+  const options = { model: fakeModel([[]], () => assert.fail("overloaded")), modelOptions: { retries: 0 } };
+  assert.match(await outcome(1, (task) => ai.streamText({ ...durable(task, options), prompt }).text), /overloaded/);
+});
+
 test("conversations without keys swap their files", async () => {
   const files = [1, 2, 2, 1].map((byte) => ({ type: "file", mediaType: "application/pdf", data: Uint8Array.of(byte) }));
   async function handler(task) {
@@ -48,14 +104,44 @@ test("conversations without keys swap their files", async () => {
   assert.match(await outcome(1, handler), /Pass a key/);
 });
 
-test("the handler's last step overtakes a step of onFinish", async () => {
+test("the handler's last step overtakes another step after streamText", async () => {
   async function handler(task) {
+    await ai.streamText({ ...durable(task, { model }), prompt }).text;
     const saving = Promise.withResolvers();
-    const onFinish = () => task.step("save", () => saving.promise);
-    await ai.streamText({ ...durable(task, { model }), prompt, onFinish }).text;
+    task.step("save", () => saving.promise).catch(() => undefined);
     return task.step("notify", () => "unsaved").finally(saving.resolve);
   }
-  assert.match(await outcome(1, handler), /Await result.consumeStream/);
+  assert.match(await outcome(1, handler), /while this step is running/);
+});
+
+test("a callback outside durable() fails a strict app, and another app logs its late step", async () => {
+  const [finished, warnings] = [Promise.withResolvers(), []];
+  function handler(task) {
+    const callback = () => finished.promise.then(() => task.step("save", () => undefined));
+    const name = version.startsWith("6.") ? "onFinish" : "onEnd";
+    return ai.streamText({ ...durable(task, { model }), prompt, [name]: callback }).text;
+  }
+  assert.match(await outcome(1, handler), /strict mode.*callback to durable/s);
+  assert.equal(await outcome(0, handler, warnings), "Hello.");
+  finished.resolve();
+  await setImmediate();
+  assert.match(warnings.join(), /"save" after its task had returned.*onFinish to durable/);
+});
+
+test("an app that isn't strict keeps a callback that precedes durable()", async () => {
+  async function handler(task) {
+    let saved;
+    await ai.generateText({ onFinish: ({ text }) => (saved = text), ...durable(task, { model }), prompt });
+    return saved;
+  }
+  assert.equal(await outcome(0, handler), "Hello.");
+});
+
+test("the onFinish of durable() can't fail or be cut off silently", async () => {
+  const onFinish = () => setImmediate().then(() => assert.fail("disk full"));
+  const handler = (task) => ai.streamText({ ...durable(task, { model, onFinish }), prompt }).text;
+  assert.match(await outcome(0, handler), /disk full/);
+  assert.match(await outcome(0, async (task) => task.continueAsNew(await handler(task))), /consumeStream/);
 });
 
 for (const strict of [0, 1]) {

@@ -4,6 +4,7 @@ import { checkApprovers } from "../approvers.js";
 import { BadValue, StepFailed, TimeoutError } from "../client/errors.js";
 import { checkOptions, checkText, type Duration, optionalMs } from "../client/values.js";
 import type { Step, StepOptions } from "../options.js";
+import { endWithError } from "../runtime/ending.js";
 import { HiddenProblems } from "../runtime/hidden-problems.js";
 import { sha256, stepId } from "../runtime/history.js";
 import { scopes } from "../runtime/scope.js";
@@ -11,13 +12,13 @@ import type { Task } from "../task.js";
 import { type ApprovalRule, Approvals, DENIED, type ToolApproval, truncateQuestion } from "./approvals.js";
 import { ChatWriter, uniqueCallId } from "./chat-writer.js";
 import { readComment } from "./comments.js";
-import { awaitLateCallbacks } from "./late-callbacks.js";
+import { LateCallbacks } from "./late-callbacks.js";
 import { codeModeGuard, explainNesting, isMisuse } from "./misuse.js";
 import { type CallOptions, collect, countTokens, fromSaved, type Model, type Response } from "./model.js";
 import { EVENT_TEXT, isStep, type Part, streamParts, type Tool, type ToolCall, toSaved, toStepError } from "./model.js";
-import { digestPrompt, ReplayChecks } from "./replay-checks.js";
+import { digestPrompt, ReplayChecks, watchKeys, watchListing } from "./replay-checks.js";
 import { chargeKey, countDiscarded, noteResponse } from "./unusable-response.js";
-import { checkVersion } from "./version.js";
+import { checkVersion, hangsOnStreamErrors, OLDEST_FOR_STREAM_ERRORS } from "./version.js";
 
 /** How the steps of model calls or tool calls are retried and limited. */
 export type CallStepOptions = Pick<StepOptions, "retries" | "backoff" | "noRetry" | "retryOn" | "timeout" | "limits">;
@@ -52,6 +53,8 @@ export interface DurableOptions<LanguageModel, Tools> {
   modelOptions?: CallStepOptions;
   /** Defaults to the task's options. */
   toolOptions?: CallStepOptions;
+  /** The AI SDK's `onFinish` or `onEnd`. Here, the run waits for the callback, and its errors fail the task. */
+  onFinish?: (event: any) => unknown; // eslint-disable-line @typescript-eslint/no-explicit-any -- the AI SDK's type
 }
 
 /** `discarded` counts the earlier responses to the same call. Only a first response has `promptDigest`. */
@@ -60,34 +63,39 @@ type Options = DurableOptions<Model, Record<string, Tool>>;
 type Steps = Pick<Task, "step" | "approval" | "charge"> & { emit(text: never): void };
 
 const OPTIONS = `model tools name key stream approvals toolApproval approvalTimeout approvers approvalComments
-  modelOptions toolOptions`.split(/\s+/);
+  modelOptions toolOptions onFinish`.split(/\s+/);
 const STEP_OPTIONS = ["retries", "backoff", "noRetry", "retryOn", "timeout", "limits"];
 const MODEL_RETRIES = 3;
 
 /** How many conversations with each name an invocation has started. */
 const started = new WeakMap<object, Map<string, number>>();
 const replayChecks = new WeakMap<object, ReplayChecks>();
+const lateCallbacks = new WeakMap<object, LateCallbacks>();
 
 /**
  * Returns a model and tools for one conversation, whose calls are steps of `task`. Spread the result into the options
- * of `generateText`, `streamText` or `ToolLoopAgent`.
+ * of `generateText`, `streamText` or `ToolLoopAgent`, before any other option.
  */
 export function durable<LanguageModel extends { doGenerate: unknown }, Tools extends object = Record<never, never>>(
   task: Steps,
   options: DurableOptions<LanguageModel, Tools>,
 ): { model: NoInfer<LanguageModel>; tools: NoInfer<Tools> } {
   const conversation = new Conversation(task, options as unknown as Options);
-  return {
+  const sdkOptions = {
     ...conversation.approvals.sdkOptions(),
     ...conversation.checks.sdkOptions(),
+    ...conversation.sdkOptions(),
     model: conversation.model() as LanguageModel,
     tools: conversation.tools() as Tools,
   };
+  return watchKeys(sdkOptions, () => (conversation.isSpread = true));
 }
 
 class Conversation {
   readonly approvals: Approvals;
   readonly checks: ReplayChecks;
+  isSpread = false;
+  readonly #callbacks: LateCallbacks;
   readonly #problems: HiddenProblems;
   readonly #run = scopes.getStore()?.run;
   readonly #chat?: ChatWriter;
@@ -96,6 +104,8 @@ class Conversation {
   readonly #key: string;
   #turn = 0;
   #isModelBusy = false;
+  #runningTools = 0;
+  #areToolsListed = false;
   /** How often each tool call ID has occurred in this turn. */
   readonly #callIds = new Map<string, number>();
   /** The tools that the latest response has called and that the AI SDK has not executed. */
@@ -111,14 +121,31 @@ class Conversation {
     const run = this.#run;
     checkVersion(options.stream === "chat", (text) => run?.host.hooks.warn(text));
     if (options.stream === "chat") this.#chat = new ChatWriter((item) => task.emit(item as never), options.tools);
-    this.checks = replayChecks.get(task) ?? new ReplayChecks(run);
-    replayChecks.set(task, this.checks);
     this.#problems = run ? (run.hiddenProblems ??= new HiddenProblems()) : new HiddenProblems();
+    this.checks = replayChecks.get(task) ?? new ReplayChecks(run, this.#problems);
+    replayChecks.set(task, this.checks);
+    this.#callbacks = lateCallbacks.get(run ?? task) ?? new LateCallbacks(run, this.#problems);
+    lateCallbacks.set(run ?? task, this.#callbacks);
     this.approvals = new Approvals(options, (error) => this.#failRun(error));
     this.#name = options.name ?? "agent";
     const counts = started.get(task) ?? new Map<string, number>();
     if (options.key === undefined) started.set(task, counts.set(this.#name, (counts.get(this.#name) ?? 0) + 1));
     this.#key = options.key === undefined ? String(counts.get(this.#name)) : `[${options.key}]`;
+  }
+
+  get isLending(): boolean {
+    return !this.isSpread || !this.#areToolsListed;
+  }
+
+  /** A strict app always gets an `onFinish`, so that it notices if the AI SDK calls another one instead. */
+  sdkOptions(): object {
+    const callback = this.options.onFinish;
+    const onFinish = async (event: { steps?: unknown[] }) => {
+      this.#callbacks.forgetResponses(this);
+      this.checks.noteFinish(event.steps?.length ?? 0);
+      if (callback) await this.#callbacks.call(() => callback(event));
+    };
+    return callback || this.#run?.definition.strict ? { onFinish } : {};
   }
 
   model(): unknown {
@@ -130,13 +157,15 @@ class Conversation {
     };
     // A stream that fails makes the promises of `streamText` reject. A rejection here would only be logged.
     const doStream = (call: CallOptions) => {
-      const run = this.#run;
-      if (run?.definition.strict) run.awaitLateCallbacks = () => awaitLateCallbacks(run);
+      const isAbandoned = () => !!call.abortSignal?.aborted || !!this.#fatal || this.#runningTools > 0;
+      this.#callbacks.forgetResponses(this);
       const start = async (controller: ReadableStreamDefaultController) => {
         const response = await this.#callModel(call, true).catch((error: unknown) => {
           if (!isMisuse(error) && !wasAborted(error, call)) this.#noteFailedStream(error);
+          if (hangsOnStreamErrors() && !wasAborted(error, call)) this.#reportHang(error);
           throw error;
         });
+        this.#callbacks.noteStreamedResponse(this, isAbandoned);
         for (const part of streamParts(response)) controller.enqueue(part);
         controller.close();
       };
@@ -149,6 +178,7 @@ class Conversation {
     const wrap = (name: string, tool: Tool): Tool => {
       const execute = async (input: unknown, call: ToolCall) => {
         const callId = uniqueCallId(this.#callIds, call.toolCallId);
+        this.#runningTools++;
         try {
           const output = await this.#callTool(name, tool, input, call, callId);
           this.#chat?.completeCall(callId, output);
@@ -158,11 +188,18 @@ class Conversation {
           else if (error instanceof StepFailed && !isMisuse(error)) this.#chat?.failCall(callId);
           else this.#failRun(error, call);
           throw error;
+        } finally {
+          this.#runningTools--;
+          this.checks.noteToolEnd(this);
         }
       };
       return tool.execute ? { ...tool, ...codeModeGuard(name, tool), needsApproval: undefined, execute } : tool;
     };
-    return Object.fromEntries(Object.entries(this.options.tools ?? {}).map(([name, tool]) => [name, wrap(name, tool)]));
+    const tools = Object.entries(this.options.tools ?? {}).map(([name, tool]) => [name, wrap(name, tool)] as const);
+    return watchListing(Object.fromEntries(tools), () => {
+      this.#areToolsListed = true;
+      this.checks.expectModelCall(this);
+    });
   }
 
   #warn(text: string): void {
@@ -194,6 +231,13 @@ class Conversation {
     this.#problems.set(this.#fatal ?? error, { warning: `streamText had failed (${String(error)}). ${advice}` });
   }
 
+  /** A handler that iterates over the stream does receive the error, so only a strict app ends the attempt. */
+  #reportHang(error: unknown): void {
+    const problem = "streamText has failed, and this release of the AI SDK never settles result.text after that";
+    this.#warn(`${problem}. Install ai@${OLDEST_FOR_STREAM_ERRORS} or later.`);
+    if (this.#run?.definition.strict) void endWithError(this.#run, error);
+  }
+
   /** The handler may have passed the AI SDK's approval request to a client, so this isn't always a mistake. */
   #setSkippedTools(names: string[]): void {
     this.#skippedTools = names;
@@ -220,7 +264,7 @@ class Conversation {
   }
 
   async #callModel(call: CallOptions, isStreamed: boolean): Promise<Response> {
-    this.checks.noteModelCall();
+    this.checks.noteModelCall(this);
     this.#setSkippedTools([]);
     this.#problems.delete(this.#outsideCallKey);
     if (this.#fatal) throw this.#fatal.error;
@@ -338,6 +382,9 @@ function checkDurableOptions(options: Options): void {
   }
   checkText(name, "name", 1, 64);
   checkText(String(key), "key", 0, 128);
+  if (options.onFinish !== undefined && typeof options.onFinish !== "function") {
+    throw new BadValue("onFinish", `expected a function, got ${JSON.stringify(options.onFinish)}`, "pass a callback");
+  }
   if (options.approvers !== undefined) checkApprovers(options.approvers);
   optionalMs(options.approvalTimeout, "approvalTimeout");
   checkOptions(options.modelOptions ?? {}, STEP_OPTIONS);

@@ -1,7 +1,8 @@
-// `result.text` of `streamText` resolves before `onFinish` has returned, so a handler can return during that
-// callback's steps. Only strict apps wait for them, because a step that is abandoned on purpose looks the same.
+// `result.text` of `streamText` resolves before `onFinish` has returned. The AI SDK reports neither the end of that
+// callback nor its errors, so a run can wait only for a callback that was passed to `durable`.
 
 import { BadValue } from "../client/errors.js";
+import type { HiddenProblems } from "../runtime/hidden-problems.js";
 import type { Invocation } from "../runtime/invocation.js";
 import type { Operation } from "../runtime/operation.js";
 import { nextTick } from "../runtime/timers.js";
@@ -14,18 +15,78 @@ function mayBelongToCallback({ isAwaited, plan, steps, turn }: Operation): boole
   return isAwaited && isWork && !turn.hasSlept && !AGENT_STEP.test(steps[0].name);
 }
 
-export async function awaitLateCallbacks(run: Invocation): Promise<void> {
-  while (!run.outcome) {
-    await new Promise((resolve) => nextTick(resolve)); // after the handler's microtasks, but before another outcome
+/** `isLending` means that the conversation only supplies its model or tools, as for another one's `prepareStep`. */
+export type Participant = { isLending: boolean };
+
+export const mayShareCall = (a: Participant, b: Participant) => a === b || a.isLending || b.isLending;
+
+/** The `onFinish` callbacks of one invocation. */
+export class LateCallbacks {
+  readonly #running = new Set<Promise<unknown>>();
+  /** The conversations that have streamed a response, and whose `onFinish` the AI SDK has not called since. */
+  readonly #unfinished = new Map<Participant, () => boolean>();
+  #hasStreamed = false;
+
+  constructor(
+    private readonly run: Invocation | undefined,
+    private readonly problems: HiddenProblems,
+  ) {
+    if (run) run.awaitLateCallbacks = () => this.#wait(run);
+  }
+
+  noteStreamedResponse(conversation: Participant, isAbandoned: () => boolean): void {
+    this.#hasStreamed = true;
+    this.#unfinished.set(conversation, isAbandoned);
+  }
+
+  /** The conversation has finished or calls a model again. */
+  forgetResponses(conversation: Participant): void {
+    for (const other of this.#unfinished.keys()) {
+      if (mayShareCall(conversation, other)) this.#unfinished.delete(other);
+    }
+  }
+
+  async call(callback: () => unknown): Promise<void> {
+    const call = Promise.resolve().then(callback);
+    const problem = "it was still running when the task continued as new";
+    this.problems.set(call, { error: new BadValue("onFinish", problem, "await result.consumeStream() first") });
+    this.#running.add(call);
+    try {
+      await call;
+      this.problems.delete(call);
+    } catch (error) {
+      this.problems.set(call, { error });
+    }
+    this.#running.delete(call);
+  }
+
+  async #wait(run: Invocation): Promise<void> {
+    while ((this.#hasStreamed || this.#running.size > 0) && !run.outcome) {
+      await new Promise((resolve) => nextTick(resolve)); // after the handler's microtasks, but before another outcome
+      const open = [...this.#running];
+      if (open.length === 0 && run.definition.strict) open.push(...this.#checkOtherCallbacks(run));
+      if (open.length === 0) return;
+      await Promise.allSettled(open);
+    }
+  }
+
+  /** Returns the steps to wait for. `ToolLoopAgent.stream` can add a callback without replacing the adapter's. */
+  #checkOtherCallbacks(run: Invocation): Promise<unknown>[] {
+    if ([...this.#unfinished.values()].some((isAbandoned) => !isAbandoned())) {
+      const problem = "strict mode must see each stream finish, but the AI SDK never called the onFinish of durable()";
+      const advice =
+        "pass your onFinish or onEnd callback to durable() as onFinish, spread the whole result of durable() " +
+        "into the options, and read the stream to its end or abort it";
+      throw new BadValue("onFinish", problem, advice);
+    }
     const open = [...run.pending].filter(mayBelongToCallback);
-    if (open.length === 0) return;
     // Work of an earlier turn may have lost a race, so its branch must not continue.
     const overtaken = open.find(({ turn }) => turn.isOver);
     if (overtaken) {
       const problem = "strict mode forbids returning after streamText while this step is running";
-      const advice = "await result.consumeStream() to let onFinish finish, or abort the step with its signal option";
+      const advice = "pass onFinish to durable(), or abort the step with its signal option";
       throw new BadValue(overtaken.steps[0].name, problem, advice);
     }
-    await Promise.allSettled(open.map(({ promise }) => promise));
+    return open.map(({ promise }) => promise);
   }
 }

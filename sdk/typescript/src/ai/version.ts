@@ -8,10 +8,14 @@ import { BadValue } from "../client/errors.js";
 const NEWEST_TESTED_MINOR = "7.1";
 /** Before this release, `useChat` duplicates the parts of a replayed message. */
 const OLDEST_FOR_CHAT = "7.0.138";
+/** Before this release, `result.text` never settles if the model's stream fails. */
+export const OLDEST_FOR_STREAM_ERRORS = "6.0.200";
 
 let installed: string | undefined;
 
 const isBefore = (a: string, b: string) => a.localeCompare(b, "en", { numeric: true }) < 0;
+
+export const hangsOnStreamErrors = (): boolean => !!installed && isBefore(installed, OLDEST_FOR_STREAM_ERRORS);
 
 /** Returns an empty string if the package can't be found, as in a bundle. */
 function readVersion(): string {
