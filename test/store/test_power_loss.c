@@ -37,9 +37,7 @@ static uint64_t dump_hash(struct fixture *f) {
   return hash;
 }
 
-static bool smoke(void) {
-  return getenv("FF_SMOKE") != NULL;
-}
+static bool smoke(void) { return getenv("FF_SMOKE") != NULL; }
 
 /* Short logs, so that the run has checkpoints and a log that starts over. */
 static void shorten_log(struct fixture *f) {
@@ -204,6 +202,34 @@ static void test_every_cut_keeps_what_was_acknowledged(void **state) {
   fixture_fini(&f);
 }
 
+/* An idle store empties its cache, so later entries of the redo log reuse the row numbers of earlier ones. */
+static void test_a_cut_after_idle_periods_keeps_every_write(void **state) {
+  (void)state;
+  uint64_t cuts[6];
+  struct fixture f, image;
+  enum ff_rc rc;
+  fixture_init(&f);
+  fixture_init(&image);
+  vfs_fault_install();
+  vfs_power_record();
+  assert_int_equal(fixture_open(&f, journal_query()), FF_OK);
+  for (uint32_t i = 0; i < ARRAY_LEN(cuts); i++) {
+    assert_int_equal(run_step(&f, i, &rc), STORE_APPLIED);
+    cuts[i] = vfs_power_now();
+    fixture_rest(&f);
+  }
+  fixture_close(&f);
+  for (uint32_t i = 0; i < ARRAY_LEN(cuts); i++) {
+    vfs_power_image(cuts[i], VFS_LOSS_ALL, 1, image.directory);
+    vfs_fault_bypass(true);
+    check_image(&image, i + 1, i + 1, !without_wal, "after idle periods");
+    vfs_fault_bypass(false);
+  }
+  vfs_fault_remove();
+  fixture_fini(&image);
+  fixture_fini(&f);
+}
+
 /* ---- failing operations ---- */
 
 struct fault_run {
@@ -348,6 +374,7 @@ int main(int argc, char **argv) {
   if (access("/dev/shm", W_OK) == 0) setenv("TMPDIR", "/dev/shm", 0);
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_every_cut_keeps_what_was_acknowledged),
+      cmocka_unit_test(test_a_cut_after_idle_periods_keeps_every_write),
       cmocka_unit_test(test_nothing_is_acknowledged_after_a_failed_sync),
       cmocka_unit_test(test_failed_writes_lose_nothing),
       cmocka_unit_test(test_a_sync_fails_within_a_transaction),

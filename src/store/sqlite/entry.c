@@ -3,7 +3,8 @@
  * entries put together, each key once.
  *
  * An entry names rows by their numbers in memory. A row keeps its number until the tables hold its last
- * change, so among the entries the tables do not have a number means one key.
+ * change, so among the entries the tables do not have a number means one key. That isn't true in a recovery,
+ * because a power loss can undo flushes after which numbers were reused.
  */
 #include "store/sqlite/entry.h"
 
@@ -11,9 +12,7 @@
 
 #include <stdlib.h>
 
-static size_t padded(size_t size) {
-  return (size + 7) / 8 * 8;
-}
+static size_t padded(size_t size) { return (size + 7) / 8 * 8; }
 
 /* ---- writing ---- */
 
@@ -108,11 +107,11 @@ static void note(struct changes *c, const struct entry_write *w) {
 }
 
 static struct record_write written(const struct entry_write *w, enum record_write_kind kind,
-                                  uint64_t base_version, struct arena *arena) {
+                                   uint64_t base_version, struct arena *arena) {
   enum record_kind record_kind = (enum record_kind)w->record_kind;
   const struct packed *packed = (const void *)(w + 1);
   return (struct record_write){kind, record_kind, pack_read(record_kind, packed, arena),
-                              base_version};
+                               base_version};
 }
 
 /* The one or two writes, if any, that bring the tables from before the first change to behind the
@@ -131,37 +130,67 @@ static const struct entry_write *first_write(const struct sqlite_entry *entry) {
   return (const void *)(entry->bytes + sizeof(struct entry_head));
 }
 
-void sqlite_entries_join(const struct sqlite_entry *first, struct arena *arena,
-                         struct store_group *out) {
-  struct changes changes = {0};
-  uint32_t event_count = 0;
-  for (const struct sqlite_entry *entry = first; entry; entry = entry->next)
-    event_count += ((const struct entry_head *)(const void *)entry->bytes)->event_count;
-  const struct event **events = ARENA_ARRAY(arena, const struct event *, event_count + 1);
-  event_count = 0;
-  for (const struct sqlite_entry *entry = first; entry; entry = entry->next) {
-    const struct entry_head *head = (const void *)entry->bytes;
-    const struct entry_write *w = first_write(entry);
-    for (uint32_t i = 0; i < head->write_count; i++) {
-      note(&changes, w);
-      const struct packed *packed = (const void *)(w + 1);
-      w = (const void *)((const uint8_t *)packed + padded(packed->size));
-    }
-    const struct packed *packed = (const void *)w;
-    for (uint32_t i = 0; i < head->event_count; i++) {
-      events[event_count++] = pack_read(RECORD_KIND_event, packed, arena);
-      packed = (const void *)((const uint8_t *)packed + padded(packed->size));
-    }
+enum { PART_RECORDS = 256 };
+
+struct unpacker {
+  sqlite_part_fn receive;
+  void *user;
+  bool is_stopped;
+  struct arena arena;
+  struct changes changes;
+  uint32_t write_count, event_count;
+  struct record_write writes[PART_RECORDS + 1]; /* the last change can take two */
+  const struct event *events[PART_RECORDS];
+};
+
+static void pass_part(struct unpacker *u) {
+  struct store_group part = {.changes = {.writes = u->writes,
+                                         .write_count = u->write_count,
+                                         .events = u->events,
+                                         .event_count = u->event_count,
+                                         .valid_until = INT64_MAX}};
+  u->is_stopped = u->is_stopped || !u->receive(u->user, &part);
+  u->write_count = u->event_count = 0;
+  arena_reset(&u->arena);
+}
+
+/* Notes the entry's writes, and unpacks its events. */
+static void read_entry(struct unpacker *u, const struct sqlite_entry *entry) {
+  const struct entry_head *head = (const void *)entry->bytes;
+  const struct entry_write *w = first_write(entry);
+  for (uint32_t i = 0; i < head->write_count; i++) {
+    note(&u->changes, w);
+    const struct packed *packed = (const void *)(w + 1);
+    w = (const void *)((const uint8_t *)packed + padded(packed->size));
   }
-  struct record_write *writes = arena_alloc(arena, 2 * sizeof *writes * (changes.count + 1));
-  uint32_t write_count = 0;
-  for (uint32_t i = 0; i < changes.count; i++)
-    write_count += settle(&changes.list[i], &writes[write_count], arena);
-  free(changes.by_row);
-  free(changes.list);
-  *out = (struct store_group){.changes.writes = writes,
-                              .changes.write_count = write_count,
-                              .changes.events = events,
-                              .changes.event_count = event_count,
-                              .changes.valid_until = INT64_MAX};
+  const struct packed *packed = (const void *)w;
+  for (uint32_t i = 0; i < head->event_count; i++) {
+    u->events[u->event_count++] = pack_read(RECORD_KIND_event, packed, &u->arena);
+    if (u->event_count == PART_RECORDS) pass_part(u);
+    packed = (const void *)((const uint8_t *)packed + padded(packed->size));
+  }
+}
+
+static void pass_changes(struct unpacker *u) {
+  for (uint32_t i = 0; i < u->changes.count && !u->is_stopped; i++) {
+    const struct change *change = &u->changes.list[i];
+    u->changes.by_row[change->first->row] = 0;
+    u->write_count += settle(change, &u->writes[u->write_count], &u->arena);
+    if (u->write_count >= PART_RECORDS) pass_part(u);
+  }
+  u->changes.count = 0;
+  pass_part(u);
+}
+
+void sqlite_entries_unpack(const struct sqlite_entry *first, bool merges, sqlite_part_fn receive,
+                           void *user) {
+  struct unpacker u = {.receive = receive, .user = user};
+  arena_init(&u.arena);
+  for (const struct sqlite_entry *entry = first; entry && !u.is_stopped; entry = entry->next) {
+    read_entry(&u, entry);
+    if (!merges || !entry->next) pass_changes(&u);
+  }
+  free(u.changes.by_row);
+  free(u.changes.list);
+  arena_fini(&u.arena);
 }

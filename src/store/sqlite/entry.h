@@ -35,9 +35,12 @@ struct sqlite_entry *sqlite_entry_new(const struct memory_stage *stages, uint32_
                                       struct arena *arena);
 /* A copy on the heap of an entry that has this program's layout. */
 struct sqlite_entry *sqlite_entry_copy(struct ff_bytes bytes, uint64_t sequence);
-/* What the tables need to be as after all of these, in the arena: each key once, whatever happened in
- * between. */
-void sqlite_entries_join(const struct sqlite_entry *first, struct arena *arena,
-                         struct store_group *out);
+
+/* Receives a part of the changes, which is valid only during the call. Returns false to stop. */
+typedef bool (*sqlite_part_fn)(void *user, const struct store_group *part);
+/* Unpacks what the tables need of these entries, in parts that fit the processor's cache. With `merges`, each key
+ * appears once, which requires that a row number means the same key in all entries. */
+void sqlite_entries_unpack(const struct sqlite_entry *first, bool merges, sqlite_part_fn,
+                           void *user);
 
 #endif

@@ -36,25 +36,35 @@ static void lock_tables(struct sqlite_flusher *f) {
 
 /* ---- writing ---- */
 
+struct table_writer {
+  struct sqlite_session *session;
+  bool clear, as_expected;
+  enum ff_rc rc;
+  struct ff_error *error;
+};
+
+static bool write_part(void *user, const struct store_group *part) {
+  struct table_writer *w = user;
+  w->rc = sqlite_write_group(w->session, part, w->clear, &w->as_expected, w->error);
+  return !w->rc && w->as_expected;
+}
+
 /* In one transaction; whatever is not as expected is written anew. */
 static enum ff_rc write_entries(struct sqlite_session *c, const struct sqlite_entry *first,
                                 uint64_t sequence, struct ff_error *e) {
-  struct store_group group;
-  struct arena arena;
-  arena_init(&arena);
-  sqlite_entries_join(first, &arena, &group);
-  bool as_expected = false;
-  enum ff_rc rc = FF_OK;
-  for (int clear = 0; clear < 2 && !rc && !as_expected; clear++) {
+  struct table_writer w = {.session = c, .error = e};
+  bool is_recovery = !c->store->flusher->started;
+  for (int clear = 0; clear < 2 && !w.rc && !w.as_expected; clear++) {
     sqlite_checkpoint_if_long(c);
-    rc = sqlite_begin_write(c, e);
-    if (!rc) rc = sqlite_write_group(c, &group, clear, &as_expected, e);
-    if (!rc && !as_expected) sqlite_rollback(c);
+    w.clear = clear;
+    w.rc = sqlite_begin_write(c, e);
+    if (!w.rc) sqlite_entries_unpack(first, !is_recovery, write_part, &w);
+    if (!w.rc && !w.as_expected) sqlite_rollback(c);
   }
+  enum ff_rc rc = w.rc;
   if (!rc) rc = sqlite_mark_set(c, SQLITE_FIXED_REDO_SET, sequence, e);
   if (!rc) rc = sqlite_commit(c, e);
   sqlite_rollback(c);
-  arena_fini(&arena);
   return rc;
 }
 
@@ -166,9 +176,7 @@ enum ff_rc sqlite_tables_take(struct sqlite_store *s, struct sqlite_session **ou
   return rc;
 }
 
-void sqlite_tables_give(struct sqlite_store *s) {
-  pthread_mutex_unlock(&s->flusher->tables);
-}
+void sqlite_tables_give(struct sqlite_store *s) { pthread_mutex_unlock(&s->flusher->tables); }
 
 enum ff_rc sqlite_wipe_redo(struct store_session *writer, struct ff_error *e) {
   struct sqlite_store *s = sqlite_session_of(writer)->store;
