@@ -12,6 +12,7 @@ import pathlib
 import uuid
 from typing import Any, TypeAlias
 
+from .._util.django_locale import is_lazy_string
 from ..errors import BadValue
 from .models import is_model, write_model
 
@@ -48,7 +49,7 @@ def to_json(value: Any, where: str) -> Json:
         return value.isoformat()
     if isinstance(value, datetime.timedelta):
         return value.total_seconds()
-    if isinstance(value, uuid.UUID | decimal.Decimal | pathlib.PurePath):
+    if isinstance(value, uuid.UUID | decimal.Decimal | pathlib.PurePath) or is_lazy_string(value):
         return str(value)
     if isinstance(value, bytes):
         return base64.b64encode(value).decode()

@@ -6,6 +6,7 @@ import inspect
 from typing import Any
 
 from ..._codec.unsaved import Unsaved
+from ..._util.django_locale import bind_locale
 from ..execution.session import Session
 from ..execution.step_attempt import StepAttempt, StepCall
 from .event_loop import EventLoop
@@ -93,12 +94,13 @@ class StepExecution:
 
     async def _call_in_thread(self, attempt: StepAttempt) -> Any:
         call, context = self._call, contextvars.copy_context()
+        function = bind_locale(call.function)
         returned: asyncio.Future[tuple[Any, BaseException | None]] = self._loop.loop.create_future()
 
         def work() -> None:
             outcome: tuple[Any, BaseException | None]
             try:
-                outcome = context.run(call.function, *call.args, **call.kwargs), None
+                outcome = context.run(function, *call.args, **call.kwargs), None
             except BaseException as problem:
                 outcome = None, problem
             self._loop.submit(lambda: None if returned.done() else returned.set_result(outcome))

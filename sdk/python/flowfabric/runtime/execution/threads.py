@@ -8,6 +8,7 @@ import traceback
 from collections.abc import Collection
 from typing import Any
 
+from ..._util.django_locale import bind_locale
 from ..._util.django_transactions import is_in_task_transaction, warn_of_step_in_transaction
 from ...errors import TaskEnded
 from ..machine.cancel_delivery import CancelDelivery
@@ -180,9 +181,10 @@ class Threads:
             timer.cancel()
             return
         context, started, returned = contextvars.copy_context(), threading.Event(), threading.Event()
+        call_in_locale = bind_locale(call_function)
 
         def call_in_pool() -> None:
-            context.run(call_function, attempt, call, started)
+            context.run(call_in_locale, attempt, call, started)
             returned.set()
 
         self._session.services.pool.run(call_in_pool)
