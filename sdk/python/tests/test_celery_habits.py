@@ -13,6 +13,7 @@ def test_each_error_names_the_equivalent():
         (lambda: add.apply_async((2, 3), countdown=5), AttributeError, r"use \.options\(delay="),
         (lambda: add.submit(2, 3).get(), AttributeError, r"use \.result"),
         (lambda: app.task(bind=True), TypeError, "always the Task"),
+        (lambda: app.task(base=object), TypeError, "decorator"),
         (lambda: app.task(max_retries=3), TypeError, r"task\(retries="),
         (lambda: add.options(countdown=5), TypeError, r"options\(delay="),
         (lambda: add.submit(2, 3, countdown=5), BadValue, r"options\(delay="),
@@ -42,3 +43,16 @@ def test_the_programs_own_message_is_unchanged():
     with TestApp(app), pytest.raises(RunFailed) as failure:
         close.run()
     assert "not meant" not in str(failure.value)
+
+
+def test_a_parameter_accepts_none_if_that_is_its_default():
+    app = App("never-opened.db")
+
+    @app.task
+    def mail(task, user: int = None, bcc: list[str] = None, copies: int = 1):  # noqa: RUF013
+        return [user, bcc, copies]
+
+    with TestApp(app):
+        assert mail.run(None, None, 2) == [None, None, 2]
+        with pytest.raises(BadValue, match="copies"):
+            mail.submit(copies=None)

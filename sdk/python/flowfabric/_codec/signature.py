@@ -156,7 +156,8 @@ class Signature:
                 return text
             except ValueError:  # an unpaired surrogate or too many digits, which json_text explains
                 pass
-        bound = self._bind(args, kwargs)
+        given = self._bind(args, kwargs).items()
+        bound = {name: value for name, value in given if value is not None or not self._is_implicitly_optional(name)}
         written = {name: to_json(value, f"{self.name}.{name}") for name, value in bound.items()}
         data = json_text(written, self.name)  # first: a __post_init__ may change what it is given
         for name, value in bound.items():
@@ -164,6 +165,15 @@ class Signature:
             if name in self._untyped_names and written[name] != value:
                 warn_of_lost_type(value, read, f"{self.name}.{name}", "Add a type annotation that names this type.")
         return data
+
+    def _is_implicitly_optional(self, name: str) -> bool:
+        """As in `user: int = None`. A worker would reject null, but supplies the default for an omitted argument."""
+        if self.inner.parameters[name].default is None:
+            try:
+                from_json(None, self.hints[name], name)
+            except BadValue:
+                return True
+        return False
 
     def _bind(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Mapping[str, Any]:
         if self._names and len(args) == len(self._names) and not kwargs:

@@ -8,6 +8,10 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 OPTION_ADVICE = {
     "bind": "remove it, because the first parameter of a task function is always the Task",
+    "base": "put a decorator under @app.task, or add middleware with @app.use",
+    "acks_late": "remove it, because an interrupted run always resumes",
+    "throws": "list the exceptions in no_retry, and in Sentry's ignore_errors",
+    "default_retry_delay": "use @app.task(backoff=[…])",
     "max_retries": "use @app.task(retries=…)",
     "autoretry_for": "use @app.task(retries=…), and list the exceptions in retry_on",
     "retry_backoff": "use @app.task(backoff=…)",
