@@ -236,7 +236,9 @@ class Task(BaseTask):
         """
         if saved := self._replay(name, "step"):
             return cast(R, saved.step_result(return_type(function), f"step {name}"))
-        return cast(R, self._wait(self._calls.step(self._options, name, function, args, kwargs)))
+        pending = self._calls.step(self._options, name, function, args, kwargs)
+        self._calls.session.check_step_transaction(name)
+        return cast(R, self._wait(pending))
 
     def now(self, name: str) -> datetime.datetime:
         """Return the store's time in UTC, which follows the test clock. It is saved as a step.

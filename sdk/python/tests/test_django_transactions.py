@@ -1,4 +1,4 @@
-"""The warnings about Django's transactions. Django has one configuration in a process, so these run in another."""
+"""The checks of Django's transactions. Django has one configuration in a process, so these run in another."""
 
 import pytest
 from conftest import Start
@@ -38,3 +38,29 @@ def test_each_misplaced_transaction_is_reported_once(start: Start, is_inline: bo
     assert (program.returncode, marker) == (0, "without transaction=")
     assert step.startswith("step 'unsafe' of task order starts inside transaction.atomic()")
     assert ["inline=True" in line for line in others] == ([] if is_inline else [True])
+
+
+STRICT_PROGRAM = """
+import pytest
+from django.conf import settings
+from django.db import transaction
+from flowfabric import App, FlowFabricError, TestApp
+
+settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "app.db"}})
+app = App("unused.db", strict=1)
+
+@app.task
+def order(task):
+    task.step("safe", transaction.atomic(print), "safe")
+    with transaction.atomic():
+        task.step("unsafe", print, "unsafe")
+
+with TestApp(app, inline=INLINE), transaction.atomic(), pytest.raises(FlowFabricError, match="unsafe: strict"):
+    order.run()
+"""
+
+
+@pytest.mark.parametrize("is_inline", [False, True])
+def test_strict_mode_rejects_a_step_in_the_tasks_own_transaction(start: Start, is_inline: bool) -> None:
+    program = start(STRICT_PROGRAM.replace("INLINE", str(is_inline)))
+    assert (program.communicate()[0], program.returncode) == ("safe\n", 0)

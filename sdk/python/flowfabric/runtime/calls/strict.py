@@ -11,6 +11,11 @@ def unkeyed_submission_error(task: str) -> BadValue:
     return BadValue("key", problem, "pass options(key=…), or start a child run with task.start")
 
 
+def step_in_transaction_error(step: str) -> BadValue:
+    problem = "strict mode forbids a step inside transaction.atomic(), because a rollback would lose its writes"
+    return BadValue(f"step {step}", problem, "open the transaction inside the step")
+
+
 def find_changed_inputs(history: History, name: str, keys: Iterable[str], digest: str) -> BadValue | None:
     """Digests are comparable if they have the same prefix, which names the encryption key."""
     steps = (history.steps.get((name, key)) for key in keys)

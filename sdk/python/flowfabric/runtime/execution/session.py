@@ -8,8 +8,9 @@ from typing import Any, Protocol
 
 from ..._definition.definition import Definition
 from ..._transport.client import Client
+from ..._util.django_transactions import is_in_task_transaction
 from ...hooks import Hooks
-from ..calls.strict import unkeyed_submission_error
+from ..calls.strict import step_in_transaction_error, unkeyed_submission_error
 from ..dispatch.claims import Slots
 from ..failures.reports import Reports
 from ..machine.history import Fields
@@ -87,6 +88,11 @@ class Session:
         """A background task can inherit the context and outlive the function, and is then no longer checked."""
         if self.definition.strict and (self in self.running or not self.is_ended()):
             self.violation = unkeyed_submission_error(task)
+            raise self.violation
+
+    def check_step_transaction(self, step: str) -> None:
+        if self.definition.strict and is_in_task_transaction():
+            self.violation = step_in_transaction_error(step)
             raise self.violation
 
     def lend_slot(self, is_lent: bool) -> None:
