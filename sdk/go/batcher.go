@@ -36,6 +36,7 @@ func (b *batcher[T]) add(items ...T) {
 }
 
 func (b *batcher[T]) flush() {
+	growStack()
 	for {
 		// Let the goroutines that are ready to run join the batch.
 		for before := -1; before != b.length() && before < maxBatchItems; runtime.Gosched() {

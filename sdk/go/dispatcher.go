@@ -2,6 +2,7 @@ package flowfabric
 
 import (
 	"maps"
+	"runtime"
 	"slices"
 	"strconv"
 	"sync"
@@ -59,6 +60,7 @@ func (w *Worker) claimRuns() {
 		w.mu.Unlock()
 		if claim != nil {
 			w.accept(claim, w.sendClaim(claim), 0)
+			runtime.Gosched() // The runs start on this thread, and don't wait while it sends the next claim.
 			continue
 		}
 		select {
