@@ -64,6 +64,14 @@ def test_importing_the_package_does_not_import_asyncio() -> None:
     subprocess.run([sys.executable, "-c", program], cwd=ROOT, check=True)
 
 
+def test_the_lease_renewer_does_not_import_the_codec() -> None:
+    """Every worker starts this process. Its imports are over when it finds that the terms are empty."""
+    command = [sys.executable, "-I", "-S", "-B", "-X", "importtime", "flowfabric/runtime/renewer.py"]
+    imports = subprocess.run(command, cwd=ROOT, input="{}", capture_output=True, text=True, check=False).stderr
+    assert "flowfabric._transport.client" in imports
+    assert "flowfabric._codec.values" not in imports
+
+
 def test_importing_the_package_does_not_look_for_the_libraries_of_integrations() -> None:
     """An audit hook also sees the import of a library that is not installed."""
     program = """

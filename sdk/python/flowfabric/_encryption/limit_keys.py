@@ -4,8 +4,6 @@ import re
 from collections.abc import Collection
 from typing import Any
 
-from .._codec.values import ENCODER
-
 
 def limit_keys(value: Any, pointers: Collection[str]) -> dict[str, str]:
     """Return the key for each JSON pointer."""
@@ -23,6 +21,8 @@ def follow(value: Any, pointer: str) -> Any:
 def key_of(part: Any) -> str:
     """Return the part itself if it is a valid key, and otherwise its hash."""
     import hashlib  # slow to import
+
+    from .._codec.values import ENCODER  # slow to import, and the lease renewer never needs it
 
     text = part if isinstance(part, str) else ENCODER.encode(part)
     if text != "*" and re.fullmatch(rb"[^\x00-\x20\x7f]{1,128}", text.encode()):
