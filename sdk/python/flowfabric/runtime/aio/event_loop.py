@@ -162,6 +162,12 @@ class EventLoop:
             with contextlib.suppress(RuntimeError):  # the program has closed its loop
                 self.loop.call_soon_threadsafe(self._drain, context=self._context)
 
+    def wait_for_submitted(self, timeout_s: float) -> None:
+        """Blocks another thread until the submitted callbacks have run, and their asyncio tasks have started."""
+        has_run = threading.Event()
+        self.submit(lambda: self.call_unobserved(has_run.set))
+        has_run.wait(timeout_s)
+
     def stop(self) -> None:
         with hooks_lock:
             self._hook.users -= 1

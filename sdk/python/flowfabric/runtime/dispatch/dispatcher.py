@@ -599,6 +599,10 @@ class Dispatcher(BaseHost):
         self._start(admitted)
         return claim
 
+    def wait_for_loop(self, timeout_s: float) -> None:
+        if self._loop:
+            self._loop.wait_for_submitted(timeout_s)
+
     def drop_leases(self, leases: list[str]) -> None:
         with self._lock:
             for lease in leases:

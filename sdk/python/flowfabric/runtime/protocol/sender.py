@@ -22,6 +22,8 @@ log = logging.getLogger("flowfabric")
 MAX_COMMANDS = 1000
 MAX_CHARACTERS = 1 << 20  # in a batch of more than one command
 MAX_GATHER_S = 0.002
+LARGE_CLAIM = 128  # runs; a worker with that many slots has a second sender to keep the server busy
+MAX_LOOP_WAIT_S = 0.05
 MAX_LOST_LEASES = 10_000
 LEASE_LOST = {"error": {"code": "lease_lost"}}
 
@@ -35,6 +37,7 @@ class Owner(Protocol):
         """Returns the number of jobs that it has started in other processes."""
         ...
 
+    def wait_for_loop(self, timeout_s: float) -> None: ...
     def restart_claims(self) -> None: ...
 
 
@@ -54,6 +57,7 @@ class Sender:
         self._is_idle = False
         self._is_stopping = False
         self._open_groups = 0
+        self._has_large_claim = False
         self._thread = threading.Thread(target=self._send_all, name="flowfabric-sender", daemon=True)
 
     def start(self) -> None:
@@ -147,6 +151,10 @@ class Sender:
                     ending = [one.lease for one in batch if one.is_last and not self._is_postponed(one)]
                 if ending:
                     self._owner.drop_leases(ending)
+                if self._has_large_claim:  # its short async runs would otherwise finish in many small commits
+                    self._has_large_claim = False
+                    batch.clear()  # frees the finished runs, so that the garbage collector doesn't scan them meanwhile
+                    self._owner.wait_for_loop(MAX_LOOP_WAIT_S)
 
     def _send_or_postpone(self, batch: list[Command], claim: Claim | None) -> None:
         """The commands for an unavailable shard wait aside, so that they don't delay other runs."""
@@ -200,8 +208,9 @@ class Sender:
                 if result["error"].get("code") == "lease_lost":
                     self._note_lost(command.lease)
             deliver_result(command, result)
-        queued = len(self._queue)
-        if claim and (isolated := self._owner.accept(claim, response.get("runs", []))):
+        queued, runs = len(self._queue), response.get("runs", [])
+        self._has_large_claim = len(runs) >= LARGE_CLAIM
+        if claim and (isolated := self._owner.accept(claim, runs)):
             self._gather(queued + isolated, min(time.monotonic() - began, MAX_GATHER_S))
         return again
 
