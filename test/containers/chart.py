@@ -84,9 +84,10 @@ def invalid_values_are_rejected(cluster: Cluster) -> None:
         ("workers.video.command={/bin/sh,-c,work}", "may not pass on SIGTERM"),
         ("workers.video.args={--grace,5m}", "Set graceSeconds instead"),
         ("server.podSpec.containers[0].name=proxy", "would replace"),
+        ("workers.video.autoscaling.min=21", "min is 21, but must be at most max, which is 20"),
     ):
         with pytest.raises(AssertionError, match=message):
-            cluster.shell(f"helm template {CHART} --values values.yaml --set '{value}'")
+            cluster.shell(f"helm template {CHART} --values values.yaml,autoscaling.yaml --set '{value}'")
 
 
 def workers_get_grace_and_probes_unless_they_opt_out(cluster: Cluster) -> None:
@@ -95,6 +96,12 @@ def workers_get_grace_and_probes_unless_they_opt_out(cluster: Cluster) -> None:
     assert all(part in manifest for part in ("--processes=2", "--grace=300s", "livenessProbe")), manifest
     manifest = cluster.shell(f"{render} 'workers.video.args=[],workers.video.probes=false'")
     assert "--grace" not in manifest and "Probe" not in manifest, manifest
+
+
+def every_pod_takes_env_from(cluster: Cluster) -> None:
+    sources = "server.envFrom[0].secretRef.name=for-servers,workers.video.envFrom[0].secretRef.name=for-workers"
+    manifest = cluster.shell(f"helm template {CHART} --values values.yaml --set '{sources}'")
+    assert (manifest.count("for-servers"), manifest.count("for-workers")) == (2, 1), manifest
 
 
 def installs_under_restricted(cluster: Cluster) -> None:
@@ -110,6 +117,8 @@ def installs_under_restricted(cluster: Cluster) -> None:
 
 def rollout_repeats_no_step(cluster: Cluster) -> None:
     old = cluster.active("server") + cluster.active("worker-video")
+    hook = "{.spec.template.spec.containers[0].lifecycle.preStop.exec.command[0]}"
+    assert cluster.shell(f"kubectl get deployment flowfabric -o 'jsonpath={hook}'") == "sleep", "requests would fail"
     cluster.start_runs("rollout")
     cluster.shell("sed -i 's/shop:1.0/shop:1.1/; s/acme.flowfabric/&, tag: next/' values.yaml")
     cluster.shell(f"{INSTALL} --set schema.raise=true")
@@ -180,6 +189,7 @@ def await_probes(pod: Pod) -> None:
 CHECKS = (  # each continues with the release that the previous one has left
     invalid_values_are_rejected,
     workers_get_grace_and_probes_unless_they_opt_out,
+    every_pod_takes_env_from,
     installs_under_restricted,
     rollout_repeats_no_step,
     schema_job_can_run_twice,

@@ -18,6 +18,9 @@ server:
   replicas: 2
   # Each value is a string, or the content of a valueFrom, such as {secretKeyRef: {name: shop, key: token}}.
   env: {}
+  # Secrets and ConfigMaps whose keys become variables, such as [{secretRef: {name: shop}}]. The chart's own variables
+  # and env take precedence. The schema jobs use them too.
+  envFrom: []
   resources:
     requests: {cpu: 250m, memory: 256Mi}
   podAnnotations: {}
@@ -44,7 +47,7 @@ workers: {}
 #    probes: false  # for a program that serves none, such as `ff work`
 #    replicas: 1    # ignored with autoscaling
 #    autoscaling: {queue: video, slots: 8, min: 0, max: 20}
-#    # env, resources, podAnnotations, podSpec and volumeMounts work as they do for the server.
+#    # env, envFrom, resources, podAnnotations, podSpec and volumeMounts work as they do for the server.
 
 monitoring:
   # Create a ServiceMonitor and a PrometheusRule for the Prometheus Operator, and a ConfigMap for Grafana's sidecar.

@@ -64,6 +64,6 @@ securityContext:
 {{- define "flowfabric.probes" -}}
 startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 150}
 livenessProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
-# After a database outage, workers have only a third of their lease to reach a server through the Service.
+# After a database outage, workers have at most 30 seconds to reach a server through the Service.
 readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 1, timeoutSeconds: 3, failureThreshold: 6}
 {{- end }}

@@ -8,6 +8,7 @@ containers:
     image: {{ include "flowfabric.image" .root }}
     command: {{ .command }}
     env: {{ include "flowfabric.env" (list $env $values.server.env) }}
+    envFrom: {{ $values.server.envFrom | default list | toJson }}
     resources: {{ toJson $values.server.resources }}
     securityContext: {{ include "flowfabric.containerSecurity" true }}
     volumeMounts: {{ toJson $values.server.volumeMounts }}

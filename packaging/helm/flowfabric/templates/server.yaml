@@ -16,7 +16,10 @@ containers:
   - name: server
     image: {{ include "flowfabric.image" . }}
     command: [ff-server]
+    # Nodes and ingress controllers keep sending new connections until they learn that the pod is terminating.
+    lifecycle: {preStop: {exec: {command: [sleep, "10"]}}}
     env: {{ include "flowfabric.env" (list $env .Values.server.env) }}
+    envFrom: {{ .Values.server.envFrom | default list | toJson }}
     ports: [{name: http, containerPort: 9090}]
     resources: {{ toJson .Values.server.resources }}
     securityContext: {{ include "flowfabric.containerSecurity" true }}

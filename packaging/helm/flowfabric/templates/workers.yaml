@@ -25,6 +25,7 @@ containers:
     command: {{ toJson $worker.command }}
     args: {{ include "flowfabric.workerArgs" (list $worker $grace) }}
     env: {{ include "flowfabric.env" (list $env $worker.env) }}
+    envFrom: {{ $worker.envFrom | default list | toJson }}
     ports: [{name: http, containerPort: 9091}]
     resources: {{ $worker.resources | default dict | toJson }}
     securityContext: {{ include "flowfabric.containerSecurity" false }}
@@ -57,6 +58,9 @@ spec:
       annotations: {{ $worker.podAnnotations | default dict | toJson }}
     spec: {{- include "flowfabric.podSpec" (list $ (include "flowfabric.workerPod" (list $ $worker)) $worker.podSpec) | nindent 6 }}
 {{- with $worker.autoscaling }}
+{{- if gt (int .min) (int .max) }}
+  {{- fail (printf "workers.%s.autoscaling.min is %d, but must be at most max, which is %d." $key (int .min) (int .max)) }}
+{{- end }}
 {{- /* One Prometheus may scrape several releases, and only the chart's ServiceMonitor has a known job label. */}}
 {{- $job := ternary (printf "job=%q" (include "flowfabric.prometheusJob" $)) `job!=""` $.Values.monitoring.enabled }}
 ---
