@@ -180,10 +180,11 @@ static void pass(int64_t ms) {
   world.boot += ms;
 }
 
-static struct engine *open_engine(void) {
+static struct engine *open_engine_as(bool is_standalone_server) {
   struct engine_options options = {
       .open = {.size = sizeof options.open, .clock_ms = clock_ms, .log = quiet, .seed = 7},
       .manual = true,
+      .is_standalone_server = is_standalone_server,
       .boot_ms = boot_ms};
   struct engine *engine;
   struct ff_error error;
@@ -191,6 +192,8 @@ static struct engine *open_engine(void) {
     fail_msg("%s", error.detail);
   return engine;
 }
+
+static struct engine *open_engine(void) { return open_engine_as(false); }
 
 static void settle(struct engine *e) {
   while (engine_step(e, store_time_at(&engine_store(e)->time, world.boot))) {
@@ -217,15 +220,19 @@ static struct ff_id submit(struct engine *e, int64_t delay_until, uint64_t delay
   return result.execution_id;
 }
 
-static bool claim(struct engine *e, struct ff_handle *handle) {
+static bool claim_for(struct engine *e, uint32_t lease_ms, struct ff_handle *handle) {
   struct ff_claim_args args = FF_ARGS(claim);
   struct ff_claim_result result;
   args.lane_id = TEXT_LIT("l");
   args.worker_id = args.worker_instance_id = TEXT_LIT("w");
-  args.lease_ttl_ms = 24 * HOUR;
+  args.lease_ttl_ms = lease_ms;
   call(e, OP_claim, &args, &result);
   *handle = result.handle;
   return result.outcome == FF_outcome_claimed;
+}
+
+static bool claim(struct engine *e, struct ff_handle *handle) {
+  return claim_for(e, 24 * HOUR, handle);
 }
 
 static void fail_task(struct engine *e, const struct ff_handle *handle) {
@@ -330,6 +337,39 @@ static void a_short_standstill_does_not_end_the_grace_of_a_long_one(void **state
   engine_close(e);
 }
 
+static bool renews_after(struct engine *e, int64_t ms, const struct ff_handle *handle) {
+  struct ff_renew_args args = FF_ARGS(renew);
+  struct ff_renew_result result;
+  struct ff_error error;
+  args.handle = *handle;
+  pass(ms);
+  settle(e);
+  if (engine_call(e, OP_renew, &args, &result, &error) != FF_OK) return false;
+  ff_clear(&result);
+  return true;
+}
+
+static void a_server_waits_for_its_load_balancer(void **state) {
+  struct engine *e = open_engine_as(true);
+  struct ff_handle early, late, dead;
+  (void)state;
+  for (int i = 0; i < 3; i++) (void)submit(e, 0, 0);
+  assert_true(claim_for(e, 15000, &late));
+  engine_close(e);
+  pass(20000);
+  e = open_engine_as(true);
+  assert_true(renews_after(e, 29000, &late));
+
+  assert_true(claim_for(e, 15000, &early) && claim_for(e, 15000, &dead));
+  pass(20000);
+  atomic_store(&engine_store(e)->time.unreachable, true);
+  assert_true(renews_after(e, 0, &early));
+  assert_false(renews_after(e, 16000, &early)); /* a renewal ends the grace */
+  assert_true(renews_after(e, 13000, &late));
+  assert_false(renews_after(e, 2000, &dead));
+  engine_close(e);
+}
+
 /* Allows for several pages of the scan that adjusts dates, and for a second scan that covers writers that had not
  * seen the jump. */
 static void settle_dates(struct engine *e) {
@@ -386,6 +426,7 @@ int main(void) {
       TEST(a_retry_comes_when_the_clock_was_set_back),
       cmocka_unit_test_setup(an_opened_store_knows_what_came_before, setup),
       cmocka_unit_test_setup(a_short_standstill_does_not_end_the_grace_of_a_long_one, setup),
+      cmocka_unit_test_setup(a_server_waits_for_its_load_balancer, setup),
       cmocka_unit_test_setup(dates_keep_to_a_clock_that_is_set, setup),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -114,7 +114,18 @@ static void foresee_claim(struct batch *b) {
 
 /* ---- running ---- */
 
+/* No worker can renew while the database rejects all writes, so that counts as an outage of unknown duration. A full
+ * SQLite or Valkey store rejects new work first, and its leases must still expire. */
+static void note_write_outage(struct engine *e, const struct ff_error *error) {
+  bool is_full = error->code == FF_CODE_store_full &&
+                 store_classify(e->store, error) == STORE_FAILURE_REJECTED;
+  if (!e->is_remote || (!is_full && error->code != FF_CODE_store_read_only)) return;
+  int64_t boot_ms = store_boot_ms(e->store);
+  store_time_held_up(&e->store->time, boot_ms - TIME_OUTAGE_MAX_MS, boot_ms);
+}
+
 static void fail_pending(struct batch *b, const struct ff_error *error) {
+  note_write_outage(b->engine, error);
   for (uint32_t i = 0; i < b->pending_count; i++) {
     struct request *r = b->pending[i];
     r->rc = error->rc;
@@ -416,6 +427,7 @@ static void walk_on(struct batch *b) {
 /* Nothing was applied: who wrote is told so, who read what they had staged runs again, and is told when that does not
  * help. */
 static void fail_written(struct batch *b, const struct ff_error *error) {
+  note_write_outage(b->engine, error);
   if (b->calls.count > 1 && store_classify(b->engine->store, error) == STORE_FAILURE_BAD_WRITE) {
     run_apart(b);
     return;

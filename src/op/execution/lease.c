@@ -9,6 +9,7 @@
 #include "op/execution/execution.h"
 #include "op/execution/settle.h"
 #include "op/hooks.h"
+#include "op/routing_grace.h"
 
 static const struct ff_str absent;
 
@@ -271,6 +272,8 @@ int64_t lease_over_at(const struct tx *tx, const struct execution *x) {
   int64_t awake_from = tx_standstill_ended_at(tx, interval_ms / 2);
   if (!awake_from) return x->lease_expires_at;
   int64_t had_a_chance_at = add_saturating(awake_from, interval_ms);
+  int64_t routed_at = routing_grace_ends_at(tx, x->lease_last_renewed_at, x->lease_expires_at);
+  if (routed_at > had_a_chance_at) had_a_chance_at = routed_at;
   return x->lease_expires_at > had_a_chance_at ? x->lease_expires_at : had_a_chance_at;
 }
 

@@ -175,6 +175,25 @@ def writes_resume_after_a_read_only_period(work):
                 submit(server)
 
 
+def leases_outlast_a_read_only_period(work: pathlib.Path) -> None:
+    with running(Postgres(work)) as postgres, serving(postgres.url, work) as server:
+
+        def set_read_only(value: str) -> None:
+            postgres.sql(f"ALTER SYSTEM SET default_transaction_read_only = {value}")
+            postgres.sql("SELECT pg_reload_conf()")
+
+        submit(server)
+        claim = {"worker": "w", "lease_ms": 8000, "queues": ["default"]}
+        [run] = server.ask("POST", "/v1/worker/claim", json.dumps(claim))[1]["runs"]
+        expired_at = server.call("server_time_ms")["now_ms"] + claim["lease_ms"]
+        set_read_only("on")
+        until(lambda: not accepts_writes(server) and server.call("server_time_ms")["now_ms"] > expired_at)
+        set_read_only("off")
+        until(lambda: accepts_writes(server))
+        heartbeat = json.dumps({"worker": "w", "leases": [run["lease"]]})
+        assert server.ask("POST", "/v1/worker/heartbeat", heartbeat)[1]["lost"] == []
+
+
 def a_write_follows_a_valkey_failover(work):
     """The old primary keeps its connections, while new ones reach the new primary."""
     old, new = Valkey(work, "--repl-diskless-sync-delay", "0"), Valkey(work)
@@ -289,6 +308,7 @@ if __name__ == "__main__":
             listen_url_must_reach_the_same_database,
             silent_connections_are_replaced,
             writes_resume_after_a_read_only_period,
+            leases_outlast_a_read_only_period,
             a_write_follows_a_valkey_failover,
             a_restored_cluster_is_accepted,
             doctor_reports_what_blocks_vacuum,
