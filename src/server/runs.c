@@ -91,15 +91,31 @@ static void end_with_status(struct connection *c, int status) {
 
 static void end(struct connection *c) { end_with_status(c, 200); }
 
-/* Clients must repeat a batch that an unhealthy shard has interrupted (engine/shards/placement.h). */
-static int batch_status(const struct ff_submit_many_result *result) {
+static bool is_temporary(enum ff_code code) {
+  return code == FF_CODE_transport || code == FF_CODE_store_busy ||
+         code == FF_CODE_retry_exhausted || code == FF_CODE_no_memory;
+}
+
+static bool is_idempotent(const struct ff_submit_many_args *args) {
+  for (size_t i = 0; i < args->items.count; i++)
+    if (!text_nonempty(args->items.items[i].request_id)) return false;
+  return true;
+}
+
+/* Clients retry by status, so a batch that an outage has interrupted must fail as a whole. For an
+ * unhealthy shard, the engine decides that (engine/shards/placement.h). */
+static int batch_status(const struct ff_submit_many_args *args,
+                        const struct ff_submit_many_result *result) {
+  bool is_interrupted = false, names_shard = false;
   for (size_t i = 0; i < result->slots.count; i++) {
     const struct ff_error *error = &result->slots.items[i].error;
     if (error->rc == FF_OK) continue;
     if (ff_error_context_get(error, "new_request_id")) return 503;
     if (ff_error_context_get(error, "repeat_batch")) return 503;
+    is_interrupted |= is_temporary(error->code);
+    names_shard |= ff_error_context_get(error, "shard") != NULL;
   }
-  return 200;
+  return is_interrupted && !names_shard && is_idempotent(args) ? 503 : 200;
 }
 
 static void end_missing(struct connection *c) {
@@ -464,7 +480,8 @@ static void acted(struct connection *c, const void *result) {
       run_write_preview(&run->body, result);
   }
   run->body.len--; /* end() closes it */
-  end_with_status(c, run->request.route->name == RUN_batch ? batch_status(result) : 200);
+  bool is_batch = run->request.route->name == RUN_batch;
+  end_with_status(c, is_batch ? batch_status(run->request.args, result) : 200);
 }
 
 static void explain(struct connection *c) {

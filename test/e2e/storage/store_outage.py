@@ -1,5 +1,6 @@
 """Runs every command of `ff help` while the database is down, directly and through a server."""
 
+import json
 import os
 import re
 import subprocess
@@ -8,7 +9,8 @@ from pathlib import Path
 from subprocess import PIPE
 
 from e2e.support.alert_recording import scrape, total
-from servers import Postgres, ff_output, run_cases, running, serving, until
+from flowfabric import App
+from servers import Postgres, Valkey, ff_output, run_cases, running, serving, until
 
 MESSAGE = "the store is unavailable; check that the database is running and reachable"
 UNREACHABLE = 5
@@ -113,5 +115,20 @@ def submission_outlasts_an_outage(work: Path) -> None:
         assert len(server.ask("GET", "/v1/runs")[1]["runs"]) == 1
 
 
+def batch_outlasts_an_outage(work: Path) -> None:
+    """The TypeScript and Go SDKs send every submission in a batch."""
+    for store in Valkey(work), Postgres(work):
+        with running(store), serving(store.url, work) as server, ThreadPoolExecutor() as pool:
+            order = App(server.origin).task(name="order")(lambda task: None)
+            store.stop()
+            submission = pool.submit(order.submit_many, [order.call(), order.call()])
+            repeatable = {"task": "order", "request_id": UUID}
+            for runs, status in ([repeatable], 503), ([repeatable, {"task": "order"}], 200):
+                response = server.ask("POST", "/v1/runs/batch", json.dumps({"runs": runs}))
+                assert response[0] == status, response
+            store.start()
+            assert len(submission.result()) == len(server.ask("GET", "/v1/runs")[1]["runs"]) == 2
+
+
 if __name__ == "__main__":
-    run_cases([every_command, submission_outlasts_an_outage])
+    run_cases([every_command, submission_outlasts_an_outage, batch_outlasts_an_outage])
