@@ -57,6 +57,21 @@ test("work serves the probes of its processes", async (context) => {
   assert.deepEqual(await command.exited, [0, null]);
 });
 
+test("the workers of a process share their probes", async (context) => {
+  const { app } = new Project(context, PID_TASK);
+  app.task("mail", () => undefined);
+  const occupant = createServer().unref().listen(0, "127.0.0.1");
+  await once(occupant, "listening");
+  const healthAddr = `127.0.0.1:${(occupant.address() as AddressInfo).port}`;
+  occupant.close();
+  const workers = await Promise.all(["mail", "video"].map((queue) => app.worker({ queues: [queue], healthAddr })));
+  for (const worker of workers) {
+    await until(async () => (await fetch(`http://${healthAddr}/readyz`)).ok);
+    await worker.stop();
+  }
+  await assert.rejects(fetch(`http://${healthAddr}/readyz`));
+});
+
 test("work replaces a killed process, and SIGTERM lets the running steps finish", async (context) => {
   const project = new Project(context, `${PID_TASK} ${GATED_TASK} setInterval(() => {}, 1000);`);
   const command = project.flowfabric("work tasks.mjs --processes 2 --concurrency 1 --console");

@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import { Worker as Thread } from "node:worker_threads";
 import { FREEZE_DETECTOR, type Pulse } from "./health.js";
-import { PROBE_SERVER } from "./probes.js";
+import { PROBE_SERVER, SHARED_PROBE_SERVERS } from "./probes.js";
 import { MAX_LEASES } from "./protocol.js";
 import { RUNNING_STEPS_READER } from "./running-steps.js";
 
@@ -130,6 +130,7 @@ return {
 const THREAD = `
 const { parentPort } = require("node:worker_threads");
 ${RUNNING_STEPS_READER}
+${SHARED_PROBE_SERVERS}
 function serveWorker(state, notify) {${SERVE_WORKER}}
 const workers = new Map();
 parentPort.on("message", ({ worker, start, update }) => {

@@ -7,7 +7,8 @@ export type HealthAddress = { host?: string; port: number };
 /** The descriptor on which a supervised process writes each new state as a line. */
 export const STATE_DESCRIPTOR = 4;
 
-const STATES = ["ready", "starting", "server", "unauthorized", "draining", "frozen"];
+/** Workers that share an address report the first of these states that any of them has. */
+const STATES = ["frozen", "ready", "unauthorized", "server", "starting", "draining"];
 
 /** The status and body for a path and a state, as in "/readyz starting". */
 export const PROBE_RESPONSES: Record<string, [number, string]> = {};
@@ -28,8 +29,39 @@ export function healthAddress(option: string | undefined): HealthAddress | undef
 }
 
 export function listenError(problem: string): BadValue {
-  return new BadValue("healthAddr", problem, 'give each worker its own address, or "none"', "config");
+  return new BadValue("healthAddr", problem, 'give each process its own address, or "none"', "config");
 }
+
+/** Source code for the heartbeat thread. Workers share a server, because a process often has one for each queue. */
+export const SHARED_PROBE_SERVERS = `
+const probeServers = new Map();
+function startProbeServer(address) {
+  const responses = ${JSON.stringify(PROBE_RESPONSES)};
+  const readers = new Set();
+  const server = require("node:http").createServer((request, response) => {
+    const states = [...readers].map((readState) => readState());
+    const state = ${JSON.stringify(STATES)}.find((state) => states.includes(state)) ?? "draining";
+    const [status, body] = responses[request.url.split("?")[0] + " " + state] ?? [404, "{}"];
+    response.writeHead(status, { "content-type": "application/json", "content-length": body.length, connection: "close" });
+    response.end(body);
+  });
+  const listening = new Promise((resolve) => server.on("error", (error) => resolve(error.message)).listen(address, resolve));
+  return { server, readers, listening };
+}
+function joinProbeServer(address, readState, onListening) {
+  const key = JSON.stringify(address);
+  if (!probeServers.has(key)) probeServers.set(key, startProbeServer(address));
+  const { server, readers, listening } = probeServers.get(key);
+  readers.add(readState);
+  listening.then(onListening);
+  return function leave() {
+    readers.delete(readState);
+    if (readers.size > 0) return;
+    probeServers.delete(key);
+    server.close();
+  };
+}
+`;
 
 /** Source code for the heartbeat thread. It uses the variables of the heartbeat and the freeze detector. */
 export const PROBE_SERVER = `
@@ -44,14 +76,7 @@ function probeState() {
   return clock() - Math.max(state.registeredAt, contactAt) > state.leaseMs ? "server" : "ready";
 }
 function serveProbes(address) {
-  const responses = ${JSON.stringify(PROBE_RESPONSES)};
-  const server = require("node:http").createServer((request, response) => {
-    const [status, body] = responses[request.url.split("?")[0] + " " + probeState()] ?? [404, "{}"];
-    response.writeHead(status, { "content-type": "application/json", "content-length": body.length, connection: "close" });
-    response.end(body);
-  });
-  server.on("error", (error) => notify(error.message, "listening")).listen(address, () => notify("", "listening"));
-  stopProbes = () => server.close();
+  stopProbes = joinProbeServer(address, probeState, (problem) => notify(problem, "listening"));
 }
 function reportStates() {
   let last;
