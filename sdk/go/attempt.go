@@ -134,7 +134,7 @@ func (a *attempt) callFunction(ctx context.Context) {
 			// Middleware sees a panic as an error.
 			protect(func() error {
 				result, err = function.call(ctx)
-				return err
+				return inv.worker.client.testTx.afterFunction(ctx, err)
 			}, func(failure error) { err = failure })
 			return err
 		})

@@ -111,7 +111,7 @@ func (inv *invocation) callFunction(ctx context.Context, input any) {
 	var result json.RawMessage
 	call := func() (err error) {
 		result, err = inv.task.call(ctx, input)
-		return err
+		return inv.worker.client.testTx.afterFunction(ctx, err)
 	}
 	inv.update(func() {
 		if inv.outcome == "" {
@@ -140,6 +140,7 @@ func invokeBatch(claimed []*invocation) {
 	next := func(ctx context.Context) (err error) {
 		activity.Outcome = OutcomeFailed
 		results, errs, err = runs[0].task.callBatch(ctx, inputs)
+		err = runs[0].worker.client.testTx.afterFunction(ctx, err)
 		for _, failure := range errs.Unwrap() {
 			describeFailure(failure) // See protect.
 		}

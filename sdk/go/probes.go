@@ -9,15 +9,27 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
 )
 
+// probeServers has one server for each address, because a process often has one worker for each queue.
+var probeServers = struct {
+	sync.Mutex
+	byAddress map[string]*probeServer
+}{byAddress: map[string]*probeServer{}}
+
+type probeServer struct {
+	listener net.Listener
+	workers  []*probes // guarded by probeServers
+}
+
 // probes has its own lock, so that it can report a worker that is deadlocked.
 type probes struct {
-	lease    time.Duration
-	listener net.Listener
+	lease   time.Duration
+	address string
 
 	mu         sync.Mutex
 	contactAt  time.Time // of the last successful registration or heartbeat
@@ -35,29 +47,48 @@ func (p *probes) listen(config WorkerConfig) error {
 	if number, err := strconv.ParseUint(port, 10, 16); err != nil || number == 0 {
 		return invalid("HealthAddr", "%q is not a valid address; use HOST:PORT or :PORT, with a port from 1 to 65535", address)
 	}
-	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		return invalid("HealthAddr", `%v; give each worker its own address, or "none"`, err)
+	probeServers.Lock()
+	defer probeServers.Unlock()
+	server := probeServers.byAddress[address]
+	if server == nil {
+		listener, err := net.Listen("tcp", address)
+		if err != nil {
+			return invalid("HealthAddr", `%v; give each process its own address, or "none"`, err)
+		}
+		server = &probeServer{listener: listener}
+		probeServers.byAddress[address] = server
+		server.start()
 	}
-	routes := http.NewServeMux()
-	routes.HandleFunc("/healthz", p.respond)
-	routes.HandleFunc("/readyz", p.respond)
-	p.lease, p.listener = config.Lease, listener
-	server := &http.Server{Handler: routes, ReadTimeout: 5 * time.Second}
-	server.SetKeepAlivesEnabled(false)
-	go server.Serve(listener)
+	p.lease, p.address = config.Lease, address
+	server.workers = append(server.workers, p)
 	return nil
 }
 
+func (s *probeServer) start() {
+	routes := http.NewServeMux()
+	routes.HandleFunc("/healthz", s.respond)
+	routes.HandleFunc("/readyz", s.respond)
+	server := &http.Server{Handler: routes, ReadTimeout: 5 * time.Second}
+	server.SetKeepAlivesEnabled(false)
+	go server.Serve(s.listener)
+}
+
 func (p *probes) close() {
-	if p.listener != nil {
-		p.listener.Close()
+	probeServers.Lock()
+	defer probeServers.Unlock()
+	server := probeServers.byAddress[p.address]
+	if server == nil {
+		return
+	}
+	if server.workers = remove(server.workers, p); len(server.workers) == 0 {
+		server.listener.Close()
+		delete(probeServers.byAddress, p.address)
 	}
 }
 
-func (p *probes) respond(response http.ResponseWriter, request *http.Request) {
+func (s *probeServer) respond(response http.ResponseWriter, request *http.Request) {
 	response.Header().Set("Content-Type", "application/json")
-	switch state := p.state(); {
+	switch state := s.state(); {
 	case request.URL.Path == "/healthz" && state != "frozen":
 		fmt.Fprint(response, `{"status":"ok"}`)
 	case state == "ready":
@@ -66,6 +97,18 @@ func (p *probes) respond(response http.ResponseWriter, request *http.Request) {
 		response.WriteHeader(http.StatusServiceUnavailable)
 		fmt.Fprintf(response, `{"status":"not_ready","reason":%q}`, state)
 	}
+}
+
+// state is "ready" if one worker is, so that replacing another doesn't make the process unready.
+func (s *probeServer) state() string {
+	probeServers.Lock()
+	defer probeServers.Unlock()
+	for _, state := range []string{"frozen", "ready", "unauthorized", "server", "starting"} {
+		if slices.ContainsFunc(s.workers, func(p *probes) bool { return p.state() == state }) {
+			return state
+		}
+	}
+	return "draining"
 }
 
 func (p *probes) state() string {

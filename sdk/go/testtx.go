@@ -2,6 +2,7 @@ package flowfabric
 
 import (
 	"context"
+	"slices"
 	"sync"
 )
 
@@ -13,24 +14,41 @@ type testTransactions struct {
 }
 
 type heldSubmission struct {
-	body []byte
-	run  *runRef
+	body   []byte
+	run    *runRef
+	origin scope
 }
 
-func (t *testTransactions) hold(s *wireSubmission, run *runRef) {
+func (t *testTransactions) hold(ctx context.Context, s *wireSubmission, run *runRef) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	run.id, run.uncommitted = newRequestID(), &uncommittedRun{}
 	body := withField(withField(marshal(s), "request_id", marshal(run.id)), "input", s.input)
-	t.pending = append(t.pending, heldSubmission{body, run})
+	t.pending = append(t.pending, heldSubmission{body, run, scopeOf(ctx)})
 }
 
 func (t *testTransactions) end(ctx context.Context, commit bool) error {
+	return t.endMatching(ctx, commit, func(heldSubmission) bool { return true })
+}
+
+// afterFunction takes the context and error of a task or step function. If the function succeeded, its transactions
+// count as committed, so that one Advance runs a whole chain of jobs. The receiver is nil outside tests.
+func (t *testTransactions) afterFunction(ctx context.Context, err error) error {
+	if t == nil || err != nil {
+		return err
+	}
+	s := scopeOf(ctx)
+	return t.endMatching(context.WithoutCancel(ctx), true, func(held heldSubmission) bool {
+		return held.origin.inv == s.inv && held.origin.attempt == s.attempt
+	})
+}
+
+func (t *testTransactions) endMatching(ctx context.Context, commit bool, matches func(heldSubmission) bool) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for len(t.pending) > 0 {
-		held := t.pending[0]
-		t.pending = t.pending[1:]
+	for i := slices.IndexFunc(t.pending, matches); i >= 0; i = slices.IndexFunc(t.pending, matches) {
+		held := t.pending[i]
+		t.pending = slices.Delete(t.pending, i, i+1)
 		created := struct{ ID string }{held.run.id}
 		var err error
 		if commit {

@@ -67,7 +67,8 @@ func PgxTx[R Row](tx interface {
 //
 // The input can have up to 1 MiB. The options may be nil, and can have Key, Delay and RunOptions.
 //
-// With flowfabrictest, tx is not used. The run is created when the test next uses it or calls Advance.
+// With flowfabrictest, tx is not used. The run is created when the test next uses it or calls Advance, or when the
+// task or step that submitted it succeeds.
 func (t *Task[In, Out]) SubmitTx(ctx context.Context, client *Client, tx *Tx, input In, options *SubmitOptions) (*Run[Out], error) {
 	run := &Run[Out]{runRef{client: client, task: t.def}}
 	activity := &Activity{Kind: ActivitySubmit, Task: t.def.name}
@@ -93,7 +94,7 @@ func (tx *Tx) submit(ctx context.Context, s *wireSubmission, run *runRef) error 
 		return err
 	}
 	if run.client.testTx != nil {
-		run.client.testTx.hold(s, run)
+		run.client.testTx.hold(ctx, s, run)
 		return nil
 	}
 	schema, err := tx.storeSchema(ctx, run.client)

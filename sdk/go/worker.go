@@ -54,6 +54,7 @@ type WorkerConfig struct {
 	// OmitReplayedLogs makes Logger drop its records while IsReplaying is true.
 	OmitReplayedLogs bool
 	// App names the application, so that the server can remove the schedules of tasks that it no longer defines.
+	// Give every worker of the application all of its Tasks, and divide the work with Queues.
 	App string
 	// OnFailure is called in a new goroutine after each failed attempt of a step or a run.
 	OnFailure func(context.Context, FailedAttempt)
@@ -133,6 +134,7 @@ func (c *Client) StartWorker(ctx context.Context, config WorkerConfig) (*Worker,
 		w.probes.close()
 		return nil, ErrClosed
 	}
+	w.warnOfOmittedTasks(c.workers)
 	c.workers = append(c.workers, w)
 	w.probes.noteContact(nil)
 	w.probes.notePulse()
@@ -148,6 +150,21 @@ func (c *Client) StartWorker(ctx context.Context, config WorkerConfig) (*Worker,
 	}
 	context.AfterFunc(w.claiming, w.shutDown)
 	return w, nil
+}
+
+// warnOfOmittedTasks reports the tasks of sibling workers that the server now treats as removed by a deploy.
+func (w *Worker) warnOfOmittedTasks(siblings []*Worker) {
+	for _, sibling := range siblings {
+		if w.config.App == "" || sibling.config.App != w.config.App {
+			continue
+		}
+		for name, task := range sibling.tasks {
+			if w.tasks[name] == nil && len(task.options.Schedules)+len(task.options.On) > 0 {
+				w.client.logger.Warn("a task loses its Schedules and On, because a newer worker of its app omits the task; "+
+					"give every worker all Tasks, and divide the work with Queues", "task", name, "app", w.config.App)
+			}
+		}
+	}
 }
 
 func (c *Client) newWorker(ctx context.Context, config WorkerConfig) (*Worker, error) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -263,4 +265,53 @@ func TestBusyQueuesTakeTurnsAmongIdleOnes(t *testing.T) {
 	if second < 4 || second > 6 {
 		t.Errorf("the second queue got %d of the first 10 starts", second)
 	}
+}
+
+func TestAdvanceRunsAChainOfTransactions(t *testing.T) {
+	var j journal
+	env, next := flowfabrictest.New(t), ff.Remote[int, none]("stage")
+	env.StartWorker(workerFor(ff.NewJob("stage", nil, func(ctx context.Context, number int) error {
+		j.add(number)
+		submit := func(ctx context.Context) error {
+			return errorOf(next.SubmitTx(ctx, env.Client, nil, number+1, &ff.SubmitOptions{Delay: time.Minute}))
+		}
+		switch number {
+		case 1:
+			return submit(ctx)
+		case 2:
+			return ff.Do(ctx, "submit", submit)
+		}
+		return errors.Join(submit(ctx), errors.New("rolled back"))
+	})))
+	must(next.Submit(t.Context(), env.Client, 1, nil))
+	env.Advance(time.Hour)
+	env.Rollback()
+	env.Advance(time.Hour)
+	equal(t, j.String(), "1, 2, 3")
+}
+
+func TestWorkersShareTheirProbes(t *testing.T) {
+	env, config := flowfabrictest.New(t), workerFor(job("a", nil, succeed))
+	occupant := must(net.Listen("tcp", "127.0.0.1:0"))
+	config.HealthAddr = occupant.Addr().String()
+	matches(t, errorOf(env.Client.StartWorker(t.Context(), config)), ff.ErrInvalid, "its own address")
+	check(occupant.Close())
+	for _, worker := range []*ff.Worker{env.StartWorker(config), env.StartWorker(config)} {
+		response := must(http.Get("http://" + config.HealthAddr + "/readyz"))
+		check(response.Body.Close())
+		equal(t, response.StatusCode, http.StatusOK)
+		check(worker.Stop(t.Context()))
+	}
+	check(must(net.Listen("tcp", config.HealthAddr)).Close())
+}
+
+func TestWorkerWarnsIfItOmitsAScheduledTaskOfItsApp(t *testing.T) {
+	env, log := newLoggedEnv(t)
+	mail, report := job("mail", nil, succeed), job("report", &ff.TaskOptions{Schedules: []ff.Schedule{{Cron: "@daily"}}}, succeed)
+	for _, queue := range []string{"report", "mail"} {
+		env.StartWorker(ff.WorkerConfig{App: "shop", Tasks: []ff.AnyTask{mail, report}, Queues: []string{queue}})
+	}
+	equal(t, log.String(), "")
+	env.StartWorker(ff.WorkerConfig{App: "shop", Tasks: []ff.AnyTask{mail}})
+	equal(t, strings.Contains(log.String(), "task=report"), true)
 }
