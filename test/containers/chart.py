@@ -47,7 +47,7 @@ class Cluster:
 
     def ff(self, words: str) -> str:
         return self.shell(
-            f"FF_API_TOKEN=$(head -n 1 shop.txt) ff --url http://127.0.0.1:{self.runner.service_port} {words}"
+            f"FF_API_TOKEN=$(head -n 1 ops.txt) ff --url http://127.0.0.1:{self.runner.service_port} {words}"
         )
 
     def active(self, component: str) -> list[Pod]:
@@ -111,6 +111,7 @@ def installs_under_restricted(cluster: Cluster) -> None:
         cluster.shell("kubectl run unrestricted --image=none --dry-run=server")
     cluster.shell(INSTALL)
     assert [pod.readiness for pod in cluster.active("server") + cluster.active("worker-video")] == ["ready"] * 3
+    cluster.ff("tasks resume transcode")  # the guide's token can operate
     budget = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/flowfabric"
     until(lambda: cluster.api.request("GET", budget)["status"]["disruptionsAllowed"] == 1)
 
