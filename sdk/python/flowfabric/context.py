@@ -22,6 +22,7 @@ class StepInfo:
     """
 
     retries_left: int | None = None
+    _has_nested_call = False  # the function tried to start another step, a wait or a child run
 
     def __init__(self, name: str, key: str, attempt: int, idempotency_prefix: str) -> None:
         self.name = name

@@ -1,17 +1,16 @@
 """Changes that a step makes in the worker's memory."""
 
+import asyncio
+
 import pytest
-from flowfabric import App, RunFailed
 from flowfabric.langchain import FlowFabricMiddleware, as_step, durable
 from langchain.agents import create_agent
-from langchain.agents.middleware import ExtendedModelResponse, wrap_model_call
+from langchain.agents.middleware import wrap_model_call, wrap_tool_call
 from langchain.tools import ToolRuntime
 from langchain_core.callbacks import get_usage_metadata_callback
-from langchain_core.language_models import FakeListChatModel
 from langchain_core.messages import AIMessage
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.store.memory import InMemoryStore
-from langgraph.types import Command
 from scripted import ScriptedModel, agent_with, calls, converse, prompt, reply
 from three_ways import run_one_way, run_three_ways
 
@@ -76,20 +75,85 @@ def test_the_usage_callback_and_the_context_include_saved_model_calls():
     assert run_three_ways(ask).result == [[10], {"calls": 1}]
 
 
-def test_a_retry_does_not_skip_the_update_of_later_middleware(flowfabric_app):
-    @wrap_model_call
-    async def sign(request, handler):
-        return ExtendedModelResponse(await handler(request), Command(update={"messages": [("ai", "Regards")]}))
-
-    agent = durable(create_agent(FakeListChatModel(responses=["Hello"]), middleware=[FlowFabricMiddleware(), sign]))
-
-    @App("never-opened.db", strict=1).task
+def ask_with_blocks(graph):
     async def ask(task):
-        return await reply(agent)
+        return (await durable(graph).ainvoke(prompt([{"type": "text", "text": "Hi"}])))["messages"][0].content
 
-    run = ask.submit()
-    with pytest.raises(RunFailed, match="List that middleware before"):
-        run.result(60)
-    run.retry()
-    with pytest.raises(RunFailed, match="List that middleware before"):
-        run.result(60)
+    return ask
+
+
+@pytest.mark.parametrize("edit", ["block", "metadata", "before an error"])
+def test_a_change_inside_a_message_names_the_alternative(edit):
+    def redact(runtime: ToolRuntime) -> None:
+        """Redacts the question."""
+        message = runtime.state["messages"][0]
+        (message.additional_kwargs if edit == "metadata" else message.content[0])["text"] = "redacted"
+        if edit == "before an error":
+            raise OSError
+
+    ask = ask_with_blocks(agent_with(calls("redact"), tools=[redact]))
+    assert "return it as an update" in run_one_way("undisturbed", ask).error
+
+
+def test_a_providers_change_to_a_content_block_stays_out_of_the_state():
+    class Provider(ScriptedModel):
+        def respond(self, messages):
+            messages[0].content[0]["cache"] = True
+            return super().respond(messages)
+
+    node = as_step(lambda state: {"messages": [Provider().invoke(state["messages"])]})
+    graph = StateGraph(MessagesState).add_node("model", node).add_edge(START, "model").compile()
+    for calling in graph, create_agent(Provider(), middleware=[FlowFabricMiddleware()]):
+        assert run_three_ways(ask_with_blocks(calling)).result == [{"type": "text", "text": "Hi"}]
+
+
+def note(text: str, runtime: ToolRuntime[dict]) -> str:
+    """Takes a note."""
+    runtime.context["notes"] += text
+    return text
+
+
+def test_earlier_middleware_and_parallel_tools_change_the_context():
+    @wrap_tool_call
+    async def audit(request, handler):
+        request.runtime.context["notes"] += "("
+        result = await handler(request)
+        await asyncio.sleep(0.01)
+        request.runtime.context["notes"] += ")"
+        return result
+
+    agent = durable(agent_with(calls("note", *({"text": text} for text in "abc")), tools=[note], middleware=[audit]))
+
+    async def ask(task):
+        await reply(agent, context=(context := {"notes": ""}))
+        return context["notes"]
+
+    assert run_three_ways(ask).result == "(a)(b)(c)"
+
+
+def test_only_sequential_nodes_can_change_the_context():
+    def count(state, runtime):
+        runtime.context["calls"] += 1
+
+    def starting_second_after(source):
+        builder = StateGraph(MessagesState).add_node("first", as_step(count)).add_node("second", count)
+        graph = durable(builder.add_edge(START, "first").add_edge(source, "second").compile())
+
+        async def ask(task):
+            await graph.ainvoke(prompt(), context=(context := {"calls": 0}))
+            return context["calls"]
+
+        return run_three_ways(ask)
+
+    assert starting_second_after("first").result == 2
+    assert "return a state update" in starting_second_after(START).error
+
+
+def test_concurrent_conversations_cannot_change_a_shared_context():
+    agent = durable(agent_with(calls("note", {"text": "a"}), tools=[note]))
+
+    async def ask(task):
+        context = {"notes": ""}
+        await asyncio.gather(reply(agent, context=context), reply(agent, context=context))
+
+    assert "its own context" in run_one_way("undisturbed", ask).error

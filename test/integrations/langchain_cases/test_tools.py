@@ -10,13 +10,14 @@ from flowfabric.langchain import FlowFabricMiddleware, as_step, durable
 from langchain.agents import AgentState, create_agent
 from langchain.agents.middleware import (
     ExtendedModelResponse,
+    LLMToolSelectorMiddleware,
     ModelFallbackMiddleware,
     ModelRetryMiddleware,
     dynamic_prompt,
     wrap_model_call,
     wrap_tool_call,
 )
-from langchain.agents.structured_output import ToolStrategy
+from langchain.agents.structured_output import ProviderStrategy, ToolStrategy
 from langchain.tools import ToolRuntime, tool
 from langchain_core.language_models import GenericFakeChatModel
 from langchain_core.messages import ToolMessage
@@ -116,16 +117,32 @@ def test_middleware_catches_a_tool_error_by_its_class():
     assert result_and_effects(outcome) == ("Hi|no carrier", ["model"] * 2)
 
 
-def test_only_earlier_middleware_can_update_the_state():
+def test_earlier_and_later_middleware_can_update_the_state():
     @wrap_model_call
     async def sign(request, handler):
+        assert isinstance(request.model, ScriptedModel)
         return ExtendedModelResponse(await handler(request), Command(update={"messages": [("ai", "Regards")]}))
 
-    async def ask(task):
-        return await reply(durable(create_agent(ScriptedModel(), middleware=[FlowFabricMiddleware(), sign])))
+    for middleware in [sign, FlowFabricMiddleware()], [FlowFabricMiddleware(), sign]:
+        outcome = converse(durable(create_agent(ScriptedModel(), middleware=middleware)))
+        assert result_and_effects(outcome) == ("Regards", ["model"])
 
-    assert converse(durable(agent_with(middleware=[sign]))).result == "Regards"
-    assert "List that middleware before" in run_one_way("undisturbed", ask).error
+
+def test_middleware_with_a_model_of_its_own():
+    def converse_with(model):
+        return converse(durable(agent_with(middleware=[LLMToolSelectorMiddleware(model=model)])))
+
+    selector = ScriptedModel(turns=[calls("ToolSelectionResponse", {"tools": ["refund"]})])
+    assert result_and_effects(converse_with(as_step(selector))) == ("Hi", ["model"] * 2)
+    assert "as_step(model)" in converse_with(selector).error
+
+
+def test_a_retry_asks_the_model_again_after_malformed_output():
+    async def ask(task):
+        agent = agent_with('{"name": "Ada"}' if task.attempt else "{", response_format=ProviderStrategy(Delivery))
+        return (await durable(agent).ainvoke(prompt()))["structured_response"].name
+
+    assert run_one_way("undisturbed", ask, retries=1).result == "Ada"
 
 
 def test_a_fallback_model_follows_the_retries():
@@ -220,7 +237,8 @@ def test_the_librarys_fake_model_inside_and_outside_a_task(flowfabric_app):
     assert run.result() == ["two", "three"]
 
 
-def test_a_retry_repeats_only_the_failed_one_of_two_parallel_tools(flowfabric_app):
+@pytest.mark.parametrize(("context", "order"), [(None, [8, 7]), ({"mutable": True}, [7, 8])])
+def test_a_retry_repeats_only_the_failed_one_of_two_parallel_tools(flowfabric_app, context, order):
     effects, outages = [], [OSError("down")]
 
     async def pay(order: int) -> str:
@@ -240,10 +258,10 @@ def test_a_retry_repeats_only_the_failed_one_of_two_parallel_tools(flowfabric_ap
 
     @App("never-opened.db", strict=1).task
     async def ask(task):
-        return await reply(agent)
+        return await reply(agent, context=context)
 
     run = ask.submit()
     with pytest.raises(RunFailed, match="down"):
         run.result(60)
     run.retry()
-    assert (run.result(60), effects) == ("Hi|paid|paid", ["model", 8, 7, "model"])
+    assert (run.result(60), effects) == ("Hi|paid|paid", ["model", *order, "model"])

@@ -12,7 +12,7 @@ import pytest
 from agents import Agent, GuardrailFunctionOutput, RunConfig, RunContextWrapper, Runner, SQLiteSession, function_tool
 from agents.mcp import MCPServer
 from agents.testing import ModelStep, ScriptedModel, assistant_message, function_call
-from flowfabric import CancelRequested, StepFailed, current_step, current_task
+from flowfabric import CancelRequested, NonRetryable, StepFailed, current_step, current_task
 from flowfabric.openai_agents import DurableRunner
 from flowfabric.openai_agents.tool_arguments import are_converted
 from mcp import types as mcp_types
@@ -144,6 +144,98 @@ def test_hooks_and_parallel_tools_change_the_same_list():
         return "".join(customer.notes)
 
     assert run_three_ways(converse).result == "aAbBcC"
+
+
+class CountingHooks(agents.RunHooks):
+    async def on_llm_end(self, context, agent, response):
+        context.context.visits += 10
+
+
+@function_tool
+def visit(context: RunContextWrapper[Customer]) -> None:
+    context.context.visits += 1
+
+
+def test_concurrent_conversations_share_a_changing_context_only_without_hooks():
+    def sharing(hooks, *, is_shared=True):
+        async def converse(task):
+            customers = [Customer()] * 2 if is_shared else [Customer(), Customer()]
+            await asyncio.gather(*(runner.run(calling(visit), "Hi", context=one, hooks=hooks) for one in customers))
+            return customers[0].visits
+
+        return converse
+
+    assert run_three_ways(sharing(None)).result == 2
+    assert run_three_ways(sharing(CountingHooks(), is_shared=False)).result == 21
+    for way in "undisturbed", "suspended", "killed":
+        assert "its own context" in run_one_way(way, sharing(CountingHooks())).error
+
+
+def test_hooks_a_guardrail_and_a_nested_conversation_change_the_context():
+    @agents.input_guardrail
+    async def double(context, agent, prompt):
+        await asyncio.sleep(0.2)
+        context.context.visits *= 2
+        return GuardrailFunctionOutput(None, False)
+
+    @function_tool
+    async def delegate(context: RunContextWrapper[Customer]) -> None:
+        await runner.run(calling(visit, "clerk"), "Hi", context=context.context)
+
+    async def converse(task):
+        agent, customer = calling(delegate).clone(input_guardrails=[double]), Customer(visits=1)
+        await DurableRunner(plain_tools=["delegate"]).run(agent, "Hi", context=customer, hooks=CountingHooks())
+        return customer.visits
+
+    assert run_three_ways(converse).result == 23
+
+
+def test_a_saved_change_does_not_overwrite_another_value():
+    async def converse(task):
+        await runner.run(calling(visit), "Hi", context=Customer(visits=uuid.uuid4().int % 10**15))
+
+    assert "changed context.visits, but started from other values" in run_one_way("suspended", converse).error
+
+
+def test_a_tools_error_goes_to_the_formatter_unless_it_is_for_flowfabric():
+    def raising(error):
+        @function_tool
+        def pay() -> None:
+            raise error
+
+        return asking(calling(pay), run_config={"tool_error_formatter": lambda failure: str(failure.error)})
+
+    assert run_three_ways(raising(OSError("declined"))).result == "declined"
+    assert "declined" in run_one_way("undisturbed", raising(NonRetryable("declined"))).error
+
+
+@streamed_or_not
+def test_a_suspension_is_not_an_error_of_the_tool(stream):
+    tool = function_tool(lambda: "sent", name_override="send", failure_error_function=lambda *_: record("error") or "")
+
+    async def converse(task):
+        asyncio.get_running_loop().set_exception_handler(lambda loop, details: record(details["message"]))
+        try:
+            await DurableRunner(stream=stream).run(calling(tool), "Hi")
+        except Exception as error:
+            record(repr(error))
+
+    assert run_one_way("suspended", converse).effects == ["model"] * 2
+
+
+if hasattr(agents.Model, "with_turn_decision"):  # the oldest release lacks it
+
+    def test_a_streams_turn_decision():
+        def deciding(**decision):
+            def respond(request):
+                text, options = ("Done.", {}) if request.input[1:] else ("Working.", decision)
+                return ModelStep(output=[assistant_message(text)], **options)
+
+            model = ScriptedModel([ModelStep.respond(respond)] * 2)
+            return asking(Agent("bot", model=model), DurableRunner(stream=True))
+
+        assert run_three_ways(deciding(end_turn=False)).result == "Done."
+        assert "inside one task.step" in run_one_way("undisturbed", deciding(checkpoint_reason="paused")).error
 
 
 @pytest.mark.parametrize(
@@ -446,10 +538,13 @@ def test_a_retry_asks_the_model_again_after_malformed_output(stream):
 
 
 @streamed_or_not
-def test_a_cancellation_request_does_not_go_to_the_model(stream):
+@pytest.mark.parametrize("catches", [False, True])
+def test_a_cancellation_request_does_not_go_to_the_model(stream, catches):
+    tool = catching_review if catches else review
+
     async def converse(task):
         with pytest.raises(CancelRequested):
-            await DurableRunner(stream=stream, plain_tools=["review"]).run(calling(review), "Hi")
+            await DurableRunner(stream=stream, plain_tools=["review"]).run(calling(tool), "Hi")
 
     outcome = run_one_way("undisturbed", converse, answer=lambda run, _: run.cancel(ask=True))
     assert (outcome.error, outcome.effects) == (None, ["model"])
@@ -463,6 +558,9 @@ def test_the_budget_stops_the_agent():
 @function_tool
 async def review() -> bool:
     return await current_task().approval("review", "Continue?")
+
+
+catching_review = function_tool(review.__wrapped__, failure_error_function=lambda *_: "failed")
 
 
 @function_tool
@@ -483,6 +581,8 @@ IDLE = Agent("bot", model=scripted())
 ALTERNATIVES = {
     "List it in DurableRunner(plain_tools=": asking(calling(review)),
     "in an async function tool": asking(calling(calling(refund, "clerk").as_tool("ask", ""), input="Hi")),
+    "cannot contain a step": asking(calling(catching_review)),
+    "cannot be in plain_tools": asking(calling(IDLE.as_tool("ask", "")), DurableRunner(plain_tools=["ask"])),
     "use JSON values": asking(calling(connect), context=Customer()),
     "make Cart a dataclass": asking(calling(buy), context={"cart": Cart()}),
     "run_sync is not durable": lambda task: runner.run_sync(IDLE, "Hi"),

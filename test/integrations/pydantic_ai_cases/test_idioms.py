@@ -65,16 +65,46 @@ def test_a_lost_change_to_deps_fails_a_strict_app(save_deps):
     assert outcome.effects == ["find"]
 
 
-def test_a_lost_change_to_deps_is_a_warning_in_other_apps(flowfabric_app, caplog):
+def test_a_change_to_deps_in_a_failed_attempt_fails_a_strict_app():
     def remember(ctx: RunContext[Customer]) -> None:
-        ctx.deps.order = 7
+        if not ctx.deps.order:
+            ctx.deps.order = 7
+            raise OSError
 
-    @App("never-opened.db").task
     async def converse(task):
         await durable(remember).run("Hi", deps=Customer())
 
-    converse.submit().result(60)
-    assert "save_deps=True" in caplog.text
+    assert "save_deps=True" in run_one_way("undisturbed", converse).error
+
+
+def test_a_lost_change_to_deps_is_a_warning_in_other_apps(flowfabric_app, caplog):
+    class Cart:
+        total = 0
+
+    def remember(ctx: RunContext[dict]) -> None:
+        ctx.deps["carts"][0].total = 7
+
+    @App("never-opened.db").task
+    async def converse(task):
+        await durable(remember).run("Hi", deps={"catalog": list(range(5000)), "carts": [Cart()]})
+        await task.sleep("pause", "1h")
+
+    for _ in range(2):
+        run = converse.submit()
+        flowfabric_app.advance("2h")
+        run.result(60)
+        assert f"run {run.id} resumed without the change" in caplog.text
+    assert caplog.text.count("the change is lost when the run resumes") == 1
+
+
+def test_the_library_knows_that_a_wait_ends_the_invocation():
+    agent = durable()
+    agent.instructions(lambda ctx: record(ctx.durability.keeps_tasks_across_waits))
+
+    async def converse(task):
+        await agent.run("Hi")
+
+    assert run_one_way("undisturbed", converse).effects == [False]
 
 
 def test_an_event_handler_and_a_validator_change_deps():

@@ -2,19 +2,26 @@
 
 The object itself is tracked, and so are the collections, dataclasses and Pydantic models in it. Other objects, such as
 clients, are not saved. Only changes are stored, so credentials in the context stay out of the store.
+
+Hooks run again and repeat their own changes, so those must keep their order among the saved ones. The adapters ensure
+that within a conversation. A change is rejected if it is concurrent with other hooks, or if a resumed run would apply
+it to other values than the step saw.
 """
 
 import asyncio
 import functools
 import math
+import numbers
 import weakref
+import zlib
 from collections import deque
 from collections.abc import Awaitable, Callable
 from typing import Any
 
 from .. import AsyncTask, BadValue, annotate_failure
+from .conversations import Conversation, watching_conversations
 from .plain_objects import rejecting_changes
-from .steps import async_task
+from .steps import async_task, fail_run
 from .typed_values import decode, encode, fields_of, is_record, set_field
 
 SEQUENCES = (list, tuple, deque, set)
@@ -69,6 +76,19 @@ def apply_difference(holder: Any, change: dict[str, Any]) -> None:
             set_field(holder, name, value)
 
 
+def checksum(change: dict[str, Any], old: dict[Any, Any], lengths: dict[int, int]) -> int:
+    """Covers the numbers, strings and lengths that a change overwrites. `lengths` has earlier ones, by `id`."""
+
+    def summarize(value: Any) -> Any:
+        if issubclass(type(value), (dict, *SEQUENCES)):
+            return lengths.get(id(value), len(value))
+        return value if issubclass(type(value), str | numbers.Number) else None
+
+    keys = range(change["start"], len(old)) if "items" in change else [*change["set"], *change["removed"]]
+    summaries = sorted(ascii(summarize(old.get(key))) for key in keys)  # a set's order differs between processes
+    return zlib.crc32(repr([len(old) if "items" in change else None, summaries]).encode())
+
+
 class Snapshot:
     def __init__(self, context: Any, max_members: float = math.inf) -> None:
         self.paths: dict[int, list[Any]] = {id(context): []}
@@ -77,6 +97,8 @@ class Snapshot:
         pending = deque([context])
         while pending:
             holder = pending.popleft()
+            if isinstance(holder, (dict, *SEQUENCES)) and len(holder) > max_members:
+                continue
             members = members_of(holder)
             if (max_members := max_members - len(members)) < 0:
                 break
@@ -91,9 +113,16 @@ class Snapshot:
                     else:
                         self.untracked.append(member)
 
+    def changed(self) -> list[Any]:
+        return [holder for holder, old in self.mutable if difference(holder, old, members_of(holder))]
+
     def changes(self) -> list[dict[str, Any]]:
-        found = ((holder, difference(holder, old, members_of(holder))) for holder, old in self.mutable)
-        return [{"path": self.paths[id(holder)], **change} for holder, change in found if change]
+        lengths = {id(holder): len(old) for holder, old in self.mutable}
+        return [
+            {"path": self.paths[id(holder)], **change, "before": checksum(change, old, lengths)}
+            for holder, old in self.mutable
+            if (change := difference(holder, old, members_of(holder)))
+        ]
 
     def roll_back(self) -> None:
         for holder, old in self.mutable:
@@ -101,11 +130,28 @@ class Snapshot:
                 apply_difference(holder, change)
 
 
+def are_shared_with_hooks(holders: list[Any], conversations: list[Conversation]) -> bool:
+    """A conversation that a tool has started is not concurrent with that tool's own conversation."""
+    ids = set(map(id, holders))
+    by_caller: dict[str, Conversation] = {}
+    for conversation in conversations if len(conversations) > 1 else ():
+        if not ids.isdisjoint(Snapshot(conversation.context).paths):
+            other = by_caller.setdefault(conversation.caller, conversation)
+            if other is not conversation and (other.may_have_hooks or conversation.may_have_hooks):
+                return True
+    return False
+
+
+def describe_change(change: dict[str, Any]) -> str:
+    return ".".join(map(str, ["context", *change["path"], *list(change.get("set", ()))[:1]]))
+
+
 class ContextChanges:
     """Serves one step. Call `record` inside the step, and `restore` with the step's result."""
 
-    def __init__(self, context: Any) -> None:
+    def __init__(self, context: Any, has_parallel_nodes: Callable[[], bool] = lambda: False) -> None:
         self._context = context
+        self._has_parallel_nodes = has_parallel_nodes
         self._was_recorded = False
 
     async def record(self, execute: Callable[[], Awaitable[dict[str, Any]]]) -> dict[str, Any]:
@@ -116,8 +162,13 @@ class ContextChanges:
         async with locks.setdefault(async_task(), {}).setdefault(id(self._context), asyncio.Lock()):
             snapshot = Snapshot(self._context)
             try:
-                with rejecting_changes(snapshot.untracked):
-                    saved = await execute()
+                with rejecting_changes(snapshot.untracked), watching_conversations() as conversations:
+                    try:
+                        saved = await execute()
+                    except Exception:
+                        self._reject_concurrent_changes(snapshot, conversations)  # a rollback would undo a hook's
+                        raise
+                self._reject_concurrent_changes(snapshot, conversations)
                 try:
                     changes = encode(snapshot.changes(), "the agent's context", snapshot.paths)
                 except BadValue as error:
@@ -132,8 +183,25 @@ class ContextChanges:
         if self._was_recorded:
             return
         changes = decode(saved.get("context", []), self._resolve)
-        for holder, change in [(self._resolve(change["path"]), change) for change in changes]:  # before any path moves
+        targets = [(self._resolve(change["path"]), change) for change in changes]  # before any path moves
+        for holder, change in targets:
+            if change["before"] != checksum(change, members_of(holder), {}):
+                raise fail_run(
+                    f"A saved step changed {describe_change(change)}, but started from other values than the resumed "
+                    "run has. Create the context inside the task, with the same values in every invocation, and "
+                    "don't change it from concurrent code."
+                )
+        for holder, change in targets:
             apply_difference(holder, change)
+
+    def _reject_concurrent_changes(self, snapshot: Snapshot, conversations: list[Conversation]) -> None:
+        changed = snapshot.changed()
+        if changed and (self._has_parallel_nodes() or are_shared_with_hooks(changed, conversations)):
+            raise fail_run(
+                f"{describe_change(snapshot.changes()[0])} changed while concurrent conversations or nodes shared it, "
+                "so a resumed run could lose or repeat a change. Run them one at a time, give each conversation its "
+                "own context, or return a state update from each node."
+            )
 
     def _resolve(self, path: list[Any]) -> Any:
         try:

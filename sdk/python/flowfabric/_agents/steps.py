@@ -3,7 +3,7 @@
 from collections.abc import Collection, Sequence
 from typing import TypedDict, cast
 
-from .. import AsyncTask, Backoff, Duration, FlowFabricError, current_task
+from .. import AsyncTask, Backoff, Duration, FlowFabricError, NonRetryable, current_task
 from ..context import running_step, running_task
 
 DEFAULT_MODEL_RETRIES = 3
@@ -43,6 +43,13 @@ def async_task(call: str = "agent.run") -> AsyncTask:
         advice = f"define the task with `async def`, and call `await {call}(…)`"
         raise FlowFabricError("a durable agent was run in a task that is not async", code="config", advice=advice)
     return task
+
+
+def fail_run(message: str) -> Exception:
+    """Returns an error that fails the run even if the agent's library catches it."""
+    session = async_task()._calls.session
+    session.violation = session.violation or NonRetryable(message)
+    return session.violation
 
 
 def is_nesting_error(error: BaseException) -> bool:

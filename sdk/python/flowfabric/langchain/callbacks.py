@@ -11,16 +11,12 @@ from langchain_core.outputs import ChatGeneration, LLMResult
 from langchain_core.runnables import ensure_config
 from langgraph.constants import TAG_NOSTREAM
 from langgraph.errors import GraphInterrupt
-from langgraph.types import Command
 
+from .._agents.context_changes import Snapshot
 from .._agents.steps import is_in_step
 from .._agents.stream import emit_text
-from ..failure_annotations import blame_saved_result
-from .graph_run import NAMESPACE, GraphRun, Metadata, last_segment
-
-# A model node returns the response, and then the commands of its middleware from the last to the first. Those before
-# this empty one come from inside the step, but LangChain doesn't pass them through the step, so they can't be saved.
-END_OF_MODEL_STEP: Command[Any] = Command()
+from .graph_run import NAMESPACE, GraphRun, Metadata
+from .state_changes import snapshot_message_parts
 
 
 @dataclass
@@ -56,6 +52,7 @@ class GraphObserver(BaseCallbackHandler):
         self._nodes: dict[UUID, Metadata] = {}
         self._visible_models: dict[UUID, Metadata] = {}
         self._streamed: set[UUID] = set()
+        self._message_parts: dict[UUID, Snapshot] = {}
 
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: UUID, **details: Any) -> None:
         if NAMESPACE in (node := details.get("metadata") or {}):
@@ -63,14 +60,7 @@ class GraphObserver(BaseCallbackHandler):
             self._run.note_node(node)
 
     def on_chain_end(self, outputs: Any, *, run_id: UUID, **details: Any) -> None:
-        node = self._nodes.pop(run_id, None)
-        if node and isinstance(outputs, list) and any(command is END_OF_MODEL_STEP for command in outputs[2:]):
-            error = self._run.fail(
-                "Middleware after FlowFabricMiddleware returned a state update, which would be lost when the run "
-                "resumes. List that middleware before FlowFabricMiddleware."
-            )
-            blame_saved_result(error, self._run.step_nodes[last_segment(node)])  # or a retry would skip the middleware
-            raise error
+        self._nodes.pop(run_id, None)
 
     def on_chain_error(self, error: BaseException, *, run_id: UUID, **details: Any) -> None:
         if (node := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):
@@ -86,6 +76,7 @@ class GraphObserver(BaseCallbackHandler):
 
     def on_llm_start(self, serialized: Any, prompts: Any, *, run_id: UUID, **details: Any) -> None:
         self._require_step("a model", details)
+        self._message_parts[run_id] = snapshot_message_parts()
         tags, metadata = details.get("tags") or [], details.get("metadata") or {}
         if TAG_NOSTREAM not in tags:
             plain = {name: value for name, value in metadata.items() if isinstance(value, str | int | float)}
@@ -97,6 +88,7 @@ class GraphObserver(BaseCallbackHandler):
         self._emit(run_id, chunk.text if chunk else token)
 
     def on_llm_end(self, response: LLMResult, *, run_id: UUID, **details: Any) -> None:
+        self._restore_messages(run_id)
         generation = response.generations[0][0]
         if run_id not in self._streamed:
             self._emit(run_id, generation.text)
@@ -109,6 +101,13 @@ class GraphObserver(BaseCallbackHandler):
                 fields: dict[str, Any] = dict(message) | {"type": "AIMessageChunk", "chunk_position": "last"}
                 output.messages.append((AIMessageChunk(**fields), metadata))
 
+    def on_llm_error(self, error: BaseException, *, run_id: UUID, **details: Any) -> None:
+        self._restore_messages(run_id)
+
+    def _restore_messages(self, run_id: UUID) -> None:
+        if snapshot := self._message_parts.pop(run_id, None):
+            snapshot.roll_back()
+
     def _emit(self, run_id: UUID, text: str) -> None:
         if (output := step_output.get()) and output.emits_text and run_id in self._visible_models:
             emit_text(str(text))
@@ -118,5 +117,6 @@ class GraphObserver(BaseCallbackHandler):
             node = (details.get("metadata") or {}).get("langgraph_node")
             raise self._run.fail(
                 f"The node {node!r} called {callee} outside a step, so the call would repeat when the run resumes. "
-                "Add FlowFabricMiddleware() to the agent, or wrap the node or middleware with as_step."
+                "Add FlowFabricMiddleware() as the agent's last middleware, wrap the node or middleware with as_step, "
+                "or call `ainvoke` on as_step(model)."
             )

@@ -15,12 +15,14 @@ from langgraph.store.memory import InMemoryStore
 from langgraph.types import Command, GraphOutput
 
 from .. import Duration
+from .._agents.conversations import Conversation
 from .callbacks import GraphObserver
 from .checkpoints import BufferedCheckpointer
 from .graph_run import CONFIG_KEY, GraphRun, can_start_steps, enclosing_run, reject_in_task
 from .interrupts import InterruptHandler, InterruptPolicy
 from .stores import CheckedStore
 from .stream_parts import MODES, Part, from_v1, repeatable_part, to_v1
+from .tool_order import ToolOrder
 
 
 def durable(
@@ -118,7 +120,7 @@ class DurableGraph(Runnable[Any, Any]):
 
     def _prepare(self, given: RunnableConfig) -> tuple[GraphRun, Any, RunnableConfig]:
         run = GraphRun(str(self.name), given.get("metadata", {}).get("flowfabric_key"))
-        ours: RunnableConfig = {"callbacks": [GraphObserver(run)], "configurable": {CONFIG_KEY: run}}
+        ours: RunnableConfig = {"callbacks": [GraphObserver(run), ToolOrder(run)], "configurable": {CONFIG_KEY: run}}
         config = merge_configs(self._graph.config, given, ours)
         for source in self._graph.config or {}, given:
             if "recursion_limit" in source:  # merge_configs drops a limit of 25
@@ -145,21 +147,24 @@ class DurableGraph(Runnable[Any, Any]):
         needed = [*modes, "updates"]
         if run.emits_text or run.yields_messages:  # LangGraph's waiter for these modes delays a suspension
             needed += ["messages", "custom"]  # the first makes models stream, and the second carries saved messages
-        while True:
-            is_paused = False
-            async with contextlib.aclosing(graph.astream(input, config, stream_mode=needed, **options)) as items:
-                async for item in items:
-                    raw = item if options.get("version") == "v2" else from_v1(item)
-                    is_paused |= raw["type"] == "updates" and "__interrupt__" in raw["data"]
-                    if (part := repeatable_part(run, raw)) and part["type"] in modes:
-                        yield part
-            run.raise_if_failed()
-            if not is_paused:
-                break
-            if not run.interrupts:
-                raise run.fail("The graph stopped at a breakpoint. Use interrupt() and durable(graph, on_interrupt=…).")
-            input = Command(resume=await self._policy.answer_all(run))
-            config["configurable"].pop("checkpoint_id", None)
+        with contextlib.closing(Conversation(options.get("context"))):
+            while True:
+                is_paused = False
+                async with contextlib.aclosing(graph.astream(input, config, stream_mode=needed, **options)) as items:
+                    async for item in items:
+                        raw = item if options.get("version") == "v2" else from_v1(item)
+                        is_paused |= raw["type"] == "updates" and "__interrupt__" in raw["data"]
+                        if (part := repeatable_part(run, raw)) and part["type"] in modes:
+                            yield part
+                run.raise_if_failed()
+                if not is_paused:
+                    break
+                if not run.interrupts:
+                    raise run.fail(
+                        "The graph stopped at a breakpoint. Use interrupt() and durable(graph, on_interrupt=…)."
+                    )
+                input = Command(resume=await self._policy.answer_all(run))
+                config["configurable"].pop("checkpoint_id", None)
         await graph.checkpointer.save(config)
 
 

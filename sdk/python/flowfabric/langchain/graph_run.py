@@ -20,6 +20,7 @@ from .._agents.steps import async_task, is_in_step, is_in_task
 
 CONFIG_KEY = "__flowfabric_run"
 NAMESPACE = "langgraph_checkpoint_ns"
+TOOLS_NODE = "tools"  # of an agent
 
 Metadata = dict[str, Any]
 
@@ -48,6 +49,7 @@ class GraphRun:
         self.position = str(self.invocation.count(name, "")) if label is None else f"[{label}]"
         self.emits_text = False
         self.yields_messages = False
+        self.has_mutable_context = False
         self.interrupts: dict[str, tuple[Interrupt, Metadata]] = {}  # the open ones, by ID
         self.step_nodes: dict[str, tuple[str, str]] = {}  # the latest step of each node, by namespace segment
         self.model_message_ids: set[str | None] = set()
@@ -55,6 +57,8 @@ class GraphRun:
         self._open_steps = 0
         self._step_closed = asyncio.Event()
         self._labels: dict[str, str] = {}  # by namespace segment
+        self._supersteps: defaultdict[tuple[str, int], set[str]] = defaultdict(set)  # the nodes, by scope and number
+        self._siblings: dict[str, set[str]] = {}  # by namespace segment
         self._turns: defaultdict[str, set[str]] = defaultdict(set)  # the model nodes of each scope
 
     def take(self, name: str, position: str) -> str:
@@ -93,6 +97,14 @@ class GraphRun:
         indexes = [part for part in node["langgraph_path"] if type(part) is int]  # of a Send or a @task call
         label = ".".join(map(str, [node["langgraph_step"], node["langgraph_node"], *indexes]))
         self._labels.setdefault(last_segment(node), label)
+        if not any(isinstance(part, tuple) for part in node["langgraph_path"]):  # all @task calls share one superstep
+            siblings = self._supersteps[self._scope(node), node["langgraph_step"]]
+            is_ordered = self.has_mutable_context and node["langgraph_node"] == TOOLS_NODE
+            siblings.add(TOOLS_NODE if is_ordered else label)
+            self._siblings[last_segment(node)] = siblings
+
+    def has_parallel_nodes(self, node: Metadata) -> bool:
+        return any(len(self._siblings.get(segment, ())) > 1 for segment in node[NAMESPACE].split("|"))
 
     def node_position(self, node: Metadata) -> str:
         return f"{self._scope(node)}.{self._labels[last_segment(node)]}"

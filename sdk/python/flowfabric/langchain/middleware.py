@@ -3,13 +3,17 @@
 from collections.abc import Awaitable, Callable, Collection
 from typing import Any
 
-from langchain.agents.middleware import AgentMiddleware, ExtendedModelResponse, ModelRequest, ModelResponse
+from langchain.agents.middleware import AgentMiddleware, ModelRequest, ModelResponse
+from langchain.agents.structured_output import StructuredOutputError
 from langgraph.prebuilt.tool_node import ToolCallRequest
 
-from .._agents.names import model_step_name, tool_step_name
+from .._agents.context_changes import Snapshot
+from .._agents.names import tool_step_name
 from .._agents.steps import DEFAULT_MODEL_RETRIES, StepOptions, check_options
-from .callbacks import END_OF_MODEL_STEP, inline_tool
-from .graph_run import can_start_steps, current_node, current_run, reject_in_task
+from ..failure_annotations import blame_saved_result
+from .callbacks import inline_tool
+from .graph_run import can_start_steps, current_node, current_run, last_segment, reject_in_task
+from .models import StepModel
 from .state_changes import call_checking_state
 from .steps import GraphStep
 
@@ -47,21 +51,19 @@ class FlowFabricMiddleware(AgentMiddleware[Any, Any, Any]):
 
     async def awrap_model_call(
         self, request: ModelRequest[Any], handler: Callable[[ModelRequest[Any]], Awaitable[ModelResponse[Any]]]
-    ) -> ModelResponse[Any] | ExtendedModelResponse[Any]:
+    ) -> ModelResponse[Any]:
         if not can_start_steps():
             return await handler(request)
-
-        async def call_model() -> dict[str, Any]:
-            response = await call_checking_state(run, name, request.state, lambda: handler(request))
-            return {"messages": response.result, "structured_response": response.structured_response}
-
         run, node = current_run(), current_node()
         run.start_turn(node)
-        name = model_step_name(run.agent_name(node))
-        context = request.runtime.context
-        step = GraphStep(run, name, run.turn_position(node), self._model_options, context=context, emits_text=True)
-        saved = await step.perform(call_model)
-        return ExtendedModelResponse(ModelResponse(saved["messages"], saved["structured_response"]), END_OF_MODEL_STEP)
+        run.has_mutable_context = run.has_mutable_context or bool(Snapshot(request.runtime.context).mutable)
+        model: Any = StepModel(request.model, self._model_options, run.turn_position(node))
+        try:
+            return await handler(request.override(model=model))
+        except StructuredOutputError as error:  # a retry of the task would parse the same saved response again
+            if step_id := run.step_nodes.get(last_segment(node)):
+                blame_saved_result(error, step_id)
+            raise
 
     async def awrap_tool_call(
         self, request: ToolCallRequest, handler: Callable[[ToolCallRequest], Awaitable[Any]]

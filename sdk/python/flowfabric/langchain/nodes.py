@@ -8,13 +8,15 @@ from collections.abc import Callable
 from typing import Any
 
 from langchain.agents.middleware import AgentMiddleware
+from langchain_core.language_models import BaseChatModel
 from langchain_core.runnables import Runnable
 from langgraph.runtime import get_runtime
 
 from .._agents.context_changes import Snapshot
 from .._agents.names import MAX_NAME_BYTES, shorten
-from .._agents.steps import StepOptions, check_options
+from .._agents.steps import DEFAULT_MODEL_RETRIES, StepOptions, check_options
 from .graph_run import can_start_steps, current_node, current_run
+from .models import StepModel
 from .state_changes import call_checking_state
 from .steps import GraphStep
 
@@ -26,12 +28,14 @@ def as_step(node: Any, /, **options: Any) -> Any:
 
     Args:
         node: A sync or async function, or a runnable. For a middleware, you get a copy whose `before_…` and `after_…`
-            hooks are steps.
+            hooks are steps. For a chat model, you get a model whose `ainvoke` is a step with three retries.
         options: The fields of `StepOptions`, such as `retries`. They default to the task's options.
     """
     checked = check_options(options, "as_step", ValueError)
     if isinstance(node, AgentMiddleware):
         return wrap_hooks(node, checked)
+    if isinstance(node, BaseChatModel):
+        return StepModel(node, StepOptions(retries=DEFAULT_MODEL_RETRIES) | checked)
     if isinstance(node, Runnable):
 
         async def invoke(state: Any) -> Any:
@@ -82,7 +86,7 @@ def wrap_hooks(middleware: AgentMiddleware[Any, Any, Any], options: StepOptions)
             if getattr(base, name) is not getattr(AgentMiddleware, name):
                 hooks[f"a{hook}"] = staticmethod(wrap_function(getattr(middleware, name), options, emits_text=False))
     if not hooks:
-        raise ValueError(f"{middleware.name} has no before or after hook. List it after FlowFabricMiddleware instead.")
+        raise ValueError(f"{middleware.name} has no before or after hook. Wrap its model with as_step instead.")
     wrapped = copy.copy(middleware)
     wrapped.__class__ = type(base.__name__, (base,), hooks)
     return wrapped

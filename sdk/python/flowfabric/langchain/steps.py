@@ -71,7 +71,7 @@ class GraphStep:
         run.raise_if_failed()
         key = run.take(self.name, self.position)
         run.step_nodes[last_segment(node)] = self.name, step_key(key)
-        changes = ContextChanges(self.context)
+        changes = ContextChanges(self.context, lambda: run.has_parallel_nodes(node))
         was_executed = False
 
         async def execute() -> Any:

@@ -35,7 +35,11 @@ class AgentCopies:
         async def get_all_tools(run_context: RunContextWrapper[Any]) -> list[Tool]:
             """The library calls this at the start of each turn. The list includes the tools of MCP servers."""
             run.agent = agent.name
-            return [durable_tool(run, tool) for tool in await type(agent).get_all_tools(durable, run_context)]
+            tools = await type(agent).get_all_tools(durable, run_context)
+            own = {tool.name for tool in agent.tools}
+            return [
+                durable_tool(run, one, is_from_mcp=bool(agent.mcp_servers) and one.name not in own) for one in tools
+            ]
 
         vars(durable).update({ORIGINAL: agent, "get_all_tools": get_all_tools})
         durable.model = durable_model(run, agent.model)

@@ -35,6 +35,7 @@ class AgentRun:
     def __init__(self, settings: Settings, agent: str, key: str | int | None) -> None:
         self.settings = settings
         self.task = async_task("runner.run")
+        self.invocation = self.task._calls.session.invocation
         self.agent = agent  # changes with a handoff
         self.turn = 0
         self.error: FlowFabricError | None = None  # the latest one, which the library may wrap in a UserError

@@ -39,7 +39,7 @@ async def ask_for_approvals(run: AgentRun, result: RunResult | RunResultStreamin
 
 def durable_approval_rule(run: AgentRun, tool: FunctionTool) -> Any:
     """Returns the tool's `needs_approval`. A call keeps its first decision, even if a deploy changes the rule."""
-    rule, steps = tool.needs_approval, run.task._calls.session.invocation.history.steps
+    rule, steps = tool.needs_approval, run.invocation.history.steps
     prefix = f"{run.agent}.{tool.name}:".encode()[:UNSHORTENED_BYTES]
     if rule is False and not any(name.encode().startswith(prefix) for name, _ in steps.copy()):
         return False

@@ -1,5 +1,6 @@
 """Runs an agent to its end, through any number of approvals."""
 
+import asyncio
 import contextlib
 import copy
 import dataclasses
@@ -11,6 +12,7 @@ from agents import (
     AgentHooks,
     ModelBehaviorError,
     RunConfig,
+    RunContextWrapper,
     RunHooks,
     Runner,
     RunResult,
@@ -24,11 +26,12 @@ from agents import (
 
 from .. import Duration, milliseconds
 from .._agents.context_changes import Snapshot
+from .._agents.conversations import Conversation
 from .._agents.names import model_step_name, step_key
 from .._agents.steps import DEFAULT_MODEL_RETRIES, StepOptions, check_options, is_in_step, is_in_task
 from ..failure_annotations import blame_saved_result
 from .agent_copies import AgentCopies, original_of
-from .agent_run import AgentRun, Settings, usage_error
+from .agent_run import AgentRun, Settings, calling_tool, usage_error
 from .approvals import ask_for_approvals
 from .guardrails import durable_guardrails
 from .models import DurableProvider, durable_model
@@ -125,11 +128,18 @@ class DurableResult:
         self._run = run
         copies, config = AgentCopies(run), durable_config(run, options.get("run_config"))
         self._agent = copies.copy_of(agent)
-        has_unsaved_code = run.settings.plain_tools or any(map(has_tool_hooks, [options.get("hooks"), *copies.hooks()]))
-        if has_unsaved_code and Snapshot(options.get("context")).mutable:
+        context = options.get("context")
+        context = context.context if isinstance(context, RunContextWrapper) else context
+        hooks = [one for one in (options.get("hooks"), *copies.hooks()) if one is not None]
+        has_unsaved_code = bool(hooks or run.settings.plain_tools)
+        self._conversation = Conversation(context, calling_tool.get(), may_have_hooks=has_unsaved_code)
+        if has_unsaved_code and Snapshot(context).mutable:
             # That code repeats its changes to the context, so they must keep their order among the saved changes.
-            execution = config.tool_execution or ToolExecutionConfig()
-            config.tool_execution = dataclasses.replace(execution, max_function_tool_concurrency=1)
+            for guardrail in [*self._agent.input_guardrails, *(config.input_guardrails or ())]:
+                guardrail.run_in_parallel = False
+            if run.settings.plain_tools or any(map(has_tool_hooks, hooks)):
+                execution = config.tool_execution or ToolExecutionConfig()
+                config.tool_execution = dataclasses.replace(execution, max_function_tool_concurrency=1)
         self._input: Any = input
         self._options: dict[str, Any] = {**options, "run_config": config}
         if options.get("session") is not None:
@@ -143,7 +153,7 @@ class DurableResult:
         return str(self._latest)
 
     async def run_to_end(self) -> None:
-        with self._translating_errors():
+        with contextlib.closing(self._conversation), self._translating_errors():
             self._latest = await Runner.run(self._agent, self._input, **self._options)
             while self._latest.interruptions:
                 state = await ask_for_approvals(self._run, self._latest)
@@ -153,7 +163,7 @@ class DurableResult:
         self._latest = Runner.run_streamed(self._agent, self._input, **self._options)
 
     async def stream_events(self) -> AsyncIterator[StreamEvent]:
-        with self._translating_errors():
+        with contextlib.closing(self._conversation), self._translating_errors():
             while True:
                 async for event in self._latest.stream_events():
                     yield event
@@ -168,6 +178,8 @@ class DurableResult:
         try:
             yield
         except UserError:
+            if run.invocation.is_ended:
+                raise asyncio.CancelledError from None
             if run.error:
                 raise run.error  # noqa: B904 (`from` would replace the cause of a StepFailed)
             raise

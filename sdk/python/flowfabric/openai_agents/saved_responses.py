@@ -4,12 +4,12 @@ import dataclasses
 from collections.abc import Iterator
 from typing import Any
 
-from agents import ModelBehaviorError, ModelResponse, Usage
+from agents import Model, ModelBehaviorError, ModelResponse, Usage
 from openai import BaseModel
 from openai.types import responses
 from pydantic import TypeAdapter
 
-from .agent_run import Saved
+from .agent_run import Saved, usage_error
 
 USAGE = TypeAdapter(Usage)
 RESPONSE_FIELDS = [field.name for field in dataclasses.fields(ModelResponse) if field.init]
@@ -39,8 +39,11 @@ class StreamRecorder:
 
     def __init__(self) -> None:
         self._entries: list[Saved] = []
+        self._end_turn: bool | None = None
 
     def add(self, event: Any) -> None:
+        if event.type in ("response.completed", "response.incomplete"):
+            self._end_turn = read_turn_decision(event)
         fields = dump(event)
         for name in "sequence_number", "obfuscation":
             fields.pop(name, None)
@@ -61,10 +64,26 @@ class StreamRecorder:
         items = [event["item"] for event in events if event["type"] == "response.output_item.done"]
         usage = {"requests": 1, **(response.get("usage") or {})}
         result = {"output": response.get("output") or items, "usage": usage, "response_id": response.get("id")}
+        if self._end_turn is not None:
+            result["end_turn"] = self._end_turn
         return {"result": result, "tokens": usage.get("total_tokens"), "events": self._entries}
 
 
+def read_turn_decision(event: Any) -> bool | None:
+    """Returns `end_turn`. The library has no getter, so this compares the event with copies that have each value."""
+    if not hasattr(Model, "with_turn_decision"):  # an older release
+        return None
+    copies = {value: vars(Model.with_turn_decision(event, end_turn=value)) for value in (None, True, False)}
+    if copies[None].keys() != vars(event).keys():
+        return None
+    matches = [value for value, attributes in copies.items() if attributes == vars(event)]
+    if not matches:
+        raise usage_error("A model's checkpoint_reason cannot be saved. Run this agent inside one task.step.")
+    return matches[0]
+
+
 def load_events(saved: Saved) -> Iterator[Any]:
+    end_turn = saved["result"].get("end_turn")
     if "events" not in saved:  # a deploy has turned streaming on
         response = {**saved["result"], "id": saved["result"]["response_id"]}
         fields = {"type": "response.completed", "response": response}
@@ -73,5 +92,8 @@ def load_events(saved: Saved) -> Iterator[Any]:
     for entry in saved["events"]:
         event_class: Any = getattr(responses, entry["class"], BaseModel)
         for delta in [{"delta": delta} for delta in entry["deltas"]] or [{}]:
-            yield event_class.model_construct(**entry["fields"], **delta, sequence_number=number)
+            event = event_class.model_construct(**entry["fields"], **delta, sequence_number=number)
+            if end_turn is not None and event.type == "response.completed":
+                event = Model.with_turn_decision(event, end_turn=end_turn)
+            yield event
             number += 1

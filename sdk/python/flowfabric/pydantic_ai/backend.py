@@ -25,7 +25,7 @@ from .. import AsyncTask, BadValue, FlowFabricError, StepFailed, annotate_failur
 from .._agents.context_changes import ContextChanges
 from .._agents.names import MAX_NAME_BYTES, charge_key, model_step_name, shorten, step_key, tool_step_name
 from .._agents.steps import MAX_RETRY_AFTER_S, StepOptions, async_task, check_options, is_nesting_error
-from .lost_deps import reporting_changes
+from .lost_deps import report_changes, report_lost_change
 from .saved_errors import decode_error, encode_error
 from .step_keys import keys_of
 from .tool_usage import ToolUsage, add_saved_usage
@@ -93,8 +93,8 @@ class BoundStep:
             was_executed = True
             if backend.saves_deps:
                 return await changes.record(lambda: execute_operation(operation, params))
-            with reporting_changes(deps if backend.saves_deps is None else None, name):
-                return await execute_operation(operation, params)
+            watched = deps if backend.saves_deps is None else None
+            return await report_changes(watched, name, lambda: execute_operation(operation, params))
 
         try:
             saved = await task.options(key=step_key(key), **options).step(name, execute)
@@ -109,6 +109,8 @@ class BoundStep:
         if isinstance(operation.operation_id, ModelRequestId) and ctx:
             keys_of(task).last_model_steps[ctx.run_id] = name, step_key(key)
         changes.restore(saved)
+        if not was_executed and backend.saves_deps is not False:
+            report_lost_change(saved, name)
         add_saved_usage(params, saved)
         if tokens := saved.get("tokens"):
             await task.options(key=charge_key(name, key)).charge("tokens", tokens)

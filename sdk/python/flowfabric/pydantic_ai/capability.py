@@ -38,6 +38,7 @@ from pydantic_ai.tools import AgentDepsT
 from .. import Duration, milliseconds
 from .._agents.approvals import TIMEOUT_MESSAGE, approval_question
 from .._agents.context_changes import Snapshot
+from .._agents.conversations import Conversation
 from .._agents.names import approval_name
 from .._agents.steps import DEFAULT_MODEL_RETRIES, StepOptions, async_task, check_options, is_in_step, is_in_task
 from .._agents.stream import emit_text
@@ -46,10 +47,11 @@ from .backend import StepBackend, step_tokens
 from .past_calls import PastCall
 from .step_keys import calling_tool, keys_of
 
-# These have no public form. A later release that drops one must not break the import.
-ENGINE_TRAITS: dict[str, Any] = {
-    name: True for name in ("_records_unit_failures", "_suspends_by_ending_run") if hasattr(DurabilityEngineSpec, name)
-}
+# Only this private flag makes `ctx.durability.keeps_tasks_across_waits` false, which released programs may read.
+# The adapter doesn't depend on it, so a release that drops the flag still works.
+ENGINE_TRAITS: dict[str, Any] = (
+    {"_suspends_by_ending_run": True} if hasattr(DurabilityEngineSpec, "_suspends_by_ending_run") else {}
+)
 
 
 class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
@@ -128,8 +130,9 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         tool_order = (
             Agent.parallel_tool_call_execution_mode("sequential") if is_sequential else contextlib.nullcontext()
         )
+        conversation = contextlib.closing(Conversation(ctx.deps, calling_tool.get()))
         try:
-            with tool_order, replay_scope():  # keeps saved steps out of Pydantic AI's traces and metrics
+            with conversation, tool_order, replay_scope():  # keeps saved steps out of Pydantic AI's traces and metrics
                 return await super().wrap_run(ctx, handler=handler)
         except UnexpectedModelBehavior as error:  # a retry of the task would parse the same saved response again
             if step_id := keys.last_model_steps.get(ctx.run_id):

@@ -386,7 +386,8 @@ class Calls:
         if not isinstance(name, str):
             advice = 'pass the name first, as in step("charge", charge, card)'
             raise BadValue("name", f"expected a step name, got {name!r}", advice)
-        if running_step.get():
+        if step := running_step.get():
+            step._has_nested_call = True
             advice = "steps and waits cannot be nested, so move the call to the task function"
             raise FlowFabricError(f"{name!r} was called inside another step", code="config", field=name, advice=advice)
         if self.session.definition.batch_size:
