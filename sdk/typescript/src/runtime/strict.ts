@@ -10,7 +10,8 @@ export function checkUnkeyedSubmission(task: string): void {
   const scope = scopes.getStore();
   if (!scope?.run.definition.strict || scope.step || scope.isHook || scope.run.outcome) return;
   const problem = `strict mode forbids submitting ${task} outside a step without a key, because each replay would repeat it`;
-  failRuns(scope.run, new BadValue("key", problem, "pass a key, or start a child run with task.start"));
+  const advice = "move the call into a step, pass a key, or start a child run with task.start";
+  failRuns(scope.run, new BadValue("key", problem, advice));
 }
 
 /** Digests are comparable if they have the same prefix, which names the encryption key. */

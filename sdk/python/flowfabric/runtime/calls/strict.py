@@ -8,7 +8,8 @@ from ..machine.history import History
 
 def unkeyed_submission_error(task: str) -> BadValue:
     problem = f"strict mode forbids submitting {task} outside a step without a key, because each replay would repeat it"
-    return BadValue("key", problem, "pass options(key=…), or start a child run with task.start")
+    advice = "move the call into a step, pass options(key=…), or start a child run with task.start"
+    return BadValue("key", problem, advice)
 
 
 def step_in_transaction_error(step: str) -> BadValue:
