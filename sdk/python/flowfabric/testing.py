@@ -124,7 +124,7 @@ class TestApp(App):
                 # The clock takes a waiting claim to mean that its worker is idle. `threads` makes it the only claim.
                 worker = Worker(self.client, app.tasks, threads=DEFAULT_THREADS, process_options=None)
                 if isinstance(self.client, InlineClient):
-                    self.client.attach(worker._dispatcher)
+                    self.client.attach(worker._dispatcher, worker._add_queue)
                 self._open.enter_context(worker)
                 if self._is_inline:
                     self._open.callback(worker.stop, 0)  # no thread is left to execute its queued runs

@@ -76,6 +76,7 @@ class Worker:
         self._slots = {False: sync_slots, True: async_slots}
         self._tasks = tasks
         self._queues = choose_queues(queues, lanes)  # if empty, those of the tasks
+        self._added_queues: set[str] = set()  # by an inline test
         self._grace_s = grace_ms / 1000
         self._uses_full_grace = use_full_grace
         self._link = Link(client.place)
@@ -275,7 +276,7 @@ class Worker:
         slots = sum(kind.capacity for kind in kinds)
         leases = self._leases
         place = self._asks_once.place
-        features = register(request, leases.worker_id, leases.lease_ms, slots, self._tasks, self._queues, place)
+        features = register(request, leases.worker_id, leases.lease_ms, slots, self._tasks, self._all_queues(), place)
         if self._dispatcher.keys.encrypts and "encryption" not in features:
             problem = "the server does not support encryption"
             raise FlowFabricError(problem, code="config", field="encryption_keys", advice=UPGRADE_ADVICE)
@@ -291,6 +292,22 @@ class Worker:
         if not self._registration.locked():
             self._registered_version = None
             self._update_soon()
+
+    def _declared_queues(self) -> list[str]:
+        return self._queues or [task.definition.queue for task in list(self._tasks.values())]
+
+    def _all_queues(self) -> list[str]:
+        return sorted(self._added_queues.union(self._declared_queues())) if self._added_queues else self._queues
+
+    def _add_queue(self, name: str) -> bool:
+        """Returns False if the worker already serves the queue."""
+        with self._registration:
+            if name in self._added_queues or name in self._declared_queues():
+                return False
+            self._added_queues.add(name)
+            self._registered_version = self._claimed_version = None
+        self._update()
+        return True
 
     def _update_soon(self) -> None:
         if self._process == os.getpid() and not self._is_update_queued:
@@ -310,4 +327,4 @@ class Worker:
                     log.error("cannot register the app's tasks, so their current definitions do not apply: %s", problem)
             if self._claimed_version != version:
                 self._claimed_version = version
-                self._dispatcher.claim_from(self._queues)
+                self._dispatcher.claim_from(self._all_queues())

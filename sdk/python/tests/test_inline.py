@@ -199,3 +199,24 @@ def test_async_tasks_and_async_tests(app: TestApp) -> None:
     with pytest.raises(LookupError, match="1"):
         broken.submit()
     assert asyncio.run(main()) == [threading.get_ident()] * 2
+
+
+def test_runs_execute_in_queues_that_no_task_declares(app: TestApp) -> None:
+    seen: list[str] = []
+
+    @app.task
+    def note(task: Task, text: str) -> None:
+        seen.append(text)
+
+    note.options(queue="imports").submit("routed")
+    assert seen == ["routed"]
+
+    @app.task
+    def parent(task: Task) -> None:
+        task.run("child", note.options(queue="children").call("child"))
+        task.step("wait", note.options(queue="nested").run, "nested")
+
+    parent.submit()
+    note.options(queue="later", delay="1h").submit("delayed")
+    app.advance("1h")
+    assert seen == ["routed", "child", "nested", "delayed"]

@@ -46,6 +46,7 @@ class InlineClient(Client):
         self._wait_for_workers = wait_for_workers
         self._thread = threading.current_thread()
         self._dispatchers: list[Dispatcher] = []
+        self._queue_adders: list[Callable[[str], bool]] = []
         self._jobs: queue.SimpleQueue[Callable[[], object] | None] = queue.SimpleQueue()  # None only wakes the thread
         self._executed = 0
         self._executed_at = 0.0
@@ -54,7 +55,8 @@ class InlineClient(Client):
         self._failures: list[BaseException] = []
         self._skipped: collections.Counter[str] = collections.Counter()
 
-    def attach(self, dispatcher: Dispatcher) -> None:
+    def attach(self, dispatcher: Dispatcher, add_queue: Callable[[str], bool]) -> None:
+        self._queue_adders.append(add_queue)
         self._dispatchers.append(dispatcher)
         dispatcher.start_functions = dispatcher.reports.start_report = self._enqueue
         dispatcher.reports.observer = self._note_failure
@@ -150,7 +152,7 @@ class InlineClient(Client):
             while any(dispatcher.has_unconfirmed_endings() for dispatcher in self._dispatchers):
                 time.sleep(RESPONSE_POLL_S)  # the response may still cause a failure report
             self._execute_queued()
-            if executed == self._executed and not self._skip_backoffs():
+            if executed == self._executed and not self._skip_backoffs() and not self._serve_other_queues():
                 break
         failures, self._failures = self._failures, []
         if failures:
@@ -170,6 +172,14 @@ class InlineClient(Client):
                     if problem.code != "execution_not_eligible":  # the run's status has changed in the meantime
                         raise
         return self._skipped.total() > before
+
+    def _serve_other_queues(self) -> bool:
+        """A submission can name a queue that no task declares. Returns whether a worker has added a queue."""
+        pages = RunPages({}, ["queued", "scheduled"], None, None)
+        names: set[str] = set()
+        while pages.has_more:
+            names.update(run.queue for run in super().perform(pages.read_next(self.keys)))
+        return any([add_queue(name) for add_queue in self._queue_adders for name in names])
 
     def _start_waiting(self, wait: Callable[[], T]) -> concurrent.futures.Future[T]:
         outcome: concurrent.futures.Future[T] = concurrent.futures.Future()
@@ -194,6 +204,7 @@ class InlineClient(Client):
                 self._execute(job)
             elif skips_backoffs:
                 self._skip_backoffs()
+                self._serve_other_queues()
         return outcome.result()
 
     def _execute_queued(self) -> None:
