@@ -3,6 +3,8 @@
  */
 #include "store/postgres/guard.h"
 
+#include "store/postgres/key_lookup.h"
+
 static bool is_about_rows(unsigned check) { return check < POSTGRES_ST_SCANS; }
 
 static enum record_kind kind_of(unsigned check) {
@@ -57,15 +59,13 @@ static void append_any_key_found(const char *schema, unsigned check, unsigned fi
   for (unsigned i = 0; i < count; i++)
     buffer_printf(out, "%sunnest($%u::%s[]) p%u", i ? "," : "", first + i,
                   postgres_type(postgres_check_field(check, i)), i + 1);
-  buffer_append_c(out, ") k,LATERAL (");
   if (is_about_rows(check)) {
-    buffer_append_c(out, "SELECT FROM ");
-    postgres_table(out, schema, record_infos[kind_of(check)].name, "");
     for (unsigned i = 0; i < count; i++)
-      buffer_printf(out, " %s t.\"%s\"=k.p%u", i ? "AND" : "t WHERE",
-                    postgres_check_field(check, i)->name, i + 1);
-    buffer_append_c(out, " LIMIT 1");
+      buffer_printf(out, "%s\"%s\"", i ? "," : ") k(", postgres_check_field(check, i)->name);
+    buffer_append_c(out, "),LATERAL (SELECT");
+    postgres_key_lookup(schema, kind_of(check), out);
   } else {
+    buffer_append_c(out, ") k,LATERAL (");
     postgres_range_head_sql(schema, stored_index_of(check), out);
   }
   buffer_append_c(out, ") found)");

@@ -11,6 +11,7 @@
 
 #include "store/postgres/event_pack.h"
 #include "store/postgres/index_key.h"
+#include "store/postgres/key_lookup.h"
 
 static void column(struct buffer *out, const char *alias, const char *name) {
   buffer_printf(out, "%s.\"%s\"", alias, name);
@@ -87,6 +88,13 @@ static void get_sql(const char *schema, enum record_kind kind, const char *lock,
   buffer_append_c(out, " WITH ORDINALITY AS k(");
   key_names(out, kind);
   buffer_append_c(out, ",ord) JOIN ");
+  if (postgres_has_full_index(kind) && kind != RECORD_KIND_event) {
+    INVARIANT(kind != RECORD_KIND_named_limit); /* its stripes would be missing */
+    buffer_append_c(out, "LATERAL (SELECT t.*");
+    postgres_key_lookup(schema, kind, out);
+    buffer_printf(out, "%s) t ON true ORDER BY k.ord", lock);
+    return;
+  }
   if (kind == RECORD_KIND_event) postgres_all_events_source(schema, out);
   else postgres_read_source(out, schema, kind);
   buffer_append_c(out, " AS t ON ");
@@ -100,10 +108,9 @@ static void count_sql(const char *schema, enum record_kind kind, struct buffer *
   unnest_keys(out, kind, false);
   buffer_append_c(out, " AS k(");
   key_names(out, kind);
-  buffer_append_c(out, ") JOIN ");
-  postgres_table(out, schema, record_infos[kind].name, "");
-  buffer_append_c(out, " AS t ON ");
-  key_join(out, kind, "t", "k");
+  buffer_append_c(out, "),LATERAL (SELECT");
+  postgres_key_lookup(schema, kind, out);
+  buffer_append_c(out, ") found");
 }
 
 static void insert_columns(struct buffer *out, enum record_kind kind) {
@@ -218,16 +225,16 @@ static void update_sql(const char *schema, enum record_kind kind, struct buffer 
   char type[POSTGRES_NAME_MAX + 1];
   buffer_append_c(out, "WITH u AS (UPDATE ");
   postgres_table(out, schema, info->name, "");
-  buffer_append_c(out, " AS t SET \"version\"=r.\"version\"");
+  buffer_append_c(out, " AS t SET \"version\"=k.\"version\"");
   for (unsigned i = info->key_count; i < s->count; i++)
-    buffer_printf(out, ",\"%s\"=r.\"%s\"", s->fields[i]->name, s->fields[i]->name);
-  if (s->cold) buffer_append_c(out, ",\"cold\"=r.\"cold\"");
+    buffer_printf(out, ",\"%s\"=k.\"%s\"", s->fields[i]->name, s->fields[i]->name);
+  if (s->cold) buffer_append_c(out, ",\"cold\"=k.\"cold\"");
   buffer_append_c(out, " FROM unnest($1::");
   postgres_type_name(kind, POSTGRES_CHANGE, type);
   postgres_table(out, schema, type, "");
-  buffer_append_c(out, "[]) r WHERE ");
-  key_join(out, kind, "t", "r");
-  buffer_append_c(out, " AND t.\"version\"=r.\"base_version\" RETURNING ");
+  buffer_append_c(out, "[]) k WHERE ");
+  postgres_key_match(schema, kind, out);
+  buffer_append_c(out, " AND t.\"version\"=k.\"base_version\" RETURNING ");
   if (kind == RECORD_KIND_named_limit) postgres_stripes_delete(schema, out);
   else buffer_append_c(out, "1)");
   expect_count(schema, out, 2);
@@ -238,17 +245,15 @@ static void delete_sql(const char *schema, enum record_kind kind, struct buffer 
   postgres_table(out, schema, record_infos[kind].name, "");
   buffer_append_c(out, " AS t USING ");
   unnest_keys(out, kind, true);
-  buffer_append_c(out, " AS r(");
+  buffer_append_c(out, " AS k(");
   key_names(out, kind);
   buffer_append_c(out, ",base_version) WHERE ");
-  key_join(out, kind, "t", "r");
-  buffer_append_c(out, " AND t.\"version\"=r.base_version RETURNING ");
+  postgres_key_match(schema, kind, out);
+  buffer_append_c(out, " AND t.\"version\"=k.base_version RETURNING ");
   if (kind == POSTGRES_ASIDE_KIND) {
     aside_columns(out, "t.");
-    buffer_append_c(out, "),a AS (DELETE FROM ");
-    postgres_table(out, schema, record_infos[kind].name, "_fixed");
-    buffer_append_c(out, " AS s USING u AS t WHERE ");
-    aside_join(out);
+    buffer_append_c(out, "),a AS (");
+    postgres_delete_aside(schema, out);
     buffer_append_char(out, ')');
   } else if (kind == RECORD_KIND_named_limit) {
     postgres_stripes_delete(schema, out);
@@ -262,13 +267,13 @@ static void delete_sql(const char *schema, enum record_kind kind, struct buffer 
 static void prove_sql(const char *schema, enum record_kind kind, bool free, struct buffer *out) {
   buffer_append_c(out, "WITH u AS (SELECT 1 FROM ");
   unnest_keys(out, kind, true);
-  buffer_append_c(out, " AS r(");
+  buffer_append_c(out, " AS k(");
   key_names(out, kind);
   buffer_append_c(out, ",base_version) JOIN ");
   postgres_table(out, schema, record_infos[kind].name, "");
   buffer_append_c(out, " AS t ON ");
-  key_join(out, kind, "t", "r");
-  buffer_append_c(out, " WHERE t.\"version\"=r.base_version FOR NO KEY UPDATE OF t");
+  postgres_key_match(schema, kind, out);
+  buffer_append_c(out, " WHERE t.\"version\"=k.base_version FOR NO KEY UPDATE OF t");
   buffer_append_c(out, free ? " SKIP LOCKED)" : ")");
   expect_count(schema, out, record_infos[kind].key_count + 2u);
 }
