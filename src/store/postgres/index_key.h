@@ -51,10 +51,13 @@ static inline void postgres_append_index_key(struct buffer *out, enum index_id i
 }
 
 /* queue_by_lane omits the node's ID, because listings and probes only ask whether a root has nodes. execution_by_key
- * omits the run's ID, because each row version logs an entry, and a query sorts only the runs of one millisecond. */
+ * omits the run's ID, because each row version logs an entry, and a query sorts only the runs of one millisecond.
+ * The indexes of tags omit the position, which matters only if two tags of a run have the same hash. */
 static inline unsigned postgres_index_key_count(enum index_id index) {
   if (index == INDEX_execution_by_key) return 2;
-  return index_infos[index].part_count - (index == INDEX_queue_by_lane ? 1U : 0U);
+  bool omits_last = index == INDEX_queue_by_lane || index == INDEX_tag_row_by_key ||
+                    index == INDEX_tag_row_by_pair;
+  return index_infos[index].part_count - (omits_last ? 1U : 0U);
 }
 
 /* Appends `glue` and the condition of a partial index, or nothing for any other index. */

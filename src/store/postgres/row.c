@@ -95,10 +95,33 @@ void postgres_put_field(struct buffer *b, const struct field *f, const void *rec
   (void)put_value(b, 0, f, field_at(f, record));
 }
 
+static bool is_packed_steps(const struct field *f) {
+  return f->offset == offsetof(struct execution, packed_steps) &&
+         strcmp(f->name, "packed_steps") == 0;
+}
+
+/* PostgreSQL doesn't log the unchanged end of a row, which includes the earlier steps only if the
+ * padding after them stays the same. Spaces before the JSON array make that padding unnecessary. */
+static void put_aligned_steps(struct buffer *b, struct ff_str steps) {
+  enum { ALIGNMENT = 8, SHORT_VALUE_MAX = 126 }; /* a short value has a header of 1 byte, not 4 */
+  size_t size = steps.len;
+  while ((size + (size <= SHORT_VALUE_MAX ? 1 : 4)) % ALIGNMENT) size++;
+  postgres_put_i32(b, (int32_t)size);
+  memset(buffer_extend(b, size - steps.len), ' ', size - steps.len);
+  buffer_append_text(b, steps);
+}
+
+static void strip_alignment(struct ff_str *steps) {
+  size_t spaces = strspn(steps->ptr, " ");
+  if (steps->ptr[spaces] == '[') *steps = text_of(steps->ptr + spaces, steps->len - spaces);
+}
+
 void postgres_put_column(struct buffer *b, const struct field *f, const void *record,
                          bool is_compact) {
   const void *at = field_at(f, record);
-  (void)put_value(b, 0, f, is_compact ? worker_instance_shorten(f, at) : at);
+  if (is_packed_steps(f) && text_starts_with(*(const struct ff_str *)at, "["))
+    put_aligned_steps(b, *(const struct ff_str *)at);
+  else (void)put_value(b, 0, f, is_compact ? worker_instance_shorten(f, at) : at);
 }
 
 struct postgres_param postgres_param_of(struct buffer *b, const struct field *f,
@@ -243,6 +266,7 @@ static const char *load_field(struct cell cell, const struct field *f, void *rec
   if (f->type == FIELD_TEXT) {
     *(struct ff_str *)at = arena_text(arena, text_of(cell.value, cell.len));
     worker_instance_restore(f, at);
+    if (is_packed_steps(f)) strip_alignment(at);
     return NULL;
   }
   if (f->type == FIELD_BYTES) {

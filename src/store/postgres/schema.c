@@ -22,7 +22,7 @@
   "autovacuum_vacuum_insert_scale_factor=0.2,autovacuum_analyze_scale_factor=0.1"
 #define STORAGE " WITH (" AUTOVACUUM ")"
 /* A run is updated several times. An update that fits in the same page logs less, and a step's writes no index. */
-#define RUN_STORAGE " WITH (fillfactor=85," AUTOVACUUM ")"
+#define RUN_STORAGE " WITH (fillfactor=83," AUTOVACUUM ")"
 
 /* Engines queue behind a migration that waits for a table, so it waits briefly and then lets them catch up. */
 #define BRIEF_LOCK_WAIT "SET LOCAL lock_timeout=250;"
@@ -65,24 +65,36 @@ static const struct field earlier_tags = {
  *
  * An update reads every indexed column of the old and the new row. That is fastest before the first column that can be
  * NULL or has no fixed width. An update within a page logs only the bytes from its first change to its last, so the
- * columns that a step changes are together, and a run's input comes after them. */
+ * columns that a step changes are together. Those that neither a step nor a finish changes come after them. */
 enum column_group {
   COLUMNS_KEY,
   COLUMNS_FIXED_WIDTH,
   COLUMNS_INDEXED,
   COLUMNS_OTHER, /* `cold` follows */
   COLUMNS_OF_STEP,
-  COLUMNS_INPUT,
+  COLUMNS_STABLE,
   COLUMN_GROUPS
 };
 
-static enum column_group column_group(enum record_kind kind, const struct field *f) {
-  if (kind == RECORD_KIND_execution) {
-    if (f->offset == offsetof(struct execution, payload)) return COLUMNS_INPUT;
-    if (f->offset == offsetof(struct execution, last_mutation_at) ||
-        f->offset == offsetof(struct execution, packed_steps))
-      return COLUMNS_OF_STEP;
+static enum column_group group_of_unindexed_run_field(const struct field *f) {
+  switch (f->offset) {
+    case offsetof(struct execution, last_mutation_at):
+    case offsetof(struct execution, packed_steps): return COLUMNS_OF_STEP;
+    case offsetof(struct execution, current_lease_epoch):
+    case offsetof(struct execution, total_attempt_count):
+    case offsetof(struct execution, attempt_index):
+    case offsetof(struct execution, attempt_id):
+    case offsetof(struct execution, attempt_started_at):
+    case offsetof(struct execution, started_at):
+    case offsetof(struct execution, lease_id):
+    case offsetof(struct execution, worker_id):
+    case offsetof(struct execution, worker_instance_id): return COLUMNS_STABLE;
+    default: return f->flags & FIELD_FIXED ? COLUMNS_STABLE : COLUMNS_OTHER;
   }
+}
+
+static enum column_group column_group(enum record_kind kind, const struct field *f) {
+  if (kind == RECORD_KIND_execution && !is_indexed(f)) return group_of_unindexed_run_field(f);
   if (f->flags & FIELD_KEY) return COLUMNS_KEY;
   if (!postgres_default_is_null(f)) return COLUMNS_FIXED_WIDTH;
   return is_indexed(f) ? COLUMNS_INDEXED : COLUMNS_OTHER;

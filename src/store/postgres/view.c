@@ -19,6 +19,8 @@ static void append_field(enum record_kind kind, const struct field *f, struct bu
              key, time ? "::int8" : "");
   else if (cold)
     snprintf(column, sizeof column, "(cold::jsonb->>'%s')%s", f->name, time ? "::int8" : "");
+  else if (strcmp(f->name, "packed_steps") == 0) /* see put_aligned_steps */
+    snprintf(column, sizeof column, "ltrim(packed_steps)");
   else
     snprintf(column, sizeof column, "\"%s\"", f->name);
   if (f->type == FIELD_ENUM && !cold) sql_append_words(column, f->words, out);

@@ -134,4 +134,21 @@ def valkey_steps_survive_the_raise(work: pathlib.Path) -> None:
         assert read_steps(server) == list("abcde")
 
 
-run_cases([packs_equal_rows, valkey_steps_survive_the_raise])
+def aligned_steps_read_as_before(work: pathlib.Path) -> None:
+    """Without the alignment, each step would also log the earlier ones."""
+    with (
+        running(postgres := Postgres(work)),
+        running(old := dev_server(postgres.url, work / "previous.log", PREVIOUS)),
+        serving(postgres.url, work) as server,
+    ):
+        post(server, "runs", task="job", queue="job")
+        runs = claim(server, 1)
+        for size in range(1, 7):
+            send(server, runs, "save_step", name=f"step-{size}", value="x" * size)
+            assert postgres.sql("SELECT pg_column_size(packed_steps) % 8 FROM flowfabric.execution") == "0"
+            assert postgres.sql("SELECT left(packed_steps, 1) FROM flowfabric.v_execution") == "["
+            assert postgres.sql("SELECT count(*) FROM flowfabric.v_step") == str(size)
+            assert len(old.call("list_steps", execution_id=runs[0]["run"])["steps"]) == size
+
+
+run_cases([packs_equal_rows, aligned_steps_read_as_before, valkey_steps_survive_the_raise])

@@ -1,7 +1,6 @@
 """The worker's slots, and the claims that fill them. The dispatcher's lock guards everything here."""
 
 import itertools
-import os
 from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
@@ -43,7 +42,6 @@ class Source:
         self.is_retired = False
         self.queues = QueueOrder(queues)
         self._tasks = tasks
-        self._prefix = os.urandom(8).hex()
 
     def free(self) -> int:
         return self.slots.free() - self.reserved
@@ -52,7 +50,7 @@ class Source:
         count = min(self.free(), MAX_RUNS)
         self.reserved += count
         fields = {
-            "request_id": f"{self._prefix}-{next(REQUEST_NUMBERS)}",
+            "request_id": str(next(REQUEST_NUMBERS)),
             "max": count,
             "lease_ms": lease_ms,
             "queues": self.queues.for_next_claim(),
