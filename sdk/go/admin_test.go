@@ -40,6 +40,20 @@ func TestAdministration(t *testing.T) {
 	must(must(client.RunSchedule(ctx, "monthly")).Result(ctx))
 }
 
+func TestPauseAWorkersQueueBeforeItsFirstRun(t *testing.T) {
+	env, ctx := flowfabrictest.New(t), t.Context()
+	send := job("send", nil, func(context.Context) error { return nil })
+	env.StartWorker(ff.WorkerConfig{Tasks: []ff.AnyTask{send}, Queues: []string{"acme", "globex"}})
+	check(env.Client.Resume(ctx, ff.Target{Queue: "globex"}))
+	check(env.Client.Pause(ctx, ff.Target{Queue: "acme"}))
+	matches(t, env.Client.Pause(ctx, ff.Target{Queue: "acne"}), nil, `the queue "acne"`)
+	run := must(send.Submit(ctx, env.Client, none{}, &ff.SubmitOptions{RunOptions: ff.RunOptions{Queue: "acme"}}))
+	env.Advance(0)
+	equal(t, must(run.Describe(ctx)).Status, "paused")
+	check(env.Client.Resume(ctx, ff.Target{Queue: "acme"}))
+	must(run.Result(ctx))
+}
+
 func TestExitWhenIdle(t *testing.T) {
 	slow := job("slow", nil, func(ctx context.Context) error {
 		time.Sleep(300 * time.Millisecond)

@@ -3,10 +3,12 @@
  *
  * Global records. Nothing here touches an execution: a paused lane keeps its work as it is (LN-10).
  */
+#include "base/lines.h"
 #include "op/access/access.h"
 #include "op/claim/set_keep.h"
 #include "op/op.h"
 #include "op/task/hold.h"
+#include "op/task/roster.h"
 
 #include "flowfabric/schedule.h"
 
@@ -125,6 +127,24 @@ static void set_declare(struct declare *d, const void *args, const void *prep) {
   declare_lane(d, ((const struct ff_set_lane_state_args *)args)->lane_id);
 }
 
+/* A worker can serve a queue that no run or task definition has registered yet. */
+static enum ff_rc register_served_lane(struct tx *tx, struct ff_str lane_id,
+                                       const struct lane **lane, struct ff_error *e) {
+  struct roster roster;
+  TRY(roster_load(tx, (struct ff_str){0}, &roster));
+  for (size_t i = 0; i < roster.count; i++) {
+    if (!lines_contain(roster.items[i].worker->lanes, lane_id)) continue;
+    struct lane *added = tx_insert_lane(tx, &(struct lane){.lane_id = lane_id});
+    added->registered_at = tx_now(tx);
+    added->registered_by = TEXT_LIT("set_lane_state");
+    *lane = added;
+    return FF_OK;
+  }
+  return error_field(e, FF_CODE_lane_not_found, "lane_id",
+                     "no run, task or SDK worker uses the queue \"" TEXT_FMT "\"; check its name",
+                     TEXT_ARG(lane_id));
+}
+
 static enum ff_rc set_run(struct tx *tx, const void *args, const void *prep, void *result,
                           struct ff_error *e) {
   const struct ff_set_lane_state_args *a = args;
@@ -132,7 +152,7 @@ static enum ff_rc set_run(struct tx *tx, const void *args, const void *prep, voi
   uint8_t state = ((const struct set_prep *)prep)->state;
   const struct lane *lane = NULL;
   TRY(tx_get_lane(tx, &(struct lane){.lane_id = a->lane_id}, &lane));
-  if (!lane) return error_field(e, FF_CODE_lane_not_found, "lane_id", "lane");
+  if (!lane) TRY(register_served_lane(tx, a->lane_id, &lane, e));
   r->lane_id = a->lane_id;
   r->state = state;
   r->previous_state = lane->lane_state;
