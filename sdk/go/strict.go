@@ -23,7 +23,7 @@ func checkStrictSubmission(ctx context.Context, task string, options *SubmitOpti
 		return nil
 	}
 	err := invalid("Key", "strict mode forbids submitting %s outside a step without a key, because each replay would "+
-		"repeat it; move the call into a step, set a Key, or use StartChild", task)
+		"repeat it; set a Key, or move the submission and all other side effects into steps", task)
 	runs := s.batch
 	if runs == nil {
 		runs = []*invocation{s.inv}

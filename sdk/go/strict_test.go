@@ -51,6 +51,7 @@ func TestStrictViolationFailsTheRunEvenIfIgnored(t *testing.T) {
 		matches(t, errorOf(run.Result(t.Context())), nil, "strict")
 		equal(t, must(run.Describe(t.Context())).Attempt, 0)
 	}
+	matches(t, errorOf(runs[1].Result(t.Context())), nil, "all other side effects into steps")
 	equal(t, mails.Load(), 4)
 }
 

@@ -10,7 +10,7 @@ export function checkUnkeyedSubmission(task: string): void {
   const scope = scopes.getStore();
   if (!scope?.run.definition.strict || scope.step || scope.isHook || scope.run.outcome) return;
   const problem = `strict mode forbids submitting ${task} outside a step without a key, because each replay would repeat it`;
-  const advice = "move the call into a step, pass a key, or start a child run with task.start";
+  const advice = "pass a key, or move the submission and all other side effects into steps";
   failRuns(scope.run, new BadValue("key", problem, advice));
 }
 

@@ -8,7 +8,7 @@ from ..machine.history import History
 
 def unkeyed_submission_error(task: str) -> BadValue:
     problem = f"strict mode forbids submitting {task} outside a step without a key, because each replay would repeat it"
-    advice = "move the call into a step, pass options(key=…), or start a child run with task.start"
+    advice = "pass options(key=…), or move the submission and all other side effects into steps"
     return BadValue("key", problem, advice)
 
 
