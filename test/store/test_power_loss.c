@@ -37,7 +37,9 @@ static uint64_t dump_hash(struct fixture *f) {
   return hash;
 }
 
-static bool smoke(void) { return getenv("FF_SMOKE") != NULL; }
+static bool smoke(void) {
+  return getenv("FF_SMOKE") != NULL;
+}
 
 /* Short logs, so that the run has checkpoints and a log that starts over. */
 static void shorten_log(struct fixture *f) {

@@ -12,7 +12,9 @@
 
 #include <stdlib.h>
 
-static size_t padded(size_t size) { return (size + 7) / 8 * 8; }
+static size_t padded(size_t size) {
+  return (size + 7) / 8 * 8;
+}
 
 /* ---- writing ---- */
 
@@ -107,11 +109,11 @@ static void note(struct changes *c, const struct entry_write *w) {
 }
 
 static struct record_write written(const struct entry_write *w, enum record_write_kind kind,
-                                   uint64_t base_version, struct arena *arena) {
+                                  uint64_t base_version, struct arena *arena) {
   enum record_kind record_kind = (enum record_kind)w->record_kind;
   const struct packed *packed = (const void *)(w + 1);
   return (struct record_write){kind, record_kind, pack_read(record_kind, packed, arena),
-                               base_version};
+                              base_version};
 }
 
 /* The one or two writes, if any, that bring the tables from before the first change to behind the

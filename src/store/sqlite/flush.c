@@ -176,7 +176,9 @@ enum ff_rc sqlite_tables_take(struct sqlite_store *s, struct sqlite_session **ou
   return rc;
 }
 
-void sqlite_tables_give(struct sqlite_store *s) { pthread_mutex_unlock(&s->flusher->tables); }
+void sqlite_tables_give(struct sqlite_store *s) {
+  pthread_mutex_unlock(&s->flusher->tables);
+}
 
 enum ff_rc sqlite_wipe_redo(struct store_session *writer, struct ff_error *e) {
   struct sqlite_store *s = sqlite_session_of(writer)->store;
