@@ -7,7 +7,8 @@
 #include "record/key_hash.h"
 
 static uint8_t *put_be(uint8_t *out, uint64_t value, unsigned bytes) {
-  for (unsigned i = 0; i < bytes; i++) out[i] = (uint8_t)(value >> (8 * (bytes - 1 - i)));
+  uint64_t swapped = __builtin_bswap64(value << (64 - 8 * bytes));
+  memcpy(out, &swapped, bytes);
   return out + bytes;
 }
 

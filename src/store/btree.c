@@ -13,7 +13,7 @@
 #define CAPACITY 64u
 #define LOW (CAPACITY / 4)
 #define JOIN_MAX (CAPACITY / 2)
-#define PREFIX_MAX 40u
+#define PREFIX_MAX 104u /* a line of ready runs begins with the names of its lane and its task */
 #define DEPTH_MAX 24u
 
 struct btree_node {
@@ -79,6 +79,7 @@ static inline int prefix_compare(const uint8_t *a, const uint8_t *b, size_t len)
 
 static size_t key_common(const uint8_t *a, size_t a_len, const uint8_t *b, size_t b_len) {
   size_t max = a_len < b_len ? a_len : b_len, i = 0;
+  while (i + 8 <= max && memcmp(a + i, b + i, 8) == 0) i += 8;
   while (i < max && a[i] == b[i]) i++;
   return i;
 }
@@ -472,9 +473,9 @@ static void refill(struct btree *t, struct path *p) {
 /* The same for removing, when the leaf needs no refill afterwards. */
 static bool remove_again(struct btree *t, struct btree_item *item) {
   struct btree_node *leaf = t->remove_leaf;
-  if (!leaf || leaf->count <= LOW) return false;
-  bool equal;
-  uint32_t at = node_lower(leaf, item->key, item->len, &equal);
+  if (!leaf || (leaf->count <= LOW && leaf != t->root) || !leaf->count) return false;
+  bool equal = leaf->items[0] == item; /* as usual in a queue */
+  uint32_t at = equal ? 0 : node_lower(leaf, item->key, item->len, &equal);
   if (!equal) return false;
   INVARIANT(leaf->items[at] == item);
   node_cut(leaf, at);

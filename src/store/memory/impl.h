@@ -51,10 +51,17 @@ struct memory_event {
   struct packed packed;
 };
 
+/* A record can be in an index only if the masked word at this offset is from `least` to `least + range`. */
+struct memory_filter {
+  uint64_t mask, least, range;
+  uint32_t offset;
+};
+
 /* The indexes a kind has besides its primary key. */
 struct memory_kind {
   uint32_t index_count;
   enum index_id indexes[MEMORY_KIND_INDEXES_MAX];
+  struct memory_filter filters[MEMORY_KIND_INDEXES_MAX];
   bool
       can_change[MEMORY_KIND_INDEXES_MAX]; /* some field of the index may change after the insert */
 };

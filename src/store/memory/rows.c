@@ -37,6 +37,27 @@ static bool can_change(const struct field *f) {
   return f && !(f->flags & (FIELD_KEY | FIELD_FIXED));
 }
 
+/* Most indexes are for rare states, and a filter rules them out much faster than index_matches. */
+static struct memory_filter filter_of(const struct index_info *info) {
+  const struct field *f = info->when_field;
+  if (!f) return (struct memory_filter){0};
+  bool is_word = f->type == FIELD_TEXT || f->type == FIELD_I64 || f->type == FIELD_U64;
+  if (is_word && info->when == INDEX_SET)
+    return (struct memory_filter){UINT64_MAX, 1, UINT64_MAX - 1, f->offset};
+  if (f->type != FIELD_ENUM && f->type != FIELD_U8) return (struct memory_filter){0};
+  uint64_t least = info->when == INDEX_SET ? 1 : info->when_value + (info->when == INDEX_ABOVE);
+  uint64_t range = info->when == INDEX_EQ ? 0 : UINT8_MAX - least;
+  unsigned shift = f->offset % 8u * 8;
+  return (struct memory_filter){(uint64_t)UINT8_MAX << shift, least << shift, range << shift,
+                                f->offset / 8u * 8};
+}
+
+static bool passes_filter(const struct memory_filter *filter, const void *record) {
+  uint64_t word;
+  memcpy(&word, (const uint8_t *)record + filter->offset, sizeof word);
+  return (word & filter->mask) - filter->least <= filter->range;
+}
+
 static void kind_add_index(struct memory_data *d, enum index_id index) {
   const struct index_info *info = &index_infos[index];
   if (info->kind == RECORD_KIND_event) return; /* log.c */
@@ -54,6 +75,7 @@ static void kind_add_index(struct memory_data *d, enum index_id index) {
   for (unsigned i = 0; i < info->part_count; i++)
     change = change || can_change(info->parts[i].field);
   kind->can_change[kind->index_count] = change;
+  kind->filters[kind->index_count] = filter_of(info);
   kind->indexes[kind->index_count++] = index;
   btree_init(&d->indexes[index], &d->slab);
 }
@@ -204,8 +226,10 @@ static void row_store(struct memory_data *d, struct memory_row *row, const void 
   const struct memory_kind *kind = &d->kinds[row->kind];
   if (row->gone) row_move(d, row, false);
   if (row->data) check_fixed(row, record);
-  for (uint32_t i = 0; i < kind->index_count; i++)
-    if (!row->data || kind->can_change[i]) entry_move(d, row, i, record);
+  for (uint32_t i = 0; i < kind->index_count; i++) {
+    if (row->data && !kind->can_change[i]) continue;
+    if (row->entries[i] || passes_filter(&kind->filters[i], record)) entry_move(d, row, i, record);
+  }
   data_free(d, row->data);
   row->data = data;
 }
