@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "record/ready.h"
 #include "store/sqlite/recent.h"
 #include "test/lib/seed.h"
 #include "test/lib/sqlite_fixture.h"
@@ -307,11 +308,42 @@ static void test_a_checkpoint_is_no_foreign_write(void **state) {
   fixture_fini(&f);
 }
 
+static uint32_t count_listed_lines(struct fixture *f, const struct execution *x) {
+  struct ready_listing listing = {.lanes = {&x->lane_id, 1}};
+  struct record_scan scan = {
+      .index = INDEX_execution_ready, .from = x, .limit = 1, .listing = &listing};
+  int64_t now;
+  assert_int_equal(
+      f->store->vtable->fetch(f->writer, &f->arena, NULL, 0, &scan, 1, &now, &f->error), FF_OK);
+  return listing.count;
+}
+
+/* A line is listed twice if both the tables and the memory are read. */
+static void test_a_listing_reads_the_tables_only_after_an_eviction(void **state) {
+  struct fixture f;
+  (void)state;
+  fixture_init(&f);
+  assert_int_equal(fixture_open(&f, ""), FF_OK);
+  struct sqlite_store *s = sqlite_store_of(f.store);
+  const struct execution *x = fixture_execution(&f, 1, 1000);
+  assert_int_equal(count_listed_lines(&f, x), 0);
+  fixture_insert(&f, RECORD_KIND_execution, x);
+  assert_int_equal(sqlite_flush(s, &f.error), FF_OK);
+  assert_int_equal(count_listed_lines(&f, x), 1);
+  sqlite_recent_evict(s->recent, 0, 10);
+  assert_null(sqlite_recent_find(s->recent, RECORD_KIND_execution, x));
+  assert_int_equal(count_listed_lines(&f, x), 1);
+  fixture_rest(&f);
+  assert_int_equal(count_listed_lines(&f, x), 1);
+  fixture_fini(&f);
+}
+
 int main(void) {
   if (access("/dev/shm", W_OK) == 0) setenv("TMPDIR", "/dev/shm", 0);
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_it_answers_as_if_all_were_in_memory),
       cmocka_unit_test(test_a_checkpoint_is_no_foreign_write),
+      cmocka_unit_test(test_a_listing_reads_the_tables_only_after_an_eviction),
   };
   return cmocka_run_group_tests_name("sqlite behind", tests, NULL, NULL);
 }

@@ -62,6 +62,8 @@ static void drop(struct sqlite_covers *all, struct sqlite_cover *c) {
 void sqlite_covers_clear(struct sqlite_covers *all) {
   while (all->common.newest) drop(all, all->common.newest);
   while (all->owned.newest) drop(all, all->owned.newest);
+  memset(all->has_whole_index, 0, sizeof all->has_whole_index);
+  all->fetches_until_probe = 0;
 }
 
 static struct sqlite_cover *cover_new(enum index_id index, const struct memory_key *prefix) {
@@ -127,9 +129,10 @@ void sqlite_covers_lose(struct sqlite_covers *all, const struct memory_data *row
   if (!row->data) return;
   for (unsigned i = 0; i < INDEX_COUNT; i++) {
     enum index_id index = (enum index_id)i;
-    if (!all->counts[i] || index_infos[i].kind != row->kind) continue;
+    if (!(all->counts[i] | all->has_whole_index[i]) || index_infos[i].kind != row->kind) continue;
     const struct btree_item *item = entry_of(&rows->kinds[row->kind], row, index);
     if (!item) continue;
+    all->has_whole_index[i] = false;
     struct sqlite_cover *c = *find(all, index, item->key, index_prefix_size(index, item->key));
     if (c && sqlite_cover_holds(c, item->key, item->len)) drop(all, c);
   }

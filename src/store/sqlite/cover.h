@@ -31,6 +31,8 @@ struct sqlite_cover_pool {
 struct sqlite_covers {
   struct sqlite_cover *buckets[SQLITE_COVER_BUCKETS];
   uint32_t counts[INDEX_COUNT];
+  bool has_whole_index[INDEX_COUNT]; /* every range of the index is in memory */
+  uint32_t fetches_until_probe;      /* see probe_indexes in fetch.c */
   /* The ranges of one owner or queue are read by the thousand, once each. They have their own pool, so that they don't
    * evict the ranges that every claim and every scan for due work starts with. */
   struct sqlite_cover_pool common, owned;

@@ -7,6 +7,7 @@
  */
 #include "store/sqlite/recent.h"
 
+#include "record/ready.h"
 #include "store/sqlite/sqlite.h"
 
 /* ---- a range out of both ---- */
@@ -200,10 +201,52 @@ static enum ff_rc scan_uncovered(struct sqlite_session *c, struct arena *arena,
   return merge_scan(c, c->store->recent->rows, arena, s, &part, e);
 }
 
+/* Returns false after an error, which the next scan reports. */
+static bool is_index_empty(sqlite3 *db, enum index_id index) {
+  const struct index_info *info = &index_infos[index];
+  sqlite3_stmt *st = NULL;
+  struct buffer sql;
+  buffer_init(&sql);
+  buffer_printf(&sql, "SELECT 1 FROM %s INDEXED BY %s", record_infos[info->kind].name, info->name);
+  if (info->when_field) buffer_append_c(&sql, " WHERE "), sqlite_index_condition(index, &sql);
+  bool is_empty = sqlite3_prepare_v2(db, sql.ptr, (int)sql.len, &st, NULL) == SQLITE_OK &&
+                  sqlite3_step(st) == SQLITE_DONE;
+  sqlite3_finalize(st);
+  buffer_fini(&sql);
+  return is_empty;
+}
+
+/* If the tables have no entry in an index, all its records are in memory until the first of them is evicted. Claims
+ * then need no SQL. */
+static enum ff_rc probe_indexes(struct sqlite_session *c, struct ff_error *e) {
+  enum { FETCHES_PER_PROBE = 1024 };
+  static const enum index_id indexes[] = {INDEX_execution_eligible, INDEX_execution_ready,
+                                          INDEX_execution_claim_request, INDEX_queue_by_lane};
+  struct sqlite_covers *all = &c->store->recent->covers;
+  if (all->fetches_until_probe--) return FF_OK;
+  all->fetches_until_probe = FETCHES_PER_PROBE;
+  for (size_t i = 0; i < ARRAY_LEN(indexes); i++) {
+    if (all->has_whole_index[indexes[i]]) continue;
+    TRY(sqlite_table_view(c, e));
+    all->has_whole_index[indexes[i]] = is_index_empty(c->db, indexes[i]);
+  }
+  return FF_OK;
+}
+
+static bool has_all_lines(const struct sqlite_recent *r) {
+  for (size_t i = 0; i < READY_INDEXES; i++)
+    if (!r->covers.has_whole_index[ready_indexes[i]]) return false;
+  return true;
+}
+
 static enum ff_rc scan_as_writer(struct sqlite_session *c, struct arena *arena,
                                  struct record_scan *s, struct ff_error *e) {
   struct sqlite_recent *r = c->store->recent;
   INVARIANT(!s->backwards); /* that is for readers */
+  if (s->listing && has_all_lines(r)) {
+    ready_listing_reset(s);
+    return merge_scan(c, r->rows, arena, s, s, e);
+  }
   if (s->listing || index_infos[s->index].kind == RECORD_KIND_event)
     return scan_uncovered(c, arena, s, e);
   static const struct sqlite_cover everything = {.whole = true};
@@ -300,6 +343,7 @@ static enum ff_rc fetch_as_writer(struct sqlite_session *c, struct arena *arena,
                                   struct record_get *gets, uint32_t get_count,
                                   struct record_scan *scans, uint32_t scan_count,
                                   struct ff_error *e) {
+  TRY(probe_indexes(c, e));
   for (uint32_t i = 0; i < get_count; i++) TRY(get_as_writer(c, arena, &gets[i], e));
   for (uint32_t i = 0; i < scan_count; i++) TRY(scan_as_writer(c, arena, &scans[i], e));
   return FF_OK;

@@ -132,6 +132,7 @@ void sqlite_recent_believe(struct sqlite_recent *r) {
   pthread_rwlock_wrlock(&r->rows->lock);
   for (uint32_t i = r->count; i; i--) judge_first(r, true);
   for (unsigned k = 0; k < RECORD_KIND_COUNT; k++) r->lost[k] = r->entered;
+  sqlite_covers_clear(&r->covers);
   pthread_rwlock_unlock(&r->rows->lock);
   pthread_rwlock_unlock(&r->stay);
 }
@@ -164,6 +165,7 @@ bool sqlite_recent_has_all(const struct sqlite_recent *r, enum index_id index,
                            const struct memory_key *prefix) {
   enum record_kind kind = index_infos[index].kind, owner = record_owner(kind);
   size_t key_size = sizeof(uint16_t) + sizeof(struct uuid); /* of every other owner */
+  if (r->covers.has_whole_index[index]) return true;
   if (sqlite_index_is_of_queue(index)) {
     owner = RECORD_KIND_queue;
     key_size = sizeof(struct uuid);

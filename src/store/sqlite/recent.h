@@ -45,7 +45,8 @@ void sqlite_recent_restart_log(struct sqlite_recent *r, uint64_t end);
 /* Forgets all of it and gives the memory back. The tables must hold everything. */
 void sqlite_recent_clear(struct sqlite_recent *r, uint64_t log_end);
 
-/* Whether all records of the range are here, because their owner was born here and none has left since. */
+/* Whether all records of the range are here, because their owner was born here or their index was empty, and
+ * none has left since. */
 bool sqlite_recent_has_all(const struct sqlite_recent *r, enum index_id index,
                            const struct memory_key *prefix);
 
