@@ -338,12 +338,56 @@ static void test_a_listing_reads_the_tables_only_after_an_eviction(void **state)
   fixture_fini(&f);
 }
 
+/* Updates more runs than one part of a flush holds. `sql` changes the table just before that flush. */
+static void check_bulk_update(const char *sql, const char *first_row) {
+  enum { RUNS = 300 };
+  struct fixture f;
+  struct record_write writes[RUNS];
+  enum ff_rc rc;
+  char answer[20];
+  fixture_init(&f);
+  assert_int_equal(fixture_open(&f, "?synchronous=off"), FF_OK);
+  struct sqlite_store *s = sqlite_store_of(f.store);
+  s->flush_ms = 60000;
+  for (uint32_t i = 0; i < RUNS; i++) {
+    struct execution *x = fixture_execution(&f, i, 1000 + i);
+    fixture_insert(&f, RECORD_KIND_execution, x);
+    x->head.version = 2;
+    x->priority = (int32_t)(i % 5);
+    if (i % 3) x->held_reason = x->claim_request_id = arena_printf(&f.arena, "%u", i);
+    writes[i] = (struct record_write){RECORD_UPDATE, RECORD_KIND_execution, x, 1};
+  }
+  assert_int_equal(sqlite_flush(s, &f.error), FF_OK);
+  assert_int_equal(fixture_apply(&f, writes, RUNS, NULL, 0, &rc), STORE_APPLIED);
+  struct fixture shell = f;
+  shell.writer = NULL; /* so that fixture_sql doesn't flush first */
+  fixture_sql(&shell, sql, answer, sizeof answer);
+  fixture_sql(&f, "SELECT min(row) FROM execution", answer, sizeof answer);
+  if (first_row) assert_string_equal(answer, first_row);
+  for (uint32_t i = 0; i < RUNS; i++) {
+    const struct execution *x = fixture_get(&f, RECORD_KIND_execution, writes[i].record);
+    assert_true(x && x->head.version == 2);
+    assert_true(record_equal(RECORD_KIND_execution, x, writes[i].record));
+  }
+  fixture_sql(&f, "PRAGMA integrity_check", answer, sizeof answer);
+  assert_string_equal(answer, "ok");
+  fixture_fini(&f);
+}
+
+static void test_bulk_updates_survive_foreign_writes(void **state) {
+  (void)state;
+  check_bulk_update("SELECT 1", "1"); /* the rows are updated in place */
+  check_bulk_update("DELETE FROM execution WHERE row=270", NULL);
+  check_bulk_update("UPDATE execution SET version=7,payload=x'00' WHERE row=9", NULL);
+}
+
 int main(void) {
   if (access("/dev/shm", W_OK) == 0) setenv("TMPDIR", "/dev/shm", 0);
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_it_answers_as_if_all_were_in_memory),
       cmocka_unit_test(test_a_checkpoint_is_no_foreign_write),
       cmocka_unit_test(test_a_listing_reads_the_tables_only_after_an_eviction),
+      cmocka_unit_test(test_bulk_updates_survive_foreign_writes),
   };
   return cmocka_run_group_tests_name("sqlite behind", tests, NULL, NULL);
 }

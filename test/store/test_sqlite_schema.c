@@ -55,6 +55,7 @@ static void test_every_key_statement_seeks(void **state) {
     bool log = record_infos[kind].tag == RECORD_TAG_LOG;
     for (unsigned which = 0; which < SQLITE_ST_COUNT; which++) {
       if ((which >= SQLITE_ST_INSERT && which <= SQLITE_ST_INSERT_LAST) ||
+          which == SQLITE_ST_UPDATE_RUNS || /* an upsert, which has no query plan */
           (log && which != SQLITE_ST_GET && which != SQLITE_ST_CLEAR))
         continue;
       struct buffer sql, expected;

@@ -100,6 +100,7 @@ struct sqlite_prepared {
 #define SQLITE_INSERT_ROWS {1, 4, 16, 64}
 #define SQLITE_INSERT_SIZES 4
 #define SQLITE_INSERT_ROWS_MAX 64
+#define SQLITE_UPDATE_ROWS 32
 /* The column lists of INSERT statements, the shortest first. A row uses the first list that has all
  * its fields that are not at their defaults. */
 enum sqlite_columns {
@@ -114,6 +115,7 @@ enum sqlite_statement {
   SQLITE_ST_INSERT_LAST = SQLITE_ST_INSERT + SQLITE_COLUMNS_COUNT * SQLITE_INSERT_SIZES - 1,
   SQLITE_ST_UPDATE,
   SQLITE_ST_MOVE, /* updates only the `moving` fields, if the others stay at their defaults */
+  SQLITE_ST_UPDATE_RUNS, /* SQLITE_UPDATE_ROWS executions at once */
   SQLITE_ST_DELETE,
   SQLITE_ST_CLEAR, /* deletes a row regardless of its version */
   SQLITE_ST_COUNT

@@ -75,6 +75,26 @@ static void append_move(enum record_kind kind, struct buffer *out) {
   if (record_infos[kind].has_cold) buffer_append_c(out, "cold IS NULL AND ");
 }
 
+/* Unlike separate UPDATEs, an upsert opens the indexes only once for all rows. The column created_at never changes, so
+ * its parameter carries the expected version. The caller must roll back if a row was inserted. */
+static void append_update_runs(struct buffer *out) {
+  const struct sqlite_layout *layout = sqlite_layout(RECORD_KIND_execution);
+  buffer_append_c(out, "INSERT OR FAIL INTO execution(");
+  for (unsigned i = 0; i < layout->open_count; i++)
+    buffer_printf(out, "%s,", layout->open[i]->name);
+  buffer_append_c(out, "cold,version,partition,id,created_at)VALUES");
+  for (unsigned row = 0; row < SQLITE_UPDATE_ROWS; row++) {
+    buffer_append_c(out, row ? ",(" : "(");
+    for (unsigned i = 0; i < layout->open_count; i++) buffer_append_c(out, "?,");
+    buffer_append_c(out, "?,?,?,?,?)");
+  }
+  buffer_append_c(out, "ON CONFLICT(partition,id)DO UPDATE SET ");
+  for (unsigned i = 0; i < layout->open_count; i++)
+    buffer_printf(out, "%s=excluded.%s,", layout->open[i]->name, layout->open[i]->name);
+  buffer_append_c(out,
+                  "cold=excluded.cold,version=excluded.version WHERE version=excluded.created_at");
+}
+
 void sqlite_kind_sql(enum record_kind kind, enum sqlite_statement which, struct buffer *out) {
   const struct sqlite_layout *layout = sqlite_layout(kind);
   const char *name = record_infos[kind].name;
@@ -92,6 +112,7 @@ void sqlite_kind_sql(enum record_kind kind, enum sqlite_statement which, struct 
       append_key(kind, out);
       return;
     case SQLITE_ST_UPDATE: append_update(kind, out); break;
+    case SQLITE_ST_UPDATE_RUNS: append_update_runs(out); return;
     case SQLITE_ST_MOVE: append_move(kind, out); break;
     case SQLITE_ST_DELETE:
     case SQLITE_ST_CLEAR: buffer_printf(out, "DELETE FROM %s WHERE ", name); break;

@@ -76,6 +76,47 @@ static enum ff_rc change_one(struct sqlite_session *c, const struct record_write
   return FF_OK;
 }
 
+/* Like change_one, for SQLITE_UPDATE_ROWS updates of executions. */
+static enum ff_rc update_runs(struct sqlite_session *c, const struct record_write **writes,
+                              int *code, struct ff_error *e) {
+  const struct sqlite_layout *layout = sqlite_layout(RECORD_KIND_execution);
+  struct sqlite_prepared *p;
+  TRY(sqlite_prepare_kind(c, RECORD_KIND_execution, SQLITE_ST_UPDATE_RUNS, &p, e));
+  for (int i = 0, at = 1; i < SQLITE_UPDATE_ROWS; i++) {
+    const struct record_write *w = writes[i];
+    at = sqlite_bind_fields(p, at, layout->open, layout->open_count, w->record);
+    at = bind_cold(c, p, at, w->record_kind, w->record);
+    sqlite3_bind_int64(p->st, at++, (int64_t)head_of(w->record)->version);
+    at = bind_key(p, at, w);
+    sqlite3_bind_int64(p->st, at++, (int64_t)w->base_version);
+  }
+  sqlite3_set_last_insert_rowid(c->db, 0);
+  *code = sqlite3_step(p->st);
+  bool has_updated_all =
+      sqlite3_changes(c->db) == SQLITE_UPDATE_ROWS && !sqlite3_last_insert_rowid(c->db);
+  if (*code == SQLITE_DONE && !has_updated_all) *code = SQLITE_CONSTRAINT;
+  sqlite3_reset(p->st);
+  sqlite_rest(c->store);
+  return FF_OK;
+}
+
+static enum ff_rc change_all(struct sqlite_session *c, const struct store_group *g,
+                             enum record_write_kind kind, int *code, struct ff_error *e) {
+  const struct record_write *runs[SQLITE_UPDATE_ROWS];
+  unsigned count = 0;
+  for (uint32_t i = 0; i < g->changes.write_count && *code == SQLITE_DONE; i++) {
+    const struct record_write *w = &g->changes.writes[i];
+    if (w->kind != kind) continue;
+    if (kind == RECORD_UPDATE && w->record_kind == RECORD_KIND_execution) runs[count++] = w;
+    else TRY(change_one(c, w, code, e));
+    if (count < SQLITE_UPDATE_ROWS) continue;
+    TRY(update_runs(c, runs, code, e));
+    count = 0;
+  }
+  for (unsigned i = 0; i < count && *code == SQLITE_DONE; i++) TRY(change_one(c, runs[i], code, e));
+  return FF_OK;
+}
+
 static enum ff_rc clear_one(struct sqlite_session *c, enum record_kind kind, const void *record,
                             int *code, struct ff_error *e) {
   struct record_write w = {.record_kind = kind, .record = record};
@@ -146,12 +187,9 @@ static enum ff_rc clear_all(struct sqlite_session *c, const struct store_group *
 /* Deletions and changes first, so that no insertion meets a key that this group gives up. */
 static enum ff_rc write_records(struct sqlite_session *c, const struct store_group *g, bool clear,
                                 int *code, struct ff_error *e) {
-  static const enum record_write_kind changes[] = {RECORD_DELETE, RECORD_UPDATE};
   enum ff_rc rc = FF_OK;
-  for (unsigned pass = 0; pass < ARRAY_LEN(changes) && !clear; pass++)
-    for (uint32_t i = 0; i < g->changes.write_count && !rc && *code == SQLITE_DONE; i++)
-      if (g->changes.writes[i].kind == changes[pass])
-        rc = change_one(c, &g->changes.writes[i], code, e);
+  if (!clear) TRY(change_all(c, g, RECORD_DELETE, code, e));
+  if (!clear) TRY(change_all(c, g, RECORD_UPDATE, code, e));
   enum { QUEUES = RECORD_KIND_COUNT * SQLITE_COLUMNS_COUNT };
   struct insert_queue *queues = heap_alloc(QUEUES * sizeof *queues);
   for (unsigned i = 0; i < QUEUES; i++) {
