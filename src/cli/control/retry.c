@@ -74,7 +74,6 @@ static void count_selected(struct change *change, const struct ff_execution *exe
   uint8_t reason = run && run->dismissed < FF_dismissal_COUNT ? run->dismissed : 0;
   add_run(retry, (struct selected_run){.status = status,
                                        .is_handler = is_handler_task(execution->execution_kind)});
-  if (reason == FF_dismissal_parent && !retry->args.skip_abandoned) reason = FF_dismissal_none;
   if (reason) retry->dismissed[reason]++;
   else retry->selected[status]++;
 }
@@ -115,8 +114,8 @@ static size_t append_counts(struct buffer *out, const char *prefix, enum ff_word
 static void describe_selection(const struct change *change, struct buffer *out) {
   const struct retry *retry = change->own;
   append_counts(out, " (", FF_WORD_run_status, retry->selected);
-  append_counts(out, out->len ? "; skipped as dismissed: " : " (skipped as dismissed: ",
-                FF_WORD_dismissal, retry->dismissed);
+  append_counts(out, out->len ? "; dismissed: " : " (dismissed: ", FF_WORD_dismissal,
+                retry->dismissed);
   if (retry->selected[FF_run_status_cancelled]) buffer_append_c(out, "; " CANCELLED_HINT);
   if (out->len) buffer_append_char(out, ')');
 }
@@ -281,8 +280,7 @@ static int check_options(struct change *change) {
   change->cli->wide |= change->previews; /* no script expects the released words from ff retry */
   a->source_identity = ff_text(change->by);
   a->skip_replaced = selection->given != 0;
-  a->skip_abandoned = a->skip_replaced &&
-                      (!selection->args.parent.len || text_equal_c(selection->args.parent, "none"));
+  a->skip_abandoned = selection->dismissed && strcmp(selection->dismissed, "not_dismissed") == 0;
   selection->args.with_details = !retry->ends_backoff;
   if (!retry->ends_backoff) return CLI_OK;
   if (a->from_step.ptr || a->from_key.ptr || a->fresh || a->keep)
@@ -362,7 +360,8 @@ const struct cli_verb cli_verb_retry = {
         "\n"
         "Without --status, a filter matches failed, timed-out, cancelled and skipped\n"
         "runs, or with --now the runs that are retrying. It skips dismissed runs, such as\n"
-        "those that a later submission has replaced, even with --force.\n"
+        "those that a later submission has replaced, even with --force. Outside strict\n"
+        "mode, add --dismissed no to also skip runs that a cancellation has dismissed.\n"
         "If it matches both a run and its failure handler, ff retries the handler, waits\n"
         "up to 30 seconds for it, and then retries the run.\n"
         "\n"
