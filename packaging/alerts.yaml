@@ -120,12 +120,12 @@ groups:
           runbook: doc/reference/metrics.md#runs-wait-fail-or-crash
       - alert: FlowFabricScannersFail
         expr: >-
-          sum by (instance) (increase(ff_scanner_errors_total[3m])) > 0
+          sum by (instance, scanner) (increase(ff_scanner_errors_total[3m])) > 0
           unless on (instance) ALERTS{alertname="FlowFabricStoreFails",alertstate="firing"}
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: background scanners are reporting errors. Check the server log."
+          summary: "{{ $labels.instance }}: the {{ $labels.scanner }} scanner is reporting errors. Check the server log."
           runbook: doc/reference/metrics.md#background-work-has-stopped
       - alert: FlowFabricScannersStand # this scanner runs every minute, even when idle
         expr: >-

@@ -95,6 +95,7 @@ class Recording:
         others = f'ALERTS{{alertstate="firing",alertname!~"{"|".join(names | self._firing)}"}}'
         self._expect(f"last_over_time({others}[{count * self._interval_s}s])", [])
         self._expect('count by (alertname, severity, instance) (ALERTS{alertstate="firing"})', firing.split())
+        self._expect('ALERTS{alertname="FlowFabricScannersFail",scanner=""}', [])  # routes and silences use the label
         self._firing = names
         self.fired |= names
 
