@@ -270,10 +270,10 @@ func TestBusyQueuesTakeTurnsAmongIdleOnes(t *testing.T) {
 func TestAdvanceRunsAChainOfTransactions(t *testing.T) {
 	var j journal
 	env, next := flowfabrictest.New(t), ff.Remote[int, none]("stage")
-	env.StartWorker(workerFor(ff.NewJob("stage", nil, func(ctx context.Context, number int) error {
+	stage := ff.NewJob("stage", nil, func(ctx context.Context, number int) error {
 		j.add(number)
 		submit := func(ctx context.Context) error {
-			return errorOf(next.SubmitTx(ctx, env.Client, nil, number+1, &ff.SubmitOptions{Delay: time.Minute}))
+			return errorOf(next.SubmitTx(ctx, env.Client, nil, number+1, &ff.SubmitOptions{Key: fmt.Sprint(number), Delay: time.Minute}))
 		}
 		switch number {
 		case 1:
@@ -282,12 +282,25 @@ func TestAdvanceRunsAChainOfTransactions(t *testing.T) {
 			return ff.Do(ctx, "submit", submit)
 		}
 		return errors.Join(submit(ctx), errors.New("rolled back"))
-	})))
+	})
+	env.StartWorker(ff.WorkerConfig{Strict: 1, Tasks: []ff.AnyTask{stage}})
 	must(next.Submit(t.Context(), env.Client, 1, nil))
 	env.Advance(time.Hour)
 	env.Rollback()
 	env.Advance(time.Hour)
 	equal(t, j.String(), "1, 2, 3")
+}
+
+func TestRollbackDiscardsTheSubmissionOfACompletedRun(t *testing.T) {
+	var j journal
+	env := flowfabrictest.New(t)
+	mail := job("mail", nil, func(context.Context) error { j.add("mail"); return nil })
+	signUp := job("sign-up", nil, func(ctx context.Context) error { return errorOf(mail.SubmitTx(ctx, env.Client, nil, none{}, nil)) })
+	env.StartWorker(workerFor(mail, signUp))
+	must(signUp.Run(t.Context(), env.Client, none{}, nil))
+	env.Rollback()
+	env.Advance(0)
+	equal(t, j.String(), "")
 }
 
 func TestWorkersShareTheirProbes(t *testing.T) {

@@ -424,9 +424,8 @@ def unkept(task: Task) -> Any:
 
 
 def test_a_result_without_json_runs_once() -> None:
-    result = unkept.run()
-    with pytest.raises(FlowFabricError, match="object is not JSON serializable"):
-        str(result)
+    with pytest.raises(RunFailed, match="object is not JSON serializable"):
+        unkept.run()
     assert done == ["happened"]
 
 
