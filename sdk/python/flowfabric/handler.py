@@ -115,10 +115,11 @@ class Handler(Submitter[P, R]):
             FlowFabricError: The first argument is not a `Task` or `AsyncTask`. Outside a task, use `submit` or `run`.
         """
         if not hasattr(task, "step"):
+            variable = self.name if self.name.isidentifier() else ""
             raise FlowFabricError(
                 f"{self.name} is a task and cannot be called directly",
                 code="config",
                 field="task",
-                advice=f"use {self.name}.run(…) or {self.name}.submit(…)",
+                advice=f"use {variable}.run(…) or {variable}.submit(…)",
             )
         return self.function(task, *args, **kwargs)

@@ -127,7 +127,7 @@ class Submitter(Generic[P, R]):
         Raises:
             BadValue: An option is invalid.
         """
-        check_option_types(key, priority, tags, on_conflict)
+        check_option_types(key, priority, tags, on_conflict, share)
         if transaction is not None:
             from ._client.transaction_adapters import adapt  # many programs never need it
 
@@ -368,7 +368,7 @@ class Submitter(Generic[P, R]):
         return self._call(args, kwargs).submission
 
 
-def check_option_types(key: object, priority: object, tags: Any, on_conflict: object) -> None:
+def check_option_types(key: object, priority: object, tags: Any, on_conflict: object, share: object) -> None:
     if key is not None and (not isinstance(key, str) or not key):
         raise BadValue("key", f"{key!r} is not a valid key", 'use a non-empty string such as "order-7"')
     if priority is not None and (isinstance(priority, bool) or not isinstance(priority, int)):
@@ -378,6 +378,8 @@ def check_option_types(key: object, priority: object, tags: Any, on_conflict: ob
     for tag, value in tags.items() if tags else ():
         if not isinstance(value, str):
             raise BadValue(f"tags[{tag!r}]", f"expected a string, got {value!r}", f"use {str(value)!r}")
+    if share is not None and not isinstance(share, str):
+        raise BadValue("share", f"expected a string, got {share!r}", f"use {str(share)!r}")
     if on_conflict not in (None, "use_existing", "replace", "reject"):
         raise BadValue("on_conflict", f"{on_conflict!r} is not valid", 'use "use_existing", "replace" or "reject"')
 

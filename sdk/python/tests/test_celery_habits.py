@@ -1,14 +1,19 @@
 """Habits from Celery get a message with the equivalent."""
 
+import uuid
+
 import pytest
-from flowfabric import App, BadValue, RunFailed, TestApp
+from flowfabric import App, BadValue, FlowFabricError, RunFailed, TestApp
 
 
 def test_each_error_names_the_equivalent():
     app = App("never-opened.db")
     add = app.task(name="add")(lambda task, x, y: x + y)
     taskless = app.task(name="taskless")(lambda x, y: x + y)
+    send_sms = app.task(name="send-sms")(lambda task, number: None)
     mistakes = [
+        (lambda: send_sms("555"), FlowFabricError, r"use \.run"),
+        (lambda: add.options(share=uuid.uuid4()).submit(2, 3), BadValue, "share: expected a string"),
         (lambda: add.delay(2, 3), AttributeError, r"use \.submit"),
         (lambda: add.apply_async((2, 3), countdown=5), AttributeError, r"use \.options\(delay="),
         (lambda: add.submit(2, 3).get(), AttributeError, r"use \.result"),
