@@ -12,11 +12,11 @@ import pytest
 from agents import Agent, GuardrailFunctionOutput, RunConfig, RunContextWrapper, Runner, SQLiteSession, function_tool
 from agents.mcp import MCPServer
 from agents.testing import ModelStep, ScriptedModel, assistant_message, function_call
-from flowfabric import CancelRequested, NonRetryable, StepFailed, current_step, current_task
+from flowfabric import CancelRequested, NonRetryable, current_step, current_task
 from flowfabric.openai_agents import DurableRunner
 from flowfabric.openai_agents.tool_arguments import are_converted
 from mcp import types as mcp_types
-from openai import AsyncOpenAI
+from openai import APIStatusError, AsyncOpenAI
 from openai.types.responses import ResponseTextDeltaEvent
 from pydantic import AfterValidator, BaseModel, Field
 from three_ways import approve, crash_once, current, folder, record, reject, run_one_way, run_three_ways
@@ -520,8 +520,9 @@ def test_a_providers_errors(status, attempts):
 
     async def converse(task):
         start = await task.now("start")
-        with pytest.raises(StepFailed):
+        with pytest.raises(APIStatusError) as raised:
             await runner.run(Agent("bot"), "Hi", run_config=config)
+        assert raised.value.status_code == status
         return (await task.now("end") - start).seconds // 600
 
     outcome = run_one_way("undisturbed", converse)

@@ -13,11 +13,11 @@ from langgraph.types import interrupt
 from .. import BadValue, FlowFabricError, StepFailed, annotate_failure
 from .._agents.context_changes import ContextChanges
 from .._agents.names import charge_key, step_key
+from .._agents.saved_errors import decode_error, encode_error
 from .._agents.steps import StepOptions, is_nesting_error
 from .callbacks import StepOutput, report_saved_usage, step_output
 from .graph_run import NAMESPACE, GraphRun, current_node, last_segment
-from .graph_types import decode, encode
-from .saved_errors import decode_error, encode_error
+from .graph_types import GraphTypes, decode, encode
 from .stream_parts import SavedMessage
 
 NOT_A_STEP = "List the tool in FlowFabricMiddleware(inline_tools=[…]), or remove as_step from the node."
@@ -88,7 +88,7 @@ class GraphStep:
         except StepFailed as failure:
             if isinstance(failure.details, dict) and (encoded := failure.details.get("langchain_error")):
                 # Another attempt of the task would only read the same saved failure.
-                raise annotate_failure(decode_error(encoded), retryable=False) from failure
+                raise annotate_failure(decode_error(encoded, GraphTypes(None)), retryable=False) from failure
             raise
         except FlowFabricError as error:  # such as a cancellation request, or an exceeded budget
             run.fatal_error = error
@@ -140,6 +140,6 @@ def annotate_step_error(error: Exception) -> None:
     """Error-handling middleware and retry policies depend on the exception's class."""
     if getattr(error, "is_retryable", True) is False:  # LangChain's ModelError
         annotate_failure(error, retryable=False)
-    if not type(error).__module__.startswith("flowfabric.") and (encoded := encode_error(error)):
+    if not type(error).__module__.startswith("flowfabric.") and (encoded := encode_error(error, GraphTypes(None))):
         with contextlib.suppress(BadValue):  # too large, so the graph gets StepFailed
             annotate_failure(error, details={"langchain_error": encoded})

@@ -5,10 +5,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any, cast
 
 from agents import Model, ModelProvider, ModelResponse, ModelSettings, UserError
-from openai import APIStatusError
+from openai import APIError, APIStatusError
 
-from .. import annotate_failure
+from .. import BadValue, annotate_failure
 from .._agents.names import model_step_name
+from .._agents.saved_errors import encode_error
 from .._agents.steps import MAX_RETRY_AFTER_S, is_in_step
 from .._agents.stream import emit_text
 from .agent_run import AgentRun, Saved, usage_error
@@ -70,6 +71,17 @@ def durable_model(run: AgentRun, model: Model | str | None) -> Model | str | Non
     return cast(Model, DurableModel(run, model)) if isinstance(model, Model) else model
 
 
+def annotate_provider_error(error: APIError) -> None:
+    if isinstance(error, APIStatusError):
+        annotate_failure(error, retryable=error.status_code >= 500 or error.status_code in RETRYABLE_CLIENT_ERRORS)
+        with contextlib.suppress(KeyError, ValueError):
+            if (delay_s := float(error.response.headers["retry-after"])) > 0:
+                annotate_failure(error, retry_after=min(delay_s, MAX_RETRY_AFTER_S))
+    if encoded := encode_error(error):
+        with contextlib.suppress(BadValue):  # too large, so the task gets StepFailed
+            annotate_failure(error, details={"openai_error": encoded})
+
+
 async def run_model_step(run: AgentRun, request: Callable[[], Awaitable[Saved]], arguments: list[object]) -> Saved:
     if any(isinstance(one, ModelSettings) and one.timeout for one in arguments):
         advice = 'Use DurableRunner(model_options={"timeout": …}).'
@@ -78,11 +90,8 @@ async def run_model_step(run: AgentRun, request: Callable[[], Awaitable[Saved]],
     async def execute() -> Saved:
         try:
             return await request()
-        except APIStatusError as error:
-            annotate_failure(error, retryable=error.status_code >= 500 or error.status_code in RETRYABLE_CLIENT_ERRORS)
-            with contextlib.suppress(KeyError, ValueError):
-                if (delay_s := float(error.response.headers["retry-after"])) > 0:
-                    annotate_failure(error, retry_after=min(delay_s, MAX_RETRY_AFTER_S))
+        except APIError as error:
+            annotate_provider_error(error)
             raise
         except UserError as error:
             annotate_failure(error, retryable=False)

@@ -24,10 +24,11 @@ from agents import (
     UserError,
 )
 
-from .. import Duration, milliseconds
+from .. import Duration, StepFailed, annotate_failure, milliseconds
 from .._agents.context_changes import Snapshot
 from .._agents.conversations import Conversation
 from .._agents.names import model_step_name, step_key
+from .._agents.saved_errors import decode_error
 from .._agents.steps import DEFAULT_MODEL_RETRIES, StepOptions, check_options, is_in_step, is_in_task
 from ..failure_annotations import blame_saved_result
 from .agent_copies import AgentCopies, original_of
@@ -182,6 +183,11 @@ class DurableResult:
                 raise asyncio.CancelledError from None
             if run.error:
                 raise run.error  # noqa: B904 (`from` would replace the cause of a StepFailed)
+            raise
+        except StepFailed as failure:
+            if isinstance(failure.details, dict) and (encoded := failure.details.get("openai_error")):
+                # Another attempt of the task would only read the same saved failure.
+                raise annotate_failure(decode_error(encoded), retryable=False) from failure
             raise
         except ModelBehaviorError as error:  # a retry of the task would parse the same saved response again
             blame_saved_result(error, (model_step_name(run.agent), step_key(run.position())))
