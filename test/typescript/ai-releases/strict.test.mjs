@@ -55,10 +55,8 @@ for (const [name, options] of Object.entries(PLAIN_MODELS)) {
   for (const method of ["generateText", "streamText"]) {
     test(`${name} gives ${method} a plain model`, async () => {
       const handler = async (task) => (await ai[method]({ ...options(task), prompt, stopWhen })).text;
-      const warnings = [];
       assert.match(await outcome(1, handler), /strict mode.*another durable/s);
-      assert.equal(await outcome(0, handler, warnings), "Hello.");
-      assert.match(warnings.join(), /not saved.*another durable/);
+      assert.equal(await outcome(0, handler), "Hello.");
     });
   }
 }
@@ -75,6 +73,24 @@ test("streams can borrow models and tools, stop after a tool and run concurrentl
   }
   const warnings = [];
   assert.deepEqual([await outcome(1, handler, warnings), warnings], [["Hello.", "Hello.", "Hello.", ""], []]);
+});
+
+test("a task can handle the failure of a borrowed model", async () => {
+  async function handler(task) {
+    const failing = { model: fakeModel([[], []], () => assert.fail("overloaded")), modelOptions: { retries: 0 } };
+    const prepareStep = finalAnswer({ model: durable(task, failing).model });
+    const agent = durable(task, { model: refunding, tools: { refund } });
+    return ai.streamText({ ...agent, prompt, stopWhen, prepareStep }).text.then(undefined, String);
+  }
+  assert.match(await outcome(1, handler), /overloaded/);
+});
+
+test("a later stream doesn't hide a callback outside durable()", async () => {
+  async function handler(task) {
+    await ai.streamText({ ...durable(task, { model }), prompt, onFinish() {} }).text;
+    return ai.streamText({ ...durable(task, { model }), prompt }).text;
+  }
+  assert.match(await outcome(1, handler), /callback to durable/);
 });
 
 test("a strict app waits for the steps that are running after streamText", async () => {

@@ -16,7 +16,7 @@ import { LateCallbacks } from "./late-callbacks.js";
 import { codeModeGuard, explainNesting, isMisuse } from "./misuse.js";
 import { type CallOptions, collect, countTokens, fromSaved, type Model, type Response } from "./model.js";
 import { EVENT_TEXT, isStep, type Part, streamParts, type Tool, type ToolCall, toSaved, toStepError } from "./model.js";
-import { digestPrompt, ReplayChecks, watchKeys, watchListing } from "./replay-checks.js";
+import { digestPrompt, ReplayChecks } from "./replay-checks.js";
 import { chargeKey, countDiscarded, noteResponse } from "./unusable-response.js";
 import { checkVersion, hangsOnStreamErrors, OLDEST_FOR_STREAM_ERRORS } from "./version.js";
 
@@ -81,20 +81,18 @@ export function durable<LanguageModel extends { doGenerate: unknown }, Tools ext
   options: DurableOptions<LanguageModel, Tools>,
 ): { model: NoInfer<LanguageModel>; tools: NoInfer<Tools> } {
   const conversation = new Conversation(task, options as unknown as Options);
-  const sdkOptions = {
+  return {
     ...conversation.approvals.sdkOptions(),
     ...conversation.checks.sdkOptions(),
     ...conversation.sdkOptions(),
     model: conversation.model() as LanguageModel,
     tools: conversation.tools() as Tools,
   };
-  return watchKeys(sdkOptions, () => (conversation.isSpread = true));
 }
 
 class Conversation {
   readonly approvals: Approvals;
   readonly checks: ReplayChecks;
-  isSpread = false;
   readonly #callbacks: LateCallbacks;
   readonly #problems: HiddenProblems;
   readonly #run = scopes.getStore()?.run;
@@ -105,7 +103,7 @@ class Conversation {
   #turn = 0;
   #isModelBusy = false;
   #runningTools = 0;
-  #areToolsListed = false;
+  #lastFinishedTurn = 0;
   /** How often each tool call ID has occurred in this turn. */
   readonly #callIds = new Map<string, number>();
   /** The tools that the latest response has called and that the AI SDK has not executed. */
@@ -122,7 +120,7 @@ class Conversation {
     checkVersion(options.stream === "chat", (text) => run?.host.hooks.warn(text));
     if (options.stream === "chat") this.#chat = new ChatWriter((item) => task.emit(item as never), options.tools);
     this.#problems = run ? (run.hiddenProblems ??= new HiddenProblems()) : new HiddenProblems();
-    this.checks = replayChecks.get(task) ?? new ReplayChecks(run, this.#problems);
+    this.checks = replayChecks.get(task) ?? new ReplayChecks(run);
     replayChecks.set(task, this.checks);
     this.#callbacks = lateCallbacks.get(run ?? task) ?? new LateCallbacks(run, this.#problems);
     lateCallbacks.set(run ?? task, this.#callbacks);
@@ -133,16 +131,14 @@ class Conversation {
     this.#key = options.key === undefined ? String(counts.get(this.#name)) : `[${options.key}]`;
   }
 
-  get isLending(): boolean {
-    return !this.isSpread || !this.#areToolsListed;
-  }
-
   /** A strict app always gets an `onFinish`, so that it notices if the AI SDK calls another one instead. */
   sdkOptions(): object {
     const callback = this.options.onFinish;
     const onFinish = async (event: { steps?: unknown[] }) => {
-      this.#callbacks.forgetResponses(this);
-      this.checks.noteFinish(event.steps?.length ?? 0);
+      const responses = event.steps?.length ?? 0;
+      this.#callbacks.noteFinish(this, responses !== this.#turn - this.#lastFinishedTurn);
+      this.#lastFinishedTurn = this.#turn;
+      this.checks.noteFinish(responses);
       if (callback) await this.#callbacks.call(() => callback(event));
     };
     return callback || this.#run?.definition.strict ? { onFinish } : {};
@@ -158,14 +154,15 @@ class Conversation {
     // A stream that fails makes the promises of `streamText` reject. A rejection here would only be logged.
     const doStream = (call: CallOptions) => {
       const isAbandoned = () => !!call.abortSignal?.aborted || !!this.#fatal || this.#runningTools > 0;
-      this.#callbacks.forgetResponses(this);
+      this.#callbacks.noteStreamedCall(this);
       const start = async (controller: ReadableStreamDefaultController) => {
         const response = await this.#callModel(call, true).catch((error: unknown) => {
           if (!isMisuse(error) && !wasAborted(error, call)) this.#noteFailedStream(error);
           if (hangsOnStreamErrors() && !wasAborted(error, call)) this.#reportHang(error);
           throw error;
         });
-        this.#callbacks.noteStreamedResponse(this, isAbandoned);
+        const hasToolCalls = response.content.some(({ type }) => type === "tool-call");
+        this.#callbacks.noteStreamedResponse(this, { hasToolCalls, isAbandoned });
         for (const part of streamParts(response)) controller.enqueue(part);
         controller.close();
       };
@@ -190,16 +187,11 @@ class Conversation {
           throw error;
         } finally {
           this.#runningTools--;
-          this.checks.noteToolEnd(this);
         }
       };
       return tool.execute ? { ...tool, ...codeModeGuard(name, tool), needsApproval: undefined, execute } : tool;
     };
-    const tools = Object.entries(this.options.tools ?? {}).map(([name, tool]) => [name, wrap(name, tool)] as const);
-    return watchListing(Object.fromEntries(tools), () => {
-      this.#areToolsListed = true;
-      this.checks.expectModelCall(this);
-    });
+    return Object.fromEntries(Object.entries(this.options.tools ?? {}).map(([name, tool]) => [name, wrap(name, tool)]));
   }
 
   #warn(text: string): void {
@@ -264,7 +256,7 @@ class Conversation {
   }
 
   async #callModel(call: CallOptions, isStreamed: boolean): Promise<Response> {
-    this.checks.noteModelCall(this);
+    this.checks.noteModelCall();
     this.#setSkippedTools([]);
     this.#problems.delete(this.#outsideCallKey);
     if (this.#fatal) throw this.#fatal.error;

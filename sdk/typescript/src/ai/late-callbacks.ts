@@ -15,16 +15,13 @@ function mayBelongToCallback({ isAwaited, plan, steps, turn }: Operation): boole
   return isAwaited && isWork && !turn.hasSlept && !AGENT_STEP.test(steps[0].name);
 }
 
-/** `isLending` means that the conversation only supplies its model or tools, as for another one's `prepareStep`. */
-export type Participant = { isLending: boolean };
-
-export const mayShareCall = (a: Participant, b: Participant) => a === b || a.isLending || b.isLending;
+type StreamedResponse = { hasToolCalls: boolean; isAbandoned: () => boolean };
 
 /** The `onFinish` callbacks of one invocation. */
 export class LateCallbacks {
   readonly #running = new Set<Promise<unknown>>();
   /** The conversations that have streamed a response, and whose `onFinish` the AI SDK has not called since. */
-  readonly #unfinished = new Map<Participant, () => boolean>();
+  readonly #unfinished = new Map<object, StreamedResponse>();
   #hasStreamed = false;
 
   constructor(
@@ -34,16 +31,22 @@ export class LateCallbacks {
     if (run) run.awaitLateCallbacks = () => this.#wait(run);
   }
 
-  noteStreamedResponse(conversation: Participant, isAbandoned: () => boolean): void {
-    this.#hasStreamed = true;
-    this.#unfinished.set(conversation, isAbandoned);
+  /** With `prepareStep`, this call can continue another conversation after its tool calls. */
+  noteStreamedCall(conversation: object): void {
+    for (const [other, { hasToolCalls }] of this.#unfinished) {
+      if (other === conversation || hasToolCalls) this.#unfinished.delete(other);
+    }
   }
 
-  /** The conversation has finished or calls a model again. */
-  forgetResponses(conversation: Participant): void {
-    for (const other of this.#unfinished.keys()) {
-      if (mayShareCall(conversation, other)) this.#unfinished.delete(other);
-    }
+  noteStreamedResponse(conversation: object, response: StreamedResponse): void {
+    this.#hasStreamed = true;
+    this.#unfinished.set(conversation, response);
+  }
+
+  /** A borrowed model may belong to any other conversation, whose own `onFinish` is then never called. */
+  noteFinish(conversation: object, hasBorrowedModel: boolean): void {
+    if (hasBorrowedModel) this.#unfinished.clear();
+    else this.#unfinished.delete(conversation);
   }
 
   async call(callback: () => unknown): Promise<void> {
@@ -72,7 +75,7 @@ export class LateCallbacks {
 
   /** Returns the steps to wait for. `ToolLoopAgent.stream` can add a callback without replacing the adapter's. */
   #checkOtherCallbacks(run: Invocation): Promise<unknown>[] {
-    if ([...this.#unfinished.values()].some((isAbandoned) => !isAbandoned())) {
+    if ([...this.#unfinished.values()].some(({ isAbandoned }) => !isAbandoned())) {
       const problem = "strict mode must see each stream finish, but the AI SDK never called the onFinish of durable()";
       const advice =
         "pass your onFinish or onEnd callback to durable() as onFinish, spread the whole result of durable() " +

@@ -2,12 +2,10 @@
 
 import { createHash } from "node:crypto";
 import { BadValue } from "../client/errors.js";
-import type { HiddenProblems } from "../runtime/hidden-problems.js";
 import type { Invocation } from "../runtime/invocation.js";
 import { scopes } from "../runtime/scope.js";
 import { failRuns } from "../runtime/strict.js";
-import { mayShareCall, type Participant } from "./late-callbacks.js";
-import type { Part, Response, Tool, ToolCall } from "./model.js";
+import type { Part, Response, ToolCall } from "./model.js";
 
 const PLAIN_MODEL_ADVICE = "In prepareStep, return the model of another durable() call, and don't override model";
 const UNSAVED_RESPONSE = "a model's response was not saved, so a replay can get another one";
@@ -27,24 +25,6 @@ export function digestPrompt(prompt: unknown): string {
   return hash.digest("hex").slice(0, 16);
 }
 
-export function watchKeys<T extends object>(record: T, onListed: () => void): T {
-  return new Proxy(record, { ownKeys: (target) => (onListed(), Reflect.ownKeys(target)) });
-}
-
-/**
- * The AI SDK describes the tools to every model that it calls. That is the only sign of a plain model that needs no
- * option, which could replace one of the app's own. `inputExamples` also works after the app has copied the record.
- */
-export function watchListing(tools: Record<string, Tool>, onListed: () => void): Record<string, Tool> {
-  for (const tool of Object.values(tools)) {
-    if (!tool.execute || "inputExamples" in tool) continue; // a tool without `execute` is the app's own object
-    const set = (value: unknown) =>
-      void Object.defineProperty(tool, "inputExamples", { value, enumerable: true, writable: true });
-    Object.defineProperty(tool, "inputExamples", { get: () => void onListed(), set, configurable: true });
-  }
-  return watchKeys(tools, onListed);
-}
-
 /** The conversations of one invocation. */
 export class ReplayChecks {
   readonly #currentPrompts = new Set<string>();
@@ -56,15 +36,8 @@ export class ReplayChecks {
   #openModelCalls = 0;
   /** The responses of durable models that no `onFinish` event has listed. */
   #unlistedResponses = 0;
-  /** The keys of the warnings about conversations whose tools were listed for a call that has not arrived. */
-  readonly #expectedCalls = new Map<Participant, symbol>();
-  /** The AI SDK also lists the tools while it handles a response. It calls no model until a tool has finished. */
-  readonly #answered = new Set<Participant>();
 
-  constructor(
-    private readonly run: Invocation | undefined,
-    private readonly problems: HiddenProblems,
-  ) {}
+  constructor(private readonly run: Invocation | undefined) {}
 
   /** This is the callback's deprecated name in AI SDK 7, so it doesn't replace a new app's own callback. */
   sdkOptions(): object {
@@ -75,28 +48,8 @@ export class ReplayChecks {
     return this.run?.definition.strict ? { experimental_onLanguageModelCallEnd: onEnd } : {};
   }
 
-  /** Other code can list the tools too, so this is only a warning in a strict app as well. */
-  expectModelCall(conversation: Participant): void {
-    if (scopes.getStore()?.step || this.#expectedCalls.has(conversation) || this.#answered.has(conversation)) return;
-    const key = Symbol();
-    const problem = "a request with the tools of durable() never reached its model. If another model answered";
-    this.#expectedCalls.set(conversation, key);
-    this.problems.set(key, { warning: `${problem}, that response was not saved. ${PLAIN_MODEL_ADVICE}.` });
-  }
-
-  noteModelCall(conversation: Participant): void {
+  noteModelCall(): void {
     this.#openModelCalls++;
-    this.#answered.add(conversation);
-    for (const [other, key] of this.#expectedCalls) {
-      if (!mayShareCall(conversation, other)) continue;
-      this.problems.delete(key);
-      this.#expectedCalls.delete(other);
-      this.#answered.add(other);
-    }
-  }
-
-  noteToolEnd(conversation: Participant): void {
-    this.#answered.delete(conversation);
   }
 
   /** AI SDK 6 doesn't report each model call, but `onFinish` receives one step for each response. */
