@@ -167,6 +167,16 @@ test("regenerating cancels the unfinished reply, and an approval can time out", 
   assert.deepEqual(shown(chat), ["One moment.", "output-denied", "Done: The tool call was not approved in time."]);
 });
 
+test("a chat continues after answers that no reply has acted on", async (context) => {
+  const { open, latestRun } = await start(context, fakeModel([[calls("refund", 1), calls("refund", 2)], [says("$")]]));
+  const chat = await ask(open());
+  await (await latestRun()).cancel();
+  await answer(chat, { approved: true }, { approved: false });
+  await ask(chat);
+  assert.ifError(chat.error);
+  assert.match(shown(chat).join(), /unknown whether this tool call was executed/);
+});
+
 test("a failed run is an error of the chat", async (context) => {
   const { open } = await start(context, fakeModel([]));
   assert.equal((await ask(open())).error.message, "The reply did not complete (failed).");

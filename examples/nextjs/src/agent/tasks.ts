@@ -67,6 +67,7 @@ app.task(ReplyInChat, { retries: 5 }, async (task, { orderId, messages }) => {
   await toUIMessageStream({
     stream: result.stream,
     originalMessages: messages,
+    sendSources: true,
     generateMessageId: () => task.id,
     onEnd: (chat) => task.step("save", () => saveChat(orderId, chat.messages)),
   }).pipeTo(new WritableStream());

@@ -6,7 +6,7 @@ import { HEADERS, toStream } from "../relay.js";
 import type { Run } from "../run.js";
 import { checkOptions, checkText } from "../values.js";
 import { type FollowOptions, followRun, wasRewritten } from "./follow.js";
-import { type Answer, type Message, type Position, readAnswers } from "./protocol.js";
+import { type Answer, closeAnsweredCalls, type Message, type Position, readAnswers } from "./protocol.js";
 
 /** The body that the browser sent, with the fields of the `body` option. Validate it before you use it. */
 export type ChatRequest = { messages: unknown[]; [field: string]: unknown };
@@ -68,7 +68,7 @@ export async function serveChat<Input>(
   const answers = readAnswers(message).sort((a, b) => b.after - a.after);
   if (answers[0]) return answerAs ? continueAt(answers[0], answers) : reject(403, "You cannot answer this approval.");
   const tags = message.role === "assistant" ? { [CONTINUATION_TAG]: "true" } : undefined;
-  const input = await options.input(body);
+  const input = await options.input({ ...body, messages: body.messages.map(closeAnsweredCalls) });
   const run = await task.submit(input, { key, tags, uniqueUntil: "finished", onConflict: "replace" });
   return start(run, tags ? undefined : run.id);
 }
