@@ -11,7 +11,7 @@ from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.checkpoint.sqlite.aio import AsyncSqliteSaver
 from langgraph.graph import START, StateGraph
 from langgraph.types import interrupt
-from scripted import REFUND, ScriptedModel, agent_with, converse, reply, result_and_effects
+from scripted import REFUND, ScriptedModel, agent_with, calls, converse, refund, reply, result_and_effects
 from three_ways import crash_once, folder, record, run_one_way, run_three_ways
 
 THREAD = {"configurable": {"thread_id": "chat"}}
@@ -42,6 +42,23 @@ def test_a_thread_has_each_message_once():
 
     stored = ["Hi", "", "refunded 7", "Done.", "Note 4", "Thanks", "Bye."]
     assert result_and_effects(run_three_ways(chat)) == (stored, [*["model"] * 3, "refund 7"])
+
+
+@pytest.mark.parametrize("last_turn", [ConnectionError("down"), calls("ship")], ids=["model", "tool"])
+def test_a_failed_turn_keeps_its_finished_tool_calls(last_turn):
+    def ship() -> str:
+        """Ships a replacement."""
+        raise ConnectionError("down")
+
+    async def chat(task):
+        async with open_saver() as saver:
+            agent = durable(agent_with(REFUND, last_turn, tools=[refund, ship], checkpointer=saver))
+            with pytest.raises(ConnectionError):
+                await reply(agent, "Hi", THREAD)
+            return [message.content for message in (await agent.aget_state(THREAD)).values["messages"]]
+
+    for way in "undisturbed", "killed":
+        assert run_one_way(way, chat).result == ["Hi", "", "refunded 7"]
 
 
 def test_a_concurrent_turn_is_rejected_but_a_fork_is_not():

@@ -1,16 +1,18 @@
 """Lets a graph that is replayed from the top use a checkpointer.
 
-One step reads the thread, so every invocation starts from the same checkpoint. New checkpoints stay in memory until the
-graph has finished, and another step then writes them. If that step is interrupted, the next invocation writes a newer
+One step reads the thread, so every invocation starts from the same checkpoint. New checkpoints stay in memory until a
+round of tool calls or the graph has finished. If an invocation ends after writing some, the next one writes a newer
 branch from the same checkpoint.
 """
 
 # LangGraph always sets "configurable" in a config.
 # pyright: reportTypedDictNotRequiredAccess=false
 
+import logging
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
+from langchain_core.messages import AIMessage, ToolMessage
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import (
     BaseCheckpointSaver,
@@ -30,6 +32,8 @@ from .steps import NOT_A_STEP
 ADDRESS_FIELDS = "thread_id", "checkpoint_ns", "checkpoint_id"
 WRITER = "flowfabric_turn"  # in a checkpoint's metadata
 
+log = logging.getLogger("flowfabric")
+
 
 class BufferedCheckpointer(BaseCheckpointSaver[Any]):
     def __init__(self, run: GraphRun, target: BaseCheckpointSaver[Any] | None, *, is_fork: bool) -> None:
@@ -41,6 +45,7 @@ class BufferedCheckpointer(BaseCheckpointSaver[Any]):
         self._memory = InMemorySaver(serde=self.serde)
         self._loaded: dict[str, RunnableConfig] = {}  # by namespace
         self._checkpoints: list[tuple[RunnableConfig, RunnableConfig, ChannelVersions]] = []  # each with its parent
+        self._stored_count = 0  # of those checkpoints
         self._writes: list[tuple[RunnableConfig, list[tuple[str, Any]], str, str]] = []
 
     def get_next_version(self, current: Any, channel: None) -> Any:
@@ -119,13 +124,12 @@ class BufferedCheckpointer(BaseCheckpointSaver[Any]):
 
         async def write() -> Any:
             self._check_thread_is_present(config)
-            await self._check_no_other_turn(target, config)
-            for saved, parent, versions in self._checkpoints:
-                if buffered := self._memory.get_tuple(saved):
-                    metadata: Any = {**buffered.metadata, WRITER: self._writer}
-                    await target.aput(parent, buffered.checkpoint, metadata, versions)
-            for arguments in self._writes:
-                await target.aput_writes(*arguments)
+            if await self._has_other_turn(target, config):
+                raise self._run.fail(
+                    f"Another turn changed the thread {config['configurable']['thread_id']!r} during this one, so one "
+                    "of them would be lost. Run one turn at a time, for example with a limit of open=1 for each thread."
+                )
+            await self._flush(target)
             return self._checkpoints[-1][0]["configurable"]["checkpoint_id"]
 
         async def write_exclusively() -> Any:
@@ -136,15 +140,35 @@ class BufferedCheckpointer(BaseCheckpointSaver[Any]):
         self._note_stored(config, checkpoint_id)
         return address(config, checkpoint_id=checkpoint_id)
 
-    async def _check_no_other_turn(self, target: BaseCheckpointSaver[Any], config: RunnableConfig) -> None:
+    async def save_tool_results(self, config: RunnableConfig) -> None:
+        """Runs at the start of a step, so that later turns see the executed tools even if this turn never finishes."""
+        if not (target := self._target) or self._stored_count == len(self._checkpoints):
+            return
+        latest = self._memory.get_tuple(address(config, checkpoint_id=None))
+        if not latest or not ends_with_all_tool_results(latest.checkpoint["channel_values"].get("messages")):
+            return
+        try:
+            async with self._run.invocation.thread_lock:
+                if not await self._has_other_turn(target, config):
+                    await self._flush(target)
+        except Exception as error:  # middleware would mistake it for the model's error
+            log.warning("run %s failed to save its thread, and will try again later: %r", self._run.task.id, error)
+
+    async def _flush(self, target: BaseCheckpointSaver[Any]) -> None:
+        for saved, parent, versions in self._checkpoints[self._stored_count :]:
+            if buffered := self._memory.get_tuple(saved):
+                metadata: Any = {**buffered.metadata, WRITER: self._writer}
+                await target.aput(parent, buffered.checkpoint, metadata, versions)
+            self._stored_count += 1
+        while self._writes:
+            await target.aput_writes(*self._writes[0])
+            del self._writes[0]
+
+    async def _has_other_turn(self, target: BaseCheckpointSaver[Any], config: RunnableConfig) -> bool:
         """Checkpointers have no conditional write, so two runs that write at the same moment can both pass."""
         if self._is_fork or not (latest := await target.aget_tuple(address(config, checkpoint_id=None))):
-            return
-        if address(latest.config) != self._loaded.get("") and latest.metadata.get(WRITER) != self._writer:
-            raise self._run.fail(
-                f"Another turn changed the thread {config['configurable']['thread_id']!r} during this one, so one of "
-                "them would be lost. Run one turn at a time, for example with a limit of open=1 for each thread."
-            )
+            return False
+        return address(latest.config) != self._loaded.get("") and latest.metadata.get(WRITER) != self._writer
 
     def _note_stored(self, config: RunnableConfig, checkpoint_id: str) -> None:
         if isinstance(self._target, InMemorySaver):
@@ -166,6 +190,18 @@ class BufferedCheckpointer(BaseCheckpointSaver[Any]):
         name = shorten(f"{run.name}.thread.{action}", MAX_NAME_BYTES)
         key = run.take(name, f"{run.position}/{namespace}" if namespace else run.position)
         return await run.task.options(key=step_key(key)).step(name, function)
+
+
+def ends_with_all_tool_results(messages: object) -> bool:
+    """Providers reject a history in which a tool call has no result."""
+    answered: set[str] = set()
+    for message in reversed(messages) if isinstance(messages, list) else ():
+        if isinstance(message, AIMessage):
+            return bool(answered) and all(call["id"] in answered for call in message.tool_calls)
+        if not isinstance(message, ToolMessage):
+            break
+        answered.add(message.tool_call_id)
+    return False
 
 
 def is_persistent(config: RunnableConfig) -> bool:

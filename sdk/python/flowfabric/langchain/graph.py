@@ -132,6 +132,7 @@ class DurableGraph(Runnable[Any, Any]):
             raise run.fail('The graph has a checkpointer. Pass the config {"configurable": {"thread_id": …}}.')
         config["configurable"]["thread_id"] = str(config["configurable"]["thread_id"])
         checkpointer = BufferedCheckpointer(run, target, is_fork=bool(config["configurable"].get("checkpoint_id")))
+        run.save_progress = lambda: checkpointer.save_tool_results(config)
         # A cache would skip different nodes in each invocation.
         graph = self._graph.copy({"checkpointer": checkpointer, "config": None, "cache": None})
         if isinstance(graph.store, InMemoryStore):

@@ -8,7 +8,7 @@ turn of the agent that the node `research` ran in superstep 3 of the first call.
 import asyncio
 import weakref
 from collections import Counter, defaultdict
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -54,6 +54,7 @@ class GraphRun:
         self.step_nodes: dict[str, tuple[str, str]] = {}  # the latest step of each node, by namespace segment
         self.model_message_ids: set[str | None] = set()
         self.fatal_error: Exception | None = None
+        self.save_progress: Callable[[], Awaitable[None]] | None = None
         self._open_steps = 0
         self._step_closed = asyncio.Event()
         self._labels: dict[str, str] = {}  # by namespace segment

@@ -77,6 +77,8 @@ class GraphStep:
         async def execute() -> Any:
             nonlocal was_executed
             was_executed = True
+            if run.save_progress:
+                await run.save_progress()
             return await changes.record(lambda: self._execute(function, ids))
 
         try:
