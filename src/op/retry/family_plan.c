@@ -25,6 +25,7 @@ struct planner {
   uint32_t run_count, step_count;
   bool redoes_step;
   const struct execution *blocked_child;
+  const struct execution *child_awaiting_handler;
 };
 
 /* ---- outcomes ---- */
@@ -190,6 +191,7 @@ static enum ff_rc plan_child(struct planner *p, struct planned_run *run) {
                                     : arena_text(tx_arena(p->tx), ff_text(why.detail));
   /* The parent only waits for a child that has already been retried. */
   if (run_is_unsuccessful(run->x)) p->blocked_child = run->x;
+  if (ff_error_context_get(&why, "handler")) p->child_awaiting_handler = run->x;
   return FF_OK;
 }
 
@@ -209,6 +211,17 @@ static void check_blocked_child(struct planner *p) {
   report_hazard(p, "blocked_child", p->strict_level,
                 arena_printf(tx_arena(p->tx),
                              "an undone step would repeat while child run %s is blocked", id.text));
+}
+
+/* The parent would only fail again, after the bulk retry has reported it and its children as retried. */
+static void check_child_handlers(struct planner *p) {
+  struct ff_id id;
+  if (!p->strict_level || !p->child_awaiting_handler) return;
+  exec_id_format_plain(execution_id_of(p->child_awaiting_handler), &id);
+  report_hazard(
+      p, "handler", false,
+      arena_printf(tx_arena(p->tx), "the after_failure handler of child run %s must complete first",
+                   id.text));
 }
 
 static void check_strict_undos(struct planner *p, const struct planned_run *run) {
@@ -235,6 +248,7 @@ static enum ff_rc plan_family(struct planner *p, struct ff_error *e) {
   TRY(plan_descendants(p));
   add_root_warnings(p);
   check_blocked_child(p);
+  check_child_handlers(p);
   for (const struct planned_run *run = &p->out->root; run; run = run->next)
     check_strict_undos(p, run);
   return FF_OK;

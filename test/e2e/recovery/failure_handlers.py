@@ -103,6 +103,20 @@ def a_child_may_depend_on_any_undone_key(server):
     assert 'undone step "charge"' in server.ff("retry", parts.run).stderr
 
 
+def a_bulk_retry_waits_for_the_handlers_of_children(server):
+    cycle, invoice = Shop(server, strict=1), NewShop(server)
+    cycle.begin(child("invoice", invoice))
+    failed_child = invoice.resume(save("charge"), *FAILS)["run"]
+    cycle.do(raised("invoice"))
+    invoice.handle(undo_all("charge"))
+    command = "retry", "--task", cycle.name, "--yes"
+    assert "handlers must complete first" in server.ff(*command).stderr
+    invoice.do(save("refund"), DONE)
+    assert server.ff(*command).returncode == 0
+    cycle.resume(child("invoice", invoice))
+    assert invoice.resume(DONE)["run"] == failed_child
+
+
 def invalid_names_are_rejected(server):
     shop, many = NewShop(server), [f"step {i}" for i in range(31)]
     shop.begin(*FAILS)
@@ -276,6 +290,7 @@ ON_EVERY_STORE = [
 ]
 WITH_TEST_CLOCK = [
     a_child_may_depend_on_any_undone_key,
+    a_bulk_retry_waits_for_the_handlers_of_children,
     invalid_names_are_rejected,
     a_delayed_handler_names_the_step,
     an_incomplete_undo_is_retained,
