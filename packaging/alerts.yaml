@@ -111,6 +111,17 @@ groups:
         annotations:
           summary: "More than half of the runs of task {{ $labels.kind }} (stored in queue {{ $labels.lane }}, namespace {{ $labels.namespace }}) are failing. Run `ff list --state failed`."
           runbook: doc/reference/metrics.md#runs-wait-fail-or-crash
+      - alert: FlowFabricWorkRetries # the window covers a backoff of 15 minutes
+        expr: >-
+          sum by (lane) (rate(ff_step_outcome_total{outcome="retry"}[16m]))
+          > 0.25 * sum by (lane) (rate(ff_step_outcome_total[16m]))
+          or sum by (lane) (rate(ff_attempt_outcome_total{outcome="retry"}[16m]))
+          > 0.25 * sum by (lane) (rate(ff_attempt_outcome_total[16m]))
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Runs stored in queue {{ $labels.lane }} keep retrying, so a service may be down. Run `ff list --status retrying`."
+          runbook: doc/reference/metrics.md#runs-wait-fail-or-crash
       - alert: FlowFabricWorkersCrash # a single crash does not fire it
         expr: sum by (namespace, kind, lane) (increase(ff_work_worker_lost_total[5m])) > 0
         for: 10m

@@ -289,6 +289,21 @@ def failing_task(incident: Incident) -> None:
     incident.phase(9, succeed_at_last)
 
 
+def provider_outage(incident: Incident) -> None:
+    """Runs with hours of retries don't fail, so the retries must raise the alarm."""
+    server = incident.serve()
+
+    def fail_step() -> None:
+        submit(server, policy={"retry_policy": {"max_retries": 30}})
+        server.call("fail_step", handle=claim(server), name="send", reason="the mail server is down")
+
+    incident.phase(2, incident.complete_runs)
+    incident.phase(5, fail_step)
+    incident.phase(30)
+    incident.phase(32, fail_step, "WorkRetries")
+    incident.phase(20, incident.complete_runs)
+
+
 def crashing_task(incident: Incident) -> None:
     server = incident.serve(FF_TEST_CLOCK="1")
 
@@ -347,6 +362,7 @@ CASES = [
     too_many_streams,
     missing_worker,
     failing_task,
+    provider_outage,
     crashing_task,
 ]
 
