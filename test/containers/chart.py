@@ -94,6 +94,7 @@ def workers_get_grace_and_probes_unless_they_opt_out(cluster: Cluster) -> None:
     render = f"helm template {CHART} --values values.yaml --show-only templates/workers.yaml --set-json"
     manifest = cluster.shell(f"""{render} 'workers.video.args=["--processes=2"]'""")
     assert all(part in manifest for part in ("--processes=2", "--grace=300s", "livenessProbe")), manifest
+    assert "minReadySeconds: 20" in manifest, "a worker that soon crashes would replace a working one"
     manifest = cluster.shell(f"{render} 'workers.video.args=[],workers.video.probes=false'")
     assert "--grace" not in manifest and "Probe" not in manifest, manifest
 

@@ -43,6 +43,7 @@ workers: {}
 #    image: shop:1.0                                     # required
 #    command: [python, -m, flowfabric, work, "shop:app"] # required
 #    graceSeconds: 30
+#    minReadySeconds: 20 # how long a new pod must stay ready before an old one stops
 #    args: []       # an empty list omits --grace, for a program that has no such option
 #    probes: false  # for a program that serves none, such as `ff work`
 #    replicas: 1    # ignored with autoscaling

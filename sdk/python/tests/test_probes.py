@@ -10,11 +10,15 @@ from flowfabric import App, FlowFabricError
 from servers import FfServer, ff, free_port, is_listening, running, until
 
 SHOP = """
+import os
 from flowfabric import App
 app = App({url!r})
 
 @app.task
-def mail(task): ...
+def mail(task):
+    if not os.path.exists("crashed"):
+        os.mkdir("crashed")
+        os._exit(1)
 """
 
 
@@ -34,6 +38,8 @@ def test_a_supervisor_is_ready_once_a_worker_has_registered(tmp_path: Path) -> N
             with running(server):
                 until(lambda: log.read_text().count("mail (worker started)") == 2)
                 until(lambda: ff(*probe).returncode == 0)
+                assert ff("submit", "mail", "--url", server.origin).returncode == 0
+                until(lambda: "not ready: starting" in ff(*probe).stderr, "the crash of one of the two processes")
                 supervisor.terminate()
                 assert supervisor.wait(120) == 0
         finally:

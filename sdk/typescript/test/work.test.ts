@@ -37,7 +37,7 @@ test("work explains a wrong command line and starts nothing", async (context) =>
 });
 
 test("work serves the probes of its processes", async (context) => {
-  const project = new Project(context, `${GATED_TASK} await opened("loaded");`);
+  const project = new Project(context, `${PID_TASK} ${GATED_TASK} await opened("loaded");`);
   const occupant = createServer().unref().listen(0, "127.0.0.1");
   await once(occupant, "listening");
   const healthAddr = `127.0.0.1:${(occupant.address() as AddressInfo).port}`;
@@ -48,7 +48,10 @@ test("work serves the probes of its processes", async (context) => {
   const reaches = (state: string) => until(async () => (await read().catch(() => "")).includes(`"${state}"`));
   await reaches("starting");
   project.write("loaded");
+  await command.prints("(worker started)", 2);
   await reaches("ready");
+  process.kill(await project.run<number>("pid"), "SIGKILL");
+  await reaches("starting"); // although the other process is ready
   await project.submit("gated");
   await until(() => project.notes().length === 1);
   command.child.kill("SIGTERM");

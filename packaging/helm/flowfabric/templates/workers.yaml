@@ -48,6 +48,7 @@ spec:
   {{- if not $worker.autoscaling }}
   replicas: {{ dig "replicas" 1 $worker }}
   {{- end }}
+  minReadySeconds: {{ dig "minReadySeconds" 20 $worker }}
   strategy:
     rollingUpdate: {maxUnavailable: 0, maxSurge: 25%}
   selector:

@@ -7,12 +7,15 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { type HealthAddress, listenError, PROBE_RESPONSES, STATE_DESCRIPTOR } from "../runtime/probes.js";
 
-/** One ready process is enough, so that replacing another doesn't make the command unready. */
+/** One ready process is enough, so that recycling another doesn't make the command unready. */
 const PRECEDENCE = ["frozen", "ready", "unauthorized", "server"];
+/** A replacement starts between two probes, so without this delay a rollout would accept code that keeps crashing. */
+const UNREADY_AFTER_CRASH_MS = 30_000;
 
 export class SupervisorProbes {
   isDraining = false;
   readonly #states = new Map<ChildProcess, string>();
+  #unreadyUntil = 0;
 
   async listen(address: HealthAddress): Promise<void> {
     const server = createServer((request, response) => {
@@ -35,9 +38,14 @@ export class SupervisorProbes {
     });
   }
 
+  noteCrash(): void {
+    this.#unreadyUntil = performance.now() + UNREADY_AFTER_CRASH_MS;
+  }
+
   #state(): string {
     if (this.isDraining) return "draining";
     const states = new Set(this.#states.values());
+    if (performance.now() < this.#unreadyUntil) states.delete("ready");
     return PRECEDENCE.find((state) => states.has(state)) ?? "starting";
   }
 }

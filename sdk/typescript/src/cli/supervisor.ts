@@ -116,6 +116,7 @@ export class Supervisor {
         this.#watchProject();
         return say("the worker could not start, waiting for a source file to change");
       }
+      this.#probes.noteCrash();
       // Ctrl-C reaches the worker processes too, so this process may be about to receive it.
       await pause(Math.max(50, earliestRestart - performance.now()), stopping);
       const cause = signal ? `was killed by ${signal}` : `exited with status ${status}`;

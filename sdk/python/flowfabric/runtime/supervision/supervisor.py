@@ -32,6 +32,7 @@ from .supervised import (
 
 CHECK_S = 0.25
 EXIT_S = 5.0  # for exit handlers; an abandoned call on another thread can keep a process from exiting
+UNREADY_AFTER_CRASH_S = 30.0  # or a rollout would accept code that keeps crashing between two probes
 FROZEN_STATUS = FROZEN_SIGNAL if sys.platform == "win32" else -FROZEN_SIGNAL
 FORWARDED = ("SIGHUP", "SIGQUIT", "SIGABRT", "SIGUSR1", "SIGUSR2", "SIGALRM", "SIGBREAK")  # to a single worker
 SI_KERNEL = 0x80  # on Linux, the origin of a signal from the keyboard
@@ -126,6 +127,7 @@ class Supervisor:
         self._running: list[WorkerProcess] = []
         self._statuses: list[int] = []
         self._is_stopping = False
+        self._unready_until = 0.0
         address = health_address(health_addr)
         self._probe_server = ProbeServer(listen(address), self._probe_state) if address else None
 
@@ -144,6 +146,8 @@ class Supervisor:
 
     def _probe_state(self) -> str:
         states = [worker.probe_state.read() for worker in list(self._running) if worker.probe_state]
+        if time.monotonic() < self._unready_until:
+            states = ["starting" if state == "ready" else state for state in states]
         return "draining" if self._is_stopping else combine_states(states)
 
     def _start_process(self) -> None:
@@ -178,6 +182,7 @@ class Supervisor:
                 self._forward(signal.SIGTERM)
         else:
             cause = f"was killed by signal {-status}" if status < 0 else f"exited with status {status}"
+            self._unready_until = time.monotonic() + UNREADY_AFTER_CRASH_S
             say(f"a worker process {cause}, starting a replacement")
         self._start_process()
 
