@@ -9,6 +9,7 @@
 #include "cli/args.h"
 #include "cli/output/out.h"
 #include "cli/output/reasons.h"
+#include "cli/output/run_details.h"
 #include "cli/output/status.h"
 #include "cli/output/style.h"
 #include "cli/output/terminal.h"
@@ -84,6 +85,16 @@ bool cli_is_worked_on(struct cli *cli, struct ff_str lane) {
   return found;
 }
 
+/* A run that names no queue is stored in `default`, but waits for the workers of its task's queue. */
+static bool waits_in_task_queue(struct cli *cli, const struct ff_execution *e) {
+  struct ff_describe_run_result run;
+  struct ff_error error = {0};
+  if (cli_describe_run(cli, e->execution_id.text, false, &run, &error) != FF_OK) return false;
+  bool differs = run.details.queue.len && !text_equal(run.details.queue, e->lane_id);
+  ff_clear(&run);
+  return differs;
+}
+
 /* Why it waits, and how to run a worker when there is none. */
 static void note_idle(struct cli *cli, const struct ff_execution *e) {
   struct ff_why_args args = FF_ARGS(why);
@@ -99,6 +110,10 @@ static void note_idle(struct cli *cli, const struct ff_execution *e) {
   cli_url_shown(cli, store, sizeof store);
   if (held) cli_note(cli, "ff: note: %s", sentence);
   if (!offered || cli_is_worked_on(cli, e->lane_id)) return;
+  if (waits_in_task_queue(cli, e)) {
+    cli_note(cli, "ff: note: %s", sentence);
+    return;
+  }
   if (cli->url_from != CLI_URL_DEFAULT)
     snprintf(named, sizeof named, " --url %s", cli_quoted(store, url, sizeof url));
   cli_str(e->lane_id, lane, sizeof lane);
@@ -282,8 +297,9 @@ const struct cli_verb cli_verb_wait = {
     .summary = "wait for runs to finish",
     .usage = "wait RUN... [--timeout DURATION]",
     .examples = "ff wait RUN --timeout 30s && echo completed",
-    .notes = "Exits with 0 if every run completed, 6 if a run finished in another state, 5\n"
-             "on timeout, and 3 if a run does not exist.",
+    .notes =
+        "Exits with 0 if every run completed, 6 if a run finished in another state, 5\n"
+        "on timeout, and 3 if a run does not exist.",
     .run = run_wait,
 };
 
@@ -315,11 +331,12 @@ const struct cli_verb cli_verb_result = {
     .summary = "print the result of a run",
     .usage = "result RUN [--out FILE] [--raw]",
     .examples = "ff result RUN > result.bin",
-    .notes = "A pipe or file receives the exact bytes. On a terminal, escape sequences other\n"
-             "than colors are removed unless you pass --raw.\n"
-             "\n"
-             "-o json prints an object that has the result as base64, and also as a string\n"
-             "if it is text. Exits with 3 if the run has no result.",
+    .notes =
+        "A pipe or file receives the exact bytes. On a terminal, escape sequences other\n"
+        "than colors are removed unless you pass --raw.\n"
+        "\n"
+        "-o json prints an object that has the result as base64, and also as a string\n"
+        "if it is text. Exits with 3 if the run has no result.",
     .options = result_options,
     .run = run_result,
 };

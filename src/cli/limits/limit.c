@@ -143,9 +143,12 @@ static const char *detail(const struct ff_limit *l, char line[400]) {
   int len = snprintf(line, 400, "full");
   if (l->room_at)
     len += snprintf(line + len, 60, "; next slot at %s", cli_time_text(l->room_at, room));
+  /* `default` also stores the runs that wait in their tasks' queues. */
+  bool names_queue = !cli_for_people() || !text_equal_c(l->waiting_lane_id, "default");
   if (l->waiting_lane_id.len)
-    snprintf(line + len, (size_t)(400 - len), "; runs are waiting in queue %s%s%s",
-             cli_line(l->waiting_lane_id, lane, sizeof(lane)),
+    snprintf(line + len, (size_t)(400 - len), "; runs are waiting%s%s%s%s",
+             names_queue ? " in queue " : "",
+             names_queue ? cli_line(l->waiting_lane_id, lane, sizeof(lane)) : "",
              l->waiting_share.len ? ", share " : "",
              cli_line(l->waiting_share, share, sizeof(share)));
   return line;

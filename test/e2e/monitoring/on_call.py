@@ -397,6 +397,8 @@ def queue_of_the_task(server: Server) -> None:
     assert ["why", f'in queue {worker.name}, waiting for a worker of task "{worker.name}"'] in rows(
         on_terminal(server, "get", "parked")
     )
+    note = server.ff("wait", "parked", "--timeout", "3s").stderr
+    assert "ff work default" not in note, note
     on_pipe(server, "tasks", "pause", worker.name)
     assert worker.post("claim", **worker.claim_fields())["runs"] == []
     assert "paused_by_policy" in on_pipe(server, "get", "parked", "--json")
@@ -406,6 +408,16 @@ def queue_of_the_task(server: Server) -> None:
     top = rows(on_terminal(server, "top", "--once", "--timeout", "2m"))
     assert top[2] == ["QUEUE", "QUEUED", "RUNNING", "DONE/S", "STATE", "WAITING"]
     assert [worker.name, "0", "0", "-", "active", "1 paused"] in top
+
+
+def limit_of_runs_without_a_queue(server: Server) -> None:
+    on_pipe(server, "limit", "set", "printer", "--running=1")
+    worker = Worker(server, limits=["printer"])
+    for _ in range(2):
+        server.submit(worker.name)
+    worker.claim()
+    assert worker.post("claim", **worker.claim_fields())["runs"] == []
+    assert "full; runs are waiting" in [row[-1] for row in rows(on_terminal(server, "limit", "list"))]
 
 
 def one_status(server: Server) -> None:
@@ -503,4 +515,5 @@ if __name__ == "__main__":
     with serving() as started:
         cases = [tables, ids, retry, backoff_and_logs, signals, named_approval, history, queue_of_the_task, limits]
         cases += [one_status, flow_statuses, first_line_of_error, backlog, step_time, agent_steps]
+        cases += [limit_of_runs_without_a_queue]
         run_cases(started, [*cases, failed_child, hints, answers, flow_history, waits, cleared_backoff, workers, rerun])
