@@ -107,6 +107,7 @@ static struct ff_run_group sum_of(struct ff_run_groups groups, uint8_t status,
     sum.count += g->count;
     sum.children += g->children;
     sum.more |= g->more;
+    if (g->oldest_at < sum.oldest_at) sum.oldest_at = g->oldest_at;
     if (g->latest_at > sum.latest_at) sum.latest_at = g->latest_at, sum.message = g->message;
   }
   return sum;
@@ -225,6 +226,22 @@ static void write_backlog(struct buffer *out, struct ff_run_groups groups, unsig
   buffer_append_char(out, ']');
 }
 
+/* Unlike `lanes`, this counts a run that names no queue under its task's queue. */
+static void write_waits(const struct incident_sources *s, struct buffer *out) {
+  struct ff_run_group queues[GROUPS_MAX];
+  size_t count = merge(s->unfinished.groups, FF_run_status_queued, BY_QUEUE, queues);
+  write_open(out, "waits", '[');
+  for (const struct ff_run_group *g = queues; g < queues + count; g++) {
+    write_item(out);
+    buffer_append_char(out, '{');
+    write_text(out, "queue", g->queue);
+    if (s->now_ms > g->oldest_at)
+      write_number(out, "oldest_ms", (uint64_t)(s->now_ms - g->oldest_at));
+    buffer_append_char(out, '}');
+  }
+  buffer_append_char(out, ']');
+}
+
 void incidents_write(const struct overview_parts *p, bool ages, struct buffer *out) {
   const struct incident_sources *s = p->incidents;
   if (!s) return;
@@ -246,6 +263,7 @@ void incidents_write(const struct overview_parts *p, bool ages, struct buffer *o
   write_open(out, "backlog", '{');
   write_backlog(out, s->unfinished.groups, BY_TASK);
   write_backlog(out, s->unfinished.groups, BY_QUEUE);
+  if (ages) write_waits(s, out);
   write_flag(out, "more", s->unfinished.more.count > 0);
   buffer_append_char(out, '}');
 }

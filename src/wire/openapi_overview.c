@@ -67,7 +67,8 @@ void openapi_overview_schemas(struct wanted *w, struct buffer *out) {
                            ",\"needs\":" TEXT ",\"run\":" TEXT ",\"oldest_ms\":" COUNT)
                        ",\"backlog\":{\"type\":\"object\",\"properties\":{\"tasks\":"
                        LIST("\"task\":" TEXT "," BY_STATUS) ",\"queues\":"
-                       LIST("\"queue\":" TEXT "," BY_STATUS) ",\"more\":" YES "}}");
+                       LIST("\"queue\":" TEXT "," BY_STATUS) ",\"waits\":"
+                       LIST("\"queue\":" TEXT ",\"oldest_ms\":" COUNT) ",\"more\":" YES "}}");
   buffer_append_c(out,
                   "},\"required\":[\"attention\",\"lanes\",\"newest\"]}"
                   ",\"change\":{\"type\":\"object\",\"properties\":{\"at\":" COUNT

@@ -213,6 +213,7 @@ export interface Overview {
   backlog?: {
     tasks?: { task: string; counts: Counts }[];
     queues?: { queue: string; counts: Counts }[];
+    waits?: { queue: string; oldest_ms?: number }[];
     more?: boolean;
   };
   attention: {

@@ -18,11 +18,14 @@ function topmostFailure(run: Run, failures: Run[]): Run {
   return parent ? topmostFailure(parent, failures) : run;
 }
 
+/** The API lists a failure handler as a child, but a handler doesn't cause its parent's failure. */
+export const isOfHandler = ({ task }: Incident) => task?.endsWith('.after_failure');
+
 /** Maps the incident of child runs to the incident of their failed ancestors, if all examined children share one. */
 export function useParentIncidents(incidents: Incident[]): Map<Incident, Incident> {
   const failed = incidents.filter(({ cause, error_type }) => cause === 'failed' && error_type);
   const alike = (child: Incident) => failed.filter((other) => !other.children && other.error_type === child.error_type);
-  const candidates = failed.filter((incident) => incident.children && alike(incident).length);
+  const candidates = failed.filter((incident) => incident.children && !isOfHandler(incident) && alike(incident).length);
   const types = [...new Set(candidates.map(({ error_type }) => error_type!))].sort().slice(0, ERROR_TYPES_EXAMINED);
   const { data } = useQuery(JSON.stringify(types), (abort) =>
     Promise.all(types.map((type) => loadFailures(type, abort))),

@@ -26,7 +26,7 @@ import { StatusBadge } from '../ui/status';
 import { RelativeTime } from '../ui/time';
 import { ErrorDetails } from '../ui/value';
 import { describeLoop, loopTasks, useLoops, type EventDetails } from './events/data';
-import { useParentIncidents } from './incident-families';
+import { isOfHandler, useParentIncidents } from './incident-families';
 import { EditLimitDialog } from './queues/limits';
 import { BulkDialog } from './runs/bulk';
 import { skipReason } from './schedules';
@@ -80,17 +80,18 @@ const filterOf = ({ cause, task, error_type: error }: Incident): Filter => ({
 function errorRow(incident: Incident, children: Incident[] = []): Row {
   const { cause, task, error_type: error, message, at } = incident;
   const isRetrying = cause === 'retrying';
+  const isHandler = isOfHandler(incident);
   const filter = filterOf(incident);
   const what = reasonLine(error) || (cause === 'timed_out' ? 'timeout' : 'failure');
   const title = `${atLeast(incident.count ?? 0, incident.more)} × ${what}${task ? ` in ${taskLabel(task)}` : ''}`;
   const dialog = <BulkDialog action={isRetrying ? 'retryNow' : 'retry'} target={{ filter }} />;
-  // A child is best retried through its parent, which has its own row if it failed too.
+  // A child is best retried through its parent, which has its own row if it failed too. A handler must go first.
   const remedy =
-    incident.children && !isRetrying ? (
+    incident.children && !isRetrying && !isHandler ? (
       <LinkButton href={runsLink(filter)}>View child runs</LinkButton>
     ) : (
       <>
-        {!isRetrying && (
+        {!isRetrying && !isHandler && (
           <DialogButton scope="submit" subject={title} dialog={<BulkDialog action="dismiss" target={{ filter }} />}>
             Dismiss…
           </DialogButton>

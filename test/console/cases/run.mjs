@@ -386,6 +386,15 @@ test('a failed run and its failure handler link to each other', async ({ ui, ser
   await ui.heading('booking.after_failure');
   await ui.click(ui.link('booking-7', ui.card('Summary')));
   await ui.heading('booking-7');
+  await ui.visit('queues');
+  await ui.shows(/^[\d.]+ (ms|s|min)/, ui.row('booking.after_failure')); // although the handler names no queue
+  const send = await server.claim('booking.after_failure');
+  await send(fail('no refund'));
+  await ui.visit('');
+  await until('the handler has its own incident', async () => {
+    if (await ui.button(/^Show \d+ more/).count()) await ui.press(/^Show \d+ more/);
+    return ui.button(/^Retry.* in booking\.after_failure/).count();
+  });
   await server.request('worker/leave', { worker: 'bookings' });
 });
 

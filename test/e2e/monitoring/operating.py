@@ -309,6 +309,7 @@ def incidents(server: Server) -> None:
     overview = get(server, "overview")
     assert {"task": held.name, "counts": {"throttled": 1, "running": 1}} in overview["backlog"]["tasks"]
     assert {"queue": "images", "counts": {"queued": 1}} in overview["backlog"]["queues"]
+    assert "images" in {wait["queue"] for wait in overview["backlog"]["waits"] if wait.get("oldest_ms", 0) >= 6000}
     assert get(server, "overview", failed="false")["backlog"]["tasks"] == overview["backlog"]["tasks"]
     largest = overview["incidents"][0]
     assert largest["message"] == "KeyError: 'email'"

@@ -70,8 +70,10 @@ function queueColumns(): Column<Queue>[] {
     class: 'number',
   });
   const longestWait = ({ lane_id }: Queue) => {
-    const lane = lanes?.find((entry) => entry.lane === lane_id);
-    return lane?.waiting ? duration(lane.oldest_ms) : <None />;
+    const counted = backlog?.waits?.find((entry) => entry.queue === lane_id);
+    // `lanes` covers a backlog of any size, but its `default` also has the runs of other queues.
+    const lane = lanes?.find((entry) => entry.lane === lane_id && entry.waiting && lane_id !== 'default');
+    return counted || lane ? duration(Math.max(counted?.oldest_ms ?? 0, lane?.oldest_ms ?? 0)) : <None />;
   };
   return [
     {
