@@ -113,7 +113,10 @@ struct call *claims_choose_for(struct engine *e, const struct execution *x) {
   struct call *chosen = NULL;
   for (struct call *c = e->waiters.claims.first; c; c = c->next) {
     if (!claim_suits(c, x)) continue;
-    bool is_best = !is_node_of_default || names_task(c->requests[0].args, x);
+    const struct acquire_args *args = c->requests[0].args;
+    /* A worker of `default` skips the strict tasks of other queues. */
+    bool may_skip = is_node_of_default || (x->kind_offer && args->kinds.count);
+    bool is_best = !may_skip || names_task(args, x);
     if (is_best || !chosen) chosen = c;
     if (is_best) break;
   }

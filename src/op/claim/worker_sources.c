@@ -54,6 +54,33 @@ static enum ff_rc drop_if_unregistered(struct finder *f, uint64_t task, uint32_t
   return FF_OK;
 }
 
+/* For runs without a queue, if the claim doesn't serve their task's queue. An SDK worker of `default` would execute
+ * them beyond that queue's concurrency. A failure handler can inherit `default` from its run, so it is exempt. */
+static enum ff_rc drop_if_strict(struct finder *f, const struct registered_task *task,
+                                 uint32_t *position) {
+  if (*position == NAME_ABSENT || !task || !task->strict_level ||
+      task_is_failure_handler(task->name))
+    return FF_OK;
+  TRY(load_registration(f));
+  if (!f->walk->known_tasks.entries) return FF_OK;
+  f->walk->only_tasks = f->registered; /* makes the engine wake another claim */
+  *position = NAME_ABSENT;
+  return FF_OK;
+}
+
+/* A node has only the hash of its task, so the name comes from the worker's registration. */
+static enum ff_rc drop_node_if_strict(struct finder *f, uint64_t hash, uint32_t *position) {
+  const struct registered_task *task = NULL;
+  if (*position == NAME_ABSENT) return FF_OK;
+  TRY(load_registration(f));
+  for (struct ff_str rest = f->registered, line; !task && lines_next(&rest, &line);) {
+    struct ff_str name = line_pair(line).key;
+    if (name_hash(name) == hash && task_find(f->tx, name, &task) == FF_MISS) return FF_MISS;
+  }
+  if (task && claim_scope_position(f->scope, task->lane_id) != NAME_ABSENT) return FF_OK;
+  return drop_if_strict(f, task, position);
+}
+
 /* ---- which queue ---- */
 
 /* For runs without a queue. *position is initially that of the lane that stores them. */
@@ -64,6 +91,7 @@ static enum ff_rc place_by_task(struct finder *f, struct ff_str name, uint32_t *
   if (own != NAME_ABSENT) *position = own;
   else if (names_task(f, name_hash(name))) *position = *position == NAME_ABSENT ? 0 : *position;
   else if (task && !access_sees_task(f->tx, task)) *position = NAME_ABSENT;
+  else return drop_if_strict(f, task, position);
   return FF_OK;
 }
 
@@ -120,6 +148,7 @@ static enum ff_rc place_node(struct finder *f, const struct queue *node, struct 
     uint64_t inherited = part_queue_hash(node->place);
     if (own == NAME_ABSENT && inherited) own = name_table_find(f->scope->queues, inherited);
     if (own != NAME_ABSENT) s->position = own;
+    else TRY(drop_node_if_strict(f, task, &s->position));
   }
   return drop_if_unregistered(f, task, &s->position);
 }
