@@ -5,6 +5,7 @@ package migration
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -109,6 +110,21 @@ func TestUnique(t *testing.T) {
 			check(must(s.task.Find(background, s.ours, "fail")).Retry(background, nil))
 		}
 		s.expectEffects("a block fail fail")
+	})
+}
+
+func TestUniqueByPeriod(t *testing.T) {
+	row(t, "`UniqueOpts`", func(s *system) {
+		s.start()
+		const period = 7 * day
+		isDuplicate := func(due time.Time) bool {
+			theirs := river.InsertOpts{ScheduledAt: due, UniqueOpts: river.UniqueOpts{ByPeriod: period}}
+			ours := ff.SubmitOptions{Key: fmt.Sprint(due.Truncate(period).Unix()), UniqueUntil: ff.UniqueFor(period)}
+			ours.StartAt = due
+			return s.submit("a", &theirs, &ours).existed
+		}
+		next := time.Now().Truncate(period).Add(period)
+		s.equal([]bool{isDuplicate(next), isDuplicate(next.Add(day)), isDuplicate(next.Add(period))}, "[false true false]")
 	})
 }
 
@@ -243,6 +259,20 @@ func TestPeriodicJobs(t *testing.T) {
 			s.release()
 		}
 		s.await(3)
+	})
+}
+
+func TestPeriodicJobsDuringBackoff(t *testing.T) {
+	row(t, "`PeriodicJobs`", func(s *system) {
+		create := func() (river.JobArgs, *river.InsertOpts) { return args{"fail"}, nil }
+		s.config.PeriodicJobs = []*river.PeriodicJob{river.NewPeriodicJob(river.PeriodicInterval(time.Second), create, nil)}
+		s.config.RetryPolicy, s.options.Backoff.Delays = fixedDelay(day), []time.Duration{day}
+		s.setAttempts(2)
+		s.start()
+		if !s.isRiver {
+			check(s.task.Schedule(background, s.ours, args{"fail"}, ff.ScheduleOptions{Name: "tick", Cron: "every 1s", Overlap: "allow"}))
+		}
+		s.await(2)
 	})
 }
 
