@@ -17,20 +17,17 @@ func returning[T any](name string, result T) *ff.Task[none, T] {
 	return ff.NewTask(name, nil, func(context.Context, none) (T, error) { return result, nil })
 }
 
-func TestRunWithAnUnstorableResultCompletesOnlyIfStrict(t *testing.T) {
+func TestRunWithAnUnstorableResultCompletes(t *testing.T) {
 	post := returning("post", &http.Response{StatusCode: 201, Request: &http.Request{}})
 	ratio := returning[any]("ratio", math.NaN())
-	reaches(t, must(post.Submit(t.Context(), flowfabrictest.New(t, post).Client, none{}, nil)), ff.StatusFailed)
-	parent := job("parent", nil, func(ctx context.Context) error {
+	env, parent := start(t, nil, func(ctx context.Context) error {
 		return errorOf(ratio.RunChild(ctx, "ratio", none{}))
-	})
-	env := flowfabrictest.New(t)
-	env.StartWorker(ff.WorkerConfig{Strict: 1, Tasks: []ff.AnyTask{parent, post, ratio}})
+	}, post, ratio)
 	equal(t, must(post.Run(t.Context(), env.Client, none{}, nil)), &http.Response{StatusCode: 201})
 	run := must(ratio.Submit(t.Context(), env.Client, none{}, nil))
 	reaches(t, run, ff.StatusCompleted)
 	matches(t, errorOf(run.Result(t.Context())), ff.ErrInvalid, "NaN")
-	matches(t, errorOf(parent.Run(t.Context(), env.Client, none{}, nil)), ff.ErrInvalid, "NaN")
+	matches(t, errorOf(parent.Result(t.Context())), ff.ErrInvalid, "NaN")
 }
 
 func TestProgressIsClamped(t *testing.T) {

@@ -43,7 +43,7 @@ func Step[T any](ctx context.Context, name string, fn func(context.Context) (T, 
 }
 
 func encodeStepResult[T any](ctx context.Context, name string, result T) (json.RawMessage, error) {
-	data, err := encodeResult(ctx, name, result, true)
+	data, err := encodeResult(ctx, name, result)
 	if (string(data) == "{}" || bytes.HasPrefix(data, []byte("[{}"))) && hasOnlyHiddenData(reflect.ValueOf(result)) {
 		Logger(ctx).Warn("the step's result has no exported fields, so it is saved empty; export its fields, or use Do",
 			"type", fmt.Sprintf("%T", result))
@@ -51,13 +51,8 @@ func encodeStepResult[T any](ctx context.Context, name string, result T) (json.R
 	return data, err
 }
 
-// encodeRunResult omits nothing outside strict mode, where callers can rely on a completed run having its whole result.
-func encodeRunResult[T any](ctx context.Context, result T) (json.RawMessage, error) {
-	return encodeResult(ctx, "result", result, scopeOf(ctx).isStrict())
-}
-
-// encodeResult can omit what JSON can't hold. Its errors are permanent, because the function has had its effect.
-func encodeResult[T any](ctx context.Context, field string, result T, mayOmit bool) (json.RawMessage, error) {
+// encodeResult omits what JSON can't hold. Other errors are permanent, because the function has had its effect.
+func encodeResult[T any](ctx context.Context, field string, result T) (json.RawMessage, error) {
 	if _, isEmpty := any(result).(struct{}); isEmpty {
 		return nil, nil
 	}
@@ -66,8 +61,8 @@ func encodeResult[T any](ctx context.Context, field string, result T, mayOmit bo
 	}
 	codec := scopeOf(ctx).codec()
 	data, err := codec.encode(field, &result, maxValueBytes)
-	if err == nil || !mayOmit {
-		return data, NonRetryable(err)
+	if err == nil {
+		return data, nil
 	}
 	s := salvager{visited: map[pointee]any{}}
 	if rest := s.salvage(reflect.ValueOf(&result), "result"); len(s.lost) > 0 {

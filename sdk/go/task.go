@@ -123,7 +123,7 @@ func NewTask[In, Out any](name string, options *TaskOptions, fn func(context.Con
 		if err != nil {
 			return nil, err
 		}
-		return encodeRunResult(ctx, result)
+		return encodeResult(ctx, "result", result)
 	}
 	return &Task[In, Out]{def}
 }
@@ -180,7 +180,7 @@ func NewBatchTask[In, Out any](name string, options BatchOptions, fn func(contex
 		}
 		for i, result := range results {
 			if errs[i] == nil {
-				stored[i], errs[i] = encodeRunResult(ctx, result)
+				stored[i], errs[i] = encodeResult(ctx, "result", result)
 			}
 		}
 		return stored, errs, nil

@@ -11,7 +11,7 @@ from flowfabric import App, AsyncTask, BadValue, FlowFabricError, RunFailed, Tas
 
 @pytest.fixture
 def app(flowfabric_app: TestApp) -> App:
-    return App("never-opened.db", strict=1)
+    return App("never-opened.db")
 
 
 def test_only_reading_an_omitted_part_fails(app: App, caplog: pytest.LogCaptureFixture) -> None:

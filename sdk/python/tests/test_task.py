@@ -424,8 +424,9 @@ def unkept(task: Task) -> Any:
 
 
 def test_a_result_without_json_runs_once() -> None:
-    with pytest.raises(RunFailed, match="object is not JSON serializable"):
-        unkept.run()
+    result = unkept.run()
+    with pytest.raises(FlowFabricError, match="object is not JSON serializable"):
+        str(result)
     assert done == ["happened"]
 
 

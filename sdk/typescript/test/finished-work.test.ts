@@ -6,7 +6,7 @@ import { App, TestApp } from "flowfabric";
 import { z } from "zod";
 
 const warnings: string[] = [];
-const app = new App("unused.db", { strict: 1, logger: { warn: (message) => warnings.push(message) } });
+const app = new App("unused.db", { logger: { warn: (message) => warnings.push(message) } });
 let clock: TestApp;
 before(async () => (clock = await TestApp.start(app, { lease: "1d" })));
 after(() => clock.close());

@@ -415,7 +415,10 @@ test("a value that JSON cannot carry is rejected with its path", async () => {
     await assert.rejects(app.remote("any").submit(value), { name: "BadValue", code: "bad_value", field });
   }
   let calls = 0;
-  const big = app.task("big", { retries: 3 }, (task) => task.step("read", () => ({ id: BigInt(++calls) })));
+  const big = app.task("big", { retries: 3 }, async (task) => {
+    const row = await task.step("read", () => ({ id: BigInt(++calls) }));
+    return row.id;
+  });
   await assert.rejects(big.run(), { errorType: "BadValue", message: /^read\.id: a bigint/ });
   assert.equal(calls, 1);
 });

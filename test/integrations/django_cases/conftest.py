@@ -36,11 +36,9 @@ def finish(result: Any) -> Any:
 
 
 @pytest.fixture(scope="session")
-def worker() -> Iterator[Any]:
-    """Yields the worker's app."""
-    app = framework.default_task_backend.create_worker_app()
-    with app.worker(queues=["default"]):
-        yield app
+def worker() -> Iterator[None]:
+    with framework.default_task_backend.create_worker_app().worker(queues=["default"]):
+        yield
 
 
 @pytest.fixture

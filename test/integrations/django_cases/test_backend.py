@@ -121,8 +121,7 @@ def test_a_permanent_error_is_not_retried() -> None:
     assert (result.status, [error.exception_class for error in result.errors]) == ("FAILED", [flowfabric.NonRetryable])
 
 
-def test_an_unstorable_result_does_not_fail_a_strict_task(worker: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(worker.tasks["shop.tasks.misbehave"].definition, "strict", 1)
+def test_a_result_that_json_cannot_hold_does_not_fail_the_task() -> None:
     for how in "return an object", "return NaN":
         result = finish(tasks.misbehave.enqueue(how))
         assert (result.status, result.errors) == ("SUCCESSFUL", [])
@@ -139,8 +138,7 @@ def test_a_timeout() -> None:
 
 
 def test_tasks_that_misbehave(sent: Sent) -> None:
-    unstorable = [(how, flowfabric.BadValue) for how in ("return NaN", "return too much")]
-    for how, error in ("exit", SystemExit), ("return an object", TypeError), *unstorable:
+    for how, error in ("exit", SystemExit), ("return too much", flowfabric.BadValue):
         result = finish(tasks.misbehave.enqueue(how))
         assert (result.status, [one.exception_class for one in result.errors]) == ("FAILED", [error])
         assert all(status != "SUCCESSFUL" for _, status, _, _ in sent(result))

@@ -71,13 +71,6 @@ def dump_result(value: Any, where: str, annotation: Any, *, ends_run: bool = Fal
         return json_text(written, where)
 
 
-def dump_run_result(value: Any, where: str, annotation: Any, strict_level: int | None) -> str:
-    """Outside strict mode, callers can rely on a completed run having its whole result."""
-    if strict_level:
-        return dump_result(value, where, annotation, ends_run=True)
-    return dump_json(value, where, annotation)
-
-
 def has_unawaited_coroutine(value: Any) -> bool:
     """Also searches the containers that are omitted as a whole, such as a dataclass or a dict with integer keys."""
     parts: list[Any] = [value]

@@ -1,5 +1,6 @@
 """Runs one attempt of a Django task on a worker."""
 
+import contextlib
 import json
 import os
 import socket
@@ -10,7 +11,7 @@ from typing import Any
 from django.utils import timezone
 
 from .. import BadValue, StepFailed, Task, annotate_failure
-from .._codec.unsaved import dump_run_result, has_marker, load_partly
+from .._codec.unsaved import dump_result, has_marker, load_partly
 from .frameworks import Framework
 from .records import save_record
 from .results import FAILED_STEP, STARTED_STEP, Enqueued, Record, build_result, class_path, import_task, update_result
@@ -39,14 +40,10 @@ def record_failure(task: Task, error: BaseException) -> None:
 
 
 def encode_result(task: Task, framework: Framework, returned: Any, where: str) -> Any:
-    """Returns the JSON value to store. In strict mode, it omits the parts that JSON cannot hold."""
-    strict_level = task._calls.session.definition.strict
-    try:
+    """Returns the JSON value to store. Like any other task, it omits the parts that JSON cannot hold."""
+    with contextlib.suppress(TypeError, ValueError, RecursionError):
         returned = framework.normalize_json(returned)
-    except (TypeError, ValueError, RecursionError):
-        if not strict_level:
-            raise
-    text = dump_run_result(returned, where, Any, strict_level)
+    text = dump_result(returned, where, Any, ends_run=True)
     stored = task._calls.session.invocation.keys.encrypt(text)
     if (size := len(stored.encode())) > MAX_RESULT_BYTES:
         problem = f"the result is {size} bytes of JSON, and the limit is {MAX_RESULT_BYTES}"

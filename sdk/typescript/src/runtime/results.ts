@@ -15,8 +15,6 @@ export function packResult({ host, definition, claim }: Invocation, value: unkno
   const packed = pack(value, step ?? "result", { values: definition.options.values, warn, onOmit });
   if (omitted.length === 0) return packed;
   if (!step && omitted.some(({ message }) => LAZY.test(message))) rejectUnfinishedWork(value, "result", new Set());
-  // Outside strict mode, callers can rely on a completed run having its whole result.
-  if (!step && !definition.strict) throw omitted[0]!;
   const parts = omitted.length > 1 ? `${omitted.length} parts` : "a part";
   const { message } = omitted[0]!;
   const advice = step && LAZY.test(message) ? " Await or consume it inside the step." : "";

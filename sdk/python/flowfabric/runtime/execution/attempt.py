@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from ..._codec.unsaved import dump_run_result
+from ..._codec.unsaved import dump_result
 from ..._encryption.commands import LIMIT_POINTERS
 from ..._telemetry.log_context import log_fields
 from ...context import running_task
@@ -231,8 +231,7 @@ class Attempt:
     def _complete(self, run: Invocation, result: Any) -> None:
         definition = self._session.definition
         try:
-            where = f"result of {definition.name}"
-            text = dump_run_result(result, where, definition.signature.returns, definition.strict)
+            text = dump_result(result, f"result of {definition.name}", definition.signature.returns, ends_run=True)
         except Exception as problem:
             self._fail(run, problem)
             return
