@@ -28,7 +28,6 @@ from routes import ROUTES, input_of, plain_ids
 from versions import HANDLER, VERSIONS
 
 HEARTBEAT = 12 * HOUR
-SKIP_DISMISSED = ["--dismissed", "no"]
 
 
 def choose(runs: list[Run], position: int) -> Run | None:
@@ -387,8 +386,6 @@ class Player:
         filters = ["--status", ",".join(FAILED)] if action.only_failed else []
         if not action.only_failed or self.model.has_child_to_retry_alone():
             filters += ["--parent", "none"]
-        if not self.model.fleet.is_strict(action.task):
-            filters += SKIP_DISMISSED
         with self.pausing(action.task):
             with contextlib.suppress(Rejected):  # the model checks which runs were retried
                 self.deployment.ff("retry", "--task", self.prefix + action.task, *filters, "--yes")

@@ -100,7 +100,6 @@ def released_deployment(commit, typescript_sdk):
         mock.patch.dict(os.environ, FF_MODULE_DIR=str(release / "build/release"), FF=str(release / "build/release/ff")),
         mock.patch.dict(VERSIONS, {number: version._replace(strict=0) for number, version in VERSIONS.items()}),
         mock.patch.object(Model, "check_dismissal"),
-        mock.patch("player.SKIP_DISMISSED", []),
         Deployment() as deployment,
     ):
         deployment.start("postgres", link_model_server(release), typescript_sdk)

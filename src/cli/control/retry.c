@@ -74,6 +74,7 @@ static void count_selected(struct change *change, const struct ff_execution *exe
   uint8_t reason = run && run->dismissed < FF_dismissal_COUNT ? run->dismissed : 0;
   add_run(retry, (struct selected_run){.status = status,
                                        .is_handler = is_handler_task(execution->execution_kind)});
+  if (reason == FF_dismissal_parent && !retry->args.skip_abandoned) reason = FF_dismissal_none;
   if (reason) retry->dismissed[reason]++;
   else retry->selected[status]++;
 }
@@ -114,8 +115,8 @@ static size_t append_counts(struct buffer *out, const char *prefix, enum ff_word
 static void describe_selection(const struct change *change, struct buffer *out) {
   const struct retry *retry = change->own;
   append_counts(out, " (", FF_WORD_run_status, retry->selected);
-  append_counts(out, out->len ? "; dismissed: " : " (dismissed: ", FF_WORD_dismissal,
-                retry->dismissed);
+  append_counts(out, out->len ? "; skipped as dismissed: " : " (skipped as dismissed: ",
+                FF_WORD_dismissal, retry->dismissed);
   if (retry->selected[FF_run_status_cancelled]) buffer_append_c(out, "; " CANCELLED_HINT);
   if (out->len) buffer_append_char(out, ')');
 }
@@ -273,6 +274,12 @@ static int take_option(struct change *change, const char *name, const char *valu
   return CLI_OK;
 }
 
+/* A script can restart the children of a cancelled run on purpose. */
+static bool asks_for_abandoned_runs(const struct cli_selection *selection) {
+  struct ff_str parent = selection->args.parent;
+  return (parent.len && !text_equal_c(parent, "none")) || cli_select_names_cancelled(selection);
+}
+
 static int check_options(struct change *change) {
   struct retry *retry = change->own;
   struct ff_replay_execution_args *a = &retry->args;
@@ -280,7 +287,7 @@ static int check_options(struct change *change) {
   change->cli->wide |= change->previews; /* no script expects the released words from ff retry */
   a->source_identity = ff_text(change->by);
   a->skip_replaced = selection->given != 0;
-  a->skip_abandoned = selection->dismissed && strcmp(selection->dismissed, "not_dismissed") == 0;
+  a->skip_abandoned = a->skip_replaced && !asks_for_abandoned_runs(selection);
   selection->args.with_details = !retry->ends_backoff;
   if (!retry->ends_backoff) return CLI_OK;
   if (a->from_step.ptr || a->from_key.ptr || a->fresh || a->keep)
@@ -360,8 +367,7 @@ const struct cli_verb cli_verb_retry = {
         "\n"
         "Without --status, a filter matches failed, timed-out, cancelled and skipped\n"
         "runs, or with --now the runs that are retrying. It skips dismissed runs, such as\n"
-        "those that a later submission has replaced, even with --force. Outside strict\n"
-        "mode, add --dismissed no to also skip runs that a cancellation has dismissed.\n"
+        "those that a later submission has replaced, even with --force.\n"
         "If it matches both a run and its failure handler, ff retries the handler, waits\n"
         "up to 30 seconds for it, and then retries the run.\n"
         "\n"

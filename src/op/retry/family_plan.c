@@ -68,14 +68,6 @@ static void warn_about_run(struct planner *p, enum warning_code code, struct uui
 
 /* ---- the retried run ---- */
 
-/* Scripts for 0.4.0 can cancel work and later restart it with a filter, so they only get a warning. */
-static bool may_restart_cancelled_work(const struct planner *p) {
-  if (p->strict_level || p->args->skip_abandoned || p->dismissal.has_unwanted_ancestor)
-    return false;
-  return p->dismissal.reason == FF_dismissal_cancelled ||
-         p->dismissal.reason == FF_dismissal_parent;
-}
-
 static enum ff_rc check_dismissal(struct planner *p) {
   static const char *const problems[FF_dismissal_COUNT] = {
       [FF_dismissal_manual] = "the run was dismissed",
@@ -89,9 +81,12 @@ static enum ff_rc check_dismissal(struct planner *p) {
   if (p->x->has_subject_run) tx_note(cancel_on_find_pending(p->tx, p->x, &undelivered), &worst);
   TRY(worst);
   p->out->is_replaced = p->dismissal.is_replaced;
+  /* A filter may name the cancelled parent, and clients up to 0.4.0 don't report whether it does. */
+  if (*reason == FF_dismissal_parent && p->is_bulk && !p->args->skip_abandoned && !p->strict_level)
+    *reason = FF_dismissal_none;
   if (!*reason && undelivered.first) *reason = FF_dismissal_cancelled;
   if (!*reason && p->is_bulk && p->dismissal.is_replaced) *reason = FF_dismissal_superseded;
-  if (*reason && !may_restart_cancelled_work(p))
+  if (*reason)
     report_hazard(p, ff_word(FF_WORD_dismissal, (int)*reason),
                   p->strict_level || *reason == FF_dismissal_manual, ff_text(problems[*reason]));
   return FF_OK;

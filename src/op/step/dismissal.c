@@ -65,8 +65,6 @@ static enum ff_rc walk_ancestors(struct tx *tx, const struct execution *x,
     /* A submission that takes the key of a completed ancestor doesn't revoke that ancestor's work. */
     if (uuid_is_nil(x->parent_id) && x->terminal_outcome == FF_terminal_outcome_success) break;
     tx_note(run_own_dismissal(tx, x, &reason), &worst);
-    out->has_unwanted_ancestor |=
-        reason == FF_dismissal_manual || reason == FF_dismissal_superseded;
     out->is_replaced |= is_replaced(x);
     *is_abandoned |= reason || x->terminal_outcome == FF_terminal_outcome_cancelled;
   }

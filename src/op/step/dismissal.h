@@ -15,7 +15,6 @@
 
 struct run_dismissal {
   enum ff_dismissal reason;
-  bool has_unwanted_ancestor; /* an ancestor was dismissed by hand or superseded */
   /* These two are also set for a completed run. */
   bool is_replaced;      /* another run has taken over its work or that of an ancestor */
   bool may_be_discarded; /* the retry of an ancestor may have cleared the step that leads to it */

@@ -166,7 +166,7 @@ def a_cancelled_parent_dismisses_its_children(server: Server) -> None:
         shop.do({"type": "settle", "final": True})
         assert bulk(server, detached) == bulk(server, shop.handle(ERROR)["run"]) == "retry"
         check_hazard(server, first, "parent", mode)
-        assert bulk(server, second, skip_abandoned=False) == ("skip parent" if mode else "retry dismissed_run")
+        assert bulk(server, second, skip_abandoned=False) == ("skip parent" if mode else "retry")
 
 
 def a_parent_does_not_resume_a_dismissed_child(server: Server) -> None:
@@ -265,27 +265,24 @@ def ff_counts_by_status_and_reason(server: Server) -> None:
     assert len(server.ff("list", task, "--dismissed=no", "-o", "jsonl").stdout.splitlines()) == 2
     assert "--force" in server.ff("retry", run).stderr and "--force" in server.ff("retry", run, "--dry-run").stdout
     question = server.ff("retry", task).stderr
-    assert "(1 failed, 1 cancelled; dismissed: 1 manual; add --status failed" in question
+    assert "(1 failed, 1 cancelled; skipped as dismissed: 1 manual; add --status failed" in question
     for option, total in ("--dry-run", "2 would be retried"), ("--yes", "2 of 3 retried"):
         result = server.ff("retry", task, option)
         notes = total, "1 failed, 1 cancelled; add --status failed", "1 skipped: they were dismissed"
         assert result.returncode == 0 and all(note in result.stderr for note in notes), result
 
 
-def ff_restarts_cancelled_work_unless_strict(server: Server) -> None:
+def ff_restarts_cancelled_children_on_request(server: Server) -> None:
     for mode in MODES:
-        shop, depot = Shop(server), Shop(server, **mode)
-        parents = [shop.begin(child("ship", depot)) for _ in range(2)]
-        abandoned, unwanted = (depot.resume(ERROR)["run"] for _ in parents)
-        for parent in parents:
-            cancel(server, parent)
-        server.ok("POST", f"/v1/runs/{get(server, unwanted)['parent']}/dismiss", {})
-        asked = depot.begin()
-        ask(server, asked)
-        depot.do(fail("label"), raised("label"))
-        for options, status in (["--dismissed=no"], "failed"), ([], "failed" if mode else "queued"):
-            assert server.ff("retry", f"--task={depot.name}", "--yes", *options).returncode == 0
-            assert [get(server, run)["status"] for run in (abandoned, asked, unwanted)] == [status, status, "failed"]
+        for option in "--status=cancelled", "--state=failed,cancelled":
+            shop, depot = Shop(server), Shop(server, **mode)
+            parent = shop.begin(child("ship", depot))
+            shipment = depot.resume({"type": "release"})["run"]
+            for run in shipment, parent:
+                cancel(server, run)
+            for options, status in ([], "cancelled"), ([option], "cancelled" if mode else "queued"):
+                assert server.ff("retry", f"--task={depot.name}", "--yes", *options).returncode == 0
+                assert get(server, shipment)["status"] == status
 
 
 def ff_cancel_reports_the_failed_runs_of_a_tag(server: Server) -> None:
@@ -315,7 +312,7 @@ CASES = [
 if __name__ == "__main__":
     with serving() as started:
         run_cases(started, [*CASES, ff_suggests_failed_steps, ff_counts_by_status_and_reason])
-        run_cases(started, [ff_cancel_reports_the_failed_runs_of_a_tag, ff_restarts_cancelled_work_unless_strict])
+        run_cases(started, [ff_cancel_reports_the_failed_runs_of_a_tag, ff_restarts_cancelled_children_on_request])
     with serving("memory:?shards=3", FF_DEV_MODE="1") as started:
         run_cases(started, CASES)
     for kind in "postgres", "valkey":
