@@ -177,6 +177,43 @@ test("a chat continues after answers that no reply has acted on", async (context
   assert.match(shown(chat).join(), /unknown whether this tool call was executed/);
 });
 
+for (const [status, next] of [
+  ["completed", says("Done.")],
+  ["awaiting_approval", calls("refund", 2)],
+]) {
+  test(`the next message has the tool results of a stopped reply that is ${status}`, async (context) => {
+    const { open, latestRun } = await start(context, fakeModel([[calls("refund", 1)], [next], [says("OK")]]));
+    let history;
+    const settings = { input: (body) => (history = body.messages) };
+    const stopped = await ask(open({ settings, sendAutomaticallyWhen: undefined }));
+    await stopped.addToolApprovalResponse({ id: parts(stopped)[0].approval.id, approved: true });
+    const connected = open();
+    await connected.resumeStream();
+    await answer(connected, { approved: true });
+    assert.equal((await (await latestRun()).describe()).status, status);
+    await ask(stopped);
+    assert.equal(history[1].parts.at(-1).output, "sent 1");
+    settings.id = "another chat";
+    await ask(stopped);
+    assert.equal(history[1].parts.at(-1).state, "output-error");
+  });
+}
+
+test("an approval that the chat cannot show causes a warning", async (context) => {
+  const warnings = [];
+  const app = new App("unused.db", { logger: { warn: (text) => warnings.push(text) } });
+  const reply = app.task("reply", async (task) => {
+    durable(task, { model: fakeModel([]), stream: "chat" });
+    const tools = { refund: { inputSchema, needsApproval: true, execute: () => "sent" } };
+    await ai.generateText({ ...durable(task, { name: "specialist", model: fakeModel(REFUND), tools }), prompt: "Hi" });
+  });
+  const store = await TestApp.start(app);
+  context.after(() => store.close());
+  const run = await reply.submit();
+  await until(async () => (await run.describe()).approvals?.length);
+  assert.match(warnings.join(), /the chat doesn't show approval "specialist.refund/);
+});
+
 test("a failed run is an error of the chat", async (context) => {
   const { open } = await start(context, fakeModel([]));
   assert.equal((await ask(open())).error.message, "The reply did not complete (failed).");

@@ -69,6 +69,7 @@ const MODEL_RETRIES = 3;
 
 /** How many conversations with each name an invocation has started. */
 const started = new WeakMap<object, Map<string, number>>();
+const tasksWithChat = new WeakSet<object>();
 const replayChecks = new WeakMap<object, ReplayChecks>();
 const lateCallbacks = new WeakMap<object, LateCallbacks>();
 
@@ -119,6 +120,7 @@ class Conversation {
     const run = this.#run;
     checkVersion(options.stream === "chat", (text) => run?.host.hooks.warn(text));
     if (options.stream === "chat") this.#chat = new ChatWriter((item) => task.emit(item as never), options.tools);
+    if (this.#chat) tasksWithChat.add(task);
     this.#problems = run ? (run.hiddenProblems ??= new HiddenProblems()) : new HiddenProblems();
     this.checks = replayChecks.get(task) ?? new ReplayChecks(run);
     replayChecks.set(task, this.checks);
@@ -343,6 +345,10 @@ class Conversation {
     const { approvalTimeout: timeout, approvers, approvalComments = Boolean(this.#chat) } = this.options;
     const { toolCallId, abortSignal: signal } = call;
     const isRestricted = approvers && true;
+    if (!this.#chat && !approvers && tasksWithChat.has(this.task)) {
+      const advice = 'To ask the user, give the tool to the agent that has stream: "chat". Otherwise, set approvers.';
+      this.#warn(`the chat doesn't show approval "${name}", so a reviewer must answer it. ${advice}`);
+    }
     const deny = (message: string, reason?: string): never => {
       this.#chat?.write({ type: "tool-approval-response", approvalId: name, approved: false, reason });
       this.#chat?.denyCall(toolCallId, true);

@@ -13,27 +13,18 @@ export type Answer = Position & { name: string; approved: boolean; reason?: stri
 
 /** The fields of a UI message that are needed here. */
 export type Message = {
+  id?: string;
   role: string;
-  parts: { type: string; state?: string; approval?: { id: string; approved?: boolean; reason?: string } }[];
+  parts: {
+    type: string;
+    state?: string;
+    toolCallId?: string;
+    approval?: { id: string; approved?: boolean; reason?: string };
+  }[];
 };
 
 /** `useChat` returns this ID with the answer, so the reply can continue without any state in the transport. */
 export const approvalId = ({ run, after }: Position, name: string) => `${run}/${after}/${name}`;
-
-const NO_RESULT = "The reply was interrupted, so it is unknown whether this tool call was executed.";
-
-/** Gives the answered calls of an abandoned reply an outcome. Without one, the AI SDK rejects every later prompt. */
-export function closeAnsweredCalls(unvalidated: unknown): unknown {
-  const message = unvalidated as Message | undefined;
-  if (!Array.isArray(message?.parts)) return message;
-  const parts = message.parts.map((part) => {
-    const [answer] = readAnswers({ ...message, parts: [part] });
-    if (!answer) return part;
-    if (!answer.approved) return { ...part, state: "output-denied" };
-    return { ...part, state: "output-error", errorText: NO_RESULT };
-  });
-  return { ...message, parts };
-}
 
 export function readAnswers({ parts }: Message): Answer[] {
   return parts.flatMap((part) => {

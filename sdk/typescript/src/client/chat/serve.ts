@@ -5,8 +5,9 @@ import type { TaskHandle } from "../handle.js";
 import { HEADERS, toStream } from "../relay.js";
 import type { Run } from "../run.js";
 import { checkOptions, checkText } from "../values.js";
+import { closeOpenCalls } from "./abandoned.js";
 import { type FollowOptions, followRun, wasRewritten } from "./follow.js";
-import { type Answer, closeAnsweredCalls, type Message, type Position, readAnswers } from "./protocol.js";
+import { type Answer, type Message, type Position, readAnswers } from "./protocol.js";
 
 /** The body that the browser sent, with the fields of the `body` option. Validate it before you use it. */
 export type ChatRequest = { messages: unknown[]; [field: string]: unknown };
@@ -39,10 +40,14 @@ export async function serveChat<Input>(
   const key = `chat:${options.id}`;
   const start = (run: Run, messageId?: string) =>
     respond(request, run, { opening: [{ type: "start", messageId }], answerAs });
-  const continueAt = async ({ run: id, after }: Position, answers?: Answer[]) => {
+  const findReply = async (id: string) => {
     const run = await task.find(id);
     const found = await run?.describe();
-    if (!run || found?.key !== key || found.task !== task.name) return reject(404, "This chat has no such reply.");
+    return found?.key === key && found.task === task.name ? run : undefined;
+  };
+  const continueAt = async ({ run: id, after }: Position, answers?: Answer[]) => {
+    const run = await findReply(id);
+    if (!run) return reject(404, "This chat has no such reply.");
     return respond(request, run, { after, answers, answerAs });
   };
 
@@ -68,7 +73,9 @@ export async function serveChat<Input>(
   const answers = readAnswers(message).sort((a, b) => b.after - a.after);
   if (answers[0]) return answerAs ? continueAt(answers[0], answers) : reject(403, "You cannot answer this approval.");
   const tags = message.role === "assistant" ? { [CONTINUATION_TAG]: "true" } : undefined;
-  const input = await options.input({ ...body, messages: body.messages.map(closeAnsweredCalls) });
+  const messages: unknown[] = [];
+  for (const sent of body.messages) messages.push(await closeOpenCalls(sent, findReply));
+  const input = await options.input({ ...body, messages });
   const run = await task.submit(input, { key, tags, uniqueUntil: "finished", onConflict: "replace" });
   return start(run, tags ? undefined : run.id);
 }
