@@ -40,7 +40,7 @@ from pydantic_ai import (
     ToolReturn,
     UserError,
 )
-from pydantic_ai.capabilities import HandleDeferredToolCalls
+from pydantic_ai.capabilities import HandleDeferredToolCalls, ProcessHistory
 from pydantic_ai.exceptions import (
     FallbackExceptionGroup,
     ModelAPIError,
@@ -573,3 +573,27 @@ def test_prompted_output_with_a_validator(flowfabric_app: TestApp) -> None:
         return number
 
     assert finish(ask(agent), flowfabric_app) == 7
+
+
+def test_an_approval_inside_a_step_names_the_alternative(flowfabric_app: TestApp) -> None:
+    specialist = durable(scripted(("book", {})), Tool(lambda: "", name="book", requires_approval=True), name="inner")
+
+    async def delegate() -> str:
+        return (await specialist.run("go")).output
+
+    with pytest.raises(RunFailed, match="durable=False"):
+        finish(ask(durable(scripted(("delegate", {})), delegate)), flowfabric_app)
+
+
+def test_history_can_be_saved_before_each_model_call(flowfabric_app: TestApp) -> None:
+    agent = durable(scripted(("book", {})), Tool(lambda: "booked", name="book"))
+    saved: list[int] = []
+
+    async def save(messages: list[ModelMessage]) -> list[ModelMessage]:
+        await current_task().options(key=str(len(messages))).step("save", saved.append, len(messages))
+        return messages
+
+    async def converse() -> str:
+        return (await agent.run("go", capabilities=[ProcessHistory(save)])).output
+
+    assert (finish(submit(converse), flowfabric_app), saved) == ("booked", [1, 3])

@@ -153,6 +153,9 @@ async def execute_operation(operation: DurableOperation[Any, Any, Any], params: 
             problem = f"Tool {params.name!r} is a step, so it cannot contain the step, wait or child {error.field!r}"
             advice = "Define the async tool with durable=False."
             raise annotate_failure(UserError(f"{problem}. {advice}"), retryable=False) from error
+        if usage and isinstance(error, UserError) and "`DeferredToolRequests` is not among" in str(error):
+            problem = f"Tool {params.name!r} is a step, so an agent inside it cannot wait for an approval"
+            error.args = (f"{problem}. Define the async tool with durable=False. {error}",)
         annotate_operation_error(error)
         raise
     response = getattr(result, "response", result)  # a streamed response may be wrapped
