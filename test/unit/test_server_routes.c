@@ -296,7 +296,7 @@ static void other_routes(void **state) {
              "{\"Set\":{\"lane_id\":\"o\",\"state\":\"paused\",\"previous_state\":\"active\"}}");
   assert_ask("GET /v1/lanes", "", NULL, 200, "\"next_cursor\":null}");
   assert_ask("GET /v1/capabilities", "", NULL, 200,
-             "\r\n\r\n{\"identity\":{\"family\":\"memory\",\"version\":{\"major\":0,\"minor\":4,");
+             "\r\n\r\n{\"identity\":{\"family\":\"memory\",\"version\":{\"major\":0,\"minor\":5,");
   assert_non_null(strstr(reply.body, "\"cancel_execution\":true"));
   assert_ask("GET /v1/time", "", NULL, 200, "\r\n\r\n{\"now_ms\":1");
   assert_ask("POST /v1/executions/query", JSON, "{\"lane_id\":\"o\"}", 200, "{\"executions\":[{");
