@@ -623,8 +623,13 @@ class Run(Generic[R]):
                 is_completed = ended["public_state"] == "completed"
                 self._client.expects_result = is_completed and ended.get("completed_at", math.inf) < began_at
                 return (yield from self._result_of(ended, answer.body.get("result_payload")))
+            unserved = self._client.unserved_queues
             if over is not None and time.monotonic() >= over:
-                raise TimeoutError(f"run {self.id} has not finished yet: {(yield from self._why())['sentence']}")
+                message = f"run {self.id} has not finished yet: {(yield from self._why())['sentence']}"
+                advice = (yield from unserved.explain()) if unserved else ""
+                raise TimeoutError(f"{message}. {advice}" if advice else message)
+            if unserved:
+                yield from unserved.warn()
             if self._client.clock_stands and over is None:
                 why, status = (yield from self._why()), (yield from self._describe()).status
                 self._refuse_to_wait_for_time(why, status, is_first=longest == HINT_MS)

@@ -8,6 +8,7 @@ import sys
 import threading
 from pathlib import Path
 
+from ._client.unserved_queues import UnservedQueues
 from ._definition.registry import Tasks
 from ._embedded.location import Place, Url
 from ._transport.client import Client
@@ -182,6 +183,8 @@ class TestApp(App):
             worker._update()
         with self.client.executing_due_runs() if isinstance(self.client, InlineClient) else contextlib.nullcontext():
             self._move_clock(to)
+        if self.client.unserved_queues:
+            self.client.perform(self.client.unserved_queues.warn())
 
     def _move_clock(self, to: int) -> None:
         self.client.call("advance_clock", waiting_ms=ADVANCE_MS, to=to, has_wait_ms=True, wait_ms=HANDLER_MS)
@@ -220,6 +223,7 @@ class TestApp(App):
         place = start_server(opened, settings)
         client = InlineClient(place, lambda: self._move_clock(self._now_ms())) if self._is_inline else Client(place)
         client.clock_stands = True
+        client.unserved_queues = None if self._is_inline else UnservedQueues()
         client.keys = self.client.keys
         opened.callback(client.close)
         return client

@@ -277,6 +277,8 @@ class Worker:
         leases = self._leases
         place = self._asks_once.place
         features = register(request, leases.worker_id, leases.lease_ms, slots, self._tasks, self._all_queues(), place)
+        if unserved := self._dispatcher.client.unserved_queues:
+            unserved.note_worker(list(self._tasks), self._declared_queues())
         if self._dispatcher.keys.encrypts and "encryption" not in features:
             problem = "the server does not support encryption"
             raise FlowFabricError(problem, code="config", field="encryption_keys", advice=UPGRADE_ADVICE)

@@ -1,12 +1,13 @@
 """`queue=` and `queues=`, and their aliases `lane=` and `lanes=`."""
 
+import re
 import subprocess
 import sys
 from pathlib import Path
 from typing import Any
 
 import pytest
-from flowfabric import App, BadValue, Run, Task
+from flowfabric import App, BadValue, Run, Task, TestApp
 
 PROGRAM = """
 from flowfabric import App
@@ -88,3 +89,18 @@ def test_busy_queues_take_turns_among_idle_ones(tmp_path: Path) -> None:
         for run in runs:
             run.result(timeout=60)
     assert 4 <= sum(started[:10]) <= 6, started
+
+
+def test_a_test_app_explains_an_unserved_queue(flowfabric_app: TestApp, caplog: pytest.LogCaptureFixture) -> None:
+    app, remedy = flowfabric_app, "app.worker(queues=['imports'], threads=8)"
+    routed = app.task(greet).options(queue="imports")
+    app.remote("elsewhere").options(queue="remote").submit()
+    run = app.task(name="parent")(lambda task: task.run("child", routed.call())).submit()
+    app.advance()
+    app.advance()
+    assert caplog.text.count(remedy) == 1
+    with pytest.raises(TimeoutError, match=re.escape(remedy)):
+        run.result(timeout=0.01)
+    with app.worker(queues=["imports"], threads=8):
+        app.advance()
+        assert run.status == "completed"

@@ -5,7 +5,7 @@ import math
 import threading
 import time
 from collections.abc import Awaitable, Callable
-from typing import Any, NamedTuple, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, TypeVar
 
 from .._embedded.location import InUse, Place, Url
 from .._encryption.keyring import NO_KEYS
@@ -20,6 +20,9 @@ from .responses import Answer as Answer
 from .responses import answer_of, read_json
 from .responses import error_of as error_of
 from .responses import read_answer as read_answer
+
+if TYPE_CHECKING:
+    from .._client.unserved_queues import UnservedQueues
 
 T = TypeVar("T")
 
@@ -87,6 +90,7 @@ class Client:
     """Safe to use from any thread and event loop. A request may be sent twice, so it has to be idempotent."""
 
     is_inline = False  # sync tasks run on the thread of a test
+    unserved_queues: "UnservedQueues | None" = None  # of a TestApp that is not inline
 
     def __init__(self, place: Place, patience_s: float = 30.0, timeout_s: float = ANSWER_S) -> None:
         self.place = place
