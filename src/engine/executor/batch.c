@@ -7,6 +7,7 @@
 #include "engine/executor/claim_deferral.h"
 #include "engine/executor/claim_history.h"
 #include "engine/executor/event_loop.h"
+#include "engine/executor/process_drains.h"
 #include "engine/executor/purpose.h"
 #include "engine/impl.h"
 #include "op/claim/names.h"
@@ -162,12 +163,14 @@ static const struct request *broken_link(const struct call *call, const struct r
 static void learn_about_isolation(struct batch *b, struct call *call,
                                   const struct acquire_result *r) {
   int64_t soon = engine_now(b->engine) + DRAIN_CLAIM_WAIT_MS;
+  /* A worker that only yields to a sibling doesn't prolong the drain, whose queue may be paused. */
   if (r->is_draining || call->acquire.drain)
-    drains_update(b->engine, &call->acquire, r->is_draining);
+    drains_update(b->engine, &call->acquire, r->is_draining && r->awaits_idle_worker);
   /* The claim may have been woken for a run that another worker must now get. */
   b->effects.retry_all |= r->is_draining && !call->is_draining && call->look_id;
   call->is_draining = r->is_draining;
-  if (r->awaits_idle_worker && !call->blocking && call->deadline > soon) call->deadline = soon;
+  if ((r->awaits_idle_worker || r->is_draining) && !call->blocking && call->deadline > soon)
+    call->deadline = soon;
 }
 
 /* A worker may have been woken for a task that it hasn't registered, or for a run that needs another definition.
@@ -176,6 +179,9 @@ static void learn_from_claim(struct batch *b, struct call *call, const struct ac
   effects_add_declined(b, call, r->declined);
   if (r->awaits_idle_worker || call->acquire.drain || call->is_draining)
     learn_about_isolation(b, call, r);
+  if (r->invocations.count && r->invocations.items[0].alone_ms)
+    drains_watch_process(b->engine, call->acquire.worker_instance_id,
+                         (int64_t)r->invocations.items[0].alone_ms);
   if (!r->notes) return;
   claim_history_save(b->engine->claim_history, r->notes);
   b->effects.retry_all |= call->may_decline && text_present(r->only_tasks);

@@ -461,7 +461,8 @@ static enum ff_rc acquire_run(struct tx *tx, const void *args, const void *prep,
     TRY(trial_is_on(tx, chosen.items[0], &chosen.alone));
   r->more = chosen.cut;
   r->is_draining = chosen.isolation.is_draining;
-  r->awaits_idle_worker = r->is_draining || chosen.isolation.has_left_run;
+  r->awaits_idle_worker =
+      (r->is_draining && !chosen.isolation.yields_to_sibling) || chosen.isolation.has_left_run;
   r->declined = chosen.by_task.declined;
   if (chosen.worker) {
     r->notes = worker_walk_finish(chosen.worker);

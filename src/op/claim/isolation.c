@@ -61,10 +61,25 @@ static enum ff_rc count_leases(struct tx *tx, const struct worker *const *worker
   return FF_OK;
 }
 
+/* Includes the leases of each worker's siblings. */
+static enum ff_rc count_process_leases(struct tx *tx, const struct roster *roster,
+                                       const struct worker *const *workers, uint32_t count,
+                                       uint32_t *leases) {
+  const struct worker **all = ARENA_ARRAY(tx_arena(tx), const struct worker *, roster->count);
+  uint32_t *held = ARENA_ARRAY(tx_arena(tx), uint32_t, roster->count);
+  for (size_t i = 0; i < roster->count; i++) all[i] = roster->items[i].worker;
+  TRY(count_leases(tx, all, (uint32_t)roster->count, held));
+  for (size_t i = 0; i < roster->count; i++)
+    for (uint32_t j = 0; held[i] && j < count; j++)
+      if (workers_share_process(all[i], workers[j])) leases[j] += held[i];
+  return FF_OK;
+}
+
 /* While this claim was waiting, another claim of the worker may have returned runs. */
 static enum ff_rc check_idle(struct tx *tx, const struct isolation_claim *claim, bool *is_idle) {
   uint32_t leases = 0;
-  if (claim->args->apart) TRY(count_leases(tx, &claim->fleet->self, 1, &leases));
+  if (claim->args->apart)
+    TRY(count_process_leases(tx, &claim->fleet->roster, &claim->fleet->self, 1, &leases));
   *is_idle = claim->args->apart && !leases;
   return FF_OK;
 }
@@ -72,7 +87,8 @@ static enum ff_rc check_idle(struct tx *tx, const struct isolation_claim *claim,
 static bool is_reserved_for_another_run(struct tx *tx, const struct reserved_workers *all,
                                         const struct worker *w, const struct execution *x) {
   for (const struct reserved_worker *r = all->items; r < all->items + all->count; r++)
-    if (is_same_worker(r->worker, w) && tx_now(tx) < r->until && !uuid_equal(r->run->id, x->id))
+    if (workers_share_process(r->worker, w) && tx_now(tx) < r->until &&
+        !uuid_equal(r->run->id, x->id))
       return true;
   return false;
 }
@@ -111,11 +127,11 @@ static bool may_reserve_another(const struct worker_pool *pool) {
   return pool->reserved_count < (pool->reserved_count + pool->unreserved_count) / 2;
 }
 
-static enum ff_rc find_least_busy(struct tx *tx, const struct worker_pool *pool,
-                                  const struct worker **out) {
+static enum ff_rc find_least_busy(struct tx *tx, const struct roster *roster,
+                                  const struct worker_pool *pool, const struct worker **out) {
   uint32_t *leases = ARENA_ARRAY(tx_arena(tx), uint32_t, pool->unreserved_count);
   uint32_t best = 0;
-  TRY(count_leases(tx, pool->unreserved, pool->unreserved_count, leases));
+  TRY(count_process_leases(tx, roster, pool->unreserved, pool->unreserved_count, leases));
   for (uint32_t i = 1; i < pool->unreserved_count; i++)
     if (leases[i] < leases[best]) best = i;
   *out = pool->unreserved[best];
@@ -140,7 +156,7 @@ static enum ff_rc decide_for_busy_worker(struct tx *tx, struct isolation_claim *
   if (claim->drain_for) return FF_OK; /* a claim starts at most one drain */
   TRY(find_pool(tx, fleet, x, &pool));
   if (!may_reserve_another(&pool)) return FF_OK;
-  TRY(find_least_busy(tx, &pool, &claim->worker_to_drain));
+  TRY(find_least_busy(tx, &fleet->roster, &pool, &claim->worker_to_drain));
   claim->drain_for = x;
   if (is_same_worker(claim->worker_to_drain, fleet->self)) *verdict = ISOLATION_DRAIN;
   return FF_OK;
@@ -164,12 +180,17 @@ enum ff_rc isolation_decide(struct tx *tx, struct isolation_claim *claim, const 
 
 enum ff_rc isolation_check_drain(struct tx *tx, struct isolation_claim *claim) {
   TRY(load_fleet(tx, claim));
-  for (uint32_t i = 0; claim->fleet && !claim->args->apart && i < claim->fleet->reserved.count;
-       i++) {
+  bool self_drains = false, sibling_drains = false, sibling_isolates = false;
+  for (uint32_t i = 0; claim->fleet && i < claim->fleet->reserved.count; i++) {
     const struct reserved_worker *r = &claim->fleet->reserved.items[i];
-    claim->is_draining |=
-        !r->is_isolating && tx_now(tx) < r->until && is_same_worker(r->worker, claim->fleet->self);
+    if (tx_now(tx) >= r->until || !workers_share_process(r->worker, claim->fleet->self)) continue;
+    if (is_same_worker(r->worker, claim->fleet->self)) self_drains |= !r->is_isolating;
+    else if (r->is_isolating) sibling_isolates = true;
+    else sibling_drains = true;
   }
+  /* Two draining siblings must not wait for each other. */
+  claim->yields_to_sibling = sibling_isolates || (sibling_drains && !self_drains);
+  claim->is_draining = claim->yields_to_sibling || (self_drains && !claim->args->apart);
   return FF_OK;
 }
 

@@ -3,6 +3,8 @@
  *
  * The run stays queued until an idle worker claims it. Meanwhile the least busy worker drains, which means that it gets
  * no new runs. This applies only to the SDKs, because other workers may never report that they are idle.
+ *
+ * A crash ends a whole process, so the other workers in it, called siblings, must be idle too and get no new runs.
  */
 #ifndef OP_CLAIM_ISOLATION_H
 #define OP_CLAIM_ISOLATION_H
@@ -18,14 +20,15 @@ enum isolation_verdict {
 /* Shared by all walks of a claim. */
 struct isolation_claim {
   const struct acquire_args *args;
-  struct isolation_fleet *fleet;       /* loaded when it is first needed */
-  const struct execution *drain_for;   /* a drain to save, or NULL */
+  struct isolation_fleet *fleet;     /* loaded when it is first needed */
+  const struct execution *drain_for; /* a drain to save, or NULL */
   const struct worker *worker_to_drain;
-  const struct execution *overdue;     /* its drain has timed out, so it starts beside other runs */
+  const struct execution *overdue; /* its drain has timed out, so it starts beside other runs */
   bool has_left_run, is_draining;
+  bool yields_to_sibling; /* the reason for is_draining */
 };
 
-/* Sets is_draining if the worker is still busy, and its drain is still needed. */
+/* Sets is_draining if the worker is still busy, and its drain is still needed, or if a sibling is reserved. */
 enum ff_rc isolation_check_drain(struct tx *, struct isolation_claim *) MUST_USE;
 /* `has_runs`: the claim has already chosen other runs. */
 enum ff_rc isolation_decide(struct tx *, struct isolation_claim *, const struct execution *,

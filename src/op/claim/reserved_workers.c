@@ -88,3 +88,10 @@ bool worker_is_registered_for(const struct worker *w, const struct execution *x,
     if (text_equal(line_pair(line).key, x->execution_kind)) return true;
   return false;
 }
+
+/* Containers can have the same host name and pid, but `machine` includes the pid namespace. */
+bool workers_share_process(const struct worker *a, const struct worker *b) {
+  if (!a->pid || !a->host.len) return text_equal(a->worker_instance_id, b->worker_instance_id);
+  return a->pid == b->pid && text_equal(a->host, b->host) && text_equal(a->machine, b->machine) &&
+         text_equal(a->process_start, b->process_start);
+}

@@ -33,5 +33,7 @@ const struct reserved_worker *reserved_workers_find(const struct reserved_worker
                                                     const struct execution *run);
 /* Whether the worker has registered the run's task and queue. `queue` comes from run_queue. */
 bool worker_is_registered_for(const struct worker *, const struct execution *, struct ff_str queue);
+/* Also true for a worker and itself. */
+bool workers_share_process(const struct worker *, const struct worker *);
 
 #endif

@@ -26,19 +26,35 @@ static struct ff_str describe_own(struct tx *tx, const struct execution *x,
                       TEXT_ARG(text), TEXT_ARG(worker));
 }
 
+/* A worker in the process of `reserved` that could execute the run, or NULL. */
+static const struct worker *find_blocked_worker(const struct roster *roster,
+                                                const struct worker *reserved,
+                                                const struct execution *x, struct ff_str queue) {
+  if (worker_is_registered_for(reserved, x, queue)) return reserved;
+  for (size_t i = 0; i < roster->count; i++) {
+    const struct worker *w = roster->items[i].worker;
+    if (workers_share_process(w, reserved) && worker_is_registered_for(w, x, queue)) return w;
+  }
+  return NULL;
+}
+
 static enum ff_rc describe_blocker(struct tx *tx, const struct execution *x,
                                    const struct reserved_workers *all, struct ff_str *text) {
   struct ff_str queue;
+  struct roster roster = {0};
   TRY(run_queue(tx, x, &queue));
+  if (all->count) TRY(roster_load(tx, (struct ff_str){0}, &roster));
   for (const struct reserved_worker *r = all->items; r < all->items + all->count; r++) {
-    if (tx_now(tx) >= r->until || !worker_is_registered_for(r->worker, x, queue)) continue;
-    struct ff_str worker = describe_worker(tx, r->worker);
+    const struct worker *blocked = find_blocked_worker(&roster, r->worker, x, queue);
+    if (tx_now(tx) >= r->until || !blocked) continue;
+    struct ff_str worker = describe_worker(tx, blocked);
     struct ff_str run = access_sees_run(tx, r->run) ? execution_id_text(r->run, tx_arena(tx))
                                                     : TEXT_LIT("another run");
-    *text = arena_printf(
-        tx_arena(tx),
-        TEXT_FMT " takes no new runs, because it %s " TEXT_FMT " in isolation after a worker crash",
-        TEXT_ARG(worker), r->is_isolating ? "is running" : "is about to run", TEXT_ARG(run));
+    *text = arena_printf(tx_arena(tx),
+                         TEXT_FMT " takes no new runs, because %s %s " TEXT_FMT
+                                  " in isolation after a worker crash",
+                         TEXT_ARG(worker), blocked == r->worker ? "it" : "its process",
+                         r->is_isolating ? "is running" : "is about to run", TEXT_ARG(run));
     break;
   }
   return FF_OK;
