@@ -20,13 +20,17 @@ groups:
           summary: "{{ $labels.instance }} has not responded for 5 minutes."
           runbook: doc/reference/metrics.md#a-server-is-down
       # Unlike increase(), the offset also works with one scrape a minute. An outage is over once there were commits,
-      # but no errors, between two scrapes.
+      # but no errors, between two scrapes. The last part detects errors that keep returning, which is also how an outage
+      # looks if scrapes are minutes apart.
       - alert: FlowFabricStoreFails
         expr: >-
           sum by (instance, kind) (ff_store_errors_total - ff_store_errors_total offset 1m) > 0
           unless on (instance, kind) (
           irate(ff_store_errors_total{kind="transport"}[3m]) == 0
           and on (instance) irate(ff_store_call_seconds_count{op="apply"}[3m]) > 0)
+          or sum by (instance, kind) (
+          increase(ff_store_errors_total[5m]) > 0
+          and resets((ff_store_errors_total > bool ff_store_errors_total offset 1m)[16m:1m]) >= 3)
         for: 90s
         labels: {severity: critical}
         annotations:
@@ -63,7 +67,7 @@ groups:
           summary: "{{ $labels.instance }}: more than 1% of {{ $labels.operation }} calls fail with a server error."
           runbook: doc/reference/metrics.md#calls-fail-or-are-slow
       - alert: FlowFabricFull
-        expr: sum by (instance) (rate(ff_http_requests_total{status="429"}[3m])) > 0
+        expr: sum by (instance) (rate(ff_http_requests_total{status="429"}[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

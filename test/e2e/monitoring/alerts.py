@@ -138,6 +138,20 @@ def database_outages(incident: Incident) -> None:
         incident.phase(15 if minutes == 2 else 5, incident.complete_runs)
 
 
+def recurring_outages(incident: Incident) -> None:
+    """Each outage alone is too short to fire an alert."""
+    valkey = incident.start(Valkey(incident.work))
+    server = incident.serve(valkey.url)
+    incident.phase(2)
+    for firing in "", "", "StoreFails@a":
+        valkey.stop()
+        await_increase(server, "ff_store_errors_total")
+        valkey.start()
+        incident.await_recovery()
+        incident.phase(4, firing=firing)
+    incident.phase(2)
+
+
 def outage_without_traffic(incident: Incident) -> None:
     postgres = incident.start(Postgres(incident.work))
     server = incident.serve(postgres.url)
@@ -256,7 +270,8 @@ def too_many_streams(incident: Incident) -> None:
 
     assert open_stream() == 200
     incident.phase(12, open_stream, "Full@a")
-    incident.phase(4)
+    incident.phase(3, firing="Full@a")  # rejections that are minutes apart are one incident
+    incident.phase(3)
 
 
 def missing_worker(incident: Incident) -> None:
@@ -349,6 +364,7 @@ CASES = [
     corrupt_run_in_cancelled_flow,
     disabled_scanner,
     database_outages,
+    recurring_outages,
     outage_without_traffic,
     frozen_store,
     scrape_of_silent_store,
