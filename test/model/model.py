@@ -142,6 +142,7 @@ class Run:
     invocations: int = 0
     is_discarded: bool = False
     dismissal: str | None = None  # counts only after an unsuccessful ending
+    resumes_cancelled_children: bool = False  # its last retry was by ID, outside strict mode
     may_be_superseded: bool = False  # Exception: guides/unique-runs.md#holding-a-key
     is_paused: bool = False
     has_left_line: bool = False  # a pause or an edit may have changed its turn
@@ -502,7 +503,7 @@ class Model:
             return holder
         return None if "started" in (unique_until(run.request.action), unique_until(holder.request.action)) else holder
 
-    def retry(self, run: Run, fresh: bool = False) -> None:
+    def retry(self, run: Run, fresh: bool = False, is_bulk: bool = False) -> None:
         require(not self.rival(run), "one-holder", f"{run} was retried while {self.rival(run)} has its key")
         require(not run.awaits_handler(), "handler", f"{run} was retried before its handler finished")
         if run.needs_key():
@@ -516,13 +517,17 @@ class Model:
             run.news, run.unheard = [event for event in run.news if event is not run.unheard], None
             run.conversation.restart(is_fresh_retry=True)
         run.resumes_with_parent = False
+        run.resumes_cancelled_children = not is_bulk and not self.fleet.is_strict(run.task)
         for child in self.runs:
             if child.parent is run:
                 child.resumes_with_parent = child in run.saved.values() and child.outcome != "completed"
 
     def resume_child(self, child: Run) -> None:
-        """A child with its own dismissal is blocked, and fails its parent again."""
-        if child.resumes_with_parent and not child.dismissal:
+        """A child with its own dismissal is blocked, and fails its parent again, unless the retry overrides it."""
+        if not child.resumes_with_parent:
+            return
+        overrides = child.parent.resumes_cancelled_children and not self.fleet.is_strict(child.task)
+        if not child.dismissal or (child.dismissal == "cancelled" and overrides):
             self.retry(child)
             child.edited_label = child.parent.label
 
@@ -545,7 +550,7 @@ class Model:
         for run in sorted(runs, key=lambda run: (not run.needs_key(), unique_until(run.request.action) == "started")):
             if listing[run.id]["status"] not in FINISHED:
                 self.features.add("bulk_retry")
-                self.retry(run)
+                self.retry(run, is_bulk=True)
         for run in runs:
             has_reason = run.awaits_handler() or self.last_holder(run)
             require(not run.outcome or has_reason, "operator", f"a bulk retry skipped {run}")

@@ -380,14 +380,20 @@ static uint8_t mode_after_retry(const struct tx *tx, const struct retry_request 
 }
 
 /* A request that the parent passed on is dropped together with the parent's own. */
-static enum ff_rc reject_dismissed_child(struct tx *tx, const struct execution *x,
-                                         const struct retry_request *request, struct ff_error *e) {
+static enum ff_rc check_child_dismissal(struct tx *tx, const struct execution *x,
+                                        struct retry_plan *p, struct ff_error *e) {
   enum ff_dismissal reason;
   TRY(run_own_dismissal(tx, x, &reason));
-  bool is_revoked = reason == FF_dismissal_cancelled && !x->dismissal && request->revokes;
+  bool is_revoked = reason == FF_dismissal_cancelled && !x->dismissal && p->request.revokes;
   if (!reason || is_revoked) return FF_OK;
-  return error_set(e, FF_CODE_replay_not_allowed, "the child run was dismissed (%s)",
-                   ff_word(FF_WORD_dismissal, (int)reason));
+  const char *reason_name = ff_word(FF_WORD_dismissal, (int)reason);
+  bool is_bulk_or_strict = p->request.retries_cause;
+  if (reason != FF_dismissal_cancelled || is_bulk_or_strict)
+    return error_set(e, FF_CODE_replay_not_allowed, "the child run was dismissed (%s)",
+                     reason_name);
+  /* Programs for 0.4.0 rely on a retry by ID to resume such a child. */
+  warning_append_detail(tx_arena(tx), x, WARNING_dismissed_run, reason_name, &p->warnings);
+  return FF_OK;
 }
 
 static enum ff_rc check_options(const struct tx *tx, const struct ff_replay_execution_args *a,
@@ -424,7 +430,7 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   TRY(worst);
   p->request.retries_cause |= p->strict_level > 0;
   p->retry_mode = mode_after_retry(tx, &p->request);
-  if (is_retried && request->by_parent) TRY(reject_dismissed_child(tx, x, request, e));
+  if (is_retried && request->by_parent) TRY(check_child_dismissal(tx, x, p, e));
   if (is_retried) TRY(check_handler(tx, x, p, e));
   p->fates = arena_zalloc(tx_arena(tx), p->steps.count + 1);
   if (a->fresh) memset(p->fates, STEP_REPEATED, p->steps.count);

@@ -181,6 +181,30 @@ def a_parent_does_not_resume_a_dismissed_child(server: Server) -> None:
     assert dismissed(server, depot.run) == "manual"
 
 
+def a_retry_by_id_resumes_a_child_that_an_event_dismissed(server: Server) -> None:
+    for retry, parent_mode, child_mode in (
+        (attempt, {}, {}),
+        (attempt, STRICT, {}),
+        (attempt, {}, STRICT),
+        (bulk, {}, {}),
+    ):
+        shop, depot = Shop(server, **parent_mode), Shop(server, cancel_on=["withdrawn"], **child_mode)
+        ship = child("ship", depot, tags={"ff.subject": depot.name})
+        run = shop.begin(ship)
+        depot.resume(ERROR)
+        shop.do(raised("ship"))
+        server.operation("publish_event", name="withdrawn", subject=depot.name)
+        until(lambda: dismissed(server, depot.run))  # noqa: B023
+        assert retry(server, run) == "retry"
+        shop.resume(ship)
+        if retry is bulk or parent_mode or child_mode:
+            assert dismissed(server, depot.run) == "cancelled"
+        else:
+            resumed = get(server, depot.run)
+            assert resumed["status"] == "queued", resumed
+            assert [warning["code"] for warning in resumed["warnings"]] == ["dismissed_run"]
+
+
 def a_blocked_child_prevents_a_second_charge(server: Server) -> None:
     for mode in MODES:
         shop, depot = Shop(server, after_failure=True, **mode), Shop(server, after_failure=True)
@@ -302,6 +326,7 @@ CASES = [
     the_automatic_retry_of_a_superseded_run_warns,
     a_cancelled_parent_dismisses_its_children,
     a_parent_does_not_resume_a_dismissed_child,
+    a_retry_by_id_resumes_a_child_that_an_event_dismissed,
     a_blocked_child_prevents_a_second_charge,
     strict_mode_requires_declared_undos,
     a_handled_failure_stays_saved,
