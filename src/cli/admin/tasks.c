@@ -32,16 +32,38 @@ static const char *detail_of(const struct ff_registered_task *task, char out[64]
   return out;
 }
 
-static void add_row(struct cli_table *table, const struct ff_registered_task *task) {
+static bool has_name(struct ff_strs names, struct ff_str name) {
+  for (size_t i = 0; i < names.count; i++)
+    if (text_equal(names.items[i], name)) return true;
+  return false;
+}
+
+/* A worker registers all tasks of its app, even if it polls only some of their queues. */
+static bool is_unpolled(const struct ff_task_definition *task,
+                        const struct ff_list_workers_result *live) {
+  bool is_registered = false;
+  if (live->cursor.len) return false;
+  for (size_t i = 0; i < live->workers.count && i < live->details.count; i++) {
+    struct ff_strs tasks = live->details.items[i].tasks;
+    if (tasks.count && !has_name(tasks, task->name)) continue;
+    if (has_name(live->workers.items[i].lanes, task->lane_id)) return false;
+    is_registered |= tasks.count > 0;
+  }
+  return is_registered;
+}
+
+static void add_row(struct cli_table *table, const struct ff_registered_task *task,
+                    const struct ff_list_workers_result *live) {
+  bool lacks_worker = is_unpolled(&task->current, live);
   char name[272], queue[80], retries[16], workers[16], detail[64];
   snprintf(retries, sizeof retries, "%u", task->current.retries);
-  snprintf(workers, sizeof workers, "%u", count_workers(task));
+  snprintf(workers, sizeof workers, "%u", lacks_worker ? 0 : count_workers(task));
   const char *cells[] = {cli_line(task->current.name, name, sizeof name),
                          cli_line(task->current.lane_id, queue, sizeof queue),
                          state_of(task),
                          retries,
                          workers,
-                         detail_of(task, detail)};
+                         lacks_worker ? "no worker polls its queue" : detail_of(task, detail)};
   cli_table_add(table, cells);
 }
 
@@ -49,11 +71,16 @@ static int list_tasks(struct cli *cli, const char *name) {
   static const char *const headings[] = {"TASK", "QUEUE", "STATE", "RETRIES", "WORKERS", "DETAIL"};
   struct ff_list_tasks_args call = FF_ARGS(list_tasks);
   struct cli_pager pager = {cli, "list_tasks", "tasks", &call};
+  struct ff_list_workers_args workers = FF_ARGS(list_workers);
+  struct ff_list_workers_result live = {0};
   (void)name;
-  call.limit = 1000;
+  call.limit = workers.limit = 1000;
+  /* A token may be allowed to list tasks but not workers. */
+  bool has_workers = ff_list_workers(cli->engine, &workers, &live, NULL) == FF_OK;
   cli_listing_begin(&pager, headings, CLI_COUNT(headings));
   for (const struct ff_registered_task *item; (item = cli_listing_next(&pager));)
-    add_row(&pager.table, item);
+    add_row(&pager.table, item, &live);
+  if (has_workers) ff_clear(&live);
   return cli_listing_end(&pager, "registered tasks");
 }
 

@@ -92,6 +92,10 @@ def command_line(server: Server) -> None:
         assert (missing.returncode, "no worker has registered" in missing.stderr) == (3, True), missing
     assert server.ff("tasks", "pause").returncode == 2
 
+    register(server, "web", [nightly], lanes=["other"])
+    (row,) = [line for line in server.ff("tasks").stdout.splitlines() if line.startswith("nightly ")]
+    assert row.split(maxsplit=5)[4:] == ["0", "no worker polls its queue"], row
+
     register(server, "web", [])
     assert "no running worker defines: 1, for example nightly" in server.ff("doctor").stdout
 
