@@ -317,8 +317,11 @@ static enum ff_rc why_behind_others(struct inquiry *q) {
   TRY(list_capabilities(q, &who));
   TRY(queue_undefined(q->tx, x, &unknown));
   TRY(run_queue(q->tx, x, &queue));
-  SAY(q, behind_others, 0, "waiting for its turn and for a worker in queue %.*s%.*s%s%.*s%s",
-      TEXT(queue), TEXT(who), unknown.len ? "; limit " : "", TEXT(unknown),
+  struct ff_str task = TEXT_LIT("");
+  if (x->execution_kind.len)
+    task = arena_printf(tx_arena(q->tx), " that serves task \"%.*s\"", TEXT(x->execution_kind));
+  SAY(q, behind_others, 0, "waiting for its turn and for a worker in queue %.*s%.*s%.*s%s%.*s%s",
+      TEXT(queue), TEXT(task), TEXT(who), unknown.len ? "; limit " : "", TEXT(unknown),
       unknown.len ? " is not defined and has no effect" : "");
   return mention_unfair_wait(q->tx, x, &q->r->sentence);
 }
