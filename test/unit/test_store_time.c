@@ -320,6 +320,21 @@ static void an_opened_store_knows_what_came_before(void **state) {
   engine_close(e);
 }
 
+static void assert_nothing_is_overdue(struct engine *e) {
+  struct ff_doctor_args args = FF_ARGS(doctor);
+  struct ff_doctor_result result;
+  struct ff_error error;
+  assert_int_equal(engine_call(e, OP_doctor, &args, &result, &error), FF_OK);
+  int passed = 0;
+  for (size_t i = 0; i < result.checks.count; i++) {
+    const struct ff_check *check = &result.checks.items[i];
+    if (text_equal_c(check->name, "leases") || text_equal_c(check->name, "stuck"))
+      passed += check->status == FF_check_status_ok;
+  }
+  ff_clear(&result);
+  assert_int_equal(passed, 2);
+}
+
 /* Leases last 24 hours here, so a standstill of 4 hours protects a lease for 8 more. */
 static void a_short_standstill_does_not_end_the_grace_of_a_long_one(void **state) {
   struct engine *e = open_engine();
@@ -333,6 +348,7 @@ static void a_short_standstill_does_not_end_the_grace_of_a_long_one(void **state
   pass(3 * HOUR + 1);
   store_time_held_up(t, world.boot - 3 * HOUR - 1, world.boot);
   settle(e);
+  assert_nothing_is_overdue(e);
   fail_task(e, &handle); /* needs the lease */
   engine_close(e);
 }

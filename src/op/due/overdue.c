@@ -29,12 +29,14 @@ static enum ff_rc overdue_run(struct tx *tx, const void *args, const void *prep,
   r->now = tx_now(tx);
   int64_t until = r->now - a->late_ms;
   TRY(due_open(tx, DUE_ALL, &(struct execution){0}, false, a->limit, &due));
-  while (r->due < a->limit) {
+  for (uint32_t seen = 0; seen < a->limit; seen++) {
     const struct execution *x = NULL;
     TRY(due_next(&due, &x));
     if (!x || x->next_due_at > until) break;
-    count(&r->due, &r->first_due, x);
     bool lost = x->ownership_state == FF_ownership_state_leased && x->lease_expires_at <= until;
+    if (lost && !lease_is_over(tx, x))
+      continue; /* its worker has time to reconnect after an outage */
+    count(&r->due, &r->first_due, x);
     if (lost) count(&r->leases, &r->first_lease, x);
   }
   TRY(tx_scan_open(tx, INDEX_execution_lease_lost, &(struct execution){0}, false, a->limit,
