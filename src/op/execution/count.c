@@ -61,10 +61,6 @@ void execution_count(struct tx *tx, const struct execution *before, const struct
     else if (after->lease_reclaim_count > before->lease_reclaim_count) count_lost_worker(tx, after);
     return;
   }
-  /* A run that times out in its queue or in a backoff ends no attempt, but alerts must see it. */
-  if (after->terminal_outcome == FF_terminal_outcome_expired &&
-      before->lifecycle_phase != FF_lifecycle_phase_terminal && !attempt_is_open(before))
-    add(tx, METRIC_work_outcome, work_of(tx, after), METRIC_end_timeout, 1);
   if (!attempt_is_open(before) || attempt_is_open(after)) return;
   if (after->attempt_lifecycle == FF_attempt_lifecycle_interrupted_reclaimed)
     count_lost_worker(tx, after);

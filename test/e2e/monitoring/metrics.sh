@@ -42,11 +42,6 @@ grep '^ff_operation_errors_total{operation="complete",code="[a-z_]*",status="4..
 hasnt log error # a wait is not logged as an error either
 for gauge in size free capacity; do grep -q "^ff_store_${gauge}_bytes [1-9]" told || fail "no $gauge of the store"; done
 
-# ---- a run that expires in its queue ----
-expect 6 submit stale --queue mail --expires 1ms --wait
-curl -sS "$url/metrics" >told || fail 'no metrics'
-told 'ff_work_outcome_total{namespace="",kind="stale",lane="mail",outcome="timeout"}' 1
-
 # ---- the metrics that packaging/ uses ----
 for file in grafana-dashboard.json alerts.yaml; do
   # Only Valkey reports its peak, and only a sharded store has shards.
