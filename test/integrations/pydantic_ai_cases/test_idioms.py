@@ -55,6 +55,17 @@ def test_saved_deps_survive_an_approval(answer, effects):
     assert (outcome.error, outcome.effects) == (None, effects)
 
 
+def test_a_handoff_from_an_output_function_shares_deps():
+    async def hand_off(ctx: RunContext[Customer]) -> str:
+        return (await durable(find, refund, save_deps=True, name="billing").run("Hi", deps=ctx.deps)).output
+
+    async def converse(task):
+        return (await durable(save_deps=True).run("Hi", deps=Customer(), output_type=hand_off)).output
+
+    outcome = run_three_ways(converse)
+    assert (outcome.error, outcome.effects) == (None, ["find", "refund 7"])
+
+
 @pytest.mark.parametrize("save_deps", [None, False])
 def test_a_lost_change_to_deps_fails_a_strict_app(save_deps):
     async def converse(task):

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 from collections.abc import AsyncIterable, AsyncIterator, Mapping
+from contextvars import ContextVar
 from typing import Any
 
 from pydantic_ai import (
@@ -28,11 +29,13 @@ from pydantic_ai.agent import EventStreamHandler
 from pydantic_ai.capabilities import (
     ValidatedToolArgs,
     WrapModelRequestHandler,
+    WrapOutputProcessHandler,
     WrapRunHandler,
     WrapToolExecuteHandler,
 )
 from pydantic_ai.durable_exec import JSON_CODEC, BaseDurabilityCapability, DurabilityEngineSpec, replay_scope
 from pydantic_ai.models import Model, ModelRequestContext
+from pydantic_ai.output import OutputContext
 from pydantic_ai.tools import AgentDepsT
 
 from .. import Duration, milliseconds
@@ -52,6 +55,9 @@ from .step_keys import calling_tool, keys_of
 ENGINE_TRAITS: dict[str, Any] = (
     {"_suspends_by_ending_run": True} if hasattr(DurabilityEngineSpec, "_suspends_by_ending_run") else {}
 )
+
+# Separate from `calling_tool`, which is a part of the stored step keys.
+calling_output: ContextVar[str] = ContextVar("flowfabric.calling_output", default="")
 
 
 class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
@@ -130,7 +136,7 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         tool_order = (
             Agent.parallel_tool_call_execution_mode("sequential") if is_sequential else contextlib.nullcontext()
         )
-        conversation = contextlib.closing(Conversation(ctx.deps, calling_tool.get()))
+        conversation = contextlib.closing(Conversation(ctx.deps, calling_tool.get() + calling_output.get()))
         try:
             with conversation, tool_order, replay_scope():  # keeps saved steps out of Pydantic AI's traces and metrics
                 return await super().wrap_run(ctx, handler=handler)
@@ -167,6 +173,21 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
             return await super().wrap_tool_execute(ctx, call=call, tool_def=tool_def, args=args, handler=handler)
         finally:
             calling_tool.reset(token)
+
+    async def wrap_output_process(
+        self,
+        ctx: RunContext[AgentDepsT],
+        *,
+        output_context: OutputContext,
+        output: Any,
+        handler: WrapOutputProcessHandler,
+    ) -> Any:
+        """An agent waits for its output function, so a handoff from there is not a concurrent conversation."""
+        token = calling_output.set(f"{calling_output.get()}output/")
+        try:
+            return await super().wrap_output_process(ctx, output_context=output_context, output=output, handler=handler)
+        finally:
+            calling_output.reset(token)
 
     async def handle_deferred_tool_calls(
         self, ctx: RunContext[AgentDepsT], *, requests: DeferredToolRequests
