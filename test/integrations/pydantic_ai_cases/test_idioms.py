@@ -60,7 +60,8 @@ def test_a_handoff_from_an_output_function_shares_deps():
         return (await durable(find, refund, save_deps=True, name="billing").run("Hi", deps=ctx.deps)).output
 
     async def converse(task):
-        return (await durable(save_deps=True).run("Hi", deps=Customer(), output_type=hand_off)).output
+        agent = durable(save_deps=True, save_output=False)
+        return (await agent.run("Hi", deps=Customer(), output_type=hand_off)).output
 
     outcome = run_three_ways(converse)
     assert (outcome.error, outcome.effects) == (None, ["find", "refund 7"])

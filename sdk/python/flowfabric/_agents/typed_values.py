@@ -46,6 +46,7 @@ class LibraryTypes:
     """A subclass adds a library's types to the format."""
 
     loaders: Mapping[str, Callable[[Any], Any]] = {}
+    keeps_defaults_unset = False  # whether a model's `model_fields_set` is restored exactly
 
     def save(self, value: object) -> tuple[str, Any] | None:
         """Returns the name of a loader and its argument, or None if the value cannot be saved."""
@@ -112,7 +113,10 @@ def encode(
             return {TAG: class_path(kind), "value": visit(item.value)}
         if is_record(kind):
             library.visit(item)
-            return {TAG: class_path(kind), "value": visit(saved_fields(item))}
+            record = {TAG: class_path(kind), "value": visit(saved_fields(item))}
+            if library.keeps_defaults_unset and is_model(kind):
+                record["fields_set"] = sorted(item.model_fields_set)
+            return record
         if saved := library.save(item):
             return {TAG: saved[0], "value": visit(saved[1])}
         raise BadValue(where, f"a value of type {kind.__name__} cannot be saved", ADVICE)
@@ -144,6 +148,8 @@ def decode(saved: Any, resolve: Callable[[list[Any]], Any] | None = None, librar
     if issubclass(kind, enum.Enum):
         return kind(value)
     library.visit(record := rebuild_record(kind, value))
+    if "fields_set" in saved and is_model(kind):
+        record.model_fields_set.intersection_update(saved["fields_set"])
     return record
 
 

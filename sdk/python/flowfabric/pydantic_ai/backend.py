@@ -1,7 +1,7 @@
 """Runs each of Pydantic AI's durable operations as a step, and charges the tokens that it used."""
 
 import contextlib
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, Literal, cast
@@ -63,6 +63,36 @@ class StepBackend(DurableOperationBackend[StepOptions]):
     def execution_attempt(self) -> int:
         return current_step().attempt + 1
 
+    async def run_step(
+        self, name: str, key: str, options: StepOptions, deps: object, function: Callable[[], Awaitable[dict[str, Any]]]
+    ) -> dict[str, Any]:
+        """Saves or reports the step's changes to `deps`, and raises Pydantic AI's errors with their class."""
+        changes = ContextChanges(deps)
+        was_executed = False
+
+        async def execute() -> Any:
+            nonlocal was_executed
+            was_executed = True
+            if self.saves_deps:
+                return await changes.record(function)
+            watched = deps if self.saves_deps is None else None
+            return await report_changes(watched, name, function)
+
+        try:
+            saved: dict[str, Any] = await async_task().options(key=step_key(key), **options).step(name, execute)
+        except StepFailed as failure:
+            record_durable_unit(executed=was_executed)
+            details = failure.details.get("pydantic_ai_error") if isinstance(failure.details, dict) else None
+            if error := details and decode_error(details):
+                # Another attempt of the task would only read the same saved failure.
+                raise annotate_failure(error, retryable=False) from failure.__cause__
+            raise
+        record_durable_unit(executed=was_executed)
+        changes.restore(saved)
+        if not was_executed and self.saves_deps is not False:
+            report_lost_change(saved, name)
+        return saved
+
 
 class BoundStep:
     def __init__(self, backend: StepBackend, operation: DurableOperation[Any, Any, Any]) -> None:
@@ -85,32 +115,9 @@ class BoundStep:
         ctx = context_of(params)
         can_change_deps = backend.has_event_handler or operation.config_role != "model"
         deps = ctx.deps if ctx and can_change_deps else None
-        changes = ContextChanges(deps)
-        was_executed = False
-
-        async def execute() -> Any:
-            nonlocal was_executed
-            was_executed = True
-            if backend.saves_deps:
-                return await changes.record(lambda: execute_operation(operation, params))
-            watched = deps if backend.saves_deps is None else None
-            return await report_changes(watched, name, lambda: execute_operation(operation, params))
-
-        try:
-            saved = await task.options(key=step_key(key), **options).step(name, execute)
-        except StepFailed as failure:
-            record_durable_unit(executed=was_executed)
-            details = failure.details.get("pydantic_ai_error") if isinstance(failure.details, dict) else None
-            if error := details and decode_error(details):
-                # Another attempt of the task would only read the same saved failure.
-                raise annotate_failure(error, retryable=False) from failure.__cause__
-            raise
-        record_durable_unit(executed=was_executed)
+        saved = await backend.run_step(name, key, options, deps, lambda: execute_operation(operation, params))
         if isinstance(operation.operation_id, ModelRequestId) and ctx:
             keys_of(task).last_model_steps[ctx.run_id] = name, step_key(key)
-        changes.restore(saved)
-        if not was_executed and backend.saves_deps is not False:
-            report_lost_change(saved, name)
         add_saved_usage(params, saved)
         if tokens := saved.get("tokens"):
             await task.options(key=charge_key(name, key)).charge("tokens", tokens)

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import functools
 from collections.abc import AsyncIterable, AsyncIterator, Mapping
 from contextvars import ContextVar
 from typing import Any
@@ -47,6 +48,7 @@ from .._agents.steps import DEFAULT_MODEL_RETRIES, StepOptions, async_task, chec
 from .._agents.stream import emit_text
 from ..failure_annotations import blame_saved_result
 from .backend import StepBackend, step_tokens
+from .output_step import fail_output_step, may_call_function, run_output_step, running_output_step
 from .past_calls import PastCall
 from .step_keys import calling_tool, keys_of
 
@@ -72,6 +74,9 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         approval_timeout: How long to wait for an approval before the tool call is denied. Defaults to no limit.
         save_deps: If `True`, a tool's changes to `deps` are saved with its step. By default, they fail the run in
             a strict app, and cause a warning otherwise.
+        save_output: Whether the output function and the validators of a final output run as one step, with
+            `tool_options`. By default, they do in a strict app if the output has a function. Use `False` if a function
+            waits, uses steps or runs another durable agent.
         models: Other model instances that the agent may use, by an ID of your choice.
         event_stream_handler: Receives the agent's events inside steps, so it isn't called again for saved steps.
         name: The prefix of the step names. Defaults to the agent's name.
@@ -97,6 +102,7 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         approvals: bool = True,
         approval_timeout: Duration | None = None,
         save_deps: bool | None = None,
+        save_output: bool | None = None,
         models: Mapping[str, Model] | None = None,
         event_stream_handler: EventStreamHandler[AgentDepsT] | None = None,
         name: str | None = None,
@@ -111,6 +117,7 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
             milliseconds(approval_timeout, "approval_timeout")
         self._approval_timeout = approval_timeout
         self._saves_deps = save_deps
+        self._saves_output = save_output
         self._user_event_handler = event_stream_handler
 
     @property
@@ -127,6 +134,8 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         return StepBackend(self.name, self._model_options, self._tool_options, has_event_handler, self._saves_deps)
 
     async def wrap_run(self, ctx: RunContext[AgentDepsT], *, handler: WrapRunHandler) -> AgentRunResult[Any]:
+        if running_output_step.get():  # a crash would repeat all of this agent's tool calls
+            raise fail_output_step(f"hand off to the durable agent {self.name!r}")
         if not self.in_durable_context:
             return await super().wrap_run(ctx, handler=handler)
         keys = keys_of(async_task())
@@ -182,12 +191,22 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         output: Any,
         handler: WrapOutputProcessHandler,
     ) -> Any:
-        """An agent waits for its output function, so a handoff from there is not a concurrent conversation."""
+        process = functools.partial(
+            super().wrap_output_process, ctx, output_context=output_context, output=output, handler=handler
+        )
+        if self.in_durable_context and not ctx.partial_output and self._is_output_saved(output_context, output):
+            return await run_output_step(self.get_durable_operation_backend(), ctx, process)
+        # An agent waits for its output function, so a handoff from there is not a concurrent conversation.
         token = calling_output.set(f"{calling_output.get()}output/")
         try:
-            return await super().wrap_output_process(ctx, output_context=output_context, output=output, handler=handler)
+            return await process()
         finally:
             calling_output.reset(token)
+
+    def _is_output_saved(self, context: OutputContext, output: object) -> bool:
+        if self._saves_output is not None:
+            return self._saves_output
+        return bool(async_task()._calls.session.definition.strict) and may_call_function(context, output)
 
     async def handle_deferred_tool_calls(
         self, ctx: RunContext[AgentDepsT], *, requests: DeferredToolRequests
