@@ -125,6 +125,21 @@ func TestBulkSubmissionsThatShareOptionsKeepTheirOwnInput(t *testing.T) {
 	}
 }
 
+func TestSubmissionIsNotResentAfterItsContextEnds(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	client := openThrough(t, func(req *http.Request, send transport) (*http.Response, error) {
+		if ctx.Err() != nil {
+			return send(req)
+		}
+		cancel()
+		return respond(http.StatusServiceUnavailable, "")
+	})
+	options := &ff.SubmitOptions{Key: "k"}
+	matches(t, errorOf(echo.Submit(ctx, client, 1, options)), context.Canceled, "")
+	equal(t, must(echo.Submit(t.Context(), client, 2, options)).Existed(), false)
+}
+
 func TestLostResponsesRepeatNothing(t *testing.T) {
 	var seen sync.Map
 	var streams atomic.Int64

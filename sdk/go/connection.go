@@ -28,7 +28,10 @@ const (
 	largeBodyBytes        = 64 << 10
 )
 
-var errSilent = errors.New("the request timed out")
+var (
+	errSilent    = errors.New("the request timed out")
+	errAbandoned = errors.New("no caller is waiting for the request")
+)
 
 // A progressReader keeps a slow transfer from being taken for an unresponsive server.
 type progressReader struct {
@@ -49,7 +52,8 @@ type request struct {
 	persist    bool          // repeat it for as long as it takes
 	hasResults bool          // giving up would lose results, so do that only if the body is invalid
 
-	avoidsShards bool // return a shardFailure instead of repeating the request
+	avoidsShards bool        // return a shardFailure instead of repeating the request
+	isAbandoned  func() bool // prevents further attempts, without interrupting the current attempt
 }
 
 // A bodyReader consumes a response as it arrives. It calls keepAlive whenever it has made progress.
@@ -102,6 +106,8 @@ func (c *Client) call(ctx context.Context, req request, response any) error {
 			return fmt.Errorf("flowfabric: %w while the server was unreachable: %v", ctx.Err(), cause)
 		case ctx.Err() != nil:
 			return ctx.Err()
+		case req.isAbandoned != nil && req.isAbandoned():
+			return errAbandoned
 		}
 		silence := patience
 		if failures > 0 && !req.persist {

@@ -297,11 +297,16 @@ func (c *Client) submitBatch(batch []*submission, isPostponed bool) {
 	}
 	response := submitResponse{size: len(batch)}
 	body := slices.Concat([]byte(`{"runs":`), jsonArray(bodies), []byte("}"))
+	isAbandoned := func() bool {
+		return !slices.ContainsFunc(batch, func(s *submission) bool { return s.ctx.Err() == nil })
+	}
 	began := time.Now()
-	err := c.call(c.open, request{path: "/v1/runs/batch", body: body, avoidsShards: !isPostponed}, &response)
+	err := c.call(c.open, request{path: "/v1/runs/batch", body: body, avoidsShards: !isPostponed, isAbandoned: isAbandoned}, &response)
 	var rejection *Error
 	var failure *shardFailure
 	switch {
+	case errors.Is(err, errAbandoned):
+		return
 	case errors.As(err, &failure):
 		c.submitBatch(c.avoidFailedShard(batch, failure, time.Since(began)), false)
 		return

@@ -107,3 +107,18 @@ test("submit takes a signal and a date, and a run reports its input and typed er
   await assert.rejects(run.reject("ship"), AlreadyAnswered);
   await assert.rejects(app.run("unknown").describe(), RunNotFound);
 });
+
+test("an aborted submission is not resent", async () => {
+  const controller = new AbortController();
+  let attempts = 0;
+  const fetch = () => {
+    controller.abort();
+    return Promise.resolve(
+      Response.json({ runs: [{ id: "run", status: "queued" }] }, { status: ++attempts === 1 ? 503 : 200 }),
+    );
+  };
+  const job = new Client(URL, { fetch }).remote<null, null>("job");
+  await assert.rejects(job.submit(null, { signal: controller.signal }), { name: "AbortError" });
+  await job.submit(null);
+  assert.equal(attempts, 2);
+});

@@ -35,6 +35,8 @@ export interface Request {
   patienceMs?: number;
   /** Return an error that names a shard as a `BatchReply`, instead of repeating the request. */
   avoidsShards?: boolean;
+  /** Prevents further attempts, without interrupting the current attempt. */
+  isAbandoned?: () => boolean;
   /** Wraps each attempt, to limit the number of connections. */
   turn?: Turn;
 }
@@ -157,6 +159,7 @@ export class Connection {
       }
       if (request.persist && failures === FAILURES_BEFORE_WARNING) this.hooks.warn(`${problem}. Retrying.`);
       await pause(Math.min(delayMs, Math.max(0, (request.giveUpAt ?? Infinity) - Date.now())), request.signal);
+      if (request.isAbandoned?.()) throw new Error(problem);
       const patienceMs = beganAt && Math.max(deadline - Date.now(), LAST_ATTEMPT_MS);
       request = { ...request, isRetry: true, patienceMs };
     }
@@ -194,7 +197,12 @@ export class Connection {
     if (batch.length === 0) return;
     try {
       const body = `{"runs":[${batch.map(({ body }) => body).join()}]}`;
-      const reply = await this.call<BatchReply>({ path: "/v1/runs/batch", body, avoidsShards: Boolean(postpone) });
+      const reply = await this.call<BatchReply>({
+        path: "/v1/runs/batch",
+        body,
+        avoidsShards: Boolean(postpone),
+        isAbandoned: () => batch.every(({ signal }) => signal?.aborted),
+      });
       const again: Submission[] = [];
       batch.forEach((submission, at) => {
         const run = reply.runs?.[at] ?? { error: reply };
