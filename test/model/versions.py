@@ -56,7 +56,10 @@ class Fleet:
         return bool(VERSIONS[self.version_of(task)].strict)
 
     def serves(self, task: str, names_queue: bool) -> bool:
-        versions = [number for number, only_default in self.workers.items() if not (only_default and names_queue)]
+        if not any(VERSIONS[number].defines(task) for number in self.workers):
+            return False
+        skips_default = names_queue or (self.is_strict(task) and task != HANDLER)
+        versions = [number for number, only_default in self.workers.items() if not (only_default and skips_default)]
         return any(VERSIONS[number].defines(task) for number in versions)
 
     def subscribers(self, event: str, now: int) -> list[str]:
