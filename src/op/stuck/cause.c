@@ -49,29 +49,20 @@ static const struct stuck_cause overdue = {
 
 /* ---- workers ---- */
 
-/* Whether a worker that doesn't poll the task's queue gets the runs that name no queue. It does if
- * its own definition has another queue, or if it polls `default` (TK-4). */
-static bool may_serve_from_other_queue(const struct roster_entry *entry,
-                                       const struct registered_task *task) {
-  if (!task || task_is_failure_handler(task->name)) return true;
-  if (!text_equal(roster_entry_definition(entry, task->name), task->definition)) return true;
-  return !task->strict_level && worker_serves(entry->worker, TEXT_LIT("default"));
-}
-
-static bool serves_run(const struct roster_entry *entry, const struct registered_task *task,
-                       const struct execution *x, struct ff_str queue) {
+static bool serves_run(const struct roster_entry *entry, const struct execution *x,
+                       struct ff_str queue) {
   bool polls = worker_serves(entry->worker, queue);
   if (!entry->tasks.count) return polls;
-  if (!roster_entry_definition(entry, x->execution_kind).len) return false;
-  return polls ||
-         (text_equal_c(execution_queue(x), "default") && may_serve_from_other_queue(entry, task));
+  /* Workers claim a run by its task if it was submitted without a queue. */
+  return (polls || text_equal_c(execution_queue(x), "default")) &&
+         roster_entry_definition(entry, x->execution_kind).len;
 }
 
 static bool has_taker_in_queue(const struct roster *workers, const struct registered_task *task,
                                const struct execution *x, struct ff_str queue) {
   for (size_t i = 0; i < workers->count; i++) {
     struct roster_entry *entry = &workers->items[i];
-    if (serves_run(entry, task, x, queue) && hold_has_taker(&(struct roster){entry, 1}, task, x))
+    if (serves_run(entry, x, queue) && hold_has_taker(&(struct roster){entry, 1}, task, x))
       return true;
   }
   return false;
@@ -112,13 +103,10 @@ static enum ff_rc check_workers(const struct stuck_sample *s, const struct execu
                                 struct ff_str queue, const struct stuck_cause **cause) {
   struct ff_str required = x->required_capabilities;
   bool is_polled = false, is_served = false, progresses = false;
-  const struct registered_task *task = NULL;
-  TRY(task_find(s->tx, x->execution_kind, &task));
   for (size_t i = 0; i < s->workers.count && !progresses; i++) {
     const struct roster_entry *entry = &s->workers.items[i];
     is_polled |= worker_serves(entry->worker, queue);
-    if (!serves_run(entry, task, x, queue) ||
-        !capabilities_cover(entry->worker->capabilities, required))
+    if (!serves_run(entry, x, queue) || !capabilities_cover(entry->worker->capabilities, required))
       continue;
     is_served = true;
     progresses = has_recent_start(s, entry->worker);
