@@ -179,13 +179,17 @@ enum ff_rc renew_worker_finish(struct engine *e, struct call *call, void *view, 
 
 /* ---- retire_worker ---- */
 
-static void request_reclaim(struct engine *e, struct call *call, const struct execution *x) {
+static void request_revoke(struct engine *e, struct call *call, const struct execution *x) {
   struct ff_revoke_lease_args *revoke = ARENA_NEW(&call->arena, struct ff_revoke_lease_args);
-  struct ff_auto_reclaim_args *reclaim = ARENA_NEW(&call->arena, struct ff_auto_reclaim_args);
-  revoke->execution_id = reclaim->execution_id = execution_id_text(x, &call->arena);
+  revoke->execution_id = execution_id_text(x, &call->arena);
   revoke->worker_instance_id = x->worker_instance_id;
   revoke->reason = TEXT_LIT("worker process exited");
   call_request(e, call, OP_revoke_lease, revoke);
+}
+
+static void request_reclaim(struct engine *e, struct call *call, const struct execution *x) {
+  struct ff_auto_reclaim_args *reclaim = ARENA_NEW(&call->arena, struct ff_auto_reclaim_args);
+  reclaim->execution_id = execution_id_text(x, &call->arena);
   call_request(e, call, OP_auto_reclaim, reclaim);
 }
 
@@ -237,12 +241,27 @@ static enum ff_rc record_running(struct engine *e, struct ff_running_steps runni
   return run_on_leases(e, &call, &revoked, error);
 }
 
+static enum ff_rc revoke_page(struct engine *e, const struct ff_retire_worker_args *a,
+                              const struct list_worker_leases_result *page, uint32_t *revoked,
+                              struct ff_error *error) {
+  struct call call = {.op = OP_run_scanner};
+  arena_init(&call.arena);
+  call_reserve(&call, page->count);
+  for (uint32_t i = 0; i < page->count; i++)
+    if (is_to_blame(e, a, page->items[i])) request_revoke(e, &call, page->items[i]);
+  return run_on_leases(e, &call, revoked, error);
+}
+
 static enum ff_rc reclaim_page(struct engine *e, const struct ff_retire_worker_args *a,
                                const struct list_worker_leases_result *page, uint32_t *reclaimed,
                                struct ff_error *error) {
   struct call call = {.op = OP_run_scanner};
+  TRY(revoke_page(e, a, page, reclaimed, error));
+  /* A claim that was still executing has now begun to wait. If it took one of these runs, the
+   * crash could count twice. */
+  claims_end_of_worker(e, a->worker_instance_id);
   arena_init(&call.arena);
-  call_reserve(&call, 2 * page->count);
+  call_reserve(&call, page->count);
   for (uint32_t i = 0; i < page->count; i++) {
     if (is_to_blame(e, a, page->items[i])) request_reclaim(e, &call, page->items[i]);
     else request_release(e, &call, page->items[i]);
