@@ -292,7 +292,8 @@ class Player:
             return
         request = Request(history.Submit(), next(self.labels), action.program)
         options = {name: value for name in ("subject", "key") if (value := getattr(action, name))}
-        value = input_of(request) | ({"new_field": request.label} if action.new_field else {})
+        has_new_field = action.new_field and not self.model.fleet.workers.get(2)  # see ToggleWorker below
+        value = input_of(request) | ({"new_field": request.label} if has_new_field else {})
         event_id = plain_ids(self.routes[action.route].publish(self.prefix + action.name, value, options))
         self.model.publish(event_id, action, request.label)
         self.undelivered.append(event_id)
@@ -414,13 +415,16 @@ class Player:
 
     @perform.register
     def _(self, action: history.ToggleWorker) -> None:
+        # The model doesn't predict a run that version 1 leaves to a strict worker which doesn't poll the run's queue.
+        may_get_new_field = action.version == 2 and any(run.task == "mail" for run in self.model.unfinished())
+        only_default = action.only_default and not may_get_new_field
         if worker := self.workers.pop(action.version, None):
             worker.__exit__()
         else:
-            queues = ["default"] if action.only_default else [self.prefix + one.queue for one in VERSIONS.values()]
+            queues = ["default"] if only_default else [self.prefix + one.queue for one in VERSIONS.values()]
             worker = self.application.apps[action.version].worker(queues=queues, threads=1, lease="24h")
             self.workers[action.version] = worker.__enter__()
-        self.model.toggle_worker(action.version, action.only_default)
+        self.model.toggle_worker(action.version, only_default)
         self.model.check_limit(self.read_limit()["max_open"])
 
     @perform.register
