@@ -93,9 +93,11 @@ class Pod:
         assert phase != "Failed", f"{self.name} exited with {self.process.returncode}"
         if self._container["securityContext"]["readOnlyRootFilesystem"]:
             assert not list(self.folder.iterdir()), f"{self.name} wrote to a read-only file system"
-        status = {"phase": phase, "conditions": [{"type": "Ready", "status": str(self.readiness == "ready")}]}
-        if status != self._reported:
-            self._reported = status
+        ready = {"type": "Ready", "status": str(self.readiness == "ready")}
+        if (state := {"phase": phase, **ready}) != self._reported:
+            self._reported = state
+            ready["lastTransitionTime"] = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())  # for minReadySeconds
+            status = {"phase": phase, "conditions": [ready]}
             self._api.request("PATCH", f"{self._path}/status", {"status": status})
         if is_deleted and phase != "Running":
             self._api.request("DELETE", f"{self._path}?gracePeriodSeconds=0")
