@@ -72,9 +72,7 @@ static void begin(struct connection *c, struct ff_str body) {
   call->claims = request.claims;
   call->notes_len = request.notes->len;
   if (call->notes_len) memcpy(call->notes, request.notes->ptr, call->notes_len);
-  const struct ff_apply_commands_args *args = &request.args.apply_commands;
-  bool is_abandoned = route == WORKER_CLAIM && c->gone && args->max_wait_ms > 0;
-  if (is_abandoned || (route == WORKER_COMMANDS && !request.claims && !args->commands.count))
+  if (route == WORKER_COMMANDS && !request.claims && !request.args.apply_commands.commands.count)
     respond(c, &nothing_applied);
   else request_call(c, &request.args);
 }
