@@ -17,6 +17,7 @@ type boundary struct {
 	atBoundary    func() // ends the invocation; nothing starts or is delivered while this is set
 	boundaryTimer *time.Timer
 	timeoutAt     time.Time // zero if the run has no timeout or deadline
+	baseTimeoutAt time.Time // timeoutAt before any extension; constant, so reading it needs no lock
 	sparesSteps   bool      // the invocation ended just before its timeout, and its steps may use the remaining time
 	isLeaving     bool      // the worker is stopping, and leaves the remaining steps to another worker
 	isPaused      bool      // a caller has paused the run

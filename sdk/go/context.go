@@ -63,6 +63,9 @@ type RunInfo struct {
 	IdempotencyKey       string    // the same on every attempt; for the effect of a job without steps
 	RetriesLeft          int       // 0 in the last attempt; -1 with a server of version 0.4.0 or older
 	CreatedAt            time.Time // zero with such a server
+	// TimeoutAt estimates when the run's Timeout or Deadline ends this invocation, so leave a margin. It is zero if the
+	// run has neither. The context has no such deadline, because a context deadline prevents suspension.
+	TimeoutAt time.Time
 }
 
 // CurrentRun describes the run of a task or step function, or the first run of a batch. Elsewhere it is zero.
@@ -73,7 +76,7 @@ func CurrentRun(ctx context.Context) RunInfo {
 	}
 	c := inv.claim
 	return RunInfo{ID: c.Run, Task: c.Task, Queue: c.Queue, Key: c.Key, Parent: c.Parent, Tags: maps.Clone(c.Tags),
-		Subject: subjectOf(c.Tags), Attempt: c.Attempt, ScheduledFor: timeOf(c.ScheduledFor),
+		Subject: subjectOf(c.Tags), Attempt: c.Attempt, ScheduledFor: timeOf(c.ScheduledFor), TimeoutAt: inv.baseTimeoutAt,
 		IdempotencyKey: c.idempotencyKey(stepID{}), RetriesLeft: c.knownRetries(c.RetriesLeft), CreatedAt: timeOf(c.CreatedAt)}
 }
 

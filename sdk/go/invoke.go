@@ -17,6 +17,7 @@ func (w *Worker) newInvocation(claim *claimedRun) *invocation {
 	inv.ctx, inv.cancel = context.WithCancelCause(withScope(w.values, scope{inv: inv}))
 	if claim.TimeoutMS > 0 {
 		inv.timeoutAt = time.Now().Add(time.Duration(min(claim.TimeoutMS, forever.Milliseconds())) * time.Millisecond)
+		inv.baseTimeoutAt = inv.timeoutAt
 	}
 	inv.receiveCancel(claim.CancelRequested)
 	return inv

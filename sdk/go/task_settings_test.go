@@ -13,6 +13,21 @@ import (
 	"flowfabric/flowfabrictest"
 )
 
+func TestTaskReadsItsTimeoutAfterALongerSleep(t *testing.T) {
+	for want, options := range map[time.Duration]*ff.TaskOptions{0: nil, time.Hour: {Timeout: time.Hour}, day: {Deadline: 2 * day}} {
+		task := ff.NewTask("export", options, func(ctx context.Context, _ none) (time.Time, error) {
+			err := ff.Sleep(ctx, "snooze", day)
+			return ff.CurrentRun(ctx).TimeoutAt, err
+		})
+		env := flowfabrictest.New(t, task)
+		run := must(task.Submit(t.Context(), env.Client, none{}, nil))
+		env.Advance(day + time.Minute)
+		timeoutAt := must(run.Result(t.Context()))
+		equal(t, timeoutAt.IsZero(), want == 0)
+		equal(t, max(0, time.Until(timeoutAt)).Round(time.Hour), want)
+	}
+}
+
 func TestRetryOnAndRetriesLeft(t *testing.T) {
 	options := &ff.TaskOptions{Retries: 2, RetryOn: func(err error) bool { return errors.Is(err, io.EOF) }}
 	errs, left := []error{io.EOF, errDeclined, ff.RetryAfter(time.Second, errDeclined)}, make(chan int, 10)
