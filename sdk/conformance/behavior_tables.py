@@ -174,13 +174,29 @@ async def raising_interrupts_a_step_after_the_grace_period_and_its_late_result_c
     await play.lists("charge", "completed")
 
 
-@row("concurrent")
-async def raising_the_cancellation_lets_other_cleanup_finish(play: Play) -> None:
+async def cancel_trip(play: Play, oldest_wait: str, slow_step: str) -> None:
+    """With the rule "once", the branch with the oldest wait cleans up first, so this fixes the order of the waits."""
     flight, hotel = saga("a", effect("flight"), signal("x")), saga("b", effect("room"), effect("spa"), signal("y"))
-    await play.submit(parallel([flight], [hotel]), holding=("undo spa",))
+    await play.submit(parallel([flight], [hotel]), holding=(slow_step, "undo spa"))
+    await play.lists(oldest_wait)
+    play.release(slow_step)
     await play.reaches("awaiting_signal")
     await play.cancel()
+
+
+@row("concurrent")
+async def raising_the_cancellation_lets_other_cleanup_finish(play: Play) -> None:
+    await cancel_trip(play, oldest_wait="x", slow_step="spa")
     await play.records("end", "undo flight")
+    await asyncio.sleep(NOTICE_S)
+    play.release("undo spa")
+    await play.ends("cancelled", "flight", "room", "spa", "undo flight", "undo room", "undo spa")
+
+
+@row("concurrent")
+async def a_slow_cleanup_of_the_oldest_wait_skips_no_other_cleanup(play: Play) -> None:
+    await cancel_trip(play, oldest_wait="y", slow_step="flight")
+    await play.records("start", "undo spa")
     await asyncio.sleep(NOTICE_S)
     play.release("undo spa")
     await play.ends("cancelled", "flight", "room", "spa", "undo flight", "undo room", "undo spa")
