@@ -79,7 +79,8 @@ def compare_waits(database: Postgres | Valkey, proxy: Proxy, url: str, work: pat
 
 def on_postgres(work: pathlib.Path) -> None:
     database = Postgres(work, "--fsync=off", "--autovacuum=off")
-    with running(database), contextlib.closing(Proxy(database.port, "postgres", uncounted=b"pg_notify")) as proxy:
+    # The notification is a prepared statement, so the proxy sees only its name.
+    with running(database), contextlib.closing(Proxy(database.port, "postgres", uncounted=b"ff_notify")) as proxy:
         url = f"postgres://app@127.0.0.1:{proxy.port}/postgres?sslmode=disable&gssencmode=disable"
         compare_waits(database, proxy, url, work)
 
