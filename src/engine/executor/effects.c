@@ -70,7 +70,8 @@ static void offer(struct batch *b, const struct execution *work, bool more) {
   if (claim) {
     claim->polled = more;
     batch_add(b, claim);
-    return;
+    /* If the claim can skip the run without waking others, a claim that is about to wait must learn of the run. */
+    if (!text_present(claim->only_tasks) || !work->task_lane.len) return;
   }
   add_work(b, &b->effects.ready, work);
 }

@@ -108,6 +108,18 @@ bool claim_suits(const struct call *call, const struct execution *x) {
          !declines_task(call, x);
 }
 
+/* Whether only SDK workers of `default` that have registered the task are waiting for the run. If one of them skips it
+ * because of strict mode, so would the others. */
+static bool would_all_skip_alike(const struct engine *e, const struct execution *x) {
+  if (!x->task_lane.len) return false;
+  for (const struct call *c = e->waiters.claims.first; c; c = c->next) {
+    if (!claim_suits(c, x)) continue;
+    if (!text_present(c->only_tasks)) return false;
+    if (waits_in(c, x->task_lane) || names_task(c->requests[0].args, x)) return false;
+  }
+  return true;
+}
+
 struct call *claims_choose_for(struct engine *e, const struct execution *x) {
   bool is_node_of_default = x->kind_offer && !text_present(x->execution_kind);
   struct call *chosen = NULL;
@@ -120,7 +132,8 @@ struct call *claims_choose_for(struct engine *e, const struct execution *x) {
     if (is_best || !chosen) chosen = c;
     if (is_best) break;
   }
-  if (chosen) chosen->may_decline = !names_task(chosen->requests[0].args, x);
+  if (chosen)
+    chosen->may_decline = !names_task(chosen->requests[0].args, x) && !would_all_skip_alike(e, x);
   return chosen;
 }
 
