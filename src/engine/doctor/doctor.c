@@ -52,6 +52,10 @@ static const char *or_more(uint32_t count) { return count == PAGE ? " or more" :
 
 /* ---- the store ---- */
 
+#define TRIM_ADVICE                                                                    \
+  "delete finished runs, including failed runs of non-strict tasks, with `ff call " \
+  "trim_retention retention_ms=3600000 batch_size=1000`"
+
 /* A full store still reads: nothing else here would tell. */
 static enum ff_rc check_store(struct doctor *d, struct ff_error *error) {
   struct find_overdue_args args = {.size = sizeof args, .limit = PAGE, .late_ms = LATE_MS};
@@ -66,15 +70,14 @@ static enum ff_rc check_store(struct doctor *d, struct ff_error *error) {
         "low; set it to noeviction", use.eviction);
   else if (use.limit && use.used > use.limit)
     SAY(d, fail,
-        "memory is full (%.1f of %.1f MiB used), so the store rejects new runs; raise %s or "
-        "delete finished runs (trim_retention)",
-        used, limit, use.setting);
+        "memory is full (%.1f of %.1f MiB used), so the store rejects new runs; raise %s or %s",
+        used, limit, use.setting, TRIM_ADVICE);
   else if (use.is_full) SAY(d, fail, "accepts no writes: %s", use.refuses);
   else if (use.limit && used > NEARLY_FULL * limit)
     SAY(d, warn,
         "memory is nearly full (%.1f of %.1f MiB used), and a full store rejects new runs; raise "
-        "%s or delete finished runs (trim_retention)",
-        used, limit, use.setting);
+        "%s or %s",
+        used, limit, use.setting, TRIM_ADVICE);
   else if (use.refuses || use.waits) SAY(d, warn, "responds in %lld ms, but accepts no writes: %s",
                                          took_ms, use.refuses ? use.refuses : use.waits);
   else if (use.risk) SAY(d, warn, "responds in %lld ms, but %s", took_ms, use.risk);

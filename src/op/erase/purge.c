@@ -17,6 +17,7 @@
 #include "op/publish/subject.h"
 #include "op/step/incomplete_undo.h"
 #include "op/stream/run_stream.h"
+#include "op/task/strict.h"
 
 /* ---- purge_execution ---- */
 
@@ -75,17 +76,32 @@ static enum ff_rc is_in_failed_flow(struct tx *tx, const struct execution *x, in
   return FF_OK;
 }
 
+/* Whether the run is within its normal retention, and has a failure that is not dismissed. */
+static enum ff_rc awaits_retry(struct tx *tx, const struct execution *x, bool *needed) {
+  struct run_dismissal dismissal;
+  if (purge_due(tx, x, -1)) return FF_OK;
+  *needed |= x->undo_alarm == UNDO_ALARM_OPEN;
+  if (!run_has_failed(x)) return FF_OK;
+  TRY(run_dismissal_of(tx, x, &dismissal));
+  *needed |= !dismissal.reason;
+  return FF_OK;
+}
+
 /* Whether retrying another execution that is still retained could need this one: a member of its
- * flow, or any of its ancestors. */
+ * flow, or any of its ancestors. The caller's retention doesn't apply to a strict task's failures. */
 static enum ff_rc is_needed_by_retry(struct tx *tx, const struct execution *x, int64_t retention_ms,
                                      bool *needed) {
   enum { ANCESTORS_MAX = 16 }; /* each costs a load; deeper ones wait until the top is purged */
   enum ff_rc worst = FF_OK;
   for (int depth = 0; x && !*needed; depth++) {
-    TRY(is_in_failed_flow(tx, x, retention_ms, needed));
+    uint8_t strict_level = 0;
+    if (retention_ms >= 0) TRY(task_strict_level(tx, x, &strict_level));
+    int64_t failure_ms = strict_level ? -1 : retention_ms;
+    TRY(is_in_failed_flow(tx, x, failure_ms, needed));
+    if (strict_level) TRY(awaits_retry(tx, x, needed));
     TRY(child_reader(tx, x, &x));
     *needed |= x && (depth == ANCESTORS_MAX || !purge_due(tx, x, retention_ms));
-    if (x && !*needed && retention_ms < 0) tx_note(incomplete_undo_retains(tx, x, needed), &worst);
+    if (x && !*needed && failure_ms < 0) tx_note(incomplete_undo_retains(tx, x, needed), &worst);
   }
   return worst;
 }

@@ -68,6 +68,23 @@ def full_store(work):
             assert count_runs(server) == 2
 
 
+def strict_trim(work):
+    """Trimming a full store spares the failures of a strict task, unless they are dismissed."""
+    with running(Valkey(work)) as valkey, serving(valkey.url, work) as server:
+        tasks = [{"name": "job", "lane_id": "default"}]
+        server.call(
+            "register_tasks", worker_instance_id="w", liveness_ttl_ms=HOUR_MS, tasks=tasks, strict=[{"level": 1}]
+        )
+        for key, operation in ("failed", "fail"), ("dismissed", "fail"), ("completed", "complete"):
+            submit(server, key=key)
+            server.call(operation, handle=claim(server)["task"]["handle"])
+        ff_output("--url", server.origin, "dismiss", "dismissed")
+        valkey.call("SETRANGE", "ballast", 20 << 20, "x")
+        valkey.call("CONFIG", "SET", "maxmemory", 1000)
+        until(lambda: server.call("trim_retention", retention_ms=1) and count_runs(server) < 2)
+        assert [run["key"] for run in server.ask("GET", "/v1/runs")[1]["runs"]] == ["failed"]
+
+
 def full_before_upgrade(work):
     """A full server doesn't load the functions of a new release."""
     with running(Valkey(work)) as valkey:
@@ -134,4 +151,6 @@ def silent_primary(work):
 
 
 if __name__ == "__main__":
-    run_cases([full_store, full_before_upgrade, lost_replicas, invalid_urls, blocked_config, silent_primary])
+    run_cases(
+        [full_store, strict_trim, full_before_upgrade, lost_replicas, invalid_urls, blocked_config, silent_primary]
+    )
