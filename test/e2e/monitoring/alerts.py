@@ -286,6 +286,25 @@ def missing_worker(incident: Incident) -> None:
     incident.phase(1)
 
 
+def expiring_runs(incident: Incident) -> None:
+    """No run waits long enough for the other alerts."""
+    server = incident.serve(FF_TEST_CLOCK="1")
+
+    def expire_run(minutes_after: int, firing: str = "") -> None:
+        assert server.ask("POST", "/v1/runs", '{"task": "mail", "queue": "mail", "expires": "10m"}')[0] < 300
+        advance(server, 2)
+        await_gauge(server, "ff_work_oldest", lambda seconds: seconds > 60)
+        incident.phase(2)
+        advance(server, 10)
+        await_gauge(server, "ff_stuck_runs|ff_work_oldest", lambda value: not value)
+        incident.phase(minutes_after, firing=firing)
+
+    expire_run(25)
+    expire_run(10)
+    expire_run(10, "WorkExpires")
+    incident.phase(3, incident.complete_runs)
+
+
 def failing_task(incident: Incident) -> None:
     """Only the last attempt of a run counts."""
     server = incident.serve(FF_TEST_CLOCK="1")
@@ -377,6 +396,7 @@ CASES = [
     dead_servers,
     too_many_streams,
     missing_worker,
+    expiring_runs,
     failing_task,
     provider_outage,
     crashing_task,
