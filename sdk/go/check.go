@@ -10,11 +10,15 @@ import (
 	"strconv"
 )
 
-const maxRereads = 3
+const (
+	maxRereads         = 3
+	unfinishedStatuses = "scheduled,queued,throttled,paused,running,sleeping,retrying," +
+		"awaiting_signal,awaiting_approval,awaiting_children"
+)
 
 // CheckOptions selects the runs for [Client.Check].
 type CheckOptions struct {
-	Tasks []AnyTask // the code to check; runs of other tasks are skipped
+	Tasks []AnyTask // the code to check; runs of other tasks are skipped with a logged warning
 	Run   string    // the ID or key of one run in any status; its function is called even if it has no steps
 	Limit int       // the most runs to check; defaults to 1,000
 }
@@ -69,7 +73,13 @@ func (c *Client) Check(ctx context.Context, options CheckOptions) (results []Che
 		}
 		return []CheckResult{result}, nil
 	}
-	return check.checkOpenRuns(ctx, cmp.Or(options.Limit, 1000))
+	if results, err = check.checkOpenRuns(ctx, cmp.Or(options.Limit, 1000)); err != nil {
+		return results, err
+	}
+	if err := check.warnAboutOtherTasks(ctx); err != nil {
+		c.logger.Warn("could not look for runs of other tasks", "error", err)
+	}
+	return results, nil
 }
 
 type checker struct {
@@ -106,6 +116,36 @@ func (c *checker) checkOpenRuns(ctx context.Context, limit int) (results []Check
 		}
 	}
 	return results, nil
+}
+
+// warnAboutOtherTasks reveals a renamed task. It affects no verdict, because another program may serve the task.
+func (c *checker) warnAboutOtherTasks(ctx context.Context) error {
+	type registeredTask struct{ Name string }
+	registered := paginate(func(after string) ([]*registeredTask, string, error) {
+		var page struct {
+			Tasks []*registeredTask
+			Next  string
+		}
+		err := c.client.call(ctx, request{path: "/v1/tasks" + queryString("after", after)}, &page)
+		return page.Tasks, page.Next, err
+	})
+	for task, err := range registered {
+		if err != nil {
+			return err
+		}
+		if c.tasks[task.Name] != nil {
+			continue
+		}
+		var unfinished struct{ Counts map[string]int }
+		path := "/v1/counts" + queryString("task", task.Name, "status", unfinishedStatuses)
+		if err := c.client.call(ctx, request{path: path}, &unfinished); err != nil {
+			return err
+		}
+		if len(unfinished.Counts) > 0 {
+			c.client.logger.Warn("a task with unfinished runs is not in CheckOptions.Tasks", "task", task.Name)
+		}
+	}
+	return nil
 }
 
 // checkRun reports a finding only if the run hasn't moved on, because a read can miss a step that finishes meanwhile.

@@ -54,6 +54,15 @@ func TestCheckGivesEachVerdictWithoutEffects(t *testing.T) {
 	equal(t, j.String(), "charge, charge")
 }
 
+func TestCheckWarnsAboutUnstartedRunsOfARenamedTask(t *testing.T) {
+	old := job("old", nil, succeed)
+	env, log := newLoggedEnv(t, old, job("unused", nil, succeed))
+	must(old.Submit(t.Context(), env.Client, none{}, &ff.SubmitOptions{Delay: day}))
+	equal(t, len(must(env.Client.Check(t.Context(), ff.CheckOptions{Tasks: []ff.AnyTask{echo}}))), 0)
+	equal(t, strings.Count(log.String(), "task=old"), 1)
+	equal(t, strings.Count(log.String(), "task=unused"), 0)
+}
+
 func TestCheckReadsLongHistoriesAndDoesNotRepeatJobs(t *testing.T) {
 	var j journal
 	plain := job("plain", &ff.TaskOptions{Retries: 1}, func(context.Context) error { j.add("sent"); return errDeclined })

@@ -318,10 +318,13 @@ async def order(task, cents):
 def test_the_commands_with_a_read_only_token(url: str, tmp_path: Path) -> None:
     app = App(url, token="token-of-read+submit+work")
     tasks = {"removed": app.task(name="removed")(order), "large": app.task(order), "small": app.tasks["order"]}
+    renamed = app.task(name="renamed")(order)
+    app.task(name="unused")(order)
     with app.worker():
         for key, task in tasks.items():
             run = task.options(key=key).submit(500 if key == "large" else 5)
             until(lambda: run.status == "awaiting_signal")  # noqa: B023 (called at once)
+    renamed.submit(5)
     (tmp_path / "shop.py").write_text(NEW_CODE.format(url=url))
     (tmp_path / "broken.py").write_text("1 / 0")
 
@@ -334,6 +337,7 @@ def test_the_commands_with_a_read_only_token(url: str, tmp_path: Path) -> None:
     done = command("check shop:app --json", 1)
     assert [result["verdict"] for result in json.loads(done.stdout)] == ["ok", "raises"]
     assert "does not define the task 'removed'" in done.stderr
+    assert "'renamed', so at least 1 of" in done.stderr and "'unused'" not in done.stderr
     assert "--limit" in command("check shop:app --task order --limit 1", 0).stderr
     assert "ZeroDivisionError" in command("check broken:app", 2).stderr
     assert "not found" in command("debug shop:app missing", 2).stderr

@@ -193,11 +193,13 @@ void test("the commands", async (context) => {
   );
   const [orders, hangs] = [project.app.task("order", order), project.app.task("hangs", order)];
   const waits = project.app.task("waits", (task) => Promise.all([task.listen("paid"), task.request("add")]));
+  const renamed = project.app.task("renamed", order);
   const worker = await project.app.worker();
   await reaches(await waits.submit(undefined, { key: "waiting" }), "awaiting_signal");
   await reaches(await hangs.submit(), "awaiting_signal");
   for (const key of ["blocks", "fine"]) await reaches(await orders.submit(undefined, { key }), "awaiting_signal");
   await worker.stop();
+  await renamed.submit();
   async function expect(words: string, status: number, output: RegExp) {
     const program = project.flowfabric(words);
     assert.equal((await program.exited)[0], status, program.output);
@@ -207,7 +209,7 @@ void test("the commands", async (context) => {
     expect("check tasks.mjs --task order", 1, /takes over 10 s\n1 ok, 1 raises/),
     expect("check tasks.mjs --task hangs --json", 1, /"verdict": "raises"/),
   ]);
-  await expect("check tasks.mjs --limit 1", 0, /Raise --limit/);
+  await expect("check tasks.mjs --limit 1", 0, /"renamed", so at least 1 of.*Raise --limit/s);
   await expect("debug tasks.mjs fine", 0, /step "charge" completed "receipt.*stopped: signal "shipped" waiting/s);
   await expect("debug tasks.mjs waiting", 0, /stopped: event "paid" waiting.*stopped: request "add" waiting/s);
   await expect("debug tasks.mjs missing", 2, /code outside steps runs.*not found/s);

@@ -18,7 +18,7 @@ from ..handler import Handler
 from ..run import Run
 from ..runtime.machine.ending import release
 from ..runtime.machine.history import Fields
-from .histories import list_open_runs, read_run
+from .histories import count_other_runs, list_open_runs, read_run
 from .replayer import Replayer
 from .verdicts import result_of
 
@@ -45,6 +45,11 @@ class Checker:
             return [self._check_run(self.read(run, name), is_named=True)]
         finally:
             self._replayer.close()
+
+    def count_unstarted_runs(self) -> None:
+        """Completes `undefined`, because a run that has not started has no history to list."""
+        for name, count in count_other_runs(self.client, self._tasks):
+            self.undefined[name] = max(self.undefined[name], count)
 
     def read(self, run: object, task: str | None) -> Fields:
         return read_run(self.client, run.id if isinstance(run, Run) else check_string(run, "run"), task)

@@ -67,8 +67,13 @@ def check(options: argparse.Namespace) -> list[CheckResult]:
             show(f"{result.verdict:11}  {result.run_id}  {result.task}  {result.message}")
         counts = collections.Counter(result.verdict for result in results)
         print(", ".join(f"{count} {verdict}" for verdict, count in sorted(counts.items())) or "No runs to check.")
+    if not options.task:
+        try:
+            checker.count_unstarted_runs()
+        except FlowFabricError as problem:  # a warning must not change the exit status
+            say(f"could not look for runs of other tasks: {problem}")
     for task, count in checker.undefined.items():
-        say(f"this app does not define the task {task!r}, so {count} of its runs could not be checked")
+        say(f"this app does not define the task {task!r}, so at least {count} of its runs could not be checked")
     if checker.is_cut_short:
         say(f"stopped at the limit of {options.limit}, so older runs were not checked. Raise --limit.")
     return results

@@ -1,12 +1,15 @@
 """Reads runs in the form of a claim, without claiming them."""
 
 import urllib.parse
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 
 from .._transport.client import Client
 from ..runtime.machine.history import Fields
 
 PAGE_RUNS = 200
+UNFINISHED = (
+    "scheduled,queued,throttled,paused,running,sleeping,retrying,awaiting_signal,awaiting_approval,awaiting_children"
+)
 
 
 def list_open_runs(client: Client, task: str | None) -> Iterator[Fields]:
@@ -15,6 +18,16 @@ def list_open_runs(client: Client, task: str | None) -> Iterator[Fields]:
     while "next" in page:
         page = get(client, "/v1/histories", task=task, limit=PAGE_RUNS, after=page["next"])
         yield from page["runs"]
+
+
+def count_other_runs(client: Client, defined: Container[str]) -> Iterator[tuple[str, int]]:
+    """Yields the other registered tasks that have unfinished runs, started or not. Counts are lower bounds."""
+    page: Fields = {"next": None}
+    while "next" in page:
+        page = get(client, "/v1/tasks", after=page["next"])
+        for name in (task["name"] for task in page["tasks"] if task["name"] not in defined):
+            if count := sum(get(client, "/v1/counts", task=name, status=UNFINISHED)["counts"].values()):
+                yield name, count
 
 
 def read_run(client: Client, id_or_key: str, task: str | None = None) -> Fields:

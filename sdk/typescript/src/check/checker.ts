@@ -7,7 +7,7 @@ import { checkCount, checkOptions, checkText } from "../client/values.js";
 import type { Definition } from "../definition.js";
 import { FailedSteps } from "../runtime/failed-steps.js";
 import { clearTimeout, now, setTimeout } from "../runtime/timers.js";
-import { listOpenRuns, readRun, type StoredRun } from "./histories.js";
+import { countOtherRuns, listOpenRuns, readRun, type StoredRun } from "./histories.js";
 import { Replay } from "./replay.js";
 import type { CheckOptions, CheckResult } from "./types.js";
 import { resultOf } from "./verdicts.js";
@@ -37,6 +37,13 @@ export class Checker {
     if (run === undefined) return this.#checkOpenRuns(name, limit);
     const stored = await this.#read(typeof run === "string" ? run : run?.id, name);
     return [await this.#checkRun(stored, true)];
+  }
+
+  /** Completes `undefinedTasks`, because a run that has not started has no history to list. */
+  async countUnstartedRuns(): Promise<void> {
+    for await (const [task, count] of countOtherRuns(this.connection, this.tasks)) {
+      this.undefinedTasks.set(task, Math.max(this.undefinedTasks.get(task) ?? 0, count));
+    }
   }
 
   async prepare(run: string, task?: string): Promise<Replay> {

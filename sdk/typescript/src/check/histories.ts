@@ -22,6 +22,28 @@ export async function* listOpenRuns(connection: Connection, task?: string): Asyn
   } while (after);
 }
 
+const UNFINISHED =
+  "scheduled,queued,throttled,paused,running,sleeping,retrying,awaiting_signal,awaiting_approval,awaiting_children";
+
+/** Yields the other registered tasks that have unfinished runs, started or not. Counts are lower bounds. */
+export async function* countOtherRuns(
+  connection: Connection,
+  defined: ReadonlyMap<string, unknown>,
+): AsyncGenerator<[string, number]> {
+  let after: string | undefined;
+  do {
+    const path = `/v1/tasks${queryString({ after })}`;
+    const page = await connection.call<{ tasks: { name: string }[]; next?: string }>({ path });
+    for (const { name } of page.tasks.filter((task) => !defined.has(task.name))) {
+      const query = queryString({ task: name, status: UNFINISHED });
+      const { counts } = await connection.call<{ counts: Record<string, number> }>({ path: `/v1/counts${query}` });
+      const total = Object.values(counts).reduce((sum, count) => sum + count, 0);
+      if (total) yield [name, total];
+    }
+    after = page.next;
+  } while (after);
+}
+
 /** Returns the run with all of its steps. */
 export async function readRun(connection: Connection, idOrKey: string, task?: string): Promise<StoredRun> {
   const read = (run: string, after?: string) =>

@@ -37,8 +37,16 @@ async function check(checker: Checker): Promise<CheckReport> {
   checker.blocking = job.blocking;
   checker.onReplay = (replaying) => process.send?.({ replaying });
   const results = await checker.check({ task: job.task, limit: job.limit });
+  try {
+    if (job.task === undefined) await checker.countUnstartedRuns();
+  } catch (error) {
+    // A warning must not change the exit status.
+    say(printable(`could not look for runs of other tasks: ${describeError(error)}`));
+  }
   for (const [task, count] of checker.undefinedTasks) {
-    say(printable(`this app does not define the task "${task}", so ${count} of its runs could not be checked`));
+    say(
+      printable(`this app does not define the task "${task}", so at least ${count} of its runs could not be checked`),
+    );
   }
   if (checker.isCutShort) say(`stopped at the limit of ${job.limit}, so older runs were not checked. Raise --limit.`);
   const verdicts = results.map(({ verdict }) => verdict).sort();
