@@ -57,6 +57,11 @@ def crash_once() -> None:
         os.kill(os.getpid(), signal.SIGKILL)
 
 
+def request_cancellation() -> None:
+    """Cancels the run gracefully from one of its steps."""
+    current["run"].cancel(ask=True)
+
+
 def approve(run: Run, approval: Any) -> None:
     run.approve(approval.name)
 
@@ -80,6 +85,7 @@ def run_one_way(way: str, function: Callable, *, answer: Callable | None = appro
         current.update(way=way, folder=Path(path))
         (folder() / "effects").touch()
         run, questions, kills = submit(test, task_options), {}, 0
+        current.update(run=run)
         worker = fork_worker(app, test, function, task_options)
         deadline = time.monotonic() + TIMEOUT_S
         try:

@@ -3,6 +3,7 @@
 from typing import Annotated, TypedDict
 
 import pytest
+from flowfabric import CancelRequested
 from flowfabric.langchain import as_step, durable
 from langchain.agents.middleware import HumanInTheLoopMiddleware, SummarizationMiddleware, before_model
 from langchain_core.messages import RemoveMessage
@@ -12,7 +13,7 @@ from langgraph.checkpoint.sqlite.aio import AsyncSqliteSaver
 from langgraph.graph import START, StateGraph
 from langgraph.types import interrupt
 from scripted import REFUND, ScriptedModel, agent_with, calls, converse, refund, reply, result_and_effects
-from three_ways import crash_once, folder, record, run_one_way, run_three_ways
+from three_ways import crash_once, folder, record, request_cancellation, run_one_way, run_three_ways
 
 THREAD = {"configurable": {"thread_id": "chat"}}
 
@@ -59,6 +60,22 @@ def test_a_failed_turn_keeps_its_finished_tool_calls(last_turn):
 
     for way in "undisturbed", "killed":
         assert run_one_way(way, chat).result == ["Hi", "", "refunded 7"]
+
+
+def test_a_graceful_cancellation_keeps_the_running_tool_call():
+    def ship() -> str:
+        """Ships a replacement."""
+        request_cancellation()
+        return "shipped"
+
+    async def chat(task):
+        async with open_saver() as saver:
+            agent = agent_with(calls("ship"), "Done.", tools=[ship], checkpointer=saver)
+            with pytest.raises(CancelRequested):
+                await reply(durable(agent), "Hi", THREAD)
+            return [message.content for message in (await agent.aget_state(THREAD)).values.get("messages", [])]
+
+    assert run_one_way("undisturbed", chat).result == ["Hi", "", "shipped"]
 
 
 def test_a_concurrent_turn_is_rejected_but_a_fork_is_not():

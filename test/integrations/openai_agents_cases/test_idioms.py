@@ -19,7 +19,17 @@ from mcp import types as mcp_types
 from openai import APIStatusError, AsyncOpenAI
 from openai.types.responses import ResponseTextDeltaEvent
 from pydantic import AfterValidator, BaseModel, Field
-from three_ways import approve, crash_once, current, folder, record, reject, run_one_way, run_three_ways
+from three_ways import (
+    approve,
+    crash_once,
+    current,
+    folder,
+    record,
+    reject,
+    request_cancellation,
+    run_one_way,
+    run_three_ways,
+)
 
 runner = DurableRunner()
 streamed_or_not = pytest.mark.parametrize("stream", [False, True])
@@ -549,6 +559,23 @@ def test_a_cancellation_request_does_not_go_to_the_model(stream, catches):
 
     outcome = run_one_way("undisturbed", converse, answer=lambda run, _: run.cancel(ask=True))
     assert (outcome.error, outcome.effects) == (None, ["model"])
+
+
+@streamed_or_not
+@pytest.mark.parametrize("needs_approval", [False, True])
+def test_a_graceful_cancellation_keeps_the_running_tool_call(stream, needs_approval):
+    @function_tool(needs_approval=needs_approval)
+    def ship() -> str:
+        request_cancellation()
+        return "shipped"
+
+    async def converse(task):
+        session = SQLiteSession("chat", folder() / "chats.db")
+        with pytest.raises(CancelRequested):
+            await DurableRunner(stream=stream).run(calling(ship), "Hi", session=session)
+        return [item.get("role") or item["type"] for item in await session.get_items()]
+
+    assert run_one_way("undisturbed", converse).result == ["user", "function_call", "function_call_output"]
 
 
 def test_the_budget_stops_the_agent():

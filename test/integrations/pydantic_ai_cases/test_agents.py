@@ -11,6 +11,7 @@ from flowfabric import (
     App,
     AsyncTask,
     BadValue,
+    CancelRequested,
     Run,
     RunCancelled,
     RunFailed,
@@ -583,6 +584,26 @@ def test_an_approval_inside_a_step_names_the_alternative(flowfabric_app: TestApp
 
     with pytest.raises(RunFailed, match="durable=False"):
         finish(ask(durable(scripted(("delegate", {})), delegate)), flowfabric_app)
+
+
+def test_history_can_be_saved_after_a_graceful_cancellation(flowfabric_app: TestApp) -> None:
+    saved: list[int] = []
+
+    def book() -> str:
+        flowfabric_app.find(current_task().id).cancel(ask=True)
+        return "booked"
+
+    async def save(messages: list[ModelMessage]) -> list[ModelMessage]:
+        try:
+            await current_task().options(key=str(len(messages))).step("save", saved.append, len(messages))
+        except CancelRequested:
+            saved.append(len(messages))
+            raise
+        return messages
+
+    run = submit(lambda: durable(scripted(("book", {})), book).run("go", capabilities=[ProcessHistory(save)]))
+    wait_for(run, flowfabric_app, "cancelled")
+    assert saved == [1, 3]
 
 
 def test_history_can_be_saved_before_each_model_call(flowfabric_app: TestApp) -> None:

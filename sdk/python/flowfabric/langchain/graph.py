@@ -4,7 +4,7 @@
 # pyright: reportTypedDictNotRequiredAccess=false
 
 import contextlib
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncGenerator, AsyncIterator, Iterator
 from typing import Any
 
 from langchain_core.runnables import Runnable, RunnableConfig
@@ -14,7 +14,7 @@ from langgraph.pregel import Pregel
 from langgraph.store.memory import InMemoryStore
 from langgraph.types import Command, GraphOutput
 
-from .. import Duration
+from .. import CancelRequested, Duration
 from .._agents.conversations import Conversation
 from .callbacks import GraphObserver
 from .checkpoints import BufferedCheckpointer
@@ -151,7 +151,8 @@ class DurableGraph(Runnable[Any, Any]):
         with contextlib.closing(Conversation(options.get("context"))):
             while True:
                 is_paused = False
-                async with contextlib.aclosing(graph.astream(input, config, stream_mode=needed, **options)) as items:
+                items = graph.astream(input, config, stream_mode=needed, **options)
+                async with saving_if_cancelled(graph.checkpointer, config), contextlib.aclosing(items):
                     async for item in items:
                         raw = item if options.get("version") == "v2" else from_v1(item)
                         is_paused |= raw["type"] == "updates" and "__interrupt__" in raw["data"]
@@ -167,6 +168,16 @@ class DurableGraph(Runnable[Any, Any]):
                 input = Command(resume=await self._policy.answer_all(run))
                 config["configurable"].pop("checkpoint_id", None)
         await graph.checkpointer.save(config)
+
+
+@contextlib.asynccontextmanager
+async def saving_if_cancelled(checkpointer: BufferedCheckpointer, config: RunnableConfig) -> AsyncGenerator[None, None]:
+    """A graceful cancellation lets tools finish, but prevents the next step, which would save their results."""
+    try:
+        yield
+    except CancelRequested:
+        await checkpointer.save_tool_results(config)
+        raise
 
 
 def is_outermost_call() -> bool:

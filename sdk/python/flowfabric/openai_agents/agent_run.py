@@ -10,7 +10,7 @@ from typing import Any
 
 from agents import Agent, UserError
 
-from .. import AsyncTask, BadValue, Duration, FlowFabricError, annotate_failure
+from .. import AsyncTask, BadValue, CancelRequested, Duration, FlowFabricError, annotate_failure
 from .._agents.context_changes import ContextChanges
 from .._agents.names import MAX_NAME_BYTES, charge_key, shorten, step_key
 from .._agents.steps import StepOptions, async_task
@@ -39,6 +39,7 @@ class AgentRun:
         self.agent = agent  # changes with a handoff
         self.turn = 0
         self.error: FlowFabricError | None = None  # the latest one, which the library may wrap in a UserError
+        self.delayed_cancellation: CancelRequested | None = None  # the next step raises it
         self._counts = counts_by_invocation.setdefault(self.task, Counter())
         caller = calling_tool.get()
         if key is None:
@@ -67,6 +68,8 @@ class AgentRun:
             return await changes.record(execute)
 
         try:
+            if self.delayed_cancellation:
+                raise self.delayed_cancellation
             saved: Saved = await self.task.options(key=step_key(key), **(options or {})).step(name, attempt)
             changes.restore(saved)
             if tokens := saved.get("tokens"):

@@ -178,6 +178,8 @@ class DurableResult:
         run = self._run
         try:
             yield
+            if run.delayed_cancellation:
+                raise run.delayed_cancellation
         except UserError:
             if run.invocation.is_ended:
                 raise asyncio.CancelledError from None

@@ -6,7 +6,7 @@ from typing import Any
 
 from agents import Session, SQLiteSession
 
-from .. import current_step
+from .. import CancelRequested, current_step
 from .agent_run import AgentRun, Saved, usage_error
 
 METHODS = ("get_items", "add_items", "pop_item", "clear_session", "run_compaction")
@@ -21,12 +21,27 @@ class SessionSteps:
     async def call(self, method: str, /, *args: Any, **kwargs: Any) -> Any:
         async def execute() -> Saved:
             may_be_repeated = not self._has_executed or current_step().attempt > 0
-            self._has_executed = True
+            self._has_executed |= method != "get_items" or not self._run.turn
             if method == "add_items" and may_be_repeated and await self._ends_with(*args, **kwargs):
                 return {"result": None}  # the worker died between the write and the saving of its step
             return {"result": await getattr(self._session, method)(*args, **kwargs)}
 
-        return (await self._run.step(f"{self._run.agent}.session.{method}", self._run.position(), execute))["result"]
+        name, position = f"{self._run.agent}.session.{method}", self._run.position()
+        try:
+            return (await self._run.step(name, position, execute))["result"]
+        except CancelRequested as request:
+            if method == "get_items" and self._run.turn:  # after an approval, the library reads before it writes
+                self._run.delayed_cancellation = request
+                return await self._session.get_items(*args, **kwargs)
+            if method == "add_items":
+                await self._save_tool_results(*args, **kwargs)
+            raise
+
+    async def _save_tool_results(self, items: list[Any], **kwargs: Any) -> None:
+        """This isn't a cleanup step, after which a retry would have to be fresh and would repeat the tools."""
+        has_results = any(item.get("type") == "function_call_output" for item in items)
+        if has_results and not await self._ends_with(items, **kwargs):
+            await self._session.add_items(items, **kwargs)
 
     async def _ends_with(self, items: list[Any], **kwargs: Any) -> bool:
         return await self._session.get_items(len(items), **kwargs) == items
