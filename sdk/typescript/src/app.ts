@@ -50,12 +50,15 @@ type Received<S, Input> = S extends Schema<unknown, infer Parsed> ? Parsed : Inp
 type Returned<S, Result, V> = S extends Schema<unknown, infer Parsed> ? Parsed : Stored<Awaited<Result>, V>;
 type Allowed<S> = S extends Schema<infer Raw, unknown> ? Raw | PromiseLike<Raw> : unknown;
 type Derived<Input> = { defaults?: (input: Input) => RunDefaults };
-type ContractHandler<I, R, S, E, V> = (task: Task<S, SchemaInput<E>, V>, input: SchemaOutput<I>) => Allowed<R>;
+type ContractHandler<I, R, S, E, V, Strict> = (
+  task: Task<S, SchemaInput<E>, V, Strict>,
+  input: SchemaOutput<I>,
+) => Allowed<R>;
 type ContractHandle<I, R, S, E, V> = DefinedTask<SchemaInput<I>, SchemaOutput<R>, S, SchemaOutput<E>, V>;
 type BatchHandler<Item, Result> = (task: BatchTask, items: Item[]) => Promise<Result[] | void> | Result[] | void;
 
 /** Defines tasks, submits runs and starts workers. It connects on first use, and keeps no process alive. */
-export class App extends Client {
+export class App<Strict extends 0 | 1 = 0 | 1> extends Client {
   readonly #catalog: Catalog;
   readonly #strict: number;
   readonly #taskDefaults: TaskDefaults;
@@ -65,7 +68,7 @@ export class App extends Client {
   registered: Promise<unknown> = Promise.resolve();
 
   /** `store` is a SQLite file, a `postgres://` or `valkey://` URL, or the `http(s)://` URL of an ff-server. */
-  constructor(store: string, options: AppOptions = {}) {
+  constructor(store: string, options: AppOptions & { strict?: Strict } = {}) {
     checkOptions(options, ["name", "strict", "taskDefaults", "token", "clientCertificate", "logger", "encryptionKeys"]);
     super(new Server(store, options.token ?? process.env.FF_API_TOKEN, {}, options.clientCertificate), options);
     (this.connection.transport as Server).onWarning = (message) => this.connection.hooks.warn(message);
@@ -83,16 +86,16 @@ export class App extends Client {
   /** Defines a task. The types of its input and result come from a contract, from schemas or from the handler. */
   task<I, R, S, E, V>(
     contract: Contract<I, R, S, E, V>,
-    handler: NoInfer<ContractHandler<I, R, S, E, V>>,
+    handler: NoInfer<ContractHandler<I, R, S, E, V, Strict>>,
   ): ContractHandle<I, R, S, E, V>;
   task<I, R, S, E, V>(
     contract: Contract<I, R, S, E, V>,
     options: TaskOptions,
-    handler: NoInfer<ContractHandler<I, R, S, E, V>>,
+    handler: NoInfer<ContractHandler<I, R, S, E, V, Strict>>,
   ): ContractHandle<I, R, S, E, V>;
   task<Input = void, Result = void>(
     name: string,
-    handler: (task: Task, input: Input) => Result,
+    handler: (task: Task<AnySignals, unknown, "json", Strict>, input: Input) => Result,
   ): DefinedTask<Unchanged<Input>, Stored<Awaited<Result>, "json">>;
   task<
     Input = void,
@@ -104,7 +107,7 @@ export class App extends Client {
     name: string,
     options: TaskOptions & { input?: S; result?: R; values?: V } & Derived<Submitted<S, Input, NoInfer<V>>>,
     handler: (
-      task: Task<AnySignals, unknown, NoInfer<V>>,
+      task: Task<AnySignals, unknown, NoInfer<V>, Strict>,
       input: Received<S, Input>,
     ) => R extends Schema ? Allowed<R> : Result,
   ): DefinedTask<Submitted<S, Input, V>, Returned<R, Result, V>, AnySignals, unknown, V>;

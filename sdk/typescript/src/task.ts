@@ -61,7 +61,9 @@ export const currentStep = (): Step | undefined => scopes.getStore()?.step;
  * The first argument of a handler. When the handler is waiting and no step is running, the run is suspended: the
  * pending promises never settle, and the handler is later called again with the saved outcomes.
  */
-export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
+export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict = 0 | 1> {
+  /** The app's strict level, only for the type checker. */
+  declare readonly "~strict"?: Strict;
   /** The run's ID. */
   readonly id: string;
   /** The key with which the run was submitted. */

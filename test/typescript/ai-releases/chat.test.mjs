@@ -33,8 +33,14 @@ async function start(context, model, options = {}) {
     };
     task.emit("not a part of the reply");
     const agent = durable(task, { model, tools, stream: "chat", modelOptions: { backoff: [0] }, ...options });
+    async function delegate({ order }) {
+      const model = fakeModel([[calls("refund", order, "same")], [says("[$]")]]);
+      const specialist = durable(task, { name: "specialist", key: order, model, tools });
+      return (await ai.generateText({ ...specialist, prompt: "Hi", stopWhen: ai.stepCountIs(5) })).text;
+    }
     await ai.generateText({
       ...agent,
+      tools: { ...agent.tools, delegate: { inputSchema, execute: delegate } },
       messages: await ai.convertToModelMessages(messages),
       stopWhen: ai.stepCountIs(5),
     });
@@ -198,6 +204,41 @@ for (const [status, next] of [
     assert.equal(history[1].parts.at(-1).state, "output-error");
   });
 }
+
+const DELEGATION = [[calls("delegate", 1)], [says("$")]];
+
+test("the user answers the approvals of parallel subagents after a reload", async (context) => {
+  const { open } = await start(
+    context,
+    fakeModel([[calls("delegate", 1), calls("delegate", 2)], [says("$")], [says("$")]]),
+  );
+  await ask(open());
+  const chat = open();
+  await chat.resumeStream();
+  const requests = parts(chat).filter(({ type }) => type === "dynamic-tool");
+  await answer(chat, ...requests.map(({ input }) => ({ approved: input.order === 1, reason: "Too old." })));
+  const text = "[The tool call was denied. Too old.],[sent 1]";
+  assert.deepEqual(shown(chat).sort(), [text, "data-receipt", ...Array(3).fill("output-available"), "output-denied"]);
+  await ai.validateUIMessages({ messages: chat.messages });
+  assert.deepEqual(shown(await ask(chat)), [text]);
+});
+
+test("a chat with approvers leaves a subagent's approval to a reviewer", async (context) => {
+  const { open, latestRun } = await start(context, fakeModel(DELEGATION), { approvers: ["group:finance"] });
+  const finished = ask(open());
+  await until(async () => (await (await latestRun())?.describe())?.approvals?.length);
+  const run = await latestRun();
+  await run.approve("specialist.refund:[1].1.same");
+  assert.equal(shown(await finished).at(-1), "[sent 1]");
+  assert.ok((await Array.fromAsync(run.stream())).some(({ value }) => value?.isRestricted));
+});
+
+test("the model learns of a call that a new message has interrupted", async (context) => {
+  const { open } = await start(context, fakeModel(DELEGATION));
+  const chat = await ask(await ask(open()));
+  assert.ifError(chat.error);
+  assert.match(shown(chat).join(), /unknown whether this tool call was executed/);
+});
 
 test("an approval that the chat cannot show causes a warning", async (context) => {
   const warnings = [];

@@ -3,6 +3,7 @@
 // A model's output is emitted in its step, so a retry resets it. Everything about tool calls is emitted outside steps,
 // when a saved outcome is delivered. Those items therefore have the same order in every invocation.
 
+import { SUBAGENT_CALL_PREFIX } from "../client/chat/protocol.js";
 import { EVENT_TEXT, type Part, type Response, type Tool } from "./model.js";
 
 /** An error's message may contain secrets, so the browser doesn't get it. */
@@ -18,7 +19,7 @@ export function uniqueCallId(counts: Map<string, number>, id: string): string {
 }
 
 export class ChatWriter {
-  readonly #openCalls = new Set<string>();
+  readonly #openCalls = new Map<string, { isOutside: boolean }>();
   #textId: unknown;
 
   constructor(
@@ -68,6 +69,19 @@ export class ChatWriter {
     }
   }
 
+  /** Only a tool outside `durable` can run a durable subagent. */
+  awaitsOutsideTool(): boolean {
+    return [...this.#openCalls.values()].some(({ isOutside }) => isOutside);
+  }
+
+  /** Returns the call's ID. The part is dynamic, because the chat's own agent may lack the tool. */
+  startSubagentCall(approval: string, toolName: string, input: unknown): string {
+    const toolCallId = SUBAGENT_CALL_PREFIX + approval;
+    this.#openCalls.set(toolCallId, { isOutside: false });
+    this.write({ type: "tool-input-available", toolCallId, toolName, dynamic: true, input });
+    return toolCallId;
+  }
+
   completeCall(toolCallId: string, output: unknown = null): void {
     if (this.#openCalls.delete(toolCallId)) this.write({ type: "tool-output-available", toolCallId, output });
   }
@@ -83,8 +97,9 @@ export class ChatWriter {
   }
 
   #startCall(toolCallId: string, part: Part): void {
-    const dynamic = part.dynamic ?? this.tools[String(part.toolName)]?.type === "dynamic";
-    this.#openCalls.add(toolCallId);
+    const tool = this.tools[String(part.toolName)];
+    const dynamic = part.dynamic ?? tool?.type === "dynamic";
+    this.#openCalls.set(toolCallId, { isOutside: !tool && !part.providerExecuted });
     this.write({ ...part, type: "tool-input-available", toolCallId, dynamic, input: parseInput(String(part.input)) });
   }
 }

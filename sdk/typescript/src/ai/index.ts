@@ -47,7 +47,7 @@ export interface DurableOptions<LanguageModel, Tools> {
   approvalTimeout?: Duration;
   /** Restricts the callers that can answer the approvals, as in `task.approval`. */
   approvers?: string[];
-  /** Gives the model the comment of a rejection. Defaults to true only with `stream: "chat"`. */
+  /** Gives the model the comment of a rejection. Defaults to true only in a chat. */
   approvalComments?: boolean;
   /** `retries` defaults to 3, regardless of the task's `retries`. */
   modelOptions?: CallStepOptions;
@@ -59,8 +59,12 @@ export interface DurableOptions<LanguageModel, Tools> {
 
 /** `discarded` counts the earlier responses to the same call. Only a first response has `promptDigest`. */
 type SavedResponse = Response & { discarded?: number; promptDigest?: string };
+/** Where a chat shows a tool call. A subagent's call gets a chat and another ID when it needs approval. */
+type ShownCall = { chat?: ChatWriter; id: string; isRestricted?: true };
 type Options = DurableOptions<Model, Record<string, Tool>>;
 type Steps = Pick<Task, "step" | "approval" | "charge"> & { emit(text: never): void };
+/** Makes the compiler reject an `onFinish` that the spread would overwrite. */
+type StrictOptions<Strict> = 0 extends Strict ? unknown : { onFinish: (event: object) => Promise<void> };
 
 const OPTIONS = `model tools name key stream approvals toolApproval approvalTimeout approvers approvalComments
   modelOptions toolOptions onFinish`.split(/\s+/);
@@ -69,7 +73,7 @@ const MODEL_RETRIES = 3;
 
 /** How many conversations with each name an invocation has started. */
 const started = new WeakMap<object, Map<string, number>>();
-const tasksWithChat = new WeakSet<object>();
+const latestChats = new WeakMap<object, Conversation>();
 const replayChecks = new WeakMap<object, ReplayChecks>();
 const lateCallbacks = new WeakMap<object, LateCallbacks>();
 
@@ -77,15 +81,19 @@ const lateCallbacks = new WeakMap<object, LateCallbacks>();
  * Returns a model and tools for one conversation, whose calls are steps of `task`. Spread the result into the options
  * of `generateText`, `streamText` or `ToolLoopAgent`, before any other option.
  */
-export function durable<LanguageModel extends { doGenerate: unknown }, Tools extends object = Record<never, never>>(
-  task: Steps,
+export function durable<
+  LanguageModel extends { doGenerate: unknown },
+  Tools extends object = Record<never, never>,
+  Strict = 0 | 1,
+>(
+  task: Steps & { "~strict"?: Strict },
   options: DurableOptions<LanguageModel, Tools>,
-): { model: NoInfer<LanguageModel>; tools: NoInfer<Tools> } {
+): { model: NoInfer<LanguageModel>; tools: NoInfer<Tools> } & StrictOptions<Strict> {
   const conversation = new Conversation(task, options as unknown as Options);
   return {
     ...conversation.approvals.sdkOptions(),
     ...conversation.checks.sdkOptions(),
-    ...conversation.sdkOptions(),
+    ...(conversation.sdkOptions() as StrictOptions<Strict> & object),
     model: conversation.model() as LanguageModel,
     tools: conversation.tools() as Tools,
   };
@@ -120,7 +128,7 @@ class Conversation {
     const run = this.#run;
     checkVersion(options.stream === "chat", (text) => run?.host.hooks.warn(text));
     if (options.stream === "chat") this.#chat = new ChatWriter((item) => task.emit(item as never), options.tools);
-    if (this.#chat) tasksWithChat.add(task);
+    if (this.#chat) latestChats.set(task, this);
     this.#problems = run ? (run.hiddenProblems ??= new HiddenProblems()) : new HiddenProblems();
     this.checks = replayChecks.get(task) ?? new ReplayChecks(run);
     replayChecks.set(task, this.checks);
@@ -177,14 +185,15 @@ class Conversation {
     const wrap = (name: string, tool: Tool): Tool => {
       const execute = async (input: unknown, call: ToolCall) => {
         const callId = uniqueCallId(this.#callIds, call.toolCallId);
+        const shown: ShownCall = { chat: this.#chat, id: callId };
         this.#runningTools++;
         try {
-          const output = await this.#callTool(name, tool, input, call, callId);
-          this.#chat?.completeCall(callId, output);
+          const output = await this.#callTool(name, tool, input, call, shown);
+          shown.chat?.completeCall(shown.id, output);
           return output;
         } catch (error) {
-          if (error instanceof Denied) this.#chat?.denyCall(callId);
-          else if (error instanceof StepFailed && !isMisuse(error)) this.#chat?.failCall(callId);
+          if (error instanceof Denied) shown.chat?.denyCall(shown.id);
+          else if (error instanceof StepFailed && !isMisuse(error)) shown.chat?.failCall(shown.id);
           else this.#failRun(error, call);
           throw error;
         } finally {
@@ -304,10 +313,10 @@ class Conversation {
     }
   }
 
-  async #callTool(name: string, tool: Tool, input: unknown, call: ToolCall, callId: string): Promise<unknown> {
+  async #callTool(name: string, tool: Tool, input: unknown, call: ToolCall, shown: ShownCall): Promise<unknown> {
     if (this.#skippedTools.includes(name)) this.#noteExecuted(name);
     else this.checks.noteUnexpectedCall(name, call);
-    const key = `${this.#key}.${this.#turn}.${shorten(callId, 64)}`;
+    const key = `${this.#key}.${this.#turn}.${shorten(shown.id, 64)}`;
     const stepOptions = { ...this.options.toolOptions, key, signal: call.abortSignal };
     const stepName = (kind: string) => shorten(`${this.#name}.${kind}.${name}`, 128);
     const saved = (kind: string) => scopes.getStore()?.run.history.steps.get(stepId({ name: stepName(kind), key }));
@@ -334,33 +343,52 @@ class Conversation {
       const approval = shorten(`${this.#name}.${name}:${key}`, 128);
       const commentOptions = { key: `${key}#comment`, signal: call.abortSignal };
       const getComment = () => step("check", (signal) => readComment(approval, signal), commentOptions);
-      await this.#requireApproval(approval, truncateQuestion(decision), { ...call, toolCallId: callId }, getComment);
+      if (!shown.chat) Object.assign(shown, this.#showSubagentCall(approval, name, input));
+      await this.#requireApproval(approval, truncateQuestion(decision), { ...call, ...shown }, getComment);
     }
 
     return step("tool", async (abortSignal) => lastValue(tool.execute!(input, { ...call, abortSignal })), stepOptions);
   }
 
-  /** Each call has an approval name of its own, so that an answer can never apply to another call. */
-  async #requireApproval(name: string, question: string, call: ToolCall, getComment: () => Promise<string>) {
-    const { approvalTimeout: timeout, approvers, approvalComments = Boolean(this.#chat) } = this.options;
-    const { toolCallId, abortSignal: signal } = call;
-    const isRestricted = approvers && true;
-    if (!this.#chat && !approvers && tasksWithChat.has(this.task)) {
-      const advice = 'To ask the user, give the tool to the agent that has stream: "chat". Otherwise, set approvers.';
-      this.#warn(`the chat doesn't show approval "${name}", so a reviewer must answer it. ${advice}`);
+  /** An agent that runs after the chat's reply may be meant for staff, so the user doesn't get its approvals. */
+  #showSubagentCall(approval: string, tool: string, input: unknown): ShownCall | undefined {
+    const parent = latestChats.get(this.task);
+    if (!parent || this.options.approvers) return undefined;
+    const chat = parent.#chat!;
+    if (chat.awaitsOutsideTool()) {
+      return {
+        chat,
+        id: chat.startSubagentCall(approval, tool, input),
+        isRestricted: parent.options.approvers && true,
+      };
     }
+    const advice = "To ask the user, run this agent in a tool of the chat's agent. Otherwise, set approvers.";
+    this.#warn(`the chat doesn't show approval "${approval}", so a reviewer must answer it. ${advice}`);
+    return undefined;
+  }
+
+  /** Each call has an approval name of its own, so that an answer can never apply to another call. */
+  async #requireApproval(
+    name: string,
+    question: string,
+    call: ToolCall & ShownCall,
+    getComment: () => Promise<string>,
+  ) {
+    const { chat, id: toolCallId, abortSignal: signal } = call;
+    const { approvalTimeout: timeout, approvers, approvalComments = Boolean(chat) } = this.options;
+    const isRestricted = approvers ? true : call.isRestricted;
     const deny = (message: string, reason?: string): never => {
-      this.#chat?.write({ type: "tool-approval-response", approvalId: name, approved: false, reason });
-      this.#chat?.denyCall(toolCallId, true);
+      chat?.write({ type: "tool-approval-response", approvalId: name, approved: false, reason });
+      chat?.denyCall(toolCallId, true);
       throw new Denied(message);
     };
-    this.#chat?.write({ type: "tool-approval-request", approvalId: name, toolCallId, reason: question, isRestricted });
+    chat?.write({ type: "tool-approval-request", approvalId: name, toolCallId, reason: question, isRestricted });
     const options = { timeout, approvers, signal };
     const isApproved = await this.task.approval(name, question, options).catch((error: unknown) => {
       if (error instanceof TimeoutError) deny("The tool call was not approved in time.");
       throw error;
     });
-    if (isApproved) return this.#chat?.write({ type: "tool-approval-response", approvalId: name, approved: true });
+    if (isApproved) return chat?.write({ type: "tool-approval-response", approvalId: name, approved: true });
     const comment = approvalComments && (await getComment());
     return comment ? deny(`${DENIED} ${comment}`, comment) : deny(DENIED);
   }

@@ -2,13 +2,16 @@
 
 import { backoffMs, pause } from "../connection.js";
 import type { Run } from "../run.js";
-import { type Chunk, type Message, readAnswers } from "./protocol.js";
+import { type Chunk, type Message, readAnswers, SUBAGENT_CALL_PREFIX } from "./protocol.js";
 import { Reply } from "./reply.js";
 
 const NO_RESULT = "The reply was interrupted, so it is unknown whether this tool call was executed.";
 const RUN_ID = /^\d+\.[\da-f-]{36}$/;
 
-/** Adds the run's results. An answered call always gets an outcome, or the AI SDK would reject every later prompt. */
+/**
+ * Gives each open call an outcome, without which the AI SDK would reject the prompt or hide the call from the model.
+ * Removes the calls of subagents, which the chat's model didn't make.
+ */
 export async function closeOpenCalls(
   unvalidated: unknown,
   findReply: (id: string) => Promise<Run | undefined>,
@@ -16,12 +19,13 @@ export async function closeOpenCalls(
   const message = unvalidated as Message | undefined;
   if (!Array.isArray(message?.parts)) return message;
   const answerOf = (part: Message["parts"][number]) => readAnswers({ ...message, parts: [part] })[0];
-  const open = new Set(message.parts.filter((part) => part?.state === "input-available" || answerOf(part)));
-  if (open.size === 0) return message;
+  const ownParts = message.parts.filter((part) => !String(part?.toolCallId).startsWith(SUBAGENT_CALL_PREFIX));
+  const open = new Set(ownParts.filter((part) => part?.state === "input-available" || answerOf(part)));
+  if (open.size === 0) return { ...message, parts: ownParts };
   const id = readAnswers(message)[0]?.run ?? String(message.id);
   const run = RUN_ID.test(id) && (await findReply(id));
   const chunks = run ? await readToolChunks(run) : [];
-  const parts = message.parts.map((part) => {
+  const parts = ownParts.map((part) => {
     if (!open.has(part)) return part;
     const answer = answerOf(part);
     if (answer?.approved === false) return { ...part, state: "output-denied" };
@@ -30,7 +34,8 @@ export async function closeOpenCalls(
     // If the provider has reused the ID, a result may belong to another call.
     const result = ofType("tool-input-available").length === 1 && ofType("tool-output-available").at(-1);
     if (result) return { ...part, state: "output-available", output: result.output };
-    return answer ? { ...part, state: "output-error", errorText: NO_RESULT } : part;
+    if (part.providerExecuted && !answer) return part; // the provider can deliver the result in a later turn
+    return { ...part, state: "output-error", errorText: NO_RESULT };
   });
   return { ...message, parts };
 }

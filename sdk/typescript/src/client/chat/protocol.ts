@@ -19,9 +19,13 @@ export type Message = {
     type: string;
     state?: string;
     toolCallId?: string;
+    providerExecuted?: boolean;
     approval?: { id: string; approved?: boolean; reason?: string };
   }[];
 };
+
+/** Starts the ID of a subagent's tool call, which the chat shows for its approval. */
+export const SUBAGENT_CALL_PREFIX = "subagent:";
 
 /** `useChat` returns this ID with the answer, so the reply can continue without any state in the transport. */
 export const approvalId = ({ run, after }: Position, name: string) => `${run}/${after}/${name}`;
