@@ -13,6 +13,7 @@
  * is the business of test/crash and the power-loss tests. Under AddressSanitizer fewer run, like the
  * simulator's.
  */
+#include "engine/impl.h"
 #include "test/lib/history.h"
 #include "test/lib/key_workload.h"
 
@@ -175,9 +176,12 @@ static void step_time(struct run *r) {
   r->clock = later;
   bool due = false;
   for (int i = 0; i < stores; i++) due = history_dice(r->sides[i].history, 3) == 0;
-  for (int i = 0; due && i < stores; i++)
+  for (int i = 0; due && i < stores; i++) {
+    /* On a shared store, this scan is periodic. On SQLite, its interval starts when a run is blocked. */
+    unblock_hint(r->sides[i].engine, r->clock);
     for (int n = 0; n < 100 && engine_step(r->sides[i].engine, r->clock); n++) {
     }
+  }
   if (r->verbose)
     printf("%4u time %lld%s\n", r->step, (long long)(r->clock - HISTORY_START), due ? " tick" : "");
 }
