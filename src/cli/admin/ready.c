@@ -24,6 +24,11 @@ static void read_reason(int status, struct ff_str response, char *out, size_t ou
   arena_fini(&arena);
 }
 
+static const char *explain_reason(const char *reason) {
+  if (strcmp(reason, "store") != 0) return reason;
+  return "the store is unavailable; check that the database is running and reachable";
+}
+
 static int report_readiness(const struct cli *cli, int status, struct ff_str response) {
   if (status == 200) {
     if (cli->format != CLI_TABLE) puts("{\"status\":\"ready\"}");
@@ -32,7 +37,8 @@ static int report_readiness(const struct cli *cli, int status, struct ff_str res
   }
   char reason[128] = "";
   read_reason(status, response, reason, sizeof reason);
-  if (cli->format == CLI_TABLE) return cli_error(CLI_REFUSED, "not ready: %s", reason);
+  if (cli->format == CLI_TABLE)
+    return cli_error(CLI_REFUSED, "not ready: %s", explain_reason(reason));
   fputs("{\"status\":\"not_ready\",\"reason\":", stdout);
   cli_json_text(stdout, reason, strlen(reason));
   puts("}");

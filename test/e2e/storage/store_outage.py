@@ -83,8 +83,10 @@ def find_problem(url: str, line: str, work: Path) -> str | None:
     status, message = UNREACHABLE, MESSAGE
     if name == "mcp":  # the tool's result has the error
         status = 0
-    elif name == "doctor" and not is_direct:
+    elif name in ("doctor", "ready") and not is_direct:
         status = 1
+    elif name == "ready":
+        status, message = 2, "requires the URL of a server or worker"
     elif line.startswith(KNOWN_TO_THE_SERVER) and not is_direct:
         status, message = 0, ""
     return None if process.returncode == status and message in output else f"{command}: {process.returncode}: {output}"
