@@ -229,9 +229,35 @@ static enum ff_rc shorten_visible_run(struct tx *tx, const struct execution *x, 
   return requests_shorten(tx, x, shortened);
 }
 
+/* A retry or continuing as new deletes steps, so only the family's ID range leads to their children. */
+static enum ff_rc dismiss_former_children(struct tx *tx, const struct execution *x, bool is_paged) {
+  enum { FAMILY_EXPECTED = 16 };
+  bool is_withdrawn = x->terminal_outcome == FF_terminal_outcome_cancelled ||
+                      (run_is_unsuccessful(x) && (x->dismissal || x->replaced));
+  bool may_have_former = x->child_count && (x->replay_count || x->generation);
+  if (!is_withdrawn || !may_have_former || x->erasing == HIDDEN_BY_ERASURE) return FF_OK;
+  struct execution from = {.partition = x->partition};
+  struct tx_scan scan;
+  memcpy(from.id.b, x->id.b, FAMILY_PREFIX_BYTES);
+  TRY(tx_scan_open(tx, INDEX_execution_by_id, &from, true, FAMILY_EXPECTED, &scan));
+  for (uint32_t seen = 0; seen < COMMIT_SCANNED_ROWS && !(is_paged && tx_is_full(tx)); seen++) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    const struct execution *run = record;
+    if (!run || !family_has_same_prefix(run->id, x->id)) break;
+    /* An older child belongs to a deleted run that had the same ID. */
+    bool is_child = uuid_equal(run->parent_id, x->id) && run->created_at >= x->created_at;
+    if (is_child && !run->erasing && run_is_unsuccessful(run))
+      dismissal_mark(tx, run, FF_dismissal_parent);
+  }
+  return FF_OK;
+}
+
 enum ff_rc execution_delete(struct tx *tx, const struct execution *x, bool is_paged) {
   struct attachments at = {0};
   enum ff_rc worst = delete_ranges(tx, x, is_paged);
+  /* An unreadable neighbor must not prevent the deletion. */
+  if (dismiss_former_children(tx, x, is_paged) == FF_MISS) tx_note(FF_MISS, &worst);
   if (is_paged && tx_is_full(tx)) {
     /* A retry would repeat the steps that are already deleted. */
     tx_edit_execution(tx, x)->erasing = x->erasing ? x->erasing : HIDDEN_BY_RETENTION;
