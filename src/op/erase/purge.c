@@ -144,13 +144,13 @@ struct owned_range {
 };
 
 static enum ff_rc delete_range(struct tx *tx, const struct execution *x, struct owned_range *range,
-                               bool is_paged) {
+                               bool is_paged, bool is_withdrawn) {
   enum ff_rc worst = FF_OK;
   while (!is_paged || !tx_is_full(tx)) {
     const void *record = NULL;
     TRY(tx_scan_next(&range->scan, &record));
     if (!record) break;
-    if (range->index == INDEX_step_by_execution)
+    if (is_withdrawn && range->index == INDEX_step_by_execution)
       tx_note(dismissal_pass_to_child(tx, x, record), &worst);
     tx_delete(tx, index_infos[range->index].kind, record);
   }
@@ -160,7 +160,8 @@ static enum ff_rc delete_range(struct tx *tx, const struct execution *x, struct 
 #define OWNED(kind, rows) \
   {.index = INDEX_##kind##_by_execution, .from = EXECUTION_KEY(kind, id), .expected = (rows)}
 
-static enum ff_rc delete_ranges(struct tx *tx, const struct execution *x, bool is_paged) {
+static enum ff_rc delete_ranges(struct tx *tx, const struct execution *x, bool is_paged,
+                                bool is_withdrawn) {
   enum { SOME = 64 }; /* if the run doesn't count these rows */
   struct exec_id id = execution_id_of(x);
   uint64_t streams = x->has_stream ? x->total_attempt_count + 1 : 0;
@@ -196,7 +197,7 @@ static enum ff_rc delete_ranges(struct tx *tx, const struct execution *x, bool i
   }
   TRY(worst);
   for (struct owned_range *r = ranges; r < ranges + ARRAY_LEN(ranges); r++)
-    if (r->expected) tx_note(delete_range(tx, x, r, is_paged), &worst);
+    if (r->expected) tx_note(delete_range(tx, x, r, is_paged, is_withdrawn), &worst);
   return worst;
 }
 
@@ -229,13 +230,25 @@ static enum ff_rc shorten_visible_run(struct tx *tx, const struct execution *x, 
   return requests_shorten(tx, x, shortened);
 }
 
+/* Whether the run's children inherit a dismissal. A hidden run may have lost the steps or ancestors
+ * that decide this, so the first page of its deletion stores the result as a mark. */
+static enum ff_rc is_run_withdrawn(struct tx *tx, const struct execution *x, bool *is_withdrawn) {
+  struct run_dismissal dismissal;
+  *is_withdrawn = false;
+  if (!run_is_unsuccessful(x)) return FF_OK;
+  *is_withdrawn =
+      x->terminal_outcome == FF_terminal_outcome_cancelled || x->dismissal || x->replaced;
+  if (*is_withdrawn || x->erasing || !x->child_count) return FF_OK;
+  TRY(run_dismissal_of(tx, x, &dismissal));
+  *is_withdrawn = dismissal.reason != FF_dismissal_none;
+  return FF_OK;
+}
+
 /* A retry or continuing as new deletes steps, so only the family's ID range leads to their children. */
 static enum ff_rc dismiss_former_children(struct tx *tx, const struct execution *x, bool is_paged) {
   enum { FAMILY_EXPECTED = 16 };
-  bool is_withdrawn = x->terminal_outcome == FF_terminal_outcome_cancelled ||
-                      (run_is_unsuccessful(x) && (x->dismissal || x->replaced));
   bool may_have_former = x->child_count && (x->replay_count || x->generation);
-  if (!is_withdrawn || !may_have_former || x->erasing == HIDDEN_BY_ERASURE) return FF_OK;
+  if (!may_have_former || x->erasing == HIDDEN_BY_ERASURE) return FF_OK;
   struct execution from = {.partition = x->partition};
   struct tx_scan scan;
   memcpy(from.id.b, x->id.b, FAMILY_PREFIX_BYTES);
@@ -255,10 +268,13 @@ static enum ff_rc dismiss_former_children(struct tx *tx, const struct execution 
 
 enum ff_rc execution_delete(struct tx *tx, const struct execution *x, bool is_paged) {
   struct attachments at = {0};
-  enum ff_rc worst = delete_ranges(tx, x, is_paged);
+  bool is_withdrawn;
+  enum ff_rc worst = is_run_withdrawn(tx, x, &is_withdrawn);
+  tx_note(delete_ranges(tx, x, is_paged, is_withdrawn), &worst);
   /* An unreadable neighbor must not prevent the deletion. */
-  if (dismiss_former_children(tx, x, is_paged) == FF_MISS) tx_note(FF_MISS, &worst);
+  if (is_withdrawn && dismiss_former_children(tx, x, is_paged) == FF_MISS) tx_note(FF_MISS, &worst);
   if (is_paged && tx_is_full(tx)) {
+    if (is_withdrawn) dismissal_mark(tx, x, FF_dismissal_parent);
     /* A retry would repeat the steps that are already deleted. */
     tx_edit_execution(tx, x)->erasing = x->erasing ? x->erasing : HIDDEN_BY_RETENTION;
     return worst;

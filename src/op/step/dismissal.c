@@ -97,12 +97,11 @@ enum ff_rc dismissal_mark_cancelled(struct tx *tx, const struct execution *x) {
   return FF_OK;
 }
 
+/* The caller has checked that the run is cancelled or dismissed. */
 enum ff_rc dismissal_pass_to_child(struct tx *tx, const struct execution *x, const struct step *s) {
   struct execution key = {.partition = s->partition, .id = s->child_id};
   const struct execution *child = NULL;
   if (uuid_is_nil(key.id) || s->state == FF_step_state_done) return FF_OK;
-  if (x->terminal_outcome != FF_terminal_outcome_cancelled && !own_reason(x, REQUEST_NONE))
-    return FF_OK;
   if (tx_get_execution(tx, &key, &child) == FF_MISS) return FF_MISS;
   if (child && !child->erasing && run_is_unsuccessful(child) && uuid_equal(child->parent_id, x->id))
     dismissal_mark(tx, child, FF_dismissal_parent);
