@@ -49,6 +49,8 @@ struct test_clock {
     int64_t seen_us;
     uint32_t slots;     /* 0 if unknown */
     bool is_registered; /* and has not left since */
+    size_t queue_count;
+    int64_t grew_us; /* when a later registration raised queue_count (0 if never) */
   } workers[WORKERS];
   struct {
     const void *user;
@@ -156,8 +158,35 @@ void test_clock_changed(struct engine *e, const struct execution *before,
   pthread_mutex_unlock(&c->lock);
 }
 
+static struct ff_str queue_of(const struct ff_task_definition *task) {
+  return task->lane_id.len ? task->lane_id : task->name;
+}
+
+static size_t count_queues(const struct ff_register_tasks_args *a) {
+  if (a->lanes.count) return a->lanes.count;
+  size_t count = 0;
+  for (size_t i = 0; i < a->tasks.count; i++) {
+    size_t first = 0;
+    while (!text_equal(queue_of(&a->tasks.items[first]), queue_of(&a->tasks.items[i]))) first++;
+    count += first == i;
+  }
+  return count;
+}
+
+/* A worker that adds queues replaces its claim, so the old claim no longer shows that it is idle. */
+static void note_queues(struct engine *e, const struct ff_register_tasks_args *a) {
+  struct test_clock *c = e->clock;
+  size_t queue_count = count_queues(a);
+  pthread_mutex_lock(&c->lock);
+  struct seen_worker *w = note_worker(c, worker_hash(a->worker_instance_id));
+  if (w->queue_count && queue_count > w->queue_count) w->grew_us = w->seen_us;
+  w->queue_count = queue_count;
+  pthread_mutex_unlock(&c->lock);
+}
+
 void test_clock_note_renewals(struct engine *e, const struct call *call) {
   struct test_clock *c = e->clock;
+  if (call->op == OP_register_tasks && call->rc == FF_OK) note_queues(e, call->args);
   pthread_mutex_lock(&c->lock);
   for (uint32_t i = 0; i < call->request_count; i++) {
     const struct request *r = &call->requests[i];
@@ -207,10 +236,19 @@ static bool is_abandoned(const struct test_clock *c, const struct call *claim) {
   return false;
 }
 
-static bool waits(const struct engine *e, uint64_t worker) {
-  if (e->shard) return shards_have_waiting_claim(e->shard, worker);
+/* The server may read a replaced claim, or notice its hang-up, long after the registration. This check expires because
+ * a worker may also keep its claim, or divide its queues between several claims. */
+static bool is_replaced(const struct test_clock *c, const struct seen_worker *w,
+                        const struct call *claim) {
+  if (!w->grew_us || is_over(w->grew_us, c->wait_us)) return false;
+  return claim->acquire.lane_ids.count < w->queue_count;
+}
+
+static bool waits(const struct engine *e, const struct seen_worker *w) {
+  if (e->shard) return shards_have_waiting_claim(e->shard, w->worker);
   const struct call *c = e->waiters.claims.first;
-  while (c && (worker_hash(c->acquire.worker_instance_id) != worker || is_abandoned(e->clock, c)))
+  while (c && (worker_hash(c->acquire.worker_instance_id) != w->worker ||
+               is_abandoned(e->clock, c) || is_replaced(e->clock, w, c)))
     c = c->next;
   return c != NULL;
 }
@@ -239,7 +277,7 @@ static bool expects_claim(struct engine *e, struct test_clock *c) {
     /* A registered worker reports when it stops, so until then it is only slow. */
     int64_t grace_us = w->is_registered && c->wait_us > COME_US ? c->wait_us : COME_US;
     if (!w->seen_us || is_over(w->seen_us, grace_us)) continue;
-    if (!waits(e, w->worker) && !is_full_of_waiting_runs(c, w)) return true;
+    if (!waits(e, w) && !is_full_of_waiting_runs(c, w)) return true;
   }
   return false;
 }
