@@ -503,8 +503,8 @@ void test_clock_close(struct engine *);
 /* An operation has changed an execution. */
 void test_clock_changed(struct engine *, const struct execution *before,
                         const struct execution *after); /* either may be NULL */
-/* A call has been answered that may have asked for leases. */
-void test_clock_note_renewals(struct engine *, const struct call *);
+/* Tracks the lease renewals or the registration of a call that has finished. */
+void test_clock_note_call(struct engine *, const struct call *);
 /* A claim is over and may have got nothing. */
 void test_clock_claim_ended(struct engine *, const struct call *);
 /* A worker has registered its tasks, or has left. */

@@ -184,7 +184,7 @@ static void note_queues(struct engine *e, const struct ff_register_tasks_args *a
   pthread_mutex_unlock(&c->lock);
 }
 
-void test_clock_note_renewals(struct engine *e, const struct call *call) {
+void test_clock_note_call(struct engine *e, const struct call *call) {
   struct test_clock *c = e->clock;
   if (call->op == OP_register_tasks && call->rc == FF_OK) note_queues(e, call->args);
   pthread_mutex_lock(&c->lock);

@@ -543,7 +543,7 @@ static void reply(struct batch *b, struct call_list *for_loops) {
     if (!call_done(c)) continue;
     call_conclude(e, c, &b->arena);
     count_call(c, now_us);
-    if (e->clock) test_clock_note_renewals(e, c);
+    if (e->clock) test_clock_note_call(e, c);
   }
   pthread_mutex_lock(&e->lock);
   for (struct call *c = b->calls.first, *next; c; c = next) {
