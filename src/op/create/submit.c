@@ -127,11 +127,15 @@ static enum ff_rc replace_input(struct tx *tx, struct execution *x,
   return FF_OK;
 }
 
-/* A run that is blocked, or reserved for a worker, stays where it is. If its task was holding the run,
- * a claim checks the reason again after the delay. */
+static bool is_blocked_by_pause(const struct execution *x) {
+  return x->paused_at && x->eligibility_state == FF_eligibility_state_blocked_by_operator;
+}
+
+/* A run that is blocked, or reserved for a worker, stays where it is. The exceptions are the run's pause and its
+ * task's hold, because both are checked again after the delay. */
 static void restart_delay(struct tx *tx, struct execution *x, int64_t until) {
   bool delayed = x->eligibility_state == FF_eligibility_state_not_eligible_until_time;
-  bool leaves_hold = x->task_hold && until > tx_now(tx);
+  bool leaves_hold = (x->task_hold || is_blocked_by_pause(x)) && until > tx_now(tx);
   if (!delayed && !leaves_hold && (!execution_is_ready(x) || x->grant_expires_at)) return;
   if (leaves_hold) x->task_hold = FF_task_hold_none;
   if (until <= tx_now(tx)) {
@@ -172,8 +176,9 @@ static enum ff_rc debounce(const struct submit *s, const struct execution *holde
   x->debounce_count = (x->debounce_count ? x->debounce_count : 1) + 1;
   x->debounce_limit_at = debounce_limit(s, x);
   if (x->debounce_limit_at && until > x->debounce_limit_at) until = x->debounce_limit_at;
-  /* The end of a delay is what makes the run visible to the workers of its new queue. */
-  if (until <= tx_now(s->tx) && !waits_in_same_line(holder, x)) until = tx_now(s->tx) + 1;
+  /* The end of a delay or a pause is what makes the run visible to the workers of its new queue. */
+  if (until <= tx_now(s->tx) && !waits_in_same_line(holder, x) && !is_blocked_by_pause(x))
+    until = tx_now(s->tx) + 1;
   restart_delay(s->tx, x, until);
   restart_deadline(s->tx, x);
   expiry_apply(s->tx, x, &s->prep->create.policy);
