@@ -113,8 +113,10 @@ def main() -> bool:
     passed, end = [], options.seed
     for store, count in options.stores:
         start, end = end, end + count
+        passed_before = len(passed)
         for first in range(start, end, HISTORIES_PER_STORE):
             passed += explore(store, range(first, min(first + HISTORIES_PER_STORE, end)), options)
+        print(f"{store}: {len(passed) - passed_before} of {count} histories passed", flush=True)
     print(f"{len(passed)} of {end - options.seed} histories passed")
     return (not options.pairs or report_pairs(FEATURES, passed)) and len(passed) == end - options.seed
 
