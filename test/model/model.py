@@ -144,6 +144,7 @@ class Run:
     dismissal: str | None = None  # counts only after an unsuccessful ending
     resumes_cancelled_children: bool = False  # its last retry was by ID, outside strict mode
     may_be_superseded: bool = False  # Exception: guides/unique-runs.md#holding-a-key
+    is_replaced: bool = False  # the next submission of its key had on_conflict="replace"
     is_paused: bool = False
     has_left_line: bool = False  # a pause or an edit may have changed its turn
     edited_label: int | None = None
@@ -163,8 +164,13 @@ class Run:
         return self.edited_label or self.request.label
 
     def is_dismissed(self) -> bool:
-        is_abandoned = self.parent and (self.parent.outcome == "cancelled" or self.parent.is_dismissed())
+        is_abandoned = self.parent and self.parent.dismisses_children()
         return self.outcome in UNSUCCESSFUL and bool(self.dismissal or is_abandoned)
+
+    def dismisses_children(self) -> bool:
+        if not self.outcome:  # a replacement doesn't cancel a run that has released its key
+            return self.is_replaced and self.dismissal == "superseded"
+        return self.outcome == "cancelled" or self.is_dismissed()
 
     def dismiss(self, reason: str) -> None:
         self.dismissal = self.dismissal or reason
@@ -350,9 +356,12 @@ class Model:
             require(not self.find(response.run_id), "key", f"expected a new run, got {self.find(response.run_id)}")
             if (action.on_conflict == "replace" or action.debounce) and (key := self.key_of(request)):
                 if run or not key.may_be_forgotten:
-                    (run or key.run).dismiss("superseded")
+                    previous = run or key.run
+                    previous.dismiss("superseded")
                 else:
-                    (self.find(key.run.id) or key.run).may_be_superseded = True
+                    previous = self.find(key.run.id) or key.run
+                    previous.may_be_superseded = True
+                previous.is_replaced |= action.on_conflict == "replace"
             if run and not run.outcome:
                 self.features.add("replace")
                 self.finish(run, "cancelled")
@@ -510,7 +519,7 @@ class Model:
             self.key_of(run.request).return_to(run, self.now)
         run.outcome, run.due_at, run.is_retried, run.dismissal = None, self.now, True, None
         run.expires_at = None
-        run.is_discarded = run.may_be_superseded = run.is_parked = False
+        run.is_discarded = run.may_be_superseded = run.is_replaced = run.is_parked = False
         run.saved = {name: result for name, result in run.saved.items() if name not in run.values_after_step}
         if fresh:
             run.saved, run.unread, run.hands_over = {}, [], True
@@ -798,6 +807,8 @@ class Model:
             run.dismiss("superseded")
         if run.parent and run not in run.parent.saved.values():
             return  # a fresh retry of the parent supersedes this child only by starting the same work again
+        if run.parent and run.parent.may_be_superseded and seen.get("dismissed") == "superseded":
+            run.parent.dismiss("superseded")  # an unfinished parent doesn't show its own dismissal
         require(("dismissed" in seen) == run.is_dismissed(), "dismissed", f"{run} has {run.dismissal=}: {seen}")
 
     def check_options(self, run: Run, seen: dict[str, Any]) -> None:
