@@ -29,6 +29,7 @@ struct options {
 static unsigned option_of_field(struct ff_str name) {
   if (text_equal_c(name, "limits")) return LIMITS;
   if (text_equal_c(name, "share")) return SHARE;
+  if (text_equal_c(name, POLICY_SUBMITTER)) return 0;
   bool is_timing = text_equal_c(name, "delay_until") || text_equal_c(name, "start_by") ||
                    text_equal_c(name, "start_within_ms");
   return is_timing || text_equal_c(name, POLICY_TASK_DEFAULTS) ? 0 : POLICY;

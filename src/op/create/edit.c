@@ -12,6 +12,7 @@
 #include "op/execution/status.h"
 #include "op/execution/task_and_queue.h"
 #include "op/step/phase.h"
+#include "op/task/inherit.h"
 #include "op/task/limit_by.h"
 #include "op/value_types.h"
 
@@ -153,6 +154,7 @@ static enum ff_rc change_input(struct tx *tx, struct execution *x, const struct 
   if (is_encrypted(previous) && !is_encrypted(a->input_payload))
     return error_field(e, FF_CODE_invalid_input, "input_payload",
                        "the run's input is encrypted; edit it with an SDK that has the key");
+  TRY(task_remember_submitter(tx, x, e));
   TRY(execution_replace_input(tx, x, a->input_payload));
   x->payload_encoding = a->payload_encoding;
   x->definition = a->definition;

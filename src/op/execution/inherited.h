@@ -16,7 +16,9 @@ enum {
   INHERITS_FAILED_QUEUE = 32,
   /* A claim without a request ID, or claim_for_worker, chose the run in this generation. The run can
    * be requeued, because such claims see the admission tree. */
-  INHERITS_CLAIM_ORDER = 64
+  INHERITS_CLAIM_ORDER = 64,
+  /* An edit replaced `definition`. If the run has a policy, POLICY_SUBMITTER has the submitter's. */
+  INHERITS_EDITED = 128
 };
 
 #endif

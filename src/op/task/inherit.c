@@ -18,6 +18,67 @@
  * The Python SDK sends its task's settings with every run, so that they apply before a worker has registered the task.
  * A setting that equals that of the submitter's definition is therefore not an override. */
 
+/* After a run has continued as new, `definition` is that of the worker which wrote the input. */
+static bool has_submitted_settings(const struct execution *x) {
+  return !x->generation || !x->payload_replaced ||
+         x->inherited & (INHERITS_RESUBMITTED | INHERITS_EDITED);
+}
+
+static enum ff_rc read_policy_fields(struct tx *tx, const struct execution *x,
+                                     const struct json **first) {
+  struct ff_str stored;
+  const struct json *policy;
+  TRY(policy_record_read(tx, x, &stored));
+  if (stored.ptr && json_parse_nul(stored, tx_arena(tx), &policy, &(struct json_error){0}))
+    *first = policy->first;
+  return FF_OK;
+}
+
+static enum ff_rc find_unedited_definition(struct tx *tx, const struct execution *x,
+                                           const struct task_definition **found) {
+  struct task_definition key = {.name = x->execution_kind};
+  const struct json *field = NULL;
+  if (x->inherited & INHERITS_EDITED) TRY(read_policy_fields(tx, x, &field));
+  else key.definition = x->definition;
+  for (; field; field = field->next)
+    if (text_equal_c(field->key, POLICY_SUBMITTER)) key.definition = field->text;
+  return key.definition.len ? tx_get_task_definition(tx, &key, found) : FF_OK;
+}
+
+static void inherit_queue(struct execution *x, const struct task_definition *d) {
+  if (!x->kind_offer && text_equal(x->lane_id, d->lane_id)) x->inherited |= INHERITS_QUEUE;
+}
+
+static enum ff_rc add_submitter_to_policy(struct tx *tx, struct execution *x,
+                                          struct ff_str definition, struct ff_error *e) {
+  const struct json *field = NULL;
+  struct buffer policy;
+  TRY(read_policy_fields(tx, x, &field));
+  if (!field) return FF_OK;
+  buffer_init(&policy);
+  buffer_printf(&policy, "{\"" POLICY_SUBMITTER "\":");
+  json_write_text(&policy, definition);
+  for (; field; field = field->next)
+    if (!text_equal_c(field->key, POLICY_SUBMITTER)) json_append_field(&policy, field);
+  buffer_append_char(&policy, '}');
+  struct ff_str json = arena_text(tx_arena(tx), buffer_text(&policy));
+  buffer_fini(&policy);
+  TRY(policy_parse(json, tx_arena(tx), &(struct policy_facts){0}, e));
+  return execution_rewrite_policy(tx, x, json);
+}
+
+enum ff_rc task_remember_submitter(struct tx *tx, struct execution *x, struct ff_error *e) {
+  const struct task_definition *submitted = NULL;
+  if (!x->execution_kind.len || x->inherited & INHERITS_EDITED) return FF_OK;
+  bool is_known = x->definition.len && has_submitted_settings(x);
+  TRY(add_submitter_to_policy(tx, x, is_known ? x->definition : TEXT_LIT(""), e));
+  /* Without a policy, only the queue can be a copy. */
+  if (is_known && !x->has_policy) TRY(find_unedited_definition(tx, x, &submitted));
+  if (submitted) inherit_queue(x, submitted);
+  x->inherited |= INHERITS_EDITED;
+  return FF_OK;
+}
+
 static bool has_same_retries(struct arena *arena, const struct retry_policy *own,
                              const struct task_definition *d) {
   struct retry_policy its;
@@ -48,6 +109,7 @@ static bool inherit_limits(struct arena *arena, struct execution *x,
 /* Returns whether a field of the policy is a copy, and marks its setting as inherited if so. */
 static bool inherit_field(struct arena *arena, struct execution *x, struct ff_str field,
                           const struct policy_facts *own, const struct task_definition *d) {
+  if (text_equal_c(field, POLICY_SUBMITTER)) return true;
   if (text_equal_c(field, "retry_policy")) return has_same_retries(arena, &own->retry, d);
   if (text_equal_c(field, "limits")) return inherit_limits(arena, x, d);
   if (text_equal_c(field, "share") && text_equal(place_share(x->place), place_share(d->place))) {
@@ -68,7 +130,7 @@ static enum ff_rc remove_copies(struct tx *tx, struct execution *x, const struct
   struct ff_str stored;
   const struct json *policy;
   struct buffer kept;
-  if (!x->kind_offer && text_equal(x->lane_id, d->lane_id)) x->inherited |= INHERITS_QUEUE;
+  inherit_queue(x, d);
   TRY(policy_record_read(tx, x, &stored));
   if (!stored.ptr || !json_parse(stored, arena, &policy, &(struct json_error){0})) return FF_OK;
   buffer_init(&kept);
@@ -84,11 +146,10 @@ static enum ff_rc remove_copies(struct tx *tx, struct execution *x, const struct
 
 enum ff_rc task_queue_is_overridden(struct tx *tx, const struct execution *x,
                                     const struct registered_task *task, bool *is_overridden) {
-  struct task_definition key = {.name = task->name, .definition = x->definition};
   const struct task_definition *own = NULL;
   *is_overridden = false;
   if (x->kind_offer || text_equal(x->lane_id, task->lane_id)) return FF_OK;
-  if (x->definition.len) TRY(tx_get_task_definition(tx, &key, &own));
+  TRY(find_unedited_definition(tx, x, &own));
   bool is_copy = x->inherited & INHERITS_QUEUE || (own && text_equal(x->lane_id, own->lane_id));
   bool is_of_other_app = own && own->app.len && task->app.len && !text_equal(own->app, task->app);
   *is_overridden = !is_copy || is_of_other_app;
@@ -144,16 +205,12 @@ enum ff_rc task_inherit_current(struct tx *tx, const struct execution *before,
   struct execution *x = *run;
   const struct registered_task *task;
   const struct task_definition *submitted = NULL;
-  struct task_definition key = {.name = x->execution_kind, .definition = x->definition};
   struct policy_facts own;
   if (!x->execution_kind.len) return FF_OK;
   enum ff_rc worst = task_find(tx, x->execution_kind, &task);
-  /* Later, `definition` is that of the worker which wrote the input. */
-  bool names_submitter =
-      x->generation == 1 || !before->payload_replaced || x->inherited & INHERITS_RESUBMITTED;
-  x->inherited &= (uint8_t)~INHERITS_RESUBMITTED;
-  if (names_submitter && x->definition.len)
-    tx_note(tx_get_task_definition(tx, &key, &submitted), &worst);
+  if (x->generation == 1 || has_submitted_settings(before))
+    tx_note(find_unedited_definition(tx, x, &submitted), &worst);
+  x->inherited &= (uint8_t)~(INHERITS_RESUBMITTED | INHERITS_EDITED);
   tx_note(execution_policy(tx, x, &own, e), &worst);
   if (worst != FF_OK || !task) return worst;
   struct registered_task settings = *task;
@@ -171,7 +228,6 @@ enum ff_rc task_inherit_current(struct tx *tx, const struct execution *before,
 }
 
 enum ff_rc task_lengthen_timeout(struct tx *tx, struct execution *x, struct ff_error *e) {
-  struct task_definition key = {.name = x->execution_kind, .definition = x->definition};
   const struct registered_task *task = NULL;
   const struct task_definition *submitted = NULL;
   struct policy_facts own;
@@ -180,7 +236,7 @@ enum ff_rc task_lengthen_timeout(struct tx *tx, struct execution *x, struct ff_e
   struct registered_task settings = *task;
   TRY(use_settings_of_own_app(tx, x, &settings));
   if (settings.timeout_ms && settings.timeout_ms <= x->policy_attempt_timeout_ms) return FF_OK;
-  if (x->definition.len) TRY(tx_get_task_definition(tx, &key, &submitted));
+  TRY(find_unedited_definition(tx, x, &submitted));
   TRY(execution_policy(tx, x, &own, e));
   if (!own.attempt_timeout_ms || (submitted && own.attempt_timeout_ms == submitted->timeout_ms))
     x->policy_attempt_timeout_ms = settings.timeout_ms;

@@ -11,6 +11,10 @@
 #include "op/execution/execution.h"
 #include "op/execution/inherited.h"
 
+#define POLICY_SUBMITTER "submitter_definition"
+
+/* Call it before an edit replaces the run's input and definition, so that copies and overrides remain distinct. */
+enum ff_rc task_remember_submitter(struct tx *, struct execution *, struct ff_error *) MUST_USE;
 /* Call it after the new generation has begun and has its input. *run is staged, and may be replaced. `before` is its
  * record from before the operation. */
 enum ff_rc task_inherit_current(struct tx *, const struct execution *before, struct execution **run,
