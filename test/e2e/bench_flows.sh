@@ -14,10 +14,13 @@ print(next(line[sys.argv[2]] for line in map(json.loads, open("out")) if line["w
 for url in '' '--url memory:'; do
   bench $url -n 12 chain chain.c64 fanout diamond routing quorum cancel budget
   equal "$(lines out)" 11 'results'
-  for work in chain chain.c64 fanout diamond quorum.10 cancel budget routing.idle; do
+  for work in chain chain.c64 fanout diamond quorum.10 budget routing.idle; do
     figure "$work" p50_ms >p50
     hasnt p50 None
   done
+  # The latencies of `cancel` are those of concurrent calls, and a short cancellation may overlap with none.
+  figure cancel throughput_per_s >rate
+  hasnt rate None
   for work in routing.happy routing.partial routing.scarce; do
     figure "$work" note >note
     has note '1.000 claimed by a capable worker'
