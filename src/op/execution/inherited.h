@@ -9,7 +9,7 @@ enum {
   INHERITS_DEADLINE = 2,
   INHERITS_LIMITS = 4, /* apart from execution.extra_limits, which has one name on each line */
   INHERITS_SHARE = 8,
-  /* A debounced submission replaced the input after a fresh retry, so `definition` is still a submitter's. */
+  /* A debounced submission replaced the input before or after a fresh retry, so `definition` is a submitter's. */
   INHERITS_RESUBMITTED = 16,
   /* A failure handler whose task_lane is the failed run's queue. Tokens need access to that queue, and its workers
    * can claim the handler in addition to the task's workers. */

@@ -4,6 +4,7 @@
  */
 #include "op/retry/replay_steps.h"
 #include "op/child/child.h"
+#include "op/execution/inherited.h"
 #include "op/step/descendants.h"
 #include "op/message/requests.h"
 #include "op/retry/child_resume.h"
@@ -167,5 +168,6 @@ enum ff_rc replay_steps(struct tx *tx, struct execution *x, const struct retry_p
   TRY(run_stream_reset_generation(tx, x));
   TRY(exposed_values_delete(tx, x));
   x->value_count = 0;
+  if (!x->generation && x->payload_replaced) x->inherited |= INHERITS_RESUBMITTED;
   return steps_new_generation(tx, x, e);
 }
