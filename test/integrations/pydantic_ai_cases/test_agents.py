@@ -40,6 +40,7 @@ from pydantic_ai import (
     ToolCallPart,
     ToolReturn,
     UserError,
+    capture_run_messages,
 )
 from pydantic_ai.capabilities import HandleDeferredToolCalls, ProcessHistory
 from pydantic_ai.exceptions import (
@@ -586,24 +587,40 @@ def test_an_approval_inside_a_step_names_the_alternative(flowfabric_app: TestApp
         finish(ask(durable(scripted(("delegate", {})), delegate)), flowfabric_app)
 
 
-def test_history_can_be_saved_after_a_graceful_cancellation(flowfabric_app: TestApp) -> None:
-    saved: list[int] = []
+@pytest.mark.parametrize("needs_approval", [False, True])
+def test_history_can_be_saved_after_a_graceful_cancellation(flowfabric_app: TestApp, needs_approval: bool) -> None:
+    history: list[ModelMessage] = []
 
     def book() -> str:
-        flowfabric_app.find(current_task().id).cancel(ask=True)
+        if not needs_approval:
+            flowfabric_app.find(current_task().id).cancel(ask=True)
         return "booked"
 
+    ship = Tool(lambda: "shipped", name="ship", requires_approval=True)
+    model = scripted(("book", {}), ("ship", {})) if needs_approval else scripted(("book", {}))
+
+    def store(messages: list[ModelMessage]) -> None:
+        history[:] = messages
+
     async def save(messages: list[ModelMessage]) -> list[ModelMessage]:
-        try:
-            await current_task().options(key=str(len(messages))).step("save", saved.append, len(messages))
-        except CancelRequested:
-            saved.append(len(messages))
-            raise
+        await current_task().options(key=str(len(messages))).step("save", store, messages)
         return messages
 
-    run = submit(lambda: durable(scripted(("book", {})), book).run("go", capabilities=[ProcessHistory(save)]))
+    async def converse() -> None:
+        with capture_run_messages() as messages:
+            try:
+                await durable(model, book, ship).run("go", capabilities=[ProcessHistory(save)])
+            except CancelRequested:
+                if messages:
+                    store(messages)
+                raise
+
+    run = submit(converse)
+    if needs_approval:
+        wait_for(run, flowfabric_app, "awaiting_approval")
+        run.cancel(ask=True)
     wait_for(run, flowfabric_app, "cancelled")
-    assert saved == [1, 3]
+    assert "booked" in asyncio.run(Agent(scripted()).run("next", message_history=history)).output
 
 
 def test_history_can_be_saved_before_each_model_call(flowfabric_app: TestApp) -> None:
