@@ -115,18 +115,12 @@ groups:
         annotations:
           summary: "More than half of the runs of task {{ $labels.kind }} (stored in queue {{ $labels.lane }}, namespace {{ $labels.namespace }}) are failing. Run `ff list --state failed`."
           runbook: doc/reference/metrics.md#runs-wait-fail-or-crash
-      # A run that expires in its queue has no attempt to count, but the oldest wait drops without a claim. `for` exceeds
-      # the window, so one cancellation or pause does not fire it. Active runs reveal claims through embedded servers.
-      - alert: FlowFabricWorkExpires
-        expr: >-
-          max by (namespace, kind, lane) (resets(ff_work_oldest_waiting_seconds[15m])) > 0
-          and on (namespace, kind, lane) max_over_time(ff_work_oldest_waiting_seconds[15m]) > 5
-          unless on (namespace, kind, lane) increase(ff_work_wait_seconds_count[15m]) > 0
-          unless on (namespace, kind, lane) max_over_time(ff_work_executions{state="active"}[15m]) > 0
+      - alert: FlowFabricWorkExpires # `for` exceeds the window, so a single expiry does not fire it
+        expr: sum by (namespace, kind, lane) (increase(ff_work_expired_total[15m])) > 0
         for: 20m
         labels: {severity: warning}
         annotations:
-          summary: "Runs of task {{ $labels.kind }} (stored in queue {{ $labels.lane }}, namespace {{ $labels.namespace }}) keep leaving the queue without starting. Run `ff list --status timed_out`."
+          summary: "Runs of task {{ $labels.kind }} (stored in queue {{ $labels.lane }}, namespace {{ $labels.namespace }}) keep expiring before they start. Run `ff list --status timed_out`."
           runbook: doc/reference/metrics.md#runs-wait-fail-or-crash
       - alert: FlowFabricWorkRetries # the window covers a backoff of 15 minutes
         expr: >-

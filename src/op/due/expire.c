@@ -142,6 +142,9 @@ static enum ff_rc expire_run(struct tx *tx, const void *args, const void *prep, 
   result->outcome = FF_outcome_expired;
   result->from_phase = x->lifecycle_phase;
   if (a->phase == FF_expire_phase_attempt_timeout) return time_out(tx, x, result, e);
+  if (!x->total_attempt_count)
+    tx_count(tx, METRIC_work_expired,
+             metric_work(tx_arena(tx), x->namespace_, x->execution_kind, x->lane_id), 0, 1);
   const char *reason = expiry_has_passed(tx, x) ? EXPIRY_REASON : "execution_deadline";
   return expire_now(tx, tx_edit_execution(tx, x), ff_text(reason),
                     TEXT_LIT("expired:execution_deadline"), absent);

@@ -287,22 +287,24 @@ def missing_worker(incident: Incident) -> None:
 
 
 def expiring_runs(incident: Incident) -> None:
-    """No run waits long enough for the other alerts."""
+    """Other runs of the task start, and no run waits long enough for the other alerts."""
     server = incident.serve(FF_TEST_CLOCK="1")
 
     def expire_run(minutes_after: int, firing: str = "") -> None:
         assert server.ask("POST", "/v1/runs", '{"task": "mail", "queue": "mail", "expires": "10m"}')[0] < 300
-        advance(server, 2)
-        await_gauge(server, "ff_work_oldest", lambda seconds: seconds > 60)
-        incident.phase(2)
-        advance(server, 10)
+        advance(server, 12)
         await_gauge(server, "ff_stuck_runs|ff_work_oldest", lambda value: not value)
-        incident.phase(minutes_after, firing=firing)
+        incident.phase(minutes_after, complete_run, firing)
 
+    def complete_run() -> None:
+        assert server.ask("POST", "/v1/runs", '{"task": "mail", "queue": "mail"}')[0] < 300
+        server.call("complete", handle=claim(server))
+
+    incident.phase(2, complete_run)
     expire_run(25)
-    expire_run(10)
-    expire_run(10, "WorkExpires")
-    incident.phase(3, incident.complete_runs)
+    expire_run(12)
+    expire_run(12, "WorkExpires")
+    incident.phase(5, complete_run)
 
 
 def failing_task(incident: Incident) -> None:
