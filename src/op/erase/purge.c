@@ -62,18 +62,42 @@ static int64_t handler_needs_ms(const struct tx *tx, const struct execution *x, 
   return left_ms < most_ms ? left_ms + MARGIN_MS : most_ms;
 }
 
+/* Trimming repeats this for each member, so it reads only the first members of a large flow. */
+static enum ff_rc has_strict_failure(struct tx *tx, const struct flow *f, bool *found) {
+  enum { MEMBERS_MAX = 100 };
+  struct flow_member from = {.partition = f->partition, .flow_id = f->flow_id};
+  enum ff_rc worst = FF_OK;
+  struct tx_scan scan;
+  *found = false;
+  TRY(tx_scan_open(tx, INDEX_flow_member_by_flow, &from, false, MEMBERS_MAX, &scan));
+  for (uint32_t seen = 0; seen < MEMBERS_MAX && !*found; seen++) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    const struct flow_member *member = record;
+    if (!member) break;
+    if (member->last_outcome != FF_terminal_outcome_failed &&
+        member->last_outcome != FF_terminal_outcome_expired)
+      continue;
+    struct execution key = {.partition = f->partition, .id = member->execution_id};
+    const struct execution *run = NULL;
+    uint8_t strict_level = 0;
+    tx_note(tx_get_execution(tx, &key, &run), &worst);
+    if (run) tx_note(task_strict_level(tx, run, &strict_level), &worst);
+    *found = strict_level > 0;
+  }
+  return worst;
+}
+
 /* Retrying a failed member needs the other members, so by default they stay as long as it does. */
 static enum ff_rc is_in_failed_flow(struct tx *tx, const struct execution *x, int64_t retention_ms,
                                     bool *needed) {
   const struct flow *f = NULL;
   int64_t failed_ms = tx_config(tx)->failed_retention_ms;
-  if (uuid_is_nil(x->flow_id) || !failed_ms || retention_ms >= 0 ||
-      execution_own_retention_ms(x) >= 0)
-    return FF_OK;
+  if (uuid_is_nil(x->flow_id) || !failed_ms || execution_own_retention_ms(x) >= 0) return FF_OK;
   TRY(flow_get(tx, flow_of_member(x), &f));
   *needed = f && f->t_failed + f->t_expired &&
             add_saturating(f->last_member_end_at, failed_ms) > tx_now(tx);
-  return FF_OK;
+  return *needed && retention_ms >= 0 ? has_strict_failure(tx, f, needed) : FF_OK;
 }
 
 /* Whether the run is within its normal retention, and has a failure that is not dismissed. */
