@@ -1,4 +1,4 @@
-"""Measures FlowFabric on a database behind a delay proxy. Each store takes about four minutes."""
+"""Measures FlowFabric on a database behind a delay proxy. Each store takes about five minutes."""
 
 import argparse
 import json

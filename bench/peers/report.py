@@ -79,6 +79,7 @@ def describe_machine() -> str:
         return next(iter(re.findall(r"\d+\.\d+", printed)), "unknown")
 
     model = next(iter(re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())), os.uname().machine)
+    model = re.sub(r"\((R|TM)\)| Processor| CPU| @", "", model)
     memory_gib = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
     return (
         f"{os.cpu_count()} cores of {model}, {memory_gib:.0f} GiB of memory, "
