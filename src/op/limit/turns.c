@@ -80,10 +80,18 @@ static bool has_line(const struct named_limit *l) {
   return l && l->turns.len && memchr(l->turns.ptr, ' ', l->turns.len);
 }
 
-static void load_turns(const struct tx *tx, const struct named_limit *l, struct turns *turns) {
+/* A party still sees its own turn at the instant at which that turn ends: see turns_leave. */
+static void load_turns_for(const struct tx *tx, const struct named_limit *l, int64_t party,
+                           struct turns *turns) {
   limit_state_decode(l->turns, turns, sizeof *turns);
+  struct waiter *own = find_waiter(turns, party);
+  if (own && own->held_until == tx_now(tx)) own->held_until = 0;
   expire_holds(turns, tx_now(tx));
   if (!l->steps_wait) remove_waiter(turns, PARTY_STEPS);
+}
+
+static void load_turns(const struct tx *tx, const struct named_limit *l, struct turns *turns) {
+  load_turns_for(tx, l, PARTY_NONE, turns);
 }
 
 /* With `reopens`, background work wakes the parties that have yielded to a hold. */
@@ -128,7 +136,7 @@ int64_t turns_held_until(const struct tx *tx, const struct named_limit *own,
                          const struct named_limit *bounds, const struct limit_want *want) {
   struct turns turns;
   if (!want->yields || !has_line(own)) return 0;
-  load_turns(tx, own, &turns);
+  load_turns_for(tx, own, want->party, &turns);
   return hold_slot(tx, &turns, own, bounds, want);
 }
 
@@ -183,7 +191,7 @@ enum ff_rc turns_note_start(struct tx *tx, struct ff_str name, const struct limi
   TRY(limit_find(tx, name, &own, &bounds));
   if (!bounds || !is_enabled(tx) || (want->has_slot && !bounds->per.len)) return FF_OK;
   struct named_limit *l = limit_edit(tx, name, own);
-  load_turns(tx, l, &turns);
+  load_turns_for(tx, l, want->party, &turns);
   if (!l->turns.len || find_waiter(&turns, want->party)) turns.served = want->party;
   else if (turns.served != want->party) turns.served = PARTY_NONE;
   if (!want->yields && want->party != PARTY_STEPS) mark_bypassed(&turns, want->party);
@@ -200,8 +208,13 @@ enum ff_rc turns_leave(struct tx *tx, struct ff_str name, int64_t party) {
   TRY(tx_get_named_limit(tx, &(struct named_limit){.name = name}, &read));
   if (!has_line(read)) return FF_OK;
   load_turns(tx, read, &turns);
-  if (!find_waiter(&turns, party)) return FF_OK;
-  bool was_held = remove_waiter(&turns, party);
+  struct waiter *waiter = find_waiter(&turns, party);
+  if (!waiter) return FF_OK;
+  bool was_held = waiter->held_until != 0;
+  /* The claim that found an empty node may still find a run in another node of the queue. An
+   * expired hold ends the turn for the other parties, but lets this claim use it. */
+  if (party != PARTY_STEPS && !waiter->overdue_at) waiter->held_until = tx_now(tx);
+  else remove_waiter(&turns, party);
   save_turns(tx, tx_edit_named_limit(tx, read), &turns, was_held || turns.kept_until);
   return FF_OK;
 }
