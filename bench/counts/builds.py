@@ -16,8 +16,7 @@ def build_last_release() -> Path:
     """tool/previous-release doesn't optimize, so its builds can't be compared with ours."""
     recorded = [folder.name for folder in (ROOT / "test/released").glob("[0-9a-f]" * 8)]
     commit = subprocess.check_output(["git", "rev-list", "--topo-order", "-1", *recorded], cwd=ROOT, text=True)[:8]
-    checkout = ROOT / f"build/baseline-{commit}"
-    checkout.mkdir(parents=True, exist_ok=True)
+    checkout = Path(subprocess.check_output([ROOT / "tool/cache-path", f"baseline-{commit}"], text=True).strip())
     archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
     subprocess.run(["tar", "-x"], input=archive, cwd=checkout, check=True)  # keeps the times, so nothing is rebuilt
     run("cmake", "--preset", "release", folder=checkout)
