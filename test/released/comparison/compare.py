@@ -9,7 +9,7 @@ import sys
 from collections import Counter
 
 from differences import find_differences, unexplained
-from known import V0_2, V0_3, V0_4, rules_for
+from known import V0_2, V0_3, V0_4, V0_5, rules_for
 from random_programs import describe
 from seeded_options import FAILURES_SHOWN
 from setups import CURRENT, Options, Setup, run_programs, run_sagas
@@ -23,9 +23,15 @@ OPTIONS = {
         V0_2: [PLAIN, PLAIN._replace(has_short_grace=True)],
         V0_3: [PLAIN, MARKED, ONCE, ALL],
         V0_4: [PLAIN, MARKED, ONCE, ALL],
+        V0_5: [PLAIN, MARKED, ONCE, ALL],
     },
-    "typescript": {V0_2: [MARKED, MARKED._replace(has_short_grace=True)], V0_3: [MARKED, ONCE], V0_4: [MARKED, ONCE]},
-    "go": {V0_3: [MARKED, ONCE], V0_4: [MARKED, ONCE]},
+    "typescript": {
+        V0_2: [MARKED, MARKED._replace(has_short_grace=True)],
+        V0_3: [MARKED, ONCE],
+        V0_4: [MARKED, ONCE],
+        V0_5: [MARKED, ONCE],
+    },
+    "go": {V0_3: [MARKED, ONCE], V0_4: [MARKED, ONCE], V0_5: [MARKED, ONCE]},
 }
 
 

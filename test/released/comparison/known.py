@@ -9,7 +9,7 @@ from differences import origins
 from lockstep import CANCEL
 from sagas import TOP
 
-V0_2, V0_3, V0_4 = "fbc84f8a", "de5a5557", "7a71456e"
+V0_2, V0_3, V0_4, V0_5 = "fbc84f8a", "de5a5557", "7a71456e", "a407178e"
 SERVER = "server"  # in place of a release, for rules that apply to the SDKs before 0.4.0 on today's server
 RULES = defaultdict(dict)  # for each release, its rules and why they are accepted
 
@@ -24,8 +24,8 @@ def contradiction(release):
 
 def rules_for(old, new):
     """The SDK of 0.3.0 must behave as it did on its own server, apart from the corrections in the server."""
-    if old.sdk == V0_4:
-        return RULES[V0_4]
+    if old.sdk in (V0_4, V0_5):
+        return RULES[old.sdk]
     return RULES[SERVER] if old.sdk == new.sdk == V0_3 else {**RULES[old.sdk], **RULES[SERVER]}
 
 
