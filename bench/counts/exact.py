@@ -1,6 +1,6 @@
 """Tests the exact round trips and statements that an SDK causes on PostgreSQL. The arguments start its driver.
 
-Timers and cold caches can add to a sample, so each action is repeated until several samples match.
+Heartbeats and cold caches can add to a sample, so each action is repeated until several samples match.
 """
 
 import os
@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 from servers import temporary_folder
+from servers.counting import stopped_scanners
 
 from .session import Session, open_session
 
@@ -38,6 +39,7 @@ def check(session: Session, expected: Expected) -> None:
 
 
 def main(driver: list[str]) -> None:
+    os.environ.update(stopped_scanners())
     with temporary_folder() as folder, open_session(folder, Path(os.environ["FFSERVER"]), driver) as session:
         for slots, expected in (100, LONE_JOB), (1, ONE_SLOT):
             session.perform("work", slots)

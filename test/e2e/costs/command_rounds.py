@@ -4,7 +4,8 @@ import contextlib
 
 from distance.client import Worker
 from distance.proxy import Proxy
-from servers import Postgres, run_cases, running, serving
+from servers import Postgres, run_cases, running
+from servers.counting import NOTIFICATION, serving_without_scanners
 
 RUNS = 200
 STEP = {"type": "save_step", "name": "small", "value": 1}
@@ -39,9 +40,10 @@ def count_statements(proxy, port, task):
 
 def statements_are_fewer_than_runs(work):
     database = Postgres(work)
-    with running(database), contextlib.closing(Proxy(database.port, "postgres")) as proxy:
+    proxy = Proxy(database.port, "postgres", uncounted=NOTIFICATION["postgres"])
+    with contextlib.closing(proxy), running(database):
         url = f"postgres://app@127.0.0.1:{proxy.port}/postgres?sslmode=disable&gssencmode=disable"
-        with serving(url, work) as server:
+        with serving_without_scanners(url, work) as server:
             counts = {task: count_statements(proxy, server.port, task) for task in SEQUENCES}
     assert all(0 < count < RUNS for count in counts.values()), counts
 

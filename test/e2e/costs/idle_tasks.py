@@ -1,10 +1,10 @@
 """A job takes as many PostgreSQL statements with 300 tasks as with 3, and a claim locks only the runs that it takes."""
 
-import re
 import uuid
 
 from distance.client import LEASE_MS, Client
-from servers import Postgres, run_cases, running, serving
+from servers import Postgres, run_cases, running
+from servers.counting import LOG_STATEMENTS, StatementLog, serving_without_scanners
 
 JOBS = 12
 
@@ -27,25 +27,21 @@ class App(Client):
         self.request("/v1/runs", {"task": task, "queue": task} if names_queue else {"task": task})
 
 
-def count_new_statements(log):
-    """Notifications don't count, because a timer sends them."""
-    return sum("pg_notify" not in line for line in re.findall(r"LOG: +(?:execute|statement).*", log.read()))
-
-
 def statements_of_a_job(app, log, names_queue):
-    """The minimum leaves out background work and cold caches."""
+    """The minimum leaves out cold caches."""
     counts = []
     for _ in range(JOBS):
         app.submit(app.tasks[-1], names_queue)
         (run,) = app.claim(5)
         app.call("commands", commands=[{"type": "finish", "lease": run["lease"]}])
-        counts.append(count_new_statements(log))
+        counts.append(len(log.read_new()))
     return min(counts)
 
 
 def cost_follows_the_work(work):
-    database = Postgres(work, "-c", "log_statement=all", "-c", "log_parameter_max_length=0")
-    with running(database), serving(database.url, work) as server, open(database.data.parent / "log") as log:
+    database = Postgres(work, *LOG_STATEMENTS)
+    log = StatementLog(database)
+    with running(database), serving_without_scanners(database.url, work) as server:
         small, large = App(server.port, 3), App(server.port, 300)
         for names_queue in True, False:
             few, many = (statements_of_a_job(app, log, names_queue) for app in (small, large))

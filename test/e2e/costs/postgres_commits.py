@@ -10,33 +10,29 @@ from distance.proxy import Proxy
 from e2e.storage.store_connections import open_transaction, pooling, url_at
 from flowfabric import App
 from servers import Postgres, run_cases, running, serving, until
+from servers.counting import LOG_STATEMENTS, StatementLog, serving_without_scanners
 
-LOGGING = "--log_statement=all", "--log_parameter_max_length=0"
 NOTIFICATIONS_PER_JOB = 2
 
 
-def new_statements(log):
-    """Leaves out notifications, because a timer sends them."""
-    return [sql for sql in re.findall(r"LOG: +(?:execute \S+|statement:) (.*)", log.read()) if "pg_notify" not in sql]
-
-
 def a_job_takes_15_statements_and_a_step_2(work):
-    """Background work and cold caches add statements, so each measurement repeats until it is undisturbed."""
-    postgres = Postgres(work, *LOGGING)
-    with running(postgres), serving(postgres.url, work) as server, open(postgres.folder / "log") as log:
+    """Heartbeats and cold caches add statements, so each measurement repeats until it is undisturbed."""
+    postgres = Postgres(work, *LOG_STATEMENTS)
+    log = StatementLog(postgres)
+    with running(postgres), serving_without_scanners(postgres.url, work) as server:
         app = App(server.origin)
         jobs = [app.task(name=f"job-{number}")(lambda task: "done") for number in range(99)]
 
         @app.task
         def count_step(task):
             task.step("first", int)
-            log.read()
+            log.read_new()
             task.step("second", int)
-            return len(new_statements(log))
+            return len(log.read_new())
 
         def job_is_cheap():
             assert jobs[-1].submit().result() == "done"
-            statements = new_statements(log)
+            statements = log.read_new()
             reads = sum(sql.startswith("SELECT k.ord") for sql in statements)
             print(f"{len(statements)} statements, {reads} reads")
             return len(statements) + NOTIFICATIONS_PER_JOB <= 15 and reads == 1

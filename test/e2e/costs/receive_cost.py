@@ -10,7 +10,8 @@ from typing import Any
 
 from distance.client import Client, Worker
 from distance.proxy import Proxy
-from servers import Postgres, Valkey, run_cases, running, serving, until
+from servers import Postgres, Valkey, run_cases, running, until
+from servers.counting import NOTIFICATION, serving_without_scanners
 
 NAMES = [f"name{number}" for number in range(32)]
 TAKEN = 6
@@ -38,7 +39,7 @@ def wait_command(kind: str, turn: int, *, lists_all: bool) -> dict[str, Any]:
 
 
 def count_statements(proxy: Proxy, port: int, lease: str, kind: str, *, lists_all: bool) -> int:
-    """Returns the lowest count of a wait, because background work can only add statements."""
+    """Returns the lowest count of a wait, because cold caches can only add statements."""
     counts = []
     with contextlib.closing(Client(port)) as client:
         for turn in range(TAKEN):
@@ -59,12 +60,12 @@ def count_reads(database: Postgres | Valkey) -> list[int]:
 
 
 def compare_waits(database: Postgres | Valkey, proxy: Proxy, url: str, work: pathlib.Path) -> None:
-    with serving(url, work) as server:
+    with serving_without_scanners(url, work) as server:
         runs = enumerate(itertools.product((False, True), CASES))
         leases = {run: fill_mailbox(server.port, f"task{number}", *run[1]) for number, run in runs}
     statements, reads = [], [count_reads(database)]
     for lists_all in (False, True):
-        with serving(url, work) as server:
+        with serving_without_scanners(url, work) as server:
             chosen = [(leases[lists_all, case], case[0]) for case in CASES]
             statements.append([count_statements(proxy, server.port, *one, lists_all=lists_all) for one in chosen])
         reads.append(count_reads(database))
@@ -79,15 +80,16 @@ def compare_waits(database: Postgres | Valkey, proxy: Proxy, url: str, work: pat
 
 def on_postgres(work: pathlib.Path) -> None:
     database = Postgres(work, "--fsync=off", "--autovacuum=off")
-    # The notification is a prepared statement, so the proxy sees only its name.
-    with running(database), contextlib.closing(Proxy(database.port, "postgres", uncounted=b"ff_notify")) as proxy:
+    proxy = Proxy(database.port, "postgres", uncounted=NOTIFICATION["postgres"])
+    with contextlib.closing(proxy), running(database):
         url = f"postgres://app@127.0.0.1:{proxy.port}/postgres?sslmode=disable&gssencmode=disable"
         compare_waits(database, proxy, url, work)
 
 
 def on_valkey(work: pathlib.Path) -> None:
     database = Valkey(work, "--appendonly", "no")
-    with running(database), contextlib.closing(Proxy(database.port, "valkey", uncounted=b"PUBLISH")) as proxy:
+    proxy = Proxy(database.port, "valkey", uncounted=NOTIFICATION["valkey"])
+    with contextlib.closing(proxy), running(database):
         compare_waits(database, proxy, f"valkey://127.0.0.1:{proxy.port}", work)
 
 
