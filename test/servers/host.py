@@ -62,13 +62,29 @@ def _can_use_tmpfs() -> bool:
     return status.f_bavail * status.f_frsize >= TMPFS_FREE_BYTES and not status.f_flag & os.ST_NOEXEC
 
 
+def _save_logs(folder: Path) -> None:
+    logs = [path for path in folder.rglob("*log") if (path.name == "log" or path.suffix == ".log") and path.is_file()]
+    if not logs:
+        return
+    saved = Path(tempfile.mkdtemp(prefix="ff-test-logs-"))
+    for log in logs:
+        shutil.copyfile(log, saved / "-".join(log.relative_to(folder).parts))
+    print(f"The servers' logs are saved in {saved}", file=sys.stderr)
+
+
 @contextlib.contextmanager
 def temporary_folder() -> Iterator[Path]:
     """Yields a folder that PostgreSQL's user can enter, unlike pytest's folders.
 
     The engine rejects a database that has fsync turned off. So the folder is in memory if possible, where a sync is
-    free. Set TMPDIR to choose another location.
+    free. Set TMPDIR to choose another location. If the block fails, the logs in the folder are saved.
     """
     with tempfile.TemporaryDirectory(prefix="ff-test-", dir=TMPFS if _can_use_tmpfs() else None) as folder:
         os.chmod(folder, 0o755)
-        yield Path(folder)
+        try:
+            yield Path(folder)
+        except (Exception, SystemExit) as error:
+            if not isinstance(error, SystemExit) or error.code not in (None, 0, SKIPPED):
+                with contextlib.suppress(OSError):  # must not hide the test's own error
+                    _save_logs(Path(folder))
+            raise
