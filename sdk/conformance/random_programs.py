@@ -106,7 +106,7 @@ def check(suite: Suite, seeds: range, shrink: bool) -> bool:
         suspensions += sum(conductor.suspensions for conductor in conductors)
         shared += sum(len(conductor.drivers) > 1 for conductor in conductors)
         if failed := sorted((each for each in conductors if each.failure), key=lambda each: each.plan.size):
-            print(f"failed {suite.mode}: {len(failed)} of {len(conductors)} programs in a batch")
+            print(f"failed {suite.mode}\ncases: {start + len(conductors)} tried, {len(failed)} failed")
             print(*map(describe, failed[:FAILURES_SHOWN]), sep="\n", flush=True)
             suite.patience_s = min(suite.patience_s, SHRINK_PATIENCE_S)
             smallest = suite.shrink(failed[0]) if shrink else failed[0]
@@ -115,7 +115,7 @@ def check(suite: Suite, seeds: range, shrink: bool) -> bool:
             return False
     counts = {"suspensions": suspensions, "kills": suite.kills, "faults": suite.faults, "runs changed workers": shared}
     summary = "".join(f", {count} {name}" for name, count in counts.items() if count)
-    print(f"ok     {suite.mode}: {len(plans)} programs{summary}", flush=True)
+    print(f"ok     {suite.mode}: {len(plans)} programs{summary}\ncases: {len(plans)} tried, 0 failed", flush=True)
     return True
 
 

@@ -76,11 +76,12 @@ def main() -> int:
     for start in range(0, options.count, BATCH):
         seeds = options.seeds[start : start + BATCH]
         if failures := suite.run(programs_of(seeds)):
-            print(f"failed: {len(failures)} programs of {len(seeds)} seeds")
+            print(f"cases: {start + len(seeds)} tried, {len(failures)} failed")
             print(*(failure.explain() for failure in failures[:FAILURES_SHOWN]), sep="\n\n")
             return 1
         summary = ", ".join(f"{count} {name}" for name, count in sorted(suite.counts.items()))
         print(f"ok     {start + len(seeds)} programs with undoes: {summary}", flush=True)
+    print(f"cases: {options.count} tried, 0 failed")
     return 0
 
 

@@ -224,13 +224,14 @@ def main() -> int:
     for start in range(0, options.count, BATCH):
         batch = [random_saga(seed, cancellations) for seed in options.seeds[start : start + BATCH]]
         if failed := sorted(suite.run(batch), key=lambda result: len(result.seen.entries)):
-            print(f"failed: {len(failed)} of {len(batch)} programs in a batch")
+            print(f"cases: {start + len(batch)} tried, {len(failed)} failed")
             print(*map(describe, failed[:FAILURES_SHOWN]), sep="\n", flush=True)
             smallest = failed[0] if options.no_shrink else suite.shrink(failed[0])
             print(f"\nSmallest failing program, from seed {failed[0].saga.seed}\n{explain(smallest)}")
             return 1
         summary = ", ".join(f"{count} {name}" for name, count in sorted(suite.counts.items()))
         print(f"ok     {start + len(batch)} programs: {summary}", flush=True)
+    print(f"cases: {options.count} tried, 0 failed")
     return 0
 
 

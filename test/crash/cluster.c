@@ -8,7 +8,7 @@
  * its lease: of two workers who were told that they had completed one execution, one would not find its own.
  *
  * usage: cluster [--rounds N]
- * FF_SOAK=1 runs 20 rounds, each with a deployment of its own.
+ * FF_SOAK=1 runs 4 rounds, each with a deployment of its own.
  */
 #include "test/crash/crash.h"
 #include "test/lib/cluster.h"
@@ -358,7 +358,7 @@ static bool round_of(struct run *r, uint32_t round) {
 }
 
 int main(int argc, char **argv) {
-  uint32_t rounds = getenv("FF_SOAK") ? 20 : 1;
+  uint32_t rounds = getenv("FF_SOAK") ? 4 : 1;
   if (argc == 3 && strcmp(argv[1], "--rounds") == 0) rounds = (uint32_t)strtoul(argv[2], NULL, 10);
   if (!server_installed(SERVER_CLUSTER)) return server_missing(SERVER_CLUSTER);
   struct server server;

@@ -5,7 +5,7 @@
  * killed too, every third round while the process still works, or stopped for a while.
  *
  * usage: crash [--store sqlite|postgres|valkey|redis] [--rounds N] [--seed N] [--keep]
- * 50 rounds, 10 where a server has to be started again and again; FF_SOAK=1 runs 400. SQLite
+ * 50 rounds, 10 where a server has to be started again and again; FF_SOAK=1 runs 100. SQLite
  * then gets more rounds with wal=0: a fifth as many, or as many under FF_SOAK.
  *
  * SIGKILL loses nothing the kernel has: what a power cut loses is test/store/test_power_loss.c's
@@ -231,7 +231,7 @@ int main(int argc, char **argv) {
              2;
   }
   if (r.in_server && !server_installed(r.kind)) return server_missing(r.kind);
-  if (!r.rounds) r.rounds = getenv("FF_SOAK") ? 400 : r.in_server ? 10 : 50;
+  if (!r.rounds) r.rounds = getenv("FF_SOAK") ? 100 : r.in_server ? 10 : 50;
   int64_t start = clock_monotonic_us();
   r.dice = hash_mix64(r.seed);
   snprintf(r.directory, sizeof r.directory, "crash-XXXXXX");

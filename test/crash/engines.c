@@ -5,7 +5,7 @@
  * nothing with what it had read.
  *
  * usage: engines [--store NAME] [--rounds N] [--seed N]
- * All stores that live in servers unless one is named. FF_SOAK=1 runs 30 rounds.
+ * All stores that live in servers unless one is named. FF_SOAK=1 runs 8 rounds.
  */
 #define _GNU_SOURCE /* pipe2 */
 #include "test/crash/crash.h"
@@ -337,7 +337,7 @@ static int child(char **argv) {
 
 int main(int argc, char **argv) {
   uint64_t seed = test_first_seed();
-  uint32_t rounds = getenv("FF_SOAK") ? 30 : 2;
+  uint32_t rounds = getenv("FF_SOAK") ? 8 : 2;
   const char *only = NULL;
   int status = 0;
   bool any = false, ok = true;

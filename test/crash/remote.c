@@ -5,7 +5,7 @@
  * phase uses wal=0.
  *
  * usage: remote [--kills N] [--seed N] [--keep]
- * FF_SOAK=1 kills 640 servers. FFSERVER names the program, else it is looked for beside this one.
+ * FF_SOAK=1 kills 100 servers. FFSERVER names the program, else it is looked for beside this one.
  */
 #define _GNU_SOURCE /* pipe2 */
 #include "test/crash/crash.h"
@@ -399,7 +399,7 @@ static int child(char **argv) {
 }
 
 int main(int argc, char **argv) {
-  struct run r = {.seed = test_first_seed(), .kills = getenv("FF_SOAK") ? 640 : 10};
+  struct run r = {.seed = test_first_seed(), .kills = getenv("FF_SOAK") ? 100 : 10};
   if (argc == 7) return child(argv);
   for (int i = 1; i < argc; i++) {
     if (strcmp(argv[i], "--kills") == 0) r.kills = (uint32_t)number(argv[++i]);

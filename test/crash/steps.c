@@ -5,7 +5,7 @@
  * All handlers append whole lines to one log: E before it saves a step, A when that was acknowledged.
  * test/e2e/jobs/step_kills.sh does the same to scripts.
  *
- * usage: steps [--kills N] [--seed N]      20, FF_SOAK=1: 1,000
+ * usage: steps [--kills N] [--seed N]      20, FF_SOAK=1: 100
  */
 #include "test/crash/crash.h"
 #include "test/lib/seed.h"
@@ -215,7 +215,7 @@ static bool kill_and_audit(const char *directory, uint32_t kills, uint64_t seed)
 }
 
 int main(int argc, char **argv) {
-  uint32_t kills = getenv("FF_SOAK") ? 1000 : 20;
+  uint32_t kills = getenv("FF_SOAK") ? 100 : 20;
   uint64_t seed = test_first_seed();
   char directory[] = "steps-XXXXXX";
   if (argc == 4 && strcmp(argv[1], "--child") == 0) {

@@ -2,7 +2,7 @@
 # ff work: payload in, result out, exit codes, reports on descriptor 3, cancelling, stopping, a second process beside it.
 . "$SOURCE_DIR/test/e2e/lib.inc"
 export FF_URL=sqlite:$work/jobs.db
-"$FF" work upper -j 3 --lease 1s -- sh -c 'tr a-z A-Z' 2>log &
+"$FF" work upper -j 3 -- sh -c 'tr a-z A-Z' 2>log &
 pid=$!
 ids="$ids $pid"
 until_true 20 grep -q 'working on upper' log

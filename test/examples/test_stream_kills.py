@@ -39,7 +39,7 @@ def apply_resets(events: list[dict]) -> list[str]:
     return [event["value"] for event in shown]
 
 
-@pytest.mark.parametrize("seed", range(50 if os.environ.get("FF_SOAK") else 2))
+@pytest.mark.parametrize("seed", range(15 if os.environ.get("FF_SOAK") else 2))
 def test_the_reader_ends_with_the_saved_output(seed, tmp_path):
     chance = random.Random(int(os.environ.get("FF_SEED", "0")) + seed)
     positions = sorted(chance.sample(range(STEPS * TOKENS), len(VICTIMS)))

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the Go SDK under the race detector. FF and FFSERVER name the programs.
-# usage: run.sh FOLDER lint|tests|integration|scenarios|[mixed_]programs|sagas|saga_recovery|behavior_tables|rules|counts|install [ARGS]
+# usage: run.sh FOLDER build|lint|tests|integration|scenarios|[mixed_]programs|sagas|saga_recovery|behavior_tables|rules|counts|install [ARGS]
 set -eu
 SOURCE_DIR=$(cd "$(dirname "$0")/../.." && pwd)
 mkdir -p "$1"
@@ -55,6 +55,7 @@ mixed() {
 }
 
 case $part in
+  build) ;;
   lint) lint ;;
   tests) go -C "$sdk" test -count=1 -vet=off -timeout=25m "$@" ./... ;;
   integration)

@@ -9,6 +9,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from xml.etree import ElementTree
 
+from stage import read_outcome
+
 SKIPS = Path(__file__).resolve().parent.parent / "skips.txt"
 SKIP_LINE = re.compile(
     r"\[  SKIPPED \] (?!.* test\(s\))"  # cmocka, but not its summary
@@ -88,14 +90,35 @@ def print_failures(tests: list[Test]) -> None:
             print(f"\n---- {test}", *output.strip().splitlines()[-FAILURE_LINES:], sep="\n")
 
 
-def print_phases(log: Path) -> list[str]:
-    """Prints the phases that .ci/run has logged, and returns the commands that failed."""
-    phases = [line.split(maxsplit=4) for line in log.read_text().splitlines()]
-    print("\n   CPU s  budget  wall s  result  phase")
-    for status, cpu_s, budget_s, wall_s, command in phases:
-        print(f"{cpu_s:>8}{budget_s:>8}{wall_s:>8}  {'ok' if status == '0' else 'FAILED':6}  {command}")
-    print(f"{sum(int(phase[1]) for phase in phases):8}{sum(int(phase[2]) for phase in phases):8}  total")
-    return [command for status, *_, command in phases if status != "0"]
+def read_stage(folder: Path) -> list[Test]:
+    """Returns the tests of a stage. A failed build counts as a failed test, and so does any other failure."""
+    tests = [test for build in sorted(folder.glob("*/*/")) for test in read_results(build)]
+    log, outcome = (folder / "log").read_text(errors="replace"), read_outcome(folder)
+    if (folder / "failed-builds").exists():
+        errors = "\n".join(re.findall(r"(?m)^(?:FAILED: |CMake Error|\S+ (?:fatal )?error: ).*", log))
+        tests += [Test(preset, "build", "failed", errors) for preset in (folder / "failed-builds").read_text().split()]
+    if (not outcome or outcome.status) and not any(test.status == "failed" for test in tests):
+        tests.append(Test("stage", outcome.command if outcome else folder.name, "failed", log))
+    fail_unlisted_skips(tests)
+    return tests
+
+
+def print_stages(folders: list[Path]) -> None:
+    outcomes = sorted(filter(None, map(read_outcome, folders)), key=lambda outcome: outcome.started)
+    print("\n   CPU s  budget  wall s  result  stage")
+    for each in outcomes:
+        result = "FAILED" if each.status else "ok"
+        print(f"{each.cpu_s:8.0f}{each.budget_s:8}{each.wall_s:8.0f}  {result:6}  {each.command}")
+    print(f"{sum(each.cpu_s for each in outcomes):8.0f}{sum(each.budget_s for each in outcomes):8}  total")
+
+
+def print_totals(tests: list[Test], *closing_lines: str) -> int:
+    """Returns the exit status."""
+    failed = [f"FAILED: {test}" for test in tests if test.status == "failed"]
+    skipped = [f"skipped: {test}: {skip}" for test in tests if test.status != "failed" for skip in test.skips()]
+    print("", *skipped, *failed, *closing_lines, sep="\n")
+    print(f"{sum(test.status == 'passed' for test in tests)} passed, {len(failed)} failed, {len(skipped)} skipped")
+    return 1 if failed else 0
 
 
 def record_times(tests: list[Test]) -> None:
@@ -110,14 +133,14 @@ def record_times(tests: list[Test]) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("builds", nargs="+", type=Path, metavar="BUILD")
+    parser.add_argument("folders", nargs="+", type=Path, metavar="BUILD")
     parser.add_argument("--times", type=int, default=0, metavar="N", help="list the N tests with the most CPU time")
     parser.add_argument("--strict", action="store_true", help="fail on skips that test/skips.txt does not list")
-    parser.add_argument("--phases", type=Path, metavar="LOG", help="include the phases that `./dev ci` has logged")
+    parser.add_argument("--stages", action="store_true", help="read records of stage.py instead of builds, strictly")
     parser.add_argument("--record", action="store_true", help="save the times of the long tests in cpu_times.txt")
     options = parser.parse_args()
 
-    tests = [test for build in options.builds for test in read_results(build)]
+    tests = [test for folder in options.folders for test in (read_stage if options.stages else read_results)(folder)]
     if options.strict:
         fail_unlisted_skips(tests)
     if options.record:
@@ -125,14 +148,9 @@ def main() -> int:
     if options.times:
         print_times(tests, options.times)
     print_failures(tests)
-    failed = [str(test) for test in tests if test.status == "failed"]
-    if options.phases:
-        failed_phases = print_phases(options.phases)
-        failed = failed or failed_phases  # a failed test also fails its phase, which must not count twice
-    skipped = [f"{test}: {skip}" for test in tests if test.status != "failed" for skip in test.skips()]
-    print("", *(f"skipped: {skip}" for skip in skipped), *(f"FAILED: {name}" for name in failed), sep="\n")
-    print(f"{sum(test.status == 'passed' for test in tests)} passed, {len(failed)} failed, {len(skipped)} skipped")
-    return 1 if failed else 0
+    if options.stages:
+        print_stages(options.folders)
+    return print_totals(tests)
 
 
 if __name__ == "__main__":

@@ -117,7 +117,7 @@ def main() -> bool:
         for first in range(start, end, HISTORIES_PER_STORE):
             passed += explore(store, range(first, min(first + HISTORIES_PER_STORE, end)), options)
         print(f"{store}: {len(passed) - passed_before} of {count} histories passed", flush=True)
-    print(f"{len(passed)} of {end - options.seed} histories passed")
+    print(f"cases: {end - options.seed} tried, {end - options.seed - len(passed)} failed")
     return (not options.pairs or report_pairs(FEATURES, passed)) and len(passed) == end - options.seed
 
 

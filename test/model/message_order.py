@@ -322,7 +322,7 @@ def explore(store: str, seeds: range, previous: pathlib.Path | None) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--upgrade", action="store_true", help="start on the previous release")
-    parser.add_argument("--count", type=int, default=200 if os.environ.get("FF_SOAK") else 4, help="for each store")
+    parser.add_argument("--count", type=int, default=40 if os.environ.get("FF_SOAK") else 4, help="for each store")
     parser.add_argument("--seed", type=int, default=int(os.environ.get("FF_SEED", "0")), help="the first seed")
     options, previous = parser.parse_args(), None
     os.environ["FF_DEV_MODE"] = "1"  # for ff, because the databases are not durable

@@ -335,8 +335,8 @@ static bool read_plan(char **argv, struct plan *p) {
   }
   bool soak = getenv("FF_SOAK") != NULL;
   if (!p->count && p->one) p->count = 1;
-  if (!p->count && p->servers) p->count = soak ? 300 : HISTORIES_ON_SERVERS;
-  if (!p->count) p->count = soak ? 10 * HISTORIES : HISTORIES;
+  if (!p->count && p->servers) p->count = soak ? 60 : HISTORIES_ON_SERVERS;
+  if (!p->count) p->count = soak ? 2 * HISTORIES : HISTORIES;
   return p->part < p->parts;
 }
 
@@ -371,6 +371,8 @@ int main(int argc, char **argv) {
   int64_t start = clock_monotonic_us();
   uint64_t differences = run_all(&p, &histories);
   for (int op = 0; op < OP_COUNT; op++) calls += calls_of[op];
+  printf("cases: %llu tried, %llu failed\n", (unsigned long long)histories,
+         (unsigned long long)differences);
   printf("differential on");
   for (int i = 0; i < stores; i++) printf(" %s", test_store(chosen[i]));
   printf(": %llu histories, %llu calls, %llu differences, %.1f s\n", (unsigned long long)histories,

@@ -177,6 +177,6 @@ static void run_history(uint64_t seed) {
 int main(void) {
   uint64_t count = getenv("FF_SOAK") ? 600 : 12;
   for (uint64_t i = 0; i < count; i++) run_history(test_first_seed() + i);
-  printf("%llu histories, no violations\n", (unsigned long long)count);
+  printf("cases: %llu tried, 0 failed\n", (unsigned long long)count);
   return 0;
 }

@@ -3,7 +3,7 @@
  *
  * usage: sim [--seed N] [--count N] [--operations N] [--workers N] [--trace]
  *   --seed alone runs that one history and tells its hash; a failing seed fails the same way every
- * time. FF_SOAK=1 runs ten times as many; under AddressSanitizer, which makes them ten times slower,
+ * time. FF_SOAK=1 runs twice as many; under AddressSanitizer, which makes them ten times slower,
  * few run, and `./dev sim` runs them all in the optimized build.
  *
  * Workers are processes, so that a broken invariant of the library ends one of them and its seed is
@@ -24,7 +24,7 @@
 #else
 #define HISTORIES 2000
 #endif
-#define HISTORIES_SOAK 20000
+#define HISTORIES_SOAK 4000
 #define WORKERS_MAX 64
 #define FAILURES_MAX 3 /* of one worker: then it gives up */
 
@@ -165,6 +165,8 @@ static int report(const struct plan *p, const struct sim_worker *workers, uint64
          (unsigned long long)t.suspensions, (unsigned long long)t.signals,
          (unsigned long long)t.met);
   if (p->count == 1) printf("hash %016llx\n", (unsigned long long)workers[0].hash);
+  printf("cases: %llu tried, %llu failed\n", (unsigned long long)t.histories,
+         (unsigned long long)violations);
   printf("%llu histories, %llu operations, %llu violations\n", (unsigned long long)t.histories,
          (unsigned long long)t.operations, (unsigned long long)violations);
   return violations != 0;

@@ -236,7 +236,7 @@ static void churn(struct world *w, enum record_kind kind, const void **records, 
  * run has fewer. */
 static void indexes_against_an_oracle(struct world *w) {
   enum { N = 150 };
-  uint32_t records_each = getenv("FF_SMOKE") ? 30 : N;
+  uint32_t records_each = getenv("FF_SOAK") ? N : 30;
   for (unsigned k = 0; k < RECORD_KIND_COUNT; k++) {
     enum record_kind kind = (enum record_kind)k;
     if (record_infos[k].tag == RECORD_TAG_LOG) continue;

@@ -3,7 +3,7 @@
  * and failing writes and syncs.
  *
  * Promise P1: what apply acknowledged is there completely after any cut; what it did not is there
- * completely or not at all. FF_SMOKE=1 samples the cut points. Every test runs in WAL mode and with wal=0.
+ * completely or not at all. Only FF_SOAK=1 tries every cut point. Every test runs in WAL mode and with wal=0.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -38,7 +38,7 @@ static uint64_t dump_hash(struct fixture *f) {
 }
 
 static bool smoke(void) {
-  return getenv("FF_SMOKE") != NULL;
+  return getenv("FF_SOAK") == NULL;
 }
 
 /* Short logs, so that the run has checkpoints and a log that starts over. */

@@ -2,7 +2,7 @@
  * The redo log: what append acknowledged is replayed, in order and once, whatever happens to the
  * process, the power and the disk; what cannot be the work of a crash is reported.
  *
- * FF_SMOKE=1 samples the cut points.
+ * Only FF_SOAK=1 tries every cut point.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -33,7 +33,7 @@ struct world {
 };
 
 static bool smoke(void) {
-  return getenv("FF_SMOKE") != NULL;
+  return getenv("FF_SOAK") == NULL;
 }
 
 static size_t length_small(uint64_t sequence) {

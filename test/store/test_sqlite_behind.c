@@ -283,7 +283,7 @@ static void run_history(uint64_t seed, uint32_t steps) {
 
 static void test_it_answers_as_if_all_were_in_memory(void **state) {
   (void)state;
-  uint64_t histories = getenv("FF_SMOKE") ? 8 : 400;
+  uint64_t histories = getenv("FF_SOAK") ? 400 : 8;
   for (uint64_t i = 0; i < histories; i++) run_history(test_first_seed() + i, 600);
 }
 

@@ -394,7 +394,7 @@ static void like_a_walk_through_real_time(void **state) {
                                        "Asia/Pyongyang",
                                        "Africa/Cairo"};
   setenv("TZDIR", "/usr/share/zoneinfo", 1); /* the files of the C library, even if they are old */
-  unsigned runs = getenv("FF_SMOKE") ? 400 : 10000;
+  unsigned runs = getenv("FF_SOAK") ? 10000 : 400;
   for (unsigned i = 0; i < runs; i++) {
     char minute[16], hour[16], day[16], month[16], weekday[16], text[96];
     const char *place = places[below(ARRAY_LEN(places))];

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The summary of `./dev ci` detects the skips of each test framework, failed phases and missing results.
+# The summary of `./dev ci` detects the skips of each test framework, failed stages and missing results.
 . "$(dirname "$0")/../lib.inc"
 
 cat >skip.c <<'END'
@@ -43,8 +43,27 @@ reports 1 '2 passed, 7 failed, 1 skipped' . --strict --times 3
 has out 'killed by signal 9'
 
 ctest --output-junit results.xml -R passes >out 2>err
-echo '0 5 4 3 ./dev demo' >phases
-reports 0 '2 passed, 0 failed, 0 skipped' . . --strict --phases phases
-echo '1 5 9 3 ./dev check' >>phases
-reports 1 '1 passed, 1 failed, 0 skipped' . --strict --phases phases
-has out 'FAILED: ./dev check'
+stage() { "$SOURCE_DIR/test/harness/stage.py" "$@" >out 2>err; }
+stage demo 4 echo hello
+has out hello
+install -D -t demo/1/dev results.xml
+reports 0 '2 passed, 0 failed, 0 skipped' --stages demo demo
+stage check 9 sh -c 'echo badly formatted; false'
+reports 1 '1 passed, 1 failed, 0 skipped' --stages demo check
+has out 'FAILED: sh -c'
+
+# A failed test hides neither another stage's failure nor a failed build in its own stage.
+stage slow 9 false
+ctest --output-junit results.xml -R killed >out 2>err
+install -D -t slow/1/dev results.xml
+reports 1 '0 passed, 2 failed, 0 skipped' --stages check slow
+echo optimized >slow/failed-builds
+reports 1 '0 passed, 3 failed, 0 skipped' --stages check slow
+has out 'FAILED: build (optimized)'
+
+# The logs of a failed test outlive its folder.
+TMPDIR=$PWD python3 -B -c 'import servers
+with servers.temporary_folder() as work:
+    (work / "server.log").write_text("the cause")
+    assert False' 2>err
+has ff-test-logs-*/server.log 'the cause'
