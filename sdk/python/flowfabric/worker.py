@@ -69,6 +69,7 @@ class Worker:
         loop: "asyncio.AbstractEventLoop | None" = None,
         lanes: Collection[str] = (),
         process_options: ProcessOptions | None = ProcessOptions(),  # noqa: B008 (it is immutable)
+        _name: str = "",
     ) -> None:
         self._health_address = health_address(health_addr)
         sync_slots = Slots(threads or DEFAULT_THREADS)
@@ -81,7 +82,7 @@ class Worker:
         self._uses_full_grace = use_full_grace
         self._link = Link(client.place)
         self._asks_once = Client(client.place, patience_s=0, timeout_s=RELEASE_S)
-        self._leases = Leases(client.place, new_worker_id(), lease_ms, self._register_again)
+        self._leases = Leases(client.place, new_worker_id(_name), lease_ms, self._register_again)
         self._dispatcher = Dispatcher(client, tasks, self._leases, self._slots, self._grace_s, loop, process_options)
         self._dispatcher.idle_exit = IdleExit(exit_when_idle_ms, self._note_idle) if exit_when_idle_ms else None
         self._is_idle = False

@@ -81,7 +81,7 @@ from flowfabric import *
 """
     imported = set(subprocess.check_output([sys.executable, "-c", program], cwd=ROOT, text=True).split())
     assert "flowfabric" in imported
-    assert not imported & {"django", "django_tasks", "pydantic_ai", "mcp", "agents", "langchain", "langgraph"}
+    assert not imported & {"celery", "django", "django_tasks", "pydantic_ai", "mcp", "agents", "langchain", "langgraph"}
 
 
 @pytest.mark.parametrize("package", ["flowfabric", "flowfabric.runtime"])

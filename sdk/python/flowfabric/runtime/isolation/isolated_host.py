@@ -269,16 +269,20 @@ def main(terms: dict[str, Any]) -> None:
         channel.send(("failed", str(problem) if isinstance(problem, FlowFabricError) else traceback.format_exc()))
         return
     importing.clear()
+    serve(channel, app.tasks, terms)
+
+
+def serve(channel: WorkerChannel, tasks: Tasks, terms: Fields) -> None:
     sigterm.catch(lambda _number, _frame: None)  # systemd signals every process, and the worker decides when to stop
     add_context_to_log_records()
-    channel.send(("ready", ENCODER.encode([*app.tasks])))
+    channel.send(("ready", ENCODER.encode([*tasks])))
     host = None
     while not (host and host.is_retiring) and (job := channel.jobs.get()):
         _, claims, features, may_linger, place, keys = job
         if host is None:
             client = Client(place_from(place))
             client.keys = Keyring(keys)  # the module may have read other keys than the worker has registered
-            host = IsolatedHost(channel, app.tasks, client, terms)
+            host = IsolatedHost(channel, tasks, client, terms)
         host.features = features
         host.execute(claims, may_linger)
     if host:

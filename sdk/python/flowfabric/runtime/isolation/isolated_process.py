@@ -57,6 +57,14 @@ class Owner(Protocol):
         """The process takes no more jobs. This may be called twice."""
 
 
+class ProcessHandle(Protocol):
+    pid: int
+    returncode: Any
+
+    def poll(self) -> int | None: ...
+    def wait(self, timeout: float | None = None) -> int: ...
+
+
 class RunningStep(NamedTuple):
     info: StepInfo
     entry: int
@@ -133,7 +141,7 @@ class IsolatedProcess:
         connection, other_end = socket.socketpair()
         opened.enter_context(connection)
         with other_end:
-            self._process = process = spawn(terms, other_end)
+            self._process = process = self._spawn(terms, other_end)
         opened.callback(self._kill_and_wait)
         opened.callback(self._running_steps.remove, self._running_steps.add("", "", "", 0, 0, None, process.pid))
         connection.settimeout(CHECK_S)
@@ -161,6 +169,9 @@ class IsolatedProcess:
         self._owner.note_gone(self)
         if job := self.job:
             self._report_death(job, overdue, is_crash)
+
+    def _spawn(self, terms: Fields, connection: socket.socket) -> ProcessHandle:
+        return spawn(terms, connection)
 
     def _kill_and_wait(self) -> None:
         if self._process.poll() is None:

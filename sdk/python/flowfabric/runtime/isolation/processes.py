@@ -6,7 +6,7 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 
 from ..._definition.isolation import ProcessOptions
 from ..._embedded.location import Place
@@ -25,6 +25,8 @@ MAX_SHARE_OF_TIMEOUT = 0.02  # that a run may spend waiting for a process to sta
 
 
 class Processes:
+    new_process: Callable[..., IsolatedProcess] = IsolatedProcess  # the Celery worker forks its processes
+
     def __init__(
         self,
         worker: Worker,
@@ -129,7 +131,7 @@ class Processes:
             process.thread.join()
 
     def _start_process(self, run_id: str = "") -> IsolatedProcess:
-        process = IsolatedProcess(self._worker, self, self._running_steps, self._terms)
+        process = self.new_process(self._worker, self, self._running_steps, self._terms)
         process.thread.start()
         self._all = [*(other for other in self._all if other.thread.is_alive()), process]
         self._usable.add(process)

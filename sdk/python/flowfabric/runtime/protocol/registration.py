@@ -31,8 +31,8 @@ NEWER_OPTIONS = (
 )
 
 
-def new_worker_id() -> str:
-    return f"{''.join(socket.gethostname().split())[:200]}/{os.getpid()}/{os.urandom(4).hex()}"
+def new_worker_id(name: str = "") -> str:
+    return f"{''.join((name or socket.gethostname()).split())[:200]}/{os.getpid()}/{os.urandom(4).hex()}"
 
 
 def machine() -> str:

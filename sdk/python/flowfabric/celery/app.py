@@ -1,0 +1,44 @@
+"""The Celery application, which selects the adapter's parts by its URLs."""
+
+from typing import Any
+
+import celery
+from kombu.transport import TRANSPORT_ALIASES
+from kombu.utils.objects import cached_property
+
+from .results.backend import Backend
+from .store import SCHEME, is_flowfabric_url
+from .transport import list_bindings
+from .unsupported import check_result_backend
+
+TRANSPORT_ALIASES[SCHEME] = "flowfabric.celery.transport:Transport"
+
+
+class Celery(celery.Celery):
+    """A `celery.Celery` that accepts a broker such as `flowfabric+postgres://db/shop`, and the backend `flowfabric`.
+
+    With any other broker, it behaves like its base class.
+    """
+
+    control_cls = "flowfabric.celery.control:Control"
+
+    @cached_property
+    def Worker(self) -> Any:
+        """The class behind `celery worker`. A worker that drains another broker is Celery's own."""
+        module = (
+            "flowfabric.celery.worker.main" if is_flowfabric_url(self.conf.broker_read_url) else "celery.apps.worker"
+        )
+        return self.subclass_with_self(f"{module}:Worker")
+
+    def _connection(self, url: Any, *args: Any, **options: Any) -> Any:
+        if is_flowfabric_url(url):  # kombu cannot parse every store's URL, so it travels as an option
+            own = {"url": url, "bindings": list_bindings(self.amqp.queues.values())}
+            options |= {"transport": SCHEME, "transport_options": (options.get("transport_options") or {}) | own}
+            url = f"{SCHEME}://"
+        return super()._connection(url, *args, **options)
+
+    def _get_backend(self) -> Any:
+        backend = self.backend_cls or self.conf.result_backend
+        if is_flowfabric_url(self.conf.broker_write_url):
+            check_result_backend(backend, self.conf.broker_write_url)
+        return Backend(app=self) if is_flowfabric_url(backend) else super()._get_backend()

@@ -1,0 +1,37 @@
+"""What the transport and the result backend know about the message that the calling code is executing."""
+
+import dataclasses
+from collections.abc import Callable
+from contextvars import ContextVar
+
+from .messages import Message
+from .store import Fields, Store
+
+
+@dataclasses.dataclass
+class Delivery:
+    store: Store
+    run_id: str
+    queue: str
+    request: Fields
+    expose_state: Callable[[Fields], None] | None = None  # None if the run has finished
+    may_retry_in_place: bool = False
+    retry: Message | None = None  # becomes the run's next attempt
+    sent_outside_step: str | None = None  # the name of such a task
+    state: Fields | None = None  # the last that was stored for this task; it becomes the run's result
+
+    def has_id(self, task_id: object) -> bool:
+        return str(task_id) == str(self.request["id"])
+
+    def is_retried_by(self, headers: Fields) -> bool:
+        is_same_task = self.has_id(headers["id"]) and headers["task"] == self.request["task"]
+        return bool(is_same_task and (headers.get("retries") or 0) > self.request["retries"])
+
+
+current_delivery: ContextVar[Delivery | None] = ContextVar("flowfabric.celery.delivery", default=None)
+
+
+def delivery_from(store: Store) -> Delivery | None:
+    """A task can also use a second Celery app, with another store."""
+    delivery = current_delivery.get()
+    return delivery if delivery and delivery.store is store else None

@@ -1,0 +1,133 @@
+"""Stores a task's state with its run, so that a successful task needs no extra write. reader.py finds it again."""
+
+import functools
+import math
+import time
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
+
+from celery import exceptions, states
+from celery.backends.base import BaseBackend
+from celery.result import result_from_tuple
+
+from ..delivery import delivery_from
+from ..payloads import pack, unpack
+from ..store import DAY_S, ID_TAG, SCHEME, Fields, Store, store_of
+from . import chords
+from .large_values import shrink
+from .reader import StateReader
+
+GROUP_TAG = "celery.group"
+FOREVER_S = 3650 * DAY_S
+MIN_FAILURE_RETENTION_S = 14 * DAY_S
+FIRST_POLL_S = 0.004
+
+
+class Backend(BaseBackend):
+    supports_autoexpire = True
+
+    @functools.cached_property
+    def store(self) -> Store:
+        return store_of(self.app)
+
+    @property
+    def retention_s(self) -> float:
+        return float(self.expires or FOREVER_S)
+
+    @property
+    def failure_retention_s(self) -> float:
+        return max(self.retention_s, MIN_FAILURE_RETENTION_S)
+
+    def as_uri(self, include_password: bool = False) -> str:
+        return SCHEME
+
+    # ---- task states ----
+
+    def _store_result(
+        self, task_id: str, result: Any, state: str, traceback: Any = None, request: Any = None, **_options: Any
+    ) -> Any:
+        meta = self._get_result_meta(result, state, traceback, request) | {"task_id": task_id}
+        packed, delivery = pack(meta, self.serializer), delivery_from(self.store)
+        if not (delivery and delivery.has_id(task_id)):
+            self.store.write_record(ID_TAG, task_id, packed, self.retention_s)
+            return result
+        delivery.state = packed
+        # A chord's callback can start before this run has completed, and may read its state.
+        if delivery.expose_state and (state != states.SUCCESS or delivery.request.get("chord")):
+            delivery.expose_state(shrink(self.store, packed, self.failure_retention_s))
+        return result
+
+    def _get_task_meta_for(self, task_id: str) -> Any:
+        if not task_id:
+            raise ValueError(f"task_id must not be empty, got {task_id!r}")
+        return self.meta_from_decoded(StateReader(self, task_id).read())
+
+    def _forget(self, task_id: str) -> None:
+        self.store.write_record(ID_TAG, task_id, None, self.failure_retention_s)
+
+    # ---- waiting ----
+
+    def wait_for(
+        self,
+        task_id: str,
+        timeout: float | None = None,
+        interval: float | None = 0.5,
+        no_ack: bool = True,
+        on_interval: Callable[[], object] | None = None,
+        on_message: Callable[[Fields], object] | None = None,
+    ) -> Any:
+        self._ensure_not_eager()
+        deadline, interval = math.inf if timeout is None else time.monotonic() + timeout, interval or 0.5
+        reader, pause_s, previous = StateReader(self, task_id), FIRST_POLL_S, None
+        while True:
+            began = time.monotonic()
+            meta = reader.read(wait_s=max(0, min(interval, deadline - began)))
+            if on_message and meta != previous and meta["status"] != states.PENDING:
+                on_message(dict(meta))
+            if meta["status"] in states.READY_STATES:
+                return self.meta_from_decoded(meta)
+            if on_interval:
+                on_interval()
+            if time.monotonic() >= deadline:
+                raise exceptions.TimeoutError(f"Task {task_id} has not finished after {timeout:g} seconds.")
+            time.sleep(max(0, min(began + pause_s, deadline) - time.monotonic()))  # if there was no run to wait for
+            pause_s, previous = min(pause_s * 1.5, interval), meta
+
+    def wait_for_pending(
+        self, result: Any, *args: Any, callback: Any = None, propagate: bool = True, **options: Any
+    ) -> Any:
+        """The base class rejects `on_message`."""
+        result._maybe_set_cache(self.wait_for(result.id, *args, **options))
+        return result.maybe_throw(propagate=propagate, callback=callback)
+
+    def get_many(self, task_ids: Iterable[str], timeout: float | None = None, **options: Any) -> Iterator[Any]:
+        began = time.monotonic()
+        for task_id in task_ids:
+            left_s = None if timeout is None else max(0, began + timeout - time.monotonic())
+            yield task_id, self.wait_for(task_id, left_s, **options)
+
+    # ---- groups and chords ----
+
+    def _save_group(self, group_id: str, result: Any) -> Any:
+        self.store.write_record(GROUP_TAG, group_id, pack({"result": result.as_tuple()}), self.retention_s)
+        return result
+
+    def _restore_group(self, group_id: str) -> Any:
+        saved = self.store.find_record(GROUP_TAG, group_id)
+        return saved and {"result": result_from_tuple(unpack(saved)["result"], self.app)}
+
+    def _delete_group(self, group_id: str) -> None:
+        self.store.write_record(GROUP_TAG, group_id, None, self.retention_s)
+
+    def apply_chord(self, header_result_args: Any, body: Any, **_options: Any) -> None:
+        chords.save_nesting(self.store, *header_result_args)
+
+    def set_chord_size(self, group_id: str, chord_size: int) -> None:
+        chords.save_size(self.store, group_id, chord_size)
+
+    def add_to_chord(self, chord_id: str, result: Any) -> None:
+        chords.add_member(self, self.app.current_task.request, result.id)
+
+    def on_chord_part_return(self, request: Any, state: str, result: Any, **_options: Any) -> None:
+        if request.id and request.group and request.chord:
+            chords.report_member(self, request, state, result)

@@ -1,0 +1,53 @@
+"""Revokes a task by cancelling its runs. A record stands in for a task that has not been sent yet, as in a chain."""
+
+from typing import Any
+
+from celery import states
+from celery.backends.base import DisabledBackend
+
+from ..errors import FlowFabricError
+from .store import DAY_S, FINISHED, ID_TAG, RECORD_TASK, Fields, Store, store_of, translating_outages
+
+REVOKED_TAG = "celery.revoked"
+REMEMBER_S = 14 * DAY_S
+
+# The reasons of cancellations, which are also the messages of Celery's TaskRevokedError.
+REVOKED, TERMINATED, EXPIRED = "revoked", "terminated", "expired"
+
+
+def revoke(app: Any, task_id: str, *, terminate: bool) -> None:
+    store = store_of(app)
+    store.write_record(REVOKED_TAG, task_id, True, REMEMBER_S)  # first, so that a run that is not listed finds it
+    runs = list_unfinished_runs(store, task_id)
+    are_stopped = [cancel_run(store, run, terminate) for run in runs]
+    # A worker reports the cancellation too, but it may be busy for a long time.
+    backend = app.backend
+    if all(are_stopped) and not isinstance(backend, DisabledBackend) and backend.get_state(task_id) == states.PENDING:
+        backend.mark_as_revoked(task_id, cancellation_reason(runs[0], terminate) if runs else REVOKED)
+
+
+def list_unfinished_runs(store: Store, task_id: str) -> list[Fields]:
+    runs = store.list_runs(tag=f"{ID_TAG}={task_id}")
+    return [run for run in runs if run["task"] != RECORD_TASK and run["status"] not in FINISHED]
+
+
+def cancellation_reason(run: Fields, terminate: bool) -> str:
+    return TERMINATED if terminate and run["status"] == "running" else REVOKED
+
+
+def cancel_run(store: Store, run: Fields, terminate: bool) -> bool:
+    """Returns False if the task may still finish, or has just done so."""
+    reason = cancellation_reason(run, terminate)
+    try:
+        with translating_outages():
+            response = store.client.call("cancel_execution", execution_id=run["id"], reason=reason, ask=not terminate)
+    except FlowFabricError as error:
+        if error.code != "execution_not_active":
+            raise
+        return False
+    return bool(response.body.get("public_state") == "cancelled")
+
+
+def was_revoked_before_sending(store: Store, request: Fields) -> bool:
+    """Only a task that another task has sent pays for this request."""
+    return bool(request.get("parent_id") and store.find_record(REVOKED_TAG, request["id"]))

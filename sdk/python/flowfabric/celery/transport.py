@@ -1,0 +1,134 @@
+"""A kombu transport that only sends. Each task message becomes a run."""
+
+import functools
+import logging
+from collections.abc import Iterable
+from typing import Any, NoReturn
+
+from celery.exceptions import ImproperlyConfigured
+from kombu.transport import virtual
+
+from .._definition.names import check_queue
+from ..context import running_step
+from .delivery import delivery_from
+from .messages import Message, encode_input
+from .store import SCHEME, Fields, Store, get_store
+from .unsupported import check_exchange, unsupported
+
+log = logging.getLogger("flowfabric")
+
+LAST_REDIS_PRIORITY = 9
+NO_EVENTS = "FlowFabric sends no Celery events, so Flower shows nothing. Use FlowFabric's console instead."
+NO_PRIORITY_ORDER = (
+    "A task has a priority, and the highest number starts first, as on RabbitMQ. Redis has the opposite order. "
+    'Set "priority_order" to "amqp" or "redis" in broker_transport_options.'
+)
+
+
+@functools.cache
+def warn_once(message: str) -> None:
+    log.warning("%s", message)
+
+
+def list_bindings(queues: Iterable[Any]) -> list[tuple[str, str, str, str]]:
+    """A broker learns these from its consumers. Here, the sender routes each message by its own `task_queues`."""
+    return [
+        (queue.name, binding.exchange.name, binding.exchange.type, binding.routing_key)
+        for queue in list(queues)
+        for binding in (queue, *queue.bindings)
+        if binding.exchange and binding.exchange.name
+    ]
+
+
+class Channel(virtual.Channel):
+    def __init__(self, connection: "Transport", **options: Any) -> None:
+        super().__init__(connection, **options)
+        self._store = connection.store
+        settings = connection.client.transport_options
+        self._priority_order = settings.get("priority_order")
+        if self._priority_order not in (None, "amqp", "redis"):
+            raise ImproperlyConfigured(f'Invalid priority_order {self._priority_order!r}. Use "amqp" or "redis".')
+        for queue, exchange, kind, routing_key in settings.get("bindings", ()):
+            self.exchange_declare(exchange, kind)
+            if kind in self.exchange_types:
+                self.queue_bind(queue, exchange, routing_key)
+
+    def exchange_declare(self, exchange: Any = None, type: str = "direct", *_args: Any, **_options: Any) -> None:
+        if exchange not in self.state.exchanges:
+            super().exchange_declare(exchange, type)
+
+    def queue_declare(self, queue: Any = None, passive: bool = False, **options: Any) -> Any:
+        """Applications read a queue's length with a passive declaration."""
+        declared = super().queue_declare(queue, passive, **options)
+        counts = self._store.get("/v1/counts", queue=queue, status="queued")["counts"] if passive else {}
+        return declared._replace(message_count=counts.get("queued", 0))
+
+    def basic_publish(self, message: Fields, exchange: str, routing_key: str, **_options: Any) -> None:
+        headers = message["headers"]
+        if headers.keys() == {"hostname"}:
+            warn_once(NO_EVENTS)
+            return
+        if not headers.keys() >= {"task", "id"}:
+            raise unsupported("task_protocol=1, or a message that is not a task")
+        if message["content-type"] == "application/data":
+            raise unsupported("message signing")
+        route = message["properties"]["delivery_info"] = {"exchange": exchange, "routing_key": routing_key}
+        priority, fields = self._run_priority(message["properties"]["priority"]), encode_input(message)
+        delivery = delivery_from(self._store)
+        retried = delivery if delivery and delivery.is_retried_by(headers) else None
+        if retried and route.items() <= retried.request["delivery_info"].items():
+            queues = [retried.queue]
+        else:
+            queues = self._find_queues(exchange, routing_key)
+        if delivery and not (retried or running_step.get()):
+            delivery.sent_outside_step = headers["task"]
+        for queue in queues:
+            outgoing = Message(headers, check_queue(queue, "queue"), priority, fields)
+            if retried and retried.may_retry_in_place and queue == retried.queue and not retried.retry:
+                retried.retry = outgoing
+            else:
+                outgoing.submit(self._store)
+
+    def basic_consume(self, *_args: Any, **_options: Any) -> NoReturn:
+        advice = "Start workers with `celery worker`, and use FlowFabric's console instead of Flower."
+        raise unsupported("consuming messages or events through kombu", advice)
+
+    basic_get = basic_consume
+
+    def queue_purge(self, queue: str, **_options: Any) -> NoReturn:
+        raise unsupported("purging a queue through Celery", f"Use `ff cancel --queue {queue} --status queued`.")
+
+    def _find_queues(self, exchange: str, routing_key: str) -> list[str]:
+        check_exchange(exchange, self.state.exchanges.get(exchange, {}).get("type", "direct"))
+        if queues := self._lookup(exchange, routing_key):
+            return sorted(map(str, queues))
+        if exchange == routing_key:  # the binding of a queue that a worker's -Q creates
+            return [routing_key]
+        problem = f"No queue is bound to the exchange {exchange!r} with the routing key {routing_key!r}"
+        raise ImproperlyConfigured(f"{problem}. Add the queue to this application's task_queues.")
+
+    def _run_priority(self, priority: Any) -> int:
+        if priority and not self._priority_order:
+            warn_once(NO_PRIORITY_ORDER)
+        number = max(0, int(priority or 0))
+        return LAST_REDIS_PRIORITY - number if self._priority_order == "redis" else number
+
+
+class Transport(virtual.Transport):
+    client: Any
+    Channel = Channel
+    can_parse_url = True
+    driver_type = driver_name = SCHEME
+
+    @functools.cached_property
+    def store(self) -> Store:
+        options = self.client.transport_options
+        return get_store(options.get("url") or f"{SCHEME}+{self.client.hostname}", options)
+
+    def establish_connection(self) -> Any:
+        self.store.get("/healthz")  # health checks expect `ensure_connection` to fail during an outage
+        return super().establish_connection()
+
+    def as_uri(self, uri: str, include_password: bool = False, mask: str = "**") -> str:
+        url: str = self.client.transport_options.get("url", uri)
+        return url if include_password else f"{SCHEME}+{self.store.client.place.name}"

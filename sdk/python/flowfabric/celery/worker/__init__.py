@@ -1,0 +1,1 @@
+"""What `celery worker` runs on a FlowFabric broker. Programs that only send tasks never import it."""

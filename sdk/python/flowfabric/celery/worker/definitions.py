@@ -1,0 +1,103 @@
+"""Defines a FlowFabric task for each Celery task, and the adapter's auxiliary tasks."""
+
+import contextlib
+import fractions
+import logging
+from collections.abc import Callable
+from typing import Any
+
+from celery.utils.time import rate
+
+from ..._definition.names import check_queue, lane_of
+from ...app import App
+from ...failed_run import FailedRun
+from ...handler import Handler
+from ...task import Task
+from ..results.backend import Backend
+from ..results.chords import COLLECTOR_TASK
+from ..store import DAY_S, RECORD_TASK, Fields, create_app
+from .chord_collector import ChordCollector
+from .execution import Execution
+from .node import Node
+from .reporting import report_ending
+
+log = logging.getLogger("flowfabric")
+
+RUN_RETRIES = 9999  # Celery decides whether to retry, so the run only needs enough
+AUXILIARY_RETRIES = 100  # about an hour and a half, for an outage of the result backend
+
+
+def define_tasks(node: Node, *, is_isolated: bool) -> App:
+    conf = node.app.conf
+    app = create_app(conf.broker_read_url, conf.broker_transport_options)
+    options: Fields = {"isolation": "process" if is_isolated else None}
+    app.task(name=RECORD_TASK)(complete_record)
+    if isinstance(backend := node.app.backend, Backend):
+        options |= {"retention": backend.retention_s, "failure_retention": backend.failure_retention_s}
+        define_collector(app, node, options)
+    for celery_task in list(node.app.tasks.values()):
+        define_task(app, node, celery_task, options)
+    return app
+
+
+def complete_record(task: Task, value: Any) -> None:
+    pass
+
+
+def define_task(app: App, node: Node, celery_task: Any, options: Fields) -> None:
+    def execute(
+        task: Task,
+        args: list[Any] | None = None,
+        kwargs: dict[str, Any] | None = None,
+        canvas: Any = None,
+        body: Any = None,
+        message: Any = None,
+    ) -> Any:
+        submitted = {"args": args, "kwargs": kwargs, "canvas": canvas, "body": body, "message": message}
+        return Execution(node, celery_task, task, submitted).run()
+
+    limits = [] if node.worker.disable_rate_limits else define_rate_limit(app, celery_task)
+    queue = default_queue(node.app, celery_task)
+    handler = app.task(name=celery_task.name, queue=queue, retries=RUN_RETRIES, limits=limits, **options)(execute)
+    add_failure_report(handler, lambda _task, failure: report_ending(node, celery_task, failure))
+
+
+def define_collector(app: App, node: Node, options: Fields) -> None:
+    def collect(task: Task, group_id: str, callback: Any, members: Any = None, size: int | None = None) -> None:
+        ChordCollector(node.app, task, group_id, callback).collect(members or {}, size)
+
+    def fail_chord(task: Task, failure: FailedRun) -> None:
+        collector = ChordCollector(node.app, task, failure.input["group_id"], failure.input["callback"])
+        collector.fail_unless_finished(f"The chord's run {failure.run_id} did not complete: {failure.message}")
+
+    queue = node.app.conf.task_default_queue
+    define = app.task(name=COLLECTOR_TASK, queue=queue, retries=AUXILIARY_RETRIES, no_retry=[TimeoutError], **options)
+    add_failure_report(define(collect), fail_chord)
+
+
+def add_failure_report(handler: Handler[..., Any], report: Callable[[Task, FailedRun], None]) -> None:
+    def after_failure(task: Task, failure: FailedRun) -> None:
+        # Without `undoes`, a retry of the failed run would need --force.
+        task.options(undoes=[], retries=AUXILIARY_RETRIES).step("report to Celery", report, task, failure)
+
+    # Errbacks and signal receivers are application code, which may not be thread-safe.
+    handler.after_failure(after_failure).definition.is_isolated = handler.definition.is_isolated
+
+
+def default_queue(celery_app: Any, task: Any) -> str:
+    """Applies only to runs from outside Celery, because a message names its queue."""
+    with contextlib.suppress(Exception):  # a router may need the task's arguments
+        options = {"queue": task.queue} if getattr(task, "queue", None) else {}
+        return check_queue(celery_app.amqp.router.route(options, task.name, task_type=task)["queue"].name, "queue")
+    return str(celery_app.conf.task_default_queue)
+
+
+def define_rate_limit(app: App, task: Any) -> list[str]:
+    """Celery spaces tasks evenly, so this uses the shortest window that gives the rate. 100/m is 5 in 3 seconds."""
+    if not (per_second := rate(task.rate_limit)):
+        return []
+    count, window_s = fractions.Fraction(per_second).limit_denominator(30 * DAY_S).as_integer_ratio()
+    name = f"celery:{lane_of(task.name).replace(' ', '_')}"
+    app.limit(name, per={window_s: count})
+    log.warning("the rate_limit %s of %s applies to all workers together, not to each", task.rate_limit, task.name)
+    return [name]

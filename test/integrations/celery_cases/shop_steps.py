@@ -1,0 +1,56 @@
+"""Tasks of the shop that use FlowFabric's own features."""
+
+from typing import Any
+
+from flowfabric import App, current_task
+from shop import app, ledger, note, wait_for_release
+
+
+def charge(name: str, is_declined: bool) -> int:
+    count = ledger.add(f"{name}.charges")
+    if is_declined and count == 1:
+        raise ValueError("declined")
+    return count
+
+
+@app.task(name="shop.order", acks_late=True, autoretry_for=[ConnectionError], default_retry_delay=0)
+def order(name: str, is_declined: bool = False) -> int:
+    receipt = current_task().step("charge", charge, name, is_declined)
+    if ledger.add(name) == 1:
+        raise ConnectionError
+    current_task().sleep("cool off", 0.1)
+    return receipt
+
+
+@app.task(name="shop.two_steps", acks_late=True)
+def two_steps(name: str) -> None:
+    current_task().step("first", wait_for_release, name)
+    current_task().step("second", ledger.add, f"{name}.second")
+
+
+@app.task(name="shop.step_without_late_ack")
+def step_without_late_ack(name: str) -> None:
+    current_task().step("charge", ledger.add, name)
+
+
+@app.task(name="shop.send_and_sleep", acks_late=True)
+def send_and_sleep(name: str, in_step: bool) -> None:
+    if in_step:
+        current_task().step("notify", lambda: note.delay(1, name).id)
+    else:
+        note.delay(1, name)
+    current_task().sleep("pause", 0.1)
+
+
+def submit_runs(self: Any, name: str, has_step: bool) -> str:
+    if has_step:
+        current_task().step("first", int)
+    App(app.conf.broker_url.removeprefix("flowfabric+")).remote(name).submit()
+    note.delay(self.request.retries, name)
+    if not self.request.retries:
+        self.retry(countdown=0)
+    return "submitted"
+
+
+app.task(name="shop.submit_runs", bind=True)(submit_runs)
+app.task(name="shop.submit_runs_late", bind=True, acks_late=True)(submit_runs)

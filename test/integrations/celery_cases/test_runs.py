@@ -1,0 +1,93 @@
+"""What the adapter adds to Celery: steps, and runs that an operator can read, cancel and retry."""
+
+import pytest
+from celery import chord, exceptions
+from deployment import Deployment, eventually, get
+
+
+@pytest.fixture(scope="module", params=["adapter", "adapter+redis"])
+def system(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
+
+
+def test_a_message_is_a_readable_run(shop: Deployment) -> None:
+    result = shop.s("add", 2, b=3).apply_async(countdown=3600)
+    run = shop.store.find(result.id)
+    described = run.describe()
+    assert (described.task, described.queue, described.tags) == ("shop.add", shop.queue, {"celery.id": result.id})
+    assert (run.input()["args"], run.input()["kwargs"], result.state) == ([2], {"b": 3}, "PENDING")
+    run.start_now()
+    assert get(result) == 5
+
+
+def test_a_run_from_outside_celery(shop: Deployment) -> None:
+    shop.store.remote("shop.flaky").options(queue=shop.queue).submit(args=["outside", 1])
+    assert shop.await_entries("outside", 2) == [0, 1]
+
+
+def test_steps_survive_a_retry_and_a_wait(shop: Deployment) -> None:
+    result = (shop.s("order", "order") | shop.s("note", "shipped")).delay()
+    assert (get(result), shop.ledger.read("order.charges"), shop.ledger.read("shipped")) == (1, [None], [1])
+    assert not shop.await_status(result.parent.id, "completed").describe().warnings
+
+
+def test_a_step_has_only_its_own_retries(shop: Deployment) -> None:
+    result = shop.send("order", "declined", True)
+    assert "declined" in str(get(result, propagate=False))
+    assert len(shop.ledger.read("declined.charges")) == 1
+    shop.retry_failed_run(result.id)
+    assert get(shop.app.AsyncResult(result.id)) == 2
+
+
+def test_code_that_would_repeat_is_rejected(shop: Deployment) -> None:
+    assert "set acks_late=True" in str(get(shop.send("step_without_late_ack", "early"), propagate=False))
+    assert "outside a step" in str(get(shop.send("send_and_sleep", "before", False), propagate=False))
+    get(shop.send("send_and_sleep", "inside", True))
+    assert (shop.ledger.read("early"), shop.await_entries("before"), shop.await_entries("inside")) == ([], [1], [1])
+
+
+@pytest.mark.parametrize(("task", "failures", "calls"), [("flaky", 4, [0, 1, 2, 0, 1]), ("crash", 1, [None, None])])
+def test_a_manual_retry_continues_a_chain(shop: Deployment, task: str, failures: int, calls: list[object]) -> None:
+    result = (shop.s(task, task, failures) | shop.s("note", f"after {task}")).delay()
+    assert isinstance(get(result, propagate=False), Exception)
+    assert not shop.retry_failed_run(result.parent.id).describe().warnings
+    eventually(lambda: shop.app.AsyncResult(result.id).successful())
+    assert (shop.ledger.read(task), len(shop.ledger.read(f"after {task}"))) == (calls, 1)
+
+
+def test_a_cancellation_in_the_console_reaches_the_backend_and_the_chord(shop: Deployment) -> None:
+    result = chord([shop.s("echo", 1).set(countdown=3600), shop.s("echo", 2)])(shop.s("echo"))
+    member = result.parent[0]
+    shop.store.find(member.id).cancel("not needed")
+    assert isinstance(get(result, propagate=False), exceptions.ChordError)
+    assert (member.state, shop.await_entries(member.id)) == ("REVOKED", ["revoked"])
+
+
+def test_revoking_during_a_backoff(shop: Deployment) -> None:
+    result = shop.send("count_down", "backoff", 1, {"countdown": 3600})
+    shop.await_status(result.id, "retrying")
+    assert result.state == "RETRY"
+    result.revoke()
+    assert isinstance(get(result, propagate=False), exceptions.TaskRevokedError)
+    assert len(shop.ledger.read("backoff")) == 1
+
+
+def test_revoking_between_steps_calls_no_errback(shop: Deployment) -> None:
+    result = shop.send("two_steps", "between", link_error=shop.s("note_error", "between.error"))
+    shop.await_entries("between")
+    result.revoke()
+    shop.ledger.add("between.released")
+    assert shop.await_entries(result.id, 4) == ["received", "prerun", "postrun", "revoked"]
+    assert (result.state, shop.ledger.read("between.second"), shop.ledger.read("between.error")) == ("REVOKED", [], [])
+
+
+def test_the_sixth_crash_reaches_the_backend(shop: Deployment) -> None:
+    result = shop.send("crash_late", "poison", 100, link_error=shop.s("note_error", "poison.error"))
+    assert isinstance(get(result, propagate=False), exceptions.WorkerLostError)
+    assert (len(shop.ledger.read("poison")), shop.await_entries("poison.error")) == (6, ["WorkerLostError"])
+
+
+def test_endings_that_differ_between_celerys_releases(shop: Deployment) -> None:
+    assert isinstance(get(shop.send("reject_once", "rejected", False), propagate=False), exceptions.Reject)
+    assert isinstance(get(shop.send("exit_process"), propagate=False), exceptions.WorkerLostError)
+    assert get(shop.send("crash_retried", "retried", 1)) == "survived"
