@@ -3,8 +3,8 @@
  *
  * Calls enter in executor/entry.c. The work is in batch.c, call.c, read.c, wait.c, scan.c and service.c.
  */
+#include "engine/executor/test_clock.h"
 #include "engine/executor/audit.h"
-#include "engine/composite/commands.h"
 #include "engine/impl.h"
 #include "engine/executor/claim_history.h"
 #include "store/calls.h"

@@ -16,7 +16,7 @@
 #include "engine/executor/pools.h"
 #include "engine/executor/queue.h"
 #include "engine/executor/slots.h"
-#include "engine/background/stats.h"
+#include "engine/executor/stats.h"
 #include "engine/composite/erase.h"
 #include "engine/composite/tasks.h"
 #include "engine/executor/waiters.h"
@@ -473,6 +473,8 @@ void service_stop(struct engine *);
 void service_look_by(struct engine *, const struct call *);
 /* Answers due callbacks, runs deferred calls; true when there was anything. */
 bool service_answer(struct engine *);
+void service_attach(const struct engine *);
+int64_t service_poll_ms(const struct engine *);
 /* Between the steps of a long call: when the service thread carries it out, others get their answers. */
 void service_give_way(struct engine *);
 /* The same between the commits of a duty. */
@@ -495,31 +497,6 @@ enum ff_rc search_run(struct engine *, const void *args, void *result, struct ff
 bool search_takes(struct engine *, struct call *);
 /* No call is under way any more; the sessions of the store are still open. */
 void search_stop(struct engine *);
-
-/* ---- test_clock.c: a time that stands still until somebody moves it; only where engine.clock is set ---- */
-/* Reads $FF_TEST_CLOCK; before the store is opened. */
-enum ff_rc test_clock_open(struct engine *, struct ff_str url, struct ff_error *) MUST_USE;
-void test_clock_close(struct engine *);
-/* An operation has changed an execution. */
-void test_clock_changed(struct engine *, const struct execution *before,
-                        const struct execution *after); /* either may be NULL */
-/* Tracks the lease renewals or the registration of a call that has finished. */
-void test_clock_note_call(struct engine *, const struct call *);
-/* A claim is over and may have got nothing. */
-void test_clock_claim_ended(struct engine *, const struct call *);
-/* A worker has registered its tasks, or has left. */
-void test_clock_set_registered(struct engine *, struct ff_str instance, bool is_registered,
-                               uint32_t slots);
-/* A call was abandoned while it was not waiting. If it starts to wait, its worker is not idle. */
-void test_clock_abandoned(struct engine *, const void *user);
-/* Something was due at that time. */
-void test_clock_stopped(struct engine *, int64_t now);
-bool test_clock_moves(const struct engine *);
-/* From one due instant to the next, as far as workers let it. The service thread's. */
-void test_clock_step(struct engine *);
-/* advance_clock as a call that waits. */
-enum ff_rc test_clock_begin(struct engine *, struct call *, struct ff_error *) MUST_USE;
-void test_clock_poll(struct engine *, const struct call *, bool *over);
 
 /* ---- time.c: the store's time (src/store/time.h) ---- */
 /* Finds where the time goes on from; before anything is written. */
@@ -579,9 +556,6 @@ uint32_t scan_schedules(struct engine *, int64_t now, uint32_t *errors);
 /* Registers what executions of that lane and policy need, unless this process knows that they have it. */
 enum ff_rc lane_assure(struct engine *, struct ff_str lane, struct ff_str policy,
                        struct ff_error *) MUST_USE;
-/* Fills in the times that the definition in `put` names, from the clock's now on. */
-enum ff_rc schedule_fill_times(struct engine *, struct store_schedule_args *, struct arena *,
-                               struct ff_error *) MUST_USE;
 
 /* ---- secret.c ---- */
 /* The key store of waitpoint tokens gets its first secret, unless it has one (K-10, K-11). */

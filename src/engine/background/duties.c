@@ -5,6 +5,7 @@
  * The service thread, or on a network store the scanner thread, runs those that are due and sleeps until the next. They
  * all work from stored data, so the next engine to open the store finds the work that a crash has left.
  */
+#include "engine/background/clock_advance.h"
 #include "engine/impl.h"
 
 #define SWEEP_AGAIN_MS 10 /* after a sweep that filled its batch, to keep up with new events */

@@ -13,8 +13,6 @@
 #include <stdatomic.h>
 
 /* ---- poll_watches.c ---- */
-/* The on_loaded function of a watch's read. It saves the versions that the call has seen. */
-void watch_save_versions(void *call, const struct read_loads *);
 /* Wakes the watches whose rows have changed since they were read. */
 void poll_watches(struct engine *);
 

@@ -9,28 +9,11 @@
 
 enum { ROWS_PER_PROBE = 2000 }; /* bounds how long one request occupies the store */
 
-struct seen_row {
-  enum record_kind kind;
-  struct exec_id id;
-  uint32_t attempt_index; /* of a stream */
-  int64_t version;
-};
-
 struct checked_row {
   struct seen_row seen;
   struct exec_id watched;
   uint64_t look_id;
 };
-
-void watch_save_versions(void *call, const struct read_loads *loads) {
-  for (const struct record_get *g = loads->gets; g < loads->gets + loads->get_count; g++) {
-    struct seen_row row = {.kind = g->kind, .version = probe_value_of(g)};
-    if (!watched_id_of(g->kind, g->key, &row.id)) continue;
-    if (g->kind == RECORD_KIND_stream)
-      row.attempt_index = ((const struct stream *)g->key)->attempt_index;
-    buffer_append(&((struct call *)call)->seen_rows, &row, sizeof row);
-  }
-}
 
 /* Each key consists of a partition and a UUID, and a stream's also has an attempt. */
 static const void *key_of(const struct seen_row *row, struct arena *arena) {

@@ -21,7 +21,5 @@ void scan_events_hint(struct engine *e, int64_t due_at);
 /* The duty, which handles one page at a time. */
 int64_t scan_events_left_ms(const struct engine *e, int64_t now);
 bool scan_events_page(struct engine *e, int64_t now);
-/* Handles the work that is due, for run_scanner. Returns the number of items that made progress. */
-uint32_t scan_events(struct engine *e, int64_t now, uint32_t *errors);
 
 #endif

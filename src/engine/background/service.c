@@ -7,63 +7,14 @@
  * asynchronous writes, the scanner thread runs the duties, the watcher thread polls for the watches, and the pools
  * (executor/pools.h) run the deferred calls.
  */
+#include "engine/background/clock_advance.h"
 #include "engine/executor/event_loop.h"
 #include "engine/impl.h"
 #include "store/calls.h"
 
 #define PROBE_PAUSE_MS 10 /* at least, between two polls of the watches */
 
-static struct call *take_first(struct engine *e, struct call_list *list) {
-  pthread_mutex_lock(&e->lock);
-  struct call *c = list->first;
-  if (c) list_remove(list, c);
-  pthread_mutex_unlock(&e->lock);
-  return c;
-}
-
-static _Thread_local bool calling_back;
-static _Thread_local const struct engine *served_engine; /* set on its service thread */
-
-bool engine_in_callback(void) { return calling_back; }
-
-static void answer(struct engine *e, struct call *c) {
-  calling_back = true;
-  call_run_callback(e, c);
-  calling_back = false;
-}
-
-/* A deferred call that comes back for more has its turn in the next round: answers and due work go
- * first. */
-bool service_answer(struct engine *e) {
-  bool any = false;
-  uint32_t turns = e->service.deferred.count;
-  for (struct call *c; turns && (c = take_first(e, &e->service.deferred)); turns--, any = true)
-    call_run_deferred(e, c);
-  for (struct call *c; (c = take_first(e, &e->service.answered)); any = true) answer(e, c);
-  return any;
-}
-
-/* Not from within a callback: the others would begin before it has returned. */
-void service_give_way(struct engine *e) {
-  static _Thread_local bool giving;
-  if (!served_engine || giving || calling_back) return;
-  giving = true;
-  (void)service_answer(e);
-  giving = false;
-}
-
-/* A test clock is locked during the duties, and a deferred call may need it. */
-void duties_give_way(struct engine *e) {
-  if (e->clock || served_engine != e || calling_back) return;
-  if (!e->is_remote) leaders_serve(e);
-  service_give_way(e);
-}
-
 static int64_t min64(int64_t a, int64_t b) { return a < b ? a : b; }
-
-static int64_t poll_ms(const struct engine *e) {
-  return e->slots.count ? POLL_MS : POLL_READING_MS;
-}
 
 /* Between two looks of all who watch a store that others write, however often they are told of
  * something new: together they look some 5,000 times a second. One read serves all runs of a watch_runs call, so
@@ -82,7 +33,7 @@ static int64_t sleep_ms(struct engine *e, int64_t left) {
   int64_t deadline = waiters_deadline(e);
   if (deadline != INT64_MAX) left = min64(left, deadline - engine_now(e));
   if (e->waiters.claims.first || (watches_blind(e) && e->waiters.watch_count))
-    left = min64(left, min64(s->last_poll + poll_ms(e), s->look_at) - engine_now(e));
+    left = min64(left, min64(s->last_poll + service_poll_ms(e), s->look_at) - engine_now(e));
   if (left < 0) left = 0;
   if (test_clock_moves(e)) left = min64(left, 1);
   s->until = left == INT64_MAX ? INT64_MAX : engine_now(e) + left;
@@ -90,21 +41,12 @@ static int64_t sleep_ms(struct engine *e, int64_t left) {
   return left;
 }
 
-void service_look_by(struct engine *e, const struct call *waiting) {
-  /* What was told before it waited may be for it. */
-  int64_t by = engine_now(e) + (atomic_load(&e->service.hinted) ? 0 : poll_ms(e));
-  if (!waiting->blocking) by = min64(by, waiting->deadline);
-  if (!e->service.started || e->service.until <= by) return;
-  e->service.until = by;
-  service_wake(e);
-}
-
 /* Grants that die and lanes other processes change wake nobody: once a second one claim of each kind
  * tries for all that wait (L-83). */
 static void poll_waiters(struct engine *e) {
   struct service *s = &e->service;
   int64_t now = engine_now(e);
-  bool told = atomic_exchange(&s->hinted, false), due = now - s->last_poll >= poll_ms(e);
+  bool told = atomic_exchange(&s->hinted, false), due = now - s->last_poll >= service_poll_ms(e);
   bool missed = s->hinted_watches && atomic_exchange(&s->hinted_watches, false);
   if (told || missed) s->look_at = min64(s->look_at, s->looked_at + pause_ms(e));
   if (due) s->look_at = s->last_poll = now;
@@ -146,7 +88,7 @@ static int64_t announce_sleep(struct engine *e, int64_t ms) {
 
 static int64_t local_round(struct engine *e, struct background_thread *self) {
   bool answered;
-  served_engine = e;
+  service_attach(e);
   do {
     expire_waiters(e);
     run_duties(e);
@@ -162,7 +104,7 @@ static int64_t local_round(struct engine *e, struct background_thread *self) {
 
 static int64_t remote_round(struct engine *e, struct background_thread *self) {
   (void)self;
-  served_engine = e;
+  service_attach(e);
   expire_waiters(e);
   poll_waiters(e);
   if (e->queue.requests && e->slots.free) writes_wake(e);

@@ -5,6 +5,7 @@
  * order. Each step is repeatable, so a crash between steps leaves what the caller's
  * repeat completes.
  */
+#include "engine/composite/schedule_times.h"
 #include "engine/compat/repair.h"
 #include "engine/composite/commands.h"
 #include "engine/composite/signal_run.h"

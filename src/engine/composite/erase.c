@@ -10,6 +10,7 @@
  * erasure after a crash, and several engines can do so concurrently. If step 2 fails for one
  * erasure, as it does for a run with a corrupt row, its record stays and the others finish.
  */
+#include "engine/composite/event_delivery.h"
 #include "engine/composite/erase.h"
 
 #include "engine/composite/erase_family.h"

@@ -1,6 +1,9 @@
 /*
  * register_tasks, renew_worker and retire_worker as sequences of operations.
  */
+#include "engine/composite/local_workers.h"
+#include "engine/composite/schedule_times.h"
+#include "engine/executor/test_clock.h"
 #include "engine/composite/commands.h"
 #include "engine/impl.h"
 #include "op/execution/read.h"

@@ -23,9 +23,6 @@ struct local_workers {
   _Atomic int64_t check_at; /* engine time; 0 = there is no process to watch */
 };
 
-/* Starts to watch the worker's process, if it is on this machine. Takes engine.lock. */
-void local_workers_add(struct engine *, struct ff_str machine, const struct ff_neighbor *);
-void local_workers_remove(struct engine *, struct ff_str worker_instance_id);
 /* The duty that retires the workers whose processes have exited. */
 int64_t local_workers_left_ms(const struct engine *, int64_t now);
 bool local_workers_check(struct engine *, int64_t now);

@@ -4,6 +4,7 @@
  * Replies leave only after apply returned. Never holds a lock during a store call, never retries
  * without a bound. Who leads batches is told in slots.h.
  */
+#include "engine/executor/test_clock.h"
 #include "engine/executor/claim_deferral.h"
 #include "engine/executor/claim_history.h"
 #include "engine/executor/event_loop.h"

@@ -4,6 +4,7 @@
  * Argument checks run here, in the caller's thread, before anything is loaded. Answers are made by
  * the leader after the commit.
  */
+#include "engine/executor/test_clock.h"
 #include "engine/executor/audit.h"
 #include "engine/impl.h"
 

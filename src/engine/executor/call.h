@@ -57,6 +57,14 @@ enum wake_word {
 /* A job that has exclusive use of a writer session. */
 typedef void session_job_fn(struct store_session *, void *user);
 
+/* A row that a watch has read, in call.seen_rows. */
+struct seen_row {
+  enum record_kind kind;
+  struct exec_id id;
+  uint32_t attempt_index; /* of a stream */
+  int64_t version;
+};
+
 struct batch;
 
 /* One API call: its requests take effect in order. */

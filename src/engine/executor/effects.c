@@ -2,6 +2,7 @@
  * Collects the changes of a batch and notifies the affected calls and threads (effects.h). Never holds a lock during a
  * store call.
  */
+#include "engine/executor/test_clock.h"
 #include "engine/impl.h"
 #include "op/create/order.h"
 #include "op/query/feed.h"

@@ -5,6 +5,7 @@
  * slots.h explains which thread leads. No lock is held for the duration of a batch. A leader hands over its slot before
  * it wakes the callers, so that the next batch can start meanwhile.
  */
+#include "engine/executor/test_clock.h"
 #include "engine/executor/event_loop.h"
 #include "engine/impl.h"
 

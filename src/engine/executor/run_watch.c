@@ -4,7 +4,7 @@
  * The call waits among the other watches and has no thread. After a commit, each written run is looked up here, and the
  * call reads again only if the run's new state can have an event for it.
  */
-#include "engine/composite/commands.h"
+#include "engine/executor/run_watch.h"
 #include "op/command/watch.h"
 
 #include <stdlib.h>

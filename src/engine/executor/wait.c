@@ -3,7 +3,9 @@
  *
  * Between two looks they are among the waiters (waiters.h), which costs no thread of ours and no polling.
  */
-#include "engine/composite/commands.h"
+#include "store/probe.h"
+#include "engine/executor/test_clock.h"
+#include "engine/executor/run_watch.h"
 #include "engine/executor/event_loop.h"
 #include "engine/impl.h"
 #include "op/query/feed.h"
@@ -91,6 +93,16 @@ static const struct record_get *stream_row(struct exec_id id, uint32_t attempt_i
       .partition = id.partition, .execution_id = id.uuid, .attempt_index = attempt_index};
   struct record_get row = {.kind = RECORD_KIND_stream, .key = arena_copy(arena, &key, sizeof key)};
   return arena_copy(arena, &row, sizeof row);
+}
+
+static void watch_save_versions(void *call, const struct read_loads *loads) {
+  for (const struct record_get *g = loads->gets; g < loads->gets + loads->get_count; g++) {
+    struct seen_row row = {.kind = g->kind, .version = probe_value_of(g)};
+    if (!watched_id_of(g->kind, g->key, &row.id)) continue;
+    if (g->kind == RECORD_KIND_stream)
+      row.attempt_index = ((const struct stream *)g->key)->attempt_index;
+    buffer_append(&((struct call *)call)->seen_rows, &row, sizeof row);
+  }
 }
 
 static void save_run_and_versions(void *user, const struct read_loads *loads) {

@@ -17,8 +17,9 @@
  * it is a run, the nil ID's bucket. waiters_expire visits all claims, but only the buckets whose deadline has passed. A
  * poll retries one claim from each group of equivalent claims, and two more after each success.
  */
+#include "engine/executor/test_clock.h"
 #include "base/debug_invariant.h"
-#include "engine/composite/commands.h"
+#include "engine/executor/run_watch.h"
 #include "engine/executor/effects.h"
 #include "engine/impl.h"
 #include "base/lines.h"

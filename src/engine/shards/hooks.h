@@ -62,8 +62,5 @@ void shard_scanners_started(struct shard *shard);
  * `worker` is the FNV hash of an instance ID, or 0 for any worker. */
 bool shards_are_busy(struct shard *member);
 bool shards_have_waiting_claim(struct shard *member, uint64_t worker);
-/* Home moves the test clock. A shard's due times are incomplete while it runs its duties. */
-void test_clock_lock_duties(struct engine *e);
-void test_clock_unlock_duties(struct engine *e);
 
 #endif

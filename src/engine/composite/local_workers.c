@@ -1,22 +1,13 @@
 /*
- * Notices when a worker process on this machine exits, so that its runs don't wait for their leases to expire.
+ * The list of worker processes on this machine.
  */
+#include "engine/composite/local_workers.h"
 #include "base/os/os.h"
 #include "base/process.h"
-#include "engine/impl.h"
 
 #include <stdlib.h>
 
-enum { CHECK_INTERVAL_MS = 200, RETRY_MS = 2000 };
-
-struct local_worker {
-  struct local_worker *next;
-  int pid;
-  char process_start[32];
-  char instance[NAME_MAX_BYTES + 1];
-};
-
-/* ---- the list ---- */
+enum { CHECK_INTERVAL_MS = 200 };
 
 static struct local_worker **find_link(struct engine *e, struct ff_str instance) {
   struct local_worker **link = &e->local_workers.first;
@@ -55,16 +46,7 @@ void local_workers_fini(struct engine *e) {
     e->local_workers.first = w->next;
 }
 
-/* ---- the duty ---- */
-
-int64_t local_workers_left_ms(const struct engine *e, int64_t now) {
-  int64_t at = atomic_load(&e->local_workers.check_at);
-  (void)now;
-  return !at || atomic_load(&e->gate.closing) ? INT64_MAX : at - engine_now(e);
-}
-
-/* Copies the list, so that /proc is read without the lock. */
-static struct local_worker *copy_list(struct engine *e, struct arena *arena) {
+struct local_worker *local_workers_begin_check(struct engine *e, struct arena *arena) {
   struct local_worker *copy = NULL;
   pthread_mutex_lock(&e->lock);
   for (const struct local_worker *w = e->local_workers.first; w; w = w->next) {
@@ -75,31 +57,4 @@ static struct local_worker *copy_list(struct engine *e, struct arena *arena) {
   atomic_store(&e->local_workers.check_at, copy ? engine_now(e) + CHECK_INTERVAL_MS : 0);
   pthread_mutex_unlock(&e->lock);
   return copy;
-}
-
-bool local_workers_check(struct engine *e, int64_t now) {
-  struct arena arena;
-  bool retired = false;
-  (void)now;
-  arena_init(&arena);
-  for (const struct local_worker *w = copy_list(e, &arena); w; w = w->next) {
-    struct ff_retire_worker_args args = {sizeof args, ff_text(w->instance), true};
-    struct ff_retire_worker_result result = {0};
-    struct ff_error error;
-    if (!process_has_exited(w->pid, w->process_start)) continue;
-    enum ff_rc rc = e->shard
-                        ? engine_call(engine_front(e), OP_retire_worker, &args, &result, &error)
-                        : retire_worker_run(e, &args, &result, &error);
-    if (rc != FF_OK) {
-      scan_log_failure(e, SCANNER_WORKERS, &error);
-      atomic_store(&e->local_workers.check_at, engine_now(e) + RETRY_MS);
-      break;
-    }
-    retired = true;
-    if (result.reclaimed)
-      engine_log(e, FF_LOG_WARN, "worker %s (pid %d) has exited; requeued %u of its runs",
-                 w->instance, w->pid, result.reclaimed);
-  }
-  arena_fini(&arena);
-  return retired;
 }

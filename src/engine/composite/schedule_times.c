@@ -4,7 +4,7 @@
  * A schedule that fires every second may be years behind. Only the latest times matter, so after a few thousand the
  * walk restarts closer to the present.
  */
-#include "engine/background/schedule_times.h"
+#include "engine/composite/schedule_times.h"
 
 #include "base/lines.h"
 
@@ -123,4 +123,54 @@ void calendar_span(const struct calendar *c, const struct schedule *s, struct ar
     times[out->span_count++] = at;
   out->span = times;
   out->span_goes_on = at && at < s->backfill_until ? at : 0;
+}
+
+/* ---- reading expressions and zones ---- */
+
+enum ff_rc calendar_read(struct ff_str expression, struct ff_str zone, struct arena *arena,
+                                struct calendar *out, struct ff_error *error) {
+  TRY(cron_parse(expression, &out->cron, error));
+  return zone_load(zone, arena, &out->zone, error);
+}
+
+static enum ff_rc check_bound(const char *field, int64_t at, struct ff_error *error) {
+  const int64_t end_of_9999 = 253402300799999;
+  if (at >= 0 && at <= end_of_9999) return FF_OK;
+  return error_field(error, FF_CODE_invalid_input, field,
+                     "must be a time from 1970 to 9999, in milliseconds, got %lld", (long long)at);
+}
+
+static enum ff_rc check_calendar(const struct engine *e, const struct calendar *c,
+                                 struct ff_error *error) {
+  TRY(check_bound("start_at", c->start_at, error));
+  TRY(check_bound("end_at", c->end_at, error));
+  if (c->end_at && c->end_at < c->start_at)
+    return error_field(error, FF_CODE_invalid_input, "end_at",
+                       "must not be before start_at, but is %lld ms earlier",
+                       (long long)(c->start_at - c->end_at));
+  if (c->cron.days_before_last || c->cron.nth_weekdays)
+    TRY(config_require_feature(&e->config, FEATURE_calendars, "L or # in a schedule", error));
+  if (!c->start_at && !c->end_at) return FF_OK;
+  return config_require_feature(&e->config, FEATURE_calendars, "a schedule's start or end", error);
+}
+
+enum ff_rc schedule_fill_times(struct engine *e, struct store_schedule_args *store,
+                               struct arena *arena, struct ff_error *error) {
+  struct ff_put_schedule_args *a = arena_copy(arena, store->put, sizeof *a);
+  int64_t ahead = store_clock_ahead(e), now = store_now(e) + ahead;
+  struct calendar c = {.start_at = a->start_at ? add_saturating(a->start_at, ahead) : 0,
+                       .end_at = a->end_at ? add_saturating(a->end_at, ahead) : 0};
+  TRY(schedule_check_name(a->namespace_, a->name, error));
+  TRY(cron_split_zone(&a->expression, &a->zone, error)); /* stored apart, as readers expect */
+  store->put = a;
+  TRY(calendar_read(a->expression, a->zone, arena, &c, error));
+  TRY(check_calendar(e, &c, error));
+  a->start_at = c.start_at; /* in clock time, like next_at */
+  a->end_at = c.end_at;
+  store->shortest_gap_ms = cron_shortest_gap_ms(&c.cron);
+  store->next_at = calendar_next(&c, now);
+  c.end_at = 0; /* an application may repeat its call after the schedule's end */
+  if (store->next_at || calendar_next(&c, now)) return FF_OK;
+  return error_field(error, FF_CODE_invalid_input, "expression",
+                     "expression: matches no date in the next %d years", CRON_YEARS);
 }

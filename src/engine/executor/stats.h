@@ -1,8 +1,8 @@
 /*
  * The statistics that this engine has not added to the store yet (op/stats/stats.h).
  */
-#ifndef ENGINE_BACKGROUND_STATS_H
-#define ENGINE_BACKGROUND_STATS_H
+#ifndef ENGINE_EXECUTOR_STATS_H
+#define ENGINE_EXECUTOR_STATS_H
 
 #include "op/overlay.h"
 
