@@ -367,8 +367,10 @@ enum ff_rc engine_start_scanners(struct engine *e, bool *started, struct ff_erro
   return FF_OK;
 }
 
-struct engine *engine_new(const struct engine_options *options) {
+struct engine *engine_new(const struct engine_options *options,
+                          const struct composite *composites) {
   struct engine *e = heap_zalloc(sizeof *e);
+  e->composites = composites;
   e->options = *options;
   pthread_mutex_init(&e->queue.lock, NULL);
   pthread_mutex_init(&e->lock, NULL);
@@ -388,18 +390,6 @@ struct engine *engine_new(const struct engine_options *options) {
   count_init();
   stats_init(&e->stats);
   return e;
-}
-
-enum ff_rc engine_open(struct ff_str url, const struct engine_options *options, struct engine **out,
-                       struct ff_error *error) {
-  struct engine *e = engine_new(options);
-  enum ff_rc rc = engine_boot(e, url, error);
-  if (rc == FF_OK && config_is_home(&e->config)) return shards_open(e, url, out, error);
-  if (rc == FF_OK) rc = engine_finish_upgrade(e, error);
-  if (rc == FF_OK) rc = engine_start(e, error);
-  *out = rc == FF_OK ? e : NULL;
-  if (rc != FF_OK) engine_close(e);
-  return rc;
 }
 
 /* ---- closing ---- */

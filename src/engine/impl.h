@@ -7,6 +7,7 @@
 #ifndef ENGINE_IMPL_H
 #define ENGINE_IMPL_H
 
+#include "engine/executor/operations.h"
 #include "base/scanners.def"
 #include "engine/background/poll.h"
 #include "engine/background/sample_queues.h"
@@ -31,20 +32,6 @@
 #define POLL_MS 1000
 #define POLL_READING_MS 250
 #define ASSURE_AGAIN_MS 1000 /* before lanes that could not be registered again are tried once more */
-
-/* How a public operation becomes requests and its answer is made from theirs. NULL members: one
- * request, its result copied. */
-struct composite {
-  enum ff_rc (*build)(struct engine *, struct call *, struct ff_error *);
-  /* Fills *view (a result struct of the public operation in the batch arena). */
-  enum ff_rc (*finish)(struct engine *, struct call *, void *view, struct arena *,
-                       struct ff_error *);
-  /* Runs the whole call itself instead, without the executor. */
-  enum ff_rc (*direct)(struct engine *, const void *args, void *result, struct ff_error *);
-  /* Goes before `direct`, a small piece at a time; true = there is more. Between the pieces of an
-   * asynchronous call the service thread does what else there is. */
-  bool (*ahead)(struct engine *, const void *args);
-};
 
 /* Written by the thread that scans, read by all. */
 struct scanner_stats {
@@ -193,6 +180,7 @@ struct counts {
 
 struct engine {
   struct store *store;
+  const struct composite *composites;
   struct op_config config;
   struct engine_options options;
   bool is_remote;      /* a network store, and not manual: the service thread does no I/O */
@@ -233,7 +221,7 @@ struct engine {
 /* Gives the configuration the stored partition counts where it has none; the others must be equal. */
 enum ff_rc settle_partitions(struct engine *, bool compare, struct ff_error *) MUST_USE;
 /* The steps of engine_open. The engine has no threads before it starts. Close it after an error. */
-struct engine *engine_new(const struct engine_options *);
+struct engine *engine_new(const struct engine_options *, const struct composite *);
 enum ff_rc engine_boot(struct engine *, struct ff_str url, struct ff_error *) MUST_USE;
 /* Home's format is raised after its shards', because it stands for the whole store. */
 enum ff_rc engine_finish_upgrade(struct engine *, struct ff_error *) MUST_USE;
@@ -270,17 +258,6 @@ void call_defer(struct engine *, struct call *);
 void call_defer_locked(struct engine *, struct call *);
 /* Runs a deferred call: reads, direct composites, looks of wait_execution. */
 void call_run_deferred(struct engine *, struct call *);
-extern const struct composite composites[OP_COUNT];
-/* Creations of one call, each behind the registration of its lane where one is needed. */
-struct creates {
-  struct call *call; /* with room for two requests each */
-  struct ff_str lane; /* of the last one */
-  const struct request *registration;
-};
-/* Answers the request that makes, or refuses, the execution. */
-struct request *call_add_create(struct engine *, struct creates *,
-                                const struct ff_create_execution_args *);
-
 /* Releases an async call and what its result still owns. */
 void call_free_async(struct call *);
 
@@ -553,9 +530,6 @@ uint32_t scan_cancels(struct engine *, bool asked, int64_t now, uint32_t *errors
 /* ---- scan_schedule.c ---- */
 /* Starts the runs of schedules whose time has come, some pages at once. */
 uint32_t scan_schedules(struct engine *, int64_t now, uint32_t *errors);
-/* Registers what executions of that lane and policy need, unless this process knows that they have it. */
-enum ff_rc lane_assure(struct engine *, struct ff_str lane, struct ff_str policy,
-                       struct ff_error *) MUST_USE;
 
 /* ---- secret.c ---- */
 /* The key store of waitpoint tokens gets its first secret, unless it has one (K-10, K-11). */

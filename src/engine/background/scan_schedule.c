@@ -4,6 +4,7 @@
  * Any number of engines may scan concurrently. An engine that loses the race finds that the next time has changed, and
  * does nothing.
  */
+#include "engine/composite/composite.h"
 #include "engine/impl.h"
 #include "engine/composite/schedule_times.h"
 

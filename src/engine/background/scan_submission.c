@@ -6,6 +6,7 @@
  * what can never be stays, with the reason, until somebody removes it; one that its lane does not take
  * now waits.
  */
+#include "engine/composite/composite.h"
 #include "engine/impl.h"
 #include "op/create/sql_order.h"
 #include "op/create/submission.h"

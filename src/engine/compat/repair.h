@@ -1,5 +1,5 @@
 /*
- * The repair calls that the engine runs itself, for the table in composite/composite.c.
+ * The repair calls that the engine runs itself, for the table in open.c.
  */
 #ifndef ENGINE_COMPAT_REPAIR_H
 #define ENGINE_COMPAT_REPAIR_H

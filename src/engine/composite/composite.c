@@ -6,9 +6,7 @@
  * repeat completes.
  */
 #include "engine/composite/schedule_times.h"
-#include "engine/compat/repair.h"
-#include "engine/composite/commands.h"
-#include "engine/composite/signal_run.h"
+#include "engine/composite/composite.h"
 #include "engine/impl.h"
 #include "op/create/create.h"
 #include "op/create/order.h"
@@ -81,7 +79,7 @@ static void order_submissions(struct engine *e, struct call *call, size_t count)
     if (r->op == OP_submit && !r->refused) submit_order_add(&order, r->prep);
 }
 
-static enum ff_rc build_create(struct engine *e, struct call *call, struct ff_error *error) {
+enum ff_rc build_create(struct engine *e, struct call *call, struct ff_error *error) {
   struct ff_str lane = op_create_lane(call->op, call->args);
   bool known = lane_known(e, lane);
   call_reserve(call, known ? 1 : 2);
@@ -99,7 +97,7 @@ static enum ff_rc build_create(struct engine *e, struct call *call, struct ff_er
 }
 
 /* A lane is registered only for who still has the lease. */
-static enum ff_rc build_start_child(struct engine *e, struct call *call, struct ff_error *error) {
+enum ff_rc build_start_child(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_start_child_args *a = call->args;
   struct ff_submit_args *child = ARENA_NEW(&call->arena, struct ff_submit_args);
   struct ff_renew_args *check = ARENA_NEW(&call->arena, struct ff_renew_args);
@@ -117,8 +115,8 @@ static enum ff_rc build_start_child(struct engine *e, struct call *call, struct 
   return r->rc;
 }
 
-static enum ff_rc finish_create(struct engine *e, struct call *call, void *view,
-                                struct arena *arena, struct ff_error *error) {
+enum ff_rc finish_create(struct engine *e, struct call *call, void *view,
+                         struct arena *arena, struct ff_error *error) {
   (void)arena;
   const struct request *last = &call->requests[call->request_count - 1];
   if (call->request_count > 1) learn_registrations(e, call);
@@ -128,8 +126,8 @@ static enum ff_rc finish_create(struct engine *e, struct call *call, void *view,
 }
 
 /* The first budget of a flow says that there is one, before it (BU-81; op/limit/admission.h). */
-static enum ff_rc build_create_budget(struct engine *e, struct call *call,
-                                      struct ff_error *error) {
+enum ff_rc build_create_budget(struct engine *e, struct call *call,
+                               struct ff_error *error) {
   const struct ff_create_budget_args *a = call->args;
   static const struct check_setting_args flag = {
       sizeof flag, {ADMISSION_FLOW_SETTING, sizeof ADMISSION_FLOW_SETTING - 1}, {"1", 1}};
@@ -206,7 +204,7 @@ enum ff_rc lane_assure(struct engine *e, struct ff_str lane, struct ff_str polic
 }
 
 /* Behind the registration of its lane comes the schedule, with the next time. */
-static enum ff_rc build_put_schedule(struct engine *e, struct call *call, struct ff_error *error) {
+enum ff_rc build_put_schedule(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_put_schedule_args *a = call->args;
   struct store_schedule_args *store = ARENA_NEW(&call->arena, struct store_schedule_args);
   struct ff_submit_args *run = ARENA_NEW(&call->arena, struct ff_submit_args);
@@ -234,7 +232,7 @@ static bool asked_already(const struct call *call, struct ff_str lane) {
 
 /* Lanes first, each once; what a member's arguments have wrong is the graph's to
  * say. */
-static enum ff_rc build_graph(struct engine *e, struct call *call, struct ff_error *error) {
+enum ff_rc build_graph(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_create_flow_graph_args *args = call->args;
   struct batch_size bytes = {0};
   for (size_t i = 0; i < args->members.count && i < MANY_MAX; i++)
@@ -282,7 +280,7 @@ struct request *call_add_create(struct engine *e, struct creates *c,
   return add_item(e, c, OP_submit, submit_of_item(&c->call->arena, item));
 }
 
-static enum ff_rc build_submit_many(struct engine *e, struct call *call, struct ff_error *error) {
+enum ff_rc build_submit_many(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_submit_list *items = &((const struct ff_submit_many_args *)call->args)->items;
   struct batch_size bytes = {0};
   for (size_t i = 0; i < items->count && i < MANY_MAX; i++)
@@ -296,8 +294,8 @@ static enum ff_rc build_submit_many(struct engine *e, struct call *call, struct 
   return FF_OK;
 }
 
-static enum ff_rc finish_submit_many(struct engine *e, struct call *call, void *view,
-                                     struct arena *arena, struct ff_error *error) {
+enum ff_rc finish_submit_many(struct engine *e, struct call *call, void *view,
+                              struct arena *arena, struct ff_error *error) {
   (void)error;
   struct ff_submit_many_result *out = view;
   struct ff_submit_slot *slots = ARENA_ARRAY(arena, struct ff_submit_slot, call->request_count + 1);
@@ -320,7 +318,7 @@ static enum ff_rc finish_submit_many(struct engine *e, struct call *call, void *
   return FF_OK;
 }
 
-static enum ff_rc build_create_many(struct engine *e, struct call *call, struct ff_error *error) {
+enum ff_rc build_create_many(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_create_executions_args *args = call->args;
   struct batch_size bytes = {0};
   for (size_t i = 0; i < args->items.count && i < MANY_MAX; i++)
@@ -333,8 +331,8 @@ static enum ff_rc build_create_many(struct engine *e, struct call *call, struct 
   return FF_OK;
 }
 
-static enum ff_rc finish_create_many(struct engine *e, struct call *call, void *view,
-                                     struct arena *arena, struct ff_error *error) {
+enum ff_rc finish_create_many(struct engine *e, struct call *call, void *view,
+                              struct arena *arena, struct ff_error *error) {
   (void)error;
   struct ff_create_executions_result *out = view;
   struct ff_create_slot *slots = ARENA_ARRAY(arena, struct ff_create_slot, call->request_count + 1);
@@ -400,7 +398,7 @@ static enum ff_rc found(const struct call *call, struct acquire_result *out,
   return r->rc;
 }
 
-static enum ff_rc build_claim(struct engine *e, struct call *call, struct ff_error *error) {
+enum ff_rc build_claim(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_claim_args *a = call->args;
   TRY(wait_check(e, call, a->max_wait_ms, error));
   struct ff_str *lane = arena_copy(&call->arena, &a->lane_id, sizeof a->lane_id);
@@ -409,8 +407,8 @@ static enum ff_rc build_claim(struct engine *e, struct call *call, struct ff_err
   return add_acquire(e, call, (struct ff_strs){lane, 1}, a->capabilities, error);
 }
 
-static enum ff_rc finish_claim(struct engine *e, struct call *call, void *view, struct arena *arena,
-                               struct ff_error *error) {
+enum ff_rc finish_claim(struct engine *e, struct call *call, void *view, struct arena *arena,
+                        struct ff_error *error) {
   (void)e, (void)arena;
   struct ff_claim_result *out = view;
   struct acquire_result a;
@@ -421,7 +419,7 @@ static enum ff_rc finish_claim(struct engine *e, struct call *call, void *view, 
   return FF_OK;
 }
 
-static enum ff_rc build_claim_task(struct engine *e, struct call *call, struct ff_error *error) {
+enum ff_rc build_claim_task(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_claim_task_args *a = call->args;
   TRY(wait_check(e, call, a->max_wait_ms, error));
   call->acquire = ACQUIRE_FOR(a, 1);
@@ -431,8 +429,8 @@ static enum ff_rc build_claim_task(struct engine *e, struct call *call, struct f
   return add_acquire(e, call, a->lane_ids, a->capabilities, error);
 }
 
-static enum ff_rc finish_claim_task(struct engine *e, struct call *call, void *view,
-                                    struct arena *arena, struct ff_error *error) {
+enum ff_rc finish_claim_task(struct engine *e, struct call *call, void *view,
+                             struct arena *arena, struct ff_error *error) {
   (void)e, (void)arena;
   struct ff_claim_task_result *out = view;
   struct acquire_result a;
@@ -444,7 +442,7 @@ static enum ff_rc finish_claim_task(struct engine *e, struct call *call, void *v
   return FF_OK;
 }
 
-static enum ff_rc build_claim_tasks(struct engine *e, struct call *call, struct ff_error *error) {
+enum ff_rc build_claim_tasks(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_claim_tasks_args *a = call->args;
   TRY(wait_check(e, call, a->max_wait_ms, error));
   if (a->max < 1 || a->max > MANY_MAX)
@@ -457,8 +455,8 @@ static enum ff_rc build_claim_tasks(struct engine *e, struct call *call, struct 
   return add_acquire(e, call, a->lane_ids, a->capabilities, error);
 }
 
-static enum ff_rc finish_claim_tasks(struct engine *e, struct call *call, void *view,
-                                     struct arena *arena, struct ff_error *error) {
+enum ff_rc finish_claim_tasks(struct engine *e, struct call *call, void *view,
+                              struct arena *arena, struct ff_error *error) {
   (void)e, (void)arena;
   struct ff_claim_tasks_result *out = view;
   struct acquire_result a;
@@ -470,8 +468,8 @@ static enum ff_rc finish_claim_tasks(struct engine *e, struct call *call, void *
   return FF_OK;
 }
 
-static enum ff_rc build_complete_and_claim(struct engine *e, struct call *call,
-                                           struct ff_error *error) {
+enum ff_rc build_complete_and_claim(struct engine *e, struct call *call,
+                                    struct ff_error *error) {
   const struct ff_complete_and_claim_args *a = call->args;
   struct ff_complete_args *complete = ARENA_NEW(&call->arena, struct ff_complete_args);
   *complete = (struct ff_complete_args){.size = sizeof *complete,
@@ -493,7 +491,7 @@ static enum ff_rc build_complete_and_claim(struct engine *e, struct call *call,
 
 /* ---- many-forms of handle operations ---- */
 
-static enum ff_rc build_renew_many(struct engine *e, struct call *call, struct ff_error *error) {
+enum ff_rc build_renew_many(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_renew_many_args *a = call->args;
   TRY(many_check("items", a->items.count, (struct batch_size){0}, error));
   struct ff_renew_args *each = ARENA_ARRAY(&call->arena, struct ff_renew_args, a->items.count + 1);
@@ -506,8 +504,8 @@ static enum ff_rc build_renew_many(struct engine *e, struct call *call, struct f
   return FF_OK;
 }
 
-static enum ff_rc finish_renew_many(struct engine *e, struct call *call, void *view,
-                                    struct arena *arena, struct ff_error *error) {
+enum ff_rc finish_renew_many(struct engine *e, struct call *call, void *view,
+                             struct arena *arena, struct ff_error *error) {
   (void)e, (void)error;
   struct ff_renew_many_result *out = view;
   struct ff_renew_slot *slots = ARENA_ARRAY(arena, struct ff_renew_slot, call->request_count + 1);
@@ -531,7 +529,7 @@ static enum ff_rc finish_renew_many(struct engine *e, struct call *call, void *v
   return FF_OK;
 }
 
-static enum ff_rc build_complete_many(struct engine *e, struct call *call, struct ff_error *error) {
+enum ff_rc build_complete_many(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_complete_many_args *a = call->args;
   struct batch_size bytes = {0};
   for (size_t i = 0; i < a->items.count && i < MANY_MAX; i++)
@@ -550,8 +548,8 @@ static enum ff_rc build_complete_many(struct engine *e, struct call *call, struc
   return FF_OK;
 }
 
-static enum ff_rc finish_complete_many(struct engine *e, struct call *call, void *view,
-                                       struct arena *arena, struct ff_error *error) {
+enum ff_rc finish_complete_many(struct engine *e, struct call *call, void *view,
+                                struct arena *arena, struct ff_error *error) {
   (void)e, (void)error;
   struct ff_complete_many_result *out = view;
   struct ff_complete_slot *slots =
@@ -570,7 +568,7 @@ static enum ff_rc finish_complete_many(struct engine *e, struct call *call, void
   return FF_OK;
 }
 
-static enum ff_rc build_fail_many(struct engine *e, struct call *call, struct ff_error *error) {
+enum ff_rc build_fail_many(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_fail_many_args *a = call->args;
   struct batch_size bytes = {0};
   for (size_t i = 0; i < a->items.count && i < MANY_MAX; i++)
@@ -590,8 +588,8 @@ static enum ff_rc build_fail_many(struct engine *e, struct call *call, struct ff
   return FF_OK;
 }
 
-static enum ff_rc finish_fail_many(struct engine *e, struct call *call, void *view,
-                                   struct arena *arena, struct ff_error *error) {
+enum ff_rc finish_fail_many(struct engine *e, struct call *call, void *view,
+                            struct arena *arena, struct ff_error *error) {
   (void)e, (void)error;
   struct ff_fail_many_result *out = view;
   struct ff_fail_slot *slots = ARENA_ARRAY(arena, struct ff_fail_slot, call->request_count + 1);
@@ -612,8 +610,8 @@ static enum ff_rc finish_fail_many(struct engine *e, struct call *call, void *vi
 
 /* ---- signals ---- */
 
-static enum ff_rc build_deliver_signals(struct engine *e, struct call *call,
-                                        struct ff_error *error) {
+enum ff_rc build_deliver_signals(struct engine *e, struct call *call,
+                                 struct ff_error *error) {
   const struct ff_deliver_signals_args *a = call->args;
   struct batch_size bytes = {0};
   for (size_t i = 0; i < a->items.count && i < MANY_MAX; i++)
@@ -625,8 +623,8 @@ static enum ff_rc build_deliver_signals(struct engine *e, struct call *call,
   return FF_OK;
 }
 
-static enum ff_rc finish_deliver_signals(struct engine *e, struct call *call, void *view,
-                                         struct arena *arena, struct ff_error *error) {
+enum ff_rc finish_deliver_signals(struct engine *e, struct call *call, void *view,
+                                  struct arena *arena, struct ff_error *error) {
   (void)e, (void)error;
   struct ff_deliver_signals_result *out = view;
   struct ff_signal_slot *slots = ARENA_ARRAY(arena, struct ff_signal_slot, call->request_count + 1);
@@ -645,47 +643,3 @@ static enum ff_rc finish_deliver_signals(struct engine *e, struct call *call, vo
   out->slots.count = call->request_count;
   return FF_OK;
 }
-
-const struct composite composites[OP_COUNT] = {
-    [OP_create_execution] = {.build = build_create, .finish = finish_create},
-    [OP_submit] = {.build = build_create, .finish = finish_create},
-    [OP_start_child] = {.build = build_start_child, .finish = finish_create},
-    [OP_put_schedule] = {.build = build_put_schedule, .finish = finish_create},
-    [OP_create_flow_graph] = {.build = build_graph, .finish = finish_create},
-    [OP_create_executions] = {.build = build_create_many, .finish = finish_create_many},
-    [OP_submit_many] = {.build = build_submit_many, .finish = finish_submit_many},
-    [OP_create_budget] = {.build = build_create_budget, .finish = finish_create},
-    [OP_claim] = {.build = build_claim, .finish = finish_claim},
-    [OP_claim_task] = {.build = build_claim_task, .finish = finish_claim_task},
-    [OP_claim_tasks] = {.build = build_claim_tasks, .finish = finish_claim_tasks},
-    [OP_complete_and_claim] = {.build = build_complete_and_claim, .finish = finish_claim_task},
-    [OP_renew_many] = {.build = build_renew_many, .finish = finish_renew_many},
-    [OP_apply_commands] = {.build = commands_build, .finish = commands_finish},
-    [OP_complete_many] = {.build = build_complete_many, .finish = finish_complete_many},
-    [OP_fail_many] = {.build = build_fail_many, .finish = finish_fail_many},
-    [OP_deliver_signals] = {.build = build_deliver_signals, .finish = finish_deliver_signals},
-    [OP_signal_run] = {.build = signal_run_build, .finish = signal_run_finish},
-    [OP_erase_run] = {.direct = erase_run_run},
-    [OP_erase_subject] = {.direct = erase_subject_run},
-    [OP_finish_erasures] = {.direct = finish_erasures_run},
-    [OP_find_orphaned_runs] = {.direct = find_orphaned_runs_run},
-    [OP_trim_retention] = {.direct = trim_retention_run},
-    [OP_register_tasks] = {.build = register_tasks_build, .finish = register_tasks_finish},
-    [OP_renew_worker] = {.build = renew_worker_build, .finish = renew_worker_finish},
-    [OP_retire_worker] = {.direct = retire_worker_run},
-    [OP_cascade_completion] = {.direct = cascade_completion_run},
-    [OP_drain_sibling_cancel_group] = {.direct = drain_sibling_cancel_group_run},
-    [OP_reconcile_execution_index] = {.direct = reconcile_execution_index_run},
-    [OP_cancel_flow] = {.direct = cancel_flow_run},
-    [OP_cancel_flow_header] = {.direct = cancel_flow_header_run},
-    [OP_capabilities] = {.direct = capabilities_run},
-    [OP_prepare] = {.direct = prepare_run},
-    [OP_read_config] = {.direct = read_config_run},
-    [OP_list_scanners] = {.direct = list_scanners_run},
-    [OP_run_scanner] = {.direct = run_scanner_run},
-    [OP_ping] = {.direct = ping_run},
-    [OP_doctor] = {.direct = doctor_run},
-    [OP_search] = {.direct = search_run},
-    [OP_engine_stats] = {.direct = engine_stats_run, .ahead = sample_refresh},
-    [OP_read_stats] = {.direct = read_stats_run},
-};

@@ -1,6 +1,7 @@
 /*
  * Handles pages of event work: see event_delivery.h.
  */
+#include "engine/composite/composite.h"
 #include "engine/composite/event_delivery.h"
 
 enum { RECEIVERS_PER_COMMIT = 100, RECEIVERS_PER_ITEM_MIN = 4, PAGES_ON_DEMAND_MAX = 1000 };

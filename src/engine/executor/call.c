@@ -68,8 +68,7 @@ struct request *call_request(struct engine *e, struct call *call, enum op_id op,
 }
 
 static enum ff_rc build_requests(struct engine *e, struct call *call, struct ff_error *error) {
-  enum ff_rc (*build)(struct engine *, struct call *, struct ff_error *) =
-      composites[call->op].build;
+  composite_build_fn *build = e->composites[call->op].build;
   if (build) return build(e, call, error);
   call_reserve(call, 1);
   struct request *r = call_request(e, call, call->op, call->args);
@@ -115,7 +114,7 @@ static bool may_wait(struct engine *e, const struct call *call) {
 /* Only reads what the batch holds: answers may point into the arguments of any call of the batch, so
  * that nobody may be let go before all of them are made. */
 void call_conclude(struct engine *e, struct call *call, struct arena *arena) {
-  const struct composite *c = &composites[call->op];
+  const struct composite *c = &e->composites[call->op];
   struct request *last = &call->requests[call->request_count - 1];
   if (call->internal) {
     if (call->out && last->rc == FF_OK)

@@ -20,10 +20,11 @@ enum ff_rc engine_check_writable(const struct engine *e, struct ff_error *error)
 static enum ff_rc run_direct(struct engine *e, enum op_id op, const void *args, void *result,
                              struct ff_error *error) {
   TRY(gate_enter(e, error));
+  const struct composite *row = &e->composites[op];
   enum ff_rc rc;
-  while (composites[op].ahead && composites[op].ahead(e, args)) {
+  while (row->ahead && row->ahead(e, args)) {
   }
-  if (composites[op].direct) rc = audit_run_direct(e, op, args, result, error);
+  if (row->direct) rc = audit_run_direct(e, op, args, result, error);
   else rc = read_call(e, op, args, result, error);
   gate_leave(e);
   return rc;
@@ -55,8 +56,8 @@ static enum ff_rc run_queued(struct engine *e, enum op_id op, const void *args, 
   return rc;
 }
 
-static bool runs_direct(enum op_id op) {
-  return op_infos[op].how == OP_HOW_READER || composites[op].direct;
+static bool runs_direct(const struct engine *e, enum op_id op) {
+  return op_infos[op].how == OP_HOW_READER || e->composites[op].direct;
 }
 
 enum ff_rc engine_call(struct engine *e, enum op_id op, const void *args, void *result,
@@ -68,7 +69,7 @@ enum ff_rc engine_call(struct engine *e, enum op_id op, const void *args, void *
   void *moved = time_args(e, op, args, &memory);
   if (moved) args = moved;
   enum ff_rc rc = op_watches(op)    ? run_wait(e, op, args, result, error)
-                  : runs_direct(op) ? run_direct(e, op, args, result, error)
+                  : runs_direct(e, op) ? run_direct(e, op, args, result, error)
                                     : run_queued(e, op, args, result, error);
   free(moved);
   values_free(memory);
@@ -113,19 +114,20 @@ void call_defer(struct engine *e, struct call *c) {
 }
 
 static void run_deferred(struct engine *e, struct call *c) {
-  if (search_takes(e, c)) return;
+  const struct composite *row = &e->composites[c->op];
+  if (row->hand_off && row->hand_off(e, c)) return;
   if (op_watches(c->op)) {
     wait_begin_look(e, c);
     c->rc = wait_look(e, c, &c->found, &c->error);
     wait_end_look(e, c);
     return;
   }
-  if (composites[c->op].ahead && composites[c->op].ahead(e, c->args)) {
+  if (row->ahead && row->ahead(e, c->args)) {
     call_defer(e, c);
     return;
   }
   if (c->work) c->work(c->user);
-  else if (composites[c->op].direct) c->rc = audit_run_direct(e, c->op, c->args, c->out, &c->error);
+  else if (row->direct) c->rc = audit_run_direct(e, c->op, c->args, c->out, &c->error);
   else c->rc = read_call(e, c->op, c->args, c->out, &c->error);
   pthread_mutex_lock(&e->lock);
   call_answered(e, c);
@@ -162,7 +164,7 @@ struct call *call_new_async(const struct engine *e, enum op_id op, const void *a
 
 static enum ff_rc submit_async(struct engine *e, struct call *c, struct ff_error *error) {
   if (op_watches(c->op)) TRY(wait_arguments(e, c, error));
-  if (op_watches(c->op) || runs_direct(c->op)) {
+  if (op_watches(c->op) || runs_direct(e, c->op)) {
     TRY(gate_enter(e, error));
     call_defer(e, c);
     return FF_OK;

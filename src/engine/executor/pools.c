@@ -2,7 +2,6 @@
  * Assigns deferred calls to their pools (pools.h), and runs them.
  */
 #include "engine/executor/event_loop.h"
-#include "engine/executor/key_lookup.h"
 #include "engine/impl.h"
 
 enum { READ_BATCH_MAX = 64 }; /* bounds the payloads that are in memory at once */
@@ -41,8 +40,8 @@ static const bool is_point_read[OP_COUNT] = {
     [OP_server_time_ms] = true,
 };
 
-static enum call_class class_of(enum op_id op) {
-  if (composites[op].direct) return CALLS_COMPOSITES;
+static enum call_class class_of(const struct engine *e, enum op_id op) {
+  if (e->composites[op].direct) return CALLS_COMPOSITES;
   if (op == OP_why) return CALLS_WHY;
   return is_point_read[op] || wait_is_read(op) ? CALLS_POINT_READS : CALLS_QUERIES;
 }
@@ -56,7 +55,8 @@ static void finish_read(struct engine *e, const struct read *read) {
     wait_end_look(e, c);
     return;
   }
-  if (c->rc == FF_OK && key_lookup_has_missed(e, c->op, c->args, read->result)) {
+  const struct composite *row = &e->composites[c->op];
+  if (c->rc == FF_OK && row->has_missed && row->has_missed(e, c->op, c->args, read->result)) {
     c->alone = true;
     call_defer(e, c);
     return;
@@ -128,7 +128,7 @@ static bool wake_idle_thread(struct call_pool *pool) {
 }
 
 bool call_pools_offer(struct engine *e, struct call *call) {
-  enum call_class call_class = call->alone ? CALLS_COMPOSITES : class_of(call->op);
+  enum call_class call_class = call->alone ? CALLS_COMPOSITES : class_of(e, call->op);
   struct call_pool *pool = &e->pools[call_class];
   if (!wake_idle_thread(pool) && pool->thread_count < limits[call_class].threads) {
     struct pool_thread *t = &pool->threads[pool->thread_count];

@@ -1,7 +1,6 @@
 /*
  * Pure reads: on reader sessions of their own, in the caller's thread, never behind a write.
  */
-#include "engine/executor/key_lookup.h"
 #include "engine/impl.h"
 #include "store/calls.h"
 #include "store/sqlite/pool.h"
@@ -187,8 +186,9 @@ enum ff_rc read_call(struct engine *e, enum op_id op, const void *args, void *re
   arena_init(&arena);
   void *view = arena_zalloc(&arena, info->result_size);
   enum ff_rc rc = read_step(e, op, args, view, &arena, error);
-  if (rc == FF_OK && key_lookup_has_missed(e, op, args, view)) {
-    key_lookup_create_waiting_runs(e);
+  const struct composite *row = &e->composites[op];
+  if (rc == FF_OK && row->has_missed && row->has_missed(e, op, args, view)) {
+    row->catch_up(e);
     rc = read_step(e, op, args, view, &arena, error);
   }
   if (rc == FF_OK) values_deep_copy(info->result, view, result, (struct ff_memory **)result);

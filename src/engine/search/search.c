@@ -438,7 +438,7 @@ void search_start(struct engine *e) {
 
 bool search_takes(struct engine *e, struct call *c) {
   struct search *s = e->search;
-  if (c->op != OP_search || e->options.manual) return false;
+  if (e->options.manual) return false;
   start_thread(e);
   pthread_mutex_lock(&e->lock);
   bool started = s->started;

@@ -42,7 +42,7 @@ static struct engine *new_shard_engine(struct shard *shard) {
   struct engine_options options = home->options;
   options.open.flow_partitions = home->config.flow_partitions;
   if (options.open.seed) options.open.seed = hash_mix64(hash_mix64(options.open.seed) + index);
-  struct engine *e = engine_new(&options);
+  struct engine *e = engine_new(&options, home->composites);
   e->config.shard_count = home->config.shard_count;
   e->config.shard_index = index;
   e->clock = home->clock;
@@ -84,7 +84,7 @@ static struct shards *new_shards(struct engine *home, struct ff_str url) {
   buffer_init(&shards->url);
   buffer_append(&shards->url, url.ptr, url.len);
   shards->next_placement = (uint32_t)home->seed; /* a short-lived program places only one run */
-  shards->front = engine_new(&home->options);
+  shards->front = engine_new(&home->options, home->composites);
   shards->front->router = shards;
   shards->front->store = home->store;
   shards->front->config = home->config;

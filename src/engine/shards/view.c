@@ -38,7 +38,7 @@ void view_add_member(struct shard *shard) {
 
 enum ff_rc view_open(struct shards *shards, struct ff_error *error) {
   struct engine *home = shards->home->engine;
-  struct engine *e = engine_new(&home->options);
+  struct engine *e = engine_new(&home->options, home->composites);
   struct union_options members = {.shards = shards->count,
                                   .check_member = check_member,
                                   .omits_member = omits_member,

@@ -1,7 +1,7 @@
 /*
  * Lookups by key that follow a transaction's commit: see key_lookup.h.
  */
-#include "engine/executor/key_lookup.h"
+#include "engine/background/key_lookup.h"
 
 bool key_lookup_has_missed(const struct engine *e, enum op_id op, const void *args,
                            const void *result) {

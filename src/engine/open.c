@@ -1,0 +1,66 @@
+/*
+ * Opens an engine of either kind. Its table connects the executor to the operations of the higher levels.
+ */
+#include "engine/background/key_lookup.h"
+#include "engine/compat/repair.h"
+#include "engine/composite/commands.h"
+#include "engine/composite/composite.h"
+#include "engine/composite/signal_run.h"
+
+static const struct composite composites[OP_COUNT] = {
+    [OP_create_execution] = {.build = build_create, .finish = finish_create},
+    [OP_submit] = {.build = build_create, .finish = finish_create},
+    [OP_start_child] = {.build = build_start_child, .finish = finish_create},
+    [OP_put_schedule] = {.build = build_put_schedule, .finish = finish_create},
+    [OP_create_flow_graph] = {.build = build_graph, .finish = finish_create},
+    [OP_create_executions] = {.build = build_create_many, .finish = finish_create_many},
+    [OP_submit_many] = {.build = build_submit_many, .finish = finish_submit_many},
+    [OP_create_budget] = {.build = build_create_budget, .finish = finish_create},
+    [OP_claim] = {.build = build_claim, .finish = finish_claim},
+    [OP_claim_task] = {.build = build_claim_task, .finish = finish_claim_task},
+    [OP_claim_tasks] = {.build = build_claim_tasks, .finish = finish_claim_tasks},
+    [OP_complete_and_claim] = {.build = build_complete_and_claim, .finish = finish_claim_task},
+    [OP_renew_many] = {.build = build_renew_many, .finish = finish_renew_many},
+    [OP_apply_commands] = {.build = commands_build, .finish = commands_finish},
+    [OP_complete_many] = {.build = build_complete_many, .finish = finish_complete_many},
+    [OP_fail_many] = {.build = build_fail_many, .finish = finish_fail_many},
+    [OP_deliver_signals] = {.build = build_deliver_signals, .finish = finish_deliver_signals},
+    [OP_signal_run] = {.build = signal_run_build, .finish = signal_run_finish},
+    [OP_erase_run] = {.direct = erase_run_run},
+    [OP_erase_subject] = {.direct = erase_subject_run},
+    [OP_finish_erasures] = {.direct = finish_erasures_run},
+    [OP_find_orphaned_runs] = {.direct = find_orphaned_runs_run},
+    [OP_trim_retention] = {.direct = trim_retention_run},
+    [OP_register_tasks] = {.build = register_tasks_build, .finish = register_tasks_finish},
+    [OP_renew_worker] = {.build = renew_worker_build, .finish = renew_worker_finish},
+    [OP_retire_worker] = {.direct = retire_worker_run},
+    [OP_cascade_completion] = {.direct = cascade_completion_run},
+    [OP_drain_sibling_cancel_group] = {.direct = drain_sibling_cancel_group_run},
+    [OP_reconcile_execution_index] = {.direct = reconcile_execution_index_run},
+    [OP_cancel_flow] = {.direct = cancel_flow_run},
+    [OP_cancel_flow_header] = {.direct = cancel_flow_header_run},
+    [OP_capabilities] = {.direct = capabilities_run},
+    [OP_prepare] = {.direct = prepare_run},
+    [OP_read_config] = {.direct = read_config_run},
+    [OP_list_scanners] = {.direct = list_scanners_run},
+    [OP_run_scanner] = {.direct = run_scanner_run},
+    [OP_ping] = {.direct = ping_run},
+    [OP_doctor] = {.direct = doctor_run},
+    [OP_search] = {.direct = search_run, .hand_off = search_takes},
+    [OP_find_executions] = {.has_missed = key_lookup_has_missed, .catch_up = key_lookup_create_waiting_runs},
+    [OP_query_executions] = {.has_missed = key_lookup_has_missed, .catch_up = key_lookup_create_waiting_runs},
+    [OP_engine_stats] = {.direct = engine_stats_run, .ahead = sample_refresh},
+    [OP_read_stats] = {.direct = read_stats_run},
+};
+
+enum ff_rc engine_open(struct ff_str url, const struct engine_options *options, struct engine **out,
+                       struct ff_error *error) {
+  struct engine *e = engine_new(options, composites);
+  enum ff_rc rc = engine_boot(e, url, error);
+  if (rc == FF_OK && config_is_home(&e->config)) return shards_open(e, url, out, error);
+  if (rc == FF_OK) rc = engine_finish_upgrade(e, error);
+  if (rc == FF_OK) rc = engine_start(e, error);
+  *out = rc == FF_OK ? e : NULL;
+  if (rc != FF_OK) engine_close(e);
+  return rc;
+}
