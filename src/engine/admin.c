@@ -2,6 +2,7 @@
  * Process-local operations: what this instance is, how it is set, what its scanners and its
  * executor did.
  */
+#include "engine/shards/health.h"
 #include "engine/composite/event_delivery.h"
 #include "engine/composite/stranded.h"
 #include "engine/impl.h"

@@ -230,7 +230,7 @@ static void hinted(void *user, const struct store_hint *hint) {
   if (hint->was_deaf) lanes_doubt(e);
   if (hint->was_deaf) e->service.reconnected = true;
   e->service.hint_count++;
-  if (e->shard) shard_hinted(e->shard, hint);
+  if (e->owner) e->owner->hinted(e->shard, hint);
   /* Only calls that wait care; everything due is found by its time. */
   bool waiting = waiters_count(&e->waiters) > 0;
   if (!atomic_exchange(&e->service.hinted, true) && waiting) service_wake(e);
@@ -268,8 +268,8 @@ static enum ff_rc slots_open(struct engine *e, struct ff_error *error) {
 
 /* A shard reports its durability only if it differs from home's, which has been reported. */
 static bool repeats_durability_of_home(const struct engine *e, const char *text) {
-  if (!e->shard) return false;
-  const struct store_traits *home = &shards_member(e, e->config.shard_count)->store->traits;
+  if (!e->owner) return false;
+  const struct store_traits *home = &engine_member(e, e->config.shard_count)->store->traits;
   char phrase[sizeof home->durability + sizeof "durability is \"\""];
   snprintf(phrase, sizeof phrase, "durability is \"%s\"", home->durability);
   return strstr(text, phrase) != NULL;
@@ -281,7 +281,7 @@ static void warn(void *user, const char *text) {
 
 enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_error *error) {
   bool applied, reads_only = engine_url_says(url, "mode=ro");
-  if (!e->shard) TRY(test_clock_open(e, url, error));
+  if (!e->owner) TRY(test_clock_open(e, url, error));
   struct store_options so = {.clock_ms = e->options.open.clock_ms,
                              .clock_user = e->options.open.clock_user,
                              .boot_ms = e->options.boot_ms,
@@ -311,7 +311,7 @@ enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_error *err
   e->duties.scanners_started = !reads_only && !e->options.open.no_scanners;
   if (!reads_only) TRY(shards_create_layout(e, error));
   if (!reads_only) TRY(check_deployment(e, error));
-  if (e->shard) return FF_OK; /* it copies the rest from home */
+  if (e->owner) return FF_OK; /* it copies the rest from home */
   TRY(shards_read_layout(e, error));
   if (reads_only) return FF_OK;
   TRY(secret_seed(e, error));
@@ -346,7 +346,7 @@ enum ff_rc engine_start(struct engine *e, struct ff_error *error) {
   schedule_first_scans(e);
   if (e->options.manual) return FF_OK;
   TRY(service_start(e, error));
-  if (!e->shard) search_start(e);
+  if (!e->owner) search_start(e);
   return FF_OK;
 }
 
@@ -354,15 +354,15 @@ void member_start_scanners(struct engine *member) {
   member->duties.scanners_started = true;
   schedule_first_scans(member);
   duties_wake(member);
-  if (member->shard) shard_scanners_started(member->shard);
+  if (member->owner) member->owner->scanners_started(member->shard);
 }
 
 enum ff_rc engine_start_scanners(struct engine *e, bool *started, struct ff_error *error) {
   uint32_t home = e->config.shard_count;
   TRY(engine_check_writable(e, error));
   TRY(gate_enter(e, error));
-  *started = !atomic_exchange(&shards_member(e, home)->duties.scanners_started, true);
-  for (uint32_t i = 0; *started && i <= home; i++) member_start_scanners(shards_member(e, i));
+  *started = !atomic_exchange(&engine_member(e, home)->duties.scanners_started, true);
+  for (uint32_t i = 0; *started && i <= home; i++) member_start_scanners(engine_member(e, i));
   gate_leave(e);
   return FF_OK;
 }
@@ -371,6 +371,7 @@ struct engine *engine_new(const struct engine_options *options,
                           const struct composite *composites) {
   struct engine *e = heap_zalloc(sizeof *e);
   e->composites = composites;
+  e->front = e;
   e->options = *options;
   pthread_mutex_init(&e->queue.lock, NULL);
   pthread_mutex_init(&e->lock, NULL);

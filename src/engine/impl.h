@@ -7,6 +7,7 @@
 #ifndef ENGINE_IMPL_H
 #define ENGINE_IMPL_H
 
+#include "engine/executor/owner.h"
 #include "engine/executor/operations.h"
 #include "base/scanners.def"
 #include "engine/background/poll.h"
@@ -213,6 +214,8 @@ struct engine {
   struct test_clock *clock;          /* NULL: there is none */
   struct search *search;
   struct shards *router; /* set in the front of a sharded store, which borrows home's store */
+  struct engine *front;
+  const struct engine_owner *owner;
   struct shard *shard;   /* set in its members */
   struct engine *viewed_home; /* set in its view (shards/view.h) */
 };

@@ -56,12 +56,12 @@ static enum ff_rc fail_to_connect(void *user, struct ff_error *error) {
 }
 
 static void set_reachable(struct script *script, uint32_t member, bool is_reachable) {
-  struct memory_store *store = (void *)shards_member(script_engine(script), member)->store;
+  struct memory_store *store = (void *)engine_member(script_engine(script), member)->store;
   store->faults.before_fetch = store->faults.before_apply = is_reachable ? NULL : fail_to_connect;
 }
 
 static uint64_t count_batches(uint32_t member) {
-  return shards_member(script_engine(first), member)->counts.batches;
+  return engine_member(script_engine(first), member)->counts.batches;
 }
 
 static void create_one_run_in_each_shard(void) {
@@ -204,7 +204,7 @@ static void another_engine_finishes_an_interrupted_change(void **state) {
 /* ---- a failover of home that loses a change ---- */
 
 static struct engine *engine_of(uint32_t member) {
-  return shards_member(script_engine(first), member);
+  return engine_member(script_engine(first), member);
 }
 
 static const void *load_row(struct engine *e, enum record_kind kind, const void *key,

@@ -32,7 +32,7 @@ static bool is_replaced(const struct test_clock *c, const struct seen_worker *w,
 }
 
 static bool waits(const struct engine *e, const struct seen_worker *w) {
-  if (e->shard) return shards_have_waiting_claim(e->shard, w->worker);
+  if (e->owner) return e->owner->has_waiting_claim(e->shard, w->worker);
   const struct call *c = e->waiters.claims.first;
   while (c && (test_clock_worker(c->acquire.worker_instance_id) != w->worker ||
                is_abandoned(e->clock, c) || is_replaced(e->clock, w, c)))
@@ -56,7 +56,7 @@ static bool is_full_of_waiting_runs(const struct test_clock *c, const struct see
 /* Both locks held. */
 static bool expects_claim(struct engine *e, struct test_clock *c) {
   if (!c->claimable || !c->wait_us) return false;
-  if (e->shard && shards_have_waiting_claim(e->shard, 0)) c->had_workers = true;
+  if (e->owner && e->owner->has_waiting_claim(e->shard, 0)) c->had_workers = true;
   if (e->waiters.claims.first || is_over(c->began_us, COME_US)) c->had_workers = true;
   if (!c->had_workers) return true;
   for (uint32_t i = 0; i < CLOCK_WORKERS; i++) {
@@ -89,7 +89,7 @@ static bool work_is_done(struct engine *e, struct test_clock *c) {
       done = may_pass(c, h);
     }
   }
-  done = done && !expects_claim(e, c) && !(e->shard && shards_are_busy(e->shard));
+  done = done && !expects_claim(e, c) && !(e->owner && e->owner->is_busy(e->shard));
   pthread_mutex_unlock(&c->lock);
   pthread_mutex_unlock(&e->lock);
   return done;
@@ -119,7 +119,7 @@ static void renew(struct engine *e, struct test_clock *c, const struct held_run 
                               .lane_id = TEXT_LIT("default"), /* renew ignores these two */
                               .worker_instance_id = TEXT_LIT("")};
   handle_encode(&lease, e->config.backend, FF_handle_kind_fresh, &args.handle);
-  if (e->shard) e = shards_member(e, held->execution.partition % e->config.shard_count);
+  if (e->owner) e = engine_member(e, held->execution.partition % e->config.shard_count);
   bool renewed = run_step(e, OP_renew, &args, &result, NULL) == FF_OK;
   pthread_mutex_lock(&c->lock);
   struct held_run *h = test_clock_find_run(c, held->execution);
@@ -159,8 +159,8 @@ static bool move(struct engine *e, struct test_clock *c) {
   int64_t now = c->now, left = duties_stop_ms(e, now), next = c->target;
   if (left <= 0) return true;
   for (uint32_t i = 0; i < e->config.shard_count; i++) {
-    int64_t shard_left = duties_stop_ms(shards_member(e, i), now);
-    if (shard_left <= 0 || now == c->target) duties_wake(shards_member(e, i));
+    int64_t shard_left = duties_stop_ms(engine_member(e, i), now);
+    if (shard_left <= 0 || now == c->target) duties_wake(engine_member(e, i));
     if (shard_left < left) left = shard_left;
   }
   if (!is_done || left <= 0) return false;

@@ -23,8 +23,8 @@ bool local_workers_check(struct engine *e, int64_t now) {
     struct ff_retire_worker_result result = {0};
     struct ff_error error;
     if (!process_has_exited(w->pid, w->process_start)) continue;
-    enum ff_rc rc = e->shard
-                        ? engine_call(engine_front(e), OP_retire_worker, &args, &result, &error)
+    enum ff_rc rc = e->owner
+                        ? engine_call(e->front, OP_retire_worker, &args, &result, &error)
                         : retire_worker_run(e, &args, &result, &error);
     if (rc != FF_OK) {
       scan_log_failure(e, SCANNER_WORKERS, &error);

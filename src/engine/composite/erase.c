@@ -39,7 +39,7 @@ struct erasure_pass {
 /* The members of a sharded store are numbered from 0, which is `e`, to shard_count. */
 static struct engine *member(struct engine *e, uint32_t number) {
   uint32_t index = (e->config.shard_index + number) % (e->config.shard_count + 1);
-  return number ? shards_member(engine_front(e), index) : e;
+  return number ? engine_member(e, index) : e;
 }
 
 enum ff_rc erasure_check_open(const struct engine *e, struct ff_error *error) {

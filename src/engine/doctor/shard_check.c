@@ -32,13 +32,13 @@ static struct spread measure_spread(const struct store_use *shards, uint32_t cou
 enum ff_rc shard_check(const struct engine *home, struct arena *arena, struct ff_check *check,
                        struct ff_error *error) {
   uint32_t count = home->config.shard_count;
-  for (uint32_t i = 0; i <= count; i++) shard_inspect(shards_member(home, i)->shard);
+  for (uint32_t i = 0; i <= count; i++) shard_inspect(engine_member(home, i)->shard);
   check->status = FF_check_status_fail;
   check->detail = shards_describe_unhealthy(home, arena);
   if (check->detail.len) return FF_OK;
   struct store_use *shards = ARENA_ARRAY(arena, struct store_use, count);
   for (uint32_t i = 0; i < count; i++)
-    TRY(store_room(shards_member(home, i)->store, &shards[i], error));
+    TRY(store_room(engine_member(home, i)->store, &shards[i], error));
   struct spread spread = measure_spread(shards, count);
   check->status = FF_check_status_ok;
   if (spread.most > spread.fewest + 1) {

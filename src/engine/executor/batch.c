@@ -592,7 +592,7 @@ void batch_end(struct batch *b) {
   b->effects.wrote = wrote;
   int64_t sent_us = e->is_remote ? clock_monotonic_us() : 0;
   int64_t began_us = wrote && may_linger(e) ? clock_monotonic_us() : 0;
-  enum ff_rc rc = e->shard ? shard_apply(e->shard, b->writer, &group, sends, &error)
+  enum ff_rc rc = e->owner ? e->owner->apply(e->shard, b->writer, &group, sends, &error)
                            : store_apply(b->writer, &group, sends, &error);
   if (began_us && rc == FF_OK && group.outcome == STORE_APPLIED) {
     slot_note_commit(b, group.exclusive);
@@ -615,10 +615,10 @@ void batch_end(struct batch *b) {
     count_batch(b->overlay);
     stats_collect(e, b->overlay);
   }
-  if (e->shard && wrote && rc == FF_OK &&
-      (group.outcome == STORE_APPLIED || group.outcome == STORE_UNKNOWN))
-    shard_committed(e->shard, &group.changes, &b->effects);
-  if (e->shard && b->effects.declined) shard_runs_declined(e->shard, &b->effects);
+  bool may_have_changed =
+      wrote && rc == FF_OK && (group.outcome == STORE_APPLIED || group.outcome == STORE_UNKNOWN);
+  if (e->owner)
+    e->owner->after_batch(e->shard, may_have_changed ? &group.changes : NULL, &b->effects);
   effects_on_watches(e, &group, rc == FF_OK && group.outcome == STORE_APPLIED ? sent_us : 0);
   uint32_t calls = b->calls.count;
   struct call_list for_loops = {.first = NULL};

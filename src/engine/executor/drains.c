@@ -41,7 +41,7 @@ static struct drain *add_entry(struct drains *all) {
 }
 
 static bool find_source(struct engine *e, struct ff_str worker, uint64_t *source) {
-  struct engine *front = engine_front(e);
+  struct engine *front = e->front;
   if (!front->drains.count) return false;
   pthread_mutex_lock(&front->lock);
   const struct drain *entry = find_entry(front, worker);
@@ -59,11 +59,11 @@ static struct ff_str process_prefix(struct ff_str worker) {
 
 static bool is_process_watched(struct engine *e, struct ff_str worker) {
   uint64_t source = 0;
-  return engine_front(e)->drains.count && find_source(e, process_prefix(worker), &source);
+  return e->front->drains.count && find_source(e, process_prefix(worker), &source);
 }
 
 void drains_watch_process(struct engine *e, struct ff_str worker_instance_id, int64_t duration_ms) {
-  struct engine *front = engine_front(e);
+  struct engine *front = e->front;
   struct ff_str prefix = process_prefix(worker_instance_id);
   int64_t expires_at = engine_now(front) + duration_ms;
   if (!prefix.len) return;
@@ -89,7 +89,7 @@ enum claim_drain drains_apply_to(struct engine *e, const struct acquire_args *cl
 }
 
 void drains_update(struct engine *e, const struct acquire_args *claim, bool is_draining) {
-  struct engine *front = engine_front(e);
+  struct engine *front = e->front;
   struct drains *all = &front->drains;
   if (claim->drain == DRAIN_ELSEWHERE) return;
   pthread_mutex_lock(&front->lock);

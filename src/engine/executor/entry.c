@@ -11,7 +11,7 @@
 /* ---- blocking calls ---- */
 
 enum ff_rc engine_check_writable(const struct engine *e, struct ff_error *error) {
-  if (e->router) e = shards_member(e, e->config.shard_count);
+  if (e->router) e = engine_member(e, e->config.shard_count);
   if (e->slots.count) return FF_OK;
   return error_set(error, FF_CODE_store_read_only,
                    "the store is read-only because it was opened with mode=ro");

@@ -1,13 +1,11 @@
 /*
- * The background work that involves several members, and the hooks that make it due.
+ * The background work that involves several members.
  *
  * Each member has threads for these duties, so an unreachable member delays neither the duties of
  * other shards nor any scanner.
  */
 #include "engine/shards/claims.h"
 #include "engine/shards/permits.h"
-
-/* ---- the duties ---- */
 
 static const struct shard_duty {
   size_t due_at; /* the offset of an engine time, which is reset to INT64_MAX before each run */
@@ -96,24 +94,4 @@ bool shards_are_busy(struct shard *member) {
       return true;
   }
   return shards->busy_calls > 0;
-}
-
-/* ---- hooks ---- */
-
-void shard_committed(struct shard *shard, const struct record_changes *changes,
-                     const struct effects *effects) {
-  claim_waits_committed(shard, effects);
-  definitions_committed(shard, changes);
-  permits_committed(shard, changes);
-}
-
-void shard_hinted(struct shard *shard, const struct store_hint *hint) {
-  claim_waits_hinted(shard);
-  definitions_hinted(shard, hint);
-  permits_hinted(shard, hint);
-}
-
-void shard_scanners_started(struct shard *shard) {
-  shard_duty_due(shard, &shard->relays.due_at,
-                 relay_first_due_at(shard->shards->home->engine, shard->index));
 }

@@ -66,4 +66,9 @@ void claim_waits_committed(struct shard *shard, const struct effects *effects);
 /* Any claim may now find work in that shard. */
 void claim_waits_hinted(struct shard *shard);
 
+/* Claims of the member have left the runs in `effects->declined` for other workers. */
+void shard_runs_declined(struct shard *shard, const struct effects *effects);
+/* See engine_owner.has_waiting_claim. */
+bool shards_have_waiting_claim(struct shard *member, uint64_t worker);
+
 #endif

@@ -82,12 +82,6 @@ enum ff_rc shard_check_usable(const struct shard *shard, struct ff_error *error)
   return shard_error(shard, error);
 }
 
-bool view_is_partial(const struct engine *e) {
-  for (uint32_t i = 0; view_member(e, i); i++)
-    if (!shard_is_readable(view_member(e, i)->shard)) return true;
-  return false;
-}
-
 struct ff_str shards_describe_unhealthy(const struct engine *e, struct arena *arena) {
   struct ff_str text = TEXT_LIT("");
   for (uint32_t i = 0; e->shard && i <= e->config.shard_count; i++) {

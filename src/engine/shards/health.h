@@ -10,6 +10,7 @@
 
 #include <pthread.h>
 
+struct engine;
 struct shard;
 struct shards;
 
@@ -80,5 +81,11 @@ enum ff_rc shard_check_usable(const struct shard *shard, struct ff_error *error)
 enum ff_rc shard_await_usable(const struct shard *shard, struct ff_error *error) MUST_USE;
 /* Sets a transport error that names the member and its state. */
 enum ff_rc shard_error(const struct shard *shard, struct ff_error *error);
+
+/* Names the unhealthy members of a member's store, with the causes. Empty if there are none. */
+struct ff_str shards_describe_unhealthy(const struct engine *e, struct arena *arena);
+/* See engine_owner.apply. */
+enum ff_rc shard_apply(struct shard *shard, struct store_session *writer, struct store_group *group,
+                       uint32_t count, struct ff_error *error) MUST_USE;
 
 #endif

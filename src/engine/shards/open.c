@@ -1,6 +1,7 @@
 /*
  * Opens, steps and closes the members of a sharded store.
  */
+#include "engine/shards/member.h"
 #include "base/thread.h"
 #include "engine/shards/claims.h"
 #include "engine/shards/membership.h"
@@ -47,7 +48,7 @@ static struct engine *new_shard_engine(struct shard *shard) {
   e->config.shard_index = index;
   e->clock = home->clock;
   e->step_now = home->step_now;
-  e->shard = shard;
+  member_attach(e, shard);
   return e;
 }
 
@@ -86,6 +87,7 @@ static struct shards *new_shards(struct engine *home, struct ff_str url) {
   shards->next_placement = (uint32_t)home->seed; /* a short-lived program places only one run */
   shards->front = engine_new(&home->options, home->composites);
   shards->front->router = shards;
+  member_attach(shards->front, (shards->home->shards = shards)->home);
   shards->front->store = home->store;
   shards->front->config = home->config;
   for (uint32_t i = 0; i <= shards->count; i++) {
@@ -98,7 +100,7 @@ static struct shards *new_shards(struct engine *home, struct ff_str url) {
     if (shard != shards->home) shard->engine = shard->stand_in = new_stand_in(shard);
     health_init(shard);
     permits_open(shard);
-    shard->engine->shard = shard;
+    member_attach(shard->engine, shard);
     shard->relays.due_at = relay_first_due_at(home, i);
   }
   return shards;
@@ -300,7 +302,7 @@ void shards_close(struct shards *shards) {
     struct engine *e = shards->members[i].engine;
     if (e->listening) store_unlisten(e->store, e);
     e->listening = false;
-    e->shard = NULL;
+    member_detach(e);
     arena_fini(&shards->members[i].relays.arena);
     health_fini(&shards->members[i]);
     if (shards->members[i].stand_in != e) engine_close(shards->members[i].stand_in);
@@ -312,6 +314,7 @@ void shards_close(struct shards *shards) {
   buffer_fini(&shards->url);
   shards->front->store = NULL;
   shards->front->router = NULL;
+  member_detach(shards->front);
   pthread_mutex_destroy(&shards->lock);
   free(shards);
 }

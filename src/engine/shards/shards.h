@@ -218,6 +218,8 @@ enum ff_rc shard_start_duties(struct shard *shard, struct ff_error *error) MUST_
 void shard_stop_duties(struct shard *shard);
 /* Runs one duty that is due. Returns false if there is none. */
 bool shard_run_duty(struct shard *shard);
+/* See engine_owner.is_busy. */
+bool shards_are_busy(struct shard *member);
 /* Moves the engine time of one of the member's duties forward to `at`, if that is earlier. */
 void shard_duty_due(struct shard *shard, _Atomic int64_t *due_at, int64_t at);
 

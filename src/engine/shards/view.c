@@ -24,10 +24,10 @@ static bool omits_member(void *user, uint32_t member) {
 }
 
 /* In a complete outage, an empty result would look like an idle store. */
-enum ff_rc view_read_available(struct engine *e, enum op_id op, const void *args, void *result,
+enum ff_rc view_read_readable(struct shard *home, enum op_id op, const void *args, void *result,
                                struct arena *arena, struct ff_error *error) {
-  reads_available_members = e->viewed_home && !shards_are_all_down(e->viewed_home->shard->shards);
-  enum ff_rc rc = read_step(e, op, args, result, arena, error);
+  reads_available_members = !shards_are_all_down(home->shards);
+  enum ff_rc rc = read_step(home->shards->view.engine, op, args, result, arena, error);
   reads_available_members = false;
   return rc;
 }

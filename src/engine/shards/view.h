@@ -15,4 +15,8 @@ enum ff_rc view_open(struct shards *shards, struct ff_error *error) MUST_USE;
 void view_add_member(struct shard *shard);
 void view_close(struct shards *shards);
 
+/* See engine_owner.read_available. */
+enum ff_rc view_read_readable(struct shard *home, enum op_id op, const void *args, void *result,
+                              struct arena *arena, struct ff_error *error) MUST_USE;
+
 #endif

@@ -1,0 +1,26 @@
+/*
+ * Calls the owner of a member or a view, with fallbacks for other engines: see owner.h.
+ */
+#include "engine/executor/owner.h"
+#include "engine/impl.h"
+
+struct engine *engine_member(const struct engine *e, uint32_t index) {
+  return e->owner ? e->owner->member(e->shard, index) : (struct engine *)(uintptr_t)e;
+}
+
+struct engine *view_member(const struct engine *e, uint32_t index) {
+  const struct engine *home = e->viewed_home;
+  return home && index <= home->config.shard_count ? engine_member(home, index) : NULL;
+}
+
+bool view_is_partial(const struct engine *e) {
+  const struct engine *home = e->viewed_home;
+  return home && home->owner->is_partial(home->shard);
+}
+
+enum ff_rc view_read_available(struct engine *e, enum op_id op, const void *args, void *result,
+                               struct arena *arena, struct ff_error *error) {
+  const struct engine *home = e->viewed_home;
+  return home ? home->owner->read_available(home->shard, op, args, result, arena, error)
+              : read_step(e, op, args, result, arena, error);
+}
