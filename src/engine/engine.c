@@ -3,6 +3,7 @@
  *
  * Calls enter in executor/entry.c. The work is in batch.c, call.c, read.c, wait.c, scan.c and service.c.
  */
+#include "engine/boot.h"
 #include "engine/executor/test_clock.h"
 #include "engine/executor/audit.h"
 #include "engine/impl.h"
@@ -14,12 +15,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-/* ---- small things ---- */
-
-const struct op_config *engine_config(const struct engine *e) { return &e->config; }
-const struct store_traits *engine_traits(const struct engine *e) { return &e->store->traits; }
-struct store *engine_store(struct engine *e) { return e->store; }
 
 /* ---- opening ---- */
 
@@ -228,30 +223,18 @@ static void hinted(void *user, const struct store_hint *hint) {
   bool submitted = hint->submitted || hint->was_deaf;
   if (submitted && engine_scans(e, SCANNER_SUBMISSIONS)) scan_hint(e, store_now(e));
   if (hint->was_deaf) lanes_doubt(e);
-  if (hint->was_deaf) e->service.reconnected = true;
-  e->service.hint_count++;
-  if (e->owner) e->owner->hinted(e->shard, hint);
+  if (hint->was_deaf) executor_of(e)->service.reconnected = true;
+  executor_of(e)->service.hint_count++;
+  if (executor_of(e)->owner) executor_of(e)->owner->hinted(executor_of(e)->shard, hint);
   /* Only calls that wait care; everything due is found by its time. */
-  bool waiting = waiters_count(&e->waiters) > 0;
-  if (!atomic_exchange(&e->service.hinted, true) && waiting) service_wake(e);
+  bool waiting = waiters_count(&executor_of(e)->waiters) > 0;
+  if (!atomic_exchange(&executor_of(e)->service.hinted, true) && waiting) service_wake(e);
 }
 
 static enum ff_rc hear_others(struct engine *e, struct ff_error *error) {
   TRY(e->store->vtable->listen(e->store, hinted, e, error));
-  e->listening = true;
+  executor_of(e)->listening = true;
   return FF_OK;
-}
-
-bool engine_url_says(struct ff_str url, const char *parameter) {
-  const char *query = url.len ? memchr(url.ptr, '?', url.len) : NULL;
-  while (query) {
-    struct ff_str rest = text_of(query + 1, url.len - (size_t)(query + 1 - url.ptr));
-    const char *end = rest.len ? memchr(rest.ptr, '&', rest.len) : NULL;
-    if (text_equal_c(text_of(rest.ptr, end ? (size_t)(end - rest.ptr) : rest.len), parameter))
-      return true;
-    query = end;
-  }
-  return false;
 }
 
 /* A manual engine has one slot: what it does must not depend on which is free. */
@@ -259,16 +242,17 @@ static enum ff_rc slots_open(struct engine *e, struct ff_error *error) {
   uint32_t wanted = e->options.manual ? 1 : e->store->traits.writers;
   enum store_session_kind kind = e->store->traits.recalls ? STORE_RECALLER : STORE_WRITER;
   for (uint32_t i = 0; i < wanted && i < SLOTS_MAX; i++) {
-    TRY(e->store->vtable->session_open(e->store, kind, &e->slots.batches[i].writer, error));
-    e->slots.count++;
-    e->slots.free |= 1u << i;
+    TRY(e->store->vtable->session_open(e->store, kind, &executor_of(e)->slots.batches[i].writer, error));
+    executor_of(e)->slots.count++;
+    e->is_writable = true;
+    executor_of(e)->slots.free |= 1u << i;
   }
   return FF_OK;
 }
 
 /* A shard reports its durability only if it differs from home's, which has been reported. */
 static bool repeats_durability_of_home(const struct engine *e, const char *text) {
-  if (!e->owner) return false;
+  if (!executor_of(e)->owner) return false;
   const struct store_traits *home = &engine_member(e, e->config.shard_count)->store->traits;
   char phrase[sizeof home->durability + sizeof "durability is \"\""];
   snprintf(phrase, sizeof phrase, "durability is \"%s\"", home->durability);
@@ -279,9 +263,8 @@ static void warn(void *user, const char *text) {
   if (!repeats_durability_of_home(user, text)) engine_log(user, FF_LOG_WARN, "%s", text);
 }
 
-enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_error *error) {
-  bool applied, reads_only = engine_url_says(url, "mode=ro");
-  if (!e->owner) TRY(test_clock_open(e, url, error));
+enum ff_rc engine_open_store(struct engine *e, struct ff_str url, struct ff_error *error) {
+  if (!executor_of(e)->owner) TRY(test_clock_open(e, url, error));
   struct store_options so = {.clock_ms = e->options.open.clock_ms,
                              .clock_user = e->options.open.clock_user,
                              .boot_ms = e->options.boot_ms,
@@ -299,30 +282,40 @@ enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_error *err
   TRY(config_make(e, error));
   e->config.has_test_clock = e->clock != NULL;
   if (!e->store->traits.remote || e->clock) e->config.newest_event = &e->duties.events.newest;
-  e->store->postpones_raise = !e->shard; /* until engine_finish_upgrade */
-  enum ff_rc migrated = e->store->vtable->migrate(e->store, &applied, error);
-  if (migrated == FF_OK || reads_only) TRY(shards_reject_emptied_home(e, url, error));
-  TRY(migrated);
+  e->store->postpones_raise = !executor_of(e)->shard; /* until engine_finish_upgrade */
+  return FF_OK;
+}
+
+enum ff_rc engine_migrate(struct engine *e, struct ff_error *error) {
+  bool applied;
+  return e->store->vtable->migrate(e->store, &applied, error);
+}
+
+enum ff_rc engine_open_sessions(struct engine *e, struct ff_str url, struct ff_error *error) {
+  bool reads_only = engine_url_says(url, "mode=ro");
   TRY(settle_partitions(e, reads_only, error));
   TRY(time_open(e, error));
   if (!reads_only) TRY(slots_open(e, error));
   TRY(search_configure(e, url, error));
   TRY(check_marks(e, error));
   e->duties.scanners_started = !reads_only && !e->options.open.no_scanners;
-  if (!reads_only) TRY(shards_create_layout(e, error));
-  if (!reads_only) TRY(check_deployment(e, error));
-  if (e->owner) return FF_OK; /* it copies the rest from home */
-  TRY(shards_read_layout(e, error));
-  if (reads_only) return FF_OK;
+  return FF_OK;
+}
+
+enum ff_rc engine_check_deployment(struct engine *e, struct ff_error *error) {
+  return e->is_writable ? check_deployment(e, error) : FF_OK;
+}
+
+enum ff_rc engine_seed(struct engine *e, struct ff_error *error) {
+  if (!e->is_writable) return FF_OK;
   TRY(secret_seed(e, error));
   return lanes_seed(e, error);
 }
 
 enum ff_rc engine_finish_upgrade(struct engine *e, struct ff_error *error) {
-  bool applied;
   e->store->postpones_raise = false;
   if (!e->options.open.upgrade || store_is_raised(e->store)) return FF_OK;
-  return e->store->vtable->migrate(e->store, &applied, error);
+  return engine_migrate(e, error);
 }
 
 /* The first cycle finds the work that became due while no scanner ran. Any thread. */
@@ -340,13 +333,13 @@ static void schedule_first_scans(struct engine *e) {
 
 enum ff_rc engine_start(struct engine *e, struct ff_error *error) {
   TRY(hear_others(e, error));
-  if (!e->slots.count) return e->options.manual ? FF_OK : service_start(e, error);
+  if (!e->is_writable) return e->options.manual ? FF_OK : service_start(e, error);
   e->duties.next_poll = store_now(e) + interval_shortest_ms(e, UINT32_MAX, POLL_MS);
   e->duties.retention.due_at = store_now(e) + POLL_MS; /* short-lived programs skip it */
   schedule_first_scans(e);
   if (e->options.manual) return FF_OK;
   TRY(service_start(e, error));
-  if (!e->owner) search_start(e);
+  if (!executor_of(e)->owner) search_start(e);
   return FF_OK;
 }
 
@@ -354,43 +347,13 @@ void member_start_scanners(struct engine *member) {
   member->duties.scanners_started = true;
   schedule_first_scans(member);
   duties_wake(member);
-  if (member->owner) member->owner->scanners_started(member->shard);
+  if (executor_of(member)->owner) executor_of(member)->owner->scanners_started(executor_of(member)->shard);
 }
 
-enum ff_rc engine_start_scanners(struct engine *e, bool *started, struct ff_error *error) {
-  uint32_t home = e->config.shard_count;
-  TRY(engine_check_writable(e, error));
-  TRY(gate_enter(e, error));
-  *started = !atomic_exchange(&engine_member(e, home)->duties.scanners_started, true);
-  for (uint32_t i = 0; *started && i <= home; i++) member_start_scanners(engine_member(e, i));
-  gate_leave(e);
-  return FF_OK;
-}
-
-struct engine *engine_new(const struct engine_options *options,
-                          const struct composite *composites) {
-  struct engine *e = heap_zalloc(sizeof *e);
-  e->composites = composites;
-  e->front = e;
-  e->options = *options;
-  pthread_mutex_init(&e->queue.lock, NULL);
-  pthread_mutex_init(&e->lock, NULL);
-  pthread_mutex_init(&e->readers.lock, NULL);
-  pthread_mutex_init(&e->duties.lock, NULL);
-  pthread_mutex_init(&e->lanes.lock, NULL);
-  e->claim_history = claim_history_new();
-  pthread_cond_init(&e->readers.free, NULL);
-  for (uint32_t i = 0; i < SLOTS_MAX; i++) {
-    e->slots.batches[i].engine = e;
-    arena_init(&e->slots.batches[i].arena);
-  }
-  e->seed = options->open.seed ? options->open.seed : random_u64();
-  atomic_store(&e->duties.next_due, INT64_MAX);
-  atomic_store(&e->sample.sweep.next_page, INT64_MAX);
-  atomic_store(&e->queue_sample.sweep.next_page, INT64_MAX);
-  count_init();
-  stats_init(&e->stats);
-  return e;
+static bool start_scanners(struct engine *e) {
+  if (atomic_exchange(&e->duties.scanners_started, true)) return false;
+  member_start_scanners(e);
+  return true;
 }
 
 /* ---- closing ---- */
@@ -402,26 +365,25 @@ static void end_waits(struct engine *e) {
 
 /* Calls or threads inside, or a slot taken by the service thread. */
 static bool busy(const struct engine *e) {
-  return e->gate.calls || !slots_all_free(&e->slots);
+  return e->gate.calls || !slots_all_free(&executor_of(e)->slots);
 }
 
-bool engine_quiesce(struct engine *e, int64_t grace_ms) {
-  if (e->router) return shards_quiesce(e->router, grace_ms);
+static bool quiesce(struct engine *e, int64_t grace_ms) {
   int64_t until = clock_monotonic_us() / 1000 + grace_ms;
   struct park pause = {0};
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   e->gate.closing = true;
   end_waits(e);
   /* Who leads may have been answered already and still be at work. */
   while (busy(e) && clock_monotonic_us() / 1000 < until) {
-    pthread_mutex_unlock(&e->lock);
+    engine_unlock(e);
     service_wake(e);
     (void)park_wait(&pause, 1000);
-    pthread_mutex_lock(&e->lock);
+    engine_lock(e);
     end_waits(e);
   }
   bool done = !busy(e);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   return done;
 }
 
@@ -436,50 +398,46 @@ static void drop_calls(struct call_list *list) {
   }
 }
 
-void engine_close(struct engine *e) {
-  if (!e) return;
-  if (e->router) shards_close(e->router);
-  if (e->service.started) (void)engine_quiesce(e, INT64_MAX / 4096);
+static void close_engine(struct engine *e) {
+  if (executor_of(e)->service.started) (void)engine_quiesce(e, INT64_MAX / 4096);
   service_stop(e);
   if (!e->options.manual) stats_write_at_close(e);
   search_stop(e);
   if (e->store) {
-    if (e->listening) e->store->vtable->unlisten(e->store, e);
-    for (uint32_t i = 0; i < e->readers.idle; i++)
-      e->store->vtable->session_close(e->readers.sessions[i].session);
-    for (uint32_t i = 0; i < e->slots.count; i++)
-      e->store->vtable->session_close(e->slots.batches[i].writer);
+    if (executor_of(e)->listening) e->store->vtable->unlisten(e->store, e);
+    for (uint32_t i = 0; i < executor_of(e)->readers.idle; i++)
+      e->store->vtable->session_close(executor_of(e)->readers.sessions[i].session);
+    for (uint32_t i = 0; i < executor_of(e)->slots.count; i++)
+      e->store->vtable->session_close(executor_of(e)->slots.batches[i].writer);
     store_close(e->store);
   }
-  struct call_list *lists[] = {&e->service.deferred, &e->queue.calls, &e->slots.batches[0].calls,
-                               &e->waiters.claims, &e->service.answered};
-  queue_settle(&e->queue);
+  struct call_list *lists[] = {&executor_of(e)->service.deferred, &executor_of(e)->queue.calls, &executor_of(e)->slots.batches[0].calls,
+                               &executor_of(e)->waiters.claims, &executor_of(e)->service.answered};
+  queue_settle(&executor_of(e)->queue);
   for (size_t i = 0; i < ARRAY_LEN(lists); i++) drop_calls(lists[i]);
   watches_drop(e, drop_calls);
-  claim_history_free(e->claim_history);
+  claim_history_free(executor_of(e)->claim_history);
   claim_poll_fini(&e->duties.claim_poll);
   lanes_fini(e);
   stats_fini(&e->stats);
   queue_sample_fini(&e->queue_sample);
   local_workers_fini(e);
   test_clock_close(e);
-  for (uint32_t i = 0; i < SLOTS_MAX; i++) arena_fini(&e->slots.batches[i].arena);
-  pthread_mutex_destroy(&e->queue.lock);
-  pthread_mutex_destroy(&e->lock);
-  pthread_mutex_destroy(&e->readers.lock);
+  for (uint32_t i = 0; i < SLOTS_MAX; i++) arena_fini(&executor_of(e)->slots.batches[i].arena);
+  pthread_mutex_destroy(&executor_of(e)->queue.lock);
+  pthread_mutex_destroy(&executor_of(e)->lock);
+  pthread_mutex_destroy(&executor_of(e)->readers.lock);
   pthread_mutex_destroy(&e->duties.lock);
   pthread_mutex_destroy(&e->lanes.lock);
-  pthread_cond_destroy(&e->readers.free);
+  pthread_cond_destroy(&executor_of(e)->readers.free);
+  engine_base_fini(e);
   free(e);
 }
 
 /* ---- hand-driven ---- */
 
-bool engine_step(struct engine *e, int64_t now) {
-  INVARIANT(e->options.manual);
-  e->step_now = now;
-  if (e->router) return shards_step(e->router, now);
-  struct batch *b = &e->slots.batches[0];
+static bool step(struct engine *e, int64_t now) {
+  struct batch *b = &executor_of(e)->slots.batches[0];
   if (b->loaded) {
     batch_end(b);
     batch_announce(b);
@@ -487,14 +445,50 @@ bool engine_step(struct engine *e, int64_t now) {
   }
   if (service_answer(e)) return true;
   if (e->store->time.boot_ms) time_keep(e);
-  if (e->slots.count && batch_begin(b)) return true;
-  uint32_t waiting = waiters_count(&e->waiters);
+  if (e->is_writable && batch_begin(b)) return true;
+  uint32_t waiting = waiters_count(&executor_of(e)->waiters);
   waiters_expire(e, now);
-  if (waiters_count(&e->waiters) != waiting) return true;
-  if (atomic_exchange(&e->service.hinted, false) && waiting) {
+  if (waiters_count(&executor_of(e)->waiters) != waiting) return true;
+  if (atomic_exchange(&executor_of(e)->service.hinted, false) && waiting) {
     claims_poll(e);
     watches_wake_all(e);
     return true;
   }
   return duties_run(e, now);
+}
+
+/* ---- creating ---- */
+
+static const struct engine_vtable vtable = {
+    .call = executor_call,
+    .call_async = executor_call_async,
+    .end_wait = waiters_end_for_user,
+    .start_scanners = start_scanners,
+    .quiesce = quiesce,
+    .step = step,
+    .close = close_engine,
+};
+
+struct engine *engine_new(const struct engine_options *options,
+                          const struct composite *composites) {
+  struct engine *e = heap_zalloc(sizeof(struct executor));
+  engine_base_init(e, &vtable, options);
+  executor_of(e)->composites = composites;
+  pthread_mutex_init(&executor_of(e)->queue.lock, NULL);
+  pthread_mutex_init(&executor_of(e)->lock, NULL);
+  pthread_mutex_init(&executor_of(e)->readers.lock, NULL);
+  pthread_mutex_init(&e->duties.lock, NULL);
+  pthread_mutex_init(&e->lanes.lock, NULL);
+  executor_of(e)->claim_history = claim_history_new();
+  pthread_cond_init(&executor_of(e)->readers.free, NULL);
+  for (uint32_t i = 0; i < SLOTS_MAX; i++) {
+    executor_of(e)->slots.batches[i].engine = e;
+    arena_init(&executor_of(e)->slots.batches[i].arena);
+  }
+  atomic_store(&e->duties.next_due, INT64_MAX);
+  atomic_store(&e->sample.sweep.next_page, INT64_MAX);
+  atomic_store(&e->queue_sample.sweep.next_page, INT64_MAX);
+  count_init();
+  stats_init(&e->stats);
+  return e;
 }

@@ -22,7 +22,6 @@
 #include "engine/composite/erase.h"
 #include "engine/composite/tasks.h"
 #include "engine/executor/waiters.h"
-#include "engine/shards/hooks.h"
 #include "op/execution/execution.h"
 
 #include <pthread.h>
@@ -179,25 +178,28 @@ struct counts {
   _Atomic uint64_t batches, operations, rounds, reruns, conflicts, reads, unknowns;
 };
 
+struct engine_vtable {
+  enum ff_rc (*call)(struct engine *, enum op_id, const void *args, void *result,
+                     struct ff_error *);
+  enum ff_rc (*call_async)(struct engine *, enum op_id, const void *args, engine_done_fn *,
+                           void *user, struct ff_error *);
+  bool (*end_wait)(struct engine *, const void *user);
+  bool (*start_scanners)(struct engine *); /* false if they were already running */
+  bool (*quiesce)(struct engine *, int64_t grace_ms);
+  bool (*step)(struct engine *, int64_t now);
+  void (*close)(struct engine *);
+};
+
 struct engine {
+  const struct engine_vtable *vtable;
   struct store *store;
-  const struct composite *composites;
   struct op_config config;
   struct engine_options options;
-  bool is_remote;      /* a network store, and not manual: the service thread does no I/O */
-  bool listening;      /* for the hints of other engines */
-  int64_t step_now;    /* of a manual engine */
-  uint64_t seed, seed_count; /* how many requests there have been */
+  bool is_remote, is_writable;
+  int64_t step_now;
+  uint64_t seed;
   struct gate gate;
-  struct request_queue queue;
-  struct slots slots;
-  pthread_mutex_t lock; /* guards the waiters and the calls of the service thread */
-  struct waiters waiters;
   struct drains drains;
-  struct claim_history *claim_history; /* has its own lock */
-  struct service service;
-  struct call_pool pools[CALL_CLASSES];
-  struct readers readers;
   struct duties duties;
   struct lanes lanes;
   struct local_workers local_workers;
@@ -205,30 +207,44 @@ struct engine {
   struct unreadable unreadable;
   struct counts counts;
   struct sample sample;
-  _Atomic int64_t stuck_gauge_due_at; /* INT64_MAX while a thread updates the gauge */
+  _Atomic int64_t stuck_gauge_due_at;
   struct queue_sample queue_sample;
   struct pending_stats stats;
   _Atomic uint32_t erasures_running;
-  _Atomic int64_t newest_run;        /* see op/create/order.h */
-  _Atomic int64_t commits_end_until; /* engine_now, when the store is asked again (ping) */
-  struct test_clock *clock;          /* NULL: there is none */
+  _Atomic int64_t commits_end_until;
+  struct test_clock *clock;
   struct search *search;
-  struct shards *router; /* set in the front of a sharded store, which borrows home's store */
-  struct engine *front;
-  const struct engine_owner *owner;
-  struct shard *shard;   /* set in its members */
-  struct engine *viewed_home; /* set in its view (shards/view.h) */
+  struct engine *front, *viewed_home;
 };
 
-/* ---- engine.c ---- */
-/* Gives the configuration the stored partition counts where it has none; the others must be equal. */
-enum ff_rc settle_partitions(struct engine *, bool compare, struct ff_error *) MUST_USE;
-/* The steps of engine_open. The engine has no threads before it starts. Close it after an error. */
-struct engine *engine_new(const struct engine_options *, const struct composite *);
-enum ff_rc engine_boot(struct engine *, struct ff_str url, struct ff_error *) MUST_USE;
-/* Home's format is raised after its shards', because it stands for the whole store. */
-enum ff_rc engine_finish_upgrade(struct engine *, struct ff_error *) MUST_USE;
-enum ff_rc engine_start(struct engine *, struct ff_error *) MUST_USE;
+struct executor {
+  struct engine base;
+  const struct composite *composites;
+  const struct engine_owner *owner;
+  struct shard *shard;
+  bool listening;
+  uint64_t seed_count;
+  _Atomic int64_t newest_run;
+  struct request_queue queue;
+  struct slots slots;
+  pthread_mutex_t lock;
+  struct waiters waiters;
+  struct claim_history *claim_history;
+  struct service service;
+  struct call_pool pools[CALL_CLASSES];
+  struct readers readers;
+};
+
+static inline struct executor *executor_of(const struct engine *e) { return (void *)(uintptr_t)e; }
+static inline void engine_lock(struct engine *e) { pthread_mutex_lock(&executor_of(e)->lock); }
+static inline void engine_unlock(struct engine *e) { pthread_mutex_unlock(&executor_of(e)->lock); }
+
+void engine_base_init(struct engine *, const struct engine_vtable *, const struct engine_options *);
+void engine_base_fini(struct engine *);
+enum ff_rc executor_call(struct engine *, enum op_id, const void *args, void *result,
+                         struct ff_error *) MUST_USE;
+enum ff_rc executor_call_async(struct engine *, enum op_id, const void *args, engine_done_fn *,
+                               void *user, struct ff_error *) MUST_USE;
 /* The steps of engine_call_async. An error frees the call. */
 struct call *call_new_async(const struct engine *, enum op_id, const void *args, engine_done_fn *,
                             void *user);
@@ -437,15 +453,15 @@ uint32_t scan_unblock(struct engine *, int64_t now, uint32_t *errors);
 
 /* ---- service.c ---- */
 /* There is something for the service thread. */
-static inline void service_wake(struct engine *e) { background_wake(&e->service.thread); }
+static inline void service_wake(struct engine *e) { background_wake(&executor_of(e)->service.thread); }
 /* Asynchronous calls are in the queue. */
 static inline void writes_wake(struct engine *e) {
-  if (e->service.loop_is_writer) return;
-  background_wake(e->is_remote ? &e->service.writer : &e->service.thread);
+  if (executor_of(e)->service.loop_is_writer) return;
+  background_wake(e->is_remote ? &executor_of(e)->service.writer : &executor_of(e)->service.thread);
 }
 /* A duty is due earlier than before. */
 static inline void duties_wake(struct engine *e) {
-  background_wake(e->is_remote ? &e->service.scanner : &e->service.thread);
+  background_wake(e->is_remote ? &executor_of(e)->service.scanner : &executor_of(e)->service.thread);
 }
 enum ff_rc service_start(struct engine *, struct ff_error *) MUST_USE;
 void service_stop(struct engine *);

@@ -1,6 +1,10 @@
 /*
  * Opens an engine of either kind. Its table connects the executor to the operations of the higher levels.
  */
+#include "engine/shards/membership.h"
+#include "engine/shards/front.h"
+#include "engine/shards/open.h"
+#include "engine/boot.h"
 #include "engine/background/key_lookup.h"
 #include "engine/compat/repair.h"
 #include "engine/composite/commands.h"
@@ -53,10 +57,24 @@ static const struct composite composites[OP_COUNT] = {
     [OP_read_stats] = {.direct = read_stats_run},
 };
 
+/* If the store has a layout of shards, the engine becomes its home. */
+static enum ff_rc boot_engine(struct engine *e, struct ff_str url, struct ff_error *error) {
+  TRY(engine_open_store(e, url, error));
+  enum ff_rc migrated = engine_migrate(e, error);
+  if (migrated == FF_OK || engine_url_says(url, "mode=ro"))
+    TRY(shards_reject_emptied_home(e, url, error));
+  TRY(migrated);
+  TRY(engine_open_sessions(e, url, error));
+  if (e->is_writable) TRY(shards_create_layout(e, error));
+  TRY(engine_check_deployment(e, error));
+  TRY(shards_read_layout(e, error));
+  return engine_seed(e, error);
+}
+
 enum ff_rc engine_open(struct ff_str url, const struct engine_options *options, struct engine **out,
                        struct ff_error *error) {
   struct engine *e = engine_new(options, composites);
-  enum ff_rc rc = engine_boot(e, url, error);
+  enum ff_rc rc = boot_engine(e, url, error);
   if (rc == FF_OK && config_is_home(&e->config)) return shards_open(e, url, out, error);
   if (rc == FF_OK) rc = engine_finish_upgrade(e, error);
   if (rc == FF_OK) rc = engine_start(e, error);

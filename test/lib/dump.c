@@ -152,8 +152,8 @@ void engine_dump(struct engine *e, struct buffer *out) {
       INDEX_walk_registered_task, INDEX_walk_task_definition, INDEX_walk_task_app,
       INDEX_walk_task_backlog};
   const struct op_config *config = engine_config(e);
-  if (e->router) {
-    engine_dump(e->router->view.engine, out);
+  if (config->shard_count && e->front == e) {
+    engine_dump(shards_of(e)->view.engine, out);
     return;
   }
   uint32_t budgets = config->budget_partitions, quotas = config->quota_partitions;

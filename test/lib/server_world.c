@@ -67,9 +67,9 @@ void world_stop(void) {
 void world_await_claim(void) {
   struct engine *e = world.engine->engine;
   for (int ms = 0; ms < 20000; ms++) {
-    pthread_mutex_lock(&e->lock);
-    bool waits = e->waiters.claims.first != NULL;
-    pthread_mutex_unlock(&e->lock);
+    engine_lock(e);
+    bool waits = executor_of(e)->waiters.claims.first != NULL;
+    engine_unlock(e);
     if (waits) return;
     usleep(1000);
   }

@@ -20,7 +20,7 @@ static bool run_lines(struct script *script, const char *path, FILE *file) {
   size_t capacity = 0;
   bool has_passed = true, is_ordered = false, may_differ = false;
   for (int number = 1; getline(&line, &capacity, file) >= 0; number++) {
-    struct shards *shards = script_engine(script)->router;
+    struct shards *shards = shards_of(script_engine(script));
     if (is_ordered) shards->fixed_placement = shard_of_partition(shards, DEFAULT_PARTITION);
     script_look_ahead(script, file);
     bool differs = !script_line(script, line, number);

@@ -8,7 +8,8 @@
 
 #include <cmocka.h>
 
-#include "engine/executor/owner.h"
+#include "test/lib/members.h"
+#include "engine/engine.h"
 
 #define NOW INT64_C(1700000000000)
 
@@ -57,7 +58,7 @@ static void expect_in_every_shard(struct engine *e, size_t count) {
     struct ff_list_published_events_args args = FF_ARGS(list_published_events);
     struct ff_list_published_events_result result;
     assert_int_equal(
-        engine_call(engine_member(e, i), OP_list_published_events, &args, &result, NULL), FF_OK);
+        engine_call(shards_member(e, i), OP_list_published_events, &args, &result, NULL), FF_OK);
     assert_int_equal(result.events.count, count);
     ff_clear(&result);
   }

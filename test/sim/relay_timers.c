@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/error.h"
-#include "engine/executor/owner.h"
+#include "engine/engine.h"
 
 #define START INT64_C(1700000000000)
 enum { SHARDS = 3, HOUR_MS = 3600000, TIMER_MS = 100 };

@@ -1,6 +1,7 @@
 /*
  * Runs one simulated history of a sharded store: see shard_world.h.
  */
+#include "test/lib/members.h"
 #include "test/sim/shard_world.h"
 
 #include "op/limit/holding.h"
@@ -29,7 +30,7 @@ struct record_scan world_rows(struct world *w, uint32_t member, enum record_kind
   struct read_loads loads = {.scans = &scan, .scan_count = 1};
   int64_t now;
   scan.from = arena_zalloc(&w->arena, record_infos[kind].size);
-  enum ff_rc rc = reader_fetch(engine_member(w->observer, member), &loads, &w->arena, &now, NULL);
+  enum ff_rc rc = reader_fetch(shards_member(w->observer, member), &loads, &w->arena, &now, NULL);
   INVARIANT(rc == FF_OK && scan.count < scan.limit);
   return scan;
 }
@@ -118,7 +119,7 @@ static enum store_outcome decide_commit(void *user, const struct store_group *gr
 static void forget_permits(struct world *w) {
   uint32_t member = world_draw(w, w->shards + 1);
   struct record_scan rows = world_rows(w, member, RECORD_KIND_named_limit);
-  struct store_session *writer = engine_member(w->observer, member)->slots.batches[0].writer;
+  struct store_session *writer = executor_of(shards_member(w->observer, member))->slots.batches[0].writer;
   if (w->traces) printf("member %u forgets its permits\n", member);
   for (uint32_t i = 0; i < rows.count; i++) {
     struct named_limit *l = record_clone(RECORD_KIND_named_limit, rows.records[i], &w->arena);

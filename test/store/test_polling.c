@@ -15,11 +15,11 @@ static atomic_int finished;
 
 static uint32_t sleeping_watches(void) {
   uint32_t count = 0;
-  pthread_mutex_lock(&engine->lock);
+  engine_lock(engine);
   for (uint32_t i = 0; i < WATCH_BUCKETS; i++)
-    for (const struct call *c = engine->waiters.watches[i].first; c; c = c->next)
+    for (const struct call *c = executor_of(engine)->waiters.watches[i].first; c; c = c->next)
       count += c->look_id != 0;
-  pthread_mutex_unlock(&engine->lock);
+  engine_unlock(engine);
   return count;
 }
 
@@ -144,7 +144,7 @@ static void start_claim(void) {
   struct ff_claim_args args = default_claim();
   args.max_wait_ms = WAIT_MS;
   must_start(engine, OP_claim, &args, &finished);
-  AWAIT(engine->waiters.claims.count == 1)
+  AWAIT(executor_of(engine)->waiters.claims.count == 1)
 }
 
 static void await_claimed(const struct ff_id *id) {
@@ -164,7 +164,7 @@ static void a_claim_is_retried_only_for_its_own_work(void **state) {
   uint64_t before = engine->counts.batches + engine->counts.reads;
   (void)submit_run(other, (struct ff_submit_args){.lane_id = TEXT_LIT("elsewhere")});
   poll_claims(engine);
-  AWAIT(engine->waiters.claims.count == 1)
+  AWAIT(executor_of(engine)->waiters.claims.count == 1)
   assert_int_equal(engine->counts.batches + engine->counts.reads, before);
   struct ff_id id = submit_run(other, (struct ff_submit_args){0});
   poll_claims(engine);
@@ -210,14 +210,14 @@ static int open_without_hints(void **state) {
   finished = 0;
   engine = must_open(url, &options);
   engine->store->vtable->unlisten(engine->store, engine);
-  engine->service.reconnected = engine->service.hinted = false;
+  executor_of(engine)->service.reconnected = executor_of(engine)->service.hinted = false;
   return 0;
 }
 
 static int open_without_polls(void **state) {
   (void)open_without_hints(state);
-  background_stop(&engine->service.scanner);
-  background_stop(&engine->service.watcher);
+  background_stop(&executor_of(engine)->service.scanner);
+  background_stop(&executor_of(engine)->service.watcher);
   return 0;
 }
 

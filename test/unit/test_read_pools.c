@@ -49,7 +49,7 @@ static int open_engine(void **state) {
   holding.fetch = fetch;
   holding.session_open = open_session;
   engine->store->vtable = &holding;
-  engine->slots.stopping = false;
+  executor_of(engine)->slots.stopping = false;
   return service_start(engine, NULL) != FF_OK;
 }
 
@@ -146,7 +146,7 @@ static void equal_ranges_are_loaded_once(void **state) {
 
 static void a_commit_during_a_read_is_not_missed(void **state) {
   (void)state;
-  background_stop(&engine->service.watcher); /* its poll would also find the commit */
+  background_stop(&executor_of(engine)->service.watcher); /* its poll would also find the commit */
   hold(start_wait);
   complete_run(engine, &run);
   released = true;
@@ -157,7 +157,7 @@ static void a_wait_ends_only_after_its_read(void **state) {
   (void)state;
   hold(start_wait);
   assert_true(engine_end_wait(engine, (void *)&reads));
-  assert_int_equal(engine->waiters.watch_count, 1);
+  assert_int_equal(executor_of(engine)->waiters.watch_count, 1);
   released = true;
   AWAIT(reads == 1)
 }
@@ -181,9 +181,9 @@ static void a_read_survives_a_rejected_connection(void **state) {
 }
 
 static void unused_connections_are_closed(void **state) {
-  struct readers *readers = &engine->readers;
+  struct readers *readers = &executor_of(engine)->readers;
   (void)state;
-  background_stop(&engine->service.scanner);
+  background_stop(&executor_of(engine)->service.scanner);
   hold(start_list);
   hold(start_read);
   released = true;

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "test/lib/members.h"
 #include "engine/shards/shards.h"
 #include "engine/transfer/reshard.h"
 #include "op/create/idempotency.h"
@@ -56,12 +57,12 @@ static enum ff_rc fail_to_connect(void *user, struct ff_error *error) {
 }
 
 static void set_reachable(struct script *script, uint32_t member, bool is_reachable) {
-  struct memory_store *store = (void *)engine_member(script_engine(script), member)->store;
+  struct memory_store *store = (void *)shards_member(script_engine(script), member)->store;
   store->faults.before_fetch = store->faults.before_apply = is_reachable ? NULL : fail_to_connect;
 }
 
 static uint64_t count_batches(uint32_t member) {
-  return engine_member(script_engine(first), member)->counts.batches;
+  return shards_member(script_engine(first), member)->counts.batches;
 }
 
 static void create_one_run_in_each_shard(void) {
@@ -204,7 +205,7 @@ static void another_engine_finishes_an_interrupted_change(void **state) {
 /* ---- a failover of home that loses a change ---- */
 
 static struct engine *engine_of(uint32_t member) {
-  return engine_member(script_engine(first), member);
+  return shards_member(script_engine(first), member);
 }
 
 static const void *load_row(struct engine *e, enum record_kind kind, const void *key,
@@ -256,7 +257,7 @@ static void copy_a_change_that_home_then_loses(int reads_before_change) {
 
   home->faults.before_fetch = disable_queue_before_read;
   home->faults.user = &reads_before_change;
-  assert_int_equal(shard_copy_definitions(engine_of(1)->shard, &error), FF_OK);
+  assert_int_equal(shard_copy_definitions(executor_of(engine_of(1))->shard, &error), FF_OK);
   home->faults.before_fetch = NULL;
   const struct lane *copied =
       load_row(engine_of(1), RECORD_KIND_lane, &(struct lane){.lane_id = TEXT_LIT("q")}, &arena);
@@ -305,7 +306,7 @@ static void create_moved_run(const char *policy) {
   run(first, arena_printf(&arena, "%s %s -> created", create, policy).ptr);
   const void *row = load_row(engine_of(of_run), RECORD_KIND_idempotency, &key, &arena);
   row = reshard_convert(&reshard, of_key, RECORD_KIND_idempotency, row, &arena);
-  struct store_session *writer = engine_of(of_key)->slots.batches[0].writer;
+  struct store_session *writer = executor_of(engine_of(of_key))->slots.batches[0].writer;
   assert_int_equal(copy_insert(writer, RECORD_KIND_idempotency, &row, 1, &error), FF_OK);
   arena_fini(&arena);
   run(first, SUBMIT_MOVED "-> duplicate execution_id=$moved");
@@ -353,7 +354,7 @@ static void an_interrupted_replacement_asks_for_a_repeat(void **state) {
 static void a_recovered_shard_reports_the_failure(void **state) {
   struct ff_error error;
   (void)state;
-  assert_int_equal(shard_error(engine_of(0)->shard, &error), FF_TRANSPORT);
+  assert_int_equal(shard_error(executor_of(engine_of(0))->shard, &error), FF_TRANSPORT);
   assert_non_null(strstr(error.detail, "was unavailable"));
 }
 
@@ -432,7 +433,7 @@ static void work_continues_without_one_shard(void **state) {
 }
 
 static void blocking_calls_wait_for_a_slow_shard(void **state) {
-  struct shard_health *health = &engine_of(1)->shard->health;
+  struct shard_health *health = &executor_of(engine_of(1))->shard->health;
   (void)state;
   run(first, "create_execution execution_id=$e1 lane_id=q");
   run(first, CLAIM "-> claimed");

@@ -98,7 +98,7 @@ static void a_call_that_comes_gets_the_free_slot(void **state) {
   pthread_t thread;
   open_scene(&s, &faults);
   struct batch *held = slot_take(s.engine);
-  s.engine->queue.active_calls += MANY;
+  executor_of(s.engine)->queue.active_calls += MANY;
   while (!leaders_lead(s.engine)) sched_yield();
   assert_int_equal(pthread_create(&thread, NULL, run_jobs, &s), 0);
   int64_t since_us = clock_monotonic_us();
@@ -111,7 +111,7 @@ static void a_call_that_comes_gets_the_free_slot(void **state) {
   }
   atomic_store(&s.over, true);
   pthread_join(thread, NULL);
-  s.engine->queue.active_calls -= MANY;
+  executor_of(s.engine)->queue.active_calls -= MANY;
   slot_give(held);
   engine_close(s.engine);
 }
@@ -123,7 +123,7 @@ static void a_call_that_comes_gets_the_free_slot(void **state) {
 static enum ff_rc hold_up_the_thread(void *user, struct ff_error *error) {
   struct scene *s = user;
   (void)error;
-  const struct slots *slots = s->engine ? &s->engine->slots : NULL;
+  const struct slots *slots = s->engine ? &executor_of(s->engine)->slots : NULL;
   if (!slots || !slots->leader_count) return FF_OK;
   if (!pthread_equal(slots->leaders[0].thread, pthread_self())) return FF_OK;
   atomic_store(&s->held, true);
@@ -153,7 +153,7 @@ static void callers_lead_where_threads_are_refused(void **state) {
   atomic_store(&engine_threads, 1);
   for (int i = 0; i < CALLERS; i++)
     assert_int_equal(pthread_create(&threads[i], NULL, submit_on, &s), 0);
-  while (!s.engine->slots.leader_count) sched_yield();
+  while (!executor_of(s.engine)->slots.leader_count) sched_yield();
   /* It need not lead at all; if it does, then soon. */
   int64_t until = clock_monotonic_us() + 500000;
   while (!s.held && clock_monotonic_us() < until) sched_yield();
@@ -161,7 +161,7 @@ static void callers_lead_where_threads_are_refused(void **state) {
   atomic_store(&s.over, true);
   for (int i = 0; i < CALLERS; i++) pthread_join(threads[i], NULL);
   atomic_store(&engine_threads, ENOUGH);
-  assert_int_equal(s.engine->slots.leader_count, 1);
+  assert_int_equal(executor_of(s.engine)->slots.leader_count, 1);
   engine_close(s.engine);
   assert_true(go_on);
 }

@@ -328,7 +328,7 @@ static void racing_ends_are_seen(void **state) {
 static void *close_soon(void *user) {
   const struct ff_engine *engine = user;
   struct ff_error e;
-  for (int i = 0; i < 20000 && !engine->engine->waiters.watch_count; i++) rest(1);
+  for (int i = 0; i < 20000 && !executor_of(engine->engine)->waiters.watch_count; i++) rest(1);
   assert_int_equal(ff_shutdown_prepare(user, 10000, &e), FF_OK);
   assert_int_equal(ff_shutdown_prepare(user, 10000, &e), FF_OK);
   return NULL;

@@ -32,8 +32,8 @@ static bool is_replaced(const struct test_clock *c, const struct seen_worker *w,
 }
 
 static bool waits(const struct engine *e, const struct seen_worker *w) {
-  if (e->owner) return e->owner->has_waiting_claim(e->shard, w->worker);
-  const struct call *c = e->waiters.claims.first;
+  if (executor_of(e)->owner) return executor_of(e)->owner->has_waiting_claim(executor_of(e)->shard, w->worker);
+  const struct call *c = executor_of(e)->waiters.claims.first;
   while (c && (test_clock_worker(c->acquire.worker_instance_id) != w->worker ||
                is_abandoned(e->clock, c) || is_replaced(e->clock, w, c)))
     c = c->next;
@@ -56,8 +56,8 @@ static bool is_full_of_waiting_runs(const struct test_clock *c, const struct see
 /* Both locks held. */
 static bool expects_claim(struct engine *e, struct test_clock *c) {
   if (!c->claimable || !c->wait_us) return false;
-  if (e->owner && e->owner->has_waiting_claim(e->shard, 0)) c->had_workers = true;
-  if (e->waiters.claims.first || is_over(c->began_us, COME_US)) c->had_workers = true;
+  if (executor_of(e)->owner && executor_of(e)->owner->has_waiting_claim(executor_of(e)->shard, 0)) c->had_workers = true;
+  if (executor_of(e)->waiters.claims.first || is_over(c->began_us, COME_US)) c->had_workers = true;
   if (!c->had_workers) return true;
   for (uint32_t i = 0; i < CLOCK_WORKERS; i++) {
     const struct seen_worker *w = &c->workers[i];
@@ -76,8 +76,8 @@ static bool may_pass(const struct test_clock *c, const struct held_run *h) {
 }
 
 static bool work_is_done(struct engine *e, struct test_clock *c) {
-  pthread_mutex_lock(&e->lock);
-  bool done = !atomic_load(&e->queue.active_calls);
+  engine_lock(e);
+  bool done = !atomic_load(&executor_of(e)->queue.active_calls);
   pthread_mutex_lock(&c->lock);
   for (uint32_t i = 0; i < c->held_count && done; i++) {
     struct held_run *h = &c->held[i];
@@ -89,9 +89,9 @@ static bool work_is_done(struct engine *e, struct test_clock *c) {
       done = may_pass(c, h);
     }
   }
-  done = done && !expects_claim(e, c) && !(e->owner && e->owner->is_busy(e->shard));
+  done = done && !expects_claim(e, c) && !(executor_of(e)->owner && executor_of(e)->owner->is_busy(executor_of(e)->shard));
   pthread_mutex_unlock(&c->lock);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   return done;
 }
 
@@ -119,7 +119,7 @@ static void renew(struct engine *e, struct test_clock *c, const struct held_run 
                               .lane_id = TEXT_LIT("default"), /* renew ignores these two */
                               .worker_instance_id = TEXT_LIT("")};
   handle_encode(&lease, e->config.backend, FF_handle_kind_fresh, &args.handle);
-  if (e->owner) e = engine_member(e, held->execution.partition % e->config.shard_count);
+  if (executor_of(e)->owner) e = engine_member(e, held->execution.partition % e->config.shard_count);
   bool renewed = run_step(e, OP_renew, &args, &result, NULL) == FF_OK;
   pthread_mutex_lock(&c->lock);
   struct held_run *h = test_clock_find_run(c, held->execution);
@@ -143,13 +143,13 @@ void test_clock_unlock_duties(struct engine *e) {
 }
 
 static void arrive(struct engine *e, struct test_clock *c) {
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   pthread_mutex_lock(&c->lock);
   c->ended = c->calls;
   atomic_store(&c->moving, false);
   pthread_mutex_unlock(&c->lock);
   watches_wake_all(e);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   service_wake(e);
 }
 

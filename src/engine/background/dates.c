@@ -15,7 +15,7 @@
 static bool is_near(int64_t a, int64_t b) { return a - b <= TIME_STEP_MS && b - a <= TIME_STEP_MS; }
 
 int64_t dates_due(const struct engine *e) {
-  bool idle = !e->slots.count || !e->duties.scanners_started ||
+  bool idle = !e->is_writable || !e->duties.scanners_started ||
               is_near(store_clock_ahead(e), e->time.kept.dates_ahead_ms);
   return idle ? INT64_MAX : e->time.dates.go_on_at;
 }

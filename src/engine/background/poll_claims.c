@@ -44,15 +44,15 @@ static uint32_t copy_waiting(struct engine *e, struct arena *arena, struct acqui
                              uint64_t *hash) {
   const struct call *kinds[KINDS_MAX];
   uint32_t count = 0;
-  pthread_mutex_lock(&e->lock);
-  for (const struct call *c = e->waiters.claims.first; c && count < KINDS_MAX; c = c->next) {
+  engine_lock(e);
+  for (const struct call *c = executor_of(e)->waiters.claims.first; c && count < KINDS_MAX; c = c->next) {
     uint32_t k = 0;
     while (k < count && !claims_are_alike(kinds[k], c)) k++;
     if (k < count) continue;
     kinds[count++] = c;
     *hash += copy_claim(c->requests[0].args, arena, &copies[k]);
   }
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   return count;
 }
 
@@ -129,9 +129,9 @@ void poll_claims(struct engine *e) {
   arena_init(&arena);
   e->duties.claim_poll.is_due = false;
   if (may_have_work(e, &arena)) {
-    pthread_mutex_lock(&e->lock);
+    engine_lock(e);
     claims_poll(e);
-    pthread_mutex_unlock(&e->lock);
+    engine_unlock(e);
     writes_wake(e);
   }
   arena_fini(&arena);

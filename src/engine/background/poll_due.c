@@ -61,7 +61,7 @@ void poll_due_times(struct engine *e, int64_t now) {
   for (const struct due_index *d = due_indexes; d < due_indexes + ARRAY_LEN(due_indexes); d++) {
     unsigned ranges = d->index == INDEX_execution_due ? FF_lifecycle_phase_COUNT : 1;
     if (!(d->scanners & e->duties.scanning)) continue;
-    if (d->index == INDEX_notice_due && !e->owner) continue;
+    if (d->index == INDEX_notice_due && !executor_of(e)->owner) continue;
     scanners |= d->scanners & e->duties.scanning;
     for (unsigned i = 0; i < ranges; i++) {
       phases[i].lifecycle_phase = (uint8_t)i;

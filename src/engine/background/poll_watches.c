@@ -27,7 +27,7 @@ static const void *key_of(const struct seen_row *row, struct arena *arena) {
 
 static void collect_rows(struct engine *e, const struct call_list *bucket, struct buffer *rows) {
   if (!bucket->count) return;
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   for (const struct call *c = bucket->first; c; c = c->next) {
     struct checked_row row = {.watched = c->watched, .look_id = c->look_id};
     for (size_t at = 0; c->look_id && at < c->seen_rows.len; at += sizeof row.seen) {
@@ -35,7 +35,7 @@ static void collect_rows(struct engine *e, const struct call_list *bucket, struc
       buffer_append(rows, &row, sizeof row);
     }
   }
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
 }
 
 static void wake_changed(struct engine *e, const struct checked_row *rows, uint32_t count,
@@ -47,18 +47,18 @@ static void wake_changed(struct engine *e, const struct checked_row *rows, uint3
   bool failed = !reader_probe(e, probes, count);
   for (uint32_t i = 0; i < count; i++) {
     if (!failed && probes[i].value == rows[i].seen.version) continue;
-    pthread_mutex_lock(&e->lock);
+    engine_lock(e);
     struct call *c = watch_bucket(e, rows[i].watched)->first;
     while (c && c->look_id != rows[i].look_id) c = c->next;
     if (c) watch_wake(e, c);
-    pthread_mutex_unlock(&e->lock);
+    engine_unlock(e);
   }
 }
 
 static void poll_rows(struct engine *e, struct arena *arena) {
   struct buffer collected;
   buffer_init(&collected);
-  for (uint32_t i = 0; i < WATCH_BUCKETS; i++) collect_rows(e, &e->waiters.watches[i], &collected);
+  for (uint32_t i = 0; i < WATCH_BUCKETS; i++) collect_rows(e, &executor_of(e)->waiters.watches[i], &collected);
   const struct checked_row *rows = (const void *)collected.ptr;
   for (size_t at = 0, count = collected.len / sizeof *rows; at < count; at += ROWS_PER_PROBE) {
     size_t left = count - at;
@@ -86,19 +86,19 @@ static void poll_subscriptions(struct engine *e, struct arena *arena) {
   const struct call_list *bucket = watch_bucket(e, (struct exec_id){0});
   struct ff_str cursor = {NULL, 0};
   uint32_t count = 0;
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   for (const struct call *c = bucket->last; c; c = c->previous)
     if (c->feed && c->look_id && !count++) cursor = arena_text(arena, subscribe_position(c));
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   if (!count) return;
   bool is_end = count > 1 && is_end_of_log(e, cursor, arena);
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   for (struct call *c = bucket->first, *next; c; c = next) {
     next = c->next;
     if (!c->feed || !c->look_id) continue;
     if (!is_end || !text_equal(subscribe_position(c), cursor)) watch_wake(e, c);
   }
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
 }
 
 void poll_watches(struct engine *e) {

@@ -229,7 +229,7 @@ static bool refresh_sweep(struct engine *e, struct gauge_sweep *s,
                           void (*read_page)(struct engine *), bool is_for_overview) {
   if (atomic_exchange(&s->taken, true)) return false;
   bool mine =
-      s->under_way ? s->asked_until_us || !e->service.started : store_now(e) >= s->next_sweep;
+      s->under_way ? s->asked_until_us || !executor_of(e)->service.started : store_now(e) >= s->next_sweep;
   int64_t wait_us = is_for_overview ? OVERVIEW_US : AT_ONCE_US;
   /* If the previous sweep took longer than the wait, waiting would only delay the old figures. */
   if (is_for_overview && s->busy_us > wait_us) wait_us = 0;

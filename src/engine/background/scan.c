@@ -313,7 +313,7 @@ static uint32_t drop_listed(struct engine *e, enum scanner_id scanner, struct ca
 static void ask_idempotency(struct engine *e, struct call *call, const void *listed) {
   const struct list_stale_idempotency_result *stale = listed;
   struct ff_error error;
-  if (e->owner && e->owner->release_keys(e->shard, stale, &error) != FF_OK)
+  if (executor_of(e)->owner && executor_of(e)->owner->release_keys(executor_of(e)->shard, stale, &error) != FF_OK)
     scan_log_failure(e, SCANNER_DEDUP, &error);
   call_reserve(call, stale->count);
   for (uint32_t i = 0; i < stale->count; i++) {

@@ -69,14 +69,14 @@ static uint32_t settle_page(struct engine *e, const struct source *source, uint3
   struct ff_error error;
   struct arena arena;
   uint32_t done = 0;
-  bool needs_exchange = e->owner && source->list == OP_list_limits_due;
+  bool needs_exchange = executor_of(e)->owner && source->list == OP_list_limits_due;
   enum op_id list = needs_exchange ? OP_find_exchange_due : source->list;
   arena_init(&arena);
   if (read_step(e, list, &args, &due, &arena, &error) != FF_OK) {
     ++*failed;
     log_failure(e, &error);
   } else if (needs_exchange && due.count) {
-    e->owner->limits_due(e->shard); /* an exchange of permits settles them */
+    executor_of(e)->owner->limits_due(executor_of(e)->shard); /* an exchange of permits settles them */
   } else {
     *count += due.count;
     if (due.count < PAGE && due.next_due_at != INT64_MAX) scan_hint(e, due.next_due_at);

@@ -20,31 +20,31 @@ static int64_t min64(int64_t a, int64_t b) { return a < b ? a : b; }
  * something new: together they look some 5,000 times a second. One read serves all runs of a watch_runs call, so
  * four of them count as one look. A probe costs much less than a look. */
 static int64_t pause_ms(struct engine *e) {
-  pthread_mutex_lock(&e->lock);
-  uint32_t looks = e->waiters.watch_count + watches_count_runs(e) / 4;
-  pthread_mutex_unlock(&e->lock);
+  engine_lock(e);
+  uint32_t looks = executor_of(e)->waiters.watch_count + watches_count_runs(e) / 4;
+  engine_unlock(e);
   return min64(e->is_remote ? PROBE_PAUSE_MS + looks / 10 : looks / 5, POLL_MS);
 }
 
 /* How long to sleep, in ms, when the next duty is due in `left`. */
 static int64_t sleep_ms(struct engine *e, int64_t left) {
-  struct service *s = &e->service;
-  pthread_mutex_lock(&e->lock);
+  struct service *s = &executor_of(e)->service;
+  engine_lock(e);
   int64_t deadline = waiters_deadline(e);
   if (deadline != INT64_MAX) left = min64(left, deadline - engine_now(e));
-  if (e->waiters.claims.first || (watches_blind(e) && e->waiters.watch_count))
+  if (executor_of(e)->waiters.claims.first || (watches_blind(e) && executor_of(e)->waiters.watch_count))
     left = min64(left, min64(s->last_poll + service_poll_ms(e), s->look_at) - engine_now(e));
   if (left < 0) left = 0;
   if (test_clock_moves(e)) left = min64(left, 1);
   s->until = left == INT64_MAX ? INT64_MAX : engine_now(e) + left;
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   return left;
 }
 
 /* Grants that die and lanes other processes change wake nobody: once a second one claim of each kind
  * tries for all that wait (L-83). */
 static void poll_waiters(struct engine *e) {
-  struct service *s = &e->service;
+  struct service *s = &executor_of(e)->service;
   int64_t now = engine_now(e);
   bool told = atomic_exchange(&s->hinted, false), due = now - s->last_poll >= service_poll_ms(e);
   bool missed = s->hinted_watches && atomic_exchange(&s->hinted_watches, false);
@@ -52,22 +52,22 @@ static void poll_waiters(struct engine *e) {
   if (due) s->look_at = s->last_poll = now;
   bool look = now >= s->look_at;
   if (look) s->looked_at = now, s->look_at = INT64_MAX;
-  bool probes_claims = e->is_remote && due && !told && e->waiters.claims.count;
+  bool probes_claims = e->is_remote && due && !told && executor_of(e)->waiters.claims.count;
   bool probes_watches = e->is_remote && look && !atomic_exchange(&s->reconnected, false);
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   if ((told || due) && !probes_claims) claims_poll(e);
   if (look && !probes_watches && watches_blind(e)) watches_wake_all(e);
-  pthread_mutex_unlock(&e->lock);
-  if (probes_watches && e->waiters.watch_count) background_wake(&s->watcher);
+  engine_unlock(e);
+  if (probes_watches && executor_of(e)->waiters.watch_count) background_wake(&s->watcher);
   if (!probes_claims) return;
   e->duties.claim_poll.is_due = true;
   duties_wake(e);
 }
 
 static void expire_waiters(struct engine *e) {
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   waiters_expire(e, engine_now(e));
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
 }
 
 static void run_duties(struct engine *e) {
@@ -107,7 +107,7 @@ static int64_t remote_round(struct engine *e, struct background_thread *self) {
   service_attach(e);
   expire_waiters(e);
   poll_waiters(e);
-  if (e->queue.requests && e->slots.free) writes_wake(e);
+  if (executor_of(e)->queue.requests && executor_of(e)->slots.free) writes_wake(e);
   if (!e->store->time.given && engine_now(e) >= e->time.hear_at) duties_wake(e);
   (void)service_answer(e);
   return sleep_ms(e, UNTIL_WOKEN);
@@ -136,7 +136,7 @@ static int64_t watcher_round(struct engine *e, struct background_thread *self) {
 }
 
 static bool start_threads(struct engine *e) {
-  struct service *s = &e->service;
+  struct service *s = &executor_of(e)->service;
   if (!e->is_remote) return background_start(e, &s->thread, local_round);
   return background_start(e, &s->thread, remote_round) &&
          background_start(e, &s->writer, writer_round) &&
@@ -145,23 +145,23 @@ static bool start_threads(struct engine *e) {
 }
 
 enum ff_rc service_start(struct engine *e, struct ff_error *error) {
-  e->service.last_poll = engine_now(e);
-  e->service.look_at = INT64_MAX;
+  executor_of(e)->service.last_poll = engine_now(e);
+  executor_of(e)->service.look_at = INT64_MAX;
   if (!start_threads(e))
     return error_set(error, FF_CODE_resource_exhausted,
                      "cannot start the engine's background thread; check the process's limits on "
                      "threads and memory");
-  e->service.started = true;
+  executor_of(e)->service.started = true;
   return FF_OK;
 }
 
 /* Each thread stops before those that it hands work to. */
 void service_stop(struct engine *e) {
-  background_stop(&e->service.scanner);
-  background_stop(&e->service.watcher);
+  background_stop(&executor_of(e)->service.scanner);
+  background_stop(&executor_of(e)->service.watcher);
   call_pools_stop(e);
-  background_stop(&e->service.writer);
-  background_stop(&e->service.thread);
+  background_stop(&executor_of(e)->service.writer);
+  background_stop(&executor_of(e)->service.thread);
   leaders_stop(e);
-  e->service.started = false;
+  executor_of(e)->service.started = false;
 }

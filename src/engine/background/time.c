@@ -91,7 +91,7 @@ static void save_offset(struct engine *e) {
       TIME_STEP_MS};
   struct keep_time_result kept;
   struct ff_error error;
-  if (!e->slots.count) {
+  if (!e->is_writable) {
     atomic_store(&e->time.told_step, args.time.step_time);
     return;
   }

@@ -70,7 +70,7 @@ static enum ff_rc add_claim(struct engine *e, struct call *call, struct ff_error
                                         .max = a->max,
                                         .apart = a->apart,
                                         .kinds = a->kinds,
-                                        .history = e->claim_history,
+                                        .history = executor_of(e)->claim_history,
                                         .batches = true,
                                         .invocations = true};
   TRY(capabilities_csv(a->capabilities, "worker", &call->arena, &call->acquire.capabilities,

@@ -74,7 +74,7 @@ static struct request *refuse_create(struct engine *e, struct call *call, enum o
 }
 
 static void order_submissions(struct engine *e, struct call *call, size_t count) {
-  struct submit_order order = {.newest_run = e->newest_run, .call_size = (uint16_t)count};
+  struct submit_order order = {.newest_run = executor_of(e)->newest_run, .call_size = (uint16_t)count};
   for (struct request *r = call->requests; r < call->requests + call->request_count; r++)
     if (r->op == OP_submit && !r->refused) submit_order_add(&order, r->prep);
 }

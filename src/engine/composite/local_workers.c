@@ -20,7 +20,7 @@ void local_workers_add(struct engine *e, struct ff_str machine, const struct ff_
   /* macOS and Windows have no /proc, so a worker reports that it uses the embedded server. */
   bool is_embedded = os_is_portable() && text_equal_c(machine, "embedded");
   if (!is_embedded && !(worker->process_start.len && process_is_local(machine))) return;
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   struct local_worker **link = find_link(e, worker->worker_instance_id);
   bool is_new = !*link;
   if (is_new) *link = heap_zalloc(sizeof **link);
@@ -29,15 +29,15 @@ void local_workers_add(struct engine *e, struct ff_str machine, const struct ff_
   snprintf(w->process_start, sizeof w->process_start, TEXT_FMT, TEXT_ARG(worker->process_start));
   snprintf(w->instance, sizeof w->instance, TEXT_FMT, TEXT_ARG(worker->worker_instance_id));
   if (is_new) atomic_store(&e->local_workers.check_at, 1);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   if (is_new) duties_wake(e);
 }
 
 void local_workers_remove(struct engine *e, struct ff_str worker_instance_id) {
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   struct local_worker **link = find_link(e, worker_instance_id), *w = *link;
   if (w) *link = w->next;
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   free(w);
 }
 
@@ -48,13 +48,13 @@ void local_workers_fini(struct engine *e) {
 
 struct local_worker *local_workers_begin_check(struct engine *e, struct arena *arena) {
   struct local_worker *copy = NULL;
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   for (const struct local_worker *w = e->local_workers.first; w; w = w->next) {
     struct local_worker *item = arena_copy(arena, w, sizeof *w);
     item->next = copy;
     copy = item;
   }
   atomic_store(&e->local_workers.check_at, copy ? engine_now(e) + CHECK_INTERVAL_MS : 0);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   return copy;
 }

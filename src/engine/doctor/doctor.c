@@ -4,6 +4,7 @@
  * Reads heads of indexes, never what is behind them: it costs the same on a store of any size. Over HTTP
  * it runs on the thread that others wait for, who get their turn between two looks.
  */
+#include "engine/boot.h"
 #include "engine/impl.h"
 #include "engine/doctor/shard_check.h"
 #include "engine/doctor/stuck_check.h"

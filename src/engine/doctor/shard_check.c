@@ -32,7 +32,7 @@ static struct spread measure_spread(const struct store_use *shards, uint32_t cou
 enum ff_rc shard_check(const struct engine *home, struct arena *arena, struct ff_check *check,
                        struct ff_error *error) {
   uint32_t count = home->config.shard_count;
-  for (uint32_t i = 0; i <= count; i++) shard_inspect(engine_member(home, i)->shard);
+  for (uint32_t i = 0; i <= count; i++) shard_inspect(executor_of(engine_member(home, i))->shard);
   check->status = FF_check_status_fail;
   check->detail = shards_describe_unhealthy(home, arena);
   if (check->detail.len) return FF_OK;

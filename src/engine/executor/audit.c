@@ -62,7 +62,7 @@ enum ff_rc audit_run_direct(struct engine *e, enum op_id op, const void *args, v
     audit_describe(op, args, &arena, &action);
     unrecorded = &action;
   }
-  enum ff_rc rc = e->composites[op].direct(e, args, result, error);
+  enum ff_rc rc = executor_of(e)->composites[op].direct(e, args, result, error);
   unrecorded = outer;
   arena_fini(&arena);
   return rc;

@@ -39,9 +39,9 @@
  */
 static uint32_t share(const struct engine *e) {
   uint32_t limit = e->options.open.batch_limit;
-  uint32_t all = e->queue.requests + e->queue.running_requests;
+  uint32_t all = executor_of(e)->queue.requests + executor_of(e)->queue.running_requests;
   if (e->options.manual || all > SHARE_MAX || e->store->traits.writers == 1) return limit;
-  if (e->slots.exclusive) return limit;
+  if (executor_of(e)->slots.exclusive) return limit;
   uint32_t most = all - all / 4;
   if (most < SHARE_MIN) most = SHARE_MIN;
   return most < limit ? most : limit;
@@ -54,7 +54,7 @@ static void gather(const struct batch *b, uint32_t wanted) {
   if (b->last_size < SHARE_MIN / 2 || e->options.manual) return;
   if (wanted > b->last_size) wanted = b->last_size;
   for (uint32_t i = 0, before = 0; i < GATHER_YIELDS; i++) {
-    uint32_t count = e->queue.requests;
+    uint32_t count = executor_of(e)->queue.requests;
     if (count >= wanted - wanted / 8 || (i > 3 && count == before)) return;
     before = count;
     sched_yield();
@@ -66,10 +66,10 @@ static bool may_linger(const struct engine *e) {
 }
 
 static uint32_t take_calls(struct batch *b) {
-  struct request_queue *q = &b->engine->queue;
+  struct request_queue *q = &executor_of(b->engine)->queue;
   if (may_linger(b->engine) && !b->calls.count) {
     if (slot_defers(b)) return 0;
-    linger_wait(&b->engine->slots.linger, &q->requests);
+    linger_wait(&executor_of(b->engine)->slots.linger, &q->requests);
   }
   uint32_t limit = share(b->engine);
   gather(b, limit);
@@ -90,7 +90,7 @@ static void pend(struct batch *b, struct call *call) {
 
 void batch_add(struct batch *b, struct call *claim) {
   list_push(&b->calls, claim);
-  b->engine->queue.active_calls++;
+  executor_of(b->engine)->queue.active_calls++;
   pend(b, claim);
 }
 
@@ -98,7 +98,7 @@ void batch_add(struct batch *b, struct call *claim) {
  * round trip, what that claim reads comes with the first load. */
 static void foresee_claim(struct batch *b) {
   struct engine *e = b->engine;
-  if (!e->store->traits.shared || !e->waiters.claims.count) return;
+  if (!e->store->traits.shared || !executor_of(e)->waiters.claims.count) return;
   uint32_t i = 0;
   while (i < b->pending_count && b->pending[i]->op != OP_submit &&
          b->pending[i]->op != OP_create_execution)
@@ -184,7 +184,7 @@ static void learn_from_claim(struct batch *b, struct call *call, const struct ac
     drains_watch_process(b->engine, call->acquire.worker_instance_id,
                          (int64_t)r->invocations.items[0].alone_ms);
   if (!r->notes) return;
-  claim_history_save(b->engine->claim_history, r->notes);
+  claim_history_save(executor_of(b->engine)->claim_history, r->notes);
   b->effects.retry_all |= call->may_decline && text_present(r->only_tasks);
   call->may_decline = false;
   if (!text_present(r->only_tasks)) call->only_tasks = r->only_tasks;
@@ -327,7 +327,7 @@ bool batch_begin(struct batch *b) {
   arena_reset(&b->arena);
   e->counts.batches++;
   b->overlay = overlay_new(&b->arena, &e->config);
-  if (store_merges(e->store)) overlay_enable_merges(b->overlay, &e->slots.contention);
+  if (store_merges(e->store)) overlay_enable_merges(b->overlay, &executor_of(e)->slots.contention);
   effects_follow(b);
   b->source = (struct overlay_source){b, load_one};
   if (e->store->traits.near) overlay_load_from(b->overlay, &b->source);
@@ -335,7 +335,7 @@ bool batch_begin(struct batch *b) {
   b->spent = (struct commit_cost){0};
   b->pending_count = 0;
   /* Every waiting claim may join, each with one request. */
-  uint32_t room = requests + e->waiters.claims.count;
+  uint32_t room = requests + executor_of(e)->waiters.claims.count;
   b->pending_room = room;
   b->pending = arena_alloc(&b->arena, room * sizeof *b->pending);
   b->pending_calls = arena_alloc(&b->arena, room * sizeof *b->pending_calls);
@@ -511,7 +511,7 @@ static void release(struct batch *b, struct call *c, struct call_list *for_loops
   struct engine *e = b->engine;
   if (!call_done(c)) {
     if (settle_part(c)) keep_arena(b, c);
-    queue_push(&e->queue, c);
+    queue_push(&executor_of(e)->queue, c);
     return;
   }
   call_drop_kept(c);
@@ -546,14 +546,14 @@ static void reply(struct batch *b, struct call_list *for_loops) {
     count_call(c, now_us);
     if (e->clock) test_clock_note_call(e, c);
   }
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   for (struct call *c = b->calls.first, *next; c; c = next) {
     next = c->next;
     list_remove(&b->calls, c);
     release(b, c, for_loops);
   }
   effects_on_claims(b);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
 }
 
 /* One other caller sleeps until the outcome is there, mostly for the work that this batch makes: it is awake by
@@ -592,12 +592,12 @@ void batch_end(struct batch *b) {
   b->effects.wrote = wrote;
   int64_t sent_us = e->is_remote ? clock_monotonic_us() : 0;
   int64_t began_us = wrote && may_linger(e) ? clock_monotonic_us() : 0;
-  enum ff_rc rc = e->owner ? e->owner->apply(e->shard, b->writer, &group, sends, &error)
+  enum ff_rc rc = executor_of(e)->owner ? executor_of(e)->owner->apply(executor_of(e)->shard, b->writer, &group, sends, &error)
                            : store_apply(b->writer, &group, sends, &error);
   if (began_us && rc == FF_OK && group.outcome == STORE_APPLIED) {
     slot_note_commit(b, group.exclusive);
-    linger_note_commit(&e->slots.linger, began_us, clock_monotonic_us(), b->calls.count,
-                       e->queue.requests);
+    linger_note_commit(&executor_of(e)->slots.linger, began_us, clock_monotonic_us(), b->calls.count,
+                       executor_of(e)->queue.requests);
   }
   if (rc != FF_OK) {
     effects_clear(&b->effects);
@@ -617,15 +617,15 @@ void batch_end(struct batch *b) {
   }
   bool may_have_changed =
       wrote && rc == FF_OK && (group.outcome == STORE_APPLIED || group.outcome == STORE_UNKNOWN);
-  if (e->owner)
-    e->owner->after_batch(e->shard, may_have_changed ? &group.changes : NULL, &b->effects);
+  if (executor_of(e)->owner)
+    executor_of(e)->owner->after_batch(executor_of(e)->shard, may_have_changed ? &group.changes : NULL, &b->effects);
   effects_on_watches(e, &group, rc == FF_OK && group.outcome == STORE_APPLIED ? sent_us : 0);
   uint32_t calls = b->calls.count;
   struct call_list for_loops = {.first = NULL};
   reply(b, &for_loops);
   /* A test clock may move as soon as no call is active, so it must know the new due times by then. */
   if (e->clock) effects_publish(e, &b->effects);
-  queue_batch_over(&e->queue, calls, b->last_size);
+  queue_batch_over(&executor_of(e)->queue, calls, b->last_size);
   b->loaded = false;
   for (struct call *c = for_loops.first, *next; c; c = next) {
     next = c->next;

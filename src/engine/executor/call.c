@@ -56,7 +56,7 @@ struct request *call_request(struct engine *e, struct call *call, enum op_id op,
   if (op == OP_acquire) call->acquire.only_repeats = call->only_repeats;
   r->args = args;
   r->caller = caller_current();
-  uint64_t n = __atomic_fetch_add(&e->seed_count, 1, __ATOMIC_RELAXED);
+  uint64_t n = __atomic_fetch_add(&executor_of(e)->seed_count, 1, __ATOMIC_RELAXED);
   r->seed = hash_mix64(e->seed + (n + 1) * 0x9e3779b97f4a7c15u);
   r->sequence = (uint32_t)n;
   bool fits = r == &call->one && code->prep_size <= sizeof call->one_prep;
@@ -68,7 +68,7 @@ struct request *call_request(struct engine *e, struct call *call, enum op_id op,
 }
 
 static enum ff_rc build_requests(struct engine *e, struct call *call, struct ff_error *error) {
-  composite_build_fn *build = e->composites[call->op].build;
+  composite_build_fn *build = executor_of(e)->composites[call->op].build;
   if (build) return build(e, call, error);
   call_reserve(call, 1);
   struct request *r = call_request(e, call, call->op, call->args);
@@ -87,7 +87,7 @@ void call_answered(struct engine *e, struct call *call) {
   call->state = CALL_DONE;
   gate_leave(e);
   gate_leave_stream(e, call->op);
-  list_push(&e->service.answered, call);
+  list_push(&executor_of(e)->service.answered, call);
   service_wake(e);
 }
 
@@ -114,7 +114,7 @@ static bool may_wait(struct engine *e, const struct call *call) {
 /* Only reads what the batch holds: answers may point into the arguments of any call of the batch, so
  * that nobody may be let go before all of them are made. */
 void call_conclude(struct engine *e, struct call *call, struct arena *arena) {
-  const struct composite *c = &e->composites[call->op];
+  const struct composite *c = &executor_of(e)->composites[call->op];
   struct request *last = &call->requests[call->request_count - 1];
   if (call->internal) {
     if (call->out && last->rc == FF_OK)

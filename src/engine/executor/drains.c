@@ -43,10 +43,10 @@ static struct drain *add_entry(struct drains *all) {
 static bool find_source(struct engine *e, struct ff_str worker, uint64_t *source) {
   struct engine *front = e->front;
   if (!front->drains.count) return false;
-  pthread_mutex_lock(&front->lock);
+  pthread_mutex_lock(&front->drains.lock);
   const struct drain *entry = find_entry(front, worker);
   if (entry) *source = entry->source;
-  pthread_mutex_unlock(&front->lock);
+  pthread_mutex_unlock(&front->drains.lock);
   return entry != NULL;
 }
 
@@ -67,12 +67,12 @@ void drains_watch_process(struct engine *e, struct ff_str worker_instance_id, in
   struct ff_str prefix = process_prefix(worker_instance_id);
   int64_t expires_at = engine_now(front) + duration_ms;
   if (!prefix.len) return;
-  pthread_mutex_lock(&front->lock);
+  pthread_mutex_lock(&front->drains.lock);
   struct drain *entry = find_entry(front, prefix);
   if (!entry) entry = add_entry(&front->drains);
   else if (entry->expires_at > expires_at) expires_at = entry->expires_at;
   if (entry) *entry = (struct drain){name_hash(prefix), WATCHED_PROCESS, expires_at};
-  pthread_mutex_unlock(&front->lock);
+  pthread_mutex_unlock(&front->drains.lock);
 }
 
 bool drains_include(struct engine *e, struct ff_str worker_instance_id) {
@@ -92,12 +92,12 @@ void drains_update(struct engine *e, const struct acquire_args *claim, bool is_d
   struct engine *front = e->front;
   struct drains *all = &front->drains;
   if (claim->drain == DRAIN_ELSEWHERE) return;
-  pthread_mutex_lock(&front->lock);
+  pthread_mutex_lock(&front->drains.lock);
   struct drain *entry = find_entry(front, claim->worker_instance_id);
   if (!entry && is_draining) entry = add_entry(all);
   if (entry)
     *entry = (struct drain){name_hash(claim->worker_instance_id), source_of(e, claim),
                             is_draining ? engine_now(front) + ENTRY_LIFETIME_MS : INT64_MIN};
-  pthread_mutex_unlock(&front->lock);
+  pthread_mutex_unlock(&front->drains.lock);
   if (is_draining) drains_watch_process(e, claim->worker_instance_id, ENTRY_LIFETIME_MS);
 }

@@ -9,13 +9,15 @@
 
 #include "op/op.h"
 
+#include <pthread.h>
+
 /* A claim shows only whether its worker was idle when it began, so it waits no longer than this during a drain. */
 enum { DRAIN_CLAIM_WAIT_MS = 500 };
 
 struct engine;
 
-/* The front's engine.lock guards it, but `count` may be read without the lock. */
 struct drains {
+  pthread_mutex_t lock; /* guards the rest, but `count` may be read without it */
   struct drain {
     uint64_t worker;
     uint64_t source; /* a hash of the shard and the queues of the claim that met the run */

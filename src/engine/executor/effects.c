@@ -59,7 +59,7 @@ void effects_add_declined(struct batch *b, struct call *claim, const struct decl
  * for other claims too. */
 static void offer(struct batch *b, const struct execution *work, bool more) {
   struct engine *e = b->engine;
-  bool waits = e->waiters.claims.count > 0, room = b->pending_count < b->pending_room;
+  bool waits = executor_of(e)->waiters.claims.count > 0, room = b->pending_count < b->pending_room;
   room &= !b->calls.first->alone; /* or a rejected write would split the batch again and again */
   if (waits && hold_needs_definition(work)) { /* only the store knows which worker may take it */
     add_declined(b, &(struct declined_run){NULL, work}, 0);
@@ -78,8 +78,8 @@ static void offer(struct batch *b, const struct execution *work, bool more) {
 }
 
 static void note_created(struct engine *e, const struct execution *x) {
-  int64_t position = order_position(x->created_at, x->partition), newest = e->newest_run;
-  while (newest < position && !atomic_compare_exchange_weak(&e->newest_run, &newest, position)) {
+  int64_t position = order_position(x->created_at, x->partition), newest = executor_of(e)->newest_run;
+  while (newest < position && !atomic_compare_exchange_weak(&executor_of(e)->newest_run, &newest, position)) {
   }
 }
 
@@ -117,7 +117,7 @@ void effects_clear(struct effects *x) {
 }
 
 void effects_follow(struct batch *b) {
-  b->effects.ready_before = b->engine->waiters.ready_count;
+  b->effects.ready_before = executor_of(b->engine)->waiters.ready_count;
   b->watch = (struct overlay_watch){.user = b,
                                     .changed = changed,
                                     .opened = opened,
@@ -156,12 +156,12 @@ static bool wakes_feeds(const struct store_group *group) {
 /* Runs after the commit, not during the batch, because a watch that starts in between can't have seen the change. */
 void effects_on_watches(struct engine *e, const struct store_group *group, int64_t sent_us) {
   struct call_list taken = {.first = NULL};
-  if (!e->waiters.watch_count) return;
-  pthread_mutex_lock(&e->lock);
+  if (!executor_of(e)->waiters.watch_count) return;
+  engine_lock(e);
   for (uint32_t i = 0; i < group->changes.write_count; i++)
     take_watches(e, &group->changes.writes[i], sent_us, &taken);
   if (wakes_feeds(group)) watches_take(e, (struct exec_id){0}, WATCH_EVENTS, &taken);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   for (struct call *c = taken.first, *next; c; c = next) {
     next = c->next;
     if (c->blocking) park_wake(&c->park, WAKE_DONE);
@@ -183,7 +183,7 @@ static uint64_t lane_hash(struct ff_str lane) { return hash_fnv1a64(lane.ptr, la
 /* Whether another writer has made a run ready in one of the claim's lanes since the batch began.
  * The batch's reads may have missed that run. */
 static bool made_elsewhere(const struct batch *b, const struct call *claim) {
-  const struct waiters *w = &b->engine->waiters;
+  const struct waiters *w = &executor_of(b->engine)->waiters;
   const struct acquire_args *args = claim->requests[0].args;
   uint64_t before = b->effects.ready_before;
   if (w->ready_count - before > READY_LANES) return true;
@@ -210,8 +210,8 @@ bool effects_missed_by(const struct batch *b, const struct call *claim) {
  * before this commit, may be about to wait. */
 void effects_on_claims(struct batch *b) {
   struct engine *e = b->engine;
-  struct waiters *w = &e->waiters;
-  for (const struct ready_work *r = b->effects.ready; r && e->slots.count > 1; r = r->next) {
+  struct waiters *w = &executor_of(e)->waiters;
+  for (const struct ready_work *r = b->effects.ready; r && executor_of(e)->slots.count > 1; r = r->next) {
     struct call *c = claims_choose_for(e, r->execution);
     if (c) claim_retry(e, c);
     w->ready_lanes[w->ready_count % READY_LANES] = lane_hash(r->execution->lane_id);

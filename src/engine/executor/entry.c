@@ -1,6 +1,5 @@
 /*
  * Receives blocking and asynchronous calls, and runs each as a wait, a direct call or a queued write.
- * The front engine of a sharded store passes its calls to the router instead.
  */
 #include "engine/executor/audit.h"
 #include "engine/executor/event_loop.h"
@@ -10,17 +9,10 @@
 
 /* ---- blocking calls ---- */
 
-enum ff_rc engine_check_writable(const struct engine *e, struct ff_error *error) {
-  if (e->router) e = engine_member(e, e->config.shard_count);
-  if (e->slots.count) return FF_OK;
-  return error_set(error, FF_CODE_store_read_only,
-                   "the store is read-only because it was opened with mode=ro");
-}
-
 static enum ff_rc run_direct(struct engine *e, enum op_id op, const void *args, void *result,
                              struct ff_error *error) {
   TRY(gate_enter(e, error));
-  const struct composite *row = &e->composites[op];
+  const struct composite *row = &executor_of(e)->composites[op];
   enum ff_rc rc;
   while (row->ahead && row->ahead(e, args)) {
   }
@@ -57,13 +49,11 @@ static enum ff_rc run_queued(struct engine *e, enum op_id op, const void *args, 
 }
 
 static bool runs_direct(const struct engine *e, enum op_id op) {
-  return op_infos[op].how == OP_HOW_READER || e->composites[op].direct;
+  return op_infos[op].how == OP_HOW_READER || executor_of(e)->composites[op].direct;
 }
 
-enum ff_rc engine_call(struct engine *e, enum op_id op, const void *args, void *result,
+enum ff_rc executor_call(struct engine *e, enum op_id op, const void *args, void *result,
                        struct ff_error *error) {
-  memset(result, 0, op_infos[op].result_size);
-  if (e->router) return shards_call(e->router, op, args, result, error);
   TRY(gate_enter_stream(e, op, error));
   struct ff_memory *memory = NULL;
   void *moved = time_args(e, op, args, &memory);
@@ -98,7 +88,7 @@ void call_free_async(struct call *c) {
 static bool assign_deferred(struct engine *e, struct call *c) {
   bool may_take_long = e->is_remote || (op_erases(c->op) && !e->options.manual);
   if (may_take_long && call_pools_offer(e, c)) return false;
-  list_push(&e->service.deferred, c);
+  list_push(&executor_of(e)->service.deferred, c);
   return true;
 }
 
@@ -107,14 +97,14 @@ void call_defer_locked(struct engine *e, struct call *c) {
 }
 
 void call_defer(struct engine *e, struct call *c) {
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   bool for_service = assign_deferred(e, c);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   if (for_service) service_wake(e);
 }
 
 static void run_deferred(struct engine *e, struct call *c) {
-  const struct composite *row = &e->composites[c->op];
+  const struct composite *row = &executor_of(e)->composites[c->op];
   if (row->hand_off && row->hand_off(e, c)) return;
   if (op_watches(c->op)) {
     wait_begin_look(e, c);
@@ -129,9 +119,9 @@ static void run_deferred(struct engine *e, struct call *c) {
   if (c->work) c->work(c->user);
   else if (row->direct) c->rc = audit_run_direct(e, c->op, c->args, c->out, &c->error);
   else c->rc = read_call(e, c->op, c->args, c->out, &c->error);
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   call_answered(e, c);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
 }
 
 void call_run_deferred(struct engine *e, struct call *c) {
@@ -173,9 +163,9 @@ static enum ff_rc submit_async(struct engine *e, struct call *c, struct ff_error
   TRY(call_prepare(e, c, error));
   if (c->request_count) return executor_submit(e, c, error);
   TRY(gate_enter(e, error));
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   call_answered(e, c);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   return FF_OK;
 }
 
@@ -195,9 +185,8 @@ enum ff_rc call_start_async(struct engine *e, struct call *c, struct ff_error *e
   return rc;
 }
 
-enum ff_rc engine_call_async(struct engine *e, enum op_id op, const void *args,
+enum ff_rc executor_call_async(struct engine *e, enum op_id op, const void *args,
                              engine_done_fn *done, void *user, struct ff_error *error) {
-  if (e->router) return shards_call_async(e->router, op, args, done, user, error);
   struct call *call = call_new_async(e, op, args, done, user);
   call->is_from_loop = event_loop_is_attached(e);
   return call_start_async(e, call, error);

@@ -16,24 +16,24 @@ static _Thread_local struct {
 
 bool writer_role_take(struct engine *e) {
   int64_t vacant = 0, now = store_boot_ms(e->store);
-  return atomic_compare_exchange_strong(&e->service.writing_since, &vacant, now ? now : 1);
+  return atomic_compare_exchange_strong(&executor_of(e)->service.writing_since, &vacant, now ? now : 1);
 }
 
 void writer_role_report_stall(struct engine *e) {
-  int64_t since = e->service.writing_since;
+  int64_t since = executor_of(e)->service.writing_since;
   if (since) store_time_held_up(&e->store->time, since, store_boot_ms(e->store));
 }
 
 void writer_role_release(struct engine *e) {
   writer_role_report_stall(e);
-  e->service.loop_is_writer = false;
-  e->service.writing_since = 0;
+  executor_of(e)->service.loop_is_writer = false;
+  executor_of(e)->service.writing_since = 0;
 }
 
 /* ---- results ---- */
 
 bool engine_supports_loops(const struct engine *e) {
-  return e->is_remote && !e->router && !e->clock;
+  return e->is_remote && !e->clock;
 }
 
 void engine_attach_loop(struct engine *e, bool commits) {
@@ -47,7 +47,7 @@ void event_loop_deliver(struct engine *e, struct call *call) {
   gate_leave_stream(e, call->op);
   call_run_callback(e, call);
   /* The service thread checks both whenever it runs a callback. */
-  if (e->service.hinted) service_wake(e);
+  if (executor_of(e)->service.hinted) service_wake(e);
   if (!e->store->time.given && engine_now(e) >= e->time.hear_at) duties_wake(e);
   gate_leave(e);
 }
@@ -55,8 +55,8 @@ void event_loop_deliver(struct engine *e, struct call *call) {
 /* ---- writes ---- */
 
 static bool has_lone_write(const struct engine *e) {
-  uint32_t requests = e->queue.requests;
-  return e->queue.active_calls == 1 && requests > 0 && requests < MANY_REQUESTS;
+  uint32_t requests = executor_of(e)->queue.requests;
+  return executor_of(e)->queue.active_calls == 1 && requests > 0 && requests < MANY_REQUESTS;
 }
 
 bool event_loop_defers_write(struct engine *e) {
@@ -69,7 +69,7 @@ bool event_loop_defers_write(struct engine *e) {
 
 /* Other threads skip their wake-ups only before the role is released, so this check sees their calls. */
 static void leave_writes_to_writer(struct engine *e) {
-  if (e->queue.requests) writes_wake(e);
+  if (executor_of(e)->queue.requests) writes_wake(e);
   loop.has_deferred_write = false;
   gate_leave(e);
 }
@@ -78,7 +78,7 @@ bool engine_loop_begin_commit(void) {
   struct engine *e = loop.engine;
   if (!loop.has_deferred_write) return false;
   bool leads = has_lone_write(e) && writer_role_take(e);
-  if (leads) e->service.loop_is_writer = true;
+  if (leads) executor_of(e)->service.loop_is_writer = true;
   else leave_writes_to_writer(e);
   return leads;
 }

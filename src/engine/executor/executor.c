@@ -80,7 +80,7 @@ bool executor_lead(struct engine *e) {
 }
 
 void executor_drain(struct engine *e) {
-  if (!e->queue.requests) return;
+  if (!executor_of(e)->queue.requests) return;
   struct batch *b = slot_take(e);
   if (b) (void)lead(b, NULL);
 }
@@ -93,10 +93,10 @@ static enum ff_rc enqueue(struct engine *e, struct call *call, struct ff_error *
   if (call->internal) e->gate.calls++; /* even while the engine closes */
   else TRY(gate_enter(e, error));
   /* Calls that wait for the same batch to start usually finish together, as do calls with adjacent sequence numbers. */
-  call->park.group = &e->queue.groups[e->counts.batches % WAKE_GROUPS];
+  call->park.group = &executor_of(e)->queue.groups[e->counts.batches % WAKE_GROUPS];
   call->park.bits = 1u << call->requests[0].sequence / 2 % 32;
   count_begin(call);
-  if (queue_offer(&e->queue, call, limit, &waiting)) return FF_OK;
+  if (queue_offer(&executor_of(e)->queue, call, limit, &waiting)) return FF_OK;
   gate_leave(e);
   (void)error_set(error, FF_CODE_resource_exhausted,
                   "too many pending operations (%u); retry with backoff", waiting);
@@ -107,7 +107,7 @@ static enum ff_rc enqueue(struct engine *e, struct call *call, struct ff_error *
 
 enum ff_rc executor_submit(struct engine *e, struct call *call, struct ff_error *error) {
   enum ff_rc rc = enqueue(e, call, error);
-  if (rc == FF_OK && !e->options.manual && e->slots.free && !event_loop_defers_write(e))
+  if (rc == FF_OK && !e->options.manual && executor_of(e)->slots.free && !event_loop_defers_write(e))
     writes_wake(e);
   return rc;
 }
@@ -116,13 +116,13 @@ enum ff_rc executor_submit(struct engine *e, struct call *call, struct ff_error 
 static bool sleep_once(struct engine *e, struct call *call) {
   int64_t left = -1;
   if (call->state == CALL_WAITING) {
-    pthread_mutex_lock(&e->lock);
+    engine_lock(e);
     bool waits = call->state == CALL_WAITING;
     if (waits) left = call->deadline - engine_now(e);
     bool timed_out = waits && left <= 0;
-    if (timed_out) list_remove(&e->waiters.claims, call);
+    if (timed_out) list_remove(&executor_of(e)->waiters.claims, call);
     if (timed_out && e->clock) test_clock_claim_ended(e, call);
-    pthread_mutex_unlock(&e->lock);
+    engine_unlock(e);
     if (timed_out) return true;
   }
   uint32_t said = park_wait(&call->park, left < 0 ? -1 : left * 1000);
@@ -146,7 +146,7 @@ enum ff_rc executor_run_internal(struct engine *e, struct call *call, struct ff_
   call->blocking = true;
   call->internal = true;
   if (!e->options.manual) return executor_run(e, call, error);
-  struct batch *b = &e->slots.batches[0];
+  struct batch *b = &executor_of(e)->slots.batches[0];
   enum ff_rc rc = executor_submit(e, call, error);
   if (rc != FF_OK) return rc;
   while (call->state != CALL_DONE && batch_begin(b)) {

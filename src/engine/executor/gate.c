@@ -10,17 +10,6 @@
 
 /* ---- calls ---- */
 
-/* Counted before it looks, and closing is said before it is counted: one of the two sees the
- * other. */
-enum ff_rc gate_enter(struct engine *e, struct ff_error *error) {
-  e->gate.calls++;
-  if (!e->gate.closing) return FF_OK;
-  e->gate.calls--;
-  return error_set(error, FF_CODE_unavailable, "the engine is closing");
-}
-
-void gate_leave(struct engine *e) { e->gate.calls--; }
-
 /* An empty engine takes any call: a larger one than the limit would be refused for ever. */
 enum ff_rc gate_enter_async(struct engine *e, const struct call *c, struct ff_error *error) {
   const struct ff_open_options *o = &e->options.open;

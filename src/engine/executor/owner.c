@@ -5,7 +5,7 @@
 #include "engine/impl.h"
 
 struct engine *engine_member(const struct engine *e, uint32_t index) {
-  return e->owner ? e->owner->member(e->shard, index) : (struct engine *)(uintptr_t)e;
+  return executor_of(e)->owner ? executor_of(e)->owner->member(executor_of(e)->shard, index) : (struct engine *)(uintptr_t)e;
 }
 
 struct engine *view_member(const struct engine *e, uint32_t index) {
@@ -15,12 +15,12 @@ struct engine *view_member(const struct engine *e, uint32_t index) {
 
 bool view_is_partial(const struct engine *e) {
   const struct engine *home = e->viewed_home;
-  return home && home->owner->is_partial(home->shard);
+  return home && executor_of(home)->owner->is_partial(executor_of(home)->shard);
 }
 
 enum ff_rc view_read_available(struct engine *e, enum op_id op, const void *args, void *result,
                                struct arena *arena, struct ff_error *error) {
   const struct engine *home = e->viewed_home;
-  return home ? home->owner->read_available(home->shard, op, args, result, arena, error)
+  return home ? executor_of(home)->owner->read_available(executor_of(home)->shard, op, args, result, arena, error)
               : read_step(e, op, args, result, arena, error);
 }

@@ -41,7 +41,7 @@ static const bool is_point_read[OP_COUNT] = {
 };
 
 static enum call_class class_of(const struct engine *e, enum op_id op) {
-  if (e->composites[op].direct) return CALLS_COMPOSITES;
+  if (executor_of(e)->composites[op].direct) return CALLS_COMPOSITES;
   if (op == OP_why) return CALLS_WHY;
   return is_point_read[op] || wait_is_read(op) ? CALLS_POINT_READS : CALLS_QUERIES;
 }
@@ -55,7 +55,7 @@ static void finish_read(struct engine *e, const struct read *read) {
     wait_end_look(e, c);
     return;
   }
-  const struct composite *row = &e->composites[c->op];
+  const struct composite *row = &executor_of(e)->composites[c->op];
   if (c->rc == FF_OK && row->has_missed && row->has_missed(e, c->op, c->args, read->result)) {
     c->alone = true;
     call_defer(e, c);
@@ -67,9 +67,9 @@ static void finish_read(struct engine *e, const struct read *read) {
     event_loop_deliver(e, c);
     return;
   }
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   call_answered(e, c);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
 }
 
 static void run_reads(struct engine *e, struct call *const *calls, uint32_t count) {
@@ -89,15 +89,15 @@ static void run_reads(struct engine *e, struct call *const *calls, uint32_t coun
 }
 
 static uint32_t take_calls(struct engine *e, struct pool_thread *t, struct call **calls) {
-  struct call_list *queued = &e->pools[t->call_class].calls;
+  struct call_list *queued = &executor_of(e)->pools[t->call_class].calls;
   uint32_t limit = limits[t->call_class].batch, count = 0;
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   for (; count < limit && queued->first; count++) {
     calls[count] = queued->first;
     list_remove(queued, calls[count]);
   }
   t->is_idle = count == 0;
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   return count;
 }
 
@@ -105,7 +105,7 @@ static uint32_t take_calls(struct engine *e, struct pool_thread *t, struct call 
  * store again. */
 static int64_t pool_round(struct engine *e, struct background_thread *thread) {
   struct pool_thread *t = (struct pool_thread *)thread;
-  int64_t left = e->pools[t->call_class].calls.count;
+  int64_t left = executor_of(e)->pools[t->call_class].calls.count;
   do {
     struct call *calls[READ_BATCH_MAX];
     uint32_t count = take_calls(e, t, calls);
@@ -129,7 +129,7 @@ static bool wake_idle_thread(struct call_pool *pool) {
 
 bool call_pools_offer(struct engine *e, struct call *call) {
   enum call_class call_class = call->alone ? CALLS_COMPOSITES : class_of(e, call->op);
-  struct call_pool *pool = &e->pools[call_class];
+  struct call_pool *pool = &executor_of(e)->pools[call_class];
   if (!wake_idle_thread(pool) && pool->thread_count < limits[call_class].threads) {
     struct pool_thread *t = &pool->threads[pool->thread_count];
     t->call_class = call_class;
@@ -140,6 +140,6 @@ bool call_pools_offer(struct engine *e, struct call *call) {
 }
 
 void call_pools_stop(struct engine *e) {
-  for (struct call_pool *pool = e->pools; pool < e->pools + CALL_CLASSES; pool++)
+  for (struct call_pool *pool = executor_of(e)->pools; pool < executor_of(e)->pools + CALL_CLASSES; pool++)
     for (uint32_t i = 0; i < pool->thread_count; i++) background_stop(&pool->threads[i].base);
 }

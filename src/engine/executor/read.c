@@ -9,7 +9,7 @@
 #define GROW_AGAIN_MS 5000
 
 static bool may_open(const struct engine *e) {
-  const struct readers *r = &e->readers;
+  const struct readers *r = &executor_of(e)->readers;
   if (r->count == ARRAY_LEN(r->sessions) || r->count == store_sqlite_pool_size(e->store))
     return false;
   return !r->count || e->store->time.unreachable || engine_now(e) >= r->grow_at;
@@ -18,7 +18,7 @@ static bool may_open(const struct engine *e) {
 /* Releases the lock while it connects. */
 static enum ff_rc open_reader(struct engine *e, struct store_session **out,
                               struct ff_error *error) {
-  struct readers *r = &e->readers;
+  struct readers *r = &executor_of(e)->readers;
   r->count++;
   pthread_mutex_unlock(&r->lock);
   enum ff_rc rc = e->store->vtable->session_open(e->store, STORE_READER, out, error);
@@ -35,7 +35,7 @@ static enum ff_rc open_reader(struct engine *e, struct store_session **out,
 
 /* A server at its connection limit still serves the open sessions, so the caller waits for one. */
 enum ff_rc reader_take(struct engine *e, struct store_session **out, struct ff_error *error) {
-  struct readers *r = &e->readers;
+  struct readers *r = &executor_of(e)->readers;
   enum ff_rc rc = FF_OK;
   pthread_mutex_lock(&r->lock);
   while (!r->idle && !may_open(e)) pthread_cond_wait(&r->free, &r->lock);
@@ -53,20 +53,20 @@ enum ff_rc reader_take(struct engine *e, struct store_session **out, struct ff_e
 
 void reader_give(struct engine *e, struct store_session *session) {
   struct idle_reader idle = {session, e->is_remote ? engine_now(e) : 0};
-  pthread_mutex_lock(&e->readers.lock);
-  e->readers.sessions[e->readers.idle++] = idle;
-  pthread_cond_signal(&e->readers.free);
-  pthread_mutex_unlock(&e->readers.lock);
+  pthread_mutex_lock(&executor_of(e)->readers.lock);
+  executor_of(e)->readers.sessions[executor_of(e)->readers.idle++] = idle;
+  pthread_cond_signal(&executor_of(e)->readers.free);
+  pthread_mutex_unlock(&executor_of(e)->readers.lock);
 }
 
 int64_t readers_trim_left_ms(const struct engine *e, int64_t now) {
-  int64_t at = e->readers.trim_at;
+  int64_t at = executor_of(e)->readers.trim_at;
   (void)now;
   return at ? at - engine_now(e) : INT64_MAX;
 }
 
 bool readers_trim(struct engine *e, int64_t now) {
-  struct readers *r = &e->readers;
+  struct readers *r = &executor_of(e)->readers;
   struct store_session *unused = NULL;
   (void)now;
   pthread_mutex_lock(&r->lock);
@@ -186,7 +186,7 @@ enum ff_rc read_call(struct engine *e, enum op_id op, const void *args, void *re
   arena_init(&arena);
   void *view = arena_zalloc(&arena, info->result_size);
   enum ff_rc rc = read_step(e, op, args, view, &arena, error);
-  const struct composite *row = &e->composites[op];
+  const struct composite *row = &executor_of(e)->composites[op];
   if (rc == FF_OK && row->has_missed && row->has_missed(e, op, args, view)) {
     row->catch_up(e);
     rc = read_step(e, op, args, view, &arena, error);

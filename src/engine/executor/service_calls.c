@@ -4,10 +4,10 @@
 #include "engine/impl.h"
 
 static struct call *take_first(struct engine *e, struct call_list *list) {
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   struct call *c = list->first;
   if (c) list_remove(list, c);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   return c;
 }
 
@@ -27,10 +27,10 @@ static void run_callback(struct engine *e, struct call *c) {
 /* A call that is deferred again runs in the next round, after the callbacks and the duties. */
 bool service_answer(struct engine *e) {
   bool any = false;
-  uint32_t turns = e->service.deferred.count;
-  for (struct call *c; turns && (c = take_first(e, &e->service.deferred)); turns--, any = true)
+  uint32_t turns = executor_of(e)->service.deferred.count;
+  for (struct call *c; turns && (c = take_first(e, &executor_of(e)->service.deferred)); turns--, any = true)
     call_run_deferred(e, c);
-  for (struct call *c; (c = take_first(e, &e->service.answered)); any = true) run_callback(e, c);
+  for (struct call *c; (c = take_first(e, &executor_of(e)->service.answered)); any = true) run_callback(e, c);
   return any;
 }
 
@@ -51,14 +51,14 @@ void duties_give_way(struct engine *e) {
 }
 
 int64_t service_poll_ms(const struct engine *e) {
-  return e->slots.count ? POLL_MS : POLL_READING_MS;
+  return e->is_writable ? POLL_MS : POLL_READING_MS;
 }
 
 void service_look_by(struct engine *e, const struct call *waiting) {
   /* A hint from before the wait may concern this call. */
-  int64_t by = engine_now(e) + (atomic_load(&e->service.hinted) ? 0 : service_poll_ms(e));
+  int64_t by = engine_now(e) + (atomic_load(&executor_of(e)->service.hinted) ? 0 : service_poll_ms(e));
   if (!waiting->blocking && waiting->deadline < by) by = waiting->deadline;
-  if (!e->service.started || e->service.until <= by) return;
-  e->service.until = by;
+  if (!executor_of(e)->service.started || executor_of(e)->service.until <= by) return;
+  executor_of(e)->service.until = by;
   service_wake(e);
 }

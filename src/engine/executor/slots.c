@@ -30,7 +30,7 @@ _Static_assert(SLOTS_MAX < 32, "slots and leaders are bits of a uint32_t");
 /* ---- slots ---- */
 
 struct batch *slot_take(struct engine *e) {
-  struct slots *s = &e->slots;
+  struct slots *s = &executor_of(e)->slots;
   uint32_t free = atomic_load(&s->free);
   while (free) {
     uint32_t bit = free & -free;
@@ -42,11 +42,11 @@ struct batch *slot_take(struct engine *e) {
 
 bool slots_all_free(const struct slots *s) { return s->free == (1u << s->count) - 1; }
 
-static uint32_t slot_bit(const struct batch *b) { return 1u << (b - b->engine->slots.batches); }
+static uint32_t slot_bit(const struct batch *b) { return 1u << (b - executor_of(b->engine)->slots.batches); }
 
 void slot_note_commit(struct batch *b, bool exclusive) {
   enum { STALLED_AFTER_US = 50000 };
-  struct slots *s = &b->engine->slots;
+  struct slots *s = &executor_of(b->engine)->slots;
   if (exclusive) s->exclusive_until_us = clock_monotonic_us() + STALLED_AFTER_US;
   s->exclusive = exclusive ? slot_bit(b) : 0;
 }
@@ -54,7 +54,7 @@ void slot_note_commit(struct batch *b, bool exclusive) {
 /* If batches can't overlap, two of them cost more than one with all their calls. */
 bool slot_defers(struct batch *b) {
   enum { PAUSE_US = 1000 };
-  struct slots *s = &b->engine->slots;
+  struct slots *s = &executor_of(b->engine)->slots;
   uint32_t busy = s->exclusive & ~s->free & ~slot_bit(b);
   if (!busy || clock_monotonic_us() >= s->exclusive_until_us) return false;
   (void)park_wait(&(struct park){0}, PAUSE_US);
@@ -63,7 +63,7 @@ bool slot_defers(struct batch *b) {
 
 /* The caller's own call joins the batch that it will lead. */
 static bool give_to_caller(struct batch *b) {
-  struct call *next = queue_take_sleeper(&b->engine->queue, &b->calls);
+  struct call *next = queue_take_sleeper(&executor_of(b->engine)->queue, &b->calls);
   if (!next) return false;
   next->batch = b;
   park_wake(&next->park, WAKE_LEAD);
@@ -72,20 +72,20 @@ static bool give_to_caller(struct batch *b) {
 
 void slot_give(struct batch *b) {
   struct engine *e = b->engine;
-  struct slots *s = &e->slots;
+  struct slots *s = &executor_of(e)->slots;
   DEBUG_INVARIANT(!(s->free & slot_bit(b)));
   do {
     bool by_threads = leaders_lead(e);
     if (!by_threads && give_to_caller(b)) return;
     atomic_fetch_or(&s->free, slot_bit(b));
     if (by_threads) {
-      if (e->queue.requests) leaders_wake(e);
+      if (executor_of(e)->queue.requests) leaders_wake(e);
       return;
     }
-    b = atomic_load(&e->queue.arrivals) ? slot_take(e) : NULL;
+    b = atomic_load(&executor_of(e)->queue.arrivals) ? slot_take(e) : NULL;
   } while (b);
   /* Asynchronous calls have no sleeping caller that could lead. */
-  if (e->queue.calls.count) writes_wake(e);
+  if (executor_of(e)->queue.calls.count) writes_wake(e);
 }
 
 /* ---- leader threads ---- */
@@ -93,21 +93,21 @@ void slot_give(struct batch *b) {
 static void *leader_main(void *user) {
   struct leader *me = user;
   struct engine *e = me->engine;
-  struct slots *s = &e->slots;
+  struct slots *s = &executor_of(e)->slots;
   uint32_t bit = 1u << (me - s->leaders);
   while (!s->stopping) {
-    while (e->queue.requests && executor_lead(e)) {
+    while (executor_of(e)->queue.requests && executor_lead(e)) {
     }
     atomic_fetch_or(&s->idle_leaders, bit);
     /* A call that arrived just before the bit was set found no idle leader to wake. */
-    if (e->queue.requests && s->free && atomic_fetch_and(&s->idle_leaders, ~bit) & bit) continue;
+    if (executor_of(e)->queue.requests && s->free && atomic_fetch_and(&s->idle_leaders, ~bit) & bit) continue;
     (void)park_wait(&me->park, -1);
   }
   return NULL;
 }
 
 void leaders_wake(struct engine *e) {
-  struct slots *s = &e->slots;
+  struct slots *s = &executor_of(e)->slots;
   if (!s->free) return; /* the next thread to release a slot checks the queue */
   uint32_t idle = atomic_load(&s->idle_leaders);
   while (idle) {
@@ -119,7 +119,7 @@ void leaders_wake(struct engine *e) {
 }
 
 static void start(struct engine *e) {
-  struct slots *s = &e->slots;
+  struct slots *s = &executor_of(e)->slots;
   while (s->leader_count < s->count) {
     struct leader *next = &s->leaders[s->leader_count];
     next->engine = e;
@@ -131,23 +131,23 @@ static void start(struct engine *e) {
 static bool complete(const struct slots *s) { return s->leader_count == s->count; }
 
 bool leaders_lead(struct engine *e) {
-  struct slots *s = &e->slots;
-  if (e->queue.active_calls < MANY_CALLS || !e->service.started) return false;
+  struct slots *s = &executor_of(e)->slots;
+  if (executor_of(e)->queue.active_calls < MANY_CALLS || !executor_of(e)->service.started) return false;
   if (complete(s)) return true;
   if (!atomic_exchange(&s->leaders_wanted, true)) writes_wake(e);
   return false;
 }
 
 void leaders_serve(struct engine *e) {
-  struct slots *s = &e->slots;
-  bool several = s->count > 1 && e->queue.requests >= MANY_REQUESTS;
+  struct slots *s = &executor_of(e)->slots;
+  bool several = s->count > 1 && executor_of(e)->queue.requests >= MANY_REQUESTS;
   if (several || s->leaders_wanted) start(e);
   if (several && complete(s)) leaders_wake(e);
   else executor_drain(e);
 }
 
 void leaders_stop(struct engine *e) {
-  struct slots *s = &e->slots;
+  struct slots *s = &executor_of(e)->slots;
   s->stopping = true;
   for (uint32_t i = 0; i < s->leader_count; i++) {
     park_wake(&s->leaders[i].park, WAKE_LEAD);

@@ -171,7 +171,7 @@ void test_clock_abandoned(struct engine *e, const void *user) {
   pthread_mutex_lock(&c->lock);
   uint32_t i = c->next_abandoned++ % CLOCK_ABANDONED;
   c->abandoned[i].user = user;
-  c->abandoned[i].sequence = (uint32_t)__atomic_load_n(&e->seed_count, __ATOMIC_RELAXED);
+  c->abandoned[i].sequence = (uint32_t)__atomic_load_n(&executor_of(e)->seed_count, __ATOMIC_RELAXED);
   pthread_mutex_unlock(&c->lock);
 }
 

@@ -225,16 +225,16 @@ enum ff_rc wait_look(struct engine *e, struct call *call, bool *over, struct ff_
 
 /* The call joins the waiters first, so that it cannot miss a commit during its read. */
 void wait_begin_look(struct engine *e, struct call *c) {
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   c->is_looking = true;
   c->was_woken = false;
   c->is_last_look = e->gate.closing;
   watch_add(e, c);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
 }
 
 void wait_end_look(struct engine *e, struct call *c) {
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   c->is_looking = false;
   bool timed_out = !c->look_again && c->deadline <= engine_now(e), delivers = false;
   if (c->rc != FF_OK || c->found || c->is_last_look || timed_out) {
@@ -246,7 +246,7 @@ void wait_end_look(struct engine *e, struct call *c) {
   } else {
     watch_sleep(e, c);
   }
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   if (delivers) event_loop_deliver(e, c);
 }
 
@@ -255,10 +255,10 @@ void wait_end_look(struct engine *e, struct call *c) {
 /* Leaves the list. A batch that has taken the call out meanwhile still holds it: its wake-up must
  * be awaited. */
 static void stop_watching(struct engine *e, struct call *call) {
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   bool waits = call->state == CALL_WAITING;
   if (waits) watch_remove(e, call);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   while (!waits && park_wait(&call->park, -1) != WAKE_DONE) {
   }
 }
@@ -268,10 +268,10 @@ enum ff_rc wait_blocking(struct engine *e, struct call *call, struct ff_error *e
   bool over = false;
   TRY(wait_arguments(e, call, error));
   for (;;) {
-    pthread_mutex_lock(&e->lock);
+    engine_lock(e);
     bool closing = e->gate.closing;
     watch_add(e, call);
-    pthread_mutex_unlock(&e->lock);
+    engine_unlock(e);
     enum ff_rc rc = wait_look(e, call, &over, error);
     int64_t left = call->deadline - engine_now(e);
     bool again = rc == FF_OK && !over && call->look_again;
@@ -279,9 +279,9 @@ enum ff_rc wait_blocking(struct engine *e, struct call *call, struct ff_error *e
     if (again) continue;
     if (rc != FF_OK || over || left <= 0 || closing) return rc;
     if (watches_blind(e)) {
-      pthread_mutex_lock(&e->lock);
+      engine_lock(e);
       watch_sleep(e, call);
-      pthread_mutex_unlock(&e->lock);
+      engine_unlock(e);
     }
     if (park_wait(&call->park, left * 1000) != WAKE_DONE) stop_watching(e, call);
   }

@@ -59,8 +59,8 @@ void claims_add(struct engine *e, struct call *call) {
   call->state = CALL_WAITING;
   call->alone = false;
   /* A claim that only polled for others returns to its position. */
-  if (!call->polled) call->look_id = ++e->waiters.look_count;
-  insert_claim(&e->waiters.claims, call);
+  if (!call->polled) call->look_id = ++executor_of(e)->waiters.look_count;
+  insert_claim(&executor_of(e)->waiters.claims, call);
   call->polled = false;
   service_look_by(e, call);
 }
@@ -113,7 +113,7 @@ bool claim_suits(const struct call *call, const struct execution *x) {
  * because of strict mode, so would the others. */
 static bool would_all_skip_alike(const struct engine *e, const struct execution *x) {
   if (!x->task_lane.len) return false;
-  for (const struct call *c = e->waiters.claims.first; c; c = c->next) {
+  for (const struct call *c = executor_of(e)->waiters.claims.first; c; c = c->next) {
     if (!claim_suits(c, x)) continue;
     if (!text_present(c->only_tasks)) return false;
     if (waits_in(c, x->task_lane) || names_task(c->requests[0].args, x)) return false;
@@ -124,7 +124,7 @@ static bool would_all_skip_alike(const struct engine *e, const struct execution 
 struct call *claims_choose_for(struct engine *e, const struct execution *x) {
   bool is_node_of_default = x->kind_offer && !text_present(x->execution_kind);
   struct call *chosen = NULL;
-  for (struct call *c = e->waiters.claims.first; c; c = c->next) {
+  for (struct call *c = executor_of(e)->waiters.claims.first; c; c = c->next) {
     if (!claim_suits(c, x)) continue;
     const struct acquire_args *args = c->requests[0].args;
     /* A worker of `default` skips the strict tasks of other queues. */
@@ -154,8 +154,8 @@ static struct ff_strs copy_names(struct ff_strs names, struct arena *arena) {
 const struct acquire_args *claims_peek(struct engine *e, const struct execution *x,
                                        struct arena *arena, struct claim_names *names) {
   struct acquire_args *copy = NULL;
-  pthread_mutex_lock(&e->lock);
-  const struct call *c = e->waiters.claims.first;
+  engine_lock(e);
+  const struct call *c = executor_of(e)->waiters.claims.first;
   while (c && !claim_suits(c, x)) c = c->next;
   if (c) {
     *names = claim_names_copy(c->requests[0].prep, arena);
@@ -168,35 +168,35 @@ const struct acquire_args *claims_peek(struct engine *e, const struct execution 
     copy->worker_instance_id = arena_text(arena, copy->worker_instance_id);
     copy->request_id = arena_text(arena, copy->request_id);
   }
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   return copy;
 }
 
 struct call *claims_take_for(struct engine *e, const struct execution *x) {
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   struct call *c = claims_choose_for(e, x);
   if (c) {
-    list_remove(&e->waiters.claims, c);
+    list_remove(&executor_of(e)->waiters.claims, c);
     c->state = CALL_RUNNING;
     c->began_us = clock_monotonic_us();
   }
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   return c;
 }
 
 void claim_retry(struct engine *e, struct call *c) {
   DEBUG_INVARIANT(c->state == CALL_WAITING);
-  list_remove(&e->waiters.claims, c);
+  list_remove(&executor_of(e)->waiters.claims, c);
   c->began_us = clock_monotonic_us();
-  queue_push(&e->queue, c);
+  queue_push(&executor_of(e)->queue, c);
 }
 
 void claims_retry_all(struct engine *e) {
-  while (e->waiters.claims.first) claim_retry(e, e->waiters.claims.first);
+  while (executor_of(e)->waiters.claims.first) claim_retry(e, executor_of(e)->waiters.claims.first);
 }
 
 void claims_retry_for_declined(struct engine *e, const struct declined_work *work) {
-  for (struct call *c = e->waiters.claims.first, *next; c; c = next) {
+  for (struct call *c = executor_of(e)->waiters.claims.first, *next; c; c = next) {
     next = c->next;
     if (work->digest && work->digest == c->declined_digest) continue;
     const struct ready_work *run = work->runs;
@@ -213,15 +213,15 @@ static const struct acquire_args *claim_args(const struct call *call) {
 
 void claims_end_of_worker(struct engine *e, struct ff_str worker_instance_id) {
   const struct caller *caller = caller_current();
-  pthread_mutex_lock(&e->lock);
-  for (struct call *c = e->waiters.claims.first, *next; c; c = next) {
+  engine_lock(e);
+  for (struct call *c = executor_of(e)->waiters.claims.first, *next; c; c = next) {
     next = c->next;
     if (c->blocking || !text_equal(claim_args(c)->worker_instance_id, worker_instance_id)) continue;
     if (caller_is_limited(caller) && !callers_have_same_limits(caller, c->caller)) continue;
-    list_remove(&e->waiters.claims, c);
+    list_remove(&executor_of(e)->waiters.claims, c);
     call_answered(e, c);
   }
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
 }
 
 static bool same_texts(struct ff_strs p, struct ff_strs q) {
@@ -251,7 +251,7 @@ static void poll_with(struct engine *e, struct call *call) {
 void claims_poll(struct engine *e) {
   const struct call *kinds[POLL_KINDS];
   uint32_t count = 0;
-  for (struct call *c = e->waiters.claims.first, *next; c; c = next) {
+  for (struct call *c = executor_of(e)->waiters.claims.first, *next; c; c = next) {
     next = c->next;
     uint32_t k = 0;
     while (k < count && !claims_are_alike(kinds[k], c)) k++;
@@ -264,7 +264,7 @@ void claims_poll(struct engine *e) {
 /* Wakes two claims, so that n successful claims take log n batches. */
 void claims_poll_next(struct engine *e, const struct call *found) {
   uint32_t more = 2;
-  for (struct call *c = e->waiters.claims.first, *next; c && more; c = next) {
+  for (struct call *c = executor_of(e)->waiters.claims.first, *next; c && more; c = next) {
     next = c->next;
     if (!claims_are_alike(found, c)) continue;
     poll_with(e, c);
@@ -274,14 +274,14 @@ void claims_poll_next(struct engine *e, const struct call *found) {
 
 /* ---- watches ---- */
 
-bool watches_blind(const struct engine *e) { return !e->slots.count || e->store->traits.shared; }
+bool watches_blind(const struct engine *e) { return !executor_of(e)->slots.count || e->store->traits.shared; }
 
 static size_t bucket_of(struct exec_id id) {
   return hash_fnv1a64(&id.uuid, sizeof id.uuid) % WATCH_BUCKETS;
 }
 
 struct call_list *watch_bucket(struct engine *e, struct exec_id id) {
-  return &e->waiters.watches[bucket_of(id)];
+  return &executor_of(e)->waiters.watches[bucket_of(id)];
 }
 
 bool watched_id_of(enum record_kind kind, const void *key, struct exec_id *id) {
@@ -299,7 +299,7 @@ bool watched_id_of(enum record_kind kind, const void *key, struct exec_id *id) {
 }
 
 static struct call **user_bucket(struct engine *e, const void *user) {
-  return &e->waiters.by_user[hash_mix64((uintptr_t)user) % WATCH_BUCKETS];
+  return &executor_of(e)->waiters.by_user[hash_mix64((uintptr_t)user) % WATCH_BUCKETS];
 }
 
 void watch_add(struct engine *e, struct call *call) {
@@ -307,9 +307,9 @@ void watch_add(struct engine *e, struct call *call) {
   call->is_outdated = false;
   call->looked_run = call->finished_run;
   call->look_id = 0;
-  call->hints_before = e->service.hint_count;
+  call->hints_before = executor_of(e)->service.hint_count;
   list_push(watch_bucket(e, call->watched), call);
-  e->waiters.watch_count++;
+  executor_of(e)->waiters.watch_count++;
   if (call->blocking) return;
   call->link_by_user = user_bucket(e, call->user);
   call->next_by_user = *call->link_by_user;
@@ -318,15 +318,15 @@ void watch_add(struct engine *e, struct call *call) {
 }
 
 void watch_sleep(struct engine *e, struct call *call) {
-  struct waiters *w = &e->waiters;
+  struct waiters *w = &executor_of(e)->waiters;
   int64_t *of_bucket = &w->bucket_deadlines[bucket_of(call->watched)];
   call->look_id = ++w->look_count;
   if (!call->blocking && call->deadline < *of_bucket) *of_bucket = call->deadline;
   if (*of_bucket < w->watch_deadline) w->watch_deadline = *of_bucket;
   if (watches_blind(e) || e->is_remote) service_look_by(e, call);
   /* The poll for that hint may have skipped the call, because it had no versions yet. */
-  bool missed_hint = e->is_remote && call->hints_before != e->service.hint_count;
-  if (missed_hint && !atomic_exchange(&e->service.hinted_watches, true)) service_wake(e);
+  bool missed_hint = e->is_remote && call->hints_before != executor_of(e)->service.hint_count;
+  if (missed_hint && !atomic_exchange(&executor_of(e)->service.hinted_watches, true)) service_wake(e);
 }
 
 /* False if a thread is reading for the call. That thread then repeats the read. */
@@ -349,7 +349,7 @@ void watch_wake(struct engine *e, struct call *c) {
 void watch_remove(struct engine *e, struct call *call) {
   DEBUG_INVARIANT(call->state == CALL_WAITING && !call->is_looking);
   list_remove(watch_bucket(e, call->watched), call);
-  e->waiters.watch_count--;
+  executor_of(e)->waiters.watch_count--;
   if (call->blocking) return;
   *call->link_by_user = call->next_by_user;
   if (call->next_by_user) call->next_by_user->link_by_user = call->link_by_user;
@@ -410,21 +410,21 @@ bool watches_have_idle_run(struct engine *e, struct uuid run, uint64_t lease_epo
 
 uint32_t watches_count_runs(const struct engine *e) {
   uint32_t runs = 0;
-  const struct call *c = e->waiters.watches[bucket_of((struct exec_id){0})].first;
+  const struct call *c = executor_of(e)->waiters.watches[bucket_of((struct exec_id){0})].first;
   for (; c; c = c->next) runs += c->watched_runs;
   return runs;
 }
 
 void watches_wake_all(struct engine *e) {
-  for (uint32_t i = 0; i < WATCH_BUCKETS && e->waiters.watch_count; i++)
-    for (struct call *c = e->waiters.watches[i].first, *next; c; c = next) {
+  for (uint32_t i = 0; i < WATCH_BUCKETS && executor_of(e)->waiters.watch_count; i++)
+    for (struct call *c = executor_of(e)->waiters.watches[i].first, *next; c; c = next) {
       next = c->next;
       watch_wake(e, c);
     }
 }
 
 void watches_drop(struct engine *e, void (*drop)(struct call_list *)) {
-  for (uint32_t i = 0; i < WATCH_BUCKETS; i++) drop(&e->waiters.watches[i]);
+  for (uint32_t i = 0; i < WATCH_BUCKETS; i++) drop(&executor_of(e)->waiters.watches[i]);
 }
 
 /* ---- both ---- */
@@ -436,7 +436,7 @@ static void time_out(struct engine *e, struct call *c) {
     return;
   }
   if (op_watches(c->op)) watch_remove(e, c);
-  else list_remove(&e->waiters.claims, c);
+  else list_remove(&executor_of(e)->waiters.claims, c);
   if (!c->is_outdated) {
     call_answered(e, c);
     return;
@@ -461,7 +461,7 @@ static int64_t list_deadline(const struct call_list *list, int64_t earliest) {
 }
 
 void waiters_expire(struct engine *e, int64_t now) {
-  struct waiters *w = &e->waiters;
+  struct waiters *w = &executor_of(e)->waiters;
   expire_list(e, &w->claims, now);
   if (!w->watch_count || now < w->watch_deadline) return;
   w->watch_deadline = INT64_MAX;
@@ -475,7 +475,7 @@ void waiters_expire(struct engine *e, int64_t now) {
 }
 
 static struct call *find_by_user(struct engine *e, const void *user) {
-  for (struct call *c = e->waiters.claims.first; c; c = c->next)
+  for (struct call *c = executor_of(e)->waiters.claims.first; c; c = c->next)
     if (!c->blocking && c->user == user) return c;
   for (struct call *c = *user_bucket(e, user); c; c = c->next_by_user)
     if (c->user == user) return c;
@@ -483,24 +483,23 @@ static struct call *find_by_user(struct engine *e, const void *user) {
 }
 
 void watch_end_early(struct engine *e, struct call *call) {
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   call->deadline = 0;
   if (call->state == CALL_WAITING) time_out(e, call);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
 }
 
-bool engine_end_wait(struct engine *e, const void *user) {
-  if (e->router) return shards_end_wait(e->router, user);
-  pthread_mutex_lock(&e->lock);
+bool waiters_end_for_user(struct engine *e, const void *user) {
+  engine_lock(e);
   struct call *call = find_by_user(e, user);
   bool found = call != NULL;
   if (found) time_out(e, call);
   if (!found && e->clock) test_clock_abandoned(e, user);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   return found;
 }
 
 int64_t waiters_deadline(const struct engine *e) {
-  const struct waiters *w = &e->waiters;
+  const struct waiters *w = &executor_of(e)->waiters;
   return list_deadline(&w->claims, w->watch_count ? w->watch_deadline : INT64_MAX);
 }

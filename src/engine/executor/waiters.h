@@ -101,4 +101,7 @@ static inline uint32_t waiters_count(const struct waiters *w) {
 void waiters_expire(struct engine *, int64_t now);
 int64_t waiters_deadline(const struct engine *); /* of the asynchronous ones */
 
+/* Implements engine_end_wait. Takes the lock. */
+bool waiters_end_for_user(struct engine *, const void *user);
+
 #endif

@@ -49,7 +49,7 @@ enum ff_rc search_configure(struct engine *e, struct ff_str url, struct ff_error
   const char *text = getenv("FF_SEARCH");
   struct search *s = e->search = heap_zalloc(sizeof *s);
   pthread_mutex_init(&s->lock, NULL);
-  if (e->slots.count) search_file_place(url, s->path);
+  if (e->is_writable) search_file_place(url, s->path);
   if (!text || !*text || strcmp(text, "tags") == 0) return FF_OK;
   s->setting = strcmp(text, "off") == 0 ? OFF : PAYLOADS;
   if (s->setting == OFF || strcmp(text, "payloads") == 0) return FF_OK;
@@ -77,7 +77,7 @@ static bool is_current(const struct engine *e) {
 static enum ff_rc follow(struct engine *e, bool *more, struct ff_error *error) {
   struct search *s = e->search;
   uint64_t batches = atomic_load(&e->counts.batches);
-  bool rests = slots_all_free(&e->slots);
+  bool rests = slots_all_free(&executor_of(e)->slots);
   *more = false;
   if (is_current(e)) return FF_OK;
   TRY(follower_step(&s->follower, more, error));
@@ -372,10 +372,10 @@ enum ff_rc search_run(struct engine *e, const void *args, void *result, struct f
 
 static struct call *next_call(struct engine *e) {
   struct search *s = e->search;
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   struct call *c = s->calls.first;
   if (c) list_remove(&s->calls, c);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   return c;
 }
 
@@ -384,9 +384,9 @@ static void answer_calls(struct engine *e) {
     caller_swap(c->caller);
     c->rc = search_run(e, c->args, c->out, &c->error);
     caller_swap(NULL);
-    pthread_mutex_lock(&e->lock);
+    engine_lock(e);
     call_answered(e, c);
-    pthread_mutex_unlock(&e->lock);
+    engine_unlock(e);
   }
 }
 
@@ -416,9 +416,9 @@ static void *run(void *user) {
   struct search *s = e->search;
   for (int64_t rest_us = REST_US;;) {
     answer_calls(e);
-    pthread_mutex_lock(&e->lock);
+    engine_lock(e);
     bool stop = s->stopping;
-    pthread_mutex_unlock(&e->lock);
+    engine_unlock(e);
     if (stop) return NULL;
     rest_us = index_next_page(e, rest_us ? rest_us : REST_US);
     if (rest_us) (void)park_wait(&s->park, rest_us);
@@ -427,9 +427,9 @@ static void *run(void *user) {
 
 static void start_thread(struct engine *e) {
   struct search *s = e->search;
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   if (!s->started && !s->stopping) s->started = thread_start(&s->thread, NULL, run, e) == 0;
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
 }
 
 void search_start(struct engine *e) {
@@ -440,10 +440,10 @@ bool search_takes(struct engine *e, struct call *c) {
   struct search *s = e->search;
   if (e->options.manual) return false;
   start_thread(e);
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   bool started = s->started;
   if (started) list_push(&s->calls, c);
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   if (started) park_wake(&s->park, WAKE_LEAD);
   return started;
 }
@@ -451,10 +451,10 @@ bool search_takes(struct engine *e, struct call *c) {
 void search_stop(struct engine *e) {
   struct search *s = e->search;
   if (!s) return;
-  pthread_mutex_lock(&e->lock);
+  engine_lock(e);
   s->stopping = true;
   bool started = s->started;
-  pthread_mutex_unlock(&e->lock);
+  engine_unlock(e);
   if (started) park_wake(&s->park, WAKE_LEAD);
   if (started) pthread_join(s->thread, NULL);
   follower_close(&s->follower);

@@ -89,7 +89,7 @@ void shard_stop_duties(struct shard *shard) {
 bool shards_are_busy(struct shard *member) {
   struct shards *shards = member->shards;
   for (struct shard *shard = shards->members; shard <= shards->home; shard++) {
-    if (shard->engine->queue.active_calls) return true;
+    if (executor_of(shard->engine)->queue.active_calls) return true;
     if (*due_time(shard, earliest_duty(shard, DUTY_GROUPS)) <= engine_now(shard->engine))
       return true;
   }

@@ -72,7 +72,7 @@ static bool choose_among(struct claim *claim, uint32_t candidates) {
 
 static uint32_t shards_with_work(const struct shards *shards, const struct claim_group *group,
                                  bool is_for_waking) {
-  int64_t now = engine_now(shards->front);
+  int64_t now = engine_now(&shards->front);
   uint32_t found = 0;
   for (uint32_t i = 0; i < shards->count; i++) {
     const struct supply *supply = &group->supplies[i];
@@ -97,7 +97,7 @@ static void take_waiting(struct claim_group *group, struct claim **link, struct 
 }
 
 static bool is_over(const struct claim *claim) {
-  return claim->call->is_wait_over || claim->deadline <= engine_now(claim->call->shards->front);
+  return claim->call->is_wait_over || claim->deadline <= engine_now(&claim->call->shards->front);
 }
 
 static void take_for_work(struct shards *shards, struct claim_group *group, struct claim **taken) {
@@ -162,7 +162,7 @@ void claim_join_group(struct claim *claim) {
   while (group && !group_suits(group, wanted.hash, claim)) group = group->next;
   if (!group) {
     group = memcpy(heap_alloc(sizeof wanted), &wanted, sizeof wanted);
-    group->next_shard = hash_mix64(shards->front->seed + waits->groups_created++) % shards->count;
+    group->next_shard = hash_mix64(shards->front.seed + waits->groups_created++) % shards->count;
     group->caller = caller_retain(claim->call->caller);
     group->waiting_end = &group->waiting;
     group->next = waits->groups;
@@ -181,7 +181,7 @@ void claim_leave_group(struct claim *claim) {
     group->supplies[claim->target->index].woken--;
     check_by(shards->claim_waits, 0);
   }
-  group->used_at = engine_now(shards->front);
+  group->used_at = engine_now(&shards->front);
   if (!--group->claim_count) check_by(shards->claim_waits, group->used_at + POLL_MS);
   pthread_mutex_unlock(&shards->claim_waits->lock);
 }
@@ -264,7 +264,7 @@ void shard_runs_declined(struct shard *shard, const struct effects *effects) {
   struct shards *shards = shard->shards;
   struct claim *taken = NULL;
   uint64_t names = 0;
-  int64_t now = engine_now(shards->front);
+  int64_t now = engine_now(&shards->front);
   if (shard >= shards->home) return;
   for (const struct declined_work *work = effects->declined; work; work = work->next)
     names |= names_with_work(work->runs);
@@ -321,7 +321,7 @@ bool shards_have_waiting_claim(struct shard *member, uint64_t worker) {
 
 /* Returns when the group has to be checked again. */
 static int64_t check_group(struct shards *shards, struct claim_group *group, struct claim **taken) {
-  int64_t now = engine_now(shards->front);
+  int64_t now = engine_now(&shards->front);
   int64_t next = group->claim_count ? INT64_MAX : group->used_at + POLL_MS;
   take_for_work(shards, group, taken);
   for (struct claim **link = &group->waiting; *link;) {
@@ -346,7 +346,7 @@ bool claim_waits_check(struct shards *shards) {
   pthread_mutex_lock(&waits->lock);
   for (struct claim_group **link = &waits->groups, *group; (group = *link);) {
     int64_t at = check_group(shards, group, &taken);
-    if (!group->claim_count && at <= engine_now(shards->front)) {
+    if (!group->claim_count && at <= engine_now(&shards->front)) {
       *link = group->next;
       free_group(group);
       continue;
@@ -359,9 +359,9 @@ bool claim_waits_check(struct shards *shards) {
 }
 
 static int64_t run_timer(struct engine *front, struct background_thread *thread) {
-  struct claim_waits *waits = front->router->claim_waits;
+  struct claim_waits *waits = shards_of(front)->claim_waits;
   (void)thread;
-  claim_waits_check(front->router);
+  claim_waits_check(shards_of(front));
   pthread_mutex_lock(&waits->lock);
   int64_t at = waits->timer_at, now = engine_now(front);
   pthread_mutex_unlock(&waits->lock);
@@ -375,7 +375,7 @@ void claim_waits_init(struct shards *shards) {
 }
 
 bool claim_waits_start(struct shards *shards) {
-  return background_start(shards->front, &shards->claim_waits->timer, run_timer);
+  return background_start(&shards->front, &shards->claim_waits->timer, run_timer);
 }
 
 void claim_waits_stop(struct shards *shards) { background_stop(&shards->claim_waits->timer); }

@@ -35,13 +35,13 @@ struct claim *claim_new(struct routed_call *call, enum op_id op, void *args) {
   read_argument(claim, "max", &claim->max, sizeof claim->max);
   read_argument(claim, "apart", &claim->apart, sizeof claim->apart);
   int64_t wait_ms = op_wait_ms(op, args);
-  claim->is_draining = drains_include(call->shards->front, claim->worker_instance_id);
+  claim->is_draining = drains_include(&call->shards->front, claim->worker_instance_id);
   if (claim->is_draining && wait_ms > DRAIN_CLAIM_WAIT_MS) wait_ms = DRAIN_CLAIM_WAIT_MS;
   if (!wait_ms) return claim;
   const struct ff_field *wait = values_field(op_infos[op].args, TEXT_LIT("max_wait_ms"));
   memset((char *)args + wait->offset, 0, sizeof(uint64_t));
   /* Nothing could end the wait of a blocking call on a manual engine. */
-  struct engine *front = call->shards->front;
+  struct engine *front = &call->shards->front;
   if (call->done || !front->options.manual) claim->deadline = engine_now(front) + wait_ms;
   return claim;
 }
@@ -173,7 +173,7 @@ static enum ff_rc after_attempt(struct routed_call *call) {
   size_t runs = count_runs(part);
   if (fails_call(claim, part)) return fail_with(claim, part);
   if (!runs && !claim->is_draining &&
-      drains_include(call->shards->front, claim->worker_instance_id)) {
+      drains_include(&call->shards->front, claim->worker_instance_id)) {
     claim_report(claim, CLAIM_FULL); /* the shard may have runs for the rest of the group */
     return finish(call);
   }

@@ -8,7 +8,7 @@
 /* The worker must drop a run whose shard has been failing for a whole lease. The run occupies a
  * slot, and in SDKs up to 0.3.0, its commands hold up those for the other shards. */
 static bool is_cut_off(const struct shard *shard, int64_t since, const struct ff_handle *handle) {
-  const struct op_config *config = &shard->shards->front->config;
+  const struct op_config *config = &shard->shards->front.config;
   struct handle_body lease;
   if (since == INT64_MAX) return false;
   if (handle_decode(handle, config->backend, config->flow_partitions, &lease, NULL) != FF_OK)

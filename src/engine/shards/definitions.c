@@ -97,7 +97,7 @@ static enum ff_rc compare_rows(struct copy *copy, const struct definition_kind *
 }
 
 static void check_within(struct shard *shard, int64_t delay_ms) {
-  shard_duty_due(shard, &shard->copy_at, engine_now(shard->shards->front) + delay_ms);
+  shard_duty_due(shard, &shard->copy_at, engine_now(&shard->shards->front) + delay_ms);
 }
 
 /* The first line of a kind is its stamp. */
@@ -238,7 +238,7 @@ static enum ff_rc seed_at_home(struct routed_call *call) {
 }
 
 enum ff_rc route_seed_waitpoint_hmac_secret(struct routed_call *call) {
-  TRY(engine_check_writable(call->shards->front, &call->error));
+  TRY(engine_check_writable(&call->shards->front, &call->error));
   route_job(call, call->shards->home, report_key_use);
   return route_then(call, seed_at_home);
 }
@@ -247,7 +247,7 @@ enum ff_rc route_seed_waitpoint_hmac_secret(struct routed_call *call) {
 
 void definitions_check(struct shard *shard) {
   struct ff_error error;
-  if (!shard->engine->slots.count || shard_copy_definitions(shard, &error) == FF_OK) return;
+  if (!shard->engine->is_writable || shard_copy_definitions(shard, &error) == FF_OK) return;
   if (error.rc != FF_TRANSPORT) /* the member's scanners report an outage */
     engine_log(shard->engine, FF_LOG_WARN, "cannot copy definitions to shard %u: %s", shard->index,
                error.detail);

@@ -8,7 +8,7 @@
 enum ff_rc route_erase_subject(struct routed_call *call) {
   struct ff_str subject = ((const struct ff_erase_subject_args *)call->args)->subject;
   struct uuid topic = event_topic_id(&call->arena, TEXT_LIT(""), subject);
-  uint16_t partition = event_topic_key(&call->shards->front->config, topic).partition;
+  uint16_t partition = event_topic_key(&call->shards->front.config, topic).partition;
   return route_forward(call, shard_of_partition(call->shards, partition));
 }
 

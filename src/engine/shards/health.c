@@ -1,6 +1,7 @@
 /*
  * The states of members, and the probe that maintains them: see health.h.
  */
+#include "engine/shards/open.h"
 #include "engine/shards/claims.h"
 #include "engine/shards/membership.h"
 #include "store/calls.h"
@@ -30,7 +31,7 @@ static const struct {
     [SHARD_UNREACHABLE] = {"unreachable", "is unreachable (restart or replace its primary)"},
     [SHARD_EMPTIED] = {"emptied", "has lost its data (" MEMBERSHIP_ADVICE ")"}};
 
-static int64_t now_of(const struct shard *shard) { return engine_now(shard->shards->front); }
+static int64_t now_of(const struct shard *shard) { return engine_now(&shard->shards->front); }
 static bool is_remote(const struct shard *shard) { return shard->shards->home->engine->is_remote; }
 
 static int64_t give_up_ms(const struct shard *shard) {
@@ -84,8 +85,8 @@ enum ff_rc shard_check_usable(const struct shard *shard, struct ff_error *error)
 
 struct ff_str shards_describe_unhealthy(const struct engine *e, struct arena *arena) {
   struct ff_str text = TEXT_LIT("");
-  for (uint32_t i = 0; e->shard && i <= e->config.shard_count; i++) {
-    const struct shard *shard = &e->shard->shards->members[i];
+  for (uint32_t i = 0; executor_of(e)->shard && i <= e->config.shard_count; i++) {
+    const struct shard *shard = &executor_of(e)->shard->shards->members[i];
     enum shard_state state = shard->health.state;
     if (state == SHARD_HEALTHY) continue;
     text = arena_printf(arena, "%s%sshard %s %s", text.ptr, text.len ? "; " : "", shard->name,
@@ -126,7 +127,7 @@ static void change_state(struct shard *shard, enum shard_state replaces, enum sh
   if (is_remote(shard) && state >= SHARD_SILENT) routes_abandon_parts(&shard->shards->view);
   if (state != SHARD_HEALTHY) shard_duty_due(shard, &h->probe_at, now_of(shard));
   if (is_remote(shard))
-    engine_log(shard->shards->front, state == SHARD_HEALTHY ? FF_LOG_INFO : FF_LOG_WARN,
+    engine_log(&shard->shards->front, state == SHARD_HEALTHY ? FF_LOG_INFO : FF_LOG_WARN,
                "shard %s %s", shard->name, states[state].description);
 }
 
@@ -230,7 +231,7 @@ static enum ff_rc read_membership(struct shard *shard, struct ff_error *error) {
 static enum shard_state inspect_server(struct shard *shard) {
   struct store_use use;
   struct ff_error error;
-  if (!shard->engine->slots.count) return SHARD_HEALTHY;
+  if (!shard->engine->is_writable) return SHARD_HEALTHY;
   /* The member has just responded, so it may only be at its connection limit. */
   if (store_room(shard->engine->store, &use, &error) != FF_OK) return SHARD_HEALTHY;
   if (use.is_full) return SHARD_FULL;
@@ -281,7 +282,7 @@ static void restart_outages(struct shards *shards) {
 static void recover(struct shard *shard, enum shard_state state) {
   struct shards *shards = shard->shards;
   struct engine *e = shard->engine;
-  if (e->is_remote && e->slots.count && !confirms_commits(e)) return;
+  if (e->is_remote && e->is_writable && !confirms_commits(e)) return;
   /* A waiting claim would find its own late runs by its request ID, just before their release. */
   if (shard->health.late_claims) return;
   /* It may have missed a pause or a deploy. */

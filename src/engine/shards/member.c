@@ -53,13 +53,13 @@ static const struct engine_owner owner = {
 };
 
 void member_attach(struct engine *e, struct shard *shard) {
-  e->front = shard->shards->front;
-  e->owner = &owner;
-  e->shard = shard;
+  e->front = &shard->shards->front;
+  executor_of(e)->owner = &owner;
+  executor_of(e)->shard = shard;
 }
 
 void member_detach(struct engine *e) {
   e->front = e;
-  e->owner = NULL;
-  e->shard = NULL;
+  executor_of(e)->owner = NULL;
+  executor_of(e)->shard = NULL;
 }

@@ -78,7 +78,7 @@ enum ff_rc membership_verify(const struct shards *shards, struct store_session *
 enum ff_rc membership_check(struct engine *member, struct ff_error *error) {
   uint64_t found = 0;
   TRY(read_own_setting(member, MEMBER_SETTING, &found, error));
-  return require(member->shard->shards, found, error);
+  return require(executor_of(member)->shard->shards, found, error);
 }
 
 enum ff_rc membership_load(struct shards *shards, struct ff_error *error) {
@@ -107,10 +107,10 @@ static enum ff_rc report_lost_permits(struct engine *member, struct ff_error *er
 }
 
 enum ff_rc membership_join(struct engine *member, bool is_starting, struct ff_error *error) {
-  struct shard *shard = member->shard;
+  struct shard *shard = executor_of(member)->shard;
   bool recreates = false;
   if (is_starting) TRY(read_recreate_option(&recreates, error));
-  if (!member->slots.count || (shard->shards->has_membership && !recreates))
+  if (!member->is_writable || (shard->shards->has_membership && !recreates))
     return membership_check(member, error);
   if (shard->shards->has_membership) TRY(report_lost_permits(member, error));
   char place[PLACE_SIZE];
@@ -197,7 +197,7 @@ static enum ff_rc report_emptied_home(struct survivor shard, struct ff_error *er
 enum ff_rc shards_reject_emptied_home(struct engine *e, struct ff_str url, struct ff_error *error) {
   struct survivor shard = {0};
   bool recreates;
-  if (!e->shard) TRY(detect_emptied_home((struct home){e->store, e}, url, &shard, error));
+  TRY(detect_emptied_home((struct home){e->store, e}, url, &shard, error));
   if (!shard.count) return FF_OK;
   TRY(read_recreate_option(&recreates, error));
   if (!recreates) return report_emptied_home(shard, error);

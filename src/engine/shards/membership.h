@@ -31,4 +31,8 @@ enum ff_rc membership_check_shard(struct store_session *home, struct store_sessi
 enum ff_rc membership_save(struct store_session *reader, struct store_session *writer,
                            uint32_t index, uint32_t count, struct ff_error *error) MUST_USE;
 
+/* Fails if the engine's store is empty although it was the home of shards that still exist. */
+enum ff_rc shards_reject_emptied_home(struct engine *e, struct ff_str url,
+                                      struct ff_error *error) MUST_USE;
+
 #endif

@@ -48,7 +48,7 @@ static enum ff_rc follow_redirect(struct shards *shards, const struct ff_submit_
   TRY(submit_in(of_run, args, moved, &applied, error));
   moved.outcome = applied.outcome;
   TRY(exec_id_parse(ff_text(applied.execution_id.text), "execution_id",
-                    shards->front->config.flow_partitions, &moved.run, error));
+                    shards->front.config.flow_partitions, &moved.run, error));
   rc = submit_in(of_key, args, moved, result, error);
   if (rc != FF_OK && args->on_conflict == FF_on_conflict_replace) mention_replaced_run(error);
   TRY(rc);

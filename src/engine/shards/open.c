@@ -1,27 +1,22 @@
 /*
- * Opens, steps and closes the members of a sharded store.
+ * Opens the members of a sharded store.
  */
+#include "engine/shards/open.h"
+#include "engine/boot.h"
 #include "engine/shards/member.h"
 #include "base/thread.h"
-#include "engine/shards/claims.h"
 #include "engine/shards/membership.h"
-#include "engine/shards/permits.h"
 #include "engine/shards/view.h"
 #include "store/calls.h"
 #include "store/format.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 enum { GRACE_TICK_MS = 10, GRACE_SILENCES = 2, GRACE_SLOWDOWN = 4 };
-
-/* ---- opening ---- */
 
 enum ff_rc shards_create_layout(struct engine *e, struct ff_error *error) {
   uint32_t wanted = e->store->traits.wanted_shards;
   /* Only a raised format keeps older engines from treating home as the whole store. */
-  if (!wanted || e->shard || !store_has_feature(e->store, FEATURE_shards)) return FF_OK;
-  return shard_layout_create(e->slots.batches[0].writer, wanted, e->config.flow_partitions, error);
+  if (!wanted || !store_has_feature(e->store, FEATURE_shards)) return FF_OK;
+  return shard_layout_create(executor_of(e)->slots.batches[0].writer, wanted, e->config.flow_partitions, error);
 }
 
 enum ff_rc shards_read_layout(struct engine *e, struct ff_error *error) {
@@ -43,7 +38,7 @@ static struct engine *new_shard_engine(struct shard *shard) {
   struct engine_options options = home->options;
   options.open.flow_partitions = home->config.flow_partitions;
   if (options.open.seed) options.open.seed = hash_mix64(hash_mix64(options.open.seed) + index);
-  struct engine *e = engine_new(&options, home->composites);
+  struct engine *e = engine_new(&options, executor_of(home)->composites);
   e->config.shard_count = home->config.shard_count;
   e->config.shard_index = index;
   e->clock = home->clock;
@@ -57,58 +52,30 @@ static enum ff_rc report_unopened(void *shard, struct ff_error *error) {
 }
 
 /* With a stand-in, other code can treat a shard that is not open like any unreachable shard. */
-static struct engine *new_stand_in(struct shard *shard) {
+struct engine *shard_new_stand_in(struct shard *shard) {
   struct engine *e = new_shard_engine(shard);
   struct store_faults faults = {
       .user = shard, .before_fetch = report_unopened, .before_apply = report_unopened};
   struct store_options options = {.faults = &faults, .dev_mode = true};
   enum ff_rc rc = store_memory_open(TEXT_LIT(""), &options, &e->store, NULL);
   if (rc == FF_OK)
-    rc = store_session_open(e->store, STORE_WRITER, &e->slots.batches[0].writer, NULL);
+    rc = store_session_open(e->store, STORE_WRITER, &executor_of(e)->slots.batches[0].writer, NULL);
   INVARIANT(rc == FF_OK);
-  e->slots.count = 1;
-  e->slots.free = 1;
-  e->config = shard->shards->front->config;
+  executor_of(e)->slots.count = 1;
+  executor_of(e)->slots.free = 1;
+  e->is_writable = true;
+  e->config = shard->shards->front.config;
   e->config.shard_index = shard->index;
   return e;
 }
 
-static struct shards *new_shards(struct engine *home, struct ff_str url) {
-  struct shards *shards = heap_zalloc(sizeof *shards);
-  pthread_mutex_init(&shards->lock, NULL);
-  claim_waits_init(shards);
-  shards->count = home->config.shard_count;
-  shards->home = &shards->members[shards->count];
-  shards->home->engine = home;
-  shards->home->is_open = true;
-  shards->view.shards = shards;
-  buffer_init(&shards->url);
-  buffer_append(&shards->url, url.ptr, url.len);
-  shards->next_placement = (uint32_t)home->seed; /* a short-lived program places only one run */
-  shards->front = engine_new(&home->options, home->composites);
-  shards->front->router = shards;
-  member_attach(shards->front, (shards->home->shards = shards)->home);
-  shards->front->store = home->store;
-  shards->front->config = home->config;
-  for (uint32_t i = 0; i <= shards->count; i++) {
-    struct shard *shard = &shards->members[i];
-    shard->shards = shards;
-    shard->index = i;
-    shard->copy_at = INT64_MAX;
-    if (shard == shards->home) snprintf(shard->name, sizeof shard->name, "home");
-    else snprintf(shard->name, sizeof shard->name, "%u", i);
-    if (shard != shards->home) shard->engine = shard->stand_in = new_stand_in(shard);
-    health_init(shard);
-    permits_open(shard);
-    member_attach(shard->engine, shard);
-    shard->relays.due_at = relay_first_due_at(home, i);
-  }
-  return shards;
-}
-
 static struct engine *boot_shard(struct shard *shard, bool is_starting, struct ff_error *error) {
   struct engine *e = new_shard_engine(shard);
-  enum ff_rc rc = engine_boot(e, buffer_text(&shard->shards->url), error);
+  struct ff_str url = buffer_text(&shard->shards->url);
+  enum ff_rc rc = engine_open_store(e, url, error);
+  if (rc == FF_OK) rc = engine_migrate(e, error);
+  if (rc == FF_OK) rc = engine_open_sessions(e, url, error);
+  if (rc == FF_OK) rc = engine_check_deployment(e, error);
   if (rc == FF_OK) rc = membership_join(e, is_starting, error);
   /* An injected clock doesn't advance automatically, so a held timer would never fire. */
   if (rc == FF_OK && !e->store->time.given) e->config.relayed_through = shard->relayed_through;
@@ -210,14 +177,14 @@ static enum ff_rc open_shards(struct shards *shards, struct ff_error *error) {
 /* After a failure of the store, the probe repeats the copy before the shard gets any claims. */
 static enum ff_rc copy_first_definitions(struct shard *shard, struct ff_error *error) {
   struct ff_error why;
-  if (!shard->is_open || !shard->engine->slots.count) return FF_OK;
+  if (!shard->is_open || !shard->engine->is_writable) return FF_OK;
   if (shard_copy_definitions(shard, &why) == FF_OK) return FF_OK;
   if (why.rc == FF_TRANSPORT) shard_note_failed_open(shard, &why);
   else if (error) *error = why;
   return why.rc == FF_TRANSPORT ? FF_OK : why.rc;
 }
 
-static enum ff_rc start_members(struct shards *shards, struct ff_error *error) {
+enum ff_rc shards_start_members(struct shards *shards, struct ff_error *error) {
   TRY(open_shards(shards, error));
   TRY(engine_finish_upgrade(shards->home->engine, error));
   for (uint32_t i = 0; i < shards->count; i++)
@@ -229,92 +196,8 @@ static enum ff_rc start_members(struct shards *shards, struct ff_error *error) {
   return FF_OK;
 }
 
-enum ff_rc shards_open(struct engine *home, struct ff_str url, struct engine **front,
-                       struct ff_error *error) {
-  struct shards *shards = new_shards(home, url);
-  enum ff_rc rc = start_members(shards, error);
-  *front = rc == FF_OK ? shards->front : NULL;
-  if (rc != FF_OK) engine_close(shards->front);
-  return rc;
-}
-
-/* ---- a manual engine ---- */
-
-/* A batch that is loaded goes first, so that every other step may call any member and block. */
-bool shards_step(struct shards *shards, int64_t now) {
-  uint32_t members = shards->count + 1;
-  shards->view.engine->step_now = now;
-  for (uint32_t i = 0; i < members; i++) shards->members[i].engine->step_now = now;
-  for (uint32_t i = 0; i < members; i++) {
-    struct engine *e = shards->members[i].engine;
-    if (e->slots.batches[0].loaded) return engine_step(e, now);
-  }
-  if (claim_waits_check(shards)) return true;
-  for (uint32_t i = 0; i < members; i++) {
-    struct shard *shard = &shards->members[shards->next_step++ % members];
-    if ((shard->is_open && engine_step(shard->engine, now)) || shard_run_duty(shard)) return true;
-  }
-  return engine_step(shards->view.engine, now);
-}
-
-/* ---- closing ---- */
-
-/* The members stay open until the routed calls have finished, which may need further parts. */
-bool shards_quiesce(struct shards *shards, int64_t grace_ms) {
-  int64_t until = clock_monotonic_us() / 1000 + grace_ms;
-  struct gate *gate = &shards->front->gate;
-  struct park pause = {0};
-  gate->closing = true;
-  routes_end_waits(shards);
-  while (gate->calls && clock_monotonic_us() / 1000 < until) (void)park_wait(&pause, 1000);
-  if (gate->calls) return false;
-  bool is_idle = true;
-  for (uint32_t i = 0; i <= shards->count; i++)
-    is_idle &= engine_quiesce(shards->members[i].engine, until - clock_monotonic_us() / 1000);
-  return is_idle;
-}
-
-static void stop_opener(struct shard *shard) {
+void shard_stop_opener(struct shard *shard) {
   struct ff_error ignored;
   if (shard->opener.has_thread) engine_close(finish_boot(shard, false, &ignored));
   shard->opener.is_awaited = false;
-}
-
-/* The threads of one member call the others, so all of them stop before any member is freed. */
-static void stop_threads(struct shards *shards) {
-  (void)shards_quiesce(shards, INT64_MAX / 4096);
-  claim_waits_stop(shards);
-  for (uint32_t i = 0; i <= shards->count; i++) shard_stop_duties(&shards->members[i]);
-  for (uint32_t i = 0; i < shards->count; i++) stop_opener(&shards->members[i]);
-  for (uint32_t i = 0; i < shards->count; i++) permits_finish(&shards->members[i]);
-  view_close(shards);
-  for (uint32_t i = 0; i <= shards->count; i++) {
-    struct engine *e = shards->members[i].engine;
-    background_stop(e->is_remote ? &e->service.scanner : &e->service.thread);
-  }
-  for (uint32_t i = 0; i <= shards->count; i++) service_stop(shards->members[i].engine);
-}
-
-void shards_close(struct shards *shards) {
-  if (!shards->front->options.manual) stop_threads(shards);
-  else view_close(shards);
-  for (uint32_t i = 0; i <= shards->count; i++) {
-    struct engine *e = shards->members[i].engine;
-    if (e->listening) store_unlisten(e->store, e);
-    e->listening = false;
-    member_detach(e);
-    arena_fini(&shards->members[i].relays.arena);
-    health_fini(&shards->members[i]);
-    if (shards->members[i].stand_in != e) engine_close(shards->members[i].stand_in);
-  }
-  for (uint32_t i = 0; i <= shards->count; i++) engine_close(shards->members[i].engine);
-  for (uint32_t i = 0; i <= shards->count; i++) permits_close(&shards->members[i]);
-  routes_drop(shards);
-  claim_waits_fini(shards);
-  buffer_fini(&shards->url);
-  shards->front->store = NULL;
-  shards->front->router = NULL;
-  member_detach(shards->front);
-  pthread_mutex_destroy(&shards->lock);
-  free(shards);
 }

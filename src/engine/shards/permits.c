@@ -46,7 +46,7 @@ static void free_prompts(struct prompts *prompts) {
 
 void permits_open(struct shard *shard) {
   struct permit_exchange *x = shard->exchange = heap_zalloc(sizeof *x);
-  struct engine *front = shard->shards->front;
+  struct engine *front = &shard->shards->front;
   pthread_mutex_init(&x->step_lock, NULL);
   pthread_mutex_init(&x->prompts_lock, NULL);
   arena_init(&x->arena);
@@ -66,9 +66,9 @@ void permits_close(struct shard *shard) {
 /* ---- reasons for an exchange ---- */
 
 void permits_wake(struct shard *shard) {
-  if (!shard->shards->home->engine->slots.count) return; /* the store is read-only */
+  if (!shard->shards->home->engine->is_writable) return; /* the store is read-only */
   shard->exchange->is_wanted = true;
-  shard_duty_due(shard, &shard->exchange_at, engine_now(shard->shards->front));
+  shard_duty_due(shard, &shard->exchange_at, engine_now(&shard->shards->front));
 }
 
 static void note_due_time(struct shard *shard, struct ff_str name, int64_t due_at) {

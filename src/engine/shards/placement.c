@@ -55,7 +55,7 @@ enum ff_rc placement_check(struct shards *shards, const struct ff_submit_args *a
   const struct shard *shard = shard_of_submission(shards, args);
   int64_t since = shard->health.unhealthy_since;
   if (since == INT64_MAX) return FF_OK;
-  int64_t unhealthy_ms = engine_now(shards->front) - since;
+  int64_t unhealthy_ms = engine_now(&shards->front) - since;
   /* A client may decline so early an offer, but it accepts the one after the shard's rejection. */
   if (shard->health.state == SHARD_FULL && unhealthy_ms < NEWLY_FULL_MS) return FF_OK;
   return offer_id(shard, args, id, unhealthy_ms, error) ? FF_TRANSPORT : FF_OK;

@@ -265,7 +265,7 @@ static bool try_page(struct shard *shard, enum op_id op, const struct relayed_ev
   struct target_call copy = {.target = shard, .page = page};
   enum ff_rc rc =
       op == OP_copy_events ? call_target(copy, &error) : apply_page(shard, op, page, &error);
-  if (rc == FF_OK || shard->shards->front->gate.closing) return rc == FF_OK;
+  if (rc == FF_OK || shard->shards->front.gate.closing) return rc == FF_OK;
   shard_note_error(shard, &error);
   scan_log_failure(shard->engine, SCANNER_EVENTS, &error);
   return false;
@@ -300,7 +300,7 @@ struct publication {
 static enum ff_rc load_cause(struct routed_call *call, struct publish_context *context,
                              struct ff_error *e) {
   const struct ff_publish_event_args *args = call->args;
-  uint32_t partitions = call->shards->front->config.flow_partitions;
+  uint32_t partitions = call->shards->front.config.flow_partitions;
   struct exec_id id;
   if (!args->run.len || exec_id_parse(args->run, "run", partitions, &id, NULL) != FF_OK)
     return FF_OK;
@@ -400,7 +400,7 @@ enum ff_rc route_publish_event(struct routed_call *call) {
   struct publication *p = call->state = ARENA_NEW(&call->arena, struct publication);
   TRY(event_check_name(args->name, "name", &call->error));
   TRY(event_check_subject(args->subject, &call->error));
-  p->topic = event_topic_key(&call->shards->front->config,
+  p->topic = event_topic_key(&call->shards->front.config,
                              event_topic_id(&call->arena, args->name, args->subject));
   p->origin = shard_of_partition(call->shards, p->topic.partition);
   route_job(call, p->origin, store_event);

@@ -9,12 +9,6 @@
 
 #include <stdlib.h>
 
-static route_fn *const routes[OP_COUNT] = {
-#define X(op, route) [OP_##op] = route_##route,
-    OP_ROUTES(X)
-#undef X
-};
-
 /* ---- for stages ---- */
 
 struct route_part *route_send(struct routed_call *call, struct shard *shard, enum op_id op,
@@ -105,7 +99,7 @@ static struct routed_call *new_call(struct shards *shards, enum op_id op, const 
                                     engine_done_fn *done, void *user) {
   struct routed_call *call = heap_alloc(sizeof *call);
   *call = (struct routed_call){
-      .shards = shards, .op = op, .args = args, .then = routes[op], .done = done, .user = user};
+      .shards = shards, .op = op, .args = args, .then = shards->routes[op], .done = done, .user = user};
   call->references = 1;
   call->caller = caller_retain(caller_current());
   error_none(&call->error);
@@ -118,7 +112,7 @@ static struct routed_call *new_call(struct shards *shards, enum op_id op, const 
   }
   shards->busy_calls += counts_as_busy(op);
   pthread_mutex_lock(&shards->lock);
-  call->is_wait_over = shards->front->gate.closing;
+  call->is_wait_over = shards->front.gate.closing;
   call->link = bucket_of(shards, user);
   call->next = *call->link;
   if (call->next) call->next->link = &call->next;
@@ -160,7 +154,8 @@ static void end_watches(struct routed_call *call) {
     if (part->watch) watch_end_early(part->shard->engine, part->watch);
 }
 
-bool shards_end_wait(struct shards *shards, const void *user) {
+bool shards_end_wait(struct engine *front, const void *user) {
+  struct shards *shards = shards_of(front);
   pthread_mutex_lock(&shards->lock);
   struct routed_call *call = *bucket_of(shards, user);
   while (call && (!call->done || call->user != user || call->is_wait_over ||
@@ -401,7 +396,7 @@ static void export_result(struct routed_call *call, void *out) {
 
 static void call_back(void *user, enum ff_rc rc, void *unused, const struct ff_error *none) {
   struct routed_call *call = user;
-  struct engine *front = call->shards->front;
+  struct engine *front = &call->shards->front;
   void *result = arena_zalloc(&call->arena, op_infos[call->op].result_size);
   (void)rc, (void)unused, (void)none;
   if (call->rc == FF_OK) export_result(call, result);
@@ -415,14 +410,14 @@ static void call_back(void *user, enum ff_rc rc, void *unused, const struct ff_e
 
 static void post_callback(struct routed_call *call) {
   static const struct ff_ping_args ping = {.size = sizeof ping};
-  struct engine *home = call->shards->home->engine, *front = call->shards->front;
+  struct engine *home = call->shards->home->engine, *front = &call->shards->front;
   struct call *carrier = call_new_async(home, OP_ping, &ping, call_back, call);
   carrier->async_bytes = 0;
   home->gate.calls++;
   home->gate.async_calls++;
-  pthread_mutex_lock(&home->lock);
+  engine_lock(home);
   call_answered(home, carrier);
-  pthread_mutex_unlock(&home->lock);
+  engine_unlock(home);
   gate_leave(front);
 }
 
@@ -451,7 +446,7 @@ void route_resume(struct routed_call *call) {
 /* ---- entry points ---- */
 
 static enum ff_rc finish_on_calling_thread(struct routed_call *call, struct ff_error *error) {
-  struct engine *front = call->shards->front;
+  struct engine *front = &call->shards->front;
   enum ff_rc rc = call->rc;
   if (rc != FF_OK && error) *error = call->error;
   free_call(call);
@@ -468,7 +463,7 @@ static void run_blocking(struct routed_call *call) {
 enum ff_rc route_run_stages(struct shards *shards, route_fn *first, void *state,
                             struct ff_error *error) {
   static const struct ff_ping_args ping = {.size = sizeof ping};
-  TRY(gate_enter(shards->front, error));
+  TRY(gate_enter(&shards->front, error));
   struct routed_call *call = new_call(shards, OP_ping, &ping, NULL, NULL);
   call->then = first;
   call->state = state;
@@ -476,22 +471,24 @@ enum ff_rc route_run_stages(struct shards *shards, route_fn *first, void *state,
   return finish_on_calling_thread(call, error);
 }
 
-enum ff_rc shards_call(struct shards *shards, enum op_id op, const void *args, void *result,
+enum ff_rc shards_call(struct engine *front, enum op_id op, const void *args, void *result,
                        struct ff_error *error) {
-  TRY(gate_enter(shards->front, error));
+  struct shards *shards = shards_of(front);
+  TRY(gate_enter(&shards->front, error));
   struct routed_call *call = new_call(shards, op, args, NULL, NULL);
   run_blocking(call);
   if (call->rc == FF_OK) export_result(call, result);
   return finish_on_calling_thread(call, error);
 }
 
-enum ff_rc shards_call_async(struct shards *shards, enum op_id op, const void *args,
+enum ff_rc shards_call_async(struct engine *front, enum op_id op, const void *args,
                              engine_done_fn *done, void *user, struct ff_error *error) {
+  struct shards *shards = shards_of(front);
   static const struct call weightless; /* the members limit the bytes of arguments */
-  enum ff_rc rc = gate_enter_async(shards->front, &weightless, error);
-  if (rc == FF_OK) rc = gate_enter(shards->front, error);
+  enum ff_rc rc = gate_enter_async(&shards->front, &weightless, error);
+  if (rc == FF_OK) rc = gate_enter(&shards->front, error);
   if (rc != FF_OK) {
-    gate_leave_async(shards->front, &weightless);
+    gate_leave_async(&shards->front, &weightless);
     return rc;
   }
   struct routed_call *call = new_call(shards, op, args, done, user);
@@ -500,6 +497,6 @@ enum ff_rc shards_call_async(struct shards *shards, enum op_id op, const void *a
     post_callback(call);
     return FF_OK;
   }
-  gate_leave_async(shards->front, &weightless);
+  gate_leave_async(&shards->front, &weightless);
   return finish_on_calling_thread(call, error);
 }

@@ -22,14 +22,14 @@ static struct ff_str argument(const struct routed_call *call, const char *name) 
 }
 
 struct shard *shard_of_run(struct shards *shards, struct ff_str execution_id) {
-  uint32_t partitions = shards->front->config.flow_partitions;
+  uint32_t partitions = shards->front.config.flow_partitions;
   struct exec_id id;
   bool is_valid = exec_id_parse(execution_id, "execution_id", partitions, &id, NULL) == FF_OK;
   return shard_of_partition(shards, is_valid ? id.partition : 0);
 }
 
 struct shard *shard_of_handle(struct shards *shards, const struct ff_handle *handle) {
-  const struct op_config *config = &shards->front->config;
+  const struct op_config *config = &shards->front.config;
   struct handle_body lease;
   enum ff_rc rc = handle_decode(handle, config->backend, config->flow_partitions, &lease, NULL);
   return shard_of_partition(shards, rc == FF_OK ? lease.execution.partition : 0);
@@ -37,7 +37,7 @@ struct shard *shard_of_handle(struct shards *shards, const struct ff_handle *han
 
 struct shard *shard_of_flow(struct shards *shards, struct ff_str flow_id) {
   struct flow_id id;
-  bool is_valid = flow_id_parse(flow_id, &shards->front->config, &id, NULL) == FF_OK;
+  bool is_valid = flow_id_parse(flow_id, &shards->front.config, &id, NULL) == FF_OK;
   return shard_of_partition(shards, is_valid ? id.partition : 0);
 }
 
@@ -65,7 +65,7 @@ struct shard *shard_next(struct shards *shards) {
 struct shard *shard_of_submission(struct shards *shards, const struct ff_submit_args *args) {
   if (text_present(args->flow_id)) return shard_of_flow(shards, args->flow_id);
   if (args->idempotency_key.len)
-    return shard_of_partition(shards, key_partition(args->idempotency_key, &shards->front->config));
+    return shard_of_partition(shards, key_partition(args->idempotency_key, &shards->front.config));
   if (!args->request_id.len) return shard_of_limits(shards, args->limits);
   struct uuid id; /* a UUID has several spellings */
   uint64_t hash = uuid_parse(args->request_id, &id)
@@ -85,7 +85,7 @@ enum ff_rc route_flow(struct routed_call *call) {
 }
 
 enum ff_rc route_partition(struct routed_call *call) {
-  uint32_t count = call->shards->front->config.flow_partitions;
+  uint32_t count = call->shards->front.config.flow_partitions;
   uint16_t partition;
   if (partition_parse(argument(call, "partition"), "partition", count, &partition, NULL) != FF_OK)
     return route_run(call);
@@ -131,7 +131,7 @@ enum ff_rc route_any(struct routed_call *call) {
 static struct shard *shard_of_schedule(struct routed_call *call) {
   struct schedule key;
   enum ff_rc rc =
-      schedule_prepare(&call->shards->front->config, call->args, &key, &call->arena, NULL);
+      schedule_prepare(&call->shards->front.config, call->args, &key, &call->arena, NULL);
   return shard_of_partition(call->shards, rc == FF_OK ? key.partition : 0);
 }
 

@@ -57,8 +57,11 @@ struct shard {
   struct permit_exchange *exchange;
 };
 
+struct routed_call;
+
 struct shards {
-  struct engine *front;
+  struct engine front;                               /* first */
+  enum ff_rc (*const *routes)(struct routed_call *); /* the first stage of each operation */
   uint32_t count;                       /* without home */
   struct shard members[SHARDS_MAX + 1]; /* the shards, and then home */
   struct shard *home;
@@ -77,9 +80,17 @@ struct shards {
   struct routed_call *calls[ROUTE_BUCKETS]; /* by their `user` */
 };
 
+static inline struct shards *shards_of(struct engine *front) { return (struct shards *)front; }
+
 /* ---- routed calls (route.c) ---- */
 
-struct routed_call;
+/* For the front's vtable. */
+enum ff_rc shards_call(struct engine *front, enum op_id op, const void *args, void *result,
+                       struct ff_error *error) MUST_USE;
+enum ff_rc shards_call_async(struct engine *front, enum op_id op, const void *args,
+                             engine_done_fn *done, void *user, struct ff_error *error) MUST_USE;
+bool shards_end_wait(struct engine *front, const void *user);
+
 struct route_part;
 
 /* One stage of a routed call. A stage must not block. It ends in one of three ways:
@@ -222,10 +233,5 @@ bool shard_run_duty(struct shard *shard);
 bool shards_are_busy(struct shard *member);
 /* Moves the engine time of one of the member's duties forward to `at`, if that is earlier. */
 void shard_duty_due(struct shard *shard, _Atomic int64_t *due_at, int64_t at);
-
-/* ---- open.c ---- */
-
-/* Replaces the stand-in of a shard that was unavailable when the engine started. */
-enum ff_rc shard_open_late(struct shard *shard, struct ff_error *error) MUST_USE;
 
 #endif

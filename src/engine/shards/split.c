@@ -31,7 +31,7 @@ void *split_items(const struct split *split, uint32_t shard, const void *items, 
 enum ff_rc route_validate(struct routed_call *call) {
   struct engine *e = call->shards->members[0].engine;
   struct call trial = {.op = call->op, .args = call->args};
-  TRY(engine_check_writable(call->shards->front, &call->error));
+  TRY(engine_check_writable(&call->shards->front, &call->error));
   arena_init(&trial.arena);
   enum ff_rc rc = call_prepare(e, &trial, &call->error);
   arena_fini(&trial.arena);

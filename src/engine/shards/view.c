@@ -1,6 +1,7 @@
 /*
  * Opens the view (view.h), and routes the calls that cover all shards.
  */
+#include "engine/boot.h"
 #include "engine/shards/view.h"
 
 #include "engine/shards/union.h"
@@ -38,7 +39,7 @@ void view_add_member(struct shard *shard) {
 
 enum ff_rc view_open(struct shards *shards, struct ff_error *error) {
   struct engine *home = shards->home->engine;
-  struct engine *e = engine_new(&home->options, home->composites);
+  struct engine *e = engine_new(&home->options, executor_of(home)->composites);
   struct union_options members = {.shards = shards->count,
                                   .check_member = check_member,
                                   .omits_member = omits_member,
