@@ -2,10 +2,23 @@
  * Process-local operations: what this instance is, how it is set, what its scanners and its
  * executor did.
  */
-#include "engine/shards/health.h"
+#include "engine/admin.h"
+
+#include "engine/background/scan.h"
+#include "engine/background/scan_flow.h"
+#include "engine/background/scan_retention.h"
+#include "engine/background/scan_schedule.h"
+#include "engine/background/unblock.h"
+#include "engine/common/clock.h"
+#include "engine/common/counts.h"
+#include "engine/common/due.h"
+#include "engine/composite/cancel_flow.h"
+#include "engine/composite/erase.h"
 #include "engine/composite/event_delivery.h"
 #include "engine/composite/stranded.h"
-#include "engine/impl.h"
+#include "engine/executor/owner.h"
+#include "engine/executor/read.h"
+#include "engine/shards/health.h"
 #include "store/calls.h"
 #include "store/format.h"
 
@@ -114,14 +127,14 @@ enum ff_rc prepare_run(struct engine *e, const void *args, void *result, struct 
 static enum ff_rc look_at_commits(struct engine *e, struct ff_error *error) {
   struct store_use use;
   int64_t now = engine_now(e);
-  if (now < atomic_load(&e->commits_end_until)) return FF_OK;
+  if (now < atomic_load(&e->due->next_commit_check)) return FF_OK;
   if (store_room(e->store, &use, NULL) != FF_OK) return FF_OK; /* it has just answered */
   if (use.waits) {
     enum ff_rc rc = error_set(error, FF_CODE_unavailable, "%s", use.waits);
     error_context(error, "waits_for", "standby");
     return rc;
   }
-  atomic_store(&e->commits_end_until, now + COMMITS_LOOK_MS);
+  atomic_store(&e->due->next_commit_check, now + COMMITS_LOOK_MS);
   return FF_OK;
 }
 
@@ -176,9 +189,9 @@ enum ff_rc list_scanners_run(struct engine *e, const void *args, void *result,
   struct arena arena;
   arena_init(&arena);
   for (int i = 0; i < SCANNER_COUNT; i++) {
-    struct scanner_stats *s = &e->duties.scanners[i];
+    struct scanner_stats *s = &e->counts->scanners[i];
     items[i] = (struct ff_scanner){.name = ff_text(scanner_infos[i].name),
-                                   .interval_ms = (uint64_t)e->duties.intervals_ms[i],
+                                   .interval_ms = (uint64_t)e->due->intervals_ms[i],
                                    .cycles = s->cycles,
                                    .processed = s->processed,
                                    .errors = s->errors,
@@ -200,14 +213,14 @@ enum ff_rc run_scanner_run(struct engine *e, const void *args, void *result,
   if (!all && which < 0)
     return error_field(error, FF_CODE_invalid_input, "name", "unknown scanner \"" TEXT_FMT "\"",
                        TEXT_ARG(a->name));
-  uint32_t asked = all ? e->duties.scanning : SCANNER_BIT(which), run = e->duties.scanning | asked;
+  uint32_t asked = all ? e->due->scanning : SCANNER_BIT(which), run = e->due->scanning | asked;
   bool unblock = asked & SCANNER_BIT(SCANNER_UNBLOCK);
   bool cancels = asked & SCANNER_BIT(SCANNER_CANCELS);
   bool schedules = asked & SCANNER_BIT(SCANNER_SCHEDULES);
   bool sweep = which >= SCANNER_DEDUP && which <= SCANNER_WORKERS;
   bool due = !unblock && !cancels && !schedules && !sweep && which != SCANNER_EVENTS;
   int64_t now = store_now(e);
-  if (asked & SCANNERS_CASCADE) atomic_store(&e->duties.flow_work, true);
+  if (asked & SCANNERS_CASCADE) atomic_store(&e->due->flow_work, true);
   if (all || due) out->processed += scan_due(e, run, now, &out->errors);
   if (which == SCANNER_DEPENDENCIES) out->processed += scan_untold_ends(e, &out->errors);
   if (which == SCANNER_PURGE) out->processed += scan_retention(e, now, &out->errors);
@@ -222,24 +235,24 @@ enum ff_rc run_scanner_run(struct engine *e, const void *args, void *result,
 
 /* The view of a sharded store adds the counters of the members to its own. */
 static uint64_t counter_at(const struct engine *e, size_t offset) {
-  uint64_t sum = *(const _Atomic uint64_t *)(const void *)((const char *)e + offset);
+  uint64_t sum = *(const _Atomic uint64_t *)(const void *)((const char *)e->counts + offset);
   for (uint32_t i = 0; view_member(e, i); i++) sum += counter_at(view_member(e, i), offset);
   return sum;
 }
-#define COUNTER(field) number(&arena, counter_at(e, offsetof(struct engine, field)))
+#define COUNTER(field) number(&arena, counter_at(e, offsetof(struct counts, field)))
 
 enum ff_rc engine_stats_run(struct engine *e, const void *args, void *result,
                             struct ff_error *error) {
   (void)args, (void)error;
   struct arena arena;
   arena_init(&arena);
-  const struct ff_pair pairs[] = {{TEXT_LIT("batches"), COUNTER(counts.batches)},
-                                  {TEXT_LIT("conflicts"), COUNTER(counts.conflicts)},
-                                  {TEXT_LIT("operations"), COUNTER(counts.operations)},
-                                  {TEXT_LIT("reads"), COUNTER(counts.reads)},
-                                  {TEXT_LIT("reruns"), COUNTER(counts.reruns)},
-                                  {TEXT_LIT("rounds"), COUNTER(counts.rounds)},
-                                  {TEXT_LIT("unknown_commits"), COUNTER(counts.unknowns)},
+  const struct ff_pair pairs[] = {{TEXT_LIT("batches"), COUNTER(batches)},
+                                  {TEXT_LIT("conflicts"), COUNTER(conflicts)},
+                                  {TEXT_LIT("operations"), COUNTER(operations)},
+                                  {TEXT_LIT("reads"), COUNTER(reads)},
+                                  {TEXT_LIT("reruns"), COUNTER(reruns)},
+                                  {TEXT_LIT("rounds"), COUNTER(rounds)},
+                                  {TEXT_LIT("unknown_commits"), COUNTER(unknowns)},
                                   {TEXT_LIT("unreadable_events"), COUNTER(unreadable.events)},
                                   {TEXT_LIT("unreadable_rows"), COUNTER(unreadable.rows)}};
   struct ff_engine_stats_result view = {.stats = {pairs, ARRAY_LEN(pairs)}};

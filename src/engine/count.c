@@ -1,10 +1,10 @@
 /*
- * What operators see of the engine's work: counts of calls, commits and scanners.
+ * What operators see of the engine's work: counts of calls and commits.
  *
  * What operations count is added once their writes have taken effect, and before their callers are
  * answered: whoever has an answer finds it counted.
  */
-#include "engine/impl.h"
+#include "engine/count.h"
 
 /* ---- claims (M-5) ---- */
 
@@ -65,30 +65,4 @@ void count_batch(const struct overlay *overlay) {
     if (c->name.ptr != text.ptr) name = metric_name_of(c->metric, text = c->name);
     metric_add(c->metric, name, c->word, c->n);
   }
-}
-
-/* ---- scanners (M-3, M-25) ---- */
-
-void count_init(void) {
-  for (int i = 0; i < SCANNER_COUNT; i++)
-    (void)metric_name(METRIC_LABEL_scanner, ff_text(scanner_infos[i].name));
-  static const enum ff_code kinds[] = {FF_CODE_transport, FF_CODE_unavailable, FF_CODE_store_busy,
-                                       FF_CODE_store_full, FF_CODE_corruption};
-  for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-    (void)metric_name(METRIC_LABEL_kind, ff_text(ff_code_name(kinds[i])));
-}
-
-void count_cycle(struct engine *e, enum scanner_id scanner, int64_t now, int64_t began_us) {
-  unsigned name = metric_name(METRIC_LABEL_scanner, ff_text(scanner_infos[scanner].name));
-  e->duties.scanners[scanner].cycles++;
-  e->duties.scanners[scanner].last_started_at = now;
-  metric_add(METRIC_scanner_cycle, name, 0, 1);
-  metric_add(METRIC_scanner_duration, name, 0, (uint64_t)(clock_monotonic_us() - began_us));
-}
-
-void count_scanned(struct engine *e, enum scanner_id scanner, uint32_t processed,
-                   uint32_t errors) {
-  e->duties.scanners[scanner].processed += processed;
-  e->duties.scanners[scanner].errors += errors;
-  if (errors) metric_add_to(METRIC_scanner_errors, ff_text(scanner_infos[scanner].name), 0, errors);
 }

@@ -3,11 +3,28 @@
  *
  * Calls enter in executor/entry.c. The work is in batch.c, call.c, read.c, wait.c, scan.c and service.c.
  */
+#include "engine/background/duties.h"
+#include "engine/background/scan.h"
+#include "engine/background/scan_retention.h"
+#include "engine/background/service.h"
+#include "engine/background/time.h"
 #include "engine/boot.h"
-#include "engine/executor/test_clock.h"
+#include "engine/common/clock.h"
+#include "engine/common/log.h"
 #include "engine/executor/audit.h"
-#include "engine/impl.h"
 #include "engine/executor/claim_history.h"
+#include "engine/executor/entry.h"
+#include "engine/executor/executor.h"
+#include "engine/executor/gate.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/service_calls.h"
+#include "engine/executor/state.h"
+#include "engine/executor/stats.h"
+#include "engine/executor/test_clock.h"
+#include "engine/lanes.h"
+#include "engine/search/search.h"
+#include "engine/secret.h"
 #include "store/calls.h"
 #include "store/format.h"
 #include "store/mark.h"
@@ -15,6 +32,35 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* ---- modules ---- */
+
+#define X(name) extern const struct module name##_module;
+ENGINE_MODULES(X)
+#undef X
+
+static void *new_state(const struct module *module) {
+  void *state = heap_zalloc(module->state_size);
+  if (module->init) module->init(state);
+  return state;
+}
+
+static void free_state(const struct module *module, void *state) {
+  if (module->fini) module->fini(state);
+  free(state);
+}
+
+static void create_modules(struct modules *modules) {
+#define X(name) modules->name = new_state(&name##_module);
+  ENGINE_MODULES(X)
+#undef X
+}
+
+static void free_modules(struct modules *modules) {
+#define X(name) free_state(&name##_module, modules->name);
+  ENGINE_MODULES(X)
+#undef X
+}
 
 /* ---- opening ---- */
 
@@ -116,8 +162,8 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
                                  .retention_ms = o->retention_ms ? o->retention_ms : ended};
   /* Programs such as `ff run` set the option to extend the defaults. That must not delete the runs
    * of a server with a still longer retention. */
-  e->duties.retention.is_enabled =
-      o->retention_ms ? o->retention_ms < FAILED_RETENTION_DEFAULT_MS : ended > 0;
+  scan_retention_enable(
+      e, o->retention_ms ? o->retention_ms < FAILED_RETENTION_DEFAULT_MS : ended > 0);
   if (!e->config.retention_ms) {
     e->config.retention_ms = RETENTION_DEFAULT_MS;
     e->config.failed_retention_ms = FAILED_RETENTION_DEFAULT_MS;
@@ -220,15 +266,16 @@ static enum ff_rc check_marks(struct engine *e, struct ff_error *error) {
 
 static void hinted(void *user, const struct store_hint *hint) {
   struct engine *e = user;
+  struct executor *executor = executor_of(e);
   bool submitted = hint->submitted || hint->was_deaf;
   if (submitted && engine_scans(e, SCANNER_SUBMISSIONS)) scan_hint(e, store_now(e));
   if (hint->was_deaf) lanes_doubt(e);
-  if (hint->was_deaf) executor_of(e)->service.reconnected = true;
-  executor_of(e)->service.hint_count++;
-  if (executor_of(e)->owner) executor_of(e)->owner->hinted(executor_of(e)->shard, hint);
+  if (hint->was_deaf) executor->service.reconnected = true;
+  executor->service.hint_count++;
+  if (executor->owner) executor->owner->hinted(executor->shard, hint);
   /* Only calls that wait care; everything due is found by its time. */
-  bool waiting = waiters_count(&executor_of(e)->waiters) > 0;
-  if (!atomic_exchange(&executor_of(e)->service.hinted, true) && waiting) service_wake(e);
+  bool waiting = waiters_count(&executor->waiters) > 0;
+  if (!atomic_exchange(&executor->service.hinted, true) && waiting) service_wake(e);
 }
 
 static enum ff_rc hear_others(struct engine *e, struct ff_error *error) {
@@ -239,13 +286,14 @@ static enum ff_rc hear_others(struct engine *e, struct ff_error *error) {
 
 /* A manual engine has one slot: what it does must not depend on which is free. */
 static enum ff_rc slots_open(struct engine *e, struct ff_error *error) {
+  struct executor *executor = executor_of(e);
   uint32_t wanted = e->options.manual ? 1 : e->store->traits.writers;
   enum store_session_kind kind = e->store->traits.recalls ? STORE_RECALLER : STORE_WRITER;
   for (uint32_t i = 0; i < wanted && i < SLOTS_MAX; i++) {
-    TRY(e->store->vtable->session_open(e->store, kind, &executor_of(e)->slots.batches[i].writer, error));
-    executor_of(e)->slots.count++;
+    TRY(e->store->vtable->session_open(e->store, kind, &executor->slots.batches[i].writer, error));
+    executor->slots.count++;
     e->is_writable = true;
-    executor_of(e)->slots.free |= 1u << i;
+    executor->slots.free |= 1u << i;
   }
   return FF_OK;
 }
@@ -264,7 +312,8 @@ static void warn(void *user, const char *text) {
 }
 
 enum ff_rc engine_open_store(struct engine *e, struct ff_str url, struct ff_error *error) {
-  if (!executor_of(e)->owner) TRY(test_clock_open(e, url, error));
+  struct executor *executor = executor_of(e);
+  if (!executor->owner) TRY(test_clock_open(e, url, error));
   struct store_options so = {.clock_ms = e->options.open.clock_ms,
                              .clock_user = e->options.open.clock_user,
                              .boot_ms = e->options.boot_ms,
@@ -281,8 +330,8 @@ enum ff_rc engine_open_store(struct engine *e, struct ff_str url, struct ff_erro
   e->is_remote = e->store->traits.remote && !e->options.manual && !e->clock;
   TRY(config_make(e, error));
   e->config.has_test_clock = e->clock != NULL;
-  if (!e->store->traits.remote || e->clock) e->config.newest_event = &e->duties.events.newest;
-  e->store->postpones_raise = !executor_of(e)->shard; /* until engine_finish_upgrade */
+  if (!e->store->traits.remote || e->clock) e->config.newest_event = &executor->newest_event;
+  e->store->postpones_raise = !executor->shard; /* until engine_finish_upgrade */
   return FF_OK;
 }
 
@@ -298,7 +347,7 @@ enum ff_rc engine_open_sessions(struct engine *e, struct ff_str url, struct ff_e
   if (!reads_only) TRY(slots_open(e, error));
   TRY(search_configure(e, url, error));
   TRY(check_marks(e, error));
-  e->duties.scanners_started = !reads_only && !e->options.open.no_scanners;
+  e->due->scanners_started = !reads_only && !e->options.open.no_scanners;
   return FF_OK;
 }
 
@@ -320,13 +369,13 @@ enum ff_rc engine_finish_upgrade(struct engine *e, struct ff_error *error) {
 
 /* The first cycle finds the work that became due while no scanner ran. Any thread. */
 static void schedule_first_scans(struct engine *e) {
-  struct duties *d = &e->duties;
+  struct due_times *d = e->due;
   atomic_store(&d->next_due, 0);
   atomic_store(&d->next_unblock, engine_scans(e, SCANNER_UNBLOCK) ? 0 : INT64_MAX);
   if (d->scanners_started && (d->scanning & SCANNERS_CASCADE)) atomic_store(&d->flow_work, true);
   atomic_store(&d->next_cancel, 0);
   atomic_store(&d->next_schedule, engine_scans(e, SCANNER_SCHEDULES) ? 0 : INT64_MAX);
-  atomic_store(&d->events.due_at, engine_scans(e, SCANNER_EVENTS) ? 0 : INT64_MAX);
+  atomic_store(&d->next_event, engine_scans(e, SCANNER_EVENTS) ? 0 : INT64_MAX);
   d->next_sweep = store_now(e) + interval_shortest_ms(e, SCANNERS_SWEEP, SWEEP_MS);
   if (d->scanners_started && !config_is_shard(&e->config)) intervals_warn(e);
 }
@@ -334,8 +383,8 @@ static void schedule_first_scans(struct engine *e) {
 enum ff_rc engine_start(struct engine *e, struct ff_error *error) {
   TRY(hear_others(e, error));
   if (!e->is_writable) return e->options.manual ? FF_OK : service_start(e, error);
-  e->duties.next_poll = store_now(e) + interval_shortest_ms(e, UINT32_MAX, POLL_MS);
-  e->duties.retention.due_at = store_now(e) + POLL_MS; /* short-lived programs skip it */
+  e->due->next_poll = store_now(e) + interval_shortest_ms(e, UINT32_MAX, POLL_MS);
+  scan_retention_start(e);
   schedule_first_scans(e);
   if (e->options.manual) return FF_OK;
   TRY(service_start(e, error));
@@ -344,14 +393,15 @@ enum ff_rc engine_start(struct engine *e, struct ff_error *error) {
 }
 
 void member_start_scanners(struct engine *member) {
-  member->duties.scanners_started = true;
+  member->due->scanners_started = true;
   schedule_first_scans(member);
   duties_wake(member);
-  if (executor_of(member)->owner) executor_of(member)->owner->scanners_started(executor_of(member)->shard);
+  if (executor_of(member)->owner)
+    executor_of(member)->owner->scanners_started(executor_of(member)->shard);
 }
 
 static bool start_scanners(struct engine *e) {
-  if (atomic_exchange(&e->duties.scanners_started, true)) return false;
+  if (atomic_exchange(&e->due->scanners_started, true)) return false;
   member_start_scanners(e);
   return true;
 }
@@ -399,37 +449,33 @@ static void drop_calls(struct call_list *list) {
 }
 
 static void close_engine(struct engine *e) {
-  if (executor_of(e)->service.started) (void)engine_quiesce(e, INT64_MAX / 4096);
+  struct executor *executor = executor_of(e);
+  if (executor->service.started) (void)engine_quiesce(e, INT64_MAX / 4096);
   service_stop(e);
   if (!e->options.manual) stats_write_at_close(e);
   search_stop(e);
   if (e->store) {
-    if (executor_of(e)->listening) e->store->vtable->unlisten(e->store, e);
-    for (uint32_t i = 0; i < executor_of(e)->readers.idle; i++)
-      e->store->vtable->session_close(executor_of(e)->readers.sessions[i].session);
-    for (uint32_t i = 0; i < executor_of(e)->slots.count; i++)
-      e->store->vtable->session_close(executor_of(e)->slots.batches[i].writer);
+    if (executor->listening) e->store->vtable->unlisten(e->store, e);
+    for (uint32_t i = 0; i < executor->readers.idle; i++)
+      e->store->vtable->session_close(executor->readers.sessions[i].session);
+    for (uint32_t i = 0; i < executor->slots.count; i++)
+      e->store->vtable->session_close(executor->slots.batches[i].writer);
     store_close(e->store);
   }
-  struct call_list *lists[] = {&executor_of(e)->service.deferred, &executor_of(e)->queue.calls, &executor_of(e)->slots.batches[0].calls,
-                               &executor_of(e)->waiters.claims, &executor_of(e)->service.answered};
-  queue_settle(&executor_of(e)->queue);
+  struct call_list *lists[] = {&executor->service.deferred, &executor->queue.calls,
+                               &executor->slots.batches[0].calls, &executor->waiters.claims,
+                               &executor->service.answered};
+  queue_settle(&executor->queue);
   for (size_t i = 0; i < ARRAY_LEN(lists); i++) drop_calls(lists[i]);
   watches_drop(e, drop_calls);
-  claim_history_free(executor_of(e)->claim_history);
-  claim_poll_fini(&e->duties.claim_poll);
-  lanes_fini(e);
-  stats_fini(&e->stats);
-  queue_sample_fini(&e->queue_sample);
-  local_workers_fini(e);
+  claim_history_free(executor->claim_history);
+  free_modules(modules_of(e));
   test_clock_close(e);
-  for (uint32_t i = 0; i < SLOTS_MAX; i++) arena_fini(&executor_of(e)->slots.batches[i].arena);
-  pthread_mutex_destroy(&executor_of(e)->queue.lock);
-  pthread_mutex_destroy(&executor_of(e)->lock);
-  pthread_mutex_destroy(&executor_of(e)->readers.lock);
-  pthread_mutex_destroy(&e->duties.lock);
-  pthread_mutex_destroy(&e->lanes.lock);
-  pthread_cond_destroy(&executor_of(e)->readers.free);
+  for (uint32_t i = 0; i < SLOTS_MAX; i++) arena_fini(&executor->slots.batches[i].arena);
+  pthread_mutex_destroy(&executor->queue.lock);
+  pthread_mutex_destroy(&executor->lock);
+  pthread_mutex_destroy(&executor->readers.lock);
+  pthread_cond_destroy(&executor->readers.free);
   engine_base_fini(e);
   free(e);
 }
@@ -437,7 +483,8 @@ static void close_engine(struct engine *e) {
 /* ---- hand-driven ---- */
 
 static bool step(struct engine *e, int64_t now) {
-  struct batch *b = &executor_of(e)->slots.batches[0];
+  struct executor *executor = executor_of(e);
+  struct batch *b = &executor->slots.batches[0];
   if (b->loaded) {
     batch_end(b);
     batch_announce(b);
@@ -446,10 +493,10 @@ static bool step(struct engine *e, int64_t now) {
   if (service_answer(e)) return true;
   if (e->store->time.boot_ms) time_keep(e);
   if (e->is_writable && batch_begin(b)) return true;
-  uint32_t waiting = waiters_count(&executor_of(e)->waiters);
+  uint32_t waiting = waiters_count(&executor->waiters);
   waiters_expire(e, now);
-  if (waiters_count(&executor_of(e)->waiters) != waiting) return true;
-  if (atomic_exchange(&executor_of(e)->service.hinted, false) && waiting) {
+  if (waiters_count(&executor->waiters) != waiting) return true;
+  if (atomic_exchange(&executor->service.hinted, false) && waiting) {
     claims_poll(e);
     watches_wake_all(e);
     return true;
@@ -471,24 +518,25 @@ static const struct engine_vtable vtable = {
 
 struct engine *engine_new(const struct engine_options *options,
                           const struct composite *composites) {
-  struct engine *e = heap_zalloc(sizeof(struct executor));
+  struct executor *executor = heap_zalloc(sizeof *executor);
+  struct engine *e = &executor->base;
   engine_base_init(e, &vtable, options);
-  executor_of(e)->composites = composites;
-  pthread_mutex_init(&executor_of(e)->queue.lock, NULL);
-  pthread_mutex_init(&executor_of(e)->lock, NULL);
-  pthread_mutex_init(&executor_of(e)->readers.lock, NULL);
-  pthread_mutex_init(&e->duties.lock, NULL);
-  pthread_mutex_init(&e->lanes.lock, NULL);
-  executor_of(e)->claim_history = claim_history_new();
-  pthread_cond_init(&executor_of(e)->readers.free, NULL);
+  e->counts = &executor->counts;
+  e->due = &executor->due;
+  e->due->local_runner = &executor->service.thread;
+  e->due->remote_runner = &executor->service.scanner;
+  e->due->next_due = e->due->next_stats = INT64_MAX;
+  executor->composites = composites;
+  pthread_mutex_init(&executor->queue.lock, NULL);
+  pthread_mutex_init(&executor->lock, NULL);
+  pthread_mutex_init(&executor->readers.lock, NULL);
+  executor->claim_history = claim_history_new();
+  pthread_cond_init(&executor->readers.free, NULL);
   for (uint32_t i = 0; i < SLOTS_MAX; i++) {
-    executor_of(e)->slots.batches[i].engine = e;
-    arena_init(&executor_of(e)->slots.batches[i].arena);
+    executor->slots.batches[i].engine = e;
+    arena_init(&executor->slots.batches[i].arena);
   }
-  atomic_store(&e->duties.next_due, INT64_MAX);
-  atomic_store(&e->sample.sweep.next_page, INT64_MAX);
-  atomic_store(&e->queue_sample.sweep.next_page, INT64_MAX);
   count_init();
-  stats_init(&e->stats);
+  create_modules(modules_of(e));
   return e;
 }

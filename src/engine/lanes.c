@@ -5,7 +5,11 @@
  * shrinks either, unless a fail-over loses its newest writes: so all that are known are registered again
  * whenever the store has been away.
  */
-#include "engine/impl.h"
+#include "engine/lanes.h"
+
+#include "engine/common/clock.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/state.h"
 
 #include <stdlib.h>
 
@@ -15,21 +19,45 @@ struct lane_key {
   struct ff_str lane;
 };
 
+#define ASSURE_AGAIN_MS 1000 /* before lanes that could not be registered again are tried once more */
+#define LANE_BUCKETS 256
+struct lanes {
+  pthread_mutex_t lock; /* guards `known` */
+  struct lane_key *known[LANE_BUCKETS];
+  _Atomic bool doubted; /* a fail-over may have lost them */
+  int64_t assure_at;    /* not before; engine time, owned by the thread that runs duties */
+};
+
+static void free_lanes(void *state) {
+  struct lanes *lanes = state;
+  pthread_mutex_destroy(&lanes->lock);
+  for (int i = 0; i < LANE_BUCKETS; i++)
+    while (lanes->known[i]) {
+      struct lane_key *k = lanes->known[i];
+      lanes->known[i] = k->next;
+      free((void *)(uintptr_t)k->lane.ptr);
+      free(k);
+    }
+}
+
+const struct module lanes_module = {
+    .state_size = sizeof(struct lanes), .init = module_init_lock, .fini = free_lanes};
+
 static uint64_t lane_hash(struct ff_str lane) {
   return hash_mix64(hash_fnv1a64(lane.ptr, lane.len));
 }
 
 static struct lane_key *find(const struct engine *e, struct ff_str lane) {
   uint64_t hash = lane_hash(lane);
-  struct lane_key *k = e->lanes.known[hash % LANE_BUCKETS];
+  struct lane_key *k = modules_of(e)->lanes->known[hash % LANE_BUCKETS];
   while (k && (k->hash != hash || !text_equal(k->lane, lane))) k = k->next;
   return k;
 }
 
 bool lane_known(struct engine *e, struct ff_str lane) {
-  pthread_mutex_lock(&e->lanes.lock);
+  pthread_mutex_lock(&modules_of(e)->lanes->lock);
   bool known = find(e, lane) != NULL;
-  pthread_mutex_unlock(&e->lanes.lock);
+  pthread_mutex_unlock(&modules_of(e)->lanes->lock);
   return known;
 }
 
@@ -40,32 +68,31 @@ static struct ff_str own(struct ff_str t) {
 }
 
 void lane_learn(struct engine *e, struct ff_str lane) {
-  pthread_mutex_lock(&e->lanes.lock);
+  struct lanes *lanes = modules_of(e)->lanes;
+  pthread_mutex_lock(&lanes->lock);
   if (!find(e, lane)) {
     struct lane_key *k = heap_zalloc(sizeof *k);
     k->hash = lane_hash(lane);
     k->lane = own(lane);
-    k->next = e->lanes.known[k->hash % LANE_BUCKETS];
-    e->lanes.known[k->hash % LANE_BUCKETS] = k;
+    k->next = lanes->known[k->hash % LANE_BUCKETS];
+    lanes->known[k->hash % LANE_BUCKETS] = k;
   }
-  pthread_mutex_unlock(&e->lanes.lock);
-}
-
-void lanes_fini(struct engine *e) {
-  for (int i = 0; i < LANE_BUCKETS; i++)
-    while (e->lanes.known[i]) {
-      struct lane_key *k = e->lanes.known[i];
-      e->lanes.known[i] = k->next;
-      free((void *)(uintptr_t)k->lane.ptr);
-      free(k);
-    }
+  pthread_mutex_unlock(&lanes->lock);
 }
 
 /* ---- after a fail-over ---- */
 
 void lanes_doubt(struct engine *e) {
-  atomic_store(&e->lanes.doubted, true);
+  atomic_store(&modules_of(e)->lanes->doubted, true);
   duties_wake(e);
+}
+
+bool lanes_are_doubted(const struct engine *e) { return modules_of(e)->lanes->doubted; }
+
+int64_t lanes_left_ms(const struct engine *e, int64_t now) {
+  (void)now;
+  bool idle = !atomic_load(&modules_of(e)->lanes->doubted) || atomic_load(&e->gate.closing);
+  return idle ? INT64_MAX : modules_of(e)->lanes->assure_at - engine_now(e);
 }
 
 /* From `first` on: what is known stays, and new entries come before it. */
@@ -91,17 +118,18 @@ static bool register_again(struct engine *e, const struct lane_key *first) {
 }
 
 void lanes_assure(struct engine *e) {
+  struct lanes *lanes = modules_of(e)->lanes;
   int64_t now = engine_now(e);
-  if (!atomic_load(&e->lanes.doubted) || atomic_load(&e->gate.closing)) return;
-  if (now < e->lanes.assure_at) return;
-  atomic_store(&e->lanes.doubted, false);
+  if (!atomic_load(&lanes->doubted) || atomic_load(&e->gate.closing)) return;
+  if (now < lanes->assure_at) return;
+  atomic_store(&lanes->doubted, false);
   for (int i = 0; i < LANE_BUCKETS; i++) {
-    pthread_mutex_lock(&e->lanes.lock);
-    const struct lane_key *first = e->lanes.known[i];
-    pthread_mutex_unlock(&e->lanes.lock);
+    pthread_mutex_lock(&lanes->lock);
+    const struct lane_key *first = lanes->known[i];
+    pthread_mutex_unlock(&lanes->lock);
     if (register_again(e, first)) continue;
-    e->lanes.assure_at = now + ASSURE_AGAIN_MS;
-    atomic_store(&e->lanes.doubted, true);
+    lanes->assure_at = now + ASSURE_AGAIN_MS;
+    atomic_store(&lanes->doubted, true);
     return;
   }
 }

@@ -1,15 +1,25 @@
 /*
  * Opens an engine of either kind. Its table connects the executor to the operations of the higher levels.
  */
-#include "engine/shards/membership.h"
-#include "engine/shards/front.h"
-#include "engine/shards/open.h"
-#include "engine/boot.h"
+#include "engine/admin.h"
 #include "engine/background/key_lookup.h"
+#include "engine/background/sample.h"
+#include "engine/boot.h"
 #include "engine/compat/repair.h"
+#include "engine/composite/cancel_flow.h"
 #include "engine/composite/commands.h"
 #include "engine/composite/composite.h"
+#include "engine/composite/erase.h"
+#include "engine/composite/retention.h"
 #include "engine/composite/signal_run.h"
+#include "engine/composite/tasks.h"
+#include "engine/doctor/doctor.h"
+#include "engine/engine.h"
+#include "engine/executor/stats.h"
+#include "engine/search/search.h"
+#include "engine/shards/front.h"
+#include "engine/shards/membership.h"
+#include "engine/shards/open.h"
 
 static const struct composite composites[OP_COUNT] = {
     [OP_create_execution] = {.build = build_create, .finish = finish_create},
@@ -51,8 +61,10 @@ static const struct composite composites[OP_COUNT] = {
     [OP_ping] = {.direct = ping_run},
     [OP_doctor] = {.direct = doctor_run},
     [OP_search] = {.direct = search_run, .hand_off = search_takes},
-    [OP_find_executions] = {.has_missed = key_lookup_has_missed, .catch_up = key_lookup_create_waiting_runs},
-    [OP_query_executions] = {.has_missed = key_lookup_has_missed, .catch_up = key_lookup_create_waiting_runs},
+    [OP_find_executions] = {.has_missed = key_lookup_has_missed,
+                            .catch_up = key_lookup_create_waiting_runs},
+    [OP_query_executions] = {.has_missed = key_lookup_has_missed,
+                             .catch_up = key_lookup_create_waiting_runs},
     [OP_engine_stats] = {.direct = engine_stats_run, .ahead = sample_refresh},
     [OP_read_stats] = {.direct = read_stats_run},
 };

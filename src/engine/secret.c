@@ -4,8 +4,11 @@
  *
  * A secret that is stored is never replaced here, and none is ever logged.
  */
+#include "engine/secret.h"
+
 #include "base/hash/hmac.h"
-#include "engine/impl.h"
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,10 @@
  * Remembers hashes in a fixed table; when a row finds no place in it, so much is spoiled that more
  * lines would say nothing.
  */
-#include "engine/impl.h"
+#include "engine/unreadable.h"
+
+#include "engine/common/counts.h"
+#include "engine/common/log.h"
 
 #define PROBES 64
 
@@ -20,7 +23,8 @@ bool unreadable_first(struct engine *e, const struct ff_error *why, uint64_t sal
   uint64_t hash = row_hash(why, salt);
   for (uint32_t i = 0; i < PROBES; i++) {
     uint64_t held = 0;
-    _Atomic uint64_t *place = &e->unreadable.seen[(hash + i) % ARRAY_LEN(e->unreadable.seen)];
+    _Atomic uint64_t *place =
+        &e->counts->unreadable.seen[(hash + i) % ARRAY_LEN(e->counts->unreadable.seen)];
     if (atomic_compare_exchange_strong(place, &held, hash)) return true;
     if (held == hash) return false;
   }
@@ -29,7 +33,7 @@ bool unreadable_first(struct engine *e, const struct ff_error *why, uint64_t sal
 
 bool unreadable_note(struct engine *e, const struct ff_error *why) {
   if (!unreadable_first(e, why, 0)) return false;
-  e->unreadable.rows++;
+  e->counts->unreadable.rows++;
   const struct ff_error_context *where = why->context_count ? &why->context[0] : NULL;
   engine_log(e, FF_LOG_WARN, "a stored row cannot be read: %s (%s %s)", why->detail,
              where ? where->key : "row", where ? where->value : "unknown");

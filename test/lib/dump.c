@@ -2,6 +2,7 @@
  * Every record of a store as text: what parity means. Goes through the vtable like
  * anybody else, by a reader of the engine's: a new connection takes a server longer than a dump.
  */
+#include "engine/executor/read.h"
 #include "engine/shards/shards.h"
 #include "op/execution/execution.h"
 #include "store/calls.h"

@@ -11,7 +11,8 @@
 
 #include <cmocka.h>
 
-#include "engine/impl.h"
+#include "engine/common/base.h"
+#include "engine/engine.h"
 
 #define AWAIT(condition)                                              \
   for (int tries_ = 0; !(condition); tries_++) {                      \

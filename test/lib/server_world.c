@@ -1,11 +1,10 @@
 /*
  * The server of the tests: engine, tokens and listener are opened and closed with each test.
  */
-#include "test/lib/server_world.h"
-
 #include "api/api.h"
-#include "engine/impl.h"
+#include "engine/executor/state.h"
 #include "test/lib/schema_check.h"
+#include "test/lib/server_world.h"
 #include "wire/compat/named_route.h"
 
 #include <setjmp.h>

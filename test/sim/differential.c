@@ -13,11 +13,10 @@
  * is the business of test/crash and the power-loss tests. Under AddressSanitizer fewer run, like the
  * simulator's.
  */
-#include "engine/impl.h"
+#include "engine/common/due.h"
+#include "op/values.h"
 #include "test/lib/history.h"
 #include "test/lib/key_workload.h"
-
-#include "op/values.h"
 #include "test/lib/script.h"
 #include "test/lib/seed.h"
 #include "test/lib/stores.h"

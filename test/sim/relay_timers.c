@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "base/error.h"
+#include "engine/common/base.h"
 #include "engine/engine.h"
 
 #define START INT64_C(1700000000000)

@@ -1,11 +1,13 @@
 /*
  * Runs one simulated history of a sharded store: see shard_world.h.
  */
-#include "test/lib/members.h"
-#include "test/sim/shard_world.h"
-
+#include "engine/engine.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 #include "op/limit/holding.h"
 #include "store/calls.h"
+#include "test/lib/members.h"
+#include "test/sim/shard_world.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -119,7 +121,8 @@ static enum store_outcome decide_commit(void *user, const struct store_group *gr
 static void forget_permits(struct world *w) {
   uint32_t member = world_draw(w, w->shards + 1);
   struct record_scan rows = world_rows(w, member, RECORD_KIND_named_limit);
-  struct store_session *writer = executor_of(shards_member(w->observer, member))->slots.batches[0].writer;
+  struct store_session *writer =
+      executor_of(shards_member(w->observer, member))->slots.batches[0].writer;
   if (w->traces) printf("member %u forgets its permits\n", member);
   for (uint32_t i = 0; i < rows.count; i++) {
     struct named_limit *l = record_clone(RECORD_KIND_named_limit, rows.records[i], &w->arena);

@@ -5,7 +5,7 @@
 #ifndef TEST_SIM_SHARD_WORLD_H
 #define TEST_SIM_SHARD_WORLD_H
 
-#include "engine/impl.h"
+#include "engine/common/base.h"
 
 #define WORLD_BUDGET "11111111-1111-4111-8111-111111111111"
 #define WORLD_QUOTA "22222222-2222-4222-8222-222222222222"

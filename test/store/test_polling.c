@@ -2,6 +2,10 @@
  * An engine finds the changes of another engine without any hints, and reads nothing else. The test
  * stops the threads that poll, and runs each poll itself.
  */
+#include "engine/background/duties.h"
+#include "engine/background/poll.h"
+#include "engine/background/scan.h"
+#include "engine/executor/state.h"
 #include "test/lib/engine_calls.h"
 #include "test/lib/stores.h"
 
@@ -25,11 +29,11 @@ static uint32_t sleeping_watches(void) {
 
 static void assert_poll_wakes(uint32_t expected) {
   uint32_t waiting = sleeping_watches();
-  uint64_t reads = engine->counts.reads;
+  uint64_t reads = engine->counts->reads;
   finished = 0;
   poll_watches(engine);
   AWAIT(finished == (int)expected && sleeping_watches() == waiting - expected)
-  assert_int_equal(engine->counts.reads - reads, expected);
+  assert_int_equal(engine->counts->reads - reads, expected);
 }
 
 static void emit(const struct test_run *run, uint64_t position) {
@@ -122,11 +126,11 @@ static void callers_that_await_values_and_replies_are_not_read(void **state) {
   assert_poll_wakes(0);
   complete_run(other, &runs[0]);
   assert_poll_wakes(2);
-  uint64_t reads = engine->counts.reads;
+  uint64_t reads = engine->counts->reads;
   expose(engine, &runs[1], "unwanted");
   expose(engine, &runs[1], "wanted");
   AWAIT(finished == 3 && sleeping_watches() == 2 * RUNS - 3)
-  assert_int_equal(engine->counts.reads - reads, 1);
+  assert_int_equal(engine->counts->reads - reads, 1);
 }
 
 static void idle_subscriptions_are_not_read(void **state) {
@@ -161,11 +165,11 @@ static void a_claim_is_retried_only_for_its_own_work(void **state) {
   (void)start_run(other, NULL); /* registers the queue */
   start_claim();
   poll_claims(engine);
-  uint64_t before = engine->counts.batches + engine->counts.reads;
+  uint64_t before = engine->counts->batches + engine->counts->reads;
   (void)submit_run(other, (struct ff_submit_args){.lane_id = TEXT_LIT("elsewhere")});
   poll_claims(engine);
   AWAIT(executor_of(engine)->waiters.claims.count == 1)
-  assert_int_equal(engine->counts.batches + engine->counts.reads, before);
+  assert_int_equal(engine->counts->batches + engine->counts->reads, before);
   struct ff_id id = submit_run(other, (struct ff_submit_args){0});
   poll_claims(engine);
   await_claimed(&id);
@@ -175,10 +179,10 @@ static void scanners_read_only_when_work_is_due(void **state) {
   int64_t due_at = now + 2100;
   (void)state;
   struct ff_id id = submit_run(other, (struct ff_submit_args){.delay_until = due_at});
-  uint64_t reads = engine->counts.reads;
+  uint64_t reads = engine->counts->reads;
   now += 2000;
   (void)duties_run(engine, now);
-  assert_int_equal(engine->counts.reads, reads);
+  assert_int_equal(engine->counts->reads, reads);
   assert_int_equal(scan_next(engine), due_at);
   start_claim();
   now = due_at;

@@ -1,6 +1,7 @@
 /*
  * Engines with different retention settings take turns on one store.
  */
+#include "engine/common/due.h"
 #include "test/lib/engine_calls.h"
 #include "test/lib/stores.h"
 

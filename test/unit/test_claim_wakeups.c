@@ -1,6 +1,7 @@
 /*
  * Counts the claims that a submission wakes, if the workers of `default` skip its task (TK-4).
  */
+#include "engine/common/counts.h"
 #include "test/lib/engine_calls.h"
 
 enum { WORKERS = 50, HOUR_MS = 3600000 };
@@ -33,11 +34,11 @@ static void start_claim(const char *worker, const char *queue) {
 
 /* Returns the number of claims that were executed. */
 static uint64_t submit_task(const char *task) {
-  uint64_t before = engine->counts.operations;
+  uint64_t before = engine->counts->operations;
   (void)submit_run(engine,
                    (struct ff_submit_args){.execution_kind = ff_text(task), .offer_by_kind = true});
   run_until_idle();
-  return engine->counts.operations - before - 1;
+  return engine->counts->operations - before - 1;
 }
 
 static int open_with_idle_workers(void **state) {

@@ -10,7 +10,8 @@
 
 #include <cmocka.h>
 
-#include "engine/impl.h"
+#include "engine/engine.h"
+#include "engine/executor/internal.h"
 #include "test/lib/stores.h"
 
 #include <sqlite3.h>

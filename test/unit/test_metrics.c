@@ -14,7 +14,9 @@
 
 #include "api/api.h"
 #include "base/metrics.h"
-#include "engine/impl.h"
+#include "engine/background/sample_queues.h"
+#include "engine/common/base.h"
+#include "engine/engine.h"
 #include "test/lib/server_world.h"
 
 /* ---- reading ---- */

@@ -2,6 +2,9 @@
  * The threads of an engine on a network store. A memory store imitates one, and holds selected
  * fetches after they have read their rows.
  */
+#include "engine/background/service.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 #include "test/lib/engine_calls.h"
 
 enum { READS = 50 };

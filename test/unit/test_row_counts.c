@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "engine/impl.h"
+#include "engine/executor/read.h"
 #include "test/lib/script.h"
 
 #define DAY_MS INT64_C(86400000)

@@ -8,7 +8,10 @@
 
 #include <cmocka.h>
 
-#include "test/lib/members.h"
+#include "engine/common/clock.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 #include "engine/shards/shards.h"
 #include "engine/transfer/reshard.h"
 #include "op/create/idempotency.h"
@@ -17,6 +20,7 @@
 #include "op/shard/definitions.h"
 #include "store/copy.h"
 #include "store/memory/impl.h"
+#include "test/lib/members.h"
 #include "test/lib/script.h"
 
 #define URL "memory:routing?shards=3"
@@ -62,7 +66,7 @@ static void set_reachable(struct script *script, uint32_t member, bool is_reacha
 }
 
 static uint64_t count_batches(uint32_t member) {
-  return shards_member(script_engine(first), member)->counts.batches;
+  return shards_member(script_engine(first), member)->counts->batches;
 }
 
 static void create_one_run_in_each_shard(void) {

@@ -9,7 +9,9 @@
 
 #include <cmocka.h>
 
-#include "engine/impl.h"
+#include "engine/engine.h"
+#include "engine/executor/executor.h"
+#include "engine/executor/state.h"
 #include "op/values.h"
 
 #include <dlfcn.h>

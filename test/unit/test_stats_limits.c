@@ -8,7 +8,8 @@
 
 #include <cmocka.h>
 
-#include "engine/impl.h"
+#include "engine/engine.h"
+#include "engine/executor/internal.h"
 #include "op/stats/stats.h"
 #include "op/values.h"
 #include "store/calls.h"

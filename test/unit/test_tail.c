@@ -4,13 +4,13 @@
  *
  * Run under ThreadSanitizer by `./dev tsan`. What one tail answers is test/script/tail.ff.
  */
-#include "flowfabric/flowfabric.h"
-
 #include "api/api.h"
 #include "base/base.h"
 #include "base/metrics.h"
 #include "base/park.h"
-#include "engine/impl.h"
+#include "engine/engine.h"
+#include "engine/executor/state.h"
+#include "flowfabric/flowfabric.h"
 #include "test/lib/timers.h"
 
 #include <pthread.h>

@@ -5,6 +5,11 @@
  * expects a worker to claim again soon after its lease or claim ends.
  */
 #include "engine/background/clock_advance.h"
+
+#include "engine/background/duties.h"
+#include "engine/common/clock.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/state.h"
 #include "engine/executor/test_clock.h"
 #include "flowfabric/lifecycle.h"
 
@@ -32,8 +37,9 @@ static bool is_replaced(const struct test_clock *c, const struct seen_worker *w,
 }
 
 static bool waits(const struct engine *e, const struct seen_worker *w) {
-  if (executor_of(e)->owner) return executor_of(e)->owner->has_waiting_claim(executor_of(e)->shard, w->worker);
-  const struct call *c = executor_of(e)->waiters.claims.first;
+  struct executor *executor = executor_of(e);
+  if (executor->owner) return executor->owner->has_waiting_claim(executor->shard, w->worker);
+  const struct call *c = executor->waiters.claims.first;
   while (c && (test_clock_worker(c->acquire.worker_instance_id) != w->worker ||
                is_abandoned(e->clock, c) || is_replaced(e->clock, w, c)))
     c = c->next;
@@ -55,9 +61,11 @@ static bool is_full_of_waiting_runs(const struct test_clock *c, const struct see
 
 /* Both locks held. */
 static bool expects_claim(struct engine *e, struct test_clock *c) {
+  struct executor *executor = executor_of(e);
   if (!c->claimable || !c->wait_us) return false;
-  if (executor_of(e)->owner && executor_of(e)->owner->has_waiting_claim(executor_of(e)->shard, 0)) c->had_workers = true;
-  if (executor_of(e)->waiters.claims.first || is_over(c->began_us, COME_US)) c->had_workers = true;
+  if (executor->owner && executor->owner->has_waiting_claim(executor->shard, 0))
+    c->had_workers = true;
+  if (executor->waiters.claims.first || is_over(c->began_us, COME_US)) c->had_workers = true;
   if (!c->had_workers) return true;
   for (uint32_t i = 0; i < CLOCK_WORKERS; i++) {
     const struct seen_worker *w = &c->workers[i];
@@ -76,8 +84,9 @@ static bool may_pass(const struct test_clock *c, const struct held_run *h) {
 }
 
 static bool work_is_done(struct engine *e, struct test_clock *c) {
+  struct executor *executor = executor_of(e);
   engine_lock(e);
-  bool done = !atomic_load(&executor_of(e)->queue.active_calls);
+  bool done = !atomic_load(&executor->queue.active_calls);
   pthread_mutex_lock(&c->lock);
   for (uint32_t i = 0; i < c->held_count && done; i++) {
     struct held_run *h = &c->held[i];
@@ -89,7 +98,8 @@ static bool work_is_done(struct engine *e, struct test_clock *c) {
       done = may_pass(c, h);
     }
   }
-  done = done && !expects_claim(e, c) && !(executor_of(e)->owner && executor_of(e)->owner->is_busy(executor_of(e)->shard));
+  done = done && !expects_claim(e, c) &&
+         !(executor->owner && executor->owner->is_busy(executor->shard));
   pthread_mutex_unlock(&c->lock);
   engine_unlock(e);
   return done;
@@ -119,7 +129,8 @@ static void renew(struct engine *e, struct test_clock *c, const struct held_run 
                               .lane_id = TEXT_LIT("default"), /* renew ignores these two */
                               .worker_instance_id = TEXT_LIT("")};
   handle_encode(&lease, e->config.backend, FF_handle_kind_fresh, &args.handle);
-  if (executor_of(e)->owner) e = engine_member(e, held->execution.partition % e->config.shard_count);
+  if (executor_of(e)->owner)
+    e = engine_member(e, held->execution.partition % e->config.shard_count);
   bool renewed = run_step(e, OP_renew, &args, &result, NULL) == FF_OK;
   pthread_mutex_lock(&c->lock);
   struct held_run *h = test_clock_find_run(c, held->execution);

@@ -6,7 +6,7 @@
 #ifndef ENGINE_BACKGROUND_CLOCK_ADVANCE_H
 #define ENGINE_BACKGROUND_CLOCK_ADVANCE_H
 
-#include "engine/impl.h"
+#include "engine/common/base.h"
 
 bool test_clock_moves(const struct engine *);
 /* Moves from one due time to the next, for as long as the workers are idle. */

@@ -5,19 +5,35 @@
  * old offset, so the final scan starts only when all processes have noticed. The offset of that scan is then stored, so
  * that the next engine to open the store knows whether dates still need adjusting.
  */
-#include "engine/impl.h"
+#include "engine/background/dates.h"
+
+#include "engine/background/time.h"
+#include "engine/common/clock.h"
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 #include "store/calls.h"
 
 #define PAGE 256
 #define ALL_KNOW_MS 5000 /* until every process has noticed that the clock was set */
 #define PAUSE_MS 1000    /* before a retry */
 
+struct date_walk {
+  int64_t ahead_ms;     /* of the clock when it began */
+  int64_t began_at;     /* 0: none is in progress */
+  int64_t go_on_at;     /* not before */
+  struct due_item last; /* that was seen; execution nil = none yet */
+};
+
+const struct module date_walk_module = {.state_size = sizeof(struct date_walk)};
+
 static bool is_near(int64_t a, int64_t b) { return a - b <= TIME_STEP_MS && b - a <= TIME_STEP_MS; }
 
 int64_t dates_due(const struct engine *e) {
-  bool idle = !e->is_writable || !e->duties.scanners_started ||
-              is_near(store_clock_ahead(e), e->time.kept.dates_ahead_ms);
-  return idle ? INT64_MAX : e->time.dates.go_on_at;
+  bool idle = !e->is_writable || !e->due->scanners_started ||
+              is_near(store_clock_ahead(e), time_saved(e)->dates_ahead_ms);
+  return idle ? INT64_MAX : modules_of(e)->date_walk->go_on_at;
 }
 
 static enum ff_rc move(struct engine *e, const struct list_dates_result *found,
@@ -43,7 +59,7 @@ static enum ff_rc move(struct engine *e, const struct list_dates_result *found,
 }
 
 static enum ff_rc next_page(struct engine *e, bool *ended, bool *any, struct ff_error *error) {
-  struct date_walk *w = &e->time.dates;
+  struct date_walk *w = modules_of(e)->date_walk;
   bool begins = uuid_is_nil(w->last.execution.uuid);
   struct list_dates_args args = {sizeof args, PAGE, begins ? NULL : &w->last};
   struct list_dates_result found;
@@ -61,12 +77,12 @@ static enum ff_rc save_offset(struct engine *e, int64_t ahead_ms, struct ff_erro
   struct keep_time_args args = {sizeof args, {.dates_ahead_ms = ahead_ms}, true, TIME_STEP_MS};
   struct keep_time_result kept;
   TRY(run_step(e, OP_keep_time, &args, &kept, error));
-  e->time.kept = kept.kept;
+  *time_saved(e) = kept.kept;
   return FF_OK;
 }
 
 bool dates_keep(struct engine *e) {
-  struct date_walk *w = &e->time.dates;
+  struct date_walk *w = modules_of(e)->date_walk;
   struct ff_error error;
   int64_t now = store_now(e), ahead_ms = store_clock_ahead(e);
   bool ended = false, any = false;
@@ -74,7 +90,7 @@ bool dates_keep(struct engine *e) {
     *w = (struct date_walk){.ahead_ms = ahead_ms, .began_at = now};
   enum ff_rc rc = next_page(e, &ended, &any, &error);
   if (rc == FF_OK && ended) {
-    bool last = w->began_at - e->time.kept.step_time >= ALL_KNOW_MS;
+    bool last = w->began_at - time_saved(e)->step_time >= ALL_KNOW_MS;
     *w = (struct date_walk){.go_on_at = now + ALL_KNOW_MS};
     if (last) rc = save_offset(e, ahead_ms, &error);
   }

@@ -5,8 +5,25 @@
  * The service thread, or on a network store the scanner thread, runs those that are due and sleeps until the next. They
  * all work from stored data, so the next engine to open the store finds the work that a crash has left.
  */
+#include "engine/background/duties.h"
+
 #include "engine/background/clock_advance.h"
-#include "engine/impl.h"
+#include "engine/background/dates.h"
+#include "engine/background/poll.h"
+#include "engine/background/sample.h"
+#include "engine/background/scan.h"
+#include "engine/background/scan_events.h"
+#include "engine/background/scan_flow.h"
+#include "engine/background/scan_retention.h"
+#include "engine/background/scan_schedule.h"
+#include "engine/background/unblock.h"
+#include "engine/background/worker_exits.h"
+#include "engine/common/clock.h"
+#include "engine/composite/cancel_flow.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
+#include "engine/executor/stats.h"
+#include "engine/lanes.h"
 
 #define SWEEP_AGAIN_MS 10 /* after a sweep that filled its batch, to keep up with new events */
 #define QUIET_MS 3        /* without commits, less up to 1 ms of rounding, before the store does housekeeping */
@@ -27,27 +44,27 @@ static int64_t due_left(const struct engine *e, int64_t now) {
 
 static bool run_due(struct engine *e, int64_t now) {
   uint32_t errors = 0;
-  return scan_due(e, e->duties.scanning, now, &errors) > 0;
+  return scan_due(e, e->due->scanning, now, &errors) > 0;
 }
 
 /* ---- unfinished cascades, if the scanners are not running (FK-3) ---- */
 
 static int64_t cascade_left(const struct engine *e, int64_t now) {
   (void)now;
-  return !e->duties.scanners_started && atomic_load(&e->duties.flow_work) ? 0 : INT64_MAX;
+  return !e->due->scanners_started && atomic_load(&e->due->flow_work) ? 0 : INT64_MAX;
 }
 
 static bool run_cascades(struct engine *e, int64_t now) {
   uint32_t errors = 0;
   bool any = scan_flow_work(e, now, &errors) > 0;
-  if (errors) atomic_store(&e->duties.flow_work, false);
+  if (errors) atomic_store(&e->due->flow_work, false);
   return any;
 }
 
 /* ---- members of cancelled flows that still have to be cancelled ---- */
 
 static int64_t cancels_left(const struct engine *e, int64_t now) {
-  return left(atomic_load(&e->duties.next_cancel), now);
+  return left(atomic_load(&e->due->next_cancel), now);
 }
 
 static bool run_cancels(struct engine *e, int64_t now) {
@@ -58,7 +75,7 @@ static bool run_cancels(struct engine *e, int64_t now) {
 /* ---- due schedules, whose index is in clock time ---- */
 
 static int64_t schedules_left(const struct engine *e, int64_t now) {
-  return left(atomic_load(&e->duties.next_schedule), now + store_clock_ahead(e));
+  return left(atomic_load(&e->due->next_schedule), now + store_clock_ahead(e));
 }
 
 static bool run_schedules(struct engine *e, int64_t now) {
@@ -69,7 +86,7 @@ static bool run_schedules(struct engine *e, int64_t now) {
 /* ---- runs that are blocked for lack of a worker or a budget ---- */
 
 static int64_t unblock_left(const struct engine *e, int64_t now) {
-  return left(atomic_load(&e->duties.next_unblock), now);
+  return left(atomic_load(&e->due->next_unblock), now);
 }
 
 static bool run_unblock(struct engine *e, int64_t now) {
@@ -80,14 +97,14 @@ static bool run_unblock(struct engine *e, int64_t now) {
 /* ---- expired records: each kind has an expiry index ---- */
 
 static int64_t sweep_left(const struct engine *e, int64_t now) {
-  return left(atomic_load(&e->duties.next_sweep), now);
+  return left(atomic_load(&e->due->next_sweep), now);
 }
 
 static bool run_sweep(struct engine *e, int64_t now) {
   uint32_t errors = 0;
-  bool more = scan_sweep(e, e->duties.scanning, now, &errors) >= SWEEP_BATCH && !errors;
+  bool more = scan_sweep(e, e->due->scanning, now, &errors) >= SWEEP_BATCH && !errors;
   int64_t usual_ms = interval_shortest_ms(e, SCANNERS_SWEEP, SWEEP_MS);
-  atomic_store(&e->duties.next_sweep, now + (more ? SWEEP_AGAIN_MS : usual_ms));
+  atomic_store(&e->due->next_sweep, now + (more ? SWEEP_AGAIN_MS : usual_ms));
   return true;
 }
 
@@ -102,12 +119,6 @@ static bool run_dates(struct engine *e, int64_t now) {
 
 /* ---- lanes that this process has used, and that a failover may have lost ---- */
 
-static int64_t lanes_left(const struct engine *e, int64_t now) {
-  (void)now;
-  bool idle = !atomic_load(&e->lanes.doubted) || atomic_load(&e->gate.closing);
-  return idle ? INT64_MAX : e->lanes.assure_at - engine_now(e);
-}
-
 static bool run_lanes(struct engine *e, int64_t now) {
   (void)now;
   lanes_assure(e);
@@ -117,9 +128,7 @@ static bool run_lanes(struct engine *e, int64_t now) {
 /* ---- executions counted for the metrics ---- */
 
 static int64_t sample_left(const struct engine *e, int64_t now) {
-  int64_t all = atomic_load(&e->sample.sweep.next_page);
-  int64_t queues = atomic_load(&e->queue_sample.sweep.next_page);
-  return atomic_load(&e->gate.closing) ? INT64_MAX : left(all < queues ? all : queues, now);
+  return atomic_load(&e->gate.closing) ? INT64_MAX : left(sample_next_page(e), now);
 }
 
 static bool run_sample(struct engine *e, int64_t now) {
@@ -130,7 +139,7 @@ static bool run_sample(struct engine *e, int64_t now) {
 /* ---- statistics that are not stored yet ---- */
 
 static int64_t stats_left(const struct engine *e, int64_t now) {
-  return atomic_load(&e->gate.closing) ? INT64_MAX : left(atomic_load(&e->stats.due_at), now);
+  return atomic_load(&e->gate.closing) ? INT64_MAX : left(atomic_load(&e->due->next_stats), now);
 }
 
 static bool run_stats(struct engine *e, int64_t now) {
@@ -141,23 +150,32 @@ static bool run_stats(struct engine *e, int64_t now) {
 
 /* ---- the store's housekeeping, while there are no commits ---- */
 
+struct tidying {
+  int64_t tidy_at;         /* engine time */
+  uint64_t tidied_batches; /* counts.batches at the last check */
+};
+
+const struct module tidying_module = {.state_size = sizeof(struct tidying)};
+
 static int64_t tidy_left(const struct engine *e, int64_t now) {
   (void)now;
-  return atomic_load(&e->duties.housekeeping) ? e->duties.tidy_at - engine_now(e) : INT64_MAX;
+  return atomic_load(&e->due->housekeeping) ? modules_of(e)->tidying->tidy_at - engine_now(e)
+                                            : INT64_MAX;
 }
 
 static bool run_tidy(struct engine *e, int64_t now) {
-  uint64_t batches = atomic_load(&e->counts.batches);
-  bool quiet = batches == e->duties.tidied_batches;
+  struct tidying *tidying = modules_of(e)->tidying;
+  uint64_t batches = atomic_load(&e->counts->batches);
+  bool quiet = batches == tidying->tidied_batches;
   (void)now;
-  e->duties.tidied_batches = batches;
-  e->duties.tidy_at = engine_now(e) + (e->is_remote ? REMOTE_QUIET_MS : QUIET_MS);
+  tidying->tidied_batches = batches;
+  tidying->tidy_at = engine_now(e) + (e->is_remote ? REMOTE_QUIET_MS : QUIET_MS);
   struct batch *slot = quiet ? slot_take(e) : NULL;
   if (!slot) return false;
   bool more = false;
   e->store->vtable->idle(slot->writer, &more);
   if (!more) arena_fini(&slot->arena); /* it retains the memory of the largest batch */
-  atomic_store(&e->duties.housekeeping, more);
+  atomic_store(&e->due->housekeeping, more);
   slot_give(slot);
   return true;
 }
@@ -165,7 +183,7 @@ static bool run_tidy(struct engine *e, int64_t now) {
 /* ---- what other engines have written to a network store (poll.h) ---- */
 
 static int64_t due_poll_left(const struct engine *e, int64_t now) {
-  return e->is_remote ? left(e->duties.next_poll, now) : INT64_MAX;
+  return e->is_remote ? left(e->due->next_poll, now) : INT64_MAX;
 }
 
 static bool run_due_poll(struct engine *e, int64_t now) {
@@ -175,7 +193,7 @@ static bool run_due_poll(struct engine *e, int64_t now) {
 
 static int64_t claim_poll_left(const struct engine *e, int64_t now) {
   (void)now;
-  return e->duties.claim_poll.is_due ? 0 : INT64_MAX;
+  return e->due->claim_poll ? 0 : INT64_MAX;
 }
 
 static bool run_claim_poll(struct engine *e, int64_t now) {
@@ -198,7 +216,7 @@ static const struct duty {
   bool (*run)(struct engine *, int64_t now); /* returns whether it made progress */
   unsigned when;
 } duties[] = {
-    {lanes_left, run_lanes, REAL},
+    {lanes_left_ms, run_lanes, REAL},
     {local_workers_left_ms, local_workers_check, REAL},
     {dates_left, run_dates, LOOKS | BY_HAND},
     {due_poll_left, run_due_poll, LOOKS},
@@ -218,7 +236,7 @@ static const struct duty {
 };
 
 static bool is_ours(const struct engine *e, const struct duty *d) {
-  return !(d->when & LOOKS && !e->duties.scanners_started) &&
+  return !(d->when & LOOKS && !e->due->scanners_started) &&
          (d->when & BY_HAND || !e->options.manual);
 }
 

@@ -3,9 +3,13 @@
  */
 #include "engine/background/key_lookup.h"
 
+#include "engine/background/scan_submission.h"
+#include "engine/common/clock.h"
+#include "engine/common/due.h"
+
 bool key_lookup_has_missed(const struct engine *e, enum op_id op, const void *args,
                            const void *result) {
-  if (e->config.backend != FF_backend_postgres || !e->duties.scanners_started ||
+  if (e->config.backend != FF_backend_postgres || !e->due->scanners_started ||
       !engine_scans(e, SCANNER_SUBMISSIONS))
     return false;
   if (op == OP_find_executions)

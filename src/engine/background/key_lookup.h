@@ -5,7 +5,7 @@
 #ifndef ENGINE_BACKGROUND_KEY_LOOKUP_H
 #define ENGINE_BACKGROUND_KEY_LOOKUP_H
 
-#include "engine/impl.h"
+#include "engine/common/base.h"
 
 /* Whether this successful read may have missed such a run. */
 bool key_lookup_has_missed(const struct engine *e, enum op_id op, const void *args,

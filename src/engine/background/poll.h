@@ -10,25 +10,13 @@
 #include "engine/executor/read_batch.h"
 #include "store/probe.h"
 
-#include <stdatomic.h>
-
 /* ---- poll_watches.c ---- */
 /* Wakes the watches whose rows have changed since they were read. */
 void poll_watches(struct engine *);
 
 /* ---- poll_claims.c ---- */
-/* What the waiting claims read when they last found no work. The scanner thread owns it. */
-struct claim_poll {
-  _Atomic bool is_due; /* set by the service thread */
-  bool is_valid;
-  uint64_t claims_hash;
-  uint32_t backoff;     /* polls until the next trial */
-  struct buffer probes; /* struct store_probe, with the values that were read */
-  struct arena keys;
-};
 /* Retries the waiting claims, unless there is still no work for them. */
 void poll_claims(struct engine *);
-void claim_poll_fini(struct claim_poll *);
 
 /* ---- poll_due.c ---- */
 /* Schedules the scanners for the earliest due times in the store. */

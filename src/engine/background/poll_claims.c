@@ -6,10 +6,30 @@
  * polls only probe them. Entries that a claim skips can become claimable by time alone, so the real
  * claims are retried for as long as there are any.
  */
-#include "engine/impl.h"
+#include "engine/background/poll.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 #include "record/ready.h"
 
 enum { KINDS_MAX = 64, BACKOFF_POLLS = 5 };
+
+/* What the waiting claims read when they last found no work. The scanner thread owns it. */
+struct claim_poll {
+  bool is_valid;
+  uint64_t claims_hash;
+  uint32_t backoff;     /* polls until the next trial */
+  struct buffer probes; /* struct store_probe, with the values that were read */
+  struct arena keys;
+};
+
+static void free_poll(void *state) {
+  struct claim_poll *poll = state;
+  buffer_fini(&poll->probes);
+  arena_fini(&poll->keys);
+}
+
+const struct module claim_poll_module = {.state_size = sizeof(struct claim_poll),
+                                         .fini = free_poll};
 
 static struct ff_str copy_name(struct ff_str name, struct arena *arena, uint64_t *hash) {
   *hash = hash_mix64(*hash + hash_fnv1a64(name.ptr, name.len));
@@ -45,7 +65,8 @@ static uint32_t copy_waiting(struct engine *e, struct arena *arena, struct acqui
   const struct call *kinds[KINDS_MAX];
   uint32_t count = 0;
   engine_lock(e);
-  for (const struct call *c = executor_of(e)->waiters.claims.first; c && count < KINDS_MAX; c = c->next) {
+  for (const struct call *c = executor_of(e)->waiters.claims.first; c && count < KINDS_MAX;
+       c = c->next) {
     uint32_t k = 0;
     while (k < count && !claims_are_alike(kinds[k], c)) k++;
     if (k < count) continue;
@@ -87,7 +108,7 @@ static void save_probes(void *user, const struct read_loads *loads) {
 
 static void run_trial(struct engine *e, const struct acquire_args *claims, uint32_t count,
                       struct arena *arena) {
-  struct claim_poll *poll = &e->duties.claim_poll;
+  struct claim_poll *poll = modules_of(e)->claim_poll;
   struct read *reads = ARENA_ARRAY(arena, struct read, count);
   buffer_clear(&poll->probes);
   arena_reset(&poll->keys);
@@ -112,7 +133,7 @@ static bool is_unchanged(struct engine *e, const struct buffer *saved, struct ar
 }
 
 static bool may_have_work(struct engine *e, struct arena *arena) {
-  struct claim_poll *poll = &e->duties.claim_poll;
+  struct claim_poll *poll = modules_of(e)->claim_poll;
   struct acquire_args *claims = ARENA_ARRAY(arena, struct acquire_args, KINDS_MAX);
   uint64_t hash = 0;
   uint32_t count = copy_waiting(e, arena, claims, &hash);
@@ -127,7 +148,7 @@ static bool may_have_work(struct engine *e, struct arena *arena) {
 void poll_claims(struct engine *e) {
   struct arena arena;
   arena_init(&arena);
-  e->duties.claim_poll.is_due = false;
+  e->due->claim_poll = false;
   if (may_have_work(e, &arena)) {
     engine_lock(e);
     claims_poll(e);
@@ -135,9 +156,4 @@ void poll_claims(struct engine *e) {
     writes_wake(e);
   }
   arena_fini(&arena);
-}
-
-void claim_poll_fini(struct claim_poll *poll) {
-  buffer_fini(&poll->probes);
-  arena_fini(&poll->keys);
 }

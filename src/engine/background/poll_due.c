@@ -1,7 +1,11 @@
 /*
  * Finds the earliest due times with one probe (poll.h), so that idle scanners read nothing.
  */
-#include "engine/impl.h"
+#include "engine/background/poll.h"
+#include "engine/background/scan_events.h"
+#include "engine/common/clock.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 
 #define SCANNERS_TIMED                                                                \
   (SCANNERS_DUE | SCANNER_BIT(SCANNER_SUBMISSIONS) | SCANNER_BIT(SCANNER_SCHEDULES) | \
@@ -37,7 +41,7 @@ static void schedule_scan(struct engine *e, const struct due_index *source, int6
   if (at == PROBE_NOTHING) return;
   if (source->scanners == SCANNER_BIT(SCANNER_EVENTS)) {
     if (source->index == INDEX_published_by_position) {
-      if (at <= e->duties.events.cursor.kept.position) return; /* the scanner has passed it */
+      if (scan_events_has_passed(e, at)) return;
       at = event_expires_at(at);
     }
     scan_events_hint(e, at > now ? at : now);
@@ -57,12 +61,12 @@ void poll_due_times(struct engine *e, int64_t now) {
   const struct due_index *sources[PROBES_MAX];
   uint32_t count = 0, scanners = 0;
   int64_t began_us = clock_monotonic_us(), every_ms = interval_shortest_ms(e, SCANNERS_TIMED, 0);
-  e->duties.next_poll = every_ms ? now + every_ms : INT64_MAX;
+  e->due->next_poll = every_ms ? now + every_ms : INT64_MAX;
   for (const struct due_index *d = due_indexes; d < due_indexes + ARRAY_LEN(due_indexes); d++) {
     unsigned ranges = d->index == INDEX_execution_due ? FF_lifecycle_phase_COUNT : 1;
-    if (!(d->scanners & e->duties.scanning)) continue;
+    if (!(d->scanners & e->due->scanning)) continue;
     if (d->index == INDEX_notice_due && !executor_of(e)->owner) continue;
-    scanners |= d->scanners & e->duties.scanning;
+    scanners |= d->scanners & e->due->scanning;
     for (unsigned i = 0; i < ranges; i++) {
       phases[i].lifecycle_phase = (uint8_t)i;
       sources[count] = d;

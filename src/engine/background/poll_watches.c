@@ -4,7 +4,10 @@
  * A watch depends on the same kinds of row that wake it after a local commit (effects.c). Calls can finish while the
  * store is being probed, so they are found again by the ID of their latest read.
  */
-#include "engine/impl.h"
+#include "engine/background/poll.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
+#include "engine/executor/subscribe.h"
 #include "store/calls.h"
 
 enum { ROWS_PER_PROBE = 2000 }; /* bounds how long one request occupies the store */
@@ -58,7 +61,8 @@ static void wake_changed(struct engine *e, const struct checked_row *rows, uint3
 static void poll_rows(struct engine *e, struct arena *arena) {
   struct buffer collected;
   buffer_init(&collected);
-  for (uint32_t i = 0; i < WATCH_BUCKETS; i++) collect_rows(e, &executor_of(e)->waiters.watches[i], &collected);
+  for (uint32_t i = 0; i < WATCH_BUCKETS; i++)
+    collect_rows(e, &executor_of(e)->waiters.watches[i], &collected);
   const struct checked_row *rows = (const void *)collected.ptr;
   for (size_t at = 0, count = collected.len / sizeof *rows; at < count; at += ROWS_PER_PROBE) {
     size_t left = count - at;

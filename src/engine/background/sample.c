@@ -9,8 +9,13 @@
  * work goes before the next. What has ended does not change, so a sweep begins at the oldest that had
  * not; only an ended one that was replayed is missed that way, so now and then everything is read again.
  */
-#include "engine/impl.h"
+#include "engine/background/sample.h"
+
+#include "engine/background/sample_queues.h"
 #include "engine/background/sample_stuck.h"
+#include "engine/common/clock.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 #include "store/calls.h"
 
 #define EACH_MS 1000       /* M-20 allows 15 s */
@@ -30,6 +35,29 @@ static_assert(METRIC_state_waiting == (int)FF_public_state_waiting &&
                   METRIC_state_WORDS == (int)FF_public_state_completed,
               "the states that have not ended, in their order");
 #define STATES "waiting,delayed,rate_limited,waiting_children,active,suspended,resumable"
+
+/* Executions being counted for the metrics, by the thread that has `taken` it. */
+struct sample {
+  struct gauge_sweep sweep;
+  bool whole;
+  bool counted; /* all, at least once */
+  bool no_room; /* the store does not know its own: it is not asked again */
+  int64_t next_whole, next_others;
+  uint64_t batches;          /* engine.counts.batches at the last page */
+  int64_t from, oldest; /* creation times: where the sweep began; the oldest that has not ended */
+  uint32_t part;        /* what it looks at: `parts` */
+  char cursor[640];     /* in that part, as are */
+  struct owing_flow last_owing;
+  uint64_t found;
+  struct sample_counts {
+    uint64_t executions[METRIC_NAMES][METRIC_state_WORDS];
+    int64_t since[METRIC_NAMES]; /* when the oldest became eligible that is */
+  } lanes, works;
+};
+
+static void init_sample(void *state) { ((struct sample *)state)->sweep.next_page = INT64_MAX; }
+
+const struct module sample_module = {.state_size = sizeof(struct sample), .init = init_sample};
 
 static void count_under(struct sample_counts *c, unsigned name, const struct ff_execution *x) {
   c->executions[name][x->public_state]++;
@@ -195,12 +223,12 @@ static enum ff_rc (*const parts[])(struct engine *, struct sample *, struct aren
 /* Up to a full page. FB-7: what could not be read leaves its gauge as it was; without the executions the
  * sweep is begun anew at the next time. */
 static void step(struct engine *e) {
-  struct sample *s = &e->sample;
+  struct sample *s = modules_of(e)->sample;
   int64_t began_us = clock_monotonic_us(), now = store_now(e);
   bool failed = false, more = false;
   struct arena arena;
   arena_init(&arena);
-  if (!s->sweep.under_way) begin(s, now, e->counts.batches);
+  if (!s->sweep.under_way) begin(s, now, e->counts->batches);
   while (!more && s->part < ARRAY_LEN(parts)) {
     bool would_wait = parts[s->part] != read_executions && view_is_partial(e);
     failed = would_wait || parts[s->part](e, s, &arena, &more) != FF_OK;
@@ -217,7 +245,7 @@ static void step(struct engine *e) {
   } else if (!s->counted) { /* people see it grow */
     show(&s->lanes, now, METRIC_executions, METRIC_oldest_waiting, metric_set_part);
   }
-  uint64_t batches = e->counts.batches;
+  uint64_t batches = e->counts->batches;
   int64_t share = batches == s->batches ? PAGE_SHARE : BUSY_SHARE;
   int64_t pause_ms = (took_us * share + 999) / 1000;
   s->batches = batches;
@@ -228,8 +256,8 @@ static void step(struct engine *e) {
 static bool refresh_sweep(struct engine *e, struct gauge_sweep *s,
                           void (*read_page)(struct engine *), bool is_for_overview) {
   if (atomic_exchange(&s->taken, true)) return false;
-  bool mine =
-      s->under_way ? s->asked_until_us || !executor_of(e)->service.started : store_now(e) >= s->next_sweep;
+  bool mine = s->under_way ? s->asked_until_us || !executor_of(e)->service.started
+                           : store_now(e) >= s->next_sweep;
   int64_t wait_us = is_for_overview ? OVERVIEW_US : AT_ONCE_US;
   /* If the previous sweep took longer than the wait, waiting would only delay the old figures. */
   if (is_for_overview && s->busy_us > wait_us) wait_us = 0;
@@ -247,12 +275,12 @@ static bool refresh_sweep(struct engine *e, struct gauge_sweep *s,
 bool sample_refresh(struct engine *e, const void *args) {
   const struct ff_engine_stats_args *a = args;
   if (a->skip_gauges) return false;
-  if (a->overview_gauges) return refresh_sweep(e, &e->sample.sweep, step, true);
+  if (a->overview_gauges) return refresh_sweep(e, &modules_of(e)->sample->sweep, step, true);
   uint32_t stream_ops = e->gate.stream_ops;
   for (uint32_t i = 0; view_member(e, i); i++) stream_ops += view_member(e, i)->gate.stream_ops;
   metric_set(METRIC_stream_ops, 0, 0, stream_ops);
-  return refresh_sweep(e, &e->queue_sample.sweep, queue_sample_step, false) ||
-         refresh_sweep(e, &e->sample.sweep, step, false) || stuck_gauge_refresh(e);
+  return refresh_sweep(e, queue_sample_sweep(e), queue_sample_step, false) ||
+         refresh_sweep(e, &modules_of(e)->sample->sweep, step, false) || stuck_gauge_refresh(e);
 }
 
 static void continue_sweep(struct engine *e, struct gauge_sweep *s,
@@ -262,7 +290,12 @@ static void continue_sweep(struct engine *e, struct gauge_sweep *s,
   atomic_store(&s->taken, false);
 }
 
+int64_t sample_next_page(const struct engine *e) {
+  int64_t all = modules_of(e)->sample->sweep.next_page, queues = queue_sample_sweep(e)->next_page;
+  return all < queues ? all : queues;
+}
+
 void sample_go_on(struct engine *e, int64_t now) {
-  continue_sweep(e, &e->queue_sample.sweep, queue_sample_step, now);
-  continue_sweep(e, &e->sample.sweep, step, now);
+  continue_sweep(e, queue_sample_sweep(e), queue_sample_step, now);
+  continue_sweep(e, &modules_of(e)->sample->sweep, step, now);
 }

@@ -1,7 +1,11 @@
 /*
  * Counts the ready and running runs of each queue: see sample_queues.h.
  */
-#include "engine/impl.h"
+#include "engine/background/sample_queues.h"
+
+#include "engine/common/clock.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 #include "store/line_count.h"
 
 enum {
@@ -13,6 +17,17 @@ enum {
   INTERVAL_MS = 1000,
   PAGE_PAUSE = 8,  /* as a multiple of the time that the page took */
   SWEEP_PAUSE = 25 /* as a multiple of the time that all full pages took */
+};
+
+struct queue_sample {
+  struct gauge_sweep sweep;
+  struct arena arena; /* exists while the sweep is in progress */
+  enum queue_run_range range;
+  const struct execution *after;
+  struct line_sweep *lines; /* set while the store counts */
+  bool has_tried_lines;
+  uint64_t ready_runs, previous_ready_runs;
+  VEC(struct metric_series) queues; /* sorted by name */
 };
 
 struct line_sweep {
@@ -54,10 +69,18 @@ static void begin_sweep(struct queue_sample *s) {
   (void)find_or_add_queue(s, TEXT_LIT("default"));
 }
 
-void queue_sample_fini(struct queue_sample *s) {
+static void end_sweep(void *state) {
+  struct queue_sample *s = state;
   if (s->sweep.under_way) arena_fini(&s->arena);
   s->sweep.under_way = false;
 }
+
+static void init_sample(void *state) {
+  ((struct queue_sample *)state)->sweep.next_page = INT64_MAX;
+}
+
+const struct module queue_sample_module = {
+    .state_size = sizeof(struct queue_sample), .init = init_sample, .fini = end_sweep};
 
 static enum metric_demand demand_of(uint8_t public_state) {
   if (public_state == FF_public_state_active) return METRIC_demand_active;
@@ -145,7 +168,7 @@ static enum ff_rc count_until_full_page(struct engine *e, struct queue_sample *s
 }
 
 void queue_sample_step(struct engine *e) {
-  struct queue_sample *s = &e->queue_sample;
+  struct queue_sample *s = modules_of(e)->queue_sample;
   int64_t began_us = clock_monotonic_us(), now = store_now(e), next_page = INT64_MAX;
   struct arena arena;
   if (!s->sweep.under_way) begin_sweep(s);
@@ -155,7 +178,7 @@ void queue_sample_step(struct engine *e) {
   if (failed || s->range == QUEUE_RUN_RANGES) {
     if (!failed) metric_set_queue_runs(s->queues.items, s->queues.count);
     s->sweep.next_sweep = now + INTERVAL_MS + s->sweep.busy_us / 1000 * SWEEP_PAUSE;
-    queue_sample_fini(s);
+    end_sweep(s);
   } else {
     int64_t took_us = clock_monotonic_us() - began_us;
     /* The sweep would miss the leases that are renewed during a pause. */
@@ -164,4 +187,8 @@ void queue_sample_step(struct engine *e) {
     if (!s->sweep.asked_until_us) next_page = now + pause_ms;
   }
   atomic_store(&s->sweep.next_page, next_page);
+}
+
+struct gauge_sweep *queue_sample_sweep(const struct engine *e) {
+  return &modules_of(e)->queue_sample->sweep;
 }

@@ -20,20 +20,9 @@ struct gauge_sweep {
   _Atomic int64_t next_page; /* INT64_MAX if no page is due */
 };
 
-struct queue_sample {
-  struct gauge_sweep sweep;
-  struct arena arena; /* exists while the sweep is in progress */
-  enum queue_run_range range;
-  const struct execution *after;
-  struct line_sweep *lines; /* set while the store counts */
-  bool has_tried_lines;
-  uint64_t ready_runs, previous_ready_runs;
-  VEC(struct metric_series) queues; /* sorted by name */
-};
-
 struct engine;
 /* Reads up to the next full page. If a read fails, the gauge keeps its values. */
 void queue_sample_step(struct engine *);
-void queue_sample_fini(struct queue_sample *);
+struct gauge_sweep *queue_sample_sweep(const struct engine *);
 
 #endif

@@ -3,11 +3,18 @@
  */
 #include "engine/background/sample_stuck.h"
 
-#include "engine/impl.h"
-
+#include "engine/common/clock.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 #include "flowfabric/operate.h"
 
 enum { INTERVAL_MS = 10000, ON_NEXT_CALL = -1 };
+
+struct stuck_gauge {
+  _Atomic int64_t due_at; /* INT64_MAX while a thread updates the gauge */
+};
+
+const struct module stuck_gauge_module = {.state_size = sizeof(struct stuck_gauge)};
 
 static void update_gauge(struct engine *e) {
   struct ff_count_stuck_runs_args args = {sizeof args};
@@ -29,13 +36,14 @@ static void update_gauge(struct engine *e) {
 
 /* The first call only schedules the read, so that waiting calls get their turn before it. */
 bool stuck_gauge_refresh(struct engine *e) {
-  int64_t due_at = atomic_load(&e->stuck_gauge_due_at);
+  struct stuck_gauge *stuck_gauge = modules_of(e)->stuck_gauge;
+  int64_t due_at = atomic_load(&stuck_gauge->due_at);
   bool reads = due_at == ON_NEXT_CALL;
   int64_t next = reads ? INT64_MAX : ON_NEXT_CALL;
   if (store_now(e) < due_at || view_is_partial(e)) return false;
-  if (!atomic_compare_exchange_strong(&e->stuck_gauge_due_at, &due_at, next)) return false;
+  if (!atomic_compare_exchange_strong(&stuck_gauge->due_at, &due_at, next)) return false;
   if (!reads) return true;
   update_gauge(e);
-  atomic_store(&e->stuck_gauge_due_at, store_now(e) + INTERVAL_MS);
+  atomic_store(&stuck_gauge->due_at, store_now(e) + INTERVAL_MS);
   return false;
 }

@@ -4,9 +4,22 @@
  * Every item is an operation of its own that re-checks its condition, so doing it twice or late is
  * harmless (BG-2, BG-3).
  */
+#include "engine/background/scan.h"
+
+#include "engine/background/scan_budget.h"
+#include "engine/background/scan_flow.h"
+#include "engine/background/scan_quota.h"
+#include "engine/background/scan_submission.h"
+#include "engine/common/clock.h"
+#include "engine/common/log.h"
+#include "engine/composite/erase.h"
 #include "engine/executor/audit.h"
-#include "engine/impl.h"
-#include "engine/impl.h"
+#include "engine/executor/executor.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/service_calls.h"
+#include "engine/executor/state.h"
+#include "engine/unreadable.h"
 #include "store/calls.h"
 
 #define SCAN_BATCH 256
@@ -15,6 +28,13 @@
 #define WAKE_LOTS 16 /* then others get their turn on the service thread */
 #define PAUSE_MS 1000 /* before what failed is tried again */
 #define REST_MS 5000 /* of a scanner whose writes are refused */
+
+struct due_scan {
+  _Atomic int64_t ours_from; /* earlier due times belong to scanners that are disabled here */
+  _Atomic int64_t rests_until[SCANNER_COUNT]; /* after the store has rejected its writes */
+};
+
+const struct module due_scan_module = {.state_size = sizeof(struct due_scan)};
 
 static enum scanner_id scanner_of(enum due_kind kind) {
   switch (kind) {
@@ -44,7 +64,7 @@ static uint32_t kinds_without(uint32_t scanners) {
   return kinds;
 }
 
-int64_t scan_next(const struct engine *e) { return atomic_load(&e->duties.next_due); }
+int64_t scan_next(const struct engine *e) { return atomic_load(&e->due->next_due); }
 
 static struct request *request_for(struct engine *e, struct call *call,
                                    const struct due_item *item) {
@@ -114,12 +134,12 @@ static struct request *request_for(struct engine *e, struct call *call,
 /* What the store refuses of one it refuses of all, mostly: its scanner pauses, which is said once. */
 static bool begins_rest(struct engine *e, const struct due_item *item,
                         const struct ff_error *error) {
-  struct scanner_stats *s = &e->duties.scanners[scanner_of(item->kind)];
+  _Atomic int64_t *rests_until = &modules_of(e)->due_scan->rests_until[scanner_of(item->kind)];
   int64_t now = store_now(e);
   /* Else it did not answer, or one row is bad. */
   if (store_classify(e->store, error) == STORE_FAILURE_UNSPECIFIED) return true;
-  if (s->rests_until > now) return false;
-  s->rests_until = now + REST_MS;
+  if (*rests_until > now) return false;
+  *rests_until = now + REST_MS;
   return true;
 }
 
@@ -229,18 +249,18 @@ static uint32_t scan_page(struct engine *e, struct look *look, uint32_t *errors)
 
 static void look_begin(struct engine *e, struct look *look) {
   /* Before it looks: a commit that lowers it meanwhile must not be overwritten. */
-  int64_t told = atomic_exchange(&e->duties.next_due, INT64_MAX);
-  int64_t from = atomic_load(&e->duties.ours_from);
-  if (told < from) atomic_store(&e->duties.ours_from, from = told);
+  int64_t told = atomic_exchange(&e->due->next_due, INT64_MAX);
+  int64_t from = atomic_load(&modules_of(e)->due_scan->ours_from);
+  if (told < from) atomic_store(&modules_of(e)->due_scan->ours_from, from = told);
   look->behind = look->usual && from > 0;
   look->last = (struct due_item){.stored_at = from};
   look->ours_from = INT64_MAX;
 }
 
 static void look_end(struct engine *e, const struct look *look) {
-  int64_t from = look->now - LATE_MS, told = atomic_load(&e->duties.next_due);
+  int64_t from = look->now - LATE_MS, told = atomic_load(&e->due->next_due);
   if (look->ours_from < from) from = look->ours_from;
-  atomic_store(&e->duties.ours_from, told < from ? told : from);
+  atomic_store(&modules_of(e)->due_scan->ours_from, told < from ? told : from);
 }
 
 /* Page by page, behind what it has seen: items that fail stay where they are, and what comes later
@@ -249,7 +269,7 @@ static void look_end(struct engine *e, const struct look *look) {
  * number of failing items is passed. */
 static uint32_t scan_rounds(struct engine *e, uint32_t scanners, int64_t now, uint32_t *errors) {
   struct look look = {.now = now, .without = kinds_without(scanners)};
-  look.usual = look.without && scanners == e->duties.scanning;
+  look.usual = look.without && scanners == e->due->scanning;
   uint32_t before = *errors, at_start = 0;
   bool begins = true;
   for (int round = 0; round < SCAN_ROUNDS;) {
@@ -274,14 +294,14 @@ static uint32_t scan_rounds(struct engine *e, uint32_t scanners, int64_t now, ui
 uint32_t scan_due(struct engine *e, uint32_t scanners, int64_t now, uint32_t *errors) {
   int64_t began_us = clock_monotonic_us();
   for (int i = 0; i < SCANNER_COUNT; i++) {
-    if (e->duties.scanners[i].rests_until <= now) continue;
+    if (modules_of(e)->due_scan->rests_until[i] <= now) continue;
     scanners &= ~SCANNER_BIT(i);
-    scan_hint(e, e->duties.scanners[i].rests_until);
+    scan_hint(e, modules_of(e)->due_scan->rests_until[i]);
   }
   uint32_t processed = scan_rounds(e, scanners, now, errors);
   /* Behind that look, which forgets what it was told before: what is handed in from now on is told anew. */
   if (scanners & SCANNER_BIT(SCANNER_SUBMISSIONS)) processed += scan_submissions(e, now, errors);
-  if (atomic_load(&e->duties.flow_work) || (scanners & SCANNERS_CASCADE))
+  if (atomic_load(&e->due->flow_work) || (scanners & SCANNERS_CASCADE))
     processed += scan_flow_work(e, now, errors);
   for (int i = SCANNER_PROMOTE; i <= SCANNER_SIBLINGS; i++) /* one look for all of them */
     if (scanners & SCANNER_BIT(i)) count_cycle(e, (enum scanner_id)i, now, began_us);
@@ -311,9 +331,10 @@ static uint32_t drop_listed(struct engine *e, enum scanner_id scanner, struct ca
 }
 
 static void ask_idempotency(struct engine *e, struct call *call, const void *listed) {
+  struct executor *executor = executor_of(e);
   const struct list_stale_idempotency_result *stale = listed;
   struct ff_error error;
-  if (executor_of(e)->owner && executor_of(e)->owner->release_keys(executor_of(e)->shard, stale, &error) != FF_OK)
+  if (executor->owner && executor->owner->release_keys(executor->shard, stale, &error) != FF_OK)
     scan_log_failure(e, SCANNER_DEDUP, &error);
   call_reserve(call, stale->count);
   for (uint32_t i = 0; i < stale->count; i++) {

@@ -4,7 +4,13 @@
  *
  * Like scan.c: every item is an operation of its own that re-checks its condition.
  */
-#include "engine/impl.h"
+#include "engine/background/scan_budget.h"
+
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
+#include "engine/unreadable.h"
 
 #define PAGE 256
 #define DUE_ROUNDS 20
@@ -85,22 +91,31 @@ static uint32_t unblock_budget(struct engine *e, const struct budget *b, uint32_
   return processed;
 }
 
+struct budget_scan {
+  pthread_mutex_t lock;
+  struct execution unblock_cursor; /* at the start if blocked_on is nil */
+};
+
+const struct module budget_scan_module = {
+    .state_size = sizeof(struct budget_scan), .init = module_init_lock, .fini = module_fini_lock};
+
 /* What no budget tells: blocks that others decided on, and those another process left behind. It goes
  * round (BG-67). */
 uint32_t scan_blocked(struct engine *e, bool *left, uint32_t *errors) {
+  struct budget_scan *budget_scan = modules_of(e)->budget_scan;
   struct list_blocked_args args = {.size = sizeof args, .limit = PAGE, .all = true};
   uint32_t processed = 0;
   bool more = true;
-  pthread_mutex_lock(&e->duties.lock); /* run_scanner may look at the same time */
-  args.cursor = e->duties.unblock_cursor;
-  pthread_mutex_unlock(&e->duties.lock);
+  pthread_mutex_lock(&budget_scan->lock); /* run_scanner may look at the same time */
+  args.cursor = budget_scan->unblock_cursor;
+  pthread_mutex_unlock(&budget_scan->lock);
   bool from_start = uuid_is_nil(args.cursor.blocked_on);
   args.after = !from_start;
   for (int page = 0; page < SWEEP_PAGES && more; page++)
     more = unblock_page(e, &args, &processed, errors);
-  pthread_mutex_lock(&e->duties.lock);
-  e->duties.unblock_cursor = more ? args.cursor : (struct execution){0};
-  pthread_mutex_unlock(&e->duties.lock);
+  pthread_mutex_lock(&budget_scan->lock);
+  budget_scan->unblock_cursor = more ? args.cursor : (struct execution){0};
+  pthread_mutex_unlock(&budget_scan->lock);
   *left = !from_start || more || !uuid_is_nil(args.cursor.blocked_on);
   return processed;
 }

@@ -1,8 +1,11 @@
 /*
  * Paces the delivery of published events: see scan_events.h.
  */
+#include "engine/background/scan_events.h"
+
+#include "engine/common/clock.h"
 #include "engine/composite/event_delivery.h"
-#include "engine/impl.h"
+#include "engine/executor/state.h"
 
 enum {
   STALLED_PAUSE_MS = 1000,
@@ -11,8 +14,16 @@ enum {
   REVIEW_KEPT_MS = 86400000
 };
 
+struct event_scan {
+  struct list_event_work_args cursor;
+  int64_t review_kept_at;      /* when cursor.kept returns to the oldest event */
+  bool progressed, found_work; /* since the first topic last had its turn */
+};
+
+const struct module event_scan_module = {.state_size = sizeof(struct event_scan)};
+
 int64_t scan_events_left_ms(const struct engine *e, int64_t now) {
-  int64_t due_at = atomic_load(&e->duties.events.due_at);
+  int64_t due_at = atomic_load(&e->due->next_event);
   return due_at == INT64_MAX ? INT64_MAX : due_at - now;
 }
 
@@ -25,9 +36,9 @@ static int64_t next_page_at(struct engine *e, struct event_page page, int64_t be
 }
 
 bool scan_events_page(struct engine *e, int64_t now) {
-  struct event_scan *scan = &e->duties.events;
+  struct event_scan *scan = modules_of(e)->event_scan;
   /* Reset before the read, so that the hint of a concurrent commit isn't lost. */
-  atomic_store(&scan->due_at, INT64_MAX);
+  atomic_store(&e->due->next_event, INT64_MAX);
   if (uuid_is_nil(scan->cursor.after_topic)) scan->progressed = scan->found_work = false;
   if (!scan->cursor.kept.position || scan->review_kept_at <= now) {
     scan->cursor.kept = (struct kept_events){0};
@@ -41,4 +52,8 @@ bool scan_events_page(struct engine *e, int64_t now) {
   if (continues) scan_events_hint(e, next_page_at(e, page, now));
   else if (scan->found_work) scan_events_hint(e, now + STALLED_PAUSE_MS);
   return continues;
+}
+
+bool scan_events_has_passed(const struct engine *e, int64_t position) {
+  return position <= modules_of(e)->event_scan->cursor.kept.position;
 }

@@ -1,25 +1,16 @@
 /*
- * The scanner that delivers published events, checks new listeners and deletes expired events.
+ * The duty that works through composite/event_delivery.h, one page at a time. Topics take turns.
+ *
+ * Only the thread that runs the duties calls these functions, so the state needs no lock.
  */
 #ifndef ENGINE_BACKGROUND_SCAN_EVENTS_H
 #define ENGINE_BACKGROUND_SCAN_EVENTS_H
 
-#include "op/args/publish.h"
+#include "engine/common/base.h"
 
-struct engine;
-
-struct event_scan {
-  _Atomic int64_t due_at; /* store time; INT64_MAX = nothing is due */
-  _Atomic int64_t newest; /* see op_config.newest_event */
-  /* Topics take turns. Only the thread that runs duties uses these fields. */
-  struct list_event_work_args cursor;
-  int64_t review_kept_at; /* when cursor.kept returns to the oldest event */
-  bool progressed, found_work; /* since the first topic last had its turn */
-};
-
-void scan_events_hint(struct engine *e, int64_t due_at);
-/* The duty, which handles one page at a time. */
 int64_t scan_events_left_ms(const struct engine *e, int64_t now);
 bool scan_events_page(struct engine *e, int64_t now);
+/* Whether the duty has already decided to retain the event at this position. */
+bool scan_events_has_passed(const struct engine *e, int64_t position);
 
 #endif

@@ -3,7 +3,13 @@
  * time is over, and the audit of the backlog (FK-10). Page by page, each piece a transaction of
  * its own.
  */
-#include "engine/impl.h"
+#include "engine/background/scan_flow.h"
+
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
+#include "engine/unreadable.h"
 
 #define WORK_PAGE 256
 #define WORK_ROUNDS 20
@@ -66,7 +72,7 @@ static uint32_t drain_page(struct engine *e, int64_t now, bool *full, uint32_t *
     if (found.count) done = drain(e, found.items, found.count, errors);
     *full = found.count > 0;
     if (found.next_due_at != INT64_MAX) { /* it must be looked for then */
-      atomic_store(&e->duties.flow_work, true);
+      atomic_store(&e->due->flow_work, true);
       scan_hint(e, found.next_due_at);
     }
   }
@@ -77,17 +83,17 @@ static uint32_t drain_page(struct engine *e, int64_t now, bool *full, uint32_t *
 /* What one round does may leave more: on until nothing is left, or nothing moves. */
 uint32_t scan_flow_work(struct engine *e, int64_t now, uint32_t *errors) {
   uint32_t processed = 0;
-  bool more = atomic_exchange(&e->duties.flow_work, false) || e->store->traits.shared;
+  bool more = atomic_exchange(&e->due->flow_work, false) || e->store->traits.shared;
   for (int round = 0; more && round < WORK_ROUNDS; round++) {
     uint32_t before = *errors, done = drain_page(e, now, &more, errors);
     processed += done;
     if (*errors == before && (done || !more)) continue;
-    atomic_store(&e->duties.flow_work, true);
+    atomic_store(&e->due->flow_work, true);
     scan_hint(e, now + PAUSE_MS);
     return processed;
   }
   if (more) {
-    atomic_store(&e->duties.flow_work, true);
+    atomic_store(&e->due->flow_work, true);
     scan_hint(e, now);
   }
   return processed;
@@ -140,18 +146,28 @@ uint32_t scan_flow_purge(struct engine *e, int64_t now, uint32_t *errors) {
 
 #define AUDIT_FLOWS 50
 
+struct flow_audit {
+  pthread_mutex_t lock;
+  struct uuid untold_after; /* the last flow that was checked, or nil */
+};
+
+const struct module flow_audit_module = {
+    .state_size = sizeof(struct flow_audit), .init = module_init_lock, .fini = module_fini_lock};
+
 static struct flow audit_start(struct engine *e) {
-  pthread_mutex_lock(&e->duties.lock); /* run_scanner may look at the same time */
-  struct uuid after = e->duties.untold_after;
-  pthread_mutex_unlock(&e->duties.lock);
+  struct flow_audit *flow_audit = modules_of(e)->flow_audit;
+  pthread_mutex_lock(&flow_audit->lock); /* run_scanner may look at the same time */
+  struct uuid after = flow_audit->untold_after;
+  pthread_mutex_unlock(&flow_audit->lock);
   return (struct flow){.partition = partition_of_uuid(after, e->config.flow_partitions),
                        .flow_id = after};
 }
 
 static void audit_remember(struct engine *e, struct uuid after) {
-  pthread_mutex_lock(&e->duties.lock);
-  e->duties.untold_after = after;
-  pthread_mutex_unlock(&e->duties.lock);
+  struct flow_audit *flow_audit = modules_of(e)->flow_audit;
+  pthread_mutex_lock(&flow_audit->lock);
+  flow_audit->untold_after = after;
+  pthread_mutex_unlock(&flow_audit->lock);
 }
 
 uint32_t scan_untold_ends(struct engine *e, uint32_t *errors) {

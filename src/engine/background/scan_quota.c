@@ -4,8 +4,13 @@
  *
  * Like scan_budget.c: every item is an operation of its own that re-checks its condition.
  */
-#include "engine/impl.h"
-#include "engine/impl.h"
+#include "engine/background/scan_quota.h"
+
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
+#include "engine/unreadable.h"
 
 #define PAGE 256
 #define ROUNDS 20
@@ -64,19 +69,20 @@ static uint32_t settle(struct engine *e, const struct source *source,
 /* *count is how many were due. */
 static uint32_t settle_page(struct engine *e, const struct source *source, uint32_t *count,
                             uint32_t *failed) {
+  struct executor *executor = executor_of(e);
   struct list_quotas_due_args args = {sizeof args, PAGE};
   struct list_quotas_due_result due;
   struct ff_error error;
   struct arena arena;
   uint32_t done = 0;
-  bool needs_exchange = executor_of(e)->owner && source->list == OP_list_limits_due;
+  bool needs_exchange = executor->owner && source->list == OP_list_limits_due;
   enum op_id list = needs_exchange ? OP_find_exchange_due : source->list;
   arena_init(&arena);
   if (read_step(e, list, &args, &due, &arena, &error) != FF_OK) {
     ++*failed;
     log_failure(e, &error);
   } else if (needs_exchange && due.count) {
-    executor_of(e)->owner->limits_due(executor_of(e)->shard); /* an exchange of permits settles them */
+    executor->owner->limits_due(executor->shard); /* an exchange of permits settles them */
   } else {
     *count += due.count;
     if (due.count < PAGE && due.next_due_at != INT64_MAX) scan_hint(e, due.next_due_at);

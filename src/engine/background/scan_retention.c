@@ -5,13 +5,39 @@
  * uses the creation index, where few runs are normally older than the retention. It changes no run
  * before that run is due, so restoring the longer setting saves all runs that are still stored.
  */
-#include "engine/impl.h"
+#include "engine/background/scan_retention.h"
+
+#include "engine/common/clock.h"
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/service_calls.h"
+#include "engine/executor/state.h"
 
 enum {
   PAGE_ROWS = 256,
   PAGE_PAUSE_MS = 20,
   REST_MS_PER_ROW = 10 /* between passes, so that old runs which must stay cost little */
 };
+
+/* One pass over the runs that were created more than the retention ago. All zeros is its start. */
+struct retention_pass {
+  struct retention_cursor {
+    bool has_begun, has_ended;
+    int64_t created_at;
+    struct exec_id id;
+  } parts[KIND_PARTS];
+  bool has_begun;
+  int64_t rows; /* that were read and not deleted */
+};
+
+struct retention_scan {
+  bool is_enabled;
+  int64_t due_at; /* store time */
+  struct retention_pass pass;
+};
+
+const struct module retention_scan_module = {.state_size = sizeof(struct retention_scan)};
 
 static bool is_overdue(const struct engine *e, const struct execution *x, int64_t now) {
   int64_t due_at;
@@ -111,14 +137,22 @@ static bool purge_page(struct engine *e, struct retention_pass *pass, int64_t no
   return more;
 }
 
+void scan_retention_enable(struct engine *e, bool is_enabled) {
+  modules_of(e)->retention_scan->is_enabled = is_enabled;
+}
+
+void scan_retention_start(struct engine *e) {
+  modules_of(e)->retention_scan->due_at = store_now(e) + POLL_MS; /* short-lived programs skip it */
+}
+
 int64_t scan_retention_left_ms(const struct engine *e, int64_t now) {
-  const struct retention_scan *scan = &e->duties.retention;
+  const struct retention_scan *scan = modules_of(e)->retention_scan;
   bool runs = scan->is_enabled && engine_scans(e, SCANNER_PURGE) && !e->gate.closing;
   return runs ? scan->due_at - now : INT64_MAX;
 }
 
 bool scan_retention_page(struct engine *e, int64_t now) {
-  struct retention_scan *scan = &e->duties.retention;
+  struct retention_scan *scan = modules_of(e)->retention_scan;
   uint32_t processed = 0, errors = 0;
   int64_t pause_ms = PAGE_PAUSE_MS;
   if (!purge_page(e, &scan->pass, now, &processed, &errors)) {
@@ -132,7 +166,7 @@ bool scan_retention_page(struct engine *e, int64_t now) {
 uint32_t scan_retention(struct engine *e, int64_t now, uint32_t *errors) {
   struct retention_pass pass = {.rows = 0};
   uint32_t processed = 0;
-  while (e->duties.retention.is_enabled && purge_page(e, &pass, now, &processed, errors))
+  while (modules_of(e)->retention_scan->is_enabled && purge_page(e, &pass, now, &processed, errors))
     service_give_way(e);
   return processed;
 }

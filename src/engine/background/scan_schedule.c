@@ -4,9 +4,16 @@
  * Any number of engines may scan concurrently. An engine that loses the race finds that the next time has changed, and
  * does nothing.
  */
+#include "engine/background/scan_schedule.h"
+
+#include "engine/common/clock.h"
+#include "engine/common/counts.h"
+#include "engine/common/due.h"
+#include "engine/common/log.h"
 #include "engine/composite/composite.h"
-#include "engine/impl.h"
 #include "engine/composite/schedule_times.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
 
 #define PAGE 1024
 #define BATCH 256
@@ -132,7 +139,7 @@ uint32_t scan_schedules(struct engine *e, int64_t now, uint32_t *errors) {
   uint32_t fired = 0, failed = 0, count = PAGE;
   bool theirs = false;
   /* Reset it before the scan, so that an earlier time from a concurrent commit is not overwritten. */
-  atomic_store(&e->duties.next_schedule, INT64_MAX);
+  atomic_store(&e->due->next_schedule, INT64_MAX);
   if (config_is_home(&e->config)) return 0; /* schedules fire in their shards */
   for (int round = 0; round < ROUNDS && (count == PAGE || theirs) && !failed; round++) {
     struct list_schedules_due_args args = {sizeof args, PAGE};

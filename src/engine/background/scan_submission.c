@@ -6,8 +6,14 @@
  * what can never be stays, with the reason, until somebody removes it; one that its lane does not take
  * now waits.
  */
+#include "engine/background/scan_submission.h"
+
+#include "engine/common/counts.h"
+#include "engine/common/due.h"
+#include "engine/common/log.h"
 #include "engine/composite/composite.h"
-#include "engine/impl.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
 #include "op/create/sql_order.h"
 #include "op/create/submission.h"
 

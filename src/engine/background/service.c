@@ -7,9 +7,16 @@
  * asynchronous writes, the scanner thread runs the duties, the watcher thread polls for the watches, and the pools
  * (executor/pools.h) run the deferred calls.
  */
+#include "engine/background/service.h"
+
 #include "engine/background/clock_advance.h"
+#include "engine/background/duties.h"
+#include "engine/background/poll.h"
+#include "engine/background/time.h"
+#include "engine/common/clock.h"
 #include "engine/executor/event_loop.h"
-#include "engine/impl.h"
+#include "engine/executor/service_calls.h"
+#include "engine/executor/state.h"
 #include "store/calls.h"
 
 #define PROBE_PAUSE_MS 10 /* at least, between two polls of the watches */
@@ -28,11 +35,12 @@ static int64_t pause_ms(struct engine *e) {
 
 /* How long to sleep, in ms, when the next duty is due in `left`. */
 static int64_t sleep_ms(struct engine *e, int64_t left) {
-  struct service *s = &executor_of(e)->service;
+  struct executor *executor = executor_of(e);
+  struct service *s = &executor->service;
   engine_lock(e);
   int64_t deadline = waiters_deadline(e);
   if (deadline != INT64_MAX) left = min64(left, deadline - engine_now(e));
-  if (executor_of(e)->waiters.claims.first || (watches_blind(e) && executor_of(e)->waiters.watch_count))
+  if (executor->waiters.claims.first || (watches_blind(e) && executor->waiters.watch_count))
     left = min64(left, min64(s->last_poll + service_poll_ms(e), s->look_at) - engine_now(e));
   if (left < 0) left = 0;
   if (test_clock_moves(e)) left = min64(left, 1);
@@ -44,7 +52,8 @@ static int64_t sleep_ms(struct engine *e, int64_t left) {
 /* Grants that die and lanes other processes change wake nobody: once a second one claim of each kind
  * tries for all that wait (L-83). */
 static void poll_waiters(struct engine *e) {
-  struct service *s = &executor_of(e)->service;
+  struct executor *executor = executor_of(e);
+  struct service *s = &executor->service;
   int64_t now = engine_now(e);
   bool told = atomic_exchange(&s->hinted, false), due = now - s->last_poll >= service_poll_ms(e);
   bool missed = s->hinted_watches && atomic_exchange(&s->hinted_watches, false);
@@ -52,15 +61,15 @@ static void poll_waiters(struct engine *e) {
   if (due) s->look_at = s->last_poll = now;
   bool look = now >= s->look_at;
   if (look) s->looked_at = now, s->look_at = INT64_MAX;
-  bool probes_claims = e->is_remote && due && !told && executor_of(e)->waiters.claims.count;
+  bool probes_claims = e->is_remote && due && !told && executor->waiters.claims.count;
   bool probes_watches = e->is_remote && look && !atomic_exchange(&s->reconnected, false);
   engine_lock(e);
   if ((told || due) && !probes_claims) claims_poll(e);
   if (look && !probes_watches && watches_blind(e)) watches_wake_all(e);
   engine_unlock(e);
-  if (probes_watches && executor_of(e)->waiters.watch_count) background_wake(&s->watcher);
+  if (probes_watches && executor->waiters.watch_count) background_wake(&s->watcher);
   if (!probes_claims) return;
-  e->duties.claim_poll.is_due = true;
+  e->due->claim_poll = true;
   duties_wake(e);
 }
 
@@ -108,7 +117,7 @@ static int64_t remote_round(struct engine *e, struct background_thread *self) {
   expire_waiters(e);
   poll_waiters(e);
   if (executor_of(e)->queue.requests && executor_of(e)->slots.free) writes_wake(e);
-  if (!e->store->time.given && engine_now(e) >= e->time.hear_at) duties_wake(e);
+  if (!e->store->time.given && engine_now(e) >= e->due->next_offset_check) duties_wake(e);
   (void)service_answer(e);
   return sleep_ms(e, UNTIL_WOKEN);
 }
@@ -145,23 +154,25 @@ static bool start_threads(struct engine *e) {
 }
 
 enum ff_rc service_start(struct engine *e, struct ff_error *error) {
-  executor_of(e)->service.last_poll = engine_now(e);
-  executor_of(e)->service.look_at = INT64_MAX;
+  struct executor *executor = executor_of(e);
+  executor->service.last_poll = engine_now(e);
+  executor->service.look_at = INT64_MAX;
   if (!start_threads(e))
     return error_set(error, FF_CODE_resource_exhausted,
                      "cannot start the engine's background thread; check the process's limits on "
                      "threads and memory");
-  executor_of(e)->service.started = true;
+  executor->service.started = true;
   return FF_OK;
 }
 
 /* Each thread stops before those that it hands work to. */
 void service_stop(struct engine *e) {
-  background_stop(&executor_of(e)->service.scanner);
-  background_stop(&executor_of(e)->service.watcher);
+  struct executor *executor = executor_of(e);
+  background_stop(&executor->service.scanner);
+  background_stop(&executor->service.watcher);
   call_pools_stop(e);
-  background_stop(&executor_of(e)->service.writer);
-  background_stop(&executor_of(e)->service.thread);
+  background_stop(&executor->service.writer);
+  background_stop(&executor->service.thread);
   leaders_stop(e);
-  executor_of(e)->service.started = false;
+  executor->service.started = false;
 }

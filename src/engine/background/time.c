@@ -5,12 +5,26 @@
  * A running process tracks the offset in memory. The stored offset is for processes that start later, and keeps all
  * processes on a shared store in agreement.
  */
-#include "engine/impl.h"
+#include "engine/background/time.h"
+
+#include "engine/common/clock.h"
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 #include "store/calls.h"
 #include "store/log_cursor.h"
 
 #define NEWEST_EVENTS 64 /* the last IDs of a log may be unused */
 #define LOOK_MS 1000     /* between reads of the offset, which other processes may change */
+
+struct timekeeping {
+  struct kept_time saved;
+};
+
+const struct module timekeeping_module = {.state_size = sizeof(struct timekeeping)};
+
+struct kept_time *time_saved(const struct engine *e) { return &modules_of(e)->timekeeping->saved; }
 
 /* ---- opening ---- */
 
@@ -64,7 +78,7 @@ enum ff_rc time_open(struct engine *e, struct ff_error *error) {
   arena_fini(&arena);
   if (rc != FF_OK && error) *error = problem;
   if (rc != FF_OK) return rc;
-  e->time.kept = found.kept;
+  *time_saved(e) = found.kept;
   store_time_begin(&e->store->time, found.kept.ahead_ms, found.latest, store_boot_ms(e->store));
   if (e->options.is_standalone_server) atomic_store(&e->store->time.serving_from, store_now(e));
   return FF_OK;
@@ -92,7 +106,7 @@ static void save_offset(struct engine *e) {
   struct keep_time_result kept;
   struct ff_error error;
   if (!e->is_writable) {
-    atomic_store(&e->time.told_step, args.time.step_time);
+    atomic_store(&e->due->saved_step, args.time.step_time);
     return;
   }
   if (run_step(e, OP_keep_time, &args, &kept, &error) != FF_OK) {
@@ -100,8 +114,8 @@ static void save_offset(struct engine *e) {
       engine_log(e, FF_LOG_WARN, "cannot save the offset of the store's clock: %s", error.detail);
     return;
   }
-  atomic_store(&e->time.told_step, args.time.step_time);
-  e->time.kept = kept.kept;
+  atomic_store(&e->due->saved_step, args.time.step_time);
+  *time_saved(e) = kept.kept;
   store_time_agree(&e->store->time, kept.kept.ahead_ms, store_boot_ms(e->store));
   log_step(e, &args.time);
 }
@@ -116,16 +130,16 @@ static void reload_offset(struct engine *e) {
   enum ff_rc rc = read_step(e, OP_read_time, &args, &found, &arena, &error);
   arena_fini(&arena);
   if (rc != FF_OK || time_stepped(e)) return;
-  bool same = found.kept.ahead_ms == e->time.kept.ahead_ms;
-  e->time.kept = found.kept;
+  bool same = found.kept.ahead_ms == time_saved(e)->ahead_ms;
+  *time_saved(e) = found.kept;
   if (!same) store_time_agree(&e->store->time, found.kept.ahead_ms, store_boot_ms(e->store));
 }
 
 void time_keep(struct engine *e) {
   int64_t now = engine_now(e);
   if (e->store->time.given) return;
-  if (now >= e->time.hear_at) {
-    e->time.hear_at = now + LOOK_MS;
+  if (now >= e->due->next_offset_check) {
+    e->due->next_offset_check = now + LOOK_MS;
     reload_offset(e);
   }
   if (time_stepped(e)) save_offset(e);

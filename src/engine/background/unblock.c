@@ -5,10 +5,31 @@
  * Looks when a worker registers, and every few seconds while something is blocked; what it frees
  * passes every check of a claim again (BG-64). Nothing here lifts an operator's hold.
  */
-#include "engine/impl.h"
+#include "engine/background/unblock.h"
+
+#include "engine/background/scan_budget.h"
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 
 #define PAGE 1000
 #define PAGES_MAX 20
+
+/* How far a cycle of unblocking came; execution_blocked_by_route's order. */
+struct unblock_position {
+  bool set;
+  int64_t created_at;
+  struct exec_id execution;
+};
+
+struct unblock_scan {
+  pthread_mutex_t lock;
+  struct unblock_position unblock_at;
+};
+
+const struct module unblock_scan_module = {
+    .state_size = sizeof(struct unblock_scan), .init = module_init_lock, .fini = module_fini_lock};
 
 /* Where a cycle that could not look at everything goes on (BG-67). */
 static const struct execution *resume_at(const struct unblock_position *p, struct execution *key) {
@@ -65,12 +86,13 @@ static uint32_t free_items(struct engine *e, const struct list_routable_result *
 
 /* One page; false when it was the last. */
 static bool unblock_page(struct engine *e, uint32_t *processed, uint32_t *left, uint32_t *errors) {
+  struct unblock_scan *unblock_scan = modules_of(e)->unblock_scan;
   struct arena arena;
   struct ff_error error;
   struct execution key;
-  pthread_mutex_lock(&e->duties.lock); /* run_scanner may look at the same time */
-  struct unblock_position at = e->duties.unblock_at;
-  pthread_mutex_unlock(&e->duties.lock);
+  pthread_mutex_lock(&unblock_scan->lock); /* run_scanner may look at the same time */
+  struct unblock_position at = unblock_scan->unblock_at;
+  pthread_mutex_unlock(&unblock_scan->lock);
   struct list_routable_args args = {sizeof args, PAGE, resume_at(&at, &key)};
   struct list_routable_result found;
   arena_init(&arena);
@@ -83,9 +105,9 @@ static bool unblock_page(struct engine *e, uint32_t *processed, uint32_t *left, 
   *left += found.seen - found.count;
   bool more = found.seen == PAGE;
   remember(&at, more ? found.last : NULL);
-  pthread_mutex_lock(&e->duties.lock);
-  e->duties.unblock_at = at;
-  pthread_mutex_unlock(&e->duties.lock);
+  pthread_mutex_lock(&unblock_scan->lock);
+  unblock_scan->unblock_at = at;
+  pthread_mutex_unlock(&unblock_scan->lock);
   arena_fini(&arena);
   return more;
 }
@@ -95,7 +117,7 @@ uint32_t scan_unblock(struct engine *e, int64_t now, uint32_t *errors) {
   uint32_t processed = 0, left = 0, before = *errors;
   bool more = true, waiting = false;
   /* Before it looks: what is registered meanwhile asks for another look. */
-  atomic_store(&e->duties.next_unblock, INT64_MAX);
+  atomic_store(&e->due->next_unblock, INT64_MAX);
   for (int page = 0; more && page < PAGES_MAX; page++)
     more = unblock_page(e, &processed, &left, errors);
   processed += scan_blocked(e, &waiting, errors);

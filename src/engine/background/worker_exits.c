@@ -1,14 +1,19 @@
 /*
  * Notices when a worker process on this machine exits, so that its runs don't wait for their leases to expire.
  */
-#include "engine/composite/local_workers.h"
+#include "engine/background/worker_exits.h"
+
 #include "base/process.h"
-#include "engine/impl.h"
+#include "engine/common/clock.h"
+#include "engine/common/log.h"
+#include "engine/composite/local_workers.h"
+#include "engine/composite/tasks.h"
+#include "engine/executor/state.h"
 
 enum { RETRY_MS = 2000 };
 
 int64_t local_workers_left_ms(const struct engine *e, int64_t now) {
-  int64_t at = atomic_load(&e->local_workers.check_at);
+  int64_t at = atomic_load(&e->due->next_worker_check);
   (void)now;
   return !at || atomic_load(&e->gate.closing) ? INT64_MAX : at - engine_now(e);
 }
@@ -28,7 +33,7 @@ bool local_workers_check(struct engine *e, int64_t now) {
                         : retire_worker_run(e, &args, &result, &error);
     if (rc != FF_OK) {
       scan_log_failure(e, SCANNER_WORKERS, &error);
-      atomic_store(&e->local_workers.check_at, engine_now(e) + RETRY_MS);
+      atomic_store(&e->due->next_worker_check, engine_now(e) + RETRY_MS);
       break;
     }
     retired = true;

@@ -1,7 +1,7 @@
 /*
  * What both kinds of engine share, and the calls through their vtable.
  */
-#include "engine/impl.h"
+#include "engine/common/base.h"
 
 void engine_base_init(struct engine *e, const struct engine_vtable *vtable,
                       const struct engine_options *options) {

@@ -2,7 +2,9 @@
  * Reads the engine's clock and store time (src/store/time.h) without calling the store, and converts
  * the times in arguments and results.
  */
-#include "engine/impl.h"
+#include "engine/common/clock.h"
+
+#include "engine/common/due.h"
 #include "store/calls.h"
 
 int64_t engine_now(const struct engine *e) {
@@ -23,7 +25,7 @@ int64_t store_clock_ahead(const struct engine *e) {
 
 bool time_stepped(const struct engine *e) {
   int64_t step = atomic_load(&e->store->time.step_time);
-  return step && step != atomic_load(&e->time.told_step);
+  return step && step != atomic_load(&e->due->saved_step);
 }
 
 void time_args_move(const struct engine *e, enum op_id op, void *args) {

@@ -2,7 +2,7 @@
  * Schedules background work. A hint can only make a duty's time earlier, and any thread may give one.
  * background/duties.c runs the duties.
  */
-#include "engine/impl.h"
+#include "engine/common/due.h"
 
 void duty_due(struct engine *e, _Atomic int64_t *next, int64_t at) {
   int64_t seen = atomic_load(next);
@@ -11,19 +11,19 @@ void duty_due(struct engine *e, _Atomic int64_t *next, int64_t at) {
   if (at < seen) duties_wake(e);
 }
 
-void scan_hint(struct engine *e, int64_t due_at) { duty_due(e, &e->duties.next_due, due_at); }
+void scan_hint(struct engine *e, int64_t due_at) { duty_due(e, &e->due->next_due, due_at); }
 
 void scan_events_hint(struct engine *e, int64_t due_at) {
   if (due_at != INT64_MAX && engine_scans(e, SCANNER_EVENTS))
-    duty_due(e, &e->duties.events.due_at, due_at);
+    duty_due(e, &e->due->next_event, due_at);
 }
 
 void schedules_hint(struct engine *e, int64_t clock_at) {
-  if (engine_scans(e, SCANNER_SCHEDULES)) duty_due(e, &e->duties.next_schedule, clock_at);
+  if (engine_scans(e, SCANNER_SCHEDULES)) duty_due(e, &e->due->next_schedule, clock_at);
 }
 
 void unblock_hint(struct engine *e, int64_t at) {
-  if (engine_scans(e, SCANNER_UNBLOCK)) duty_due(e, &e->duties.next_unblock, at);
+  if (engine_scans(e, SCANNER_UNBLOCK)) duty_due(e, &e->due->next_unblock, at);
 }
 
-void cancels_hint(struct engine *e, int64_t at) { duty_due(e, &e->duties.next_cancel, at); }
+void cancels_hint(struct engine *e, int64_t at) { duty_due(e, &e->due->next_cancel, at); }

@@ -4,7 +4,10 @@
  * What falls due is applied when it does. Intervals are for what nobody tells this engine of: the work
  * of other processes, and what is swept from time to time.
  */
-#include "engine/impl.h"
+#include "engine/common/interval.h"
+
+#include "engine/common/due.h"
+#include "engine/common/log.h"
 
 #include <stdlib.h>
 
@@ -13,7 +16,7 @@
 #define X(id, name, interval_ms, variable) {name, variable, interval_ms},
 const struct scanner_info scanner_infos[SCANNER_COUNT] = {SCANNERS(X)};
 #undef X
-static_assert(SCANNER_COUNT <= SCANNERS_MAX, "each has its figures");
+static_assert(SCANNER_COUNT <= 32, "a set of scanners is a uint32_t");
 
 static bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
@@ -56,28 +59,28 @@ enum ff_rc intervals_read(struct engine *e, struct ff_error *error) {
   for (int i = 0; i < SCANNER_COUNT; i++) {
     int64_t ms = scanner_infos[i].interval_ms;
     TRY(read_interval(scanner_infos[i].variable, &ms, error));
-    e->duties.intervals_ms[i] = ms;
-    if (ms) e->duties.scanning |= SCANNER_BIT(i);
+    e->due->intervals_ms[i] = ms;
+    if (ms) e->due->scanning |= SCANNER_BIT(i);
   }
   return FF_OK;
 }
 
 void intervals_warn(const struct engine *e) {
   for (int i = 0; i < SCANNER_COUNT; i++)
-    if (!e->duties.intervals_ms[i])
+    if (!e->due->intervals_ms[i])
       engine_log(e, FF_LOG_WARN, "the %s scanner is disabled in this process by %s=0",
                  scanner_infos[i].name, scanner_infos[i].variable);
 }
 
 int64_t interval_ms(const struct engine *e, enum scanner_id scanner) {
-  int64_t ms = e->duties.intervals_ms[scanner];
+  int64_t ms = e->due->intervals_ms[scanner];
   return ms ? ms : scanner_infos[scanner].interval_ms;
 }
 
 int64_t interval_shortest_ms(const struct engine *e, uint32_t scanners, int64_t otherwise) {
   int64_t least = INT64_MAX;
   for (int i = 0; i < SCANNER_COUNT; i++)
-    if ((scanners & e->duties.scanning & SCANNER_BIT(i)) && e->duties.intervals_ms[i] < least)
-      least = e->duties.intervals_ms[i];
+    if ((scanners & e->due->scanning & SCANNER_BIT(i)) && e->due->intervals_ms[i] < least)
+      least = e->due->intervals_ms[i];
   return least == INT64_MAX ? otherwise : least;
 }

@@ -1,7 +1,9 @@
 /*
  * Sends the engine's messages to the log callback. Without one, warnings and errors go to stderr.
  */
-#include "engine/impl.h"
+#include "engine/common/log.h"
+
+#include "engine/common/thread.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,9 +1,10 @@
 /*
  * The loop of a background thread, and what a round remembers about an unreachable store.
  */
-#include "base/thread.h"
+#include "engine/common/thread.h"
 
-#include "engine/impl.h"
+#include "base/thread.h"
+#include "engine/common/base.h"
 #include "store/calls.h"
 
 #define SILENT_US 100000 /* a read that fails sooner is cheap to try again */

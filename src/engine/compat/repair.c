@@ -3,6 +3,9 @@
  * does by itself, or what need not be done at all, as calls.
  */
 #include "engine/compat/repair.h"
+
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
 #include "op/compat/repair/repair.h"
 #include "op/execution/read.h"
 

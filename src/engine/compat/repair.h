@@ -4,7 +4,7 @@
 #ifndef ENGINE_COMPAT_REPAIR_H
 #define ENGINE_COMPAT_REPAIR_H
 
-#include "engine/impl.h"
+#include "engine/common/base.h"
 
 enum ff_rc cascade_completion_run(struct engine *, const void *args, void *result,
                                   struct ff_error *) MUST_USE;

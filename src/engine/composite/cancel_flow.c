@@ -4,7 +4,14 @@
  * The flip is one transaction, each stretch of members one more; between them others are served. What
  * this engine has begun it drains at once, what a dead process left when its grace is over.
  */
-#include "engine/impl.h"
+#include "engine/composite/cancel_flow.h"
+
+#include "engine/common/clock.h"
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/service_calls.h"
+#include "engine/executor/state.h"
 #include "op/values.h"
 
 #define WAIT_MAX_MS 3600000
@@ -14,6 +21,23 @@
 #define FAILED_MAX 10000
 #define OWING_PAGE 50
 #define TRANSACTIONS_A_CYCLE 8 /* then others get their turn on the service thread */
+
+/* Flows this engine has cancelled itself and drains at once, whatever their due time (FB-4). */
+#define OWN_CANCELS 64
+struct own_cancel {
+  uint16_t partition;
+  struct uuid flow_id, after;
+};
+
+struct own_cancels {
+  pthread_mutex_t lock; /* guards the list */
+  struct own_cancel items[OWN_CANCELS];
+  uint32_t count;
+  _Atomic bool has_tried_unreadable;
+};
+
+const struct module own_cancels_module = {
+    .state_size = sizeof(struct own_cancels), .init = module_init_lock, .fini = module_fini_lock};
 
 /* ---- transactions ---- */
 
@@ -31,18 +55,20 @@ static enum ff_rc drain_once(struct engine *e, struct own_cancel *at, bool unrea
 
 /* One more to be drained at once; when there are too many, their due time will do. */
 static void drain_later(struct engine *e, struct own_cancel c) {
-  pthread_mutex_lock(&e->duties.lock);
-  bool room = e->duties.own_cancel_count < OWN_CANCELS;
-  if (room) e->duties.own_cancels[e->duties.own_cancel_count++] = c;
-  pthread_mutex_unlock(&e->duties.lock);
+  struct own_cancels *own = modules_of(e)->own_cancels;
+  pthread_mutex_lock(&own->lock);
+  bool room = own->count < OWN_CANCELS;
+  if (room) own->items[own->count++] = c;
+  pthread_mutex_unlock(&own->lock);
   cancels_hint(e, store_now(e) + (room ? 0 : interval_ms(e, SCANNER_CANCELS) * 2));
 }
 
 static bool take_own(struct engine *e, struct own_cancel *out) {
-  pthread_mutex_lock(&e->duties.lock);
-  bool any = e->duties.own_cancel_count > 0;
-  if (any) *out = e->duties.own_cancels[--e->duties.own_cancel_count];
-  pthread_mutex_unlock(&e->duties.lock);
+  struct own_cancels *own = modules_of(e)->own_cancels;
+  pthread_mutex_lock(&own->lock);
+  bool any = own->count > 0;
+  if (any) *out = own->items[--own->count];
+  pthread_mutex_unlock(&own->lock);
   return any;
 }
 
@@ -78,7 +104,7 @@ static uint32_t reconcile(struct engine *e, int64_t now, uint32_t *errors) {
   struct owing_flow last;
   struct list_owing_flows_args args = {.size = sizeof args, .limit = OWING_PAGE};
   struct list_owing_flows_result page = {.count = OWING_PAGE};
-  bool first = !atomic_load(&e->duties.cancels_started);
+  bool first = !atomic_load(&modules_of(e)->own_cancels->has_tried_unreadable);
   uint32_t ended = 0;
   while (page.count == OWING_PAGE) {
     arena_init(&arena);
@@ -102,7 +128,7 @@ static uint32_t reconcile(struct engine *e, int64_t now, uint32_t *errors) {
     }
     arena_fini(&arena);
   }
-  atomic_store(&e->duties.cancels_started, true);
+  atomic_store(&modules_of(e)->own_cancels->has_tried_unreadable, true);
   return ended;
 }
 
@@ -110,7 +136,7 @@ uint32_t scan_cancels(struct engine *e, bool asked, int64_t now, uint32_t *error
   int64_t began_us = clock_monotonic_us();
   struct own_cancel own;
   uint32_t ended = 0, before = *errors;
-  atomic_store(&e->duties.next_cancel, INT64_MAX);
+  atomic_store(&e->due->next_cancel, INT64_MAX);
   if (take_own(e, &own)) {
     bool more;
     ended = drain_some(e, &own, TRANSACTIONS_A_CYCLE, false, now, &more, errors);

@@ -4,6 +4,10 @@
  */
 #include "engine/composite/commands.h"
 
+#include "engine/common/clock.h"
+#include "engine/executor/state.h"
+#include "engine/lanes.h"
+
 #define VALUE_BYTES_MAX (8u << 20)
 #define WAIT_MAX_MS 30000
 

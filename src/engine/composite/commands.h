@@ -4,7 +4,7 @@
 #ifndef ENGINE_COMPOSITE_COMMANDS_H
 #define ENGINE_COMPOSITE_COMMANDS_H
 
-#include "engine/impl.h"
+#include "engine/executor/call.h"
 
 enum ff_rc commands_build(struct engine *, struct call *, struct ff_error *) MUST_USE;
 enum ff_rc commands_finish(struct engine *, struct call *, void *view, struct arena *,

@@ -5,9 +5,13 @@
  * order. Each step is repeatable, so a crash between steps leaves what the caller's
  * repeat completes.
  */
-#include "engine/composite/schedule_times.h"
 #include "engine/composite/composite.h"
-#include "engine/impl.h"
+
+#include "engine/common/clock.h"
+#include "engine/composite/schedule_times.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/state.h"
+#include "engine/lanes.h"
 #include "op/create/create.h"
 #include "op/create/order.h"
 #include "op/limit/admission.h"
@@ -74,7 +78,8 @@ static struct request *refuse_create(struct engine *e, struct call *call, enum o
 }
 
 static void order_submissions(struct engine *e, struct call *call, size_t count) {
-  struct submit_order order = {.newest_run = executor_of(e)->newest_run, .call_size = (uint16_t)count};
+  struct submit_order order = {.newest_run = executor_of(e)->newest_run,
+                               .call_size = (uint16_t)count};
   for (struct request *r = call->requests; r < call->requests + call->request_count; r++)
     if (r->op == OP_submit && !r->refused) submit_order_add(&order, r->prep);
 }

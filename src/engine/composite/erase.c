@@ -10,11 +10,16 @@
  * erasure after a crash, and several engines can do so concurrently. If step 2 fails for one
  * erasure, as it does for a run with a corrupt row, its record stays and the others finish.
  */
-#include "engine/composite/event_delivery.h"
 #include "engine/composite/erase.h"
 
+#include "engine/common/clock.h"
+#include "engine/common/log.h"
 #include "engine/composite/erase_family.h"
+#include "engine/composite/event_delivery.h"
+#include "engine/executor/executor.h"
 #include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 #include "engine/search/search.h"
 #include "op/execution/erasing.h"
 #include "op/vec.h"
@@ -35,6 +40,12 @@ struct erasure_pass {
   struct erasures listed, deleted;
   struct ff_error failure; /* of the first skipped erasure that concerns the caller */
 };
+
+struct erasure_calls {
+  _Atomic uint32_t running;
+};
+
+const struct module erasure_calls_module = {.state_size = sizeof(struct erasure_calls)};
 
 /* The members of a sharded store are numbered from 0, which is `e`, to shard_count. */
 static struct engine *member(struct engine *e, uint32_t number) {
@@ -310,9 +321,9 @@ static enum ff_rc finish_all(struct engine *e, const struct erasure *own,
                              struct ff_finish_erasures_result *result, struct ff_error *error) {
   struct erasure_pass pass = {.own = own};
   arena_init(&pass.arena);
-  e->erasures_running++;
+  modules_of(e)->erasure_calls->running++;
   enum ff_rc rc = run_pass(e, &pass, error);
-  e->erasures_running--;
+  modules_of(e)->erasure_calls->running--;
   arena_fini(&pass.arena);
   if (rc == FF_OK && result) result->finished = pass.deleted.count;
   return rc;
@@ -331,9 +342,9 @@ enum ff_rc erase_run_run(struct engine *e, const void *args, void *result, struc
   struct exec_id id;
   TRY(engine_check_writable(e, error));
   TRY(exec_id_parse(a->execution_id, "execution_id", e->config.flow_partitions, &id, error));
-  e->erasures_running++;
+  modules_of(e)->erasure_calls->running++;
   enum ff_rc rc = family_hide(e, a, id, &hidden, error);
-  e->erasures_running--;
+  modules_of(e)->erasure_calls->running--;
   TRY(rc);
   struct erasure own = {.partition = id.partition, .id = id.uuid};
   if (!a->dry_run && !a->defer) TRY(finish_all(e, &own, NULL, error));
@@ -365,7 +376,8 @@ void erasures_resume(struct engine *e) {
   struct ff_finish_erasures_args args = FF_ARGS(finish_erasures);
   struct erasure_pass pass = {0};
   struct ff_error error;
-  if (e->erasures_running || !config_has_feature(&e->config, FEATURE_erasure)) return;
+  if (modules_of(e)->erasure_calls->running || !config_has_feature(&e->config, FEATURE_erasure))
+    return;
   arena_init(&pass.arena);
   enum ff_rc rc = list_erasures(e, 1, &pass, &error);
   arena_fini(&pass.arena);

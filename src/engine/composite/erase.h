@@ -4,7 +4,7 @@
 #ifndef ENGINE_COMPOSITE_ERASE_H
 #define ENGINE_COMPOSITE_ERASE_H
 
-#include "engine/engine.h"
+#include "engine/common/base.h"
 
 enum ff_rc erase_run_run(struct engine *, const void *args, void *result,
                          struct ff_error *) MUST_USE;

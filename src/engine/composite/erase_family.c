@@ -10,6 +10,7 @@
  */
 #include "engine/composite/erase_family.h"
 
+#include "engine/common/clock.h"
 #include "engine/executor/internal.h"
 #include "op/execution/erasing.h"
 #include "op/execution/status.h"

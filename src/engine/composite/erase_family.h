@@ -4,7 +4,7 @@
 #ifndef ENGINE_COMPOSITE_ERASE_FAMILY_H
 #define ENGINE_COMPOSITE_ERASE_FAMILY_H
 
-#include "engine/impl.h"
+#include "engine/common/base.h"
 
 struct descendants {
   struct descendant *items;

@@ -1,19 +1,28 @@
 /*
  * Handles pages of event work: see event_delivery.h.
  */
-#include "engine/composite/composite.h"
 #include "engine/composite/event_delivery.h"
+
+#include "engine/common/counts.h"
+#include "engine/common/due.h"
+#include "engine/common/log.h"
+#include "engine/composite/composite.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/unreadable.h"
 
 enum { RECEIVERS_PER_COMMIT = 100, RECEIVERS_PER_ITEM_MIN = 4, PAGES_ON_DEMAND_MAX = 1000 };
 
-static void report_failure(struct engine *e, const struct ff_error *error, struct event_page *page) {
+static void report_failure(struct engine *e, const struct ff_error *error,
+                           struct event_page *page) {
   if (page->errors++) return;
   if (error->code != FF_CODE_corruption || unreadable_first(e, error, 0))
     scan_log_failure(e, SCANNER_EVENTS, error);
 }
 
 /* Applies the operation to all items in one commit. */
-static void apply_work(struct engine *e, enum op_id op, struct event_work work, struct event_page *page) {
+static void apply_work(struct engine *e, enum op_id op, struct event_work work,
+                       struct event_page *page) {
   if (!work.count) return;
   struct call call = {.op = OP_run_scanner};
   struct ff_error error;
@@ -36,7 +45,8 @@ static void apply_work(struct engine *e, enum op_id op, struct event_work work, 
   arena_fini(&call.arena);
 }
 
-static void deliver_events(struct engine *e, struct event_work deliveries, struct event_page *page) {
+static void deliver_events(struct engine *e, struct event_work deliveries,
+                           struct event_page *page) {
   struct ff_error error;
   bool starts_runs = false;
   page->fans_out = deliveries.count > 0;
@@ -50,7 +60,8 @@ static void deliver_events(struct engine *e, struct event_work deliveries, struc
   else apply_work(e, OP_deliver_event, deliveries, page);
 }
 
-struct event_page event_delivery_page(struct engine *e, struct list_event_work_args *cursor, int64_t now) {
+struct event_page event_delivery_page(struct engine *e, struct list_event_work_args *cursor,
+                                      int64_t now) {
   int64_t began_us = clock_monotonic_us();
   struct list_event_work_result work;
   struct event_page page = {0};

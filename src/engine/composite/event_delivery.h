@@ -7,7 +7,7 @@
 #ifndef ENGINE_COMPOSITE_EVENT_DELIVERY_H
 #define ENGINE_COMPOSITE_EVENT_DELIVERY_H
 
-#include "engine/impl.h"
+#include "engine/common/base.h"
 
 struct event_page {
   uint32_t listed, progressed, errors;

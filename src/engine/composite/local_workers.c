@@ -2,15 +2,30 @@
  * The list of worker processes on this machine.
  */
 #include "engine/composite/local_workers.h"
+
 #include "base/os/os.h"
 #include "base/process.h"
+#include "engine/common/clock.h"
+#include "engine/executor/state.h"
 
 #include <stdlib.h>
 
 enum { CHECK_INTERVAL_MS = 200 };
 
+struct local_workers {
+  struct local_worker *first;
+};
+
+static void free_workers(void *state) {
+  struct local_workers *all = state;
+  for (struct local_worker *w; (w = all->first); free(w)) all->first = w->next;
+}
+
+const struct module local_workers_module = {.state_size = sizeof(struct local_workers),
+                                            .fini = free_workers};
+
 static struct local_worker **find_link(struct engine *e, struct ff_str instance) {
-  struct local_worker **link = &e->local_workers.first;
+  struct local_worker **link = &modules_of(e)->local_workers->first;
   while (*link && !text_equal_c(instance, (*link)->instance)) link = &(*link)->next;
   return link;
 }
@@ -28,7 +43,7 @@ void local_workers_add(struct engine *e, struct ff_str machine, const struct ff_
   w->pid = (int)worker->pid;
   snprintf(w->process_start, sizeof w->process_start, TEXT_FMT, TEXT_ARG(worker->process_start));
   snprintf(w->instance, sizeof w->instance, TEXT_FMT, TEXT_ARG(worker->worker_instance_id));
-  if (is_new) atomic_store(&e->local_workers.check_at, 1);
+  if (is_new) atomic_store(&e->due->next_worker_check, 1);
   engine_unlock(e);
   if (is_new) duties_wake(e);
 }
@@ -41,20 +56,15 @@ void local_workers_remove(struct engine *e, struct ff_str worker_instance_id) {
   free(w);
 }
 
-void local_workers_fini(struct engine *e) {
-  for (struct local_worker *w; (w = e->local_workers.first); free(w))
-    e->local_workers.first = w->next;
-}
-
 struct local_worker *local_workers_begin_check(struct engine *e, struct arena *arena) {
   struct local_worker *copy = NULL;
   engine_lock(e);
-  for (const struct local_worker *w = e->local_workers.first; w; w = w->next) {
+  for (const struct local_worker *w = modules_of(e)->local_workers->first; w; w = w->next) {
     struct local_worker *item = arena_copy(arena, w, sizeof *w);
     item->next = copy;
     copy = item;
   }
-  atomic_store(&e->local_workers.check_at, copy ? engine_now(e) + CHECK_INTERVAL_MS : 0);
+  atomic_store(&e->due->next_worker_check, copy ? engine_now(e) + CHECK_INTERVAL_MS : 0);
   engine_unlock(e);
   return copy;
 }

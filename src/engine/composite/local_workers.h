@@ -7,7 +7,7 @@
 #ifndef ENGINE_COMPOSITE_LOCAL_WORKERS_H
 #define ENGINE_COMPOSITE_LOCAL_WORKERS_H
 
-#include "engine/impl.h"
+#include "engine/common/base.h"
 
 struct local_worker {
   struct local_worker *next;

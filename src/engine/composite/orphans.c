@@ -2,6 +2,7 @@
  * Follows deleted_parent records (op/erase/deleted_parent.h) to the runs that are still stored.
  */
 #include "base/lines.h"
+#include "engine/common/log.h"
 #include "engine/composite/erase.h"
 #include "engine/composite/erase_family.h"
 #include "engine/executor/internal.h"

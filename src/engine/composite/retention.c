@@ -5,7 +5,11 @@
  * Walks by creation through the public query in pages; each purge is an operation of its own that
  * re-checks its condition.
  */
-#include "engine/impl.h"
+#include "engine/composite/retention.h"
+
+#include "engine/common/clock.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
 
 struct trim {
   const struct ff_trim_retention_args *args;

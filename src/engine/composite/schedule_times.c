@@ -7,6 +7,7 @@
 #include "engine/composite/schedule_times.h"
 
 #include "base/lines.h"
+#include "engine/common/clock.h"
 
 enum { STEPS_MAX = 4 * SCHEDULE_TIMES_MAX, SPAN_MAX = 500 };
 
@@ -128,7 +129,7 @@ void calendar_span(const struct calendar *c, const struct schedule *s, struct ar
 /* ---- reading expressions and zones ---- */
 
 enum ff_rc calendar_read(struct ff_str expression, struct ff_str zone, struct arena *arena,
-                                struct calendar *out, struct ff_error *error) {
+                         struct calendar *out, struct ff_error *error) {
   TRY(cron_parse(expression, &out->cron, error));
   return zone_load(zone, arena, &out->zone, error);
 }

@@ -4,7 +4,7 @@
 #ifndef ENGINE_COMPOSITE_SCHEDULE_TIMES_H
 #define ENGINE_COMPOSITE_SCHEDULE_TIMES_H
 
-#include "engine/impl.h"
+#include "engine/common/base.h"
 #include "base/time/cron.h"
 #include "op/schedule/schedule.h"
 

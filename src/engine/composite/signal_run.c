@@ -3,8 +3,6 @@
  */
 #include "engine/composite/signal_run.h"
 
-#include "engine/impl.h"
-
 enum ff_rc signal_run_build(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_signal_run_args *a = call->args;
   struct ff_send_signal_args send = {.size = sizeof send,

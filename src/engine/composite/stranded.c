@@ -3,6 +3,9 @@
  */
 #include "engine/composite/stranded.h"
 
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+
 static enum ff_rc requeue_page(struct engine *e, struct call *call,
                                const struct list_stranded_runs_result *page,
                                struct ff_error *error) {

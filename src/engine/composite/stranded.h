@@ -4,7 +4,7 @@
 #ifndef ENGINE_COMPOSITE_STRANDED_H
 #define ENGINE_COMPOSITE_STRANDED_H
 
-#include "engine/impl.h"
+#include "engine/common/base.h"
 
 /* Blocks, and commits a page of runs at a time. It writes nothing if no run is stranded. */
 enum ff_rc stranded_runs_repair(struct engine *, struct ff_error *) MUST_USE;

@@ -1,11 +1,15 @@
 /*
  * register_tasks, renew_worker and retire_worker as sequences of operations.
  */
+#include "engine/composite/tasks.h"
+
+#include "engine/composite/commands.h"
 #include "engine/composite/local_workers.h"
 #include "engine/composite/schedule_times.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
 #include "engine/executor/test_clock.h"
-#include "engine/composite/commands.h"
-#include "engine/impl.h"
+#include "engine/executor/waiters.h"
 #include "op/execution/read.h"
 #include "op/task/task.h"
 #include "op/worker/definition.h"

@@ -4,21 +4,29 @@
  * Reads heads of indexes, never what is behind them: it costs the same on a store of any size. Over HTTP
  * it runs on the thread that others wait for, who get their turn between two looks.
  */
+#include "engine/doctor/doctor.h"
+
+#include "engine/background/scan.h"
+#include "engine/background/time.h"
 #include "engine/boot.h"
-#include "engine/impl.h"
+#include "engine/common/clock.h"
+#include "engine/common/counts.h"
+#include "engine/common/due.h"
 #include "engine/doctor/shard_check.h"
 #include "engine/doctor/stuck_check.h"
 #include "engine/doctor/zone_check.h"
+#include "engine/executor/owner.h"
+#include "engine/executor/read.h"
+#include "engine/executor/service_calls.h"
+#include "flowfabric/limit.h"
+#include "flowfabric/publish.h"
+#include "flowfabric/signal.h"
+#include "flowfabric/worker.h"
 #include "op/claim/candidates.h"
 #include "op/place.h"
 #include "store/calls.h"
 #include "store/format.h"
 #include "store/shard_layout.h"
-
-#include "flowfabric/limit.h"
-#include "flowfabric/publish.h"
-#include "flowfabric/signal.h"
-#include "flowfabric/worker.h"
 
 #define LATE_MS 60000
 #define SKEW_MS 2000
@@ -121,7 +129,7 @@ static enum ff_rc check_schema(struct doctor *d, struct ff_error *error) {
 static struct ff_str last_step(const struct doctor *d, bool *recent) {
   const struct store_time *t = &d->e->store->time;
   int64_t at = atomic_load(&t->step_time), step_ms = atomic_load(&t->step_ms);
-  if (!at) at = d->e->time.kept.step_time, step_ms = d->e->time.kept.step_ms;
+  if (!at) at = time_saved(d->e)->step_time, step_ms = time_saved(d->e)->step_ms;
   int64_t ago_ms = store_now(d->e) - at;
   *recent = at && ago_ms < STEP_RECENT_MS;
   if (!at) return TEXT_LIT("");
@@ -165,25 +173,25 @@ static enum ff_rc check_secrets(struct doctor *d, struct ff_error *error) {
 
 /* When it should look next. What is due is looked for when it is, not at intervals. */
 static int64_t next_look(const struct engine *e, int scanner) {
-  if (scanner == SCANNER_CANCELS) return atomic_load(&e->duties.next_cancel);
-  if (scanner == SCANNER_SCHEDULES) return atomic_load(&e->duties.next_schedule);
-  if (scanner == SCANNER_EVENTS) return atomic_load(&e->duties.events.due_at);
-  if (scanner == SCANNER_UNBLOCK) return atomic_load(&e->duties.next_unblock);
+  if (scanner == SCANNER_CANCELS) return atomic_load(&e->due->next_cancel);
+  if (scanner == SCANNER_SCHEDULES) return atomic_load(&e->due->next_schedule);
+  if (scanner == SCANNER_EVENTS) return atomic_load(&e->due->next_event);
+  if (scanner == SCANNER_UNBLOCK) return atomic_load(&e->due->next_unblock);
   if (scanner != SCANNER_PURGE && (SCANNERS_SWEEP & SCANNER_BIT(scanner)))
-    return atomic_load(&e->duties.next_sweep);
+    return atomic_load(&e->due->next_sweep);
   return scan_next(e);
 }
 
 /* By three intervals. 0: the first look is just about to begin. */
 static bool is_late(const struct engine *e, int scanner) {
   int64_t next = next_look(e, scanner);
-  int64_t last = atomic_load(&e->duties.scanners[scanner].last_started_at);
+  int64_t last = atomic_load(&e->counts->scanners[scanner].last_started_at);
   int64_t since = next > last ? next : last, now = store_now(e);
-  return e->duties.intervals_ms[scanner] && since && now > since &&
-         now - since > 3 * e->duties.intervals_ms[scanner];
+  return e->due->intervals_ms[scanner] && since && now > since &&
+         now - since > 3 * e->due->intervals_ms[scanner];
 }
 
-static bool is_off(const struct engine *e, int scanner) { return !e->duties.intervals_ms[scanner]; }
+static bool is_off(const struct engine *e, int scanner) { return !e->due->intervals_ms[scanner]; }
 
 static struct ff_str name_scanners(const struct doctor *d,
                                    bool (*which)(const struct engine *, int scanner)) {
@@ -198,7 +206,7 @@ static struct ff_str name_scanners(const struct doctor *d,
 /* They may run in another process: then only what they have left undone shows that they do not. */
 static enum ff_rc check_scanners(struct doctor *d, struct ff_error *error) {
   const struct find_overdue_result *o = &d->overdue;
-  bool here = d->e->duties.scanners_started;
+  bool here = d->e->due->scanners_started;
   struct ff_str late = {0}, off = {0};
   struct ff_id id;
   (void)error;
@@ -414,9 +422,10 @@ static enum ff_rc check_tasks(struct doctor *d, struct ff_error *error) {
 
 /* Of the rows that the looks before this one, and the calls and scanners of this process, came upon. */
 static enum ff_rc check_rows(struct doctor *d, struct ff_error *error) {
-  unsigned long long count = atomic_load(&d->e->unreadable.rows);
+  unsigned long long count = atomic_load(&d->e->counts->unreadable.rows);
   (void)error;
-  for (uint32_t i = 0; view_member(d->e, i); i++) count += view_member(d->e, i)->unreadable.rows;
+  for (uint32_t i = 0; view_member(d->e, i); i++)
+    count += view_member(d->e, i)->counts->unreadable.rows;
   if (count)
     SAY(d, fail, "unreadable rows in the store: %llu; the log names each row and field", count);
   else SAY(d, ok, "no unreadable rows found");

@@ -3,6 +3,7 @@
  */
 #include "engine/doctor/shard_check.h"
 
+#include "engine/executor/state.h"
 #include "engine/shards/shards.h"
 #include "store/calls.h"
 

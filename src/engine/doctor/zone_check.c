@@ -5,7 +5,7 @@
 
 #include "base/time/zone.h"
 #include "base/time/zone_data.h"
-#include "engine/impl.h"
+#include "engine/common/base.h"
 
 #define STALE_AFTER_S (366 * (int64_t)DAY_S)
 

@@ -3,7 +3,7 @@
  */
 #include "engine/executor/audit.h"
 
-#include "engine/impl.h"
+#include "engine/executor/state.h"
 #include "op/audit/audit.h"
 
 #include <stdlib.h>

@@ -4,13 +4,18 @@
  * Replies leave only after apply returned. Never holds a lock during a store call, never retries
  * without a bound. Who leads batches is told in slots.h.
  */
-#include "engine/executor/test_clock.h"
+#include "engine/common/clock.h"
+#include "engine/count.h"
 #include "engine/executor/claim_deferral.h"
 #include "engine/executor/claim_history.h"
 #include "engine/executor/event_loop.h"
 #include "engine/executor/process_drains.h"
 #include "engine/executor/purpose.h"
-#include "engine/impl.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
+#include "engine/executor/stats.h"
+#include "engine/executor/test_clock.h"
+#include "engine/unreadable.h"
 #include "op/claim/names.h"
 #include "op/create/create.h"
 #include "store/calls.h"
@@ -38,10 +43,11 @@
  * the next writer has some while their batch is on its way.
  */
 static uint32_t share(const struct engine *e) {
+  struct executor *executor = executor_of(e);
   uint32_t limit = e->options.open.batch_limit;
-  uint32_t all = executor_of(e)->queue.requests + executor_of(e)->queue.running_requests;
+  uint32_t all = executor->queue.requests + executor->queue.running_requests;
   if (e->options.manual || all > SHARE_MAX || e->store->traits.writers == 1) return limit;
-  if (executor_of(e)->slots.exclusive) return limit;
+  if (executor->slots.exclusive) return limit;
   uint32_t most = all - all / 4;
   if (most < SHARE_MIN) most = SHARE_MIN;
   return most < limit ? most : limit;
@@ -241,12 +247,12 @@ static void run_request(struct batch *b, struct call *call, struct request *r, i
   commit_cost_add(&b->planned, cost);
   if (r->rc == FF_MISS) {
     call->missed = true;
-    e->counts.reruns++;
+    e->counts->reruns++;
     return;
   }
   commit_cost_add(&b->spent, cost);
   r->done = b->progress = true;
-  e->counts.operations++;
+  e->counts->operations++;
   if (r->op == OP_acquire && r->rc == FF_OK) learn_from_claim(b, call, r->result);
   if (r->op == OP_set_lane_state && r->wrote) b->effects.retry_all = true;
   if (r->op == OP_register_worker && r->wrote) b->effects.registered = true;
@@ -287,7 +293,7 @@ static void run_rounds(struct batch *b) {
       fail_pending(b, &error);
       return;
     }
-    e->counts.rounds++;
+    e->counts->rounds++;
     int64_t began_us = b->defers_claims ? clock_monotonic_us() : 0;
     if (overlay_fetch(e, b->writer, b->overlay, &b->arena, &error) != FF_OK) {
       if (error.code == FF_CODE_corruption && b->calls.count > 1)
@@ -325,7 +331,7 @@ bool batch_begin(struct batch *b) {
   if (requests == 0) return false;
   b->last_size = requests;
   arena_reset(&b->arena);
-  e->counts.batches++;
+  e->counts->batches++;
   b->overlay = overlay_new(&b->arena, &e->config);
   if (store_merges(e->store)) overlay_enable_merges(b->overlay, &executor_of(e)->slots.contention);
   effects_follow(b);
@@ -363,7 +369,7 @@ static void retry_request(struct engine *e, struct request *r, const struct ff_e
   r->done = false;
   r->tries += outrun ? 1 : RACE;
   if (!error && r->tries < TRIES_MAX * RACE) {
-    e->counts.conflicts++;
+    e->counts->conflicts++;
     metric_add(METRIC_store_conflicts, 0, 0, 1);
     return;
   }
@@ -388,7 +394,7 @@ static void settle(struct batch *b, enum store_outcome outcome) {
   (void)error_set(&unknown, FF_CODE_transport,
                   "the outcome of the commit is unknown; retry the call");
   if (is_unknown) {
-    e->counts.unknowns++;
+    e->counts->unknowns++;
     metric_add_to(METRIC_store_errors, ff_text(ff_code_name(unknown.code)), 0, 1);
   }
   for (struct call *c = b->calls.first; c; c = c->next)
@@ -592,12 +598,14 @@ void batch_end(struct batch *b) {
   b->effects.wrote = wrote;
   int64_t sent_us = e->is_remote ? clock_monotonic_us() : 0;
   int64_t began_us = wrote && may_linger(e) ? clock_monotonic_us() : 0;
-  enum ff_rc rc = executor_of(e)->owner ? executor_of(e)->owner->apply(executor_of(e)->shard, b->writer, &group, sends, &error)
-                           : store_apply(b->writer, &group, sends, &error);
+  enum ff_rc rc =
+      executor_of(e)->owner
+          ? executor_of(e)->owner->apply(executor_of(e)->shard, b->writer, &group, sends, &error)
+          : store_apply(b->writer, &group, sends, &error);
   if (began_us && rc == FF_OK && group.outcome == STORE_APPLIED) {
     slot_note_commit(b, group.exclusive);
-    linger_note_commit(&executor_of(e)->slots.linger, began_us, clock_monotonic_us(), b->calls.count,
-                       executor_of(e)->queue.requests);
+    linger_note_commit(&executor_of(e)->slots.linger, began_us, clock_monotonic_us(),
+                       b->calls.count, executor_of(e)->queue.requests);
   }
   if (rc != FF_OK) {
     effects_clear(&b->effects);
@@ -618,7 +626,8 @@ void batch_end(struct batch *b) {
   bool may_have_changed =
       wrote && rc == FF_OK && (group.outcome == STORE_APPLIED || group.outcome == STORE_UNKNOWN);
   if (executor_of(e)->owner)
-    executor_of(e)->owner->after_batch(executor_of(e)->shard, may_have_changed ? &group.changes : NULL, &b->effects);
+    executor_of(e)->owner->after_batch(executor_of(e)->shard,
+                                       may_have_changed ? &group.changes : NULL, &b->effects);
   effects_on_watches(e, &group, rc == FF_OK && group.outcome == STORE_APPLIED ? sent_us : 0);
   uint32_t calls = b->calls.count;
   struct call_list for_loops = {.first = NULL};

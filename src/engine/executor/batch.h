@@ -56,4 +56,7 @@ void batch_add(struct batch *, struct call *claim);
  * publishes batch.effects (batch_announce). */
 void batch_end(struct batch *);
 
+/* Releases the arenas that hold results of the call. */
+void call_drop_kept(struct call *);
+
 #endif

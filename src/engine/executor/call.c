@@ -4,9 +4,12 @@
  * Argument checks run here, in the caller's thread, before anything is loaded. Answers are made by
  * the leader after the commit.
  */
-#include "engine/executor/test_clock.h"
+#include "engine/common/clock.h"
 #include "engine/executor/audit.h"
-#include "engine/impl.h"
+#include "engine/executor/entry.h"
+#include "engine/executor/gate.h"
+#include "engine/executor/state.h"
+#include "engine/executor/test_clock.h"
 
 void list_push(struct call_list *list, struct call *call) {
   call->next = NULL;

@@ -17,7 +17,7 @@
 #define ENGINE_EXECUTOR_CALL_H
 
 #include "base/park.h"
-#include "engine/engine.h"
+#include "engine/common/base.h"
 #include "op/overlay.h"
 #include "op/values.h"
 
@@ -144,5 +144,26 @@ struct call_list {
 void list_push(struct call_list *, struct call *);
 void list_push_first(struct call_list *, struct call *);
 void list_remove(struct call_list *, struct call *);
+
+/* Clears an error without filling its strings, which are large and seldom needed. */
+static inline void error_none(struct ff_error *e) {
+  e->rc = FF_OK;
+  e->code = FF_CODE_none;
+  e->retry_after_ms = -1;
+  e->field[0] = e->detail[0] = '\0';
+  e->context_count = 0;
+}
+
+void call_reserve(struct call *, uint32_t count);
+/* Adds a request, within the count of call_reserve. The arguments must outlive the call. */
+struct request *call_request(struct engine *, struct call *, enum op_id,
+                             const void *args);
+enum ff_rc call_prepare(struct engine *, struct call *, struct ff_error *) MUST_USE;
+/* Builds the result of a call whose requests have finished. */
+void call_conclude(struct engine *, struct call *, struct arena *);
+/* Hands a finished asynchronous call to the service thread. The engine's lock must be held. */
+void call_answered(struct engine *, struct call *);
+/* Passes its result to its callback, and frees the call. */
+void call_run_callback(struct engine *, struct call *);
 
 #endif

@@ -3,8 +3,8 @@
  */
 #include "engine/executor/drains.h"
 
+#include "engine/common/clock.h"
 #include "engine/executor/process_drains.h"
-#include "engine/impl.h"
 #include "op/claim/name_table.h"
 
 enum { ENTRY_LIFETIME_MS = 5000 }; /* unless a claim confirms the drain */

@@ -9,22 +9,10 @@
 
 #include "op/op.h"
 
-#include <pthread.h>
-
 /* A claim shows only whether its worker was idle when it began, so it waits no longer than this during a drain. */
 enum { DRAIN_CLAIM_WAIT_MS = 500 };
 
 struct engine;
-
-struct drains {
-  pthread_mutex_t lock; /* guards the rest, but `count` may be read without it */
-  struct drain {
-    uint64_t worker;
-    uint64_t source; /* a hash of the shard and the queues of the claim that met the run */
-    int64_t expires_at;
-  } items[32];
-  _Atomic uint32_t count;
-};
 
 bool drains_include(struct engine *, struct ff_str worker_instance_id);
 enum claim_drain drains_apply_to(struct engine *, const struct acquire_args *);

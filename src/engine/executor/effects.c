@@ -2,8 +2,12 @@
  * Collects the changes of a batch and notifies the affected calls and threads (effects.h). Never holds a lock during a
  * store call.
  */
+#include "engine/executor/effects.h"
+
+#include "engine/common/clock.h"
+#include "engine/executor/entry.h"
+#include "engine/executor/state.h"
 #include "engine/executor/test_clock.h"
-#include "engine/impl.h"
 #include "op/create/order.h"
 #include "op/query/feed.h"
 #include "op/task/hold.h"
@@ -78,8 +82,10 @@ static void offer(struct batch *b, const struct execution *work, bool more) {
 }
 
 static void note_created(struct engine *e, const struct execution *x) {
-  int64_t position = order_position(x->created_at, x->partition), newest = executor_of(e)->newest_run;
-  while (newest < position && !atomic_compare_exchange_weak(&executor_of(e)->newest_run, &newest, position)) {
+  int64_t position = order_position(x->created_at, x->partition),
+          newest = executor_of(e)->newest_run;
+  while (newest < position &&
+         !atomic_compare_exchange_weak(&executor_of(e)->newest_run, &newest, position)) {
   }
 }
 
@@ -211,7 +217,8 @@ bool effects_missed_by(const struct batch *b, const struct call *claim) {
 void effects_on_claims(struct batch *b) {
   struct engine *e = b->engine;
   struct waiters *w = &executor_of(e)->waiters;
-  for (const struct ready_work *r = b->effects.ready; r && executor_of(e)->slots.count > 1; r = r->next) {
+  for (const struct ready_work *r = b->effects.ready; r && executor_of(e)->slots.count > 1;
+       r = r->next) {
     struct call *c = claims_choose_for(e, r->execution);
     if (c) claim_retry(e, c);
     w->ready_lanes[w->ready_count % READY_LANES] = lane_hash(r->execution->lane_id);
@@ -228,7 +235,7 @@ void effects_on_claims(struct batch *b) {
 
 void effects_publish(struct engine *e, const struct effects *x) {
   static const struct store_hint hint;
-  if (x->left_work) atomic_store(&e->duties.flow_work, true);
+  if (x->left_work) atomic_store(&e->due->flow_work, true);
   scan_hint(e, x->left_work ? 0 : x->next_due_at);
   cancels_hint(e, x->next_cancel_at);
   schedules_hint(e, x->next_schedule_at);
@@ -236,6 +243,6 @@ void effects_publish(struct engine *e, const struct effects *x) {
   if (x->registered) unblock_hint(e, store_now(e));
   else if (x->blocked) unblock_hint(e, store_now(e) + interval_ms(e, SCANNER_UNBLOCK));
   if (!x->wrote) return;
-  if (!atomic_exchange(&e->duties.housekeeping, true)) duties_wake(e);
+  if (!atomic_exchange(&e->due->housekeeping, true)) duties_wake(e);
   store_notify(e->store, e, &hint, 1);
 }

@@ -1,9 +1,16 @@
 /*
  * Receives blocking and asynchronous calls, and runs each as a wait, a direct call or a queued write.
  */
+#include "engine/executor/entry.h"
+
+#include "engine/common/clock.h"
 #include "engine/executor/audit.h"
 #include "engine/executor/event_loop.h"
-#include "engine/impl.h"
+#include "engine/executor/executor.h"
+#include "engine/executor/gate.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
+#include "engine/executor/wait.h"
 
 #include <stdlib.h>
 
@@ -53,14 +60,14 @@ static bool runs_direct(const struct engine *e, enum op_id op) {
 }
 
 enum ff_rc executor_call(struct engine *e, enum op_id op, const void *args, void *result,
-                       struct ff_error *error) {
+                         struct ff_error *error) {
   TRY(gate_enter_stream(e, op, error));
   struct ff_memory *memory = NULL;
   void *moved = time_args(e, op, args, &memory);
   if (moved) args = moved;
-  enum ff_rc rc = op_watches(op)    ? run_wait(e, op, args, result, error)
+  enum ff_rc rc = op_watches(op)       ? run_wait(e, op, args, result, error)
                   : runs_direct(e, op) ? run_direct(e, op, args, result, error)
-                                    : run_queued(e, op, args, result, error);
+                                       : run_queued(e, op, args, result, error);
   free(moved);
   values_free(memory);
   gate_leave_stream(e, op);
@@ -186,7 +193,7 @@ enum ff_rc call_start_async(struct engine *e, struct call *c, struct ff_error *e
 }
 
 enum ff_rc executor_call_async(struct engine *e, enum op_id op, const void *args,
-                             engine_done_fn *done, void *user, struct ff_error *error) {
+                               engine_done_fn *done, void *user, struct ff_error *error) {
   struct call *call = call_new_async(e, op, args, done, user);
   call->is_from_loop = event_loop_is_attached(e);
   return call_start_async(e, call, error);

@@ -3,7 +3,11 @@
  */
 #include "engine/executor/event_loop.h"
 
-#include "engine/impl.h"
+#include "engine/common/clock.h"
+#include "engine/executor/caller_threads.h"
+#include "engine/executor/executor.h"
+#include "engine/executor/gate.h"
+#include "engine/executor/state.h"
 #include "store/calls.h"
 
 static _Thread_local struct {
@@ -16,7 +20,8 @@ static _Thread_local struct {
 
 bool writer_role_take(struct engine *e) {
   int64_t vacant = 0, now = store_boot_ms(e->store);
-  return atomic_compare_exchange_strong(&executor_of(e)->service.writing_since, &vacant, now ? now : 1);
+  return atomic_compare_exchange_strong(&executor_of(e)->service.writing_since, &vacant,
+                                        now ? now : 1);
 }
 
 void writer_role_report_stall(struct engine *e) {
@@ -32,9 +37,7 @@ void writer_role_release(struct engine *e) {
 
 /* ---- results ---- */
 
-bool engine_supports_loops(const struct engine *e) {
-  return e->is_remote && !e->clock;
-}
+bool engine_supports_loops(const struct engine *e) { return e->is_remote && !e->clock; }
 
 void engine_attach_loop(struct engine *e, bool commits) {
   loop.engine = e;
@@ -48,7 +51,7 @@ void event_loop_deliver(struct engine *e, struct call *call) {
   call_run_callback(e, call);
   /* The service thread checks both whenever it runs a callback. */
   if (executor_of(e)->service.hinted) service_wake(e);
-  if (!e->store->time.given && engine_now(e) >= e->time.hear_at) duties_wake(e);
+  if (!e->store->time.given && engine_now(e) >= e->due->next_offset_check) duties_wake(e);
   gate_leave(e);
 }
 

@@ -5,9 +5,14 @@
  * slots.h explains which thread leads. No lock is held for the duration of a batch. A leader hands over its slot before
  * it wakes the callers, so that the next batch can start meanwhile.
  */
-#include "engine/executor/test_clock.h"
+#include "engine/executor/executor.h"
+
+#include "engine/common/clock.h"
+#include "engine/count.h"
 #include "engine/executor/event_loop.h"
-#include "engine/impl.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/state.h"
+#include "engine/executor/test_clock.h"
 
 /* ---- waking ---- */
 
@@ -93,7 +98,7 @@ static enum ff_rc enqueue(struct engine *e, struct call *call, struct ff_error *
   if (call->internal) e->gate.calls++; /* even while the engine closes */
   else TRY(gate_enter(e, error));
   /* Calls that wait for the same batch to start usually finish together, as do calls with adjacent sequence numbers. */
-  call->park.group = &executor_of(e)->queue.groups[e->counts.batches % WAKE_GROUPS];
+  call->park.group = &executor_of(e)->queue.groups[e->counts->batches % WAKE_GROUPS];
   call->park.bits = 1u << call->requests[0].sequence / 2 % 32;
   count_begin(call);
   if (queue_offer(&executor_of(e)->queue, call, limit, &waiting)) return FF_OK;
@@ -107,7 +112,8 @@ static enum ff_rc enqueue(struct engine *e, struct call *call, struct ff_error *
 
 enum ff_rc executor_submit(struct engine *e, struct call *call, struct ff_error *error) {
   enum ff_rc rc = enqueue(e, call, error);
-  if (rc == FF_OK && !e->options.manual && executor_of(e)->slots.free && !event_loop_defers_write(e))
+  if (rc == FF_OK && !e->options.manual && executor_of(e)->slots.free &&
+      !event_loop_defers_write(e))
     writes_wake(e);
   return rc;
 }

@@ -4,7 +4,7 @@
  *
  * Never queues: who finds it full is refused at once. A place is held until the call is answered.
  */
-#include "engine/impl.h"
+#include "engine/executor/gate.h"
 
 #include <stdlib.h>
 

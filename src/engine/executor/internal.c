@@ -7,6 +7,8 @@
 #include "engine/executor/internal.h"
 
 #include "engine/executor/audit.h"
+#include "engine/executor/executor.h"
+#include "engine/executor/service_calls.h"
 #include "store/sqlite/backlog.h"
 
 enum { BACKLOG_BYTES = 1 << 20, BUSY_CALLERS_BYTES = 256 << 10, PACE_MAX_US = 5000000 };

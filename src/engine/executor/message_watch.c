@@ -4,7 +4,7 @@
  * Many callers can wait on one busy run, so a commit wakes only the calls whose record it has
  * written. The run's own record wakes them when the run finishes.
  */
-#include "engine/impl.h"
+#include "engine/executor/waiters.h"
 
 bool watch_is_for_message(enum op_id op) { return op == OP_read_values || op == OP_read_reply; }
 

@@ -2,10 +2,14 @@
  * Calls the owner of a member or a view, with fallbacks for other engines: see owner.h.
  */
 #include "engine/executor/owner.h"
-#include "engine/impl.h"
+
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 
 struct engine *engine_member(const struct engine *e, uint32_t index) {
-  return executor_of(e)->owner ? executor_of(e)->owner->member(executor_of(e)->shard, index) : (struct engine *)(uintptr_t)e;
+  struct executor *executor = executor_of(e);
+  return executor->owner ? executor->owner->member(executor->shard, index)
+                         : (struct engine *)(uintptr_t)e;
 }
 
 struct engine *view_member(const struct engine *e, uint32_t index) {
@@ -21,6 +25,7 @@ bool view_is_partial(const struct engine *e) {
 enum ff_rc view_read_available(struct engine *e, enum op_id op, const void *args, void *result,
                                struct arena *arena, struct ff_error *error) {
   const struct engine *home = e->viewed_home;
-  return home ? executor_of(home)->owner->read_available(executor_of(home)->shard, op, args, result, arena, error)
+  return home ? executor_of(home)->owner->read_available(executor_of(home)->shard, op, args, result,
+                                                         arena, error)
               : read_step(e, op, args, result, arena, error);
 }

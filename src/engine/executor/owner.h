@@ -8,7 +8,7 @@
 #ifndef ENGINE_EXECUTOR_OWNER_H
 #define ENGINE_EXECUTOR_OWNER_H
 
-#include "engine/engine.h"
+#include "engine/common/base.h"
 
 struct effects;
 struct shard;

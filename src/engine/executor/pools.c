@@ -1,8 +1,12 @@
 /*
  * Assigns deferred calls to their pools (pools.h), and runs them.
  */
+#include "engine/executor/pools.h"
+
+#include "engine/executor/entry.h"
 #include "engine/executor/event_loop.h"
-#include "engine/impl.h"
+#include "engine/executor/state.h"
+#include "engine/executor/wait.h"
 
 enum { READ_BATCH_MAX = 64 }; /* bounds the payloads that are in memory at once */
 
@@ -140,6 +144,7 @@ bool call_pools_offer(struct engine *e, struct call *call) {
 }
 
 void call_pools_stop(struct engine *e) {
-  for (struct call_pool *pool = executor_of(e)->pools; pool < executor_of(e)->pools + CALL_CLASSES; pool++)
+  for (struct call_pool *pool = executor_of(e)->pools; pool < executor_of(e)->pools + CALL_CLASSES;
+       pool++)
     for (uint32_t i = 0; i < pool->thread_count; i++) background_stop(&pool->threads[i].base);
 }

@@ -1,7 +1,11 @@
 /*
  * Pure reads: on reader sessions of their own, in the caller's thread, never behind a write.
  */
-#include "engine/impl.h"
+#include "engine/executor/read.h"
+
+#include "engine/common/clock.h"
+#include "engine/executor/state.h"
+#include "engine/unreadable.h"
 #include "store/calls.h"
 #include "store/sqlite/pool.h"
 
@@ -52,11 +56,12 @@ enum ff_rc reader_take(struct engine *e, struct store_session **out, struct ff_e
 }
 
 void reader_give(struct engine *e, struct store_session *session) {
+  struct executor *executor = executor_of(e);
   struct idle_reader idle = {session, e->is_remote ? engine_now(e) : 0};
-  pthread_mutex_lock(&executor_of(e)->readers.lock);
-  executor_of(e)->readers.sessions[executor_of(e)->readers.idle++] = idle;
-  pthread_cond_signal(&executor_of(e)->readers.free);
-  pthread_mutex_unlock(&executor_of(e)->readers.lock);
+  pthread_mutex_lock(&executor->readers.lock);
+  executor->readers.sessions[executor->readers.idle++] = idle;
+  pthread_cond_signal(&executor->readers.free);
+  pthread_mutex_unlock(&executor->readers.lock);
 }
 
 int64_t readers_trim_left_ms(const struct engine *e, int64_t now) {
@@ -173,7 +178,7 @@ enum ff_rc read_step(struct engine *e, enum op_id op, const void *args, void *re
   if (rc == FF_OK) {
     rc = run_read(e, session, &run, info->result_size, arena, error);
     reader_give(e, session);
-    e->counts.reads++;
+    e->counts->reads++;
   }
   if (rc != FF_OK) service_waited(e, began_us, error);
   return rc;

@@ -1,7 +1,11 @@
 /*
  * Runs a batch of reads (read_batch.h). A read is pending while its rc is FF_MISS.
  */
-#include "engine/impl.h"
+#include "engine/executor/read_batch.h"
+
+#include "engine/common/counts.h"
+#include "engine/executor/call.h"
+#include "engine/executor/read.h"
 
 struct read_batch {
   struct engine *engine;
@@ -31,7 +35,7 @@ static void begin_read(struct read_batch *b, struct read *r) {
   overlay_declare(r->overlay, code, r->args, r->prep);
   if (r->extra_row)
     overlay_declare(r->overlay, &(struct op_code){.declare = declare_row}, r->extra_row, NULL);
-  b->engine->counts.reads++;
+  b->engine->counts->reads++;
 }
 
 static void remove_finished(struct read_batch *b) {

@@ -6,7 +6,7 @@
 #ifndef ENGINE_EXECUTOR_RUN_WATCH_H
 #define ENGINE_EXECUTOR_RUN_WATCH_H
 
-#include "engine/impl.h"
+#include "engine/executor/call.h"
 
 /* Builds call.run_watch, the table of the runs that the call watches. */
 enum ff_rc run_watch_begin(struct engine *, struct call *, struct ff_error *) MUST_USE;

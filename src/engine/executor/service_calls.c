@@ -1,7 +1,12 @@
 /*
  * Runs the service thread's deferred calls and callbacks.
  */
-#include "engine/impl.h"
+#include "engine/executor/service_calls.h"
+
+#include "engine/common/clock.h"
+#include "engine/executor/caller_threads.h"
+#include "engine/executor/entry.h"
+#include "engine/executor/state.h"
 
 static struct call *take_first(struct engine *e, struct call_list *list) {
   engine_lock(e);
@@ -26,11 +31,14 @@ static void run_callback(struct engine *e, struct call *c) {
 
 /* A call that is deferred again runs in the next round, after the callbacks and the duties. */
 bool service_answer(struct engine *e) {
+  struct executor *executor = executor_of(e);
   bool any = false;
-  uint32_t turns = executor_of(e)->service.deferred.count;
-  for (struct call *c; turns && (c = take_first(e, &executor_of(e)->service.deferred)); turns--, any = true)
+  uint32_t turns = executor->service.deferred.count;
+  for (struct call *c; turns && (c = take_first(e, &executor->service.deferred));
+       turns--, any = true)
     call_run_deferred(e, c);
-  for (struct call *c; (c = take_first(e, &executor_of(e)->service.answered)); any = true) run_callback(e, c);
+  for (struct call *c; (c = take_first(e, &executor->service.answered)); any = true)
+    run_callback(e, c);
   return any;
 }
 
@@ -55,10 +63,11 @@ int64_t service_poll_ms(const struct engine *e) {
 }
 
 void service_look_by(struct engine *e, const struct call *waiting) {
+  struct executor *executor = executor_of(e);
   /* A hint from before the wait may concern this call. */
-  int64_t by = engine_now(e) + (atomic_load(&executor_of(e)->service.hinted) ? 0 : service_poll_ms(e));
+  int64_t by = engine_now(e) + (atomic_load(&executor->service.hinted) ? 0 : service_poll_ms(e));
   if (!waiting->blocking && waiting->deadline < by) by = waiting->deadline;
-  if (!executor_of(e)->service.started || executor_of(e)->service.until <= by) return;
-  executor_of(e)->service.until = by;
+  if (!executor->service.started || executor->service.until <= by) return;
+  executor->service.until = by;
   service_wake(e);
 }

@@ -16,10 +16,12 @@
  * which the slot is unused. Leader threads avoid that gap, but every caller then has to sleep, so callers defer to them
  * only from MANY_CALLS active calls.
  */
-#include "engine/impl.h"
+#include "engine/executor/slots.h"
 
 #include "base/debug_invariant.h"
 #include "base/thread.h"
+#include "engine/executor/executor.h"
+#include "engine/executor/state.h"
 
 /* When a caller hands its slot to a sleeping caller, no batch is assembled until that thread wakes. With this many
  * active calls, the gap is a large part of the time. */
@@ -42,7 +44,9 @@ struct batch *slot_take(struct engine *e) {
 
 bool slots_all_free(const struct slots *s) { return s->free == (1u << s->count) - 1; }
 
-static uint32_t slot_bit(const struct batch *b) { return 1u << (b - executor_of(b->engine)->slots.batches); }
+static uint32_t slot_bit(const struct batch *b) {
+  return 1u << (b - executor_of(b->engine)->slots.batches);
+}
 
 void slot_note_commit(struct batch *b, bool exclusive) {
   enum { STALLED_AFTER_US = 50000 };
@@ -100,7 +104,8 @@ static void *leader_main(void *user) {
     }
     atomic_fetch_or(&s->idle_leaders, bit);
     /* A call that arrived just before the bit was set found no idle leader to wake. */
-    if (executor_of(e)->queue.requests && s->free && atomic_fetch_and(&s->idle_leaders, ~bit) & bit) continue;
+    if (executor_of(e)->queue.requests && s->free && atomic_fetch_and(&s->idle_leaders, ~bit) & bit)
+      continue;
     (void)park_wait(&me->park, -1);
   }
   return NULL;
@@ -131,8 +136,9 @@ static void start(struct engine *e) {
 static bool complete(const struct slots *s) { return s->leader_count == s->count; }
 
 bool leaders_lead(struct engine *e) {
-  struct slots *s = &executor_of(e)->slots;
-  if (executor_of(e)->queue.active_calls < MANY_CALLS || !executor_of(e)->service.started) return false;
+  struct executor *executor = executor_of(e);
+  struct slots *s = &executor->slots;
+  if (executor->queue.active_calls < MANY_CALLS || !executor->service.started) return false;
   if (complete(s)) return true;
   if (!atomic_exchange(&s->leaders_wanted, true)) writes_wake(e);
   return false;

@@ -3,7 +3,14 @@
  *
  * An idle engine has nothing pending and writes nothing.
  */
-#include "engine/impl.h"
+#include "engine/executor/stats.h"
+
+#include "engine/common/clock.h"
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
+#include "engine/lanes.h"
 #include "op/stats/stats.h"
 #include "op/values.h"
 
@@ -32,23 +39,34 @@ struct stats_table {
   uint64_t write_id;
 };
 
+struct pending_stats {
+  pthread_mutex_t lock; /* guards `filling`; never held during a store call */
+  struct stats_table *filling;
+  pthread_mutex_t write_lock;  /* guards `writing`, and is held while it is written */
+  struct stats_table *writing; /* stays set after a failed write, which is repeated unchanged */
+};
+
 static void table_free(struct stats_table *table) {
   if (table) arena_fini(&table->arena);
   free(table);
 }
 
-void stats_init(struct pending_stats *p) {
+static void init_stats(void *state) {
+  struct pending_stats *p = state;
   pthread_mutex_init(&p->lock, NULL);
   pthread_mutex_init(&p->write_lock, NULL);
-  atomic_store(&p->due_at, INT64_MAX);
 }
 
-void stats_fini(struct pending_stats *p) {
+static void free_stats(void *state) {
+  struct pending_stats *p = state;
   table_free(p->filling);
   table_free(p->writing);
   pthread_mutex_destroy(&p->lock);
   pthread_mutex_destroy(&p->write_lock);
 }
+
+const struct module pending_stats_module = {
+    .state_size = sizeof(struct pending_stats), .init = init_stats, .fini = free_stats};
 
 /* ---- collecting ---- */
 
@@ -77,7 +95,7 @@ static int64_t next_write_at(struct engine *e) {
 }
 
 void stats_collect(struct engine *e, const struct overlay *overlay) {
-  struct pending_stats *p = &e->stats;
+  struct pending_stats *p = modules_of(e)->pending_stats;
   uint32_t count;
   const struct stats_sample *samples = overlay_samples(overlay, &count);
   if (!count) return;
@@ -96,7 +114,7 @@ void stats_collect(struct engine *e, const struct overlay *overlay) {
     stats_sum_add_sample(&s->sum, sample);
   }
   pthread_mutex_unlock(&p->lock);
-  if (first) duty_due(e, &p->due_at, next_write_at(e));
+  if (first) duty_due(e, &e->due->next_stats, next_write_at(e));
 }
 
 /* ---- writing ---- */
@@ -129,7 +147,7 @@ static bool write_page(struct engine *e, struct stats_table *table) {
 
 /* write_lock is held. */
 static bool finish_writing(struct engine *e) {
-  struct pending_stats *p = &e->stats;
+  struct pending_stats *p = modules_of(e)->pending_stats;
   while (p->writing && p->writing->unwritten)
     if (!write_page(e, p->writing)) return false;
   table_free(p->writing);
@@ -138,9 +156,9 @@ static bool finish_writing(struct engine *e) {
 }
 
 void stats_write(struct engine *e) {
-  struct pending_stats *p = &e->stats;
+  struct pending_stats *p = modules_of(e)->pending_stats;
   pthread_mutex_lock(&p->write_lock);
-  atomic_store(&p->due_at, INT64_MAX);
+  atomic_store(&e->due->next_stats, INT64_MAX);
   if (finish_writing(e)) {
     pthread_mutex_lock(&p->lock);
     p->writing = p->filling;
@@ -148,12 +166,12 @@ void stats_write(struct engine *e) {
     pthread_mutex_unlock(&p->lock);
     (void)finish_writing(e);
   }
-  if (p->writing) duty_due(e, &p->due_at, next_write_at(e));
+  if (p->writing) duty_due(e, &e->due->next_stats, next_write_at(e));
   pthread_mutex_unlock(&p->write_lock);
 }
 
 void stats_write_at_close(struct engine *e) {
-  if (!e->stats.writing && !atomic_load(&e->lanes.doubted)) stats_write(e);
+  if (!modules_of(e)->pending_stats->writing && !lanes_are_doubted(e)) stats_write(e);
 }
 
 /* ---- reading ---- */

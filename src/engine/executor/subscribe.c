@@ -4,7 +4,13 @@
  * Between calls nothing of a subscription is kept here: the cursor is the caller's. While a call
  * waits it remembers how far it has looked, so that what the filter leaves out is read once.
  */
-#include "engine/impl.h"
+#include "engine/executor/subscribe.h"
+
+#include "engine/common/clock.h"
+#include "engine/common/counts.h"
+#include "engine/common/thread.h"
+#include "engine/executor/read.h"
+#include "engine/unreadable.h"
 #include "op/access/access.h"
 #include "op/query/feed.h"
 #include "store/calls.h"
@@ -75,7 +81,7 @@ struct page {
 
 void subscribe_note_skipped(struct engine *e, const struct ff_error *why) {
   uint32_t noted = unreadable_note(e, why);
-  e->unreadable.events += noted;
+  e->counts->unreadable.events += noted;
   metric_add(METRIC_unreadable_events, 0, 0, noted);
 }
 
@@ -105,7 +111,7 @@ static enum ff_rc read_page(struct engine *e, const struct feed_wait *w, struct 
   for (uint32_t passed = 0; passed < STORE_UNREADABLE_MAX;) {
     rc = store_read_log(session, arena, from, page->limit, &page->events, &page->count,
                         &page->next, &page->dropped, &why);
-    e->counts.reads++;
+    e->counts->reads++;
     if (rc == FF_OK || why.code != FF_CODE_corruption) break;
     if (page->limit > 1) {
       page->limit /= 2;
@@ -159,7 +165,7 @@ static enum ff_rc read_rare(struct engine *e, const struct call *call, struct ar
   TRY(reader_take(e, &session, error));
   page->limit = PAGE_EVENTS;
   enum ff_rc rc = scan_rare(e, session, from, &scan, arena, page, error);
-  e->counts.reads++;
+  e->counts->reads++;
   reader_give(e, session);
   if (rc != FF_OK) service_waited(e, began_us, error);
   for (uint32_t i = 0; rc == FF_OK && i < scan.unreadable_count; i++)

@@ -2,6 +2,9 @@
  * Tracks workers and their runs for the test clock, and accepts calls of advance_clock.
  */
 #include "engine/executor/test_clock.h"
+
+#include "engine/common/clock.h"
+#include "engine/executor/state.h"
 #include "flowfabric/schedule.h"
 
 #include <errno.h>
@@ -79,14 +82,14 @@ static void hold(struct test_clock *c, struct held_run *h, const struct executio
   }
   if (!h) h = &c->held[c->held_count++];
   *h = (struct held_run){.execution = execution_id_of(x),
-                     .lease_id = x->lease_id,
-                     .attempt_id = x->attempt_id,
-                     .epoch = x->current_lease_epoch,
-                     .expires_at = x->lease_expires_at,
-                     .ttl_ms = x->lease_expires_at - x->lease_acquired_at,
-                     .has_children = x->open_children > 0,
-                     .since_us = clock_monotonic_us(),
-                     .worker = test_clock_worker(x->worker_instance_id)};
+                         .lease_id = x->lease_id,
+                         .attempt_id = x->attempt_id,
+                         .epoch = x->current_lease_epoch,
+                         .expires_at = x->lease_expires_at,
+                         .ttl_ms = x->lease_expires_at - x->lease_acquired_at,
+                         .has_children = x->open_children > 0,
+                         .since_us = clock_monotonic_us(),
+                         .worker = test_clock_worker(x->worker_instance_id)};
 }
 
 static bool is_claimable(const struct execution *x) { return x && execution_is_ready(x); }
@@ -171,14 +174,15 @@ void test_clock_abandoned(struct engine *e, const void *user) {
   pthread_mutex_lock(&c->lock);
   uint32_t i = c->next_abandoned++ % CLOCK_ABANDONED;
   c->abandoned[i].user = user;
-  c->abandoned[i].sequence = (uint32_t)__atomic_load_n(&executor_of(e)->seed_count, __ATOMIC_RELAXED);
+  c->abandoned[i].sequence =
+      (uint32_t)__atomic_load_n(&executor_of(e)->seed_count, __ATOMIC_RELAXED);
   pthread_mutex_unlock(&c->lock);
 }
 
 /* ---- advance_clock ---- */
 
 static enum ff_rc check_target(const struct ff_advance_clock_args *a, int64_t now, int64_t *target,
-                        struct ff_error *error) {
+                               struct ff_error *error) {
   if (!a->by_ms == !a->to)
     return error_field(error, FF_CODE_invalid_input, "by_ms",
                        "set exactly one of by_ms and to, got %s", a->to ? "both" : "neither");

@@ -7,7 +7,7 @@
 #ifndef ENGINE_EXECUTOR_TEST_CLOCK_H
 #define ENGINE_EXECUTOR_TEST_CLOCK_H
 
-#include "engine/impl.h"
+#include "engine/executor/call.h"
 
 #define CLOCK_WORKERS 64             /* the most recent workers that are tracked */
 #define CLOCK_ABANDONED 16           /* the latest calls whose callers have hung up */
@@ -65,7 +65,7 @@ void test_clock_changed(struct engine *, const struct execution *before,
                         const struct execution *after);
 /* Tracks the lease renewals or the registration of a call that has finished. */
 void test_clock_note_call(struct engine *, const struct call *);
-/* A claim has ended, with or without a run. */
+/* A claim has finished, with or without a run. */
 void test_clock_claim_ended(struct engine *, const struct call *);
 /* A worker has registered its tasks, or has left. */
 void test_clock_set_registered(struct engine *, struct ff_str instance, bool is_registered,

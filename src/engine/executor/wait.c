@@ -3,13 +3,18 @@
  *
  * Between two looks they are among the waiters (waiters.h), which costs no thread of ours and no polling.
  */
-#include "store/probe.h"
-#include "engine/executor/test_clock.h"
-#include "engine/executor/run_watch.h"
+#include "engine/executor/wait.h"
+
+#include "engine/common/clock.h"
 #include "engine/executor/event_loop.h"
-#include "engine/impl.h"
+#include "engine/executor/read.h"
+#include "engine/executor/run_watch.h"
+#include "engine/executor/state.h"
+#include "engine/executor/subscribe.h"
+#include "engine/executor/test_clock.h"
 #include "op/query/feed.h"
 #include "op/stream/run_stream.h"
+#include "store/probe.h"
 
 /* ---- wait_execution, tail_stream, subscriptions: arguments, one look ---- */
 

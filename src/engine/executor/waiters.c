@@ -17,12 +17,17 @@
  * it is a run, the nil ID's bucket. waiters_expire visits all claims, but only the buckets whose deadline has passed. A
  * poll retries one claim from each group of equivalent claims, and two more after each success.
  */
-#include "engine/executor/test_clock.h"
+#include "engine/executor/waiters.h"
+
 #include "base/debug_invariant.h"
-#include "engine/executor/run_watch.h"
-#include "engine/executor/effects.h"
-#include "engine/impl.h"
 #include "base/lines.h"
+#include "engine/executor/effects.h"
+#include "engine/executor/entry.h"
+#include "engine/executor/run_watch.h"
+#include "engine/executor/service_calls.h"
+#include "engine/executor/state.h"
+#include "engine/executor/test_clock.h"
+#include "engine/executor/wait.h"
 #include "op/claim/names.h"
 #include "op/place.h"
 #include "op/query/feed.h"
@@ -274,7 +279,9 @@ void claims_poll_next(struct engine *e, const struct call *found) {
 
 /* ---- watches ---- */
 
-bool watches_blind(const struct engine *e) { return !executor_of(e)->slots.count || e->store->traits.shared; }
+bool watches_blind(const struct engine *e) {
+  return !executor_of(e)->slots.count || e->store->traits.shared;
+}
 
 static size_t bucket_of(struct exec_id id) {
   return hash_fnv1a64(&id.uuid, sizeof id.uuid) % WATCH_BUCKETS;
@@ -318,15 +325,16 @@ void watch_add(struct engine *e, struct call *call) {
 }
 
 void watch_sleep(struct engine *e, struct call *call) {
-  struct waiters *w = &executor_of(e)->waiters;
+  struct executor *executor = executor_of(e);
+  struct waiters *w = &executor->waiters;
   int64_t *of_bucket = &w->bucket_deadlines[bucket_of(call->watched)];
   call->look_id = ++w->look_count;
   if (!call->blocking && call->deadline < *of_bucket) *of_bucket = call->deadline;
   if (*of_bucket < w->watch_deadline) w->watch_deadline = *of_bucket;
   if (watches_blind(e) || e->is_remote) service_look_by(e, call);
   /* The poll for that hint may have skipped the call, because it had no versions yet. */
-  bool missed_hint = e->is_remote && call->hints_before != executor_of(e)->service.hint_count;
-  if (missed_hint && !atomic_exchange(&executor_of(e)->service.hinted_watches, true)) service_wake(e);
+  bool missed_hint = e->is_remote && call->hints_before != executor->service.hint_count;
+  if (missed_hint && !atomic_exchange(&executor->service.hinted_watches, true)) service_wake(e);
 }
 
 /* False if a thread is reading for the call. That thread then repeats the read. */

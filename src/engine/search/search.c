@@ -8,6 +8,8 @@
 #include "engine/search/search.h"
 
 #include "base/thread.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 #include "op/access/access.h"
 #include "store/calls.h"
 
@@ -47,7 +49,7 @@ struct search {
 
 enum ff_rc search_configure(struct engine *e, struct ff_str url, struct ff_error *error) {
   const char *text = getenv("FF_SEARCH");
-  struct search *s = e->search = heap_zalloc(sizeof *s);
+  struct search *s = modules_of(e)->search = heap_zalloc(sizeof *s);
   pthread_mutex_init(&s->lock, NULL);
   if (e->is_writable) search_file_place(url, s->path);
   if (!text || !*text || strcmp(text, "tags") == 0) return FF_OK;
@@ -60,7 +62,7 @@ enum ff_rc search_configure(struct engine *e, struct ff_str url, struct ff_error
 /* ---- indexing; the lock is held ---- */
 
 static enum ff_rc open_index(struct engine *e, struct ff_error *error) {
-  struct search *s = e->search;
+  struct search *s = modules_of(e)->search;
   if (s->follower.file) return FF_OK;
   return follower_open(&s->follower, e, s->path, s->setting == PAYLOADS, error);
 }
@@ -68,15 +70,15 @@ static enum ff_rc open_index(struct engine *e, struct ff_error *error) {
 /* Whether nothing was written since the index was last current. That is known only if this engine
  * is the sole writer. */
 static bool is_current(const struct engine *e) {
-  const struct search *s = e->search;
-  return s->knows && !e->store->traits.shared && s->seen == atomic_load(&e->counts.batches);
+  const struct search *s = modules_of(e)->search;
+  return s->knows && !e->store->traits.shared && s->seen == atomic_load(&e->counts->batches);
 }
 
 /* A batch is counted when it starts and holds its slot until it commits, so the count is reliable
  * only if all slots are free. */
 static enum ff_rc follow(struct engine *e, bool *more, struct ff_error *error) {
-  struct search *s = e->search;
-  uint64_t batches = atomic_load(&e->counts.batches);
+  struct search *s = modules_of(e)->search;
+  uint64_t batches = atomic_load(&e->counts->batches);
   bool rests = slots_all_free(&executor_of(e)->slots);
   *more = false;
   if (is_current(e)) return FF_OK;
@@ -90,14 +92,14 @@ static enum ff_rc catch_up(struct engine *e, struct ff_error *error) {
   int64_t until_us = clock_monotonic_us() + (e->options.open.share ? CATCH_UP_US : PATIENCE_US);
   bool more;
   TRY(open_index(e, error));
-  if (e->search->fills) return FF_OK;
+  if (modules_of(e)->search->fills) return FF_OK;
   do TRY(follow(e, &more, error));
   while (more && (e->options.manual || clock_monotonic_us() < until_us));
   return FF_OK;
 }
 
 enum ff_rc search_erase(struct engine *e, struct ff_error *error) {
-  struct search *s = e->search;
+  struct search *s = modules_of(e)->search;
   if (!search_file_exists(s->path)) return FF_OK;
   pthread_mutex_lock(&s->lock);
   enum ff_rc rc = open_index(e, error);
@@ -259,7 +261,7 @@ static enum ff_rc look_up(struct engine *e, const struct question *q, const stru
   TRY(reader_take(e, &session, error));
   enum ff_rc rc = store_fetch(session, &a->arena, gets, count, NULL, 0, &now, error);
   reader_give(e, session);
-  e->counts.reads++;
+  e->counts->reads++;
   for (uint32_t i = 0; i < count && rc == FF_OK && a->count < q->limit; i++) {
     if (suits(q, gets[i].record)) view_execution(gets[i].record, &a->arena, &a->items[a->count++]);
     a->place = hits[i].place;
@@ -270,7 +272,7 @@ static enum ff_rc look_up(struct engine *e, const struct question *q, const stru
 
 static enum ff_rc find_page(struct engine *e, const struct question *q, struct answer *a,
                             struct ff_error *error) {
-  struct search_file *file = e->search->follower.file;
+  struct search_file *file = modules_of(e)->search->follower.file;
   struct search_hit *hits = ARENA_ARRAY(&a->arena, struct search_hit, CHUNK);
   a->items = ARENA_ARRAY(&a->arena, struct ff_execution, q->limit);
   a->place = q->before;
@@ -294,8 +296,8 @@ static enum ff_rc try_id_tail(struct engine *e, struct question *q, struct ff_er
   uint32_t count = 0;
   buffer_init(&mark);
   words_mark(WORDS_ID_TAIL, text_of((const char *)q->id, ID_TAIL_BYTES), &mark);
-  enum ff_rc rc =
-      search_find(e->search->follower.file, buffer_text(&mark), INT64_MAX, 1, &hit, &count, error);
+  enum ff_rc rc = search_find(modules_of(e)->search->follower.file, buffer_text(&mark), INT64_MAX,
+                              1, &hit, &count, error);
   if (count) {
     buffer_clear(&q->words);
     buffer_append_text(&q->words, buffer_text(&mark));
@@ -310,7 +312,8 @@ static enum ff_rc choose_id_or_words(struct engine *e, struct question *q, struc
   struct search_hit hit;
   uint32_t count = 0;
   if (q->id_len)
-    TRY(search_find_id(e->search->follower.file, q->id, q->id_len, 1, &hit, &count, error));
+    TRY(search_find_id(modules_of(e)->search->follower.file, q->id, q->id_len, 1, &hit, &count,
+                       error));
   if (!count && q->id_len == ID_TAIL_BYTES) TRY(try_id_tail(e, q, error));
   if (!count) q->id_len = 0;
   return FF_OK;
@@ -318,7 +321,7 @@ static enum ff_rc choose_id_or_words(struct engine *e, struct question *q, struc
 
 static enum ff_rc answer_words(struct engine *e, struct question *q, struct answer *a,
                                struct ff_error *error) {
-  struct search *s = e->search;
+  struct search *s = modules_of(e)->search;
   if (s->setting == OFF)
     return error_set(error, FF_CODE_unavailable, "search is disabled by FF_SEARCH=off");
   pthread_mutex_lock(&s->lock);
@@ -371,7 +374,7 @@ enum ff_rc search_run(struct engine *e, const void *args, void *result, struct f
 /* ---- the thread ---- */
 
 static struct call *next_call(struct engine *e) {
-  struct search *s = e->search;
+  struct search *s = modules_of(e)->search;
   engine_lock(e);
   struct call *c = s->calls.first;
   if (c) list_remove(&s->calls, c);
@@ -392,8 +395,8 @@ static void answer_calls(struct engine *e) {
 
 /* Indexes one page, and returns how long to sleep. Under load, it leaves most of the time to callers. */
 static int64_t index_next_page(struct engine *e, int64_t rested_us) {
-  struct search *s = e->search;
-  uint64_t batches = atomic_load(&e->counts.batches);
+  struct search *s = modules_of(e)->search;
+  uint64_t batches = atomic_load(&e->counts->batches);
   struct ff_error why;
   bool more = false;
   if (s->setting == OFF || atomic_load(&e->gate.closing)) return REST_MAX_US;
@@ -406,14 +409,14 @@ static int64_t index_next_page(struct engine *e, int64_t rested_us) {
   pthread_mutex_unlock(&s->lock);
   int64_t took_us = clock_monotonic_us() - began_us;
   if (rc != FF_OK) return AGAIN_US;
-  if (more) return batches == atomic_load(&e->counts.batches) ? 0 : took_us * BUSY_SHARE;
+  if (more) return batches == atomic_load(&e->counts->batches) ? 0 : took_us * BUSY_SHARE;
   if (!idle) return REST_US;
   return 2 * rested_us < REST_MAX_US ? 2 * rested_us : REST_MAX_US;
 }
 
 static void *run(void *user) {
   struct engine *e = user;
-  struct search *s = e->search;
+  struct search *s = modules_of(e)->search;
   for (int64_t rest_us = REST_US;;) {
     answer_calls(e);
     engine_lock(e);
@@ -426,18 +429,18 @@ static void *run(void *user) {
 }
 
 static void start_thread(struct engine *e) {
-  struct search *s = e->search;
+  struct search *s = modules_of(e)->search;
   engine_lock(e);
   if (!s->started && !s->stopping) s->started = thread_start(&s->thread, NULL, run, e) == 0;
   engine_unlock(e);
 }
 
 void search_start(struct engine *e) {
-  if (e->search->setting == PAYLOADS && e->options.open.share) start_thread(e);
+  if (modules_of(e)->search->setting == PAYLOADS && e->options.open.share) start_thread(e);
 }
 
 bool search_takes(struct engine *e, struct call *c) {
-  struct search *s = e->search;
+  struct search *s = modules_of(e)->search;
   if (e->options.manual) return false;
   start_thread(e);
   engine_lock(e);
@@ -449,7 +452,7 @@ bool search_takes(struct engine *e, struct call *c) {
 }
 
 void search_stop(struct engine *e) {
-  struct search *s = e->search;
+  struct search *s = modules_of(e)->search;
   if (!s) return;
   engine_lock(e);
   s->stopping = true;
@@ -460,5 +463,5 @@ void search_stop(struct engine *e) {
   follower_close(&s->follower);
   pthread_mutex_destroy(&s->lock);
   free(s);
-  e->search = NULL;
+  modules_of(e)->search = NULL;
 }

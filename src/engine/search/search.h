@@ -9,10 +9,20 @@
 #ifndef ENGINE_SEARCH_SEARCH_H
 #define ENGINE_SEARCH_SEARCH_H
 
-#include "engine/impl.h"
+#include "engine/executor/call.h"
 #include "store/search_file.h"
 
 /* ---- search.c ---- */
+
+/* Reads FF_SEARCH. */
+enum ff_rc search_configure(struct engine *, struct ff_str url, struct ff_error *) MUST_USE;
+/* Starts to update the index, if the configuration asks for that before the first search. */
+void search_start(struct engine *);
+enum ff_rc search_run(struct engine *, const void *args, void *result, struct ff_error *) MUST_USE;
+/* Moves an asynchronous search to the search thread. Returns false if there is no such thread. */
+bool search_takes(struct engine *, struct call *);
+/* No call may be in progress, and the store must still be open. */
+void search_stop(struct engine *);
 
 /* Removes deleted runs from the index file beside a SQLite store, so that the file no longer holds their words.
  * Temporary indexes learn of an erasure from the event log. */

@@ -6,6 +6,8 @@
  * therefore lag behind the index, but must never be ahead of it. Purges produce no events, so runs whose retention may
  * have expired are looked up in the store.
  */
+#include "engine/common/counts.h"
+#include "engine/executor/read.h"
 #include "engine/search/search.h"
 #include "op/encrypted.h"
 #include "op/step/cause.h"
@@ -371,7 +373,7 @@ enum ff_rc follower_step(struct search_follower *f, bool *more, struct ff_error 
     rc = read_page(f, p, &why);
     if (rc == FF_OK) rc = forget_purged(f, p, &why);
     reader_give(f->engine, p->session);
-    f->engine->counts.reads++;
+    f->engine->counts->reads++;
   }
   *more = rc == FF_OK && p->more;
   if (rc == FF_OK) f->behind_ms = p->more && p->now > p->oldest ? p->now - p->oldest : 0;

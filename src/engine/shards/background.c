@@ -4,6 +4,8 @@
  * Each member has threads for these duties, so an unreachable member delays neither the duties of
  * other shards nor any scanner.
  */
+#include "engine/common/clock.h"
+#include "engine/executor/state.h"
 #include "engine/shards/claims.h"
 #include "engine/shards/permits.h"
 

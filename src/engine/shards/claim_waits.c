@@ -6,6 +6,9 @@
  * the shard, or a second has passed.
  * One waiting claim then tries the shard, and each claim that is filled wakes two more.
  */
+#include "engine/common/clock.h"
+#include "engine/common/interval.h"
+#include "engine/executor/effects.h"
 #include "engine/shards/claims.h"
 
 #include <stdlib.h>

@@ -3,6 +3,8 @@
  */
 #include "engine/shards/claims.h"
 
+#include "engine/common/clock.h"
+#include "engine/executor/drains.h"
 #include "engine/shards/permits.h"
 #include "engine/shards/split.h"
 

@@ -7,6 +7,7 @@
 #ifndef ENGINE_SHARDS_CLAIMS_H
 #define ENGINE_SHARDS_CLAIMS_H
 
+#include "engine/executor/effects.h"
 #include "engine/shards/shards.h"
 
 struct claim {

@@ -1,6 +1,8 @@
 /*
  * The calls of a worker that concern several of its runs: commands, watches and heartbeats.
  */
+#include "engine/common/clock.h"
+#include "engine/common/interval.h"
 #include "engine/shards/claims.h"
 #include "engine/shards/permits.h"
 #include "engine/shards/split.h"

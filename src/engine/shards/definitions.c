@@ -8,10 +8,13 @@
  * Rows that are newer than the stamps are saved under a stamp that home never has. Otherwise a
  * failover could take home back to those stamps, and the shard would keep the lost rows.
  */
-#include "op/shard/definitions.h"
-
-#include "engine/shards/membership.h"
 #include "base/lines.h"
+#include "engine/common/clock.h"
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/shards/membership.h"
+#include "op/shard/definitions.h"
 #include "op/signal/keystore.h"
 
 enum {

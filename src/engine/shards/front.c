@@ -2,12 +2,15 @@
  * The front of a sharded store: the implementation of an engine that owns the members.
  */
 #include "engine/shards/front.h"
+
+#include "engine/background/service.h"
+#include "engine/boot.h"
+#include "engine/executor/state.h"
 #include "engine/shards/claims.h"
 #include "engine/shards/member.h"
 #include "engine/shards/open.h"
 #include "engine/shards/permits.h"
 #include "engine/shards/view.h"
-#include "engine/boot.h"
 #include "store/calls.h"
 
 #include <stdio.h>
@@ -15,7 +18,7 @@
 
 static bool start_scanners(struct engine *front) {
   struct shards *shards = shards_of(front);
-  if (atomic_exchange(&shards->home->engine->duties.scanners_started, true)) return false;
+  if (atomic_exchange(&shards->home->engine->due->scanners_started, true)) return false;
   for (uint32_t i = 0; i <= shards->count; i++) member_start_scanners(shards->members[i].engine);
   return true;
 }
@@ -68,7 +71,8 @@ static void stop_threads(struct shards *shards) {
   view_close(shards);
   for (uint32_t i = 0; i <= shards->count; i++) {
     struct engine *e = shards->members[i].engine;
-    background_stop(e->is_remote ? &executor_of(e)->service.scanner : &executor_of(e)->service.thread);
+    background_stop(e->is_remote ? &executor_of(e)->service.scanner
+                                 : &executor_of(e)->service.thread);
   }
   for (uint32_t i = 0; i <= shards->count; i++) service_stop(shards->members[i].engine);
 }

@@ -7,7 +7,7 @@
 #ifndef ENGINE_SHARDS_FRONT_H
 #define ENGINE_SHARDS_FRONT_H
 
-#include "engine/engine.h"
+#include "engine/common/base.h"
 
 /* Opens the shards and starts all members. Owns `home` from now on, even after an error. */
 enum ff_rc shards_open(struct engine *home, struct ff_str url, struct engine **front,

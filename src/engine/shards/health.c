@@ -1,9 +1,13 @@
 /*
  * The states of members, and the probe that maintains them: see health.h.
  */
-#include "engine/shards/open.h"
+#include "engine/common/clock.h"
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/state.h"
 #include "engine/shards/claims.h"
 #include "engine/shards/membership.h"
+#include "engine/shards/open.h"
 #include "store/calls.h"
 
 enum {

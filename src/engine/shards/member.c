@@ -2,6 +2,8 @@
  * Passes a member's callbacks to the modules that they concern.
  */
 #include "engine/shards/member.h"
+
+#include "engine/executor/state.h"
 #include "engine/shards/claims.h"
 #include "engine/shards/moved_keys.h"
 #include "engine/shards/permits.h"

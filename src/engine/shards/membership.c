@@ -3,6 +3,9 @@
  */
 #include "engine/shards/membership.h"
 
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 #include "store/calls.h"
 #include "store/copy.h"
 #include "store/mark.h"

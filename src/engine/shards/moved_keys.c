@@ -3,6 +3,8 @@
  */
 #include "engine/shards/moved_keys.h"
 
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
 #include "op/args/erase.h"
 #include "op/create/moved_key.h"
 

@@ -4,6 +4,7 @@
 #include "engine/shards/moved_submit.h"
 
 #include "engine/executor/audit.h"
+#include "engine/executor/internal.h"
 #include "op/create/submit.h"
 
 /* Returns NULL unless the error redirects a submission. */

@@ -2,9 +2,12 @@
  * Opens the members of a sharded store.
  */
 #include "engine/shards/open.h"
-#include "engine/boot.h"
-#include "engine/shards/member.h"
+
 #include "base/thread.h"
+#include "engine/boot.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
+#include "engine/shards/member.h"
 #include "engine/shards/membership.h"
 #include "engine/shards/view.h"
 #include "store/calls.h"
@@ -16,7 +19,8 @@ enum ff_rc shards_create_layout(struct engine *e, struct ff_error *error) {
   uint32_t wanted = e->store->traits.wanted_shards;
   /* Only a raised format keeps older engines from treating home as the whole store. */
   if (!wanted || !store_has_feature(e->store, FEATURE_shards)) return FF_OK;
-  return shard_layout_create(executor_of(e)->slots.batches[0].writer, wanted, e->config.flow_partitions, error);
+  return shard_layout_create(executor_of(e)->slots.batches[0].writer, wanted,
+                             e->config.flow_partitions, error);
 }
 
 enum ff_rc shards_read_layout(struct engine *e, struct ff_error *error) {
@@ -132,7 +136,7 @@ enum ff_rc shard_open_late(struct shard *shard, struct ff_error *error) {
   shard->engine = e;
   view_add_member(shard);
   shard->is_open = true;
-  if (shard->shards->home->engine->duties.scanners_started) member_start_scanners(shard->engine);
+  if (shard->shards->home->engine->due->scanners_started) member_start_scanners(shard->engine);
   return FF_OK;
 }
 

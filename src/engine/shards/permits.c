@@ -3,6 +3,10 @@
  */
 #include "engine/shards/permits.h"
 
+#include "engine/common/clock.h"
+#include "engine/common/due.h"
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
 #include "op/limit/permit.h"
 #include "op/permit/notices.h"
 #include "record/admission.h"

@@ -3,6 +3,8 @@
  */
 #include "engine/shards/placement.h"
 
+#include "engine/common/clock.h"
+
 enum { CANDIDATES_MAX = 1024, NEWLY_FULL_MS = 5000 };
 
 /* Keeps the time and the counter of the ID, which order the runs. */

@@ -1,9 +1,13 @@
 /*
  * The route of publish_event, and the duty that finishes its copies: see relay.h.
  */
-#include "op/publish/relay.h"
-
+#include "engine/common/clock.h"
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
 #include "engine/shards/shards.h"
+#include "op/publish/relay.h"
 
 enum { RELAY_PAGE = 64, RELAY_POLL_MS = 1000, COMMIT_DELAY_MAX_MS = 10000 };
 
@@ -129,7 +133,7 @@ static enum ff_rc call_target(struct target_call call, struct ff_error *e) {
 
 int64_t relay_first_due_at(const struct engine *home, uint32_t member) {
   /* Timers wait for a pass of their own engine (op/publish/timer_hold.c). */
-  bool scans = home->duties.scanners_started &&
+  bool scans = home->due->scanners_started &&
                (engine_scans(home, SCANNER_EVENTS) || engine_scans(home, SCANNER_PROMOTE));
   return scans && member < home->config.shard_count ? 0 : INT64_MAX;
 }
@@ -325,7 +329,7 @@ static int64_t newest_position(const struct shards *shards) {
   for (uint32_t i = 0; i < shards->count; i++) {
     const struct engine *e = shards->members[i].engine;
     newest = later_position(newest, event_position_at(store_now(e)));
-    newest = later_position(newest, e->duties.events.newest);
+    newest = later_position(newest, executor_of(e)->newest_event);
   }
   return newest;
 }

@@ -5,6 +5,13 @@
  * Home's service thread makes all callbacks, so they never overlap. A blocking call runs its parts
  * in turn on the caller's thread, except for those that wait for a change or may be abandoned.
  */
+#include "engine/common/clock.h"
+#include "engine/executor/caller_threads.h"
+#include "engine/executor/entry.h"
+#include "engine/executor/executor.h"
+#include "engine/executor/gate.h"
+#include "engine/executor/state.h"
+#include "engine/executor/wait.h"
 #include "engine/shards/claims.h"
 
 #include <stdlib.h>
@@ -98,8 +105,12 @@ static bool counts_as_busy(enum op_id op) {
 static struct routed_call *new_call(struct shards *shards, enum op_id op, const void *args,
                                     engine_done_fn *done, void *user) {
   struct routed_call *call = heap_alloc(sizeof *call);
-  *call = (struct routed_call){
-      .shards = shards, .op = op, .args = args, .then = shards->routes[op], .done = done, .user = user};
+  *call = (struct routed_call){.shards = shards,
+                               .op = op,
+                               .args = args,
+                               .then = shards->routes[op],
+                               .done = done,
+                               .user = user};
   call->references = 1;
   call->caller = caller_retain(caller_current());
   error_none(&call->error);

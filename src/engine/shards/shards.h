@@ -9,11 +9,12 @@
 #ifndef ENGINE_SHARDS_SHARDS_H
 #define ENGINE_SHARDS_SHARDS_H
 
-#include "engine/impl.h"
+#include "engine/common/thread.h"
+#include "engine/executor/call.h"
 #include "engine/shards/health.h"
 #include "engine/shards/relay.h"
-#include "op_routes.h" /* generated: OP_ROUTES */
 #include "engine/shards/small_limits.h"
+#include "op_routes.h" /* generated: OP_ROUTES */
 #include "store/shard_layout.h"
 
 enum { ROUTE_BUCKETS = 1024 };

@@ -1,9 +1,15 @@
 /*
  * Opens the view (view.h), and routes the calls that cover all shards.
  */
-#include "engine/boot.h"
 #include "engine/shards/view.h"
 
+#include "engine/boot.h"
+#include "engine/common/clock.h"
+#include "engine/composite/retention.h"
+#include "engine/executor/read.h"
+#include "engine/executor/state.h"
+#include "engine/executor/subscribe.h"
+#include "engine/search/search.h"
 #include "engine/shards/union.h"
 
 static_assert(UNION_MEMBERS_MAX == SHARDS_MAX + 1, "the union has every shard and home");
@@ -26,7 +32,7 @@ static bool omits_member(void *user, uint32_t member) {
 
 /* In a complete outage, an empty result would look like an idle store. */
 enum ff_rc view_read_readable(struct shard *home, enum op_id op, const void *args, void *result,
-                               struct arena *arena, struct ff_error *error) {
+                              struct arena *arena, struct ff_error *error) {
   reads_available_members = !shards_are_all_down(home->shards);
   enum ff_rc rc = read_step(home->shards->view.engine, op, args, result, arena, error);
   reads_available_members = false;

@@ -2,6 +2,7 @@
  * Registers and retires workers. Unlike other changes of definitions, these succeed while a shard
  * is down, so that workers can still start and serve the other shards.
  */
+#include "engine/executor/internal.h"
 #include "engine/shards/claims.h"
 
 static enum ff_rc run_on_reachable(struct routed_call *call, route_job_fn *job) {

@@ -32,9 +32,14 @@ echo 'static void f(void) { hook_run_ended(0, 0, 0); }' >src/op/flow/planted.c
 echo 'void unused_hook(void);' >>src/op/hooks.h
 mkdir src/op/unlisted
 touch src/op/unlisted/planted.c src/engine/unlisted.c
-echo 'static void *table = composites;' >src/engine/executor/planted.c
-echo 'static inline void g(void) { engine_close(0); }' >src/engine/common/planted.h
-: >src/engine/executor/key_lookup.c
+echo 'static void *function = duties_run;' >src/engine/executor/planted.c
+echo 'static inline void g(void) { engine_start(0); }' >src/engine/common/planted.h
+echo '#include "engine/background/scan.h"' >src/engine/composite/planted.c
+for size in 20 21; do
+  for i in $(seq $size); do
+    echo "void ring${size}_$i(void) { ring${size}_$((i % size + 1))(); }" >"src/engine/search/ring${size}_$i.c"
+  done
+done
 
 python3 tool/check-layers >out 2>err && fail 'the planted dependencies were accepted'
 equal "$(LC_ALL=C sort err)" 'LAYERS: daemon depends on itself
@@ -42,16 +47,17 @@ LAYERS: program depends on itself
 src/api/planted.c:1: api must not include server/server.h
 src/client/planted.c: client must not use api_forks, which is defined in api
 src/engine/common/planted.c: engine must not use ff_submit_async, which is defined in api
-src/engine/common/planted.h: must not use engine_close of engine.c, which is higher in ENGINE_ORDER
-src/engine/common/planted_compat.c: must not use cascade_completion_run of compat/repair.c, which is higher in ENGINE_ORDER
-src/engine/common/planted_compat.c: must not use run_step of executor/internal.c, which is higher in ENGINE_ORDER
+src/engine/common/planted.h: must not use engine_start of src/engine/engine.c, which is higher in ENGINE_ORDER
+src/engine/common/planted_compat.c: must not use cascade_completion_run of src/engine/compat/repair.c, which is higher in ENGINE_ORDER
+src/engine/common/planted_compat.c: must not use run_step of src/engine/executor/internal.c, which is higher in ENGINE_ORDER
 src/engine/common/planted_compat.c: the core must not call renew_lease, which is a compatibility operation
 src/engine/common/planted_compat.c: the core must not include op/compat/grants/grant.h
 src/engine/common/planted_compat.c: the core must not use cascade_completion_run, which is compatibility code
 src/engine/common/planted_compat.c: the core must not use op_code_claim_execution, which is compatibility code
 src/engine/common/planted_shards.c: must not know about shards unless it is listed in SHARD_AWARE
-src/engine/executor/key_lookup.c: no longer uses scan_submissions from below; remove it from ENGINE_UPWARD_USES
-src/engine/executor/planted.c: must not use composites of composite/composite.c, which is higher in ENGINE_ORDER
+src/engine/composite/planted.c: must not include engine/background/scan.h, which is higher in ENGINE_ORDER
+src/engine/executor/planted.c: must not use duties_run of src/engine/background/duties.c, which is higher in ENGINE_ORDER
+src/engine/search/ring21_1.c: is in a cycle of 21 files, but the limit is 20
 src/engine/unlisted.c: must both exist and be listed in ENGINE_ORDER
 src/op/execution/planted.c: must not include op/flow/flow.h, which is higher in OP_ORDER
 src/op/flow/planted.c: must not use hook_run_ended of src/op/hooks/end.c, which is higher in OP_ORDER
