@@ -68,6 +68,7 @@ def check_rollout(url, work):
         check_debounce(old)
         assert error_of_subject_option(old) is None
         with serving(url, work) as new:
+            until(lambda: "the store still has format 7" in new.output())
             assert ff("--url", url, "schema", "upgrade").returncode == 5
             check_expiry_is_rejected(url, new)
             check_compensation(new)
