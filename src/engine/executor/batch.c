@@ -122,14 +122,23 @@ static void foresee_claim(struct batch *b) {
 
 /* ---- running ---- */
 
-/* No worker can renew while the database rejects all writes, so that counts as an outage of unknown duration. A full
- * SQLite or Valkey store rejects new work first, and its leases must still expire. */
+static void start_lease_grace(struct engine *e) {
+  int64_t boot_ms = store_boot_ms(e->store);
+  store_time_held_up(&e->store->time, boot_ms - TIME_OUTAGE_MAX_MS, boot_ms);
+}
+
+/* A lost connection is excluded, because store_time_read measures that outage. */
+static void note_rejected_renewal(struct engine *e, enum op_id op, enum ff_code code) {
+  if (op != OP_renew && op != OP_renew_lease) return;
+  if (code == FF_CODE_store_full || store_is_sqlite_file(e->store)) start_lease_grace(e);
+}
+
+/* No worker can renew at any engine while the database rejects all writes, so that counts as an outage of unknown
+ * duration. A full SQLite or Valkey store rejects new work first, and its leases must still expire. */
 static void note_write_outage(struct engine *e, const struct ff_error *error) {
   bool is_full = error->code == FF_CODE_store_full &&
                  store_classify(e->store, error) == STORE_FAILURE_REJECTED;
-  if (!e->is_remote || (!is_full && error->code != FF_CODE_store_read_only)) return;
-  int64_t boot_ms = store_boot_ms(e->store);
-  store_time_held_up(&e->store->time, boot_ms - TIME_OUTAGE_MAX_MS, boot_ms);
+  if (e->is_remote && (is_full || error->code == FF_CODE_store_read_only)) start_lease_grace(e);
 }
 
 static void fail_pending(struct batch *b, const struct ff_error *error) {
@@ -449,6 +458,7 @@ static void fail_written(struct batch *b, const struct ff_error *error) {
     for (uint32_t i = 0; i < c->request_count; i++) {
       struct request *r = &c->requests[i];
       r->met_outage |= error->rc == FF_TRANSPORT;
+      if (r->wrote) note_rejected_renewal(b->engine, r->op, error->code);
       if (!stands(r))
         retry_request(b->engine, r,
                       r->wrote || r->tries + RACE >= TRIES_MAX * RACE ? error : NULL, false);
