@@ -79,6 +79,8 @@ void postgres_check_lost_writes(struct postgres_session *c);
 /* ---- lost_ids.c ---- */
 /* Keeps new events from reusing lost IDs that this engine's subscribers have already passed. */
 void postgres_skip_lost_event_ids(struct postgres_session *c);
+/* Advances the sequence past the stored events. If it is too far behind, fails with the SQL that does so. */
+enum ff_rc postgres_skip_stored_event_ids(struct postgres_session *c, struct ff_error *e) MUST_USE;
 
 /* ---- server.c ---- */
 /* Checks the server's version, encoding and durability, and fills in the traits. */

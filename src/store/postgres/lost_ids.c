@@ -1,7 +1,9 @@
 /*
  * Skips the event IDs that a failover has lost. log.c reports the loss to subscribers.
+ * Also skips the IDs in use after a copy that omitted the sequence, as logical replication does.
  */
 #include "store/postgres/connection.h"
+#include "store/postgres/event_pack.h"
 
 #include <stdlib.h>
 
@@ -31,4 +33,45 @@ void postgres_skip_lost_event_ids(struct postgres_session *c) {
   }
   PQclear(row);
   buffer_fini(&sql);
+}
+
+/* Returns the highest stored ID if the sequence is behind it, and the number of IDs that it has skipped. The snapshot
+ * is older than the sequence's value, so concurrent writers can't cause a gap. */
+static void skip_stored_sql(const char *schema, struct buffer *sql) {
+  buffer_append_c(sql, "WITH ids AS MATERIALIZED (SELECT coalesce(pg_sequence_last_value(");
+  postgres_event_sequence(schema, sql);
+  buffer_append_c(sql, "),0) drawn,greatest(trimmed,(SELECT max(event_id) FROM ");
+  postgres_table(sql, schema, "event", "");
+  for (unsigned slot = 1; slot <= EVENT_PACK_SLOTS; slot++) {
+    buffer_printf(sql, "),(SELECT max(id_%u) FROM ", slot);
+    postgres_table(sql, schema, EVENT_PACK_TABLE, "");
+  }
+  buffer_append_c(sql, ")) highest FROM ");
+  postgres_table(sql, schema, "event_mark", "");
+  buffer_append_c(sql, " LIMIT 1) SELECT highest,(SELECT count(nextval(");
+  postgres_event_sequence(schema, sql);
+  buffer_printf(sql,
+                ")) FROM generate_series(drawn+1,highest) WHERE highest-drawn<=%d) "
+                "FROM ids WHERE highest>drawn",
+                SKIPPED_IDS_MAX);
+}
+
+enum ff_rc postgres_skip_stored_event_ids(struct postgres_session *c, struct ff_error *e) {
+  struct postgres_store *s = c->store;
+  struct buffer sql;
+  PGresult *row = NULL;
+  buffer_init(&sql);
+  skip_stored_sql(s->target.schema, &sql);
+  enum ff_rc rc = postgres_query(s, c->conn, sql.ptr, NULL, "check the event IDs", &row, e);
+  if (!rc && PQntuples(row) && strcmp(PQgetvalue(row, 0, 1), "0") == 0) {
+    buffer_clear(&sql);
+    postgres_event_sequence(s->target.schema, &sql);
+    rc = error_set(e, FF_CODE_unavailable,
+                   "the sequence event_id is behind the stored history, as after logical "
+                   "replication; run SELECT setval(%s,%s)",
+                   sql.ptr, PQgetvalue(row, 0, 0));
+  }
+  PQclear(row);
+  buffer_fini(&sql);
+  return rc;
 }

@@ -75,6 +75,7 @@ static enum ff_rc connect_session(struct postgres_session *c, struct ff_error *e
   if (!rc && !c->store->visitor && (c->writer || c->store->running))
     rc = postgres_check_marks(c->store, c->conn, e);
   if (!rc && c->writer) rc = postgres_types_load(c, e);
+  if (!rc && c->writer && !c->store->visitor) rc = postgres_skip_stored_event_ids(c, e);
   if (rc) {
     postgres_session_drop(c);
     return rc;

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from e2e.runs.published_events import apply, claim, post, read_pages
 from e2e.storage.sharded_moves import FINISH, Work
+from e2e.workers import lease_outages
 from servers import (
     ClusterNode,
     Postgres,
@@ -191,5 +192,25 @@ def check_missing_key(work, postgres, server):
     ff_output("--url", postgres.url, "submit", "mail")
 
 
+def copy_without_sequences(work: Path) -> None:
+    """Logical replication copies the rows, and leaves each sequence at its start."""
+
+    def finish_runs() -> None:
+        with serving(postgres.url, work) as server:
+            for _ in range(20):
+                server.call("complete", handle=lease_outages.claim(server, 600_000)["handle"])
+        assert postgres.sql("SELECT count(*) = count(DISTINCT event_id) FROM flowfabric.v_event") == "t"
+
+    with running(Postgres(work)) as postgres:
+        finish_runs()
+        postgres.sql("ALTER SEQUENCE flowfabric.event_id RESTART; ALTER SEQUENCE flowfabric.queue_version RESTART")
+        finish_runs()
+        postgres.sql("UPDATE flowfabric.event_mark SET trimmed = 5000000")
+        remedy = re.search(r"SELECT setval\(.*,5000000\)", ff("--url", postgres.url, "submit", "mail").stderr)
+        assert remedy
+        postgres.sql(remedy[0])
+        finish_runs()
+
+
 if __name__ == "__main__":
-    run_cases([live_postgres, live_cluster, unfinished_restore])
+    run_cases([live_postgres, live_cluster, unfinished_restore, copy_without_sequences])
