@@ -5,6 +5,7 @@
 #include "base/os/stop.h"
 #include "base/park.h"
 #include "base/net/password.h"
+#include "base/restart.h"
 #include "base/thread.h"
 #include "base/net/tls.h"
 #include "program/program.h"
@@ -24,7 +25,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { EXIT_CONFIG = 1, EXIT_USAGE = 2, EXIT_TWICE = 130 };
+enum { EXIT_CONFIG = 1, EXIT_STORE_FAILED = 1, EXIT_USAGE = 2, EXIT_TWICE = 130 };
 
 static const char help[] =
     "usage: ff-server [OPTIONS]\n"
@@ -68,7 +69,8 @@ static const char help[] =
     "SIGHUP reloads the TLS certificate and key.\n"
     "\n"
     "Exit codes: 0 after a shutdown; 1 if the configuration is invalid, the store cannot be\n"
-    "opened or the address cannot be bound; 2 for a usage error or a missing store module.\n";
+    "opened, the address cannot be bound or a SQLite file cannot be synced; 2 for a usage error\n"
+    "or a missing store module.\n";
 
 static int usage(const char *problem) {
   char shown[1024];
@@ -246,6 +248,23 @@ static void say_listening(const struct config *c, const struct server *server,
 
 /* ---- stopping ---- */
 
+static const char *_Atomic store_failure;
+
+static void stop_after_store_failure(const char *reason) {
+  store_failure = reason;
+  os_stop_request();
+}
+
+/* Returns the exit code. */
+static int report_store_failure(const struct config *c) {
+  if (!store_failure) return 0;
+  struct log_field reason = {"reason", ff_text(store_failure)};
+  log_write(&c->log, FF_LOG_ERROR, "server",
+            "exiting because a write to the store failed; check the disk and restart the server",
+            &reason, 1);
+  return EXIT_STORE_FAILED;
+}
+
 struct stop {
   const struct config *config;
   struct server *server;
@@ -324,6 +343,7 @@ static int serve(struct config *c, const char *users) {
     if (users) users_report_open_error(&e);
     return failed_to_open(c, &e);
   }
+  if (!users) restart_set_handler(stop_after_store_failure);
   banners(c, engine);
   warn_of_old_format(c, engine);
   c->server.backend = backend_of_engine(engine);
@@ -345,12 +365,14 @@ static int serve(struct config *c, const char *users) {
   if (users) users_announce_port(server ? httpd_port(server) : 0);
   notify_state("READY=1");
   await_signal(c, server);
+  restart_set_handler(NULL);
+  int code = report_store_failure(c);
   notify_state("STOPPING=1");
   struct stop stop = {.config = c, .server = server, .engine = engine};
-  if (!drain_in_time(&stop)) _exit(0); /* nothing is lost: DR-3 */
+  if (!drain_in_time(&stop)) _exit(code); /* nothing is lost: DR-3 */
   export_stop(exporter);
   log_write(&c->log, FF_LOG_INFO, "server", "stopped", NULL, 0);
-  return 0;
+  return code;
 }
 
 /* ---- the command line ---- */

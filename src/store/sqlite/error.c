@@ -6,6 +6,7 @@
  */
 #include "store/sqlite/connection.h"
 
+#include "base/restart.h"
 #include "store/file_use.h"
 
 #include <errno.h>
@@ -62,7 +63,9 @@ enum ff_rc sqlite_error(struct sqlite_store *s, sqlite3 *db, int code, const cha
 
 void sqlite_poison(struct sqlite_store *s, int code) {
   int none = 0;
-  atomic_compare_exchange_strong(&s->failed, &none, code);
+  bool is_forked = code == SQLITE_MISUSE;
+  if (atomic_compare_exchange_strong(&s->failed, &none, code) && !is_forked)
+    restart_request(sqlite3_errstr(code));
 }
 
 enum ff_rc sqlite_usable(struct sqlite_store *s, struct ff_error *e) {
