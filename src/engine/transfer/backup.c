@@ -9,6 +9,7 @@
 #include "store/dump.h"
 #include "store/mark.h"
 #include "store/save_file.h"
+#include "store/sqlite/app_tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -235,6 +236,22 @@ static bool check_progress(void *user, uint64_t done, uint64_t total) {
   return transfer_progress(&phase, (enum record_kind)0, 0);
 }
 
+/* Copying pages drops the application's tables in the target, and copying records omits those in the source. */
+static enum ff_rc protect_app_tables(const struct transfer_side *from,
+                                     const struct transfer_side *to, bool *copies_pages,
+                                     struct ff_error *e) {
+  char dropped[APP_TABLE_NAME_MAX], omitted[APP_TABLE_NAME_MAX];
+  TRY(store_sqlite_find_lost_table(to->store, from->store, dropped, e));
+  if (!dropped[0]) return FF_OK;
+  *copies_pages = false;
+  TRY(store_sqlite_find_lost_table(from->store, to->store, omitted, e));
+  if (!omitted[0]) return FF_OK;
+  return error_set(e, FF_CODE_config,
+                   "cannot restore the backup's table %s without deleting the table %s in %s; "
+                   "restore into a new file",
+                   omitted, dropped, to->shown);
+}
+
 /* A mark in the source would come along, and so would a damaged index. */
 static enum ff_rc can_copy_pages(const struct transfer_side *from, const struct transfer_side *to,
                                  const struct ff_transfer_options *o, bool *can,
@@ -243,7 +260,7 @@ static enum ff_rc can_copy_pages(const struct transfer_side *from, const struct 
   TRY(mark_read(from->reader, MARK_SOURCE, &source, e));
   *can = store_is_sqlite_file(to->store) && !source.state &&
          store_sqlite_sound(from->store, check_progress, (void *)(uintptr_t)o);
-  return FF_OK;
+  return *can ? protect_app_tables(from, to, can, e) : FF_OK;
 }
 
 static enum ff_rc open_database(struct source *from, const struct ff_transfer_options *o,
