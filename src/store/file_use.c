@@ -27,15 +27,19 @@ static bool same(int fd, const struct stat *file) {
   return fstat(fd, &st) == 0 && st.st_dev == file->st_dev && st.st_ino == file->st_ino;
 }
 
-bool file_use_is_owned(const char *canonical) {
+static bool is_locked(const char *canonical, const char *suffix) {
   struct buffer name;
   buffer_init(&name);
-  buffer_printf(&name, "%s.lock", canonical);
+  buffer_printf(&name, "%s%s", canonical, suffix);
   int fd = open(name.ptr, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
   buffer_fini(&name);
   bool held = fd >= 0 && !os_lock(fd, OS_LOCK_SHARED, false);
   if (fd >= 0) close(fd);
   return held;
+}
+
+bool file_use_is_owned(const char *canonical) {
+  return is_locked(canonical, ".lock") || is_locked(canonical, "-redo0");
 }
 
 static bool has_redo_log(const char *canonical) {

@@ -16,6 +16,7 @@
 
 #include <stdlib.h>
 #include <unistd.h>
+#include <utime.h>
 
 enum { KEYS = 60, ATTEMPTS = 4 };
 
@@ -381,6 +382,31 @@ static void test_bulk_updates_survive_foreign_writes(void **state) {
   check_bulk_update("UPDATE execution SET version=7,payload=x'00' WHERE row=9", NULL);
 }
 
+static int delay_commit(void *user) {
+  (void)user;
+  usleep(300000);
+  return 0;
+}
+
+static void test_a_slow_flush_extends_a_readers_wait(void **state) {
+  struct fixture f;
+  struct sqlite_owner_wait wait = {.timeout_ms = 1};
+  char lock[256];
+  (void)state;
+  fixture_init(&f);
+  assert_int_equal(fixture_open(&f, ""), FF_OK);
+  struct sqlite_store *s = sqlite_store_of(f.store);
+  snprintf(lock, sizeof lock, "%s.lock", f.path);
+  assert_int_equal(utime(lock, &(struct utimbuf){1, 1}), 0);
+  assert_true(sqlite_keep_waiting(s, &wait));
+  assert_false(sqlite_keep_waiting(s, &wait));
+  sqlite3_commit_hook(s->db, delay_commit, NULL);
+  fixture_insert(&f, RECORD_KIND_execution, fixture_execution(&f, 1, 1000));
+  assert_int_equal(sqlite_flush(s, &f.error), FF_OK);
+  assert_true(sqlite_keep_waiting(s, &wait));
+  fixture_fini(&f);
+}
+
 int main(void) {
   if (access("/dev/shm", W_OK) == 0) setenv("TMPDIR", "/dev/shm", 0);
   const struct CMUnitTest tests[] = {
@@ -388,6 +414,7 @@ int main(void) {
       cmocka_unit_test(test_a_checkpoint_is_no_foreign_write),
       cmocka_unit_test(test_a_listing_reads_the_tables_only_after_an_eviction),
       cmocka_unit_test(test_bulk_updates_survive_foreign_writes),
+      cmocka_unit_test(test_a_slow_flush_extends_a_readers_wait),
   };
   return cmocka_run_group_tests_name("sqlite behind", tests, NULL, NULL);
 }

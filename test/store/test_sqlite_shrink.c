@@ -74,8 +74,6 @@ static void fill_file(struct fixture *f, struct buffer *held, char url[256]) {
   fixture_init(f);
   assert_int_equal(fixture_open(f, ""), FF_OK);
   fill_and_remove(f);
-  /* A backup waits only 10 s for the background flush, which has a low priority. */
-  assert_int_equal(sqlite_flush(sqlite_store_of(f->store), &f->error), FF_OK);
   assert_int_equal(fixture_dump(f, held), FF_OK);
   snprintf(url, 256, "sqlite:%s", f->path);
 }

@@ -51,6 +51,33 @@ int sqlite_alone_is_marked(sqlite3 *db, bool *out) {
                   out);
 }
 
+/* ---- backups ---- */
+
+#define BACKUP_ROW "unopened_backup"
+
+/* Marks start at the time in microseconds, so this passes the entries of existing redo logs. */
+static int advance_redo_mark(sqlite3 *db, const char *other_statement) {
+  char sql[256];
+  snprintf(sql, sizeof sql,
+           "BEGIN IMMEDIATE;UPDATE meta SET value=max(value+1000000,%lld) "
+           "WHERE name='" SQLITE_META_REDO_MARK "';%s;COMMIT",
+           (long long)clock_wall_ms() * 1000, other_statement);
+  return sqlite3_exec(db, sql, NULL, NULL, NULL);
+}
+
+int sqlite_alone_detach_backup(sqlite3 *db) {
+  int code = sqlite_alone_forget(db);
+  return code ? code : advance_redo_mark(db, "REPLACE INTO meta VALUES('" BACKUP_ROW "',1)");
+}
+
+int sqlite_alone_adopt_backup(sqlite3 *db, bool *was_backup) {
+  int code = find_row(db, "SELECT 1 FROM meta WHERE name='" BACKUP_ROW "'", was_backup);
+  if (code || !*was_backup) return code;
+  return advance_redo_mark(db, "DELETE FROM meta WHERE name='" BACKUP_ROW "'");
+}
+
+/* ---- checks ---- */
+
 static bool is_there(const struct sqlite_store *s, const char *suffix, off_t size) {
   struct buffer name;
   struct stat st;
@@ -61,7 +88,7 @@ static bool is_there(const struct sqlite_store *s, const char *suffix, off_t siz
   return there;
 }
 
-/* The database and its WAL were copied while in use, without the two redo files. */
+/* The tables were copied while in use, with the WAL or by a tool that reads it, but without the two redo files. */
 static void warn(const struct sqlite_store *s) {
   struct buffer text;
   if (!s->warn) return;
@@ -82,7 +109,7 @@ enum ff_rc sqlite_alone_check(struct sqlite_store *s, sqlite3 *db, struct ff_err
   if (!code) code = find_row(db, LOG_ROW_IS(LOG_ROW_WITHOUT_WAL), &without_wal);
   if (code) return sqlite_error(s, db, code, "check the log files", e);
   if (is_there(s, "-redo0", 0) || is_there(s, "-redo1", 0)) return FF_OK;
-  if (with_logs && is_there(s, "-wal", 1)) warn(s);
+  if (with_logs) warn(s);
   if (!alone && !without_wal) return FF_OK;
   return error_set(e, FF_CODE_corruption,
                    "%s was copied or moved while in use, without the log files that hold its "
@@ -93,19 +120,23 @@ enum ff_rc sqlite_alone_check(struct sqlite_store *s, sqlite3 *db, struct ff_err
 
 enum row { ROW_UNKNOWN, ROW_MISSING, ROW_CLEARED, ROW_SET, ROW_CORRUPT };
 
-/* Reads the marker from the file alone, or with its WAL. Returns ROW_CORRUPT if they don't form a valid database, and
+#define MARKER_SQL "SELECT coalesce((SELECT 2+(value<>-1) FROM meta WHERE name='" LOG_ROW "'),1)"
+/* Gives ROW_CLEARED or ROW_CORRUPT. */
+#define INTEGRITY_SQL "SELECT iif(integrity_check='ok',2,4) FROM pragma_integrity_check"
+#define INTEGRITY_MAX_BYTES (256 << 20) /* bounds the delay of a recovery */
+
+/* Runs a query on the file alone, or with its WAL. Returns ROW_CORRUPT if they don't form a valid database, and
  * ROW_UNKNOWN if the file is locked. */
-static enum row read_marker(struct sqlite_store *s, bool with_log) {
-  static const char sql[] =
-      "SELECT coalesce((SELECT 2+(value<>-1) FROM meta WHERE name='" LOG_ROW "'),1)";
+static enum row query_file(struct sqlite_store *s, const char *sql, bool with_log) {
+  struct ff_error error;
   enum row row = ROW_UNKNOWN;
   sqlite3 *db = NULL;
   sqlite3_stmt *st;
   bool before = s->immutable;
   s->immutable = !with_log;
-  enum ff_rc rc = sqlite_connect(s, false, &db, NULL);
+  enum ff_rc rc = sqlite_connect(s, false, &db, &error);
   s->immutable = before;
-  if (rc) return row;
+  if (rc) return error.code == FF_CODE_corruption ? ROW_CORRUPT : ROW_UNKNOWN;
   int code = sqlite3_prepare_v2(db, sql, -1, &st, NULL);
   if (!code) {
     if (sqlite3_step(st) == SQLITE_ROW) row = (enum row)sqlite3_column_int(st, 0);
@@ -117,10 +148,20 @@ static enum row read_marker(struct sqlite_store *s, bool with_log) {
   return is_corrupt ? ROW_CORRUPT : row;
 }
 
+/* Another tool's copy has a cleared marker, but so has the original after another tool's checkpoint. Only the damage
+ * that the WAL would do distinguishes them. */
+static bool has_foreign_wal(struct sqlite_store *s) {
+  enum row row = query_file(s, MARKER_SQL, false);
+  if (row == ROW_CLEARED && !is_there(s, "", INTEGRITY_MAX_BYTES))
+    return query_file(s, INTEGRITY_SQL, true) == ROW_CORRUPT &&
+           query_file(s, INTEGRITY_SQL, false) == ROW_CLEARED;
+  if (row != ROW_MISSING) return false;
+  row = query_file(s, MARKER_SQL, true);
+  return row == ROW_CORRUPT || row == ROW_CLEARED;
+}
+
 enum ff_rc sqlite_alone_check_log(struct sqlite_store *s, struct ff_error *e) {
-  if (!is_there(s, "-wal", 1) || read_marker(s, false) != ROW_MISSING) return FF_OK;
-  enum row row = read_marker(s, true);
-  if (row != ROW_CORRUPT && row != ROW_CLEARED) return FF_OK;
+  if (!is_there(s, "-wal", 1) || !has_foreign_wal(s)) return FF_OK;
   return error_set(e, FF_CODE_corruption,
                    "%s is not the database that %s-wal belongs to; put the original back, or "
                    "delete %s-wal, -redo0 and -redo1 to use this file and discard the original's "

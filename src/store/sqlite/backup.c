@@ -12,12 +12,9 @@
 #include "store/save_file.h"
 
 #include <sys/stat.h>
-#include <unistd.h>
 
 #define PAGES_A_STEP 1024 /* 4 MiB */
-#define LOOK_MS 5
 #define LOOK_OPS 1000000 /* of SQLite's machine: some 10 ms */
-#define LOOKS 2000 /* 10 s: an owner that is stopped, or cannot write */
 
 static int copy_pages(sqlite3 *to, sqlite3 *from, store_backup_progress_fn *progress, void *user,
                       bool *stopped) {
@@ -52,9 +49,10 @@ static enum ff_rc open_target(struct sqlite_store *s, const char *file, sqlite3 
 static enum ff_rc snapshot(struct sqlite_store *s, sqlite3 *db, struct ff_error *e) {
   bool says = true;
   int code = SQLITE_OK;
-  for (int i = 0; !code && says && i < LOOKS; i++) {
+  struct sqlite_owner_wait wait = {.timeout_ms = SQLITE_COPY_WAIT_MS};
+  for (int i = 0; !code && says; i++) {
     if (i) code = sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL);
-    if (i) usleep(LOOK_MS * 1000);
+    if (i && !sqlite_keep_waiting(s, &wait)) break;
     if (!code) code = sqlite3_exec(db, "BEGIN", NULL, NULL, NULL);
     if (!code) code = sqlite_alone_is_marked(db, &says);
   }
@@ -81,7 +79,7 @@ static enum ff_rc save_as_it_is(struct sqlite_store *s, sqlite3 *from, const cha
   TRY(snapshot(s, from, e));
   TRY(open_target(s, file, &to, e));
   int code = copy_pages(to, from, progress, user, &stopped);
-  if (!code && !stopped) code = sqlite_alone_forget(to);
+  if (!code && !stopped) code = sqlite_alone_detach_backup(to);
   enum ff_rc rc = copied(s, to, code, stopped, e);
   sqlite3_close(to);
   return rc;
@@ -117,7 +115,7 @@ static enum ff_rc save_packed(struct sqlite_store *s, sqlite3 *from, const char 
   }
   TRY(copied(s, from, code, watcher.stopped, e));
   TRY(open_target(s, file, &to, e));
-  code = sqlite_alone_forget(to);
+  code = sqlite_alone_detach_backup(to);
   enum ff_rc rc = copied(s, to, code, false, e);
   sqlite3_close(to);
   return rc;
@@ -131,7 +129,7 @@ enum ff_rc store_sqlite_backup(struct store *store, const struct save_file *file
   if (s->flusher) TRY(sqlite_flush(s, e));
   enum ff_rc rc = sqlite_connect(s, false, &from, e);
   if (rc) return rc;
-  if (!s->flusher) rc = sqlite_await_owner(s, from, LOOKS * LOOK_MS, e);
+  if (!s->flusher) rc = sqlite_await_owner(s, from, SQLITE_COPY_WAIT_MS, e);
   (void)sqlite3_exec(from, "BEGIN", NULL, NULL, NULL);
   bool loose = !rc && sqlite_is_loose(from); /* having read it locks it, for the next check */
   if (!rc) rc = file_use_check_write(file->path, e); /* the store itself, with nobody at work on it */

@@ -27,8 +27,9 @@ static int wait_for_flush(void *user, int attempts) {
 
 static enum ff_rc configure(struct sqlite_store *s, sqlite3 *db, bool writer, struct ff_error *e) {
   char sql[320];
-  /* Deleting a rollback journal commits its transaction, and only EXTRA syncs that deletion. */
-  const char *const words[] = {"OFF", "NORMAL", s->target.rollback_journal ? "EXTRA" : "FULL"};
+  /* Deleting a rollback journal commits its transaction, and only EXTRA syncs that deletion. A restore uses such a
+   * journal even for a file in WAL mode, where EXTRA is otherwise the same as FULL. */
+  const char *const words[] = {"OFF", "NORMAL", "EXTRA"};
   /* A WAL that has grown because of a stuck reader is truncated to 32 MiB. A normal WAL is far
    * shorter, and is overwritten instead. */
   snprintf(sql, sizeof sql,

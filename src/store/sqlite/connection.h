@@ -148,12 +148,25 @@ enum ff_rc sqlite_file_locate(const char *path, bool create, char **canonical,
 /* Locks the store's name, using lock_fd. A forked child can't use the store, and the lock stays with the parent. */
 enum ff_rc sqlite_lock_take(struct sqlite_store *s, struct ff_error *e) MUST_USE;
 void sqlite_lock_drop(struct sqlite_store *s);
+/* The owner also locks its open redo log, because the lock file looks disposable and may be deleted. */
+enum ff_rc sqlite_lock_redo(struct sqlite_store *s, struct ff_error *e) MUST_USE;
+void sqlite_unlock_redo(struct sqlite_store *s);
+/* Updates the lock file's modification time, which shows waiting readers that a long flush is making progress. */
+void sqlite_lock_touch(struct sqlite_store *s);
 /* Rejects a file whose owner has died with acknowledged writes that only a new owner can recover. */
 enum ff_rc sqlite_left_behind(const char *canonical, struct ff_error *e) MUST_USE;
 
 /* ---- catch_up.c ---- */
+#define SQLITE_READ_WAIT_MS 3000
+#define SQLITE_COPY_WAIT_MS 10000
+struct sqlite_owner_wait {
+  int timeout_ms;
+  int64_t deadline_us, touched_at;
+};
+/* Sleeps between two polls. Returns false once the owner has reported no progress for timeout_ms. */
+bool sqlite_keep_waiting(const struct sqlite_store *s, struct sqlite_owner_wait *wait);
 /* Waits until the tables have every write that the file's owner, if any, acknowledged before this
- * call. Fails with store_busy on timeout. */
+ * call. Fails with store_busy if the owner makes no progress for timeout_ms. */
 enum ff_rc sqlite_await_owner(struct sqlite_store *s, sqlite3 *db, int timeout_ms,
                               struct ff_error *e) MUST_USE;
 
@@ -164,6 +177,10 @@ int sqlite_alone_mark(sqlite3 *db);
 int sqlite_alone_clear(sqlite3 *db);
 int sqlite_alone_forget(sqlite3 *db); /* the file no longer needs its logs */
 int sqlite_alone_is_marked(sqlite3 *db, bool *out);
+/* A backup gets a new redo mark when it is written, so that the original's log doesn't continue it. It gets another
+ * when it becomes a store, so that this store's log doesn't continue a second copy of the same backup. */
+int sqlite_alone_detach_backup(sqlite3 *db);
+int sqlite_alone_adopt_backup(sqlite3 *db, bool *was_backup);
 /* With a rollback journal: records that the file has a redo log, until sqlite_alone_forget. */
 enum ff_rc sqlite_alone_mark_open(struct sqlite_session *c, struct ff_error *e) MUST_USE;
 /* Fails with `corruption` if all logs are missing, and warns if only the redo log is. Call it

@@ -115,6 +115,7 @@ static enum ff_rc flush_locked(struct sqlite_store *s, bool sync, struct ff_erro
   struct sqlite_flusher *f = s->flusher;
   TRY(sqlite_usable(s, e));
   TRY(check_place(s, e));
+  f->progress_us = clock_monotonic_us();
   sync |= f->redo && redo_size(f->redo) > SQLITE_REDO_BYTES;
   TRY(sqlite_sync_commits(f->session, sync, e));
   pthread_mutex_lock(&f->lock);
@@ -271,19 +272,33 @@ static enum ff_rc queue_logged_entries(struct sqlite_store *s, uint64_t mark, st
   return rc;
 }
 
-/* What a dead owner has left goes into the tables before anybody reads them. */
-static enum ff_rc recover(struct sqlite_store *s, struct ff_error *e) {
+/* Opens the log, and queues the entries that the tables lack. */
+static enum ff_rc open_log(struct sqlite_store *s, struct ff_error *e) {
   struct sqlite_flusher *f = s->flusher;
   uint64_t mark;
   TRY(sqlite_mark_get(f->session, SQLITE_FIXED_REDO_MARK, &mark, e));
   atomic_store(&s->recent->flushed, mark);
   f->sequence = f->written = mark;
   if (s->target.memory) return FF_OK;
-  int code = sqlite_alone_forget(s->db); /* of a dead owner, or of a file opened as it is */
-  if (code) return sqlite_error(s, s->db, code, "begin", e);
+  redo_close(f->redo);
+  f->redo = NULL;
   TRY(redo_open(NULL, s->name, s->target.synchronous == 2, &f->redo, e));
+  TRY(sqlite_lock_redo(s, e));
+  return queue_logged_entries(s, mark, e);
+}
+
+/* What a dead owner has left goes into the tables before anybody reads them. */
+static enum ff_rc recover(struct sqlite_store *s, struct ff_error *e) {
+  struct sqlite_flusher *f = s->flusher;
+  bool was_backup = false;
+  TRY(open_log(s, e));
+  if (s->target.memory) return FF_OK;
+  int code = sqlite_alone_forget(s->db); /* of a dead owner, or of a file opened as it is */
+  /* An earlier release can log entries without adopting the backup. */
+  if (!code && !f->first) code = sqlite_alone_adopt_backup(s->db, &was_backup);
+  if (code) return sqlite_error(s, s->db, code, "begin", e);
+  if (was_backup) TRY(open_log(s, e));
   if (s->target.rollback_journal) TRY(sqlite_alone_mark_open(f->session, e));
-  TRY(queue_logged_entries(s, mark, e));
   TRY(flush_locked(s, true, e));
   return entry_layout_save(f->session, e);
 }
@@ -348,6 +363,7 @@ void sqlite_flush_stop(struct sqlite_store *s) {
                (!f->session->said || sqlite_alone_forget(s->db) == SQLITE_OK);
   redo_close(f->redo);
   if (clean && f->redo) remove_log(s);
+  sqlite_unlock_redo(s);
   for (struct sqlite_entry *entry = f->first, *next; entry; entry = next) {
     next = entry->next;
     free(entry);

@@ -22,6 +22,7 @@ struct sqlite_flusher {
   bool shrinking;   /* the file is larger than it need be */
   int64_t shrink_us; /* the earliest time for the next shrink step */
   int64_t bout_us;  /* when the thread last resumed writing; 0 if the writer must not pause */
+  int64_t progress_us; /* when the current flush began or last reported progress */
   pthread_t thread;
   bool started;
   atomic_bool is_scrubbing; /* an erasure holds `tables` while it reads the whole file */

@@ -151,7 +151,8 @@ static void after_fork(void) { let_go(false); }
 static void in_child(void) {
   for (struct sqlite_store *s = owners; s; s = s->next_owner) {
     close(s->lock_fd);
-    s->lock_fd = -1;
+    if (s->redo_lock_fd >= 0) close(s->redo_lock_fd);
+    s->lock_fd = s->redo_lock_fd = -1;
     sqlite_poison(s, SQLITE_MISUSE);
     struct inherited *i = heap_alloc(sizeof *i + strlen(s->name) + 1);
     memcpy(i->name, s->name, strlen(s->name) + 1);
@@ -193,6 +194,52 @@ static bool is_lock_file(int fd) {
   return fstat(fd, &st) == 0 && st.st_nlink == 1 && st.st_size < OWNER_BYTES;
 }
 
+static enum ff_rc reject_second_owner(const char *canonical, struct ff_error *e) {
+  return error_set(e, FF_CODE_store_busy,
+                   "%s is open in another process, although its lock file was deleted; stop that "
+                   "process, or read with ?mode=ro",
+                   canonical);
+}
+
+/* Waits briefly, because file_use_is_owned takes the lock for an instant, and an exiting owner releases it last. */
+static bool try_redo_lock(int fd) {
+  for (int attempt = 0; attempt < 50; attempt++) {
+    if (os_lock(fd, OS_LOCK_EXCLUSIVE, false)) return true;
+    usleep(10000);
+  }
+  return false;
+}
+
+enum ff_rc sqlite_lock_redo(struct sqlite_store *s, struct ff_error *e) {
+  if (s->redo_lock_fd >= 0) return FF_OK;
+  struct buffer name;
+  buffer_init(&name);
+  buffer_printf(&name, "%s-redo0", s->name);
+  pthread_mutex_lock(&owners_lock);
+  s->redo_lock_fd = descriptor_above(open(name.ptr, O_RDWR | O_CLOEXEC));
+  pthread_mutex_unlock(&owners_lock);
+  buffer_fini(&name);
+  if (s->redo_lock_fd < 0) return FF_OK; /* there is no log yet, or redo_open reports the error */
+  if (try_redo_lock(s->redo_lock_fd)) return FF_OK;
+  sqlite_unlock_redo(s);
+  return reject_second_owner(s->name, e);
+}
+
+void sqlite_unlock_redo(struct sqlite_store *s) {
+  if (s->redo_lock_fd < 0) return;
+  pthread_mutex_lock(&owners_lock);
+  os_unlock(s->redo_lock_fd);
+  close(s->redo_lock_fd);
+  s->redo_lock_fd = -1;
+  pthread_mutex_unlock(&owners_lock);
+}
+
+void sqlite_lock_touch(struct sqlite_store *s) {
+  char first;
+  if (s->lock_fd >= 0 && is_lock_file(s->lock_fd) && pread(s->lock_fd, &first, 1, 0) == 1)
+    (void)!pwrite(s->lock_fd, &first, 1, 0);
+}
+
 enum ff_rc sqlite_lock_take(struct sqlite_store *s, struct ff_error *e) {
   const char *canonical = s->name;
   size_t len = strlen(canonical);
@@ -231,7 +278,9 @@ enum ff_rc sqlite_lock_take(struct sqlite_store *s, struct ff_error *e) {
   if (ours && (ftruncate(fd, 0) != 0 || pwrite(fd, owner, (size_t)n, 0) != n)) {
   }
   owner_add(s, fd);
-  return FF_OK;
+  enum ff_rc rc = sqlite_lock_redo(s, e);
+  if (rc) sqlite_lock_drop(s);
+  return rc;
 }
 
 enum ff_rc sqlite_left_behind(const char *canonical, struct ff_error *e) {
@@ -254,6 +303,7 @@ enum ff_rc sqlite_left_behind(const char *canonical, struct ff_error *e) {
 
 void sqlite_lock_drop(struct sqlite_store *s) {
   if (s->lock_fd < 0) return;
+  sqlite_unlock_redo(s);
   pthread_mutex_lock(&owners_lock);
   struct sqlite_store **at = &owners;
   while (*at != s) at = &(*at)->next_owner;

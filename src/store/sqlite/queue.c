@@ -13,6 +13,7 @@
 #define BOUT_US 1000
 #define REST_US 1000
 #define BACKLOG_WAIT_US 3000
+#define PROGRESS_US 250000
 #define RETRY_MS 100 /* after a failed attempt */
 #define QUIET_MS 500 /* of idleness, after which SQLite's page cache is released */
 
@@ -23,7 +24,13 @@ static bool wait_until(struct sqlite_flusher *f, int64_t us) {
 
 void sqlite_rest(struct sqlite_store *s) {
   struct sqlite_flusher *f = s->flusher;
-  if (!f || !f->bout_us || clock_monotonic_us() - f->bout_us < BOUT_US) return;
+  if (!f) return;
+  int64_t now_us = clock_monotonic_us();
+  if (!f->stuck && now_us - f->progress_us >= PROGRESS_US) { /* a retry is not progress */
+    f->progress_us = now_us;
+    sqlite_lock_touch(s);
+  }
+  if (!f->bout_us || now_us - f->bout_us < BOUT_US) return;
   pthread_mutex_lock(&f->lock);
   if (!f->hurried && !f->stopping && f->bytes <= s->flush_bytes / 2)
     (void)wait_until(f, clock_monotonic_us() + REST_US);

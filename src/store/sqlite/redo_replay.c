@@ -111,8 +111,8 @@ static enum ff_rc count_following(const struct search *s, size_t *count, struct 
   for (size_t i = n; i < s->count; i++) secured |= s->found[i].head.secured;
   if (!secured) return FF_OK;
   return error_set(e, FF_CODE_corruption,
-                   "%s: the redo log lacks entry %llu but has entry %llu; the log is corrupt, or "
-                   "the database is older than the log",
+                   "%s: the redo log lacks entry %llu but has entry %llu; if you restored an older "
+                   "database, delete its -redo0 and -redo1 files; otherwise the log is corrupt",
                    s->found[n].file->name, (unsigned long long)(s->released + 1 + n),
                    (unsigned long long)s->found[n].head.sequence);
 }

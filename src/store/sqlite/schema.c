@@ -98,6 +98,13 @@ enum ff_rc sqlite_schema_read(struct sqlite_store *s, sqlite3 *db, int64_t *gene
   if (!code) code = query_int(db, "SELECT count(*) FROM sqlite_schema", &objects);
   if (code) return sqlite_error(s, db, code, "read the schema", e);
   if (application == 0 && objects == 0) return FF_OK;
+  if (application == 0) /* SQLite's .dump omits the ID */
+    (void)query_int(db, "SELECT value FROM meta WHERE name='schema_fingerprint'", &print);
+  if (print)
+    return error_set(e, FF_CODE_config,
+                     "%s has FlowFabric's tables but not its application ID; if you rebuilt the "
+                     "file from a dump, run `PRAGMA application_id=0x%x` on it",
+                     s->target.path, SQLITE_APPLICATION_ID);
   if (application != SQLITE_APPLICATION_ID)
     return error_set(e, FF_CODE_config,
                      "%s is a SQLite database of another program (application_id 0x%llx); "

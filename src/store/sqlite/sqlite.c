@@ -207,9 +207,9 @@ static bool no_log(const char *path) {
 
 /* Reading must stay possible when the owner hangs or its redo log is unreadable, so this cannot fail. */
 static void catch_up(struct sqlite_store *s, sqlite3 *db) {
-  enum { TIMEOUT_MS = 3000 };
+  int timeout_ms = s->is_visitor ? SQLITE_COPY_WAIT_MS : SQLITE_READ_WAIT_MS;
   struct ff_error problem;
-  if (sqlite_await_owner(s, db, TIMEOUT_MS, &problem) == FF_OK) return;
+  if (sqlite_await_owner(s, db, timeout_ms, &problem) == FF_OK) return;
   if (problem.code == FF_CODE_store_busy && s->warn) s->warn(s->warn_user, problem.detail);
 }
 
@@ -282,7 +282,7 @@ enum ff_rc store_sqlite_open(struct ff_str path_and_query, const struct store_op
   struct sqlite_store *s = heap_zalloc(sizeof *s);
   s->base.vtable = &vtable;
   s->target = target;
-  s->lock_fd = -1;
+  s->lock_fd = s->redo_lock_fd = -1;
   s->idle_frames = SQLITE_WAL_IDLE_FRAMES;
   s->hard_frames = SQLITE_WAL_HARD_FRAMES;
   s->flush_ms = SQLITE_FLUSH_MS;
@@ -291,6 +291,7 @@ enum ff_rc store_sqlite_open(struct ff_str path_and_query, const struct store_op
   s->warn = options ? options->warn : NULL;
   s->warn_user = options ? options->warn_user : NULL;
   s->keeps_schema = options && options->keeps_schema && !target.memory;
+  s->is_visitor = options && options->visitor;
   s->clock_ms = options ? options->clock_ms : NULL;
   s->clock_user = options ? options->clock_user : NULL;
   store_time_open(&s->base.time, options);

@@ -63,7 +63,7 @@ struct sqlite_store {
   struct store base; /* first: the vtable casts back */
   struct sqlite_target target;
   char *name;  /* heap; canonical path, or the memdb name of a memory store */
-  int lock_fd; /* -1 when none */
+  int lock_fd, redo_lock_fd; /* -1 when none */
   void (*warn)(void *user, const char *text); /* may be NULL */
   void *warn_user;
   int64_t (*clock_ms)(void *user);
@@ -78,7 +78,7 @@ struct sqlite_store {
   uint32_t flush_ms;                 /* these too */
   size_t flush_bytes, behind_bytes;
   bool immutable;                    /* on a read-only medium without a log, so there can be no writer */
-  bool keeps_schema;
+  bool keeps_schema, is_visitor;
   /* Memory databases have no write-ahead log, so this lock keeps readers and the writer of the tables apart. */
   pthread_mutex_t memory_lock;
   atomic_int failed; /* the SQLite code that made the store unusable, or 0 */

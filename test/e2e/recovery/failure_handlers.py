@@ -180,7 +180,6 @@ def an_incomplete_undo_is_stuck_until_it_is_resolved(server):
 
 def check_export_keeps_the_alarm(server, url, folder):
     shop, _ = fail_refund(server, DONE)
-    server.stop()  # otherwise, the export would wait only 3 s for the server to update the tables
     file, other = f"{folder}/handler.jsonl", f"sqlite:{folder}/other.db"
     assert server.ff("export", "--url", url, shop.run, file).returncode == 0
     assert server.ff("import", "--url", other, file).returncode == 0
