@@ -258,3 +258,21 @@ void vfs_power_record(void) {
   power_start();
   pthread_mutex_unlock(&lock);
 }
+
+void vfs_power_record_from(const char *database) {
+  static const char *const suffixes[] = {"", "-wal", "-journal", "-redo0", "-redo1"};
+  pthread_mutex_lock(&lock);
+  power_start();
+  for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
+    char path[512];
+    snprintf(path, sizeof path, "%s%s", database, suffixes[i]);
+    power_note_existing(path);
+  }
+  pthread_mutex_unlock(&lock);
+}
+
+void vfs_power_note_sync(const char *path) {
+  pthread_mutex_lock(&lock);
+  power_note_sync(path);
+  pthread_mutex_unlock(&lock);
+}

@@ -39,6 +39,10 @@ void vfs_fault_observe_syncs(void (*observe)(const char *path, int flags));
 
 /* From here on every operation is remembered with its data. Files must not exist yet. */
 void vfs_power_record(void);
+/* The same for a closed database that may exist. Its files count as synced. */
+void vfs_power_record_from(const char *database);
+/* Records a sync that bypassed the VFS. */
+void vfs_power_note_sync(const char *path);
 /* Operations remembered so far: a point in time to cut at. */
 uint64_t vfs_power_now(void);
 

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #define SECTOR 512
+#define FILES 32
 
 enum entry_kind {
   ENTRY_CREATE,
@@ -40,9 +41,10 @@ struct entry {
 
 static bool recording;
 static struct entry *entries;
-static size_t entry_count, entry_capacity;
-static char *names[8];
-static bool exists[8], fresh[8]; /* fresh: a new log or journal whose first sync is to come */
+static _Atomic size_t entry_count; /* vfs_power_now reads it without the lock */
+static size_t entry_capacity;
+static char *names[FILES];
+static bool exists[FILES], fresh[FILES]; /* fresh: a new log or journal whose first sync is to come */
 static unsigned name_count;
 
 void power_forget(void) {
@@ -123,6 +125,17 @@ void power_note_delete(const char *path, bool sync_directory) {
   if (exists[name_of(path)])
     note(path, (struct entry){.kind = ENTRY_DELETE, .names_too = sync_directory});
   exists[name_of(path)] = false;
+}
+
+void power_note_existing(const char *path) {
+  uint8_t piece[1 << 16];
+  int fd = open(path, O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return;
+  power_note_open(path);
+  for (ssize_t n, at = 0; (n = read(fd, piece, sizeof piece)) > 0; at += n)
+    power_note_write(path, piece, (size_t)n, (uint64_t)at);
+  power_note_sync(path);
+  close(fd);
 }
 
 /* ---- images ---- */
