@@ -70,6 +70,8 @@ enum ff_rc postgres_skip_stored_event_ids(struct postgres_session *c, struct ff_
                    "the sequence event_id is behind the stored history, as after logical "
                    "replication; run SELECT setval(%s,%s)",
                    sql.ptr, PQgetvalue(row, 0, 0));
+  } else if (PQtransactionStatus(c->conn) == PQTRANS_IDLE) {
+    rc = FF_OK; /* a missing privilege, for example, fails only the writes that need it */
   }
   PQclear(row);
   buffer_fini(&sql);
