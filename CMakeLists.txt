@@ -280,6 +280,7 @@ if(FF_STATIC) # `ff ff-server …`: both carry the same libraries, which are mos
   target_link_libraries(ff_server_main PRIVATE ff_options)
   target_compile_definitions(ff PRIVATE FF_HAS_SERVER)
   target_link_libraries(ff PRIVATE ff_server_main ff_server_parts)
+  include(cmake/static_sqlite.cmake)
   include(cmake/static_stores.cmake)
   include(cmake/static_notices.cmake)
 endif()

@@ -21,6 +21,8 @@ def test_pip_install(project: Project, postgres_url: str) -> None:
         project.write("shop.py", readme_program("README.md", "python", store))
         assert project.shell(".venv/bin/python shop.py") == "charging 4200 cents to visa\nshipped, receipt-1"
         assert "completed" in project.shell(f".venv/bin/ff --url {url} list --task order")
+    [sqlite] = re.findall(r"SQLite ([\d.]+)", project.shell(".venv/bin/ff --url sqlite:shop.db call read_config"))
+    assert [int(part) for part in sqlite.split(".")] >= [3, 51, 3], "this SQLite has the WAL-reset bug"
 
 
 def test_npm_install(project: Project, postgres_url: str) -> None:

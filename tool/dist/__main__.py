@@ -67,6 +67,8 @@ def build_packages(repository: str, native: bool) -> list[Path]:
     folders = [BUILD / "wheels", BUILD / "npm", *([] if native else [BUILD / "release/packages"])]
     for folder in folders:
         shutil.rmtree(folder, ignore_errors=True)  # may have the files of another version
+    # The builds would fall back to the system's SQLite, which a release must not contain.
+    subprocess.run(["sh", "-ec", "PATH=$(tool/cargo-path):$PATH; tool/fetch-sqlite"], cwd=ROOT, check=True)
     commands = [["./dev", "package", "npm"], ["tool/wheels", "--native"]] if native else [["./dev", "package"]]
     for command in commands:
         subprocess.run(command, cwd=ROOT, env=os.environ | {"FF_GO_MODULE": module_path(repository)}, check=True)
