@@ -148,6 +148,12 @@ static enum row query_file(struct sqlite_store *s, const char *sql, bool with_lo
   return is_corrupt ? ROW_CORRUPT : row;
 }
 
+/* A power loss during a checkpoint can tear the marker's page. The file's own WAL repairs that. */
+static bool has_torn_marker(struct sqlite_store *s) {
+  return query_file(s, INTEGRITY_SQL "('meta')", false) == ROW_CORRUPT &&
+         query_file(s, INTEGRITY_SQL, true) == ROW_CLEARED;
+}
+
 /* Another tool's copy has a cleared marker, but so has the original after another tool's checkpoint. Only the damage
  * that the WAL would do distinguishes them. */
 static bool has_foreign_wal(struct sqlite_store *s) {
@@ -157,7 +163,7 @@ static bool has_foreign_wal(struct sqlite_store *s) {
            query_file(s, INTEGRITY_SQL, false) == ROW_CLEARED;
   if (row != ROW_MISSING) return false;
   row = query_file(s, MARKER_SQL, true);
-  return row == ROW_CORRUPT || row == ROW_CLEARED;
+  return row == ROW_CORRUPT || (row == ROW_CLEARED && !has_torn_marker(s));
 }
 
 enum ff_rc sqlite_alone_check_log(struct sqlite_store *s, struct ff_error *e) {

@@ -6,6 +6,7 @@ usage: sqlite_files.py [CASE...]
 import contextlib
 import json
 import os
+import re
 import resource
 import shutil
 import sqlite3
@@ -121,6 +122,19 @@ def copies_from_other_tools(work: Path) -> None:
         assert "while in use, without" in ff("--url", f"sqlite:{alone}", "list").stderr
 
 
+def torn_checkpoint(work: Path) -> None:
+    """A power loss leaves a page's cell pointers without one of its cells, which the write-ahead log still has."""
+    file = work / "app.db"
+    with serving(f"sqlite:{file}", work) as server:
+        submit_until_checkpoint(server, file)
+        count = count_runs(file)
+        server.kill()
+    torn, cells = re.subn(rb"(?s).{4}log_beside", bytes(14), file.read_bytes())
+    assert cells
+    file.write_bytes(torn)
+    assert count_runs(file) == count
+
+
 def deleted_lock_file(work: Path) -> None:
     for name, query in ("wal.db", ""), ("journal.db", "?wal=0"):
         file = work / name
@@ -190,6 +204,7 @@ if __name__ == "__main__":
             backup_next_to_redo_log,
             restore_with_app_tables,
             copies_from_other_tools,
+            torn_checkpoint,
             deleted_lock_file,
             rebuilt_from_dump,
             failed_sync,
