@@ -109,8 +109,10 @@ enum ff_rc sqlite_alone_check(struct sqlite_store *s, sqlite3 *db, struct ff_err
   if (!code) code = find_row(db, LOG_ROW_IS(LOG_ROW_WITHOUT_WAL), &without_wal);
   if (code) return sqlite_error(s, db, code, "check the log files", e);
   if (is_there(s, "-redo0", 0) || is_there(s, "-redo1", 0)) return FF_OK;
+  /* A power loss during a checkpoint leaves the marker set, and can drop redo files that never had an entry. */
+  with_logs |= alone && is_there(s, "-wal", 1);
   if (with_logs) warn(s);
-  if (!alone && !without_wal) return FF_OK;
+  if (with_logs || (!alone && !without_wal)) return FF_OK;
   return error_set(e, FF_CODE_corruption,
                    "%s was copied or moved while in use, without the log files that hold its "
                    "latest writes; use `ff backup FILE` to make copies. To open it anyway, create "

@@ -135,6 +135,17 @@ def torn_checkpoint(work: Path) -> None:
     assert count_runs(file) == count
 
 
+def checkpoint_before_any_write(work: Path) -> None:
+    """A power loss leaves the checkpoint's marker, but not the redo files, which were still empty."""
+    file, image = work / "app.db", work / "image.db"
+    ff_on(file, "submit", "mail")
+    with contextlib.closing(sqlite3.connect(file, isolation_level=None)) as connection:
+        connection.execute("INSERT INTO meta SELECT 'log_beside', value FROM meta WHERE name = 'redo_mark'")
+        for suffix in "", "-wal":
+            shutil.copy(f"{file}{suffix}", f"{image}{suffix}")
+    assert count_runs(image) == 1
+
+
 def deleted_lock_file(work: Path) -> None:
     for name, query in ("wal.db", ""), ("journal.db", "?wal=0"):
         file = work / name
@@ -205,6 +216,7 @@ if __name__ == "__main__":
             restore_with_app_tables,
             copies_from_other_tools,
             torn_checkpoint,
+            checkpoint_before_any_write,
             deleted_lock_file,
             rebuilt_from_dump,
             failed_sync,
