@@ -1,7 +1,7 @@
 """The worker half of a task: its function, and the settings with which a worker runs it."""
 
 from collections.abc import Awaitable, Callable, Mapping
-from typing import TYPE_CHECKING, Any, ParamSpec, Protocol, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
 
 from ._codec.signature import Signature
 from ._definition.definition import Definition
@@ -56,7 +56,7 @@ class Handler(Submitter[P, R]):
         super().__init__(app, name, definition.signature, options, policy)
         self.definition = definition
         self._limit_pointers = tuple(definition.limit_by.values())
-        self.function = function
+        self.function: Callable[Concatenate[Any, P], Any] = function
         self.budget = budget
         self.retries: int = policy["retry_policy"]["max_retries"]
         self.timeout_ms = self.definition.timeout_ms
