@@ -43,3 +43,4 @@ TEMPLATES = [
         },
     }
 ]
+FLOWFABRIC_AUTODISCOVER = True  # the worker also imports the URLconf and the `tasks` module of each app

@@ -9,6 +9,7 @@ import traceback
 from collections.abc import Sequence
 from typing import Any
 
+from ..._util.django_setup import set_up_django
 from ...app import App
 from ...errors import FlowFabricError
 from ..failures.failure import PACKAGE_FOLDER
@@ -28,7 +29,7 @@ def load(name: str, example: str) -> App:
     if os.getcwd() not in sys.path:
         sys.path.insert(0, os.getcwd())
     if "DJANGO_SETTINGS_MODULE" in os.environ:  # its models can only be imported after this
-        importlib.import_module("django").setup()
+        set_up_django()
     found: Any
     try:
         found = importlib.import_module(module)
