@@ -90,7 +90,9 @@ def measure_and_save(engine: Engine, options: argparse.Namespace) -> Figures:
 def write_report(results: report.Results, options: argparse.Namespace, machine: str) -> None:
     rows = report.medians(results)
     tables = report.isolated(rows) if options.comparison == "isolated" else report.tables(rows)
-    if speedups := ratios.table(rows):
+    if options.comparison == "celery":
+        tables = ratios.celery(rows)
+    elif speedups := ratios.table(rows):
         tables += f"\n### How many times as fast FlowFabric is\n\n{speedups}"
     (options.output / "peers.md").write_text(f"{machine}.\n\n{tables}")
     (options.output / "peers.svg").write_text(report.chart(rows))

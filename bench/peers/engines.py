@@ -29,10 +29,11 @@ class Engine:
     workflows: int = 0
     package: str = ""  # the pinned package whose version the table shows
     history: bool = True  # the option of FlowFabric's job
+    variant: str = ""  # a key of CELERY_VARIANTS
 
     @property
     def name(self) -> str:
-        return f"{self.language}/{self.adapter}/{self.store.lower()}"
+        return f"{self.language}/{self.adapter}/{self.store.lower()}/{self.variant}".rstrip("/")
 
     @property
     def group(self) -> tuple[str, str]:
@@ -74,7 +75,18 @@ ENGINES = [
 # Tasks that run in a pool of processes, so that a timeout can kill them. `--isolated` compares these.
 ISOLATED = [
     Engine("python", "flowfabric_isolated", "FlowFabric", "Valkey", ON_VALKEY, 1000, 3500),
-    Engine("python", "celery_prefork", "Celery", "Valkey", valkey, 400, 400, 0, "celery"),
+    Engine("python", "celery", "Celery", "Valkey", valkey, 400, 400, 0, "celery", variant="prefork"),
+]
+
+# One Celery application, on Valkey directly and through FlowFabric's adapter. `--celery` compares these.
+CELERY_VARIANTS = {"solo": "Solo, `acks_late`", "prefork": "Prefork, `acks_late`", "prefork-early-ack": "Prefork"}
+CELERY = [
+    replace(engine, variant=variant)
+    for variant in CELERY_VARIANTS
+    for engine in (
+        Engine("python", "flowfabric_celery", "FlowFabric", "Valkey", ON_VALKEY, 400, 400, 0, "celery"),
+        Engine("python", "celery", "Celery", "Valkey", valkey, 400, 400, 0, "celery"),
+    )
 ]
 
 DISTANT_SERVERS: dict[servers.Server, servers.Server] = {
@@ -91,6 +103,7 @@ NO_HISTORY = [
 
 # Each key is an option of the command and a section of bench/results.json.
 COMPARISONS = {
+    "celery": (CELERY, "compare the Celery adapter with Celery itself"),
     "isolated": (ISOLATED, "compare isolated tasks with Celery's prefork pool"),
     "distant": (DISTANT, "compare the engines on PostgreSQL, with the database 2 ms away"),
     "no-history": (NO_HISTORY, "compare history=False with the engines that store no results"),

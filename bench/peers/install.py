@@ -75,7 +75,7 @@ def build_go_driver() -> None:
 
 def install(engines: list[Engine]) -> None:
     """Installs only what the chosen engines need."""
-    if any(engine.language == "python" and not engine.is_ours for engine in engines):
+    if any(engine.language == "python" and engine.package for engine in engines):
         install_once("python", REQUIREMENTS.read_text(), install_python)
     if any(engine.adapter == "temporal" for engine in engines):
         install_from_conda("temporal", TEMPORAL)

@@ -45,6 +45,7 @@ def measure(engine: Engine, scale: float, timeout_s: float) -> Figures:
         environment = {
             "PEER_URL": store.url,
             "PEER_HISTORY": json.dumps(engine.history),
+            "PEER_VARIANT": engine.variant,
             "PEER_PLAN": json.dumps(plan),
             "PEER_SDK": str(ROOT / "sdk/typescript/dist/cjs/index.js"),
             "PYTHONPATH": f"{ROOT / 'bench'}{os.pathsep}{ROOT / 'sdk/python'}",

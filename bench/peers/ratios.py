@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from .engines import compared_store
+from .engines import CELERY_VARIANTS, compared_store
 from .report import JOB_RATES, LANGUAGES, OURS, Row, Rows, engines_with, format_number, format_table, rounds_of
 
 COLUMNS = JOB_RATES | {"latency_p50": "Job latency", "ten_steps_p50": "Ten-step latency", "steps": "Steps/s"}
@@ -77,6 +77,18 @@ def table(rows: Rows) -> str:
         for theirs, ratios in comparisons(rows)
     ]
     return format_table(["SDKs", "Compared with", "FlowFabric on", *COLUMNS.values()], lines) if lines else ""
+
+
+def celery(rows: Rows) -> str:
+    """Compares the adapter with Celery in each variant of the settings."""
+    columns = JOB_RATES | {"drain": "Drain", "latency_p50": "Job latency", "ten_steps_p50": "Chain of ten, latency"}
+    lines = []
+    for variant, title in CELERY_VARIANTS.items():
+        if len(pair := [row for row in engines_with(rows, "python", *columns) if row["variant"] == variant]) == 2:
+            ours, theirs = pair
+            cpu = [format_number(row["client_cpu"] + row["server_cpu"]) for row in pair]
+            lines.append([title, *(str(ratio_of(ours, theirs, figure)) for figure in columns), *cpu])
+    return format_table(["Settings", *columns.values(), "Adapter's CPU, µs/job", "Celery's CPU, µs/job"], lines)
 
 
 def headlines(rows: Rows) -> str:

@@ -92,6 +92,7 @@ def medians(results: Results) -> Rows:
     return [
         {"language": engine.language, "engine": engine.title, "version": pinned_version(engine), "store": engine.store}
         | {figure: statistics.median(each[figure] for each in rounds) for figure in rounds[0]}
+        | ({"variant": engine.variant} if engine.variant else {})
         | {"rounds": rounds}
         for engine, rounds in results.items()
         if rounds

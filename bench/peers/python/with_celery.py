@@ -1,23 +1,29 @@
 """Celery with stored results, late acknowledgements and the solo pool, which is its fastest for short tasks.
 
-A Celery task has no steps, so the ten-step workflow is a chain of ten tasks.
+A Celery task has no steps, so the ten-step workflow is a chain of ten tasks. PEER_VARIANT selects other settings,
+and the URL of an ff-server selects FlowFabric's adapter.
 """
 # mypy: disable-error-code="import-not-found,import-untyped,untyped-decorator,no-any-return"
 
+import importlib
 import os
 import time
 import warnings
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Any
 
 import redis
 from celery import Celery, chain, group, signals
 
-from .workload import PAYLOAD, STEPS, idle_tasks
+from .workload import PAYLOAD, POOL_PROCESSES, STEPS, idle_tasks
 
 URL = os.environ["PEER_URL"]
-app = Celery("peers", broker=URL, backend=URL)
-app.conf.task_acks_late = True  # otherwise a worker that crashes loses its tasks
+VARIANT = os.environ["PEER_VARIANT"]
+if URL.startswith("http"):
+    app = importlib.import_module("flowfabric.celery").Celery("peers", broker=f"flowfabric+{URL}", backend="flowfabric")
+else:
+    app = Celery("peers", broker=URL, backend=URL)
+app.conf.task_acks_late = VARIANT != "prefork-early-ack"  # otherwise a worker that crashes loses its tasks
 app.conf.worker_prefetch_multiplier = 128
 
 
@@ -39,7 +45,8 @@ for name in idle_tasks(used=2):
     app.task(name=name)(idle)
 
 
-def work(low_latency: bool, ready: Callable[[], None], pool: Sequence[str] = ("--pool=solo",)) -> None:
+def work(low_latency: bool, ready: Callable[[], None]) -> None:
+    pool = ["--pool=prefork", f"--concurrency={POOL_PROCESSES}"] if VARIANT.startswith("prefork") else ["--pool=solo"]
     signals.worker_ready.connect(lambda **_: ready(), weak=False)
     options = [*pool, "--loglevel=ERROR", "--without-gossip", "--without-mingle", "--without-heartbeat"]
     os.environ["C_FORCE_ROOT"] = "1"
@@ -49,7 +56,6 @@ def work(low_latency: bool, ready: Callable[[], None], pool: Sequence[str] = ("-
 
 class Producer:
     def __init__(self) -> None:
-        self._redis = redis.Redis.from_url(URL)
         self._ids: list[str] = []
 
     def submit(self, number: int) -> None:
@@ -59,8 +65,11 @@ class Producer:
         self._ids += [result.id for result in group(job.s(number, PAYLOAD) for number in numbers).delay().results]
 
     def wait_until_drained(self) -> float:
-        while self._redis.exists("celery", "unacked"):
+        broker = redis.Redis.from_url(URL)
+        while broker.exists("celery", "unacked"):
             time.sleep(0.01)
+        for task_id in self._ids[-POOL_PROCESSES:]:  # an early acknowledgement precedes the result
+            self._wait(app.AsyncResult(task_id))
         return time.time()
 
     def results(self) -> list[int]:
