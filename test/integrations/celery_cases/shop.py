@@ -52,6 +52,11 @@ def echo(value: Any) -> Any:
 
 
 @app.task
+def repeat(text: str, times: int) -> str:
+    return text * times
+
+
+@app.task
 def note(value: Any, name: str) -> Any:
     ledger.add(name, value)
     return value

@@ -4,11 +4,13 @@ import os
 import signal
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 import pytest
 from celery import chord, exceptions
 from deployment import PATIENCE_S, Deployment, Servers, eventually, get
 from kombu import Exchange, Queue
+from servers import Postgres, Valkey, running, temporary_folder
 
 Deploy = Callable[..., Deployment]
 
@@ -126,3 +128,21 @@ def test_a_failed_chord_stays_failed(deploy: Deploy) -> None:
     eventually(lambda: list(shop.store.runs(key=result.parent.id)))[0].cancel()
     assert isinstance(get(result, propagate=False), exceptions.ChordError)
     assert shop.ledger.read("callback") == []
+
+
+@pytest.mark.parametrize("database", [Postgres, Valkey])
+def test_a_database_url_and_an_outage(deploy: Deploy, database: Any) -> None:
+    with temporary_folder() as work, running(database(work)) as server:
+        shop = deploy(broker_url=f"flowfabric+{server.url}", broker_transport_options={"lease": "5m"})
+        shop.start_worker()
+        result = chord([shop.s("block", "outage") | shop.s("add", "!"), shop.s("echo", 1)])(shop.s("note", "after"))
+        shop.await_entries("outage")
+        server.stop()
+        shop.ledger.add("outage.released")
+        shop.await_entries("outage.done")
+        impatient = deploy(broker_url=shop.app.conf.broker_url, broker_transport_options={"outage_timeout": "1s"})
+        with pytest.raises(exceptions.OperationalError):
+            impatient.send("echo", 1)
+        server.start()
+        assert [get(result)] == shop.ledger.read("after") == [["released!", 1]]
+        assert len(shop.ledger.read("outage")) == 1

@@ -149,6 +149,16 @@ def test_a_failure_stops_a_chain_and_a_chord(shop: Deployment) -> None:
     assert (shop.await_entries("chord error"), shop.ledger.read("unreached")) == (["ChordError"], [])
 
 
+def test_a_group_reports_progress_and_fails_before_its_slowest_member(shop: Deployment) -> None:
+    def release(message: dict[str, Any]) -> None:
+        if message["status"] == "PROGRESS":
+            shop.ledger.add("watched.released")
+
+    assert get(group([shop.s("report_progress", "watched", 1)]).delay(), on_message=release) == ["released"]
+    with pytest.raises(KeyError):
+        get(group(*(shop.s("echo", 1).set(countdown=3000) for _ in range(25)), shop.s("fail", 1)).delay())
+
+
 def test_revoking_spares_a_running_task_but_not_its_successor(shop: Deployment) -> None:
     result = (shop.s("block", "spared") | shop.s("note", "revoked")).delay()
     shop.await_entries("spared")

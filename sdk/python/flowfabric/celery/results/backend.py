@@ -1,30 +1,29 @@
 """Stores a task's state with its run, so that a successful task needs no extra write. reader.py finds it again."""
 
 import functools
-import math
-import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable
 from typing import Any
 
-from celery import exceptions, states
+from celery import states
 from celery.backends.base import BaseBackend
 from celery.result import result_from_tuple
 
 from ..delivery import delivery_from
 from ..payloads import pack, unpack
-from ..store import DAY_S, ID_TAG, SCHEME, Fields, Store, store_of
+from ..store import DAY_S, ID_TAG, SCHEME, Store, store_of
 from . import chords
 from .large_values import shrink
 from .reader import StateReader
+from .waiting import await_tasks
 
 GROUP_TAG = "celery.group"
 FOREVER_S = 3650 * DAY_S
 MIN_FAILURE_RETENTION_S = 14 * DAY_S
-FIRST_POLL_S = 0.004
 
 
 class Backend(BaseBackend):
     supports_autoexpire = True
+    supports_native_join = True
 
     @functools.cached_property
     def store(self) -> Store:
@@ -67,31 +66,12 @@ class Backend(BaseBackend):
 
     # ---- waiting ----
 
-    def wait_for(
-        self,
-        task_id: str,
-        timeout: float | None = None,
-        interval: float | None = 0.5,
-        no_ack: bool = True,
-        on_interval: Callable[[], object] | None = None,
-        on_message: Callable[[Fields], object] | None = None,
-    ) -> Any:
+    def get_many(self, task_ids: Iterable[str], *args: Any, **options: Any) -> Any:
+        return await_tasks(self, task_ids, *args, **options)
+
+    def wait_for(self, task_id: str, *args: Any, **options: Any) -> Any:
         self._ensure_not_eager()
-        deadline, interval = math.inf if timeout is None else time.monotonic() + timeout, interval or 0.5
-        reader, pause_s, previous = StateReader(self, task_id), FIRST_POLL_S, None
-        while True:
-            began = time.monotonic()
-            meta = reader.read(wait_s=max(0, min(interval, deadline - began)))
-            if on_message and meta != previous and meta["status"] != states.PENDING:
-                on_message(dict(meta))
-            if meta["status"] in states.READY_STATES:
-                return self.meta_from_decoded(meta)
-            if on_interval:
-                on_interval()
-            if time.monotonic() >= deadline:
-                raise exceptions.TimeoutError(f"Task {task_id} has not finished after {timeout:g} seconds.")
-            time.sleep(max(0, min(began + pause_s, deadline) - time.monotonic()))  # if there was no run to wait for
-            pause_s, previous = min(pause_s * 1.5, interval), meta
+        return next(await_tasks(self, [task_id], *args, **options))[1]
 
     def wait_for_pending(
         self, result: Any, *args: Any, callback: Any = None, propagate: bool = True, **options: Any
@@ -99,12 +79,6 @@ class Backend(BaseBackend):
         """The base class rejects `on_message`."""
         result._maybe_set_cache(self.wait_for(result.id, *args, **options))
         return result.maybe_throw(propagate=propagate, callback=callback)
-
-    def get_many(self, task_ids: Iterable[str], timeout: float | None = None, **options: Any) -> Iterator[Any]:
-        began = time.monotonic()
-        for task_id in task_ids:
-            left_s = None if timeout is None else max(0, began + timeout - time.monotonic())
-            yield task_id, self.wait_for(task_id, left_s, **options)
 
     # ---- groups and chords ----
 

@@ -6,11 +6,13 @@ import logging
 from collections.abc import Callable
 from typing import Any
 
+from celery.exceptions import ImproperlyConfigured
 from celery.utils.time import rate
 
 from ..._definition.names import check_queue, lane_of
 from ...app import App
 from ...failed_run import FailedRun
+from ...failure_annotations import annotate_failure
 from ...handler import Handler
 from ...task import Task
 from ..results.backend import Backend
@@ -47,14 +49,18 @@ def complete_record(task: Task, value: Any) -> None:
 def define_task(app: App, node: Node, celery_task: Any, options: Fields) -> None:
     def execute(
         task: Task,
-        args: list[Any] | None = None,
-        kwargs: dict[str, Any] | None = None,
+        args: Any = None,
+        kwargs: Any = None,
         canvas: Any = None,
         body: Any = None,
         message: Any = None,
     ) -> Any:
         submitted = {"args": args, "kwargs": kwargs, "canvas": canvas, "body": body, "message": message}
-        return Execution(node, celery_task, task, submitted).run()
+        try:
+            return Execution(node, celery_task, task, submitted).run()
+        except Exception as error:  # such as a malformed message; the run's retries are only for `self.retry`
+            annotate_failure(error, retryable=False)
+            raise
 
     limits = [] if node.worker.disable_rate_limits else define_rate_limit(app, celery_task)
     queue = default_queue(node.app, celery_task)
@@ -94,7 +100,12 @@ def default_queue(celery_app: Any, task: Any) -> str:
 
 def define_rate_limit(app: App, task: Any) -> list[str]:
     """Celery spaces tasks evenly, so this uses the shortest window that gives the rate. 100/m is 5 in 3 seconds."""
-    if not (per_second := rate(task.rate_limit)):
+    try:
+        per_second = rate(task.rate_limit)
+    except (KeyError, ValueError):
+        problem = f"Invalid rate_limit {task.rate_limit!r} of the task {task.name}"
+        raise ImproperlyConfigured(f'{problem}. Use a value such as "5/s", "100/m" or "10/h".') from None
+    if not per_second:
         return []
     count, window_s = fractions.Fraction(per_second).limit_denominator(30 * DAY_S).as_integer_ratio()
     name = f"celery:{lane_of(task.name).replace(' ', '_')}"
