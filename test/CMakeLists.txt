@@ -466,6 +466,7 @@ if(TARGET ff)
   ff_test(released/backlog_upgrade "released;long" ${CMAKE_CURRENT_SOURCE_DIR}/released/backlog_upgrade.py)
   ff_test(released/sharded_store "released;long" python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/sharded_store.py)
   ff_test(released/mid_upgrade released python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/mid_upgrade.py)
+  ff_test(released/jobs_in_upgrade released python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/jobs_in_upgrade.py)
   ff_test(released/shard_notices released python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/shard_notices.py)
   ff_test(released/random_programs_find_bugs released
     python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/random_programs_find_bugs.py)

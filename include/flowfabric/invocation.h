@@ -160,7 +160,7 @@ struct ff_command {
   struct ff_str cancelled; /* if present, the run is cancelled with this reason */
   struct ff_step_names unused; /* for confirm_failures, the protocol's `steps` */
 
-  uint64_t delay_ms; /* release */
+  uint64_t delay_ms; /* release and snooze */
 };
 struct ff_commands {
   const struct ff_command *items;

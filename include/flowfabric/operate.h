@@ -162,8 +162,8 @@ FF_OPERATION(dismiss_run, .summary = "Marks an unsuccessful run as no longer wan
 /*
  * Ends the backoff of a run whose status is `retrying`, and of its steps. The attempt counts as usual.
  *
- * With `end_delay`, the call also ends the delay or debounce of a run that has not started, and succeeds without a
- * change if the run is ready. Pauses and limits still apply.
+ * With `end_delay`, the call also ends a snooze, or the delay or debounce of a run that has not started. It succeeds
+ * without a change if the run is ready. Pauses and limits still apply.
  *
  * Outcome: promoted.
  *

@@ -54,7 +54,7 @@ struct ff_kept_steps {
   struct ff_steps steps; /* sorted by name and key, as in list_steps */
   bool more;             /* there are more steps; fetch them with list_steps */
   uint64_t saved;        /* number of steps saved so far; see `behind` of save_step */
-  uint32_t generation;   /* number of times the run has been restarted */
+  uint32_t generation;   /* grows by 1 at each restart of the run, and need not start at 0 */
   struct ff_str cancel_asked; /* as in save_step */
   /* After a worker crash, the run is isolated: the worker must run nothing else until this run finishes or this many
    * milliseconds have passed. 0 = no isolation. */
@@ -372,7 +372,7 @@ struct ff_read_step_result {
   struct ff_memory *memory;
   uint8_t outcome;
   struct ff_step step;
-  uint32_t generation; /* number of times the run has been restarted */
+  uint32_t generation; /* grows by 1 at each restart of the run, and need not start at 0 */
   uint32_t step_count; /* number of steps in the run, including unfinished steps */
 };
 FF_OPERATION(read_step, .summary = "Returns one step of a run and its result", .class = "read",
@@ -413,7 +413,7 @@ struct ff_list_steps_result {
   struct ff_memory *memory;
   struct ff_steps steps;
   bool more;
-  uint32_t generation; /* number of times the run has been restarted */
+  uint32_t generation; /* grows by 1 at each restart of the run, and need not start at 0 */
   struct ff_str cancel_asked; /* as in save_step */
   /* One for each step. Empty unless a step has error details, or is throttled or ready for its first attempt. */
   struct ff_step_details details FF_OMIT_EMPTY;

@@ -416,6 +416,7 @@ static const struct {
                                          {F(input), F(definition), F(running), F(input_types),
                                           F(emitted)}},
     [FF_command_type_release] = {{0}, {F(delay_ms), F(running), F(crashed)}},
+    [FF_command_type_snooze] = {{0}, {F(delay_ms), F(running), F(unused), F(open)}},
     [FF_command_type_reject] = {{0}, {F(message), F(name), F(key), F(running), F(missing_key)}},
     [FF_command_type_start_step] = {{F(name)},
                                     {STEP, F(attempt), F(undoes), F(undoes_all), F(after)}},

@@ -33,6 +33,7 @@ static void fill_command(struct history *h, struct arena *a, const struct held *
                          struct ff_command *c) {
   /* No run names "other", so a step cannot wait for a slot that its own parent holds. */
   static const struct ff_str limits[] = {{"other", 5}, {"other:a", 7}};
+  if (c->type == FF_command_type_release && chance(h, 50)) c->type = FF_command_type_snooze;
   if (held) c->handle = held->handle;
   c->name = pick_name(h);
   if (chance(h, 30) || c->type == FF_command_type_charge) c->key = TEXT_LIT("7");

@@ -8,7 +8,7 @@ from typing import Any
 
 from conversation import ANSWERS
 from deployment import TIMEOUT_S, poll
-from flowfabric import App, CancelAsked, FailedRun, NonRetryable, StepFailed, Task, current_task
+from flowfabric import App, CancelAsked, FailedRun, NonRetryable, StepFailed, Task, current_step, current_task
 from model import BATCH_SIZE
 from versions import VERSIONS
 
@@ -74,7 +74,7 @@ class Application:
         if instruction != "step" and (run_id, name) not in self.failed_steps:
             self.failed_steps.add((run_id, name))
             raise (NonRetryable if instruction == "fail" else RuntimeError)("first attempt")
-        self.journal.append(("step", run_id, name))
+        self.journal.append(("step", run_id, name, current_step().idempotency_key))
         return value
 
     def expose(self, task: Task, value: str) -> None:

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterator
 
 from deployment import TIMEOUT_S, Deployment
-from history import CLIENT_ROUTES, SQL_ROUTES, Action, Generator
+from history import CLIENT_ROUTES, SQL_ROUTES, Action, Advance, Generator, Submit
 from model import Violation
 from player import Player
 from shrink import shrink
@@ -85,6 +85,14 @@ def parse_options() -> argparse.Namespace:
     return parser.parse_args()
 
 
+def check_key_reuse(deployment: Deployment, routes: tuple[str, ...], timeout_s: float) -> None:
+    """Random histories rarely repeat both a key and a step after retention has deleted the first run."""
+    submissions = [Submit((("step",),), route, key=key) for key, route in enumerate(routes)]
+    player = Player(deployment, timeout_s)
+    player.play([*submissions, Advance(30), Advance(1), *submissions])
+    assert len(player.model.step_keys) == 2 * len(routes), "retention has not released every key"
+
+
 def explore(store: str, seeds: range, options: argparse.Namespace) -> Iterator[set[str]]:
     """Yields the features of each history that passes."""
     routes = CLIENT_ROUTES + SQL_ROUTES if store == "postgres" else CLIENT_ROUTES
@@ -99,6 +107,7 @@ def explore(store: str, seeds: range, options: argparse.Namespace) -> Iterator[s
             if not options.keep_going:
                 report_shortest(deployment, player.played, violation)
                 sys.exit(1)
+        check_key_reuse(deployment, routes, options.timeout)
     assert deployment.server.returncode == 0, f"the server failed; see {store}.log"
 
 

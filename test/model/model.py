@@ -45,6 +45,7 @@ PROMISES = {
     "held": "A delayed, paused or throttled run doesn't start (guides/workers.md).",
     "order": "Runs that are submitted together start in order within a shard (rules/claim.md).",
     "saved-step": "A saved step or child is not repeated (reference/guarantees.md).",
+    "step-key": "Two runs never share a step's idempotency key, even after retention (guides/errors-and-retries.md).",
     "no-history": "Only a plain run that completes at once loses its result (guides/batches.md).",
     "signals": "Acknowledged signals are read once and in order (guides/waiting.md).",
     "signal-key": "A repeated signal key returns the first receiver and changes nothing (guides/unique-runs.md).",
@@ -237,6 +238,7 @@ class Model:
         self.keys: dict[tuple[str, str | None], Key] = {}  # by task and key
         self.from_sql: dict[tuple[str, str | None], list[tuple[Run, str | None]]] = {}  # with their first queues
         self.deliveries: dict[tuple[str | None, str | None], tuple[Run, int]] = {}  # by run key and signal key
+        self.step_keys: dict[str, Run] = {}  # by idempotency key, including those of deleted runs
         self.fleet = Fleet()
         self.draining: set[str] = set()
         self.paused: set[str] = set()
@@ -675,7 +677,9 @@ class Model:
         self.on_invoke(run, run.request.label, 0)
         self.finish(run, "completed")
 
-    def on_step(self, run: Run, name: str) -> None:
+    def on_step(self, run: Run, name: str, idempotency_key: str) -> None:
+        owner = self.step_keys.setdefault(idempotency_key, run)
+        require(owner is run, "step-key", f"{name} of {run} has the idempotency key that it had in {owner}")
         require(name not in run.saved, "saved-step", f"{run} repeated {name}")
         run.saved[name] = True
 

@@ -112,6 +112,17 @@ static void write_interrupted(struct buffer *out, struct step_list steps) {
   buffer_append_char(out, ']');
 }
 
+static void write_tags(struct buffer *out, struct ff_pairs tags) {
+  buffer_append_c(out, ",\"tags\":{");
+  for (size_t i = 0; i < tags.count; i++) {
+    if (i) buffer_append_char(out, ',');
+    json_write_text(out, tags.items[i].key);
+    buffer_append_char(out, ':');
+    json_write_text(out, tags.items[i].value);
+  }
+  buffer_append_char(out, '}');
+}
+
 static struct ff_bytes describe(struct arena *arena, const struct execution *x,
                                 const struct after_failure *loaded) {
   struct buffer out;
@@ -123,6 +134,8 @@ static struct ff_bytes describe(struct arena *arena, const struct execution *x,
   write_text_or_null(&out, "key", x->idempotency_key);
   write_error(&out, x);
   write_interrupted(&out, loaded->steps);
+  if (!x->total_attempt_count) buffer_append_c(&out, ",\"never_started\":true");
+  if (x->tags.len) write_tags(&out, tags_decode(arena, x->tags));
   write_input(&out, x, loaded->input);
   buffer_append_char(&out, '}');
   struct ff_str json = arena_text(arena, buffer_text(&out));

@@ -34,6 +34,7 @@ static const struct command_code *const codes[FF_command_type_COUNT] = {
     [FF_command_type_take_request] = &command_take_request,
     [FF_command_type_reply] = &command_reply,
     [FF_command_type_settle] = &command_settle,
+    [FF_command_type_snooze] = &command_snooze,
 };
 
 /* ---- delegating ---- */

@@ -53,7 +53,7 @@ extern const struct command_code command_save_step, command_fail_step, command_a
     command_log, command_emit, command_progress, command_start_step, command_deliver_cancel;
 extern const struct command_code command_expose, command_take_request, command_reply,
     command_settle;
-extern const struct command_code command_confirm_failures;
+extern const struct command_code command_confirm_failures, command_snooze;
 void command_declare_expose(struct declare *, const struct ff_command *, struct exec_id);
 extern const struct command_code command_listen; /* a wait for a published event */
 extern const struct command_code command_receive; /* a wait for several messages */

@@ -8,8 +8,10 @@
 #include "op/create/submission.h"
 
 #include "op/create/run_create.h"
+#include "op/create/submit.h"
 #include "op/create/supersede.h"
 #include "op/create/sql_order.h"
+#include "op/execution/generation.h"
 #include "op/publish/cancel_on.h"
 #include "op/task/task.h"
 #include "op/value_types.h"
@@ -44,13 +46,19 @@ static const struct json *take_field(const struct json *object, const char *name
 }
 
 /* The arguments that `submit` has and `create_execution` lacks. */
-static enum ff_rc prepare_options(const struct json *json, struct create_prep *prep,
+static enum ff_rc prepare_options(const struct json *json, struct parsed_submission *out,
                                   struct arena *arena, struct ff_error *e) {
   struct ff_submit_args a = {.size = sizeof a};
   TRY(values_parse_json(op_infos[OP_submit].args, &a, json, arena, e));
   struct task_options options = {
       .extra_limits = a.extra_limits, .definition = a.definition, .trace = a.trace};
-  return task_options_prepare(&options, prep, arena, e);
+  /* The function sets this window if it has checked the rule. Its earlier revisions ignore both fields. */
+  int64_t window_ms = out->prep.policy.dedup_window_ms;
+  if (out->args.idempotency_key.len && (uint64_t)window_ms == (a.unique_ms ? a.unique_ms : 1)) {
+    out->unique_until = a.unique_ms ? FF_unique_until_elapsed : a.unique_until;
+    out->unique_ms = a.unique_ms;
+  }
+  return task_options_prepare(&options, &out->prep, arena, e);
 }
 
 /* The submitter's transaction has committed, so the run is created without its types if the store can't keep them. */
@@ -89,7 +97,7 @@ enum ff_rc submission_parse(const struct op_config *config, const struct submiss
   if (options) options = take_field(options, "input_types", arena, &types);
   if (types) set_input_types(config, types, a, arena);
   TRY(create_check(config, ORIGIN_SQL, a, &out->prep, arena, e));
-  return options ? prepare_options(options, &out->prep, arena, e) : FF_OK;
+  return options ? prepare_options(options, out, arena, e) : FF_OK;
 }
 
 /* ---- keys ---- */
@@ -149,6 +157,29 @@ static enum ff_rc is_copy(struct tx *tx, const struct key_entry *entry,
   return FF_OK;
 }
 
+/* Every other ID is a UUIDv7, which starts with the time of the submission. */
+static bool has_id_from_key(const struct parsed_submission *s) {
+  enum { TIME_BYTES = 6 };
+  struct uuid timed = uuid_v7(s->submitted_at, 0, 0);
+  return memcmp(timed.b, s->prep.id.uuid.b, TIME_BYTES) != 0;
+}
+
+static enum ff_rc insert_run(struct tx *tx, const struct parsed_submission *s,
+                             struct execution **out, struct ff_error *e) {
+  struct ff_create_execution_args args = s->args;
+  if (args.delay_until) args.delay_until = tx_from_clock(tx, args.delay_until);
+  struct new_run submitted = {.id = s->prep.id,
+                              .args = &args,
+                              .prep = &s->prep,
+                              .submitted_at = tx_from_clock(tx, s->submitted_at)};
+  TRY(run_create(tx, &submitted, out, e));
+  if (has_id_from_key(s)) generation_start_from_clock(*out);
+  /* The claims of earlier engines would take the mark for the size of the tie. */
+  if (tx_has_feature(tx, FEATURE_ready_lines))
+    (*out)->tied_runs = (uint16_t)(TIED_BY_SQL | s->microsecond);
+  return FF_OK;
+}
+
 /* Creates the run unless its id exists or another run holds its key. *run: the one that stands for the row. */
 static enum ff_rc create_run(struct tx *tx, const struct parsed_submission *s, struct exec_id *run,
                              struct ff_error *e) {
@@ -170,21 +201,38 @@ static enum ff_rc create_run(struct tx *tx, const struct parsed_submission *s, s
     *run = (struct exec_id){names[i].partition, entries[i].execution_id};
     return FF_OK;
   }
-  struct ff_create_execution_args args = s->args;
-  if (args.delay_until) args.delay_until = tx_from_clock(tx, args.delay_until);
   struct execution *x;
-  struct new_run submitted = {.id = s->prep.id,
-                              .args = &args,
-                              .prep = &s->prep,
-                              .submitted_at = tx_from_clock(tx, s->submitted_at)};
-  TRY(run_create(tx, &submitted, &x, e));
-  /* The claims of earlier engines would take the mark for the size of the tie. */
-  if (tx_has_feature(tx, FEATURE_ready_lines))
-    x->tied_runs = (uint16_t)(TIED_BY_SQL | s->microsecond);
+  TRY(insert_run(tx, s, &x, e));
   for (uint32_t i = 0; i < count; i++)
     if (names[i].of_kind)
       create_remember_key(tx, x, &names[i], &entries[i], s->prep.policy.dedup_window_ms);
   if (count) TRY(supersede_previous(tx, &entries[0], x));
+  return cancel_on_catch_up(tx, x);
+}
+
+/* With unique_until, the key follows the rules of `submit`, and the run is stored like that of any other client. */
+static enum ff_rc create_unique_run(struct tx *tx, const struct parsed_submission *s,
+                                    struct ff_error *e) {
+  struct key_name names[KEY_NAMES_MAX] = {0};
+  (void)list_key_names(tx_config(tx), s, names);
+  struct ff_submit_args args = {.unique_until = s->unique_until, .unique_ms = s->unique_ms};
+  struct submit_prep prep = {
+      .create = s->prep, .key = names[0], .other = names[1], .unique_until = s->unique_until};
+  struct submit submit = {tx, &args, &prep, e};
+  struct exec_id holder = {0};
+  struct key_entry previous;
+  TRY(submit_find_holder(&submit, &holder));
+  TRY(submit_apply_earlier_cancellation(&submit, &holder));
+  if (!uuid_is_nil(holder.uuid)) return FF_OK;
+  TRY(key_find(tx, &prep.key, &previous));
+  struct parsed_submission ordinary = *s;
+  if (is_default_namespace(s->args.namespace_)) ordinary.args.namespace_ = (struct ff_str){0};
+  struct execution *x;
+  TRY(insert_run(tx, &ordinary, &x, e));
+  x->key_from_sql = 0;
+  create_remember_key(tx, x, &prep.key, &previous, DEDUP_WINDOW_DEFAULT_MS);
+  TRY(submit_store_key_rule(&submit, x));
+  TRY(supersede_previous(tx, &previous, x));
   return cancel_on_catch_up(tx, x);
 }
 
@@ -347,7 +395,8 @@ static enum ff_rc settle_run(struct tx *tx, const void *args, const void *prep, 
   if (!s || s->head.version != a->row->head.version || s->submitted_at != a->row->submitted_at)
     return error_set(e, FF_CODE_execution_not_found, "the submission was already processed");
   if (a->state == SUBMISSION_TAKEN) {
-    TRY(create_run(tx, &p->parsed, &run, e));
+    if (p->parsed.unique_until) TRY(create_unique_run(tx, &p->parsed, e));
+    else TRY(create_run(tx, &p->parsed, &run, e));
     tx_delete_submission(tx, s);
     return FF_OK;
   }

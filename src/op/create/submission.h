@@ -13,6 +13,8 @@ struct parsed_submission {
   struct create_prep prep;
   int64_t submitted_at; /* a time of the clock too */
   uint16_t microsecond; /* within submitted_at */
+  uint8_t unique_until;
+  uint64_t unique_ms;
 };
 enum ff_rc submission_parse(const struct op_config *, const struct submission *, struct arena *,
                             struct parsed_submission *out, struct ff_error *) MUST_USE;

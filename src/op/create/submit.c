@@ -66,8 +66,7 @@ enum ff_rc submit_find_holder(const struct submit *s, struct exec_id *id) {
   return find_holder(s, id, &moved);
 }
 
-/* An earlier event must cancel the holder first, or it would cancel this submission with it. */
-static enum ff_rc apply_earlier_cancellation(const struct submit *s, struct exec_id *holder) {
+enum ff_rc submit_apply_earlier_cancellation(const struct submit *s, struct exec_id *holder) {
   const struct execution *x = NULL;
   struct cancelling_events events = {0};
   struct key_entry entry;
@@ -93,11 +92,15 @@ static int64_t debounce_limit(const struct submit *s, const struct execution *x)
 }
 
 enum ff_rc submit_create(const struct submit *s, struct uuid id, struct execution **out) {
-  struct key_entry entry;
   TRY(submit_insert(s, id, out));
   struct execution *x = *out;
   x->tied_runs = submit_order_ties(&s->prep->order, x, s->prep->create.key_by_kind);
   if (!submit_has_key_options(s->args) || !s->prep->key.of_kind) return FF_OK;
+  return submit_store_key_rule(s, x);
+}
+
+enum ff_rc submit_store_key_rule(const struct submit *s, struct execution *x) {
+  struct key_entry entry;
   x->key_mark = key_mark(s->prep->key.key);
   x->unique_until = s->prep->unique_until;
   x->debounce_count = s->args->debounce_ms != 0;
@@ -296,7 +299,7 @@ static enum ff_rc submit_run(struct tx *tx, const void *args, const void *prep, 
   TRY(find_holder(&s, &holder, &moved));
   if (!uuid_is_nil(moved.uuid) && !s.prep->moved.outcome) return redirect_to_moved_run(&s, moved);
   TRY(access_check_duplicate(tx, holder, e));
-  TRY(apply_earlier_cancellation(&s, &holder));
+  TRY(submit_apply_earlier_cancellation(&s, &holder));
   if (uuid_is_nil(holder.uuid) || s.args->on_conflict == FF_on_conflict_replace)
     return create_new(&s, holder, result);
   TRY(use_holder(&s, holder));

@@ -78,7 +78,12 @@ enum ff_rc submit_check_options(const struct ff_submit_args *, struct submit_pre
 
 /* The run that holds the key; *id stays nil if the key is free. */
 enum ff_rc submit_find_holder(const struct submit *, struct exec_id *id) MUST_USE;
-/* submit_insert, and the rule by which the new run releases its key. */
+/* An earlier event must cancel the holder first, or it would cancel this submission with it. */
+enum ff_rc submit_apply_earlier_cancellation(const struct submit *,
+                                             struct exec_id *holder) MUST_USE;
+/* Stores the rule by which a new run releases the key that it has been given. */
+enum ff_rc submit_store_key_rule(const struct submit *, struct execution *) MUST_USE;
+/* submit_insert and submit_store_key_rule. */
 enum ff_rc submit_create(const struct submit *, struct uuid id, struct execution **) MUST_USE;
 
 /* ---- request_id.c ---- */

@@ -11,6 +11,7 @@
 #include "op/due/walk.h"
 #include "op/erase/deleted_parent.h"
 #include "op/execution/erasing.h"
+#include "op/execution/generation.h"
 #include "op/flow/flow.h"
 #include "op/message/requests.h"
 #include "op/publish/listener.h"
@@ -331,6 +332,10 @@ static enum ff_rc purge_run(struct tx *tx, const void *args, const void *prep, v
   TRY(tx_get_execution(tx, &key, &x));
   r->outcome = x ? FF_outcome_not_due : FF_outcome_not_found;
   if (!x || !purge_due(tx, x, a->retention_ms)) return FF_OK;
+  if (!x->erasing && generation_passes_at(x) > tx_now(tx)) {
+    if (a->postpones) tx_edit_execution(tx, x)->purge_held_until = generation_passes_at(x);
+    return FF_OK;
+  }
   bool for_retry = false;
   enum ff_rc worst = flow_keeps(tx, x, &kept);
   tx_note(is_needed_by_retry(tx, x, a->retention_ms, &for_retry), &worst);

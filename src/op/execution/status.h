@@ -19,6 +19,12 @@ enum ff_run_status run_stored_status(const struct execution *);
 /* A bit for each public state that a run with one of these statuses can have. */
 uint32_t run_public_states(uint32_t statuses);
 
+/* See op/command/snooze.c. A pause doesn't end a snooze. */
+static inline bool run_is_snoozed(const struct execution *x) {
+  uint8_t status = x->wait_status == FF_run_status_paused ? x->unpaused_status : x->wait_status;
+  return status == FF_run_status_sleeping && execution_retries_a_step(x);
+}
+
 /* The run that started this one, attached or detached; nil if there is none. */
 static inline struct uuid run_parent(const struct execution *x) {
   return uuid_is_nil(x->parent_id) ? x->detached_from : x->parent_id;

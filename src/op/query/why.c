@@ -422,7 +422,8 @@ static enum ff_rc why_not_yet(struct inquiry *q) {
         at == x->debounce_limit_at ? ", when max_wait is reached"
                                    : " unless it is submitted again");
   } else {
-    SAY(q, delayed, at, "delayed; %s%.*s",
+    SAY(q, delayed, at, "%s; %s%.*s",
+        run_is_snoozed(x) ? "snoozed by its task, which uses no retry" : "delayed",
         ends ? "the deadline comes first, so the run times out" : "ready to run", TEXT(when));
   }
   return FF_OK;

@@ -39,7 +39,7 @@ static enum ff_rc load_key(struct tx *tx, const struct execution *x, struct run_
   TRY(worst);
   bool is_by_task = true;
   if (!key->entry.record) TRY(lacks_queue_key(tx, x, key->name, &is_by_task));
-  key->is_needed = is_by_task && policy.dedup_window_ms <= 0;
+  key->is_needed = is_by_task && (policy.dedup_window_ms <= 0 || x->unique_until);
   if (!key->until) key->until = FF_unique_until_finished;
   return FF_OK;
 }

@@ -1,5 +1,5 @@
 /*
- * retry_now: ends the backoff of a run and of its steps, and optionally its delay.
+ * retry_now: ends the backoff of a run and of its steps, and optionally its delay or snooze.
  */
 #include "op/execution/expiry.h"
 #include "op/execution/status.h"
@@ -46,6 +46,10 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   uint8_t status;
   TRY(execution_load(tx, *(const struct exec_id *)prep, &read, e));
   r->outcome = FF_outcome_promoted;
+  if (a->end_delay && run_is_snoozed(read)) {
+    execution_wake(tx, tx_edit_execution(tx, read));
+    return FF_OK;
+  }
   if (a->end_delay) status = status_without_pause(read);
   else TRY(run_status(tx, read, &status));
   if (a->end_delay && status != FF_run_status_retrying) return end_delay(tx, read, status, e);

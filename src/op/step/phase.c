@@ -2,6 +2,7 @@
  * See phase.h.
  */
 #include "op/step/phase.h"
+#include "op/execution/generation.h"
 
 /* The lowest seq of an ordinary step after this record, or 0. A worker that predates deliver_cancel saves its records
  * with fail_step, which sets max_attempts. Such a worker doesn't identify cleanup, so all its later steps count. */
@@ -90,7 +91,7 @@ bool run_has_nothing_to_undo(const struct execution *x) {
   bool has_lost_lease =
       x->lease_was_lost || x->lease_reclaim_count || x->phase_flags & RUN_HAD_LOST_LEASE;
   return x->attempt_state == FF_attempt_state_pending_retry_attempt && !x->step_count &&
-         !x->generation && !has_lost_lease;
+         generation_is_first(x) && !has_lost_lease;
 }
 
 enum ff_rc cancel_record_find(struct tx *tx, const struct execution *x, const struct step **out) {

@@ -321,6 +321,18 @@ static void report_batch_without_retries(struct registration *r,
                               TEXT_ARG(task->name)));
 }
 
+/* In other job queues, `default` is where every task goes unless it names a queue. */
+static void report_empty_default_queue(struct registration *r) {
+  if (!r->args->tasks.count || !text_equal_c(r->prep->lanes, "default")) return;
+  for (size_t i = 0; i < r->args->tasks.count; i++) {
+    const struct task_definition *d = &r->prep->definitions[i];
+    if (!d->strict_level || text_equal_c(d->lane_id, "default")) return;
+  }
+  add_warning(r, TEXT_LIT("this strict worker serves only the queue \"default\", but none of its "
+                          "tasks has that queue, so it skips their runs; set the queue of the "
+                          "tasks to \"default\", or remove the worker's list of queues"));
+}
+
 /* A worker with only some of its app's tasks looks like a deploy that has removed the others. */
 static void report_unsubscribed(struct registration *r, struct ff_str tasks) {
   for (struct ff_str task; lines_next(&tasks, &task);)
@@ -393,6 +405,7 @@ static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep
     report_name_clash(&r, &d.roster, a->tasks.items[i].name);
     report_batch_without_retries(&r, &a->tasks.items[i]);
   }
+  report_empty_default_queue(&r);
   d.after = store_worker(&r, d.before);
   roster_add(tx_arena(tx), &d.roster, d.after);
   TRY(deploy_settle(&d));

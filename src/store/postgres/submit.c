@@ -9,13 +9,16 @@
  * An SDK puts `"reply":"json"` in the policy, which earlier revisions ignore. The result may then be a JSON object
  * instead of an ID: {"error"} for an invalid argument, because raising it would abort the caller's transaction, or
  * {"id", "previous"} if a lookup of the key still finds a previous run.
+ *
+ * Earlier revisions would ignore unique_until. An SDK therefore sends `"dedup_window_ms":"unique_until"` with it, which
+ * they reject.
  */
 #include "store/mark.h"
 #include "store/postgres/connection.h"
 #include "store/postgres/submit_checks.h"
 #include "store/postgres/submit_format5.h"
 
-#define REVISION "11" /* count it up with every change of the text */
+#define REVISION "12" /* count it up with every change of the text */
 
 #define RAISE(text, code) "RAISE EXCEPTION " text " USING ERRCODE='" code "';\n"
 #define REJECT(text) RAISE(text, "invalid_parameter_value")
@@ -41,7 +44,11 @@ static const char declarations[] =
     "  latest record;\n  previous text;\n"
     "  newest record;\n  high int8;\n  low int8;\n"
     "  replies_json bool:=policy->>'reply'='json';\n"
+    "  unique_until text:=CASE WHEN policy#>>'{submit_options,unique_ms}' IS NULL "
+    "THEN policy#>>'{submit_options,unique_until}' ELSE 'elapsed' END;\n"
     "BEGIN\n"
+    "  IF unique_until IS NOT NULL AND policy->>'dedup_window_ms'='unique_until' THEN\n"
+    "    policy:=policy-'dedup_window_ms';\n  END IF;\n"
     "  IF replies_json THEN\n    policy:=policy-'reply';\n  END IF;\n";
 
 /* The lock is held until the commit, because a copy of the store would miss the row. */
@@ -60,13 +67,19 @@ static const char admit[] =
                  "for details'", "object_not_in_prerequisite_state")
     "  END IF;\n";
 
-/* Without a key the id is a UUIDv7, like those of an engine. With a key it is first the id that format 5 was released
- * with, so that a run stored under that id is still a duplicate.
+/* Without a key, or with unique_until, the id is a UUIDv7, like those of an engine. Otherwise it is first the id that
+ * format 5 was released with, so that a run stored under that id is still a duplicate.
+ *
+ * Engines of 0.5.0 ignore unique_until. The window keeps them from holding the key for longer than its rule allows.
  *
  * Further options travel inside the policy, because a function with more arguments would not inherit the grants.
  * The microsecond of the call (op/create/sql_order.h) travels as `input_payload`, which every engine overwrites. */
 static const char choose_id[] =
-    "  IF key IS NULL THEN\n"
+    "  IF unique_until IS NOT NULL THEN\n"
+    "    policy:=policy||jsonb_build_object('dedup_window_ms',"
+    "coalesce(policy#>>'{submit_options,unique_ms}','1')::int8);\n"
+    "  END IF;\n"
+    "  IF key IS NULL OR unique_until IS NOT NULL THEN\n"
     "    id:=gen_random_uuid();\n"
     "    id:=encode(set_byte(overlay(uuid_send(id) PLACING substring(int8send(at) FROM 3) FROM 1 "
     "FOR 6),6,get_byte(uuid_send(id),6)&15|112),'hex')::uuid;\n"
@@ -84,6 +97,11 @@ static const char choose_id[] =
 
 /* Of the run x. jsonb rejects a NUL, which any text field may contain. */
 #define COLD_FIELDS "replace(x.cold,chr(92)||'u0000',chr(92)||'u0001')::jsonb"
+#define IS_UNFINISHED "x.lifecycle_phase<>4"
+#define IS_UNSTARTED IS_UNFINISHED " AND x.total_attempt_count=0"
+#define IS_UNRESOLVED                                                              \
+  IS_UNFINISHED " OR x.terminal_outcome IN (2,4) AND NOT coalesce(" COLD_FIELDS \
+                " ?| ARRAY['dismissal','replaced','cancel_asked','erasing'],false)"
 
 /* Returns the run that holds the key, by the rule of key_holds. The partitions of the key and of the
  * lane are their CRC-16 (partition_of_lane). The lookup takes no locks: the engine checks the key again.
@@ -121,14 +139,12 @@ static const char find_holder[] =
     "AND (h.rank=2 OR h.space=coalesce(latest.namespace,h.space) OR " COLD_FIELDS
     "->>'key_from_sql' IS NULL) "
     "AND CASE h.unique_until "
-    "WHEN 1 THEN x.lifecycle_phase<>4 AND x.total_attempt_count=0 "
-    "WHEN 2 THEN x.lifecycle_phase<>4 WHEN 3 THEN at<h.unique_at "
-    "WHEN 4 THEN x.lifecycle_phase<>4 OR x.terminal_outcome IN (2,4) AND NOT "
-    "coalesce(" COLD_FIELDS " ?| ARRAY['dismissal','replaced','cancel_asked','erasing'],false) "
+    "WHEN 1 THEN " IS_UNSTARTED " WHEN 2 THEN " IS_UNFINISHED " WHEN 3 THEN at<h.unique_at "
+    "WHEN 4 THEN " IS_UNRESOLVED " "
     "ELSE at<h.expires_at OR x.lifecycle_phase<>4 "
     "AND coalesce(p.json,'')!~'\"dedup_window_ms\"[[:space:]]*:[[:space:]]*[1-9]' END "
     "ORDER BY h.rank,h.space LIMIT 1;\n"
-    "    IF FOUND THEN\n      RETURN holder;\n    END IF;\n";
+    "    IF FOUND AND unique_until IS NULL THEN\n      RETURN holder;\n    END IF;\n";
 static_assert(FF_lifecycle_phase_terminal == 4 && FF_unique_until_started == 1 &&
                   FF_unique_until_finished == 2 && FF_unique_until_elapsed == 3 &&
                   FF_unique_until_resolved == 4 && FF_terminal_outcome_failed == 2 &&
@@ -140,7 +156,10 @@ static_assert(FF_lifecycle_phase_terminal == 4 && FF_unique_until_started == 1 &
  *
  * If SQL submitted that run, it is a duplicate for as long as it is retained. Before format 9, only the key's own ID
  * shows this. Otherwise that ID may belong to a run that has lost the key. The next run's ID then derives from the
- * key's record (successor_id), on which concurrent transactions still agree. */
+ * key's record (successor_id), on which concurrent transactions still agree.
+ *
+ * With unique_until, every call inserts a row, and only the engine decides. The holder may release the key before the
+ * commit, without having seen the transaction's data. */
 static const char find_newest[] =
     "    bytes:=convert_to(key,'UTF8');\n    high:=3421674724;\n    low:=2216829733;\n"
     "    FOR i IN 0..length(bytes)-1 LOOP\n"
@@ -156,7 +175,14 @@ static const char find_newest[] =
     "coalesce(c.fields->>'k',c.fields->>'idempotency_key')="
     "replace(key,chr(92)||'u0000',chr(92)||'u0001') AND c.fields->>'erasing' IS NULL "
     "ORDER BY x.created_at DESC,x.partition DESC,x.id DESC LIMIT 1;\n"
-    "    IF newest.from_sql THEN\n"
+    "    IF unique_until IS NOT NULL THEN\n"
+    "      SELECT '{fp:'||x.partition||'}:'||x.id INTO previous FROM @schema.execution x "
+    "WHERE x.partition=newest.partition AND x.id=newest.id AND NOT (CASE unique_until "
+    "WHEN 'started' THEN " IS_UNSTARTED " WHEN 'finished' THEN " IS_UNFINISHED
+    " WHEN 'resolved' THEN " IS_UNRESOLVED
+    " ELSE at<x.created_at+(policy->>'dedup_window_ms')::int8 END);\n"
+    "      key_id:=id;\n"
+    "    ELSIF newest.from_sql THEN\n"
     "      key_id:=newest.id;\n"
     "    ELSIF latest.execution_id IS NULL THEN\n"
     "      previous:='{fp:'||newest.partition||'}:'||newest.id;\n"

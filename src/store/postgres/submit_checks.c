@@ -100,6 +100,9 @@ static const struct policy_check policy_checks[] = {
     CHECK("submit_options.trace", STRING_UP_TO(TRACE_MAX_BYTES))
     CHECK("submit_options.input_types", "octet_length(v::text)<=" N(FF_VALUE_TYPES_MAX),
           "at most " N(FF_VALUE_TYPES_MAX) " bytes of JSON")
+    CHECK("submit_options.unique_until", "t IN ('started','finished','resolved')",
+          "started, finished or resolved")
+    CHECK("submit_options.unique_ms", INTEGER("1", "3200000000000"))
     CHECK("submit_options.extra_limits", ARRAY_OF(0, LIMITS_MAX))
     ITEMS("submit_options.extra_limits", LIMIT)
 };
@@ -146,7 +149,12 @@ static const char argument_checks[] =
     REJECT_IF("total>" N(TAGS_MAX_BYTES),
               "'tags: the keys and values total %s bytes, which exceeds the limit of "
               N(TAGS_MAX_BYTES) "',total")
-    "    EXIT checks WHEN policy IS NULL;\n";
+    "    EXIT checks WHEN policy IS NULL;\n"
+    REJECT_IF("unique_until IS NOT NULL AND coalesce(octet_length(key),0) NOT BETWEEN 1 AND 256",
+              "'unique_until: needs a key of 1 to 256 bytes, got %s',coalesce(octet_length(key),0)")
+    REJECT_IF("num_nonnulls(policy#>>'{submit_options,unique_until}',"
+              "policy#>>'{submit_options,unique_ms}',policy->>'dedup_window_ms')>1",
+              "'unique_until: set only one of unique_until, unique_ms and dedup_window_ms'");
 
 static const char expiry_check[] =
     "    IF coalesce(policy->>'start_within_ms',policy->>'start_by') IS NOT NULL THEN\n"

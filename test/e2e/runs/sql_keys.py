@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 sys.path.insert(0, os.path.join(os.environ["SOURCE_DIR"], "sdk", "python"))
 
-from flowfabric import App, Task
+from flowfabric import App, Task, current_step
 from released import check
 from servers import FfServer, Postgres, ff, ff_output, program, run_cases, running, serving, until
 
@@ -317,4 +317,73 @@ def superseding(work: pathlib.Path) -> None:
         assert [run.describe().dismissed for run in runs] == ["superseded", None]
 
 
-run_cases([both_orders, superseding, start_order, released_keys, waiting_row, races, released_store])
+def unique_until(work: pathlib.Path) -> None:
+    """The engine checks such a key after the commit, by the rules of the other clients."""
+    postgres = Postgres(work)
+    with running(postgres), serving(postgres.url, work) as server:
+
+        def statement(key: str, **options: object) -> str:
+            policy = json.dumps({"submit_options": options, "reply": "json"})
+            return f"SELECT flowfabric.submit('charge', lane => 'charge', key => '{key}', policy => '{policy}');"
+
+        def creates(key: str, **options: object) -> bool:
+            before = count_runs(postgres)
+            postgres.sql(f"BEGIN; {statement(key, **options) * 2} COMMIT;")
+            return {before: False, before + 1: True}[count_runs(postgres)]
+
+        for rule, expected in (("started", 1), ("finished", 2), ("resolved", 3)):
+            assert [creates(rule, unique_until=rule) for _ in range(2)] == [True, False]
+            first = other_clients(server)["http"](rule)
+            claim = server.call("claim", lane_id="charge", worker_id="w", worker_instance_id="w", lease_ttl_ms=600_000)
+            created = [creates(rule, unique_until=rule)]
+            server.call("fail", handle=claim["handle"], reason="down", failure_class="permanent")
+            created.append(creates(rule, unique_until=rule))
+            server.call("dismiss_run", execution_id=first)
+            created.append(creates(rule, unique_until=rule))
+            assert created == [stage == expected for stage in (1, 2, 3)], (rule, created)
+            if rule != "started":
+                assert "duplicate_run" in str(server.ask("POST", f"/v1/runs/{first}/retry", '{"force": true}'))
+            server.call("cancel_execution", execution_id=other_clients(server)["http"](rule))
+
+        assert creates("finished"), "a plain key follows the rule of the run that had it"
+        server.call("cancel_execution", execution_id=postgres.sql(sql_submit("finished")))
+        assert not creates("finished", unique_ms=3_600_000)
+        assert creates("finished", unique_until="finished")
+
+        invalid = [statement("k", unique_ms=value) for value in (0, 1.5, "1h", 3_200_000_000_001)]
+        invalid += [statement("k", unique_until="soon"), statement("k", unique_until="started", unique_ms=1)]
+        invalid += [statement(key, unique_until="started") for key in ("", "k" * 257)]
+        for text in invalid:
+            assert "unique_" in json.loads(postgres.sql(text))["error"], text
+
+
+def reused_id(work: pathlib.Path) -> None:
+    """A run with the ID of a deleted run shares no step idempotency key with it, however short the retention is."""
+    postgres = Postgres(work)
+    with running(postgres), serving(postgres.url, work) as server:
+        app = App(server.origin)
+        keys: list[str] = []
+
+        @app.task(retention="1ms")
+        def child(task: Task) -> None:
+            task.step("mail", lambda: keys.append(current_step().idempotency_key))
+
+        @app.task(retention="1ms")
+        def charge(task: Task, restarts: int = 2) -> None:
+            task.step("charge", lambda: keys.append(current_step().idempotency_key))
+            task.run("child", child.call())
+            if restarts:
+                task.continue_as_new(restarts - 1)
+
+        submit = "SELECT flowfabric.submit('charge', '{}', key => '%s', policy => '{\"dedup_window_ms\": 1}');"
+        ids = set()
+        with app.worker():
+            for _ in range(2):
+                ids |= {postgres.sql(submit % key) for key in ("user-7", "long" * 65)}
+                until(lambda: count_runs(postgres, "execution_kind = 'charge'") == 0)
+        assert (len(ids), len(set(keys))) == (2, 24), (ids, keys)
+
+
+run_cases(
+    [both_orders, superseding, start_order, released_keys, unique_until, reused_id, waiting_row, races, released_store]
+)
