@@ -18,7 +18,7 @@ HOUR_MS = 3_600_000
 SHARED_QUEUE = "rules"
 QUIET_S = 0.5  # how long something must not happen; on a busy machine the check is only weaker
 STEP_TIMEOUT_MS = 1000  # in real time, so no rule requires such a step to succeed
-FEATURES = ("isolation", "freezing", "hung_slots")  # that an SDK may lack
+FEATURES = ("isolation", "freezing", "hung_slots", "snooze")  # that an SDK may lack
 
 Entry = dict[str, Any]
 Rule = Callable[["Case"], Awaitable[None]]
@@ -50,6 +50,7 @@ class Call:
     name: str
     reply: Path
     pids: list[int]  # of the calling process and its subprocesses
+    idempotency_key: str = ""
     is_open: bool = True
 
     def answer(self, **outcome: Any) -> None:
@@ -77,7 +78,8 @@ class Case:
 
     def _receive(self, _driver: Driver, message: dict[str, Any]) -> None:
         if "call" in message:
-            self._calls.append(Call(message["run"], message["name"], Path(message["call"]), message.get("pids", [])))
+            pids, key = message.get("pids", []), message.get("idempotency_key", "")
+            self._calls.append(Call(message["run"], message["name"], Path(message["call"]), pids, key))
         else:
             self._failures.append(message)
 

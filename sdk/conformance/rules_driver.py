@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from flowfabric import App, AsyncTask, FailedAttempt, StepFailed, Task
+from flowfabric import App, AsyncTask, FailedAttempt, Snooze, StepFailed, Task, current_step
 
 Entry = dict[str, Any]
 
@@ -38,9 +38,12 @@ def execute(task: Task | AsyncTask, entry: Entry) -> Any:
     for is_detached in (False, True) if entry.get("spawns") else ():
         pids.append(subprocess.Popen(["sleep", "600"], stdout=subprocess.DEVNULL, start_new_session=is_detached).pid)
     reply = Path(os.environ["REPLIES"], os.urandom(16).hex())
-    report(run=task.id, name=entry.get("step") or entry["call"], call=str(reply), pids=pids)
+    key = current_step().idempotency_key if "step" in entry else ""
+    report(run=task.id, name=entry.get("step") or entry["call"], call=str(reply), pids=pids, idempotency_key=key)
     wait_for_reply(reply, entry.get("freeze", False))
     answer = json.loads(reply.read_text())
+    if "snooze_ms" in answer:
+        raise Snooze(answer["snooze_ms"] / 1000)
     if "error" in answer:
         raise ValueError(answer["error"])
     return object() if entry.get("unstorable") else answer.get("value")

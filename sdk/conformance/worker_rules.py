@@ -13,6 +13,7 @@ import crash_rules  # noqa: F401 (registers its rules)
 import probe_rules  # noqa: F401
 import process_rules  # noqa: F401
 import protocol_rules  # noqa: F401
+import snooze_rules  # noqa: F401
 from behavior_tables import Mismatch, expect
 from rule_case import (
     FEATURES,

@@ -1,6 +1,7 @@
 package flowfabric
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -130,14 +131,19 @@ func (a *attempt) callFunction(ctx context.Context) {
 	activity := inv.activity(ActivityStep)
 	activity.Step, activity.StepKey, activity.Attempt = a.id.Name, a.id.Key, a.number
 	call := func() error {
-		return inv.worker.client.observe(ctx, activity, func(ctx context.Context) (err error) {
+		var snooze error // Middleware sees it as a suspension.
+		failure := inv.worker.client.observe(ctx, activity, func(ctx context.Context) (err error) {
 			// Middleware sees a panic as an error.
 			protect(func() error {
 				result, err = function.call(ctx)
 				return inv.worker.client.testTx.afterFunction(ctx, err)
 			}, func(failure error) { err = failure })
+			if a.isSnooze(err) {
+				snooze, err, activity.Outcome = err, nil, OutcomeSuspended
+			}
 			return err
 		})
+		return cmp.Or(failure, snooze)
 	}
 	protect(call, func(err error) {
 		inv.update(func() {
@@ -170,6 +176,8 @@ func (a *attempt) report(result json.RawMessage, err error) {
 	case a.op.ctx.Err() != nil:
 		a.endCall(false)
 		a.finish()
+	case a.isSnooze(err):
+		a.snooze(snoozeOf(err))
 	default:
 		a.fail(err)
 	}
@@ -204,7 +212,7 @@ func (a *attempt) save(value json.RawMessage) {
 // saveLate saves the result of a step whose invocation was cut short.
 func (a *attempt) saveLate(value json.RawMessage) {
 	outcome := a.inv.outcome
-	isCutShort := outcome == OutcomeInterrupted || outcome == OutcomeFailed || outcome == OutcomeCancelled
+	isCutShort := outcome == OutcomeInterrupted || outcome == OutcomeFailed || outcome == OutcomeCancelled || a.inv.isSnoozed
 	if !isCutShort || a.isTimedOut || a.op.err != nil || a.op.steps[0].Seq != 0 {
 		a.endCall(false)
 		return

@@ -43,8 +43,8 @@ func (r *Run[Out]) Edit(ctx context.Context, options *EditOptions) (err error) {
 	return r.r.call(ctx, request{path: "/edit", body: withField(marshalFields(fields), "input", input)}, nil)
 }
 
-// StartNow ends the run's delay, debounce or backoff. Pauses and limits still apply, and a ready run is unchanged. For
-// any other run, such as a sleeping one, the error has the code execution_not_eligible.
+// StartNow ends the run's delay, debounce, backoff or snooze. Pauses and limits still apply, and a ready run is
+// unchanged. For any other run, such as one in [Sleep], the error has the code execution_not_eligible.
 func (r *Run[Out]) StartNow(ctx context.Context) error {
 	return r.r.post(ctx, "/retry-now", map[string]any{"end_delay": true}, nil)
 }

@@ -119,6 +119,10 @@ func (inv *invocation) rejectValue(err error, s *wireStep) {
 }
 
 func (inv *invocation) reportFailure() {
+	if snooze := snoozeOf(inv.failure); snooze != nil {
+		inv.sendSnooze(snooze, inv.stepsToReopen())
+		return
+	}
 	outcome, cmd := OutcomeFailed, inv.failureCommand(inv.failure)
 	if inv.cancellation != nil && errors.Is(inv.failure, ErrCancelRequested) {
 		outcome, cmd = OutcomeCancelled, &command{Type: "finish", Cancelled: inv.cancellation.reason}
@@ -152,7 +156,7 @@ func (inv *invocation) end(outcome Outcome, cmd *command) {
 	if inv.replay != nil {
 		inv.stopReplay()
 	} else if inv.outcome == "" {
-		cmd.Running = runningSteps(inv.pending...)
+		cmd.Running = append(runningSteps(inv.pending...), inv.snoozedSteps...)
 		for _, unsent := range inv.withdrawals {
 			cmd.Running = append(cmd.Running, unsent.Running...)
 		}
@@ -174,6 +178,9 @@ func (inv *invocation) sendEnding(cmd *command) {
 		case err != nil && (cmd.value != nil || cmd.input != nil):
 			inv.outcome, inv.failure = OutcomeFailed, NonRetryable(err)
 			inv.sendEnding(inv.failureCommand(inv.failure))
+			return
+		case err != nil && cmd.Type == "snooze" && result.Error.Field == "type": // an older server
+			inv.sendEnding(&command{Type: "release", DelayMS: cmd.DelayMS})
 			return
 		case err != nil && cmd.Type != "release":
 			inv.logger().Warn("the server rejected a command, so the run will be invoked again", "type", cmd.Type, "error", err)

@@ -71,6 +71,9 @@ func ExampleUndoes() {
 		return flowfabric.Do(ctx, "book flight", bookFlight)
 	})
 	trip.AfterFailure(func(ctx context.Context, run flowfabric.FailedRun) error {
+		if run.NeverStarted {
+			return nil
+		}
 		bookingID, _, err := flowfabric.StepResult[string](ctx, "book hotel")
 		if err != nil {
 			return err

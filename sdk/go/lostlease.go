@@ -3,22 +3,51 @@ package flowfabric
 // This file handles an invocation whose run was cancelled, has timed out or was taken over by another worker.
 
 import (
+	"context"
 	"fmt"
 	"math"
+	"slices"
+	"sync/atomic"
 	"time"
 )
+
+const lossReasonWait = 5 * time.Second
 
 type lostLease struct {
 	isLost      bool
 	settleBy    time.Time // zero unless the server is waiting for the final report
 	unsaved     []runningStep
 	stopHolding func() // lets the run's retry start on this worker
+	isTimedOut  atomic.Bool
+	reasonKnown chan struct{} // exists if the worker has to ask why the lease is gone
+}
+
+// TimedOut reports whether the run's Timeout or Deadline stopped the invocation that ctx belongs to. Call it once ctx
+// is done, to distinguish that case from a cancellation or a shutdown. It may wait up to five seconds for the server.
+//
+// In a batch, it reports whether any run has timed out. A step's own timeout causes [context.DeadlineExceeded] instead.
+func TimedOut(ctx context.Context) bool {
+	s, limit := scopeOf(ctx), time.Now().Add(lossReasonWait)
+	hasTimedOut := func(inv *invocation) bool {
+		inv.mu.Lock()
+		reasonKnown := inv.reasonKnown
+		inv.mu.Unlock()
+		if reasonKnown != nil {
+			select {
+			case <-reasonKnown:
+			case <-time.After(time.Until(limit)):
+			}
+		}
+		return inv.isTimedOut.Load()
+	}
+	return s.inv != nil && (hasTimedOut(s.inv) || slices.ContainsFunc(s.batch, hasTimedOut))
 }
 
 // lose ends the invocation without knowing why the lease is gone.
 func (inv *invocation) lose() {
 	if !inv.isLost && inv.claim.TimeoutMS > 0 {
 		inv.worker.activeHooks.Add(1)
+		inv.reasonKnown = make(chan struct{})
 		go inv.askForTimeout()
 	}
 	inv.loseBecause("")
@@ -100,9 +129,10 @@ func (inv *invocation) delayShutdown(delta int64) {
 	}
 }
 
-// askForTimeout ignores errors, because the response only serves the log and the failure hook.
+// askForTimeout ignores errors, because the response only serves the log, the failure hook and TimedOut.
 func (inv *invocation) askForTimeout() {
-	const wait = 5 * time.Second
+	const wait = lossReasonWait
+	defer close(inv.reasonKnown)
 	defer inv.worker.activeHooks.Add(-1)
 	runs := []watchedRun{{Lease: inv.claim.Lease, After: math.MaxInt32, CancelSeen: true}}
 	body := marshal(map[string]any{"worker": inv.worker.id, "wait_ms": milliseconds(wait), "runs": runs})
@@ -123,5 +153,6 @@ func (inv *invocation) announceTimeout(reason string) {
 	default:
 		return
 	}
+	inv.isTimedOut.Store(true)
 	inv.announceFailure(FailedAttempt{Attempt: inv.claim.Attempt, Err: err, WillRetry: reason == "timeout_retrying"})
 }

@@ -114,7 +114,7 @@ func (inv *invocation) verdict(run *storedRun) CheckResult {
 		return inv.replay.finding
 	}
 	skipped := inv.unusedSteps()
-	if err := inv.failure; err != nil && !errors.Is(err, ErrCancelRequested) {
+	if err := inv.failure; err != nil && !errors.Is(err, ErrCancelRequested) && snoozeOf(err) == nil {
 		failure := describeFailure(err).Error
 		// The end of a run also closes its waits and children.
 		wasClosed := (run.Status == StatusCancelled || run.Status == StatusTimedOut) &&

@@ -111,6 +111,23 @@ func (r *Run[Out]) ID() string {
 // Existed reports whether [Task.Submit] found a run with its key instead of creating one.
 func (r *Run[Out]) Existed() bool { return r.r.isDuplicate }
 
+// Input decodes the run's input into target, which is a pointer as for [json.Unmarshal]. The run need not have started.
+func (r *Run[Out]) Input(ctx context.Context, target any) error {
+	var run struct {
+		Task        string
+		Input, Text json.RawMessage
+		InputBase64 json.RawMessage `json:"input_base64"`
+	}
+	if err := r.r.call(ctx, request{}, &run); err != nil {
+		return err
+	}
+	data, err := r.r.client.codec.decryptInput(run.Task, run.Input)
+	if err != nil {
+		return err
+	}
+	return r.r.client.codec.decode("input", storedJSON(data, run.Text, run.InputBase64), target)
+}
+
 // Result waits for the run to finish. If the run doesn't complete, the error is a [*RunError]. Ending ctx stops only
 // the wait, and not the run.
 func (r *Run[Out]) Result(ctx context.Context) (result Out, err error) {

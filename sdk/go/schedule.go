@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"iter"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -34,7 +37,7 @@ func (t *Task[In, Out]) Schedule(ctx context.Context, client *Client, input In, 
 	}
 	run.Policy.Limits, run.Policy.Share = run.Limits, run.Share
 	fields := map[string]any{
-		"name": o.Name, "cron": o.Cron, "zone": o.Zone, "overlap": o.Overlap, "missed": o.Missed,
+		"name": o.Name, "cron": normalizeInterval(o.Cron), "zone": o.Zone, "overlap": o.Overlap, "missed": o.Missed,
 		"jitter": durationText(o.Jitter), "task": run.Task, "queue": run.Queue, "priority": run.Priority,
 		"tags": run.Tags, "extra_limits": run.ExtraLimits, "policy": run.Policy,
 	}
@@ -42,6 +45,29 @@ func (t *Task[In, Out]) Schedule(ctx context.Context, client *Client, input In, 
 		fields["start_at"], fields["end_at"] = timeText(o.StartAt), timeText(o.EndAt)
 	}
 	return client.call(ctx, request{path: "/v1/schedule", body: withField(marshalFields(fields), "input", data)}, nil)
+}
+
+// normalizeInterval converts the format of time.Duration, as in "every 1h30m0s", to the one unit that servers accept.
+func normalizeInterval(cron string) string {
+	text, isInterval := strings.CutPrefix(cron, "every ")
+	d, err := time.ParseDuration(text)
+	switch hasOneUnit := len(strings.TrimLeft(text, "0123456789")) == 1; {
+	case !isInterval || err != nil || hasOneUnit || d <= 0 || d%time.Second != 0:
+		return cron
+	case d%time.Hour == 0:
+		return fmt.Sprintf("every %dh", d/time.Hour)
+	case d%time.Minute == 0:
+		return fmt.Sprintf("every %dm", d/time.Minute)
+	}
+	return fmt.Sprintf("every %ds", d/time.Second)
+}
+
+func normalizeSchedules(declared []Schedule) []Schedule {
+	schedules := slices.Clone(declared)
+	for i := range schedules {
+		schedules[i].Cron = normalizeInterval(schedules[i].Cron)
+	}
+	return schedules
 }
 
 // Unschedule deletes a schedule, but not its runs. It reports whether the schedule existed.

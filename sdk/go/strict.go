@@ -3,6 +3,7 @@ package flowfabric
 // This file has the rules of strict mode. A violation fails the run even if the task ignores the error.
 
 import (
+	"cmp"
 	"context"
 	"strings"
 )
@@ -22,15 +23,24 @@ func checkStrictSubmission(ctx context.Context, task string, options *SubmitOpti
 	if s.inv == nil || s.attempt != nil || s.inv.worker.config.Strict == 0 || orZero(options).Key != "" || s.inv.mayBeInStep() {
 		return nil
 	}
-	err := invalid("Key", "strict mode forbids submitting %s outside a step without a key, because each replay would "+
-		"repeat it; set a Key, or move the submission and all other side effects into steps", task)
-	runs := s.batch
-	if runs == nil {
-		runs = []*invocation{s.inv}
+	var err error
+	s.inv.update(func() {
+		if s.inv.unkeyedTask = cmp.Or(s.inv.unkeyedTask, task); len(s.inv.history.steps) > 0 {
+			err = s.inv.checkEarlierSubmissions()
+		}
+	})
+	return err
+}
+
+// checkEarlierSubmissions is called before each step, wait or child. A job without those may submit without a key.
+func (inv *invocation) checkEarlierSubmissions() error {
+	if inv.unkeyedTask == "" {
+		return nil
 	}
-	for _, inv := range runs {
-		inv.update(func() { inv.beginFailure(err) })
-	}
+	err := invalid("Key", "strict mode forbids submitting %s outside a step without a key in a run with steps, waits or "+
+		"children, because each replay would repeat it; set a Key, or move the submission and all other side effects "+
+		"into steps", inv.unkeyedTask)
+	inv.beginFailure(err)
 	return err
 }
 

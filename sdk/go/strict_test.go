@@ -28,9 +28,13 @@ func TestStrictViolationFailsTheRunEvenIfIgnored(t *testing.T) {
 		_, _ = mail.Submit(ctx, env.Client, 1, &ff.SubmitOptions{Key: key})
 		return nil
 	}
-	order := job("order", &options, func(ctx context.Context) error { return submit(ctx, "") })
-	flush := ff.NewBatchTask("flush", ff.BatchOptions{Size: 2, TaskOptions: options},
-		func(ctx context.Context, _ []none) ([]none, error) { return nil, submit(ctx, "") })
+	order := job("order", &options, func(ctx context.Context) error {
+		return errors.Join(ff.Sleep(ctx, "pause", time.Minute), submit(ctx, ""))
+	})
+	parent := job("parent", &options, func(ctx context.Context) error {
+		_ = errors.Join(submit(ctx, ""), errorOf(mail.RunChildren(ctx, "child", []int32{0})))
+		return nil
+	})
 	payroll := job("payroll", &options, func(ctx context.Context) error {
 		_, _ = mail.RunChildren(ctx, "pay", []int32{invocations.Add(1), 0}, ff.WithConcurrency(1))
 		return nil
@@ -40,9 +44,9 @@ func TestStrictViolationFailsTheRunEvenIfIgnored(t *testing.T) {
 			return errors.Join(submit(inner, ""), submit(ctx, ""))
 		}))
 	})
-	env.StartWorker(ff.WorkerConfig{Tasks: []ff.AnyTask{mail, order, flush, payroll, correct}, Strict: 1})
+	env.StartWorker(ff.WorkerConfig{Tasks: []ff.AnyTask{mail, order, parent, payroll, correct}, Strict: 1})
 	var runs []*ff.Run[none]
-	for _, task := range []*ff.Task[none, none]{correct, order, flush, flush, payroll} {
+	for _, task := range []*ff.Task[none, none]{correct, order, parent, payroll} {
 		runs = append(runs, must(task.Submit(t.Context(), env.Client, none{}, nil)))
 	}
 	env.Advance(time.Hour)
@@ -52,7 +56,7 @@ func TestStrictViolationFailsTheRunEvenIfIgnored(t *testing.T) {
 		equal(t, must(run.Describe(t.Context())).Attempt, 0)
 	}
 	matches(t, errorOf(runs[1].Result(t.Context())), nil, "all other side effects into steps")
-	equal(t, mails.Load(), 4)
+	equal(t, mails.Load(), 5)
 }
 
 func TestStrictCancelResolvesAKey(t *testing.T) {

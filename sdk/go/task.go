@@ -197,6 +197,9 @@ type FailedRun struct {
 	ErrorType   string          `json:"error_type"`
 	Message     string          `json:"message"`
 	Interrupted []string        `json:"interrupted"` // steps whose effects may have happened without being saved
+
+	NeverStarted bool              `json:"never_started,omitempty"` // no worker has ever claimed the run, so it had no effects
+	Tags         map[string]string `json:"tags,omitempty"`          // of the failed run; the handler's own run doesn't have them
 }
 
 // AfterFailure sets a handler for each run of t that fails, times out or is cancelled, even while no worker is
@@ -247,7 +250,7 @@ func (d *definition) registration() (wireTask, error) {
 	task := wireTask{
 		Name: d.name, Definition: d.hash, Queue: o.Queue, Retries: o.Retries, Backoff: backoff,
 		TimeoutMS: milliseconds(o.Timeout), DeadlineMS: milliseconds(o.Deadline), RetentionMS: milliseconds(o.Retention),
-		Limits: o.Limits, LimitBy: o.LimitBy, Share: o.Share, Budget: o.Budget, Schedules: o.Schedules, NoHistory: o.NoHistory,
+		Limits: o.Limits, LimitBy: o.LimitBy, Share: o.Share, Budget: o.Budget, Schedules: normalizeSchedules(o.Schedules), NoHistory: o.NoHistory,
 		Batch: d.batch, InputSchema: d.inputSchema, AfterFailure: d.afterFailure != nil, On: o.On, CancelOn: o.CancelOn,
 		Immediate: o.ImmediateAfterFailure, InheritTags: o.InheritTags,
 		FailureRetentionMS: milliseconds(o.FailureRetention), ExpiresMS: milliseconds(o.ExpiresIn),

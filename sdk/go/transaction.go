@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	maxSQLInputBytes = 1 << 20
-	expiryFormat     = 8
+	maxSQLInputBytes  = 1 << 20
+	maxStatementBytes = 16 << 20
+	expiryFormat      = 8
 )
 
 // Tx is an open PostgreSQL transaction, for [Task.SubmitTx] and [ExactlyOnce]. Create it with [SQLTx] or [PgxTx].
@@ -65,60 +66,128 @@ func PgxTx[R Row](tx interface {
 // SubmitTx creates a run if, and only if, the transaction commits. The transaction must be on the store's database.
 // Neither an existing key nor an invalid option aborts it. Use the returned run only after the commit.
 //
-// The input can have up to 1 MiB. The options may be nil, and can have Key, Delay and RunOptions.
+// The input can have up to 1 MiB. The options may be nil, and can have Key, UniqueUntil, Delay and RunOptions.
 //
 // With flowfabrictest, tx is not used. The run is created when the test next uses it or calls Advance, or when the
 // task or step that submitted it succeeds.
 func (t *Task[In, Out]) SubmitTx(ctx context.Context, client *Client, tx *Tx, input In, options *SubmitOptions) (*Run[Out], error) {
-	run := &Run[Out]{runRef{client: client, task: t.def}}
-	activity := &Activity{Kind: ActivitySubmit, Task: t.def.name}
-	err := client.observe(ctx, activity, func(ctx context.Context) error {
-		if err := checkStrictSubmission(ctx, t.def.name, options); err != nil {
-			return err
-		}
-		fields, err := client.prepareSubmission(t.def, &input, orZero(options), activity)
-		if err != nil {
-			return err
-		}
-		return tx.submit(ctx, fields, &run.r)
-	})
+	runs, err := t.submitInTx(ctx, client, tx, []Submission[In]{{Input: input, Options: options}},
+		func(errs ItemErrors) error { return errs[0] })
 	if err != nil {
 		return nil, err
 	}
-	return run, nil
+	return runs[0], nil
 }
 
-func (tx *Tx) submit(ctx context.Context, s *wireSubmission, run *runRef) error {
-	args, err := sqlArguments(s)
-	if err != nil {
-		return err
-	}
-	if run.client.testTx != nil {
-		run.client.testTx.hold(ctx, s, run)
-		return nil
-	}
-	schema, err := tx.storeSchema(ctx, run.client)
-	if err != nil {
-		return err
-	}
-	if s.Policy.StartBy != 0 || s.Policy.StartWithinMS != 0 {
-		if err := run.client.checkExpirySupport(ctx); err != nil {
+// SubmitManyTx is like [Task.SubmitTx] for any number of runs, which it returns in order. It sends one SQL statement
+// for every 16 MiB of submissions.
+//
+// If some submissions are invalid, their runs are nil and the error is [ItemErrors]. The other runs are part of the
+// transaction, so roll it back if you need all or none.
+func (t *Task[In, Out]) SubmitManyTx(ctx context.Context, client *Client, tx *Tx, items []Submission[In]) ([]*Run[Out], error) {
+	return t.submitInTx(ctx, client, tx, items, ItemErrors.orNil)
+}
+
+func (t *Task[In, Out]) submitInTx(ctx context.Context, client *Client, tx *Tx, items []Submission[In],
+	combine func(ItemErrors) error) ([]*Run[Out], error) {
+	runs, activity := make([]*Run[Out], len(items)), &Activity{Kind: ActivitySubmit, Task: t.def.name}
+	return runs, client.observe(ctx, activity, func(ctx context.Context) error {
+		errs := newSubmissionErrors(len(items))
+		var rows []sqlSubmission
+		for i, item := range items {
+			run := &Run[Out]{runRef{client: client, task: t.def}}
+			row := sqlSubmission{run: &run.r, reject: func(err error) { runs[i], errs[i] = nil, err }}
+			if errs[i] = row.prepare(ctx, &item.Input, item.Options, activity); errs[i] == nil {
+				runs[i], rows = run, append(rows, row)
+			}
+		}
+		if err := tx.submit(ctx, client, rows); err != nil {
+			clear(runs)
 			return err
 		}
+		return combine(errs)
+	})
+}
+
+// An sqlSubmission is one call of the SQL function submit.
+type sqlSubmission struct {
+	fields    *wireSubmission
+	arguments []byte // a JSON array of strings
+	run       *runRef
+	reject    func(error)
+}
+
+func (s *sqlSubmission) prepare(ctx context.Context, input any, options *SubmitOptions, activity *Activity) (err error) {
+	client, task := s.run.client, s.run.task
+	if err = checkStrictSubmission(ctx, task.name, options); err != nil {
+		return err
 	}
-	// Every argument is text, because drivers differ in how they encode JSON and intervals.
-	query := `SELECT ` + schema + `.submit($1::text, $2::text, lane => $3::text, delay => NULLIF($4::text, '')::interval,
-		priority => $5::text::int4, key => NULLIF($6::text, ''), tags => $7::text::jsonb, policy => $8::text::jsonb)::text`
-	var reply struct{ ID, Previous, Error string }
-	if err := tx.queryRow(ctx, query, args...).Scan(&reply.ID); err != nil {
+	if s.fields, err = client.prepareSubmission(task, input, orZero(options), activity); err != nil {
+		return err
+	}
+	s.arguments, err = sqlArguments(s.fields)
+	return err
+}
+
+func (s sqlSubmission) hasExpiry() bool {
+	return s.fields.Policy.StartBy != 0 || s.fields.Policy.StartWithinMS != 0
+}
+
+func (s *sqlSubmission) readReply(text string) {
+	reply := struct{ ID, Previous, Error string }{ID: text}
+	_ = json.Unmarshal([]byte(text), &reply) // It may be only the ID.
+	switch field, problem, _ := strings.Cut(strings.TrimPrefix(reply.Error, "submit_options."), ": "); field {
+	case "":
+		s.run.id, s.run.uncommitted = shortID(reply.ID), &uncommittedRun{s.fields.Task, s.fields.Key, shortID(reply.Previous)}
+	case "dedup_window_ms":
+		s.reject(invalid("UniqueUntil", "this store doesn't support the option in a transaction; "+
+			"upgrade ff-server, then run `ff schema upgrade`"))
+	default:
+		s.reject(invalid(field, "%s", problem))
+	}
+}
+
+func (tx *Tx) submit(ctx context.Context, client *Client, rows []sqlSubmission) error {
+	if client.testTx != nil || len(rows) == 0 {
+		for _, row := range rows {
+			client.testTx.hold(ctx, row.fields, row.run)
+		}
+		return nil
+	}
+	schema, err := tx.storeSchema(ctx, client)
+	if err == nil && slices.ContainsFunc(rows, sqlSubmission.hasExpiry) {
+		err = client.checkExpirySupport(ctx)
+	}
+	for err == nil && len(rows) > 0 {
+		count := 0
+		for size := 0; count < len(rows) && size < maxStatementBytes; count++ {
+			size += len(rows[count].arguments)
+		}
+		err, rows = tx.sendStatement(ctx, schema, rows[:count]), rows[count:]
+	}
+	return err
+}
+
+// sendStatement passes only text, because drivers differ in how they encode arrays, JSON and intervals.
+func (tx *Tx) sendStatement(ctx context.Context, schema string, rows []sqlSubmission) error {
+	query := `SELECT json_agg(` + schema + `.submit(a->>0, a->>1, lane => a->>2, delay => NULLIF(a->>3, '')::interval,
+		priority => (a->>4)::int4, key => NULLIF(a->>5, ''), tags => (a->>6)::jsonb, policy => (a->>7)::jsonb) ORDER BY n)::text
+		FROM jsonb_array_elements($1::text::jsonb) WITH ORDINALITY AS arguments(a, n)`
+	arguments := make([][]byte, len(rows))
+	for i, row := range rows {
+		arguments[i] = row.arguments
+	}
+	var text string
+	if err := tx.queryRow(ctx, query, string(jsonArray(arguments))).Scan(&text); err != nil {
 		return fmt.Errorf("flowfabric: cannot submit in the transaction: %w", err)
 	}
-	_ = json.Unmarshal([]byte(reply.ID), &reply) // An older schema returns only the ID.
-	if reply.Error != "" {
-		field, problem, _ := strings.Cut(strings.TrimPrefix(reply.Error, "submit_options."), ": ")
-		return invalid(field, "%s", problem)
+	var replies []string
+	if json.Unmarshal([]byte(text), &replies) != nil || len(replies) != len(rows) {
+		return fmt.Errorf("flowfabric: expected %d results from the transaction, got %.200q", len(rows), text)
 	}
-	run.id, run.uncommitted = shortID(reply.ID), &uncommittedRun{s.Task, s.Key, shortID(reply.Previous)}
+	for i, reply := range replies {
+		rows[i].readReply(reply)
+	}
 	return nil
 }
 
@@ -138,14 +207,14 @@ func (c *Client) checkExpirySupport(ctx context.Context) (err error) {
 func shortID(id string) string { return strings.Replace(strings.TrimPrefix(id, "{fp:"), "}:", ".", 1) }
 
 // sqlArguments rejects the values for which PostgreSQL itself would abort the transaction.
-func sqlArguments(s *wireSubmission) ([]any, error) {
-	if s.OnConflict != "" && s.OnConflict != ConflictUseExisting || s.UniqueUntil != "" || s.Debounce+s.MaxWait != "" || s.signal != nil {
-		return nil, invalid("options", "OnConflict, UniqueUntil, Debounce, MaxWait and Signal are not available in a transaction")
+func sqlArguments(s *wireSubmission) ([]byte, error) {
+	if s.OnConflict != "" && s.OnConflict != ConflictUseExisting || s.Debounce+s.MaxWait != "" || s.signal != nil {
+		return nil, invalid("options", "OnConflict, Debounce, MaxWait and Signal are not available in a transaction")
 	}
 	if len(s.input) > maxSQLInputBytes {
 		return nil, invalid("input", "has %d bytes, and the limit in a transaction is %d", len(s.input), maxSQLInputBytes)
 	}
-	texts, tags := slices.Concat(s.Limits, s.ExtraLimits, []string{s.Task, s.Queue, s.Share, s.Trace}), map[string]string{}
+	texts, tags := slices.Concat(s.Limits, s.ExtraLimits, []string{s.Task, s.Queue, s.Share, s.Trace, string(s.UniqueUntil)}), map[string]string{}
 	for name, value := range s.Tags {
 		texts, tags[name] = append(texts, name, value), value
 	}
@@ -154,15 +223,33 @@ func sqlArguments(s *wireSubmission) ([]any, error) {
 			return nil, err
 		}
 	}
-	stored := s.Policy
-	stored.Limits, stored.Share = s.Limits, s.Share
-	policy := marshal(struct {
+	return marshal([]string{s.Task, string(s.input), cmp.Or(s.Queue, "default"), s.Delay, strconv.Itoa(s.Priority), s.Key,
+		string(marshal(tags)), string(sqlPolicy(s))}), nil
+}
+
+func sqlPolicy(s *wireSubmission) []byte {
+	var policy struct {
 		runPolicy
-		Options runFields `json:"submit_options"`
-		Reply   string    `json:"reply"`
-	}{stored, runFields{Definition: s.Definition, Trace: s.Trace, ExtraLimits: s.ExtraLimits}, "json"})
-	return []any{s.Task, string(s.input), cmp.Or(s.Queue, "default"), s.Delay, strconv.Itoa(s.Priority), s.Key,
-		string(marshal(tags)), string(policy)}, nil
+		Options struct {
+			runFields
+			UniqueUntil UniqueUntil `json:"unique_until,omitempty"`
+			UniqueMS    *int64      `json:"unique_ms,omitempty"`
+		} `json:"submit_options"`
+		Window string `json:"dedup_window_ms,omitempty"`
+		Reply  string `json:"reply"`
+	}
+	policy.runPolicy, policy.Reply = s.Policy, "json"
+	policy.Limits, policy.Share = s.Limits, s.Share
+	policy.Options.runFields = runFields{Definition: s.Definition, Trace: s.Trace, ExtraLimits: s.ExtraLimits}
+	if d, err := time.ParseDuration(string(s.UniqueUntil)); err == nil {
+		policy.Options.UniqueMS = pointer(d.Milliseconds())
+	} else {
+		policy.Options.UniqueUntil = s.UniqueUntil
+	}
+	if s.UniqueUntil != "" {
+		policy.Window = "unique_until" // An SQL function that would ignore the option rejects this.
+	}
+	return marshal(policy)
 }
 
 type storeIdentity struct {

@@ -37,6 +37,8 @@ def order(task: Task, card: str, cents: int) -> str:
 @order.after_failure
 def undo_order(task: Task, failure: FailedRun) -> None:
     """A retry of the order charges the card again, and waits for the shipment again."""
+    if failure.never_started:
+        return
     receipt = failure.step_result("charge", str)
     task.options(undoes=["charge", "shipped"]).step("refund", refund, failure.run_id, receipt)
 

@@ -38,7 +38,7 @@ from .handler import Handler
 from .hooks import Activity, FailedAttempt
 from .message import AsyncTaskMessage, TaskMessage
 from .request import AsyncTaskRequest, TaskRequest
-from .retries import Backoff, NonRetryable, RetryAfter
+from .retries import Backoff, NonRetryable, RetryAfter, Snooze
 from .run import Run
 from .run_counts import RunCounts
 from .task import Child, Task
@@ -104,6 +104,7 @@ __all__ = [
     "RunWarning",
     "Schedule",
     "ServerAway",
+    "Snooze",
     "StepDescription",
     "StepFailed",
     "StepInfo",

@@ -10,6 +10,7 @@ from ._codec.values import json_text
 from .errors import BadValue, FlowFabricError
 
 R = TypeVar("R")
+OPTIONAL_FIELDS = ("never_started", "tags")  # the server omits them if they are false or empty
 
 
 class StepSource(Protocol):
@@ -29,6 +30,8 @@ class FailedRun:
         error_type: The class name of the original exception, or `None`.
         message: The exception's message without the traceback, or the reason for the cancellation or timeout.
         interrupted: The names of the steps that were running at the end. Their effects may have happened.
+        never_started: True if no worker has ever claimed the run, so it had no effects to undo.
+        tags: The run's tags. The handler's own run doesn't have them.
     """
 
     __slots__ = ("__dict__", "__weakref__", "_steps")  # keeps the steps out of `vars(failure)`
@@ -40,6 +43,8 @@ class FailedRun:
     error_type: str | None
     message: str
     interrupted: list[str]
+    never_started: bool = dataclasses.field(default=False, compare=False)
+    tags: dict[str, str] = dataclasses.field(default_factory=dict[str, str], compare=False)
 
     def __getstate__(self) -> dict[str, Any]:
         return vars(self)
@@ -109,7 +114,7 @@ class FailedRunSignature(Signature):
         return json_text(to_json(args[0], self.name), self.name)
 
     def unpack(self, packed: Json) -> tuple[tuple[Any, ...], dict[str, Any]]:
-        names = [field.name for field in dataclasses.fields(FailedRun)]
+        names = [field.name for field in dataclasses.fields(FailedRun) if field.name not in OPTIONAL_FIELDS]
         if not isinstance(packed, dict) or not packed.keys() >= set(names):
             raise BadValue(self.name, "the run's input does not describe a failed run", f"include {', '.join(names)}")
-        return (FailedRun(**{name: packed[name] for name in names}),), {}
+        return (FailedRun(**{name: packed[name] for name in (*names, *OPTIONAL_FIELDS) if name in packed}),), {}

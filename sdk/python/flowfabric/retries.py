@@ -98,6 +98,27 @@ class RetryAfter(Exception):
         return str(self.args[1] or f"retry after {self.delay_ms / 1000:g} s")
 
 
+class Snooze(Exception):
+    """Raise it in the task function or in a step to postpone the run without using a retry.
+
+    The function is called again after the delay, with a new `timeout`. The run keeps its saved steps, idempotency keys,
+    used retries and deadline. A step with `at_most_once` cannot be repeated, so it fails instead.
+
+    Args:
+        delay: How long to wait, in any form that `RetryAfter` accepts.
+
+    Raises:
+        BadValue: `delay` is not a valid duration.
+    """
+
+    def __init__(self, delay: Duration) -> None:
+        super().__init__(delay)
+        self.delay_ms = max(0, RetryAfter(delay).delay_ms)
+
+    def __str__(self) -> str:
+        return f"snooze for {self.delay_ms / 1000:g} s"
+
+
 class RetryOptions(NamedTuple):
     """The checked options of a task or step. In a step's options, None means that the task's value applies."""
 

@@ -363,10 +363,10 @@ class Run(Generic[R]):
         await self._aperform(send_edit(self._client.keys, self._created_id, call, start_at, delay))
 
     def start_now(self) -> None:
-        """End the run's delay, debounce or backoff. Pauses and limits still apply, and a ready run is unchanged.
+        """End the run's delay, debounce, backoff or snooze. Pauses and limits still apply. A ready run is unchanged.
 
         Raises:
-            FlowFabricError: The code is `execution_not_eligible` for any other run, such as a sleeping one.
+            FlowFabricError: The code is `execution_not_eligible` for any other run, such as one in `task.sleep`.
         """
         self._perform(send_start_now(self._created_id))
 

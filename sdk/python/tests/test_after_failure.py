@@ -100,3 +100,24 @@ def test_invalid_handlers_are_rejected() -> None:
         order.after_failure(lambda task, failure: None)
     with pytest.raises(BadValue, match="cannot have a handler of its own"):
         undo.after_failure(lambda task, failure: None)
+
+
+def test_it_knows_the_tags_and_whether_the_run_started(app: TestApp) -> None:
+    seen: list[tuple[bool, dict[str, str], bool]] = []
+
+    @app.task
+    def order(task: Task) -> None:
+        decline()
+
+    @order.after_failure
+    def undo(task: Task, failure: FailedRun) -> None:
+        seen.append((failure.never_started, failure.tags, bool(task.tags)))
+
+    tags = {"tenant": 'a "b"', "plan": ""}
+    app.advance("1m")
+    run = order.options(tags=tags, delay="1h").submit()
+    run.cancel()
+    app.advance("1m")
+    run.retry()
+    app.advance("2h")
+    assert seen == [(True, tags, False), (False, tags, False)]

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from flowfabric import App, AsyncTask, BadValue, FailedAttempt, FailedRun, NonRetryable, Run, RunFailed, Task
+from flowfabric import App, AsyncTask, BadValue, FailedAttempt, FailedRun, NonRetryable, Run, RunFailed, Snooze, Task
 from flowfabric.testing import TestApp
 
 
@@ -54,18 +54,45 @@ def test_unkeyed_submission_fails_the_run_even_if_caught(app: App, clock: TestAp
 
     @app.task(retries=3)
     async def async_order(task: AsyncTask) -> None:
+        await task.sleep("pause", "1m")
         with contextlib.suppress(Exception):
             await mail.asubmit_many([mail.options(key="first").call(), mail.call()])
 
-    @app.task(batch=2, retries=3)
-    def flush(task: Task, items: list[int]) -> None:
-        mail.submit()
+    @app.task(retries=3)
+    async def parent(task: AsyncTask) -> None:
+        await mail.asubmit()
+        with contextlib.suppress(Exception):
+            await task.run("child", mail.call())
 
-    runs = [order.submit(), async_order.submit(), flush.submit(1), flush.submit(2)]
+    runs = [order.submit(), async_order.submit(), parent.submit()]
     clock.advance("1h")
     for run in runs:
         expect_violation(run)
-    assert not effects and not list(app.runs(task="echo"))
+    assert not effects and len(list(app.runs(task="echo"))) == 2  # those that came before the first step
+
+
+def test_jobs_and_batches_may_submit_and_snooze(app: App, clock: TestApp) -> None:
+    mail, retries_left, batches = app.task(echo), list[int | None](), list[list[int]]()
+
+    @app.task(retries=1)
+    def job(task: Task) -> None:
+        mail.submit()
+        retries_left.append(task.retries_left)
+        if len(retries_left) < 3:
+            raise ConnectionError if len(retries_left) == 2 else Snooze("1m")
+
+    @app.task(batch=2, batch_wait="1m", retries=0)
+    def flush(task: Task, items: list[int]) -> list[Exception | None]:
+        mail.submit()
+        batches.append(sorted(items))
+        if len(batches) == 1:
+            raise Snooze("1m")
+        return [Snooze("1m") if (item, len(batches)) == (2, 2) else None for item in items]
+
+    runs: list[Run[Any]] = [job.submit(), *flush.submit_many([flush.call(1), flush.call(2)])]
+    clock.advance("1h")
+    assert [run.status for run in runs] == ["completed"] * 3
+    assert (retries_left, batches, len(list(app.runs(task="echo")))) == ([1, 1, 0], [[1, 2], [1, 2], [2]], 6)
 
 
 def test_keys_steps_and_hooks_may_submit(app: App, clock: TestApp) -> None:

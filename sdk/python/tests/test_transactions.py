@@ -424,6 +424,18 @@ def test_a_released_key_gets_a_new_run(shops: dict[str, Shop], url: str, test: s
     assert run.result(60) == "second"
 
 
+@pytest.mark.parametrize("store", ["own", "file"])
+def test_unique_until(shops: dict[str, Shop], url: str, test: str, store: str) -> None:
+    results = []
+    with contextlib.ExitStack() as stack:
+        handle, transaction, _ = open_library("session", url, stack)
+        for to, until in (("first", "finished"), ("second", "finished"), ("duplicate", "1h")):
+            with transaction():
+                run = shops[store].mail.options(key=test, unique_until=until, transaction=handle).submit(to)
+            results.append(run.result(60))
+    assert results == ["first", "second", "second"]
+
+
 @pytest.mark.parametrize("is_atomic", [True, False])
 def test_an_encrypted_input_keeps_its_limit(url: str, tmp_path: Path, is_atomic: bool) -> None:
     app = App(f"{url}?schema=encrypted" if is_atomic else tmp_path / "shop.db", encryption_keys={"k1": "1a" * 32})

@@ -34,6 +34,7 @@ export const order = app.task("order", { input, ...forHours }, async (task, { ca
 });
 
 order.afterFailure(async (task, failure) => {
+  if (failure.neverStarted) return;
   const receipt = failure.stepResult<Receipt>("charge");
   await task.step("refund", () => refund(failure.runId, receipt), { undoes: ["charge", "ship"] });
 });

@@ -18,6 +18,8 @@ interface WireFailure extends Pick<FailedRun, "status" | "input" | "message" | "
   key: string | null;
   error_type: string | null;
   input_types?: unknown;
+  never_started?: boolean;
+  tags?: Record<string, string>;
 }
 
 /** A task that this app defines. `app.task` and `app.batch` return it. */
@@ -47,7 +49,7 @@ export class DefinedTask<
    * It waits for the run's running steps, for at most the worker's `grace`. With `immediate`, only its undos wait.
    */
   afterFailure(
-    handler: (task: Task<AnySignals, unknown, Values>, failure: FailedRunWithSteps) => unknown,
+    handler: (task: Task<AnySignals, unknown, Values>, failure: Required<FailedRunWithSteps>) => unknown,
     start: { immediate?: boolean } = {},
   ): void {
     checkOptions(start, ["immediate"]);
@@ -83,13 +85,16 @@ function readFailure({
   error_type,
   message,
   interrupted,
-}: WireFailure): FailedRunWithSteps {
+  never_started = false,
+  tags = {},
+}: WireFailure): Required<FailedRunWithSteps> {
   const run = { runId: run_id, key: key ?? undefined, status, input: unpack(input, input_types, "input") };
   const failure = { ...run, errorType: error_type ?? undefined, message, interrupted };
-  // The functions are not enumerable, so the failure can still be stored as a result or passed to a child.
+  // These are not enumerable, so the failure can be stored, passed to a child or compared as a plain `FailedRun`.
   const { stepResult, stepKeys } = stepReaders(scopes.getStore()!.run);
   const readers = { stepResult: { value: stepResult }, stepKeys: { value: stepKeys } };
-  return Object.defineProperties(failure, readers) as FailedRunWithSteps;
+  const facts = { neverStarted: { value: never_started }, tags: { value: tags } };
+  return Object.defineProperties(failure, { ...readers, ...facts }) as Required<FailedRunWithSteps>;
 }
 
 function stepReaders(handler: Invocation) {

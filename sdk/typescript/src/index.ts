@@ -14,4 +14,4 @@ export type { ClientCertificate } from "./tls.js";
 export { TestApp, type TestAppOptions } from "./testing.js";
 export * from "./client/index.js";
 export { BudgetExceeded, CancelRequested, StepFailed } from "./client/errors.js";
-export { annotateFailure, type FailureAnnotations, NonRetryable, RetryAfter } from "./retries.js";
+export { annotateFailure, type FailureAnnotations, NonRetryable, RetryAfter, Snooze } from "./retries.js";

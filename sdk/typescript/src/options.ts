@@ -162,8 +162,12 @@ export interface FailedRun {
   readonly interrupted: readonly string[];
 }
 
-/** The argument of an `afterFailure` handler. */
+/** The argument of an `afterFailure` handler. A copy or a saved result has only the fields of `FailedRun`. */
 export interface FailedRunWithSteps extends FailedRun {
+  /** True if no worker has ever claimed the run, so it had no effects to undo. A handler always gets this field. */
+  readonly neverStarted?: boolean;
+  /** The failed run's tags, which the handler's own run doesn't have. A handler always gets this field. */
+  readonly tags?: Readonly<Record<string, string>>;
   /** Returns the saved result of a step or child of the failed run, or undefined if it did not complete. */
   readonly stepResult: <T = unknown>(name: string, options?: { key?: string | number }) => T | undefined;
   /** Returns the keys of the failed run's steps with this name, whether or not they completed. */

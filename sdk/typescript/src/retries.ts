@@ -24,6 +24,20 @@ export class RetryAfter extends FlowFabricError {
   }
 }
 
+/**
+ * Throw it in a handler or a step to postpone the run without using a retry. The handler is called again after `delay`,
+ * with a new `timeout`. The run keeps its saved steps, idempotency keys, used retries and deadline. A step with
+ * `atMostOnce` cannot be repeated, so it fails instead.
+ */
+export class Snooze extends FlowFabricError {
+  readonly delayMs: number;
+
+  constructor(delay: Duration) {
+    super(`snooze for ${delay}${typeof delay === "number" ? "ms" : ""}`, { code: "snooze" });
+    this.delayMs = Math.max(0, milliseconds(delay, "delay", true));
+  }
+}
+
 /** How an error is saved and retried when it leaves a step or a handler. */
 export interface FailureAnnotations {
   /** JSON of up to 64 KiB. It becomes the `details` of `StepFailed` or `RunFailed` if this attempt is the last. */
@@ -61,4 +75,4 @@ export function annotateFailure<E>(error: E, options: FailureAnnotations): E {
 
 export const annotationsOf = (error: unknown): Annotations => annotations.get(error as object) ?? {};
 
-nameErrors({ NonRetryable, RetryAfter });
+nameErrors({ NonRetryable, RetryAfter, Snooze });

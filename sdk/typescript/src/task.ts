@@ -28,6 +28,7 @@ import { StepEvents } from "./runtime/recent-emits.js";
 import { planRequest, requestStepName, type TaskRequest } from "./runtime/requests.js";
 import { NESTED_STEP, type Scope, scopes } from "./runtime/scope.js";
 import { planStep } from "./runtime/step-attempt.js";
+import { checkEarlierSubmissions } from "./runtime/strict.js";
 import { LIMIT_POINTERS } from "./runtime/worker-keys.js";
 
 /** A child run that has started. */
@@ -461,6 +462,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict
       }
       const plan = prepare(key);
       if (plan.keys?.length === 0) return Promise.resolve(plan.read(undefined!, []));
+      checkEarlierSubmissions(run);
       const operation = run.open(name, plan.keys ?? [key], plan, cleanup);
       const abandon = () => {
         (run.abortedSteps ??= new AbortedSteps()).noteAborted(operation, signal?.reason);

@@ -58,6 +58,12 @@ async function checkTransactions(app: App, connectionString: string, file: strin
     assert.match(warnings.join(), /"echo" with the key "rejected" failed to submit.*may be lost/s);
     assert.deepEqual(await next, ["next", {}]);
     assert.equal(await echo.find("first"), undefined);
+    for (const uniqueUntil of ["finished", "1h"] as const) {
+      await transaction.query("BEGIN");
+      const again = await echo.submit(uniqueUntil, { transaction, key: "second", uniqueUntil });
+      await transaction.query("COMMIT");
+      assert.deepEqual(await again.result(), ["finished", {}]);
+    }
   } finally {
     transaction.release();
     await Promise.all([pool.end(), elsewhere.close()]);

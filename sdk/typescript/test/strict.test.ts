@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { App, TestApp } from "flowfabric";
+import { App, Snooze, TestApp } from "flowfabric";
 import { collect } from "./helpers.js";
 
 const strictApp = () => new App("unused.db", { strict: 1, logger: { warn: () => undefined } });
@@ -17,21 +17,60 @@ test("a violation fails the run without a retry, even if it is caught", async (c
   const app = strictApp();
   const mail = app.task("mail", (_task, value: number) => value);
   const submit = async () => void (await mail.submit(1).catch(String));
-  const order = app.task("order", { retries: 3 }, submit);
-  const flush = app.batch<number>("flush", { size: 2, retries: 3 }, submit);
+  const order = app.task("order", { retries: 3 }, (task) => task.sleep("pause", "1m").then(submit));
+  const parent = app.task("parent", { retries: 3 }, async (task) => {
+    await submit();
+    await task.run("child", mail, 2).catch(String);
+  });
   const values = [1, 2];
   const payroll = app.task("payroll", { retries: 3 }, async (task) => {
     await task.all("pay", mail, values.reverse(), { concurrency: 1 }).catch(String);
   });
   const clock = await TestApp.start(app);
   context.after(() => clock.close());
-  const runs = await Promise.all([order.submit(), flush.submit(1), flush.submit(2), payroll.submit()]);
+  const runs = await Promise.all([order.submit(), parent.submit(), payroll.submit()]);
   await clock.advance("1h");
   for (const run of runs) {
     await assert.rejects(run.result(), /strict/);
     assert.equal((await run.describe()).attempt, 0);
   }
-  assert.equal((await collect(app.runs({ task: "mail" }))).length, 1);
+  assert.equal((await collect(app.runs({ task: "mail" }))).length, 2);
+});
+
+test("jobs and batches may submit and snooze", async (context) => {
+  const app = strictApp();
+  const mail = app.task("mail", () => {});
+  const retriesLeft: unknown[] = [];
+  const job = app.task("job", { retries: 1 }, async (task) => {
+    await mail.submit();
+    const count = retriesLeft.push(task.retriesLeft);
+    if (count < 3) throw count === 1 ? new Snooze("1m") : new Error("down");
+  });
+  let batches = 0;
+  const flush = app.batch<number, unknown>("flush", { size: 1, retries: 0 }, async () => {
+    await mail.submit();
+    return [batches++ === 0 ? new Snooze("1m") : "done"];
+  });
+  const clock = await TestApp.start(app);
+  context.after(() => clock.close());
+  const runs = await Promise.all([job.submit(), flush.submit(1)]);
+  await clock.advance("1h");
+  for (const run of runs) await run.result();
+  assert.deepEqual([retriesLeft, (await collect(app.runs({ task: "mail" }))).length], [[1, 1, 0], 5]);
+});
+
+test("a failure handler knows the tags, and whether the run started", async (context) => {
+  const app = strictApp();
+  const seen: unknown[] = [];
+  const order = app.task("order", () => Promise.reject(new Error("down")));
+  order.afterFailure((task, failure) => seen.push(failure.neverStarted, failure.tags.tenant, task.tags.tenant));
+  const clock = await TestApp.start(app);
+  context.after(() => clock.close());
+  await order.submit();
+  await clock.advance("1m");
+  await (await order.submit(undefined, { delay: "1h", tags: { tenant: "acme" } })).cancel();
+  await clock.advance("1m");
+  assert.deepEqual(seen, [false, undefined, undefined, true, "acme", undefined]);
 });
 
 test("keys, steps and hooks may submit", async (context) => {

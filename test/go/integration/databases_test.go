@@ -102,3 +102,40 @@ func TestTransactions(t *testing.T) {
 	}
 	equal(t, count, 4)
 }
+
+func TestManyRunsInATransaction(t *testing.T) {
+	ctx, url := t.Context(), os.Getenv("POSTGRES_URL")
+	client, conn := must(flowfabric.Open(url+"?schema=many", nil)), must(pgx.Connect(ctx, url))
+	defer client.Close()
+	defer conn.Close(ctx)
+	unique := &flowfabric.SubmitOptions{Key: "ann", UniqueUntil: flowfabric.UntilFinished}
+	items := []flowfabric.Submission[string]{
+		{Input: "ann", Options: unique},
+		{Input: "duplicate", Options: &flowfabric.SubmitOptions{Key: "ann", UniqueUntil: flowfabric.UniqueFor(time.Hour)}},
+		{Input: "no key", Options: &flowfabric.SubmitOptions{UniqueUntil: flowfabric.UntilFinished}},
+		{Input: "debounced", Options: &flowfabric.SubmitOptions{Debounce: time.Second}},
+	}
+	for i := range 19 { // more than one statement
+		items = append(items, flowfabric.Submission[string]{Input: strings.Repeat("x", 1_000_000+i)})
+	}
+	tx := must(conn.Begin(ctx))
+	equal(t, len(must(welcome.SubmitManyTx(ctx, client, flowfabric.PgxTx(tx), nil))), 0)
+	runs, err := welcome.SubmitManyTx(ctx, client, flowfabric.PgxTx(tx), items)
+	check(tx.Commit(ctx))
+	items[1].Input = "ann"
+	for i, err := range err.(flowfabric.ItemErrors) {
+		isInvalid, input := i == 2 || i == 3, ""
+		equal(t, []bool{errors.Is(err, flowfabric.ErrInvalid), runs[i] == nil}, []bool{isInvalid, isInvalid})
+		if !isInvalid {
+			check(runs[i].Input(ctx, &input))
+			equal(t, input == items[i].Input, true)
+		}
+	}
+
+	// The holder finishes while the transaction is open.
+	tx = must(conn.Begin(ctx))
+	next := must(welcome.SubmitTx(ctx, client, flowfabric.PgxTx(tx), "again", unique))
+	check(runs[0].Cancel(ctx, "unwanted"))
+	check(tx.Commit(ctx))
+	equal(t, must(next.Describe(ctx)).Status, flowfabric.StatusQueued)
+}

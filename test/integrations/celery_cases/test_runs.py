@@ -91,3 +91,10 @@ def test_endings_that_differ_between_celerys_releases(shop: Deployment) -> None:
     assert isinstance(get(shop.send("reject_once", "rejected", False), propagate=False), exceptions.Reject)
     assert isinstance(get(shop.send("exit_process"), propagate=False), exceptions.WorkerLostError)
     assert get(shop.send("crash_retried", "retried", 1)) == "survived"
+
+
+@pytest.mark.parametrize("task", ["submit_runs", "submit_runs_late"])
+def test_the_adapters_records_are_not_steps_for_strict_mode(shop: Deployment, task: str) -> None:
+    assert get(shop.send(task, task, False)) == "submitted"
+    assert sorted(shop.await_entries(task, 2)) == [0, 1]
+    assert "strict" in str(get(shop.send("submit_runs_late", "with_step", True), propagate=False))

@@ -52,12 +52,10 @@ func TestInserts(t *testing.T) {
 			tx := must(s.pool.Begin(background))
 			if s.isRiver {
 				must(s.theirs.InsertTx(background, tx, args{name}, nil))
+				must(s.theirs.InsertManyTx(background, tx, []river.InsertManyParams{{Args: args{name}}}))
 			} else {
 				must(s.task.SubmitTx(background, s.ours, ff.PgxTx(tx), args{name}, nil))
-				_, err := s.task.SubmitTx(background, s.ours, ff.PgxTx(tx), args{name}, &ff.SubmitOptions{Key: name, UniqueUntil: ff.UntilFinished})
-				if !errors.Is(err, ff.ErrInvalid) {
-					s.Error("UniqueUntil in a transaction returned", err)
-				}
+				must(s.task.SubmitManyTx(background, s.ours, ff.PgxTx(tx), []ff.Submission[args]{{Input: args{name}}}))
 			}
 			if name == "commit" {
 				check(tx.Commit(background))
@@ -71,7 +69,7 @@ func TestInserts(t *testing.T) {
 			must(s.task.SubmitMany(background, s.ours, []ff.Submission[args]{{Input: args{"many"}}, {Input: args{"many"}}}))
 		}
 		s.run("one")
-		s.expectEffects("commit commit many many one")
+		s.expectEffects("commit commit commit commit many many one")
 	})
 }
 
@@ -195,22 +193,15 @@ func TestSnooze(t *testing.T) {
 			}
 			return s.perform("flaky")
 		}
-		s.ourWork = func(ctx context.Context, in args) error {
-			isReady, err := ff.Step(ctx, "poll", func(context.Context) (bool, error) { return s.record("poll") > 3, nil })
-			if err != nil {
-				return err
+		s.ourWork = func(context.Context, args) error {
+			if s.record("poll") <= 3 {
+				return ff.Snooze(200 * time.Millisecond)
 			}
-			if isReady {
-				return s.perform("flaky")
-			}
-			if err := ff.Sleep(ctx, "snooze", 200*time.Millisecond); err != nil {
-				return err
-			}
-			return ff.ContinueAsNew(ctx, in)
+			return s.perform("flaky")
 		}
 		s.start()
 		s.equal(s.run("a"), "completed")
-		s.expectEffects("flaky flaky poll poll poll poll" + pick(s, " poll", "")) // The retry reuses the saved step.
+		s.expectEffects("flaky flaky poll poll poll poll poll")
 	})
 }
 
@@ -273,6 +264,42 @@ func TestPeriodicJobsDuringBackoff(t *testing.T) {
 			check(s.task.Schedule(background, s.ours, args{"fail"}, ff.ScheduleOptions{Name: "tick", Cron: "every 1s", Overlap: "allow"}))
 		}
 		s.await(2)
+	})
+}
+
+func TestRunOnStart(t *testing.T) {
+	row(t, "`RunOnStart`", func(s *system) {
+		const interval = 1000 * day
+		create := func() (river.JobArgs, *river.InsertOpts) { return args{}, nil }
+		periodic := river.NewPeriodicJob(river.PeriodicInterval(interval), create, &river.PeriodicJobOpts{RunOnStart: true})
+		s.config.PeriodicJobs = []*river.PeriodicJob{periodic}
+		s.options.Schedules = []ff.Schedule{{Cron: "every " + interval.String()}}
+		s.start()
+		if !s.isRiver {
+			must(s.ours.RunSchedule(background, s.task.Name()))
+		}
+		s.await(1)
+	})
+}
+
+func TestPriority(t *testing.T) {
+	row(t, "`Priority`, where 1 starts first", func(s *system) {
+		s.config.Queues = map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: 1}}
+		s.options.Queue, s.workers = "default", []ff.WorkerConfig{{Strict: 1, Queues: []string{"default"}, Concurrency: 1}}
+		order := make(chan string, 3)
+		s.ourWork = func(_ context.Context, in args) error {
+			order <- in.Name
+			return s.perform(in.Name)
+		}
+		s.riverWork = func(ctx context.Context, job *river.Job[args]) error { return s.ourWork(ctx, job.Args) }
+		s.start()
+		s.submit("block", nil, nil)
+		s.await(1)
+		s.submit("default", nil, nil)
+		s.submit("four", &river.InsertOpts{Priority: 4}, &ff.SubmitOptions{RunOptions: ff.RunOptions{Priority: 4}})
+		s.release()
+		s.await(3)
+		s.equal([]string{<-order, <-order}, pick(s, "[block default]", "[block four]"))
 	})
 }
 

@@ -45,6 +45,9 @@ func processOrder(ctx context.Context, order Order) (string, error) {
 
 // refundOrder runs if the order fails, times out or is cancelled.
 func refundOrder(ctx context.Context, run flowfabric.FailedRun) error {
+	if run.NeverStarted {
+		return nil
+	}
 	receipt, _, err := flowfabric.StepResult[string](ctx, "charge")
 	if err != nil {
 		return err

@@ -123,14 +123,24 @@ func (e ruleEntry) callHarness(ctx context.Context, name string) (any, error) {
 		_ = flowfabric.Emit(ctx, strings.Repeat("x", 1000)) // The call ignores a lost lease.
 	}
 	path := os.Getenv("REPLIES") + "/" + rand.Text()
-	printJSON(map[string]any{"run": flowfabric.CurrentRun(ctx).ID, "name": name, "call": path})
+	key := flowfabric.CurrentRun(ctx).IdempotencyKey
+	if e.Step != "" {
+		key = flowfabric.CurrentStep(ctx).IdempotencyKey
+	}
+	printJSON(map[string]any{"run": flowfabric.CurrentRun(ctx).ID, "name": name, "call": path, "idempotency_key": key})
 	data, err := os.ReadFile(path)
 	for ; err != nil; data, err = os.ReadFile(path) {
 		time.Sleep(20 * time.Millisecond)
 	}
-	var r reply
+	var r struct {
+		reply
+		SnoozeMS *int `json:"snooze_ms"`
+	}
 	if err := json.Unmarshal(data, &r); err != nil {
 		return nil, err
+	}
+	if r.SnoozeMS != nil {
+		return nil, fmt.Errorf("not ready: %w", flowfabric.Snooze(ms(*r.SnoozeMS)))
 	}
 	if r.Error != "" {
 		return nil, errors.New(r.Error)

@@ -131,6 +131,8 @@ def show_ending(replay: Replay) -> None:
     if replay.ending == "suspend":
         for step_id in replay.stopped_at:
             show(f"stopped: {describe_step(replay, step_id)}")
+    elif replay.ending == "snooze":
+        show(f"snoozed for {fields['delay_ms'] / 1000:g} s")
     elif "error" in fields:
         show(f"raised {fields['error']['message']}")
     elif "cancelled" in fields:

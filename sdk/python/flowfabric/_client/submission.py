@@ -105,7 +105,7 @@ def check_options(call: Call[Any], transaction: Any) -> None:
     for name in [*options.uniqueness(), *([f"{call.signal_kind}_with_start"] if call.signal else [])]:
         if options.key is None:
             raise BadValue("key", f"{name} needs a key", 'add an option such as key="doc-7"')
-        if transaction is not None:
+        if transaction is not None and name != "unique_until":
             raise BadValue("transaction", f"{name} cannot be used in a transaction", "submit after the commit instead")
 
 

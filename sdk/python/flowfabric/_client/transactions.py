@@ -73,6 +73,9 @@ def read_reply(text: str) -> dict[str, str]:
     reply: dict[str, str] = json.loads(text) if text.startswith('{"') else {"id": text}
     if "error" in reply:
         field, _, problem = reply["error"].removeprefix("submit_options.").partition(": ")
+        if field == "dedup_window_ms":
+            advice = "upgrade ff-server, then run `ff schema upgrade`"
+            raise BadValue("unique_until", "this store doesn't support the option in a transaction", advice)
         raise BadValue(field, problem, "correct it and submit again")
     return reply
 
@@ -149,7 +152,11 @@ def check_call(call: Call[Any]) -> None:
 def sql_arguments(call: Call[Any]) -> dict[str, Any]:
     check_call(call)
     options, fields = call.options, call.fields()
-    extras = {name: fields[name] for name in ("definition", "trace", "extra_limits") if name in fields}
+    extras: dict[str, Any] = {name: fields[name] for name in ("definition", "trace", "extra_limits") if name in fields}
+    policy = {**fields.get("policy", {}), "submit_options": extras, "reply": "json"}
+    if until := options.unique_until:
+        extras.update({"unique_ms": int(until[:-2])} if until.endswith("ms") else {"unique_until": until})
+        policy["dedup_window_ms"] = "unique_until"  # an SQL function that would ignore the option rejects this
     return {
         "task": call.task,
         "input": call.input,
@@ -158,7 +165,7 @@ def sql_arguments(call: Call[Any]) -> dict[str, Any]:
         "priority": fields.get("priority", 0),
         "key": options.key,
         "tags": json.dumps(fields.get("tags", {})),
-        "policy": json.dumps({**fields.get("policy", {}), "submit_options": extras, "reply": "json"}),
+        "policy": json.dumps(policy),
     }
 
 

@@ -1,4 +1,4 @@
-"""The rules of strict mode that apply when a task is defined. The rules of a released level never change."""
+"""The rules of strict mode that apply when a task is defined. A released level never becomes stricter."""
 
 from ..errors import BadValue
 

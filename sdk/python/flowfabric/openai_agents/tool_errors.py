@@ -8,7 +8,7 @@ from typing import Any
 from agents import FunctionTool, RunConfig, ToolErrorFormatterArgs, ToolTimeoutError
 from agents.tool_context import ToolContext
 
-from .. import FlowFabricError, NonRetryable, RetryAfter
+from .. import FlowFabricError, NonRetryable, RetryAfter, Snooze
 from ..context import running_step
 from ..failure_annotations import annotations_of
 from .agent_run import await_if_needed, usage_error
@@ -25,7 +25,8 @@ async def invoke_tool(tool: FunctionTool, context: ToolContext[Any], arguments: 
 
     async def format_error(failure: ToolErrorFormatterArgs[Any]) -> Any:
         if (error := failure.error) is not None:
-            is_for_engine = isinstance(error, FlowFabricError | NonRetryable | RetryAfter) or annotations_of(error)
+            own_errors = (FlowFabricError, NonRetryable, RetryAfter, Snooze)
+            is_for_engine = isinstance(error, own_errors) or annotations_of(error)
             # A saved error message would not pass the check against an output schema.
             if is_for_engine or tool.output_json_schema:
                 errors.append(error)

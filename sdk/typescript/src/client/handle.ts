@@ -35,7 +35,7 @@ export interface SubmitOptions extends RunDefaults {
 
 type StartMessage = { kind: "signal" | "request"; json: string };
 
-const SQL_OPTIONS = [...RUN_OPTIONS, "key", "delay", "transaction", "signal"];
+const SQL_OPTIONS = [...RUN_OPTIONS, "key", "uniqueUntil", "delay", "transaction", "signal"];
 const SUBMIT_OPTIONS = [...DEFAULT_OPTIONS, "transaction", "signal"];
 const MAX_SQL_INPUT_BYTES = 1 << 20;
 

@@ -201,8 +201,8 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   }
 
   /**
-   * Ends the run's delay, debounce or backoff. Pauses and limits still apply, and a ready run is unchanged. For any
-   * other run, such as a sleeping one, it throws `execution_not_eligible`.
+   * Ends the run's delay, debounce, backoff or snooze. Pauses and limits still apply, and a ready run is unchanged.
+   * For any other run, such as one in `task.sleep`, it throws `execution_not_eligible`.
    */
   async startNow(): Promise<void> {
     await this.#connection.post(await this.#path("/retry-now"), { end_delay: true });

@@ -15,6 +15,7 @@ interface Fields {
   task: string;
   queue?: string;
   key?: string;
+  unique_until?: string;
   delay?: string;
   priority?: number;
   tags?: Record<string, string>;
@@ -146,6 +147,10 @@ function checkNames({ share, limits = [], extra_limits = [] }: Fields): void {
 function readReply(text: string): Reply {
   const reply = text.startsWith('{"') ? (JSON.parse(text) as Reply) : { id: text };
   const [, field, problem = ""] = /^(?:submit_options\.)?(.+?): (.*)/s.exec(reply.error ?? "") ?? [];
+  if (field === "dedup_window_ms") {
+    const advice = "upgrade ff-server, then run `ff schema upgrade`";
+    throw new BadValue("uniqueUntil", "this store doesn't support the option in a transaction", advice);
+  }
   if (field) throw new BadValue(field, problem, "correct it and submit again");
   return reply;
 }
@@ -167,7 +172,9 @@ async function storeSchema(connection: Connection, driver: Driver): Promise<stri
 /** Checks for values that PostgreSQL cannot receive, and for those that only SQL accepts. */
 function sqlArguments(fields: Fields, input: string): unknown[] {
   const { task, queue = "default", key, priority = 0, delay, tags = {}, limits, share } = fields;
-  const { definition, trace, extra_limits, input_types } = fields;
+  const { definition, trace, extra_limits, input_types, unique_until } = fields;
+  if (unique_until && key === undefined) throw new BadValue("key", "uniqueUntil needs a key", "add the option key");
+  const uniqueness = unique_until?.endsWith("ms") ? { unique_ms: parseInt(unique_until) } : { unique_until };
   if (key !== undefined) checkText(key, "key", 1, 256);
   if (!QUEUE.test(queue)) throw new BadValue("queue", `"${queue}" is not valid`, "use 1 to 64 ASCII characters");
   checkCount(priority, "priority", 0, 9000);
@@ -177,7 +184,8 @@ function sqlArguments(fields: Fields, input: string): unknown[] {
     ...fields.policy,
     limits,
     share,
-    submit_options: { definition, trace, extra_limits, input_types },
+    submit_options: { definition, trace, extra_limits, input_types, ...uniqueness },
+    dedup_window_ms: unique_until && "unique_until", // an SQL function that would ignore the option rejects this
     reply: "json",
   });
   return [task, input, queue, delay ?? null, String(priority), key ?? null, JSON.stringify(tags), policy];

@@ -2,11 +2,12 @@
 
 import { inInput, inStep } from "../client/encrypted-parts.js";
 import { BadValue, BudgetExceeded, CancelRequested, FlowFabricError, hasCode, StepFailed } from "../client/errors.js";
-import { RetryAfter } from "../retries.js";
+import { RetryAfter, Snooze } from "../retries.js";
 import type { DecryptionFailed } from "../client/errors.js";
 import { describeError, failureFields, reportFailure, isUnlisted } from "./failure.js";
 import { retriesOf } from "./protocol.js";
 import { packResult } from "./results.js";
+import { sendSnooze } from "./snooze.js";
 import { failedSteps } from "./history.js";
 import { type Invocation, RELEASE_DELAY_MS } from "./invocation.js";
 import type { Operation } from "./operation.js";
@@ -68,6 +69,7 @@ async function reportError(run: Invocation, error: unknown, isShared: boolean): 
   const unusable = run.hasCompensation ? run.findUnusableStep?.(error) : undefined;
   const mayReopen = run.host.features.has("native_concurrency") && !run.cancellation;
   const open = mayReopen ? run.abortedSteps?.toReopen(error) : undefined;
+  if (error instanceof Snooze) return sendSnooze(run, error, { unused, open });
   // Another attempt of the handler would throw these errors again.
   const isFinal = [StepFailed, BadValue, BudgetExceeded].some((kind) => error instanceof kind);
   const { noRetry, retryOn } = run.definition.options;

@@ -96,6 +96,11 @@ export class Invocation {
   hiddenProblems?: HiddenProblems;
   /** The error of a rule of strict mode, which replaces the handler's outcome. */
   violation?: Error;
+  /** In strict mode, the first task that the handler has submitted outside a step without a key. */
+  unkeyedTask?: string;
+  /** The longest delay that a `Snooze` has asked for, and the `running` entries of the steps that threw one. */
+  snoozeMs?: number;
+  snoozedSteps?: object[];
   /** Set if the run is an `afterFailure` handler. */
   failedSteps?: FailedSteps;
   /** Returns the completed step whose result has caused an error, so that a retry must not reuse it. */
@@ -389,6 +394,8 @@ export class Invocation {
     const isOlderServer = result.error?.field === "known_steps" || result.error?.field === "running";
     if (isOlderServer) result = await this.post(type, { ...fields, known_steps: undefined });
     if (!result.error || type === "release") return result;
+    const lacksSnooze = type === "snooze" && result.error.field === "type";
+    if (lacksSnooze) return this.post("release", { delay_ms: this.snoozeMs });
     this.host.hooks.warn(`run ${this.claim.run} will run again, because ${type} failed: ${result.error.message}`);
     return this.post("release", { delay_ms: RELEASE_DELAY_MS });
   }
@@ -404,6 +411,7 @@ export class Invocation {
     if (!this.outcome && outcome === "interrupted") this.#noteStragglingHandler();
     // A failure drops the withdrawals that are still unsent, but the server must learn that their steps had started.
     const abandoned = this.#withdrawals.splice(0).flatMap(({ running }) => running ?? []);
+    abandoned.push(...(this.snoozedSteps?.splice(0) ?? []));
     this.#interrupted = abandoned.length > 0 ? [...abandoned, ...(this.running() ?? [])] : this.running();
     this.outcome = outcome;
     this.cancellation?.stopGrace();

@@ -6,6 +6,7 @@ import type { Packed } from "../client/stored-values.js";
 import { decode, encode, optionalMs, type Schema, validate } from "../client/values.js";
 import { retryFields } from "../definition.js";
 import type { Step, StepOptions } from "../options.js";
+import { Snooze } from "../retries.js";
 import { restoreCause, savedFieldsLine } from "./cause.js";
 import { expectedBackoffMs, noteCleanupBackoff } from "./cleanup-backoff.js";
 import { failureFields, reportFailure, stepTimeoutError, isUnlisted } from "./failure.js";
@@ -15,6 +16,7 @@ import type { Operation, Plan } from "./operation.js";
 import { packResult } from "./results.js";
 import { clock, type RunningStep } from "./running-steps.js";
 import { type Scope, scopes } from "./scope.js";
+import { snoozeFromStep } from "./snooze.js";
 import { StepArgument } from "./step-argument.js";
 import { clearTimeout, MAX_TIMER_MS, now, setTimeout } from "./timers.js";
 import { checkUndoes, declareUndo } from "./undo.js";
@@ -87,11 +89,18 @@ export function planStep<T>(
     let hasReturned = false; // the function's effect has happened, so a failure after that must not repeat it
     try {
       const { json, types } = await hooks.observe(activity, async () => {
-        const value = await callFunction(operation, activity, call, saveLate);
+        let value;
+        try {
+          value = await callFunction(operation, activity, call, saveLate);
+        } catch (error) {
+          if (!(error instanceof Snooze) || atMostOnce || !run.pending.has(operation)) throw error;
+          activity.outcome = "suspended";
+          snoozeFromStep(run, error, call);
+        }
         hasReturned = true;
         return packResult(run, value, name);
       });
-      if (activity.outcome === "interrupted") return;
+      if (activity.outcome === "interrupted" || activity.outcome === "suspended") return;
       let fields: object = types ? { ...record(), value_types: types } : record();
       if (latest?.sent && run.hasFailoverChecks) fields = { ...fields, emitted: latest.sent };
       const isSaved = run.pending.has(operation) && (await run.request("save_step", step, fields, json)).step;
@@ -177,7 +186,8 @@ export function planStep<T>(
   /** The invocation was cut short without the result, and the handler has neither cancelled the step nor returned. */
   function wantsLateResult(operation: Operation): boolean {
     const isCutShort = run.outcome === "interrupted" || run.outcome === "failed" || run.outcome === "cancelled";
-    return run.hasStepLifecycle && isCutShort && !operation.failure && !operation.steps[0].seq;
+    const isSnoozed = run.outcome === "suspended" && run.snoozeMs !== undefined;
+    return run.hasStepLifecycle && (isCutShort || isSnoozed) && !operation.failure && !operation.steps[0].seq;
   }
 
   /** JavaScript cannot interrupt a function, so its retry and the next holder of each limit wait for it. */

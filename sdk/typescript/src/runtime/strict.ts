@@ -9,9 +9,18 @@ import { scopes } from "./scope.js";
 export function checkUnkeyedSubmission(task: string): void {
   const scope = scopes.getStore();
   if (!scope?.run.definition.strict || scope.step || scope.isHook || scope.run.outcome) return;
-  const problem = `strict mode forbids submitting ${task} outside a step without a key, because each replay would repeat it`;
+  scope.run.unkeyedTask ??= task;
+  if (scope.run.history.steps.size > 0) checkEarlierSubmissions(scope.run);
+}
+
+/** Call it before each step, wait or child. A job without those may submit without a key. */
+export function checkEarlierSubmissions(run: Invocation): void {
+  if (run.unkeyedTask === undefined) return;
+  const problem =
+    `strict mode forbids submitting ${run.unkeyedTask} outside a step without a key ` +
+    "in a run with steps, waits or children, because each replay would repeat it";
   const advice = "pass a key, or move the submission and all other side effects into steps";
-  failRuns(scope.run, new BadValue("key", problem, advice));
+  failRuns(run, new BadValue("key", problem, advice));
 }
 
 /** Digests are comparable if they have the same prefix, which names the encryption key. */

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { App, type Schema, type Task } from "flowfabric";
+import { App, type Schema, Snooze, type Task } from "flowfabric";
 
 type CallOptions = { emits?: number; spawns?: boolean; freeze?: boolean };
 interface StepEntry extends CallOptions {
@@ -33,24 +33,27 @@ const validate = (value: unknown) =>
   Number.isInteger(value) ? { value } : { issues: [{ message: "not an integer" }] };
 const integer = { "~standard": { version: 1, vendor: "rules", validate } } as Schema;
 
-async function call(task: Task, name: string, { emits = 0, spawns, freeze }: CallOptions): Promise<unknown> {
+async function call(task: Task, name: string, options: CallOptions, key?: string): Promise<unknown> {
+  const { emits = 0, spawns, freeze } = options;
   for (let count = 0; count < emits; count++) task.emit("x".repeat(1000));
   const startSleeper = (detached: boolean) => spawn("sleep", ["600"], { detached, stdio: "ignore" }).pid;
   const path = `${REPLIES}/${crypto.randomUUID()}`;
-  report({ run: task.id, name, call: path, pids: [process.pid, ...(spawns ? [false, true].map(startSleeper) : [])] });
+  const pids = [process.pid, ...(spawns ? [false, true].map(startSleeper) : [])];
+  report({ run: task.id, name, call: path, pids, idempotency_key: key });
   while (!existsSync(path) && existsSync(REPLIES)) {
     if (freeze) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
     else await setTimeout(20);
   }
-  const reply = JSON.parse(readFileSync(path, "utf8")) as { value?: unknown; error?: string };
+  const reply = JSON.parse(readFileSync(path, "utf8")) as { value?: unknown; error?: string; snooze_ms?: number };
+  if (reply.snooze_ms !== undefined) throw new Snooze(reply.snooze_ms);
   if (reply.error !== undefined) throw new Error(reply.error);
   return reply.value;
 }
 
 async function step(task: Task, entry: StepEntry): Promise<void> {
   const { step: name, at_most_once: atMostOnce, timeout_ms: timeout, cleanup, retries, limits } = entry;
-  const work = async () => {
-    const value = await call(task, name, entry);
+  const work = async ({ idempotencyKey }: { idempotencyKey: string }) => {
+    const value = await call(task, name, entry, idempotencyKey);
     return entry.unstorable ? new Response() : value;
   };
   await task.step(name, work, { atMostOnce, timeout, cleanup, retries, limits }).catch((error: unknown) => {

@@ -105,6 +105,7 @@ class Branches:
                 else:
                     self._due.append(execution)
 
+        self._session.check_earlier_submissions()
         operation.wake, operation.branch = wake, asyncio.current_task()
         with invocation.lock:
             invocation.open(operation, is_repeatable=is_repeatable, handled=self.handled_error())

@@ -7,7 +7,10 @@ from ..machine.history import History
 
 
 def unkeyed_submission_error(task: str) -> BadValue:
-    problem = f"strict mode forbids submitting {task} outside a step without a key, because each replay would repeat it"
+    problem = (
+        f"strict mode forbids submitting {task} outside a step without a key in a run with steps, waits or children, "
+        "because each replay would repeat it"
+    )
     advice = "pass options(key=…), or move the submission and all other side effects into steps"
     return BadValue("key", problem, advice)
 

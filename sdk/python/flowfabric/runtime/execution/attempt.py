@@ -24,12 +24,14 @@ from ..failures.failure import (
     members_of,
     reason_of,
     retries_of,
+    snooze_ms_of,
     unusable_step_fields,
 )
 from ..machine.cancellation import is_caused_by_request
 from ..machine.ending import end_after_steps, reject
 from ..machine.history import Fields
 from ..machine.invocation import Invocation
+from ..machine.snooze import send_snooze
 from ..protocol.commands import error_of
 from .observation import Observation, is_observed
 from .pool import django_cleanup
@@ -269,6 +271,9 @@ class Attempt:
         self, run: Invocation, problem: BaseException, is_permanent: bool, is_shared: bool = False
     ) -> None:
         """`is_shared` means that any item of the batch may have caused the error, so it is final for none of them."""
+        if (snooze_ms := snooze_ms_of(problem)) is not None:
+            send_snooze(run, snooze_ms)
+            return
         session = self._session
 
         def recorded(result: Fields) -> None:
@@ -325,6 +330,8 @@ def invocation_outcome(session: Session, problem: BaseException | None) -> Outco
         return "suspended" if session.invocation.is_suspended else "interrupted"
     if problem is None:
         return "completed"
+    if snooze_ms_of(problem) is not None:
+        return "suspended"
     members = members_of(problem)
     if any(isinstance(member, CancelAsked) for member in members):
         return "cancelled"

@@ -49,6 +49,7 @@ class Session:
 
     task: Any = None  # the first argument of the task function
     violation: Exception | None = None  # of strict mode; it replaces the function's outcome
+    _unkeyed_task: str | None = None  # the first task that it has submitted outside a step without a key
     sentry_scope: Any = None
     write_log: Callable[[str], None] | None = None
     streams: Sequence[StreamItems] = ()  # one for each run, once the function has emitted an item
@@ -87,7 +88,14 @@ class Session:
     def check_unkeyed_submission(self, task: str) -> None:
         """A background task can inherit the context and outlive the function, and is then no longer checked."""
         if self.definition.strict and (self in self.running or not self.is_ended()):
-            self.violation = unkeyed_submission_error(task)
+            self._unkeyed_task = self._unkeyed_task or task
+            if self.invocation.has_steps():
+                self.check_earlier_submissions()
+
+    def check_earlier_submissions(self) -> None:
+        """Called before each step, wait or child. A job without those may submit without a key."""
+        if self._unkeyed_task:
+            self.violation = unkeyed_submission_error(self._unkeyed_task)
             raise self.violation
 
     def check_step_transaction(self, step: str) -> None:

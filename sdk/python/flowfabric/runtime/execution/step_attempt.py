@@ -11,10 +11,11 @@ from ...errors import BadValue
 from ...retries import RetryOptions
 from ..calls.step_input import step_input
 from ..failures.cause import saved_fields_line
-from ..failures.failure import failure_fields, retries_of
+from ..failures.failure import failure_fields, retries_of, snooze_ms_of
 from ..machine.backoff_wait import MAX_BACKOFF_S, BackoffWait, backoff_s
 from ..machine.history import Fields
 from ..machine.operations import FunctionStep
+from ..machine.snooze import snooze_from_step
 from .observation import Observation, is_observed
 from .session import Session
 from .stragglers import POLL_S, Straggler
@@ -82,6 +83,8 @@ class StepAttempt:
         if self._observation and not isinstance(problem, GeneratorExit):
             if self.is_unwanted() and not self._timeout:
                 self._observation.end("interrupted", None)
+            elif problem is not None and self._snooze_ms(self._timeout or problem) is not None:
+                self._observation.end("suspended", None)
             else:
                 failure = self._timeout or problem
                 self._observation.end("completed" if failure is None else "failed", failure)
@@ -147,10 +150,17 @@ class StepAttempt:
                 invocation.save(self._call.operation, text, self._took_ms(), self.info._events)
 
     def fail(self, problem: BaseException, *, is_final: bool = False) -> None:
-        fields = self._failure_fields(problem, is_final)
+        fields, snooze_ms = self._failure_fields(problem, is_final), self._snooze_ms(problem)
         with self._session.invocation.lock:
-            if self._claim_report():
+            if not self._claim_report():
+                return
+            if snooze_ms is None or is_final:
                 self._report_failure(problem, fields)
+            else:
+                snooze_from_step(self._session.invocation, self._call.operation, snooze_ms)
+
+    def _snooze_ms(self, problem: BaseException) -> int | None:
+        return None if self._call.operation.at_most_once else snooze_ms_of(problem)
 
     def _report_failure(self, problem: BaseException, fields: Fields) -> None:
         session, operation = self._session, self._call.operation

@@ -6,7 +6,7 @@ import traceback
 from ..._definition.step_limits import InvalidStep
 from ...errors import BadValue, BudgetExceeded, FlowFabricError, StepFailed
 from ...failure_annotations import annotations_of
-from ...retries import NonRetryable, RetryAfter
+from ...retries import NonRetryable, RetryAfter, Snooze
 from ..machine.history import Fields
 
 PACKAGE_FOLDER = os.path.dirname(os.path.dirname(os.path.dirname(__file__)))
@@ -32,7 +32,7 @@ def failure_fields(
     is_permanent = is_permanent or any("final" in one for one in annotations)
     delays_ms = [member.delay_ms for member in members if isinstance(member, RetryAfter)]
     delays_ms += [one["retry_after_ms"] for one in annotations if "retry_after_ms" in one]
-    others = [member for member in members if not isinstance(member, RetryAfter)]
+    others = [member for member in members if not isinstance(member, RetryAfter | Snooze)]
     if retry_on and "retry_after_ms" not in annotations[0]:
         unlisted = [member for member in others if not isinstance(member, retry_on)]
         is_permanent = is_permanent or any("retry_after_ms" not in annotations_of(member) for member in unlisted)
@@ -41,6 +41,13 @@ def failure_fields(
     elif delays_ms:
         fields["retry_after_ms"] = max(delays_ms)
     return fields
+
+
+def snooze_ms_of(problem: BaseException) -> int | None:
+    """None unless the exception is a snooze. A group that also has another exception is a failure."""
+    members = members_of(problem)
+    delays_ms = [member.delay_ms for member in members if isinstance(member, Snooze)]
+    return max(delays_ms) if len(delays_ms) == len(members) else None
 
 
 def retries_of(claim: Fields, field: str) -> int | None:

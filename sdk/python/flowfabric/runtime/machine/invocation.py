@@ -96,6 +96,8 @@ class Invocation:
     delivered = 0  # the highest seq that the function has received
     reported = 0  # the highest seq that an event has reported
     emitted = 0  # stream items outside steps
+    adapter_records = 0  # steps in the history that an adapter has saved for itself
+    snooze_ms = 0  # the longest delay that a step has asked for
 
     cancellation: CancelDelivery | None = None  # exists once it is requested, if the server delivers it
     _cancellation_rule = "once"
@@ -281,7 +283,7 @@ class Invocation:
         self._check_drained()
 
     def cut_off(self, step: FunctionStep) -> None:
-        """Stops waiting for the result of an interrupted step that had kept running."""
+        """Stops waiting for the result of a step that has snoozed, or that had kept running when interrupted."""
         self._note_abandoned_attempt(step)
         self.end_execution(step)
 
@@ -295,6 +297,10 @@ class Invocation:
     def is_only_execution(self) -> bool:
         """Whether one step is executing, and nothing else would be lost by releasing the run."""
         return len(self.executing) == 1 and not self.unanswered and not self.drained
+
+    def has_steps(self) -> bool:
+        """Waits and children are steps too."""
+        return max(len(self._used), len(self.history.steps)) > self.adapter_records
 
     def is_used(self, step_id: StepId) -> bool:
         return step_id in self._used

@@ -1,0 +1,117 @@
+package flowfabric_test
+
+// These tests cover tasks without steps. sdk/conformance has the rules for snoozing.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	ff "flowfabric"
+	"flowfabric/flowfabrictest"
+)
+
+func TestStrictJobsAndBatchesMaySubmitAndSnooze(t *testing.T) {
+	env, options := flowfabrictest.New(t), ff.TaskOptions{Retries: 1}
+	var mails, calls, batches atomic.Int32
+	var j journal
+	mail := job("mail", nil, func(context.Context) error { mails.Add(1); return nil })
+	outcomes := []error{ff.Snooze(time.Minute), errors.New("down"), nil}
+	order := job("order", &options, func(ctx context.Context) error {
+		must(mail.Submit(ctx, env.Client, none{}, nil))
+		j.add(ff.CurrentRun(ctx).RetriesLeft)
+		return outcomes[calls.Add(1)-1]
+	})
+	flush := ff.NewBatchTask("flush", ff.BatchOptions{Size: 1, TaskOptions: options},
+		func(ctx context.Context, items []none) ([]none, error) {
+			must(mail.Submit(ctx, env.Client, none{}, nil))
+			return items, ff.ItemErrors{outcomes[batches.Add(1)-1]}
+		})
+	env.StartWorker(ff.WorkerConfig{Tasks: []ff.AnyTask{mail, order, flush}, Strict: 1})
+	for _, task := range []*ff.Task[none, none]{order, flush} {
+		run := must(task.Submit(t.Context(), env.Client, none{}, nil))
+		env.Advance(time.Hour)
+		must(run.Result(t.Context()))
+	}
+	equal(t, j.String(), "1, 1, 0")
+	equal(t, mails.Load(), 6)
+}
+
+func TestTimedOutDistinguishesACancellation(t *testing.T) {
+	equal(t, ff.TimedOut(t.Context()), false)
+	for _, timeout := range []time.Duration{2 * time.Second, time.Hour} {
+		var j journal
+		slow := job("slow", &ff.TaskOptions{Timeout: timeout, Retries: 100}, func(ctx context.Context) error {
+			j.add("started")
+			<-ctx.Done()
+			j.add(fmt.Sprint(ff.TimedOut(ctx), context.Cause(ctx) == ff.ErrInterrupted))
+			return ctx.Err()
+		})
+		ctx, client, stop := startExample(slow)
+		run := must(slow.Submit(ctx, client, none{}, nil))
+		if j.await(t, "started"); timeout == time.Hour {
+			check(run.Cancel(ctx, "unwanted"))
+		}
+		j.await(t, fmt.Sprint(timeout != time.Hour, true))
+		stop()
+	}
+}
+
+func TestInputAndFailureOfARunThatNeverStarted(t *testing.T) {
+	var j journal
+	order := ff.NewJob("order", nil, func(context.Context, []int64) error { return nil })
+	order.AfterFailure(func(ctx context.Context, run ff.FailedRun) error {
+		j.add(fmt.Sprint(run.NeverStarted, run.Tags, ff.CurrentRun(ctx).Tags))
+		return nil
+	})
+	env, tagged := flowfabrictest.New(t, order), ff.RunOptions{Tags: map[string]string{"tenant": "acme"}}
+	run := must(order.Submit(t.Context(), env.Client, []int64{1<<53 - 1}, &ff.SubmitOptions{Delay: time.Hour, RunOptions: tagged}))
+	var input []int64
+	check(must(env.Client.Find(t.Context(), run.ID())).Input(t.Context(), &input))
+	equal(t, input, []int64{1<<53 - 1})
+	for _, target := range []any{new(string), input, nil} {
+		matches(t, run.Input(t.Context(), target), ff.ErrInvalid, "input")
+	}
+	check(run.Cancel(t.Context(), "unwanted"))
+	j.await(t, "true map[tenant:acme] map[]")
+}
+
+func TestStrictWorkerOfAnUnusedDefaultQueueWarns(t *testing.T) {
+	env, log := newLoggedEnv(t)
+	for _, queue := range []string{"default", ""} {
+		mail := job("mail"+queue, &ff.TaskOptions{Queue: queue}, func(context.Context) error { return nil })
+		env.StartWorker(ff.WorkerConfig{Tasks: []ff.AnyTask{mail}, Queues: []string{"default"}, Strict: 1})
+		equal(t, strings.Contains(log.String(), "serves only the queue"), queue == "")
+	}
+}
+
+func TestScheduleAcceptsADurationString(t *testing.T) {
+	options := ff.TaskOptions{Schedules: []ff.Schedule{{Cron: "every " + time.Hour.String()}}}
+	declared, dynamic := job("declared", &options, func(context.Context) error { return nil }), ff.Remote[int, int]("dynamic")
+	env, random := flowfabrictest.New(t, declared), rand.New(rand.NewPCG(1, 2))
+	stored := func(task string) (cron string) {
+		for schedule, err := range env.Client.Schedules(t.Context(), task) {
+			cron = must(schedule, err).Cron
+		}
+		return strings.TrimPrefix(cron, "every ")
+	}
+	schedule := func(interval string) error {
+		return dynamic.Schedule(t.Context(), env.Client, 0, ff.ScheduleOptions{Name: "tick", Cron: "every " + interval})
+	}
+	equal(t, stored("declared"), "1h")
+	for i := range 30 {
+		interval := time.Duration(1+random.IntN(5000)) * []time.Duration{time.Second, time.Minute, time.Hour}[i%3]
+		check(schedule(interval.String()))
+		equal(t, must(time.ParseDuration(stored("dynamic"))), interval)
+	}
+	check(schedule("60m"))
+	equal(t, stored("dynamic"), "60m")
+	for _, interval := range []string{"1m0.5s", "-1h0m0s", "0s"} {
+		matches(t, schedule(interval), nil, interval)
+	}
+}
