@@ -4,7 +4,6 @@ package migration
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 	"time"
