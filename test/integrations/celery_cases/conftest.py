@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
+from celery.result import AsyncResult
 from deployment import Deployment, Servers
 from servers import Valkey, running, serving, temporary_folder
 
@@ -13,6 +14,7 @@ from servers import Valkey, running, serving, temporary_folder
 def servers() -> Iterator[Servers]:
     with temporary_folder() as work, running(Valkey(work)) as valkey, serving(f"sqlite:{work}/runs.db", work) as server:
         yield Servers(work, f"redis://127.0.0.1:{valkey.port}", server.origin)
+    del AsyncResult.__del__  # each unfinished result would keep reconnecting to the stopped Valkey
 
 
 @pytest.fixture

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from flowfabric import App, current_task
+from flowfabric import App, Snooze, current_task
 from shop import app, ledger, note, wait_for_release
 
 
@@ -40,6 +40,15 @@ def send_and_sleep(name: str, in_step: bool) -> None:
     else:
         note.delay(1, name)
     current_task().sleep("pause", 0.1)
+
+
+def snooze_once(self: Any, name: str) -> None:
+    if ledger.add(name, self.request.retries) == 1:
+        raise Snooze(0.1)
+
+
+app.task(name="shop.snooze", bind=True)(snooze_once)
+app.task(name="shop.snooze_late", bind=True, acks_late=True)(snooze_once)
 
 
 def submit_runs(self: Any, name: str, has_step: bool) -> str:

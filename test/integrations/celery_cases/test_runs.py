@@ -46,6 +46,20 @@ def test_code_that_would_repeat_is_rejected(shop: Deployment) -> None:
     assert (shop.ledger.read("early"), shop.await_entries("before"), shop.await_entries("inside")) == ([], [1], [1])
 
 
+def test_a_snooze_needs_acks_late_and_is_no_failure(shop: Deployment) -> None:
+    get(shop.send("snooze_late", "snoozed", link_error=shop.s("note_error", "snoozed")))
+    shop.await_status(shop.send("snooze", "not snoozed").id, "failed")
+    assert (shop.ledger.read("snoozed"), shop.ledger.read("not snoozed")) == ([0, 0], [0])
+
+
+def test_the_adapters_records_are_not_steps_in_strict_mode(shop: Deployment) -> None:
+    result = shop.send("submit_runs", shop.queue, False)
+    assert get(result) == "submitted"
+    assert {step.name for step in shop.store.find(result.id).steps()} == {"celery.started", "celery.retry"}
+    assert (len(list(shop.store.runs(task=shop.queue))), sorted(shop.await_entries(shop.queue, 2))) == (2, [0, 1])
+    assert "strict mode" in str(get(shop.send("submit_runs_late", "with a step", True), propagate=False))
+
+
 @pytest.mark.parametrize(("task", "failures", "calls"), [("flaky", 4, [0, 1, 2, 0, 1]), ("crash", 1, [None, None])])
 def test_a_manual_retry_continues_a_chain(shop: Deployment, task: str, failures: int, calls: list[object]) -> None:
     result = (shop.s(task, task, failures) | shop.s("note", f"after {task}")).delay()
@@ -91,10 +105,3 @@ def test_endings_that_differ_between_celerys_releases(shop: Deployment) -> None:
     assert isinstance(get(shop.send("reject_once", "rejected", False), propagate=False), exceptions.Reject)
     assert isinstance(get(shop.send("exit_process"), propagate=False), exceptions.WorkerLostError)
     assert get(shop.send("crash_retried", "retried", 1)) == "survived"
-
-
-@pytest.mark.parametrize("task", ["submit_runs", "submit_runs_late"])
-def test_the_adapters_records_are_not_steps_for_strict_mode(shop: Deployment, task: str) -> None:
-    assert get(shop.send(task, task, False)) == "submitted"
-    assert sorted(shop.await_entries(task, 2)) == [0, 1]
-    assert "strict" in str(get(shop.send("submit_runs_late", "with_step", True), propagate=False))

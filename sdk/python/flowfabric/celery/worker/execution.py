@@ -20,7 +20,7 @@ from ..revocation import EXPIRED, REVOKED, was_revoked_before_sending
 from ..store import Fields
 from . import reporting
 from .journal import Journal
-from .node import Node
+from .node import Node, is_interruption
 
 
 class LateAckTask(Task):
@@ -110,7 +110,7 @@ class Execution:
 
     def _finish(self, state: str, error: Any) -> Fields | None:
         retry = self._delivery.retry
-        if isinstance(error, CancelAsked):
+        if is_interruption(self._celery_task, error):
             raise error
         if retry and state == states.RETRY:
             self._journal.save_retry(retry.input)

@@ -5,9 +5,11 @@ import threading
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from celery import states
 from celery.app import trace
 
 from ...errors import CancelAsked
+from ...retries import Snooze
 from ..payloads import accepted_types
 from ..store import store_of
 from .time_limits import TimeLimits
@@ -15,10 +17,18 @@ from .time_limits import TimeLimits
 T = TypeVar("T")
 
 
+def is_interruption(task: Any, error: object) -> bool:
+    """Whether the exception cancels or postpones the run. A snooze would repeat a task that has no `acks_late`."""
+    return isinstance(error, CancelAsked) or (isinstance(error, Snooze) and bool(task.acks_late))
+
+
 class TraceInfo(trace.TraceInfo):
-    def handle_error_state(self, *args: Any, **options: Any) -> Any:
-        """A step raises CancelAsked in a revoked task. That is no failure, so it must not call the errbacks."""
-        return None if isinstance(self.retval, CancelAsked) else super().handle_error_state(*args, **options)
+    def handle_error_state(self, task: Any, *args: Any, **options: Any) -> Any:
+        """An interruption must neither be stored as a failure nor call the errbacks."""
+        if not is_interruption(task, self.retval):
+            return super().handle_error_state(task, *args, **options)
+        self.state = states.IGNORED
+        return None
 
 
 class Node:
