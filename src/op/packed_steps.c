@@ -9,6 +9,7 @@
 struct packed_run {
   struct slot *run;
   VEC(struct slot *) steps;
+  uint32_t decoded_count; /* the first steps, which come from the stored run */
   const struct ff_error *unreadable;
   bool changed;
 };
@@ -35,6 +36,7 @@ static struct packed_run *unpack(struct overlay *o, struct slot *run) {
   packed->run = run;
   if (run->stored && step_pack_decode(run->stored, o->arena, &pack, &why) != FF_OK)
     packed->unreadable = arena_copy(o->arena, &why, sizeof why);
+  packed->decoded_count = pack.count;
   for (uint32_t i = 0; i < pack.count; i++) {
     struct slot *step = overlay_slot_of_row(o, RECORD_KIND_step, pack.steps[i]);
     /* A row exists if another engine has unpacked the steps since the run was loaded. */
@@ -91,13 +93,18 @@ static struct ff_str encode(struct overlay *o, const struct packed_run *packed) 
   static const struct ff_str none;
   const struct execution *x = packed->run->current;
   struct step_pack pack = {.count = 0};
+  uint32_t unchanged = packed->decoded_count;
   if (!x || !config_has_feature(o->config, FEATURE_packed_steps)) return none;
   for (uint32_t i = 0; i < packed->steps.count; i++) {
     const struct slot *step = packed->steps.items[i];
     if (step->stored || (step->current && pack.count == STEP_PACK_MAX_STEPS)) return none;
     if (step->current) pack.steps[pack.count++] = step->current;
+    if (i < unchanged && step->dirty) unchanged = 0;
   }
-  return pack.count == x->step_count ? step_pack_encode(&pack, o->arena) : none;
+  if (pack.count != x->step_count) return none;
+  if (!unchanged) return step_pack_encode(&pack, o->arena);
+  const struct execution *stored = packed->run->stored;
+  return step_pack_extend(&pack, stored->packed_steps, unchanged, o->arena);
 }
 
 static void write_steps(struct overlay *o, const struct packed_run *packed) {

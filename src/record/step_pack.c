@@ -63,18 +63,26 @@ static bool append_step(struct buffer *out, const struct step *s) {
   return true;
 }
 
-struct ff_str step_pack_encode(const struct step_pack *pack, struct arena *arena) {
+struct ff_str step_pack_extend(const struct step_pack *pack, struct ff_str encoded,
+                               uint32_t encoded_count, struct arena *arena) {
+  if (encoded_count >= pack->count || !text_starts_with(encoded, "[")) encoded_count = 0;
   struct buffer out;
   bool fits = pack->count > 0;
   buffer_init(&out);
-  for (uint32_t i = 0; fits && i < pack->count; i++) {
+  for (uint32_t i = 0; fits && i < pack->count - encoded_count; i++) {
     buffer_append_char(&out, i ? ',' : '[');
     fits = append_step(&out, pack->steps[pack->count - 1 - i]) && out.len < STEP_PACK_MAX_BYTES;
   }
-  buffer_append_char(&out, ']');
+  buffer_append_char(&out, encoded_count ? ',' : ']');
+  if (encoded_count) buffer_append(&out, encoded.ptr + 1, encoded.len - 1);
+  fits = fits && out.len <= STEP_PACK_MAX_BYTES;
   struct ff_str text = fits ? arena_text(arena, buffer_text(&out)) : (struct ff_str){0};
   buffer_fini(&out);
   return text;
+}
+
+struct ff_str step_pack_encode(const struct step_pack *pack, struct arena *arena) {
+  return step_pack_extend(pack, TEXT_LIT(""), 0, arena);
 }
 
 static bool read_item(const struct json *array, struct item *item) {

@@ -33,6 +33,9 @@ struct step_pack {
 
 /* Returns an absent string if there are no steps, if they are too large, or if any field would be lost. */
 struct ff_str step_pack_encode(const struct step_pack *, struct arena *);
+/* The same, if `encoded` already holds the first `encoded_count` steps. */
+struct ff_str step_pack_extend(const struct step_pack *, struct ff_str encoded,
+                               uint32_t encoded_count, struct arena *);
 /* The result is empty if the run has no packed steps. Fails with corruption. */
 enum ff_rc step_pack_decode(const struct execution *, struct arena *, struct step_pack *,
                             struct ff_error *) MUST_USE;
