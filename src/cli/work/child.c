@@ -201,9 +201,12 @@ static void say_end(struct command *c, int status) {
   char category[32], last[512] = "";
   bool signalled = WIFSIGNALED(status);
   int number = signalled ? WTERMSIG(status) : WEXITSTATUS(status);
-  if (!signalled && number == 0 && c->out.len <= RESULT_MAX) {
+  /* A script that traps the signal can exit with 0 although steps remain. */
+  bool is_cut_short = c->task.has_steps && c->child.ending && atomic_load(&c->work->runner.ending);
+  bool succeeded = !signalled && number == 0 && !is_cut_short;
+  if (succeeded && c->out.len <= RESULT_MAX) {
     ff_job_result(c->job, (struct ff_bytes){c->out.text ? c->out.text : "", c->out.len});
-  } else if (!signalled && number == 0) {
+  } else if (succeeded) {
     ff_job_fail(c->job, FF_failure_class_permanent, "result_too_large",
                 "standard output exceeds the limit of %d bytes; write it to a file instead",
                 RESULT_MAX);
