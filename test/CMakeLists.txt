@@ -329,6 +329,34 @@ if(TARGET ff)
   boundary_test(scanners_on_servers scanners.py $<TARGET_FILE:run_scripts> --servers)
 endif()
 
+# ---- tasks in C; sdk/conformance/README.md lists the scenarios and rules that C omits ----
+if(TARGET ff)
+  set(conformance ${CMAKE_SOURCE_DIR}/sdk/conformance)
+  add_executable(c_driver ${conformance}/driver.c)
+  add_executable(c_shop c_tasks/shop.c)
+  target_link_libraries(c_driver PRIVATE flowfabric_static ff_options)
+  target_link_libraries(c_shop PRIVATE flowfabric ff_options)
+  ff_test_tool(c_driver c_shop)
+  # c_task_test(NAME PYTHON_ARGS…)
+  function(c_task_test name)
+    ff_test(c/${name} e2e python3 -B ${ARGN})
+    set_property(TEST c/${name} APPEND PROPERTY ENVIRONMENT "FF_C_SHOP=$<TARGET_FILE:c_shop>"
+      "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python:${CMAKE_CURRENT_SOURCE_DIR}" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>")
+  endfunction()
+  set(c_omits "values and requests|receive ")
+  set(c_outages "restarted while|faults, seed [23]")
+  c_task_test(scenarios ${conformance}/run.py --name "^(?!${c_omits}|.*(${c_outages}))" $<TARGET_FILE:c_driver>)
+  c_task_test(outage_scenarios ${conformance}/run.py --name ${c_outages} $<TARGET_FILE:c_driver>)
+  c_task_test(mixed_scenarios ${conformance}/run.py --limited --name "^worker killed|without a lane"
+    $<TARGET_FILE:c_driver> -- python3 -B ${conformance}/driver.py)
+  c_task_test(worker_rules ${conformance}/worker_rules.py
+    --name "^(lone_stopping|stopping_worker_starts_no_step|run_replays_if|one_crash|poison_run)" $<TARGET_FILE:c_driver>)
+  c_task_test(families -m c_tasks.families)
+  foreach(store sqlite postgres valkey http)
+    c_task_test(saga_${store} -m c_tasks.saga ${store})
+  endforeach()
+endif()
+
 # ---- the TypeScript SDK; its conformance tests alternate between a Node and a Python worker ----
 if(TARGET ff)
   set(typescript ${CMAKE_CURRENT_SOURCE_DIR}/typescript/run.sh ${CMAKE_BINARY_DIR}/typescript)

@@ -32,6 +32,7 @@
 #include "flowfabric/run.h"
 #include "flowfabric/run_stream.h"
 #include "flowfabric/runtime.h"
+#include "flowfabric/runtime_task.h"
 #include "flowfabric/schedule.h"
 #include "flowfabric/signal.h"
 #include "flowfabric/stats.h"

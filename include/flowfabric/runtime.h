@@ -10,6 +10,7 @@
  *   }
  *
  * The same program works on a store in its own process and on a server (`ff_open("http://…")`).
+ * In a new program, add handlers with ff_runtime_task (runtime_task.h).
  */
 #ifndef FLOWFABRIC_RUNTIME_H
 #define FLOWFABRIC_RUNTIME_H
@@ -32,7 +33,7 @@ struct ff_job;
 struct ff_runtime_options {
   uint32_t size;               /* sizeof(struct ff_runtime_options) */
   uint32_t max_concurrent;     /* handlers at work at once, a thread each; 0 = 1; at most 1,024 */
-  struct ff_strs lane_ids;     /* 1..64, required; each thread begins at another one (WK-3, WK-13) */
+  struct ff_strs lane_ids;     /* up to 64 queues (WK-3, WK-13); empty = those of the tasks (ff_runtime_task) */
   struct ff_strs capabilities; /* what this worker can do; at most 256 (WK-4) */
   struct ff_str worker_id;     /* who works, in events and lists; absent = "worker" */
   struct ff_str worker_instance_id; /* this process; absent = a new random one */
@@ -68,11 +69,12 @@ FF_API FF_MUST_USE enum ff_rc ff_runtime_new(struct ff_engine *engine,
                                              const struct ff_runtime_options *options,
                                              struct ff_runtime **out, struct ff_error *error);
 
-/* A handler works on a task: 0 completes it, with the result that ff_job_result set or none; anything else
- * fails it as `handler_error`, retried as its policy says. The calls below say more than that; the
- * last one counts. It may run more than once for one execution (a crash, a lost lease), and should
- * return soon once ff_job_cancelled says so. Its thread, like all of the library's, has the signals of the program
- * blocked; programs that it starts inherit that unless they are given another mask. */
+/* Executes a run. Returning 0 completes the run, with the result that ff_job_result has set. Any other value fails the
+ * attempt as `handler_error`, and the run's policy decides about a retry. The calls below can choose another ending,
+ * and the last one counts. An ending that the runtime has chosen, for example because of an invalid step, is final.
+ *
+ * A handler is invoked again after a crash or a lost lease, and should return soon once ff_job_cancelled is true. Its
+ * thread has all signals blocked, and programs that it starts inherit this mask. */
 typedef int (*ff_handler_fn)(struct ff_job *job, void *user);
 
 /* Says who works on executions of a kind; kind NULL: on every kind without a handler of its own. A
@@ -81,14 +83,16 @@ typedef int (*ff_handler_fn)(struct ff_job *job, void *user);
 FF_API void ff_runtime_on(struct ff_runtime *runtime, const char *kind, ff_handler_fn handler,
                           void *user);
 
-/* Works until ff_runtime_stop: registers the worker, claims, runs handlers. Blocks; the leases are
- * renewed on the calling thread. Returns FF_OK when it was stopped and every handler has returned,
- * else the error that ended it (Q-9); store faults that pass are waited out. Once per runtime. */
+/* Registers the worker and its tasks, and executes runs until ff_runtime_stop. Call it once for each runtime. It renews
+ * the leases on the calling thread, and retries through temporary store failures. Returns FF_OK once the runtime has
+ * stopped and every handler has returned. Errors: invalid_input (no queue, an invalid task, or both tasks and handlers
+ * from ff_runtime_on), or the error that ended the runtime (Q-9). */
 FF_API FF_MUST_USE enum ff_rc ff_runtime_run(struct ff_runtime *runtime, struct ff_error *error);
 
-/* Ends ff_runtime_run: nothing new is begun, handlers have drain_ms to return, then ff_job_cancelled
- * is true for them and their leases run out, so that others take over (Q-8). A second call may only
- * shorten the time. Any thread; also in signal handlers. */
+/* Stops claiming runs, and gives the handlers drain_ms to return. After that time, ff_job_cancelled is true and the
+ * leases are not renewed (Q-8). A step that is running can still save its result. The next step or wait returns false,
+ * and the run returns to its queue without using a retry. A task is handed over earlier if another worker can take it.
+ * A second call can only shorten the time. Safe on any thread and in a signal handler. */
 FF_API void ff_runtime_stop(struct ff_runtime *runtime, uint32_t drain_ms);
 
 /* NULL is fine. Not while ff_runtime_run is at work. */
@@ -132,7 +136,8 @@ FF_API void ff_job_fail(struct ff_job *job, enum ff_failure_class class_, const 
  * the Unix epoch). */
 FF_API void ff_job_delay(struct ff_job *job, int64_t until_ms);
 
-/* Give the lease back until the children that this execution made have ended. */
+/* Suspends the run after the handler has returned, until its dependencies in a flow and the children that this
+ * invocation passed to ff_job_start have finished. The handler is then invoked again. */
 FF_API void ff_job_wait_children(struct ff_job *job);
 
 /* End the execution as cancelled. */
@@ -167,19 +172,23 @@ struct ff_step_run {
   uint32_t tries;         /* so far, without this one */
 };
 
-/* True: the step is to be done now, and ends with ff_step_save or ff_step_fail. False: it is done, has failed for
- * good, or the job is over for this handler (its lease is lost, or a pause of more than 10 s before the next try has
- * given it back): then it should return, whatever it returns. A handler that returns anything but 0 behind a step that
- * has failed for good fails at once, without a retry. key tells apart steps of one name, NULL = "". A name and key
- * that were begun in this pass before are refused: the job fails for good and says so. One step at a time. */
+/* Use this call as the condition of a loop, with a variable that starts as NULL. It returns true if the step needs an
+ * attempt, which you end with ff_step_save or ff_step_fail. It returns false if the step is `done`, has a permanent
+ * `failure`, or can't run because the invocation is over. In the last case, the handler's return value is ignored.
+ * After a permanent failure, a nonzero return value fails the run without a retry.
+ *
+ * `key` distinguishes steps with the same name, and NULL means "". Starting the same name and key twice in one
+ * invocation fails the run permanently. Once the call has returned false, you can reuse the variable for another name
+ * or key. A handler executes one step at a time. */
 FF_API bool ff_job_step(struct ff_job *job, const char *name, const char *key,
                         struct ff_step_run **step);
 
-/* Keeps the result, and the lease with it. Copied. */
+/* Saves a copy of the result, also while the worker is stopping. */
 FF_API void ff_step_save(struct ff_step_run *step, struct ff_bytes result);
 
-/* This try has failed. Waits out the pause before the next one, which is as the execution's policy says; without a
- * policy there is none. category as in ff_job_fail: `permanent` allows no further try. */
+/* Records a failed attempt. The run's policy decides about a retry, and the category `permanent` prevents one. A task
+ * suspends for the backoff. A handler from ff_runtime_on waits in this call for a backoff of up to 10 seconds, which is
+ * skipped under the test clock, and suspends for a longer one. */
 FF_API void ff_step_fail(struct ff_step_run *step, const char *category, const char *format, ...)
     FF_PRINTF(3, 4);
 
@@ -205,7 +214,7 @@ FF_API void ff_step_effect_key(const char *execution_id, uint32_t generation, st
  * True: it is over, now or since an earlier pass; `done` says whether a signal came, `result` is what it brought.
  * False: the task has been given back, or the job is over for this handler: return, whatever you return. Nobody holds
  * anything meanwhile, for days if need be; the handler runs again when the wait is over. Handle and `behind` are filled
- * in. step may be NULL. A question that was refused is `done` too: `ff approve` sends `yes`, with --reject `no`.
+ * in. step may be NULL. For a question, use ff_job_approval (runtime_task.h), which interprets the answer.
  *
  *   struct ff_await_step_args shipped = FF_ARGS(await_step);
  *   struct ff_step_run *parcel = NULL;
@@ -217,21 +226,23 @@ FF_API void ff_step_effect_key(const char *execution_id, uint32_t generation, st
 FF_API bool ff_job_wait(struct ff_job *job, const struct ff_await_step_args *wait,
                         struct ff_step_run **step);
 
-/* The same for a length alone: it is meant once, by the first call. */
+/* Suspends the run for `ms` milliseconds from the first call. A duration of 0 ends immediately. Returns true once the
+ * sleep is over, and false if the invocation is over. In a handler from ff_runtime_on, a cancellation request also
+ * ends the sleep with true, so check ff_job_cancel_asked before the next step. */
 FF_API bool ff_job_sleep(struct ff_job *job, const char *name, uint64_t ms);
 
 /*
- * Children (start_child): other executions, on other machines too, that are started as steps. ff_job_start: false when
- * the job is over for this handler. ff_job_join gives the task back until at most `open` of them have not ended: 0
- * waits for all. True: so it is; then `done` and `result`, or `failure`, of a step that is begun behind it say how its
- * child ended. False: return, as from ff_job_wait.
+ * ff_job_start starts a child run as a step (start_child), and doesn't wait for it. `step` may be NULL. ff_job_join
+ * suspends the run until at most `open` children are unfinished. The step of a finished child then has `done` and
+ * `result`, or `failure`. Both calls return false if the invocation is over, so return from the handler.
  */
 FF_API bool ff_job_start(struct ff_job *job, const struct ff_start_child_args *child,
                          struct ff_step_run **step);
 FF_API bool ff_job_join(struct ff_job *job, uint32_t open);
 
-/* Why this execution is to end (`ff cancel --ask`), heard within two seconds; NULL = it is not. Waits are over then,
- * with a `failure`. Clean up by steps and return: anything but 0 ends it as cancelled. No I/O, any thread. */
+/* The reason of a cancellation request (`ff cancel --ask`), which arrives within two seconds, or NULL. A nonzero return
+ * value then cancels the run. A task is also cancelled at its next step or wait. In a handler from ff_runtime_on, waits
+ * end with a `failure`, and steps still run so that they can clean up. No I/O, any thread. */
 FF_API const char *ff_job_cancel_asked(struct ff_job *job);
 
 /* Begins anew under the same id, without steps and with this input; ptr NULL: with the same (begin_again). The handler
@@ -242,7 +253,7 @@ FF_API void ff_job_again(struct ff_job *job, struct ff_bytes input);
 struct ff_job_ending {
   uint8_t outcome; /* what the operation that ended it has answered: completed, retry_scheduled,
                       terminal_failed, delayed, moved, cancelled, suspended; none: nothing is recorded */
-  int64_t delay_until;   /* of retry_scheduled */
+  int64_t delay_until;   /* of retry_scheduled; 0 for a task of ff_runtime_task */
   struct ff_error error; /* of none: why; rc FF_OK when the lease was lost without a word */
 };
 typedef void (*ff_job_end_fn)(struct ff_job *job, const struct ff_job_ending *ending, void *user);

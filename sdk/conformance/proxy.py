@@ -120,9 +120,9 @@ class Proxy:
         body = request.partition(b"\r\n\r\n")[2]
         with self._lock:
             self.requests[operation] += 1
-            if operation == "commands":
-                self.commands.update(command["type"] for command in json.loads(body)["commands"])
-            elif operation == "heartbeat" and json.loads(body).get("stopping"):
+            if operation in ("commands", "apply_commands"):
+                self.commands.update(command["type"] for command in json.loads(body).get("commands") or ())
+            elif operation in ("heartbeat", "renew_worker") and json.loads(body).get("stopping"):
                 self.commands["stopping"] += 1
             elif operation == "register":
                 self.workers.add(json.loads(body)["worker"])

@@ -143,7 +143,8 @@ static const void *with_request_id(struct client *c, const struct op_info *info,
 /* ---- one call ---- */
 
 static enum ff_rc read_answer(const struct op_info *info, const struct answer *a,
-                              struct arena *arena, void *result, struct ff_error *e) {
+                              bool is_registration, struct arena *arena, void *result,
+                              struct ff_error *e) {
   struct ff_error told;
   struct ff_str body = buffer_text(&a->body);
   if (a->status != 200) {
@@ -154,7 +155,8 @@ static enum ff_rc read_answer(const struct op_info *info, const struct answer *a
     return told.rc;
   }
   void *view = arena_zalloc(arena, info->result_size);
-  if (!wire_result_read(info->result, body, arena, view))
+  if (is_registration ? !registration_read(body, arena, view)
+                      : !wire_result_read(info->result, body, arena, view))
     return error_set(e, FF_CODE_transport,
                      "invalid response to %s; check that the URL points to an ff-server",
                      info->name);
@@ -185,7 +187,7 @@ static enum ff_rc run(struct client *c, enum op_id op, const void *args, void *r
   if (wire_args_write(info->args, args, &body, e))
     rc = transport_ask(c, path, buffer_text(&body), c->timeout_ms + wait_ms,
                        may_repeat(op, args), &answer, e);
-  if (rc == FF_OK) rc = read_answer(info, &answer, &arena, result, e);
+  if (rc == FF_OK) rc = read_answer(info, &answer, false, &arena, result, e);
   buffer_fini(&answer.body);
   buffer_fini(&body);
   arena_fini(&arena);
@@ -198,6 +200,27 @@ enum ff_rc client_call(struct client *c, enum op_id op, const void *args, void *
   memset(result, 0, op_infos[op].result_size);
   if (rc != FF_OK) return rc;
   rc = run(c, op, args, result, e);
+  leave(c);
+  return rc;
+}
+
+enum ff_rc client_register_worker(struct client *c, const struct ff_register_tasks_args *args,
+                                  struct ff_register_tasks_result *result, struct ff_error *e) {
+  struct arena arena;
+  struct buffer body;
+  struct answer answer = {.resends = !c->socket};
+  memset(result, 0, sizeof *result);
+  TRY(enter(c, e));
+  arena_init(&arena);
+  buffer_init(&body);
+  buffer_init(&answer.body);
+  registration_write(args, &body);
+  enum ff_rc rc =
+      transport_ask(c, "/v1/worker/register", buffer_text(&body), c->timeout_ms, true, &answer, e);
+  if (rc == FF_OK) rc = read_answer(&op_infos[OP_register_tasks], &answer, true, &arena, result, e);
+  buffer_fini(&answer.body);
+  buffer_fini(&body);
+  arena_fini(&arena);
   leave(c);
   return rc;
 }

@@ -49,6 +49,9 @@ bool client_quiesce(struct client *, int64_t grace_ms);
 
 enum ff_rc client_call(struct client *, enum op_id, const void *args, void *result,
                        struct ff_error *) MUST_USE;
+/* register_tasks through /v1/worker/register. The result has only the warnings and the neighbors. */
+enum ff_rc client_register_worker(struct client *, const struct ff_register_tasks_args *,
+                                  struct ff_register_tasks_result *, struct ff_error *) MUST_USE;
 typedef void client_done_fn(void *user, enum ff_rc, void *result, const struct ff_error *);
 enum ff_rc client_call_async(struct client *, enum op_id, const void *args, client_done_fn *,
                              void *user, struct ff_error *) MUST_USE;

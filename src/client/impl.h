@@ -90,6 +90,12 @@ int64_t resend_deadline(int periods, int64_t until);
 void resend_until_response(struct client *c, struct ff_str request, int64_t until,
                            struct channel *channel, struct buffer *received);
 
+/* ---- register.c ---- */
+/* Each task must have an item in `options` and in `strict`, and at most one schedule. */
+void registration_write(const struct ff_register_tasks_args *, struct buffer *out);
+bool registration_read(struct ff_str body, struct arena *,
+                       struct ff_register_tasks_result *out) MUST_USE;
+
 /* ---- retry.c ---- */
 enum retry { RETRY_NEVER, RETRY_IF_IDEMPOTENT, RETRY_ALWAYS };
 enum retry retry_classify(const struct answer *);

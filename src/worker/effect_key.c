@@ -4,19 +4,32 @@
 #include "base/hash/hmac.h"
 #include "worker/worker.h"
 
-void effect_key_make(const char *execution_id, uint32_t generation, struct ff_str name,
-                     struct ff_str key, char out[EFFECT_KEY_LEN + 1]) {
+/* Frees `text`, which holds the prefix. */
+static void hash_step(struct buffer *text, struct ff_str name, struct ff_str key, char *out) {
   uint8_t digest[HMAC_SIZE];
+  buffer_append_text(text, name);
+  buffer_append_char(text, '\n');
+  buffer_append_text(text, key);
+  sha256((struct ff_bytes){text->ptr, text->len}, digest);
+  buffer_fini(text);
+  hex_encode(digest, EFFECT_KEY_LEN / 2, out);
+}
+
+void effect_key_make(struct ff_str prefix, struct ff_str name, struct ff_str key,
+                     char out[EFFECT_KEY_LEN + 1]) {
   struct buffer text;
   buffer_init(&text);
-  buffer_printf(&text, "%s\n%u\n" TEXT_FMT "\n" TEXT_FMT, execution_id, generation, TEXT_ARG(name),
-                TEXT_ARG(key));
-  sha256((struct ff_bytes){text.ptr, text.len}, digest);
-  buffer_fini(&text);
-  hex_encode(digest, EFFECT_KEY_LEN / 2, out);
+  buffer_append_text(&text, prefix);
+  hash_step(&text, name, key, out);
 }
 
 void ff_step_effect_key(const char *execution_id, uint32_t generation, struct ff_str name,
                         struct ff_str key, char out[FF_EFFECT_KEY_SIZE]) {
-  effect_key_make(execution_id, generation, name, key.ptr ? key : TEXT_LIT(""), out);
+  struct buffer text;
+  buffer_init(&text);
+  buffer_append_c(&text, execution_id);
+  buffer_append_char(&text, '\n');
+  buffer_append_u64(&text, generation);
+  buffer_append_char(&text, '\n');
+  hash_step(&text, name, key, out);
 }

@@ -4,12 +4,12 @@
  * Of the idle threads one waits for work in the engine and the others for their turn: a new execution
  * wakes one thread. What a handler says of its end is kept here until it has returned.
  */
-#include "worker/worker.h"
+#include "worker/task/task.h"
 
 #include "base/metrics.h"
 #include "base/os/wakeup.h"
 
-enum { PAUSE_MAX_MS = 1000, IDLE_WAIT_MS = 500 };
+enum { IDLE_WAIT_MS = 500 };
 enum { STRANGE_MS = 100, STRANGE_CLAIMS = 8 }; /* work of kinds without a handler waits 0.2 to 26 s */
 #define STRANGE_TOLD_US 60000000
 
@@ -78,7 +78,8 @@ static void claim(struct ff_job *job) {
     struct ff_error error;
     int64_t since_us = clock_boot_us();
     api_waits_until(&r->stop);
-    enum ff_rc rc = ff_claim_task(r->engine, &args, &job->claimed, &error);
+    enum ff_rc rc = r->tasks.count ? task_claim(job, args.max_wait_ms, &error)
+                                   : ff_claim_task(r->engine, &args, &job->claimed, &error);
     api_waits_until(NULL);
     if (rc == FF_OK) {
       if (job->claimed.outcome == FF_outcome_claimed) job->task = &job->claimed.task;
@@ -113,6 +114,7 @@ static const struct handler *handler_of(const struct ff_runtime *r, struct ff_st
 
 static void begin(struct ff_job *job) {
   job->end = JOB_RETURNED;
+  job->is_end_final = job->has_skipped_call = false;
   job->has_result = false;
   job->on_end = NULL;
   buffer_clear(&job->text);
@@ -144,6 +146,7 @@ static void run_handler(struct ff_job *job) {
     leave_to_others(job);
     return;
   }
+  if (job->invocation && !task_begin_invocation(job)) return;
   atomic_store(&job->at_work, true);
   int code = handler->fn(job, handler->user);
   atomic_store(&job->at_work, false);
@@ -189,7 +192,9 @@ void *job_main(void *user) {
 const struct ff_task *ff_job_task(const struct ff_job *job) { return job->task; }
 struct ff_engine *ff_job_engine(const struct ff_job *job) { return job->runtime->engine; }
 bool ff_job_cancelled(const struct ff_job *job) {
-  return atomic_load(&job->lost) || atomic_load(&job->runtime->given_up);
+  if (!atomic_load(&job->lost) && !atomic_load(&job->runtime->given_up)) return false;
+  atomic_store(&job->runtime->jobs[job->index].commands.saw_cancelled, true);
+  return true;
 }
 
 int ff_job_cancel_fd(struct ff_job *job) {
@@ -214,17 +219,23 @@ enum ff_rc ff_job_progress(struct ff_job *job, uint32_t percent, const char *mes
   return FF_OK;
 }
 
-/* A suspended attempt has ended for this job, whatever is said later. */
 static bool set_end(struct ff_job *job, enum job_end end) {
-  if (job->end == JOB_SUSPENDED) return false;
+  if (job->is_end_final || (end == JOB_RETURNED && job->has_skipped_call)) return false;
   job->end = end;
   job->has_result = false;
   buffer_clear(&job->text);
   return true;
 }
 
+bool job_set_final_end(struct ff_job *job, enum job_end end) {
+  bool is_set = set_end(job, end);
+  job->is_end_final = true;
+  return is_set;
+}
+
 void job_let_go(struct ff_job *job) {
-  set_end(job, JOB_SUSPENDED);
+  job->is_end_final = false; /* no other ending can be reported without the lease */
+  job_set_final_end(job, JOB_SUSPENDED);
   pthread_mutex_lock(&job->runtime->lock);
   job->held = false;
   pthread_mutex_unlock(&job->runtime->lock);
@@ -236,7 +247,8 @@ void ff_job_result_as(struct ff_job *job, struct ff_bytes result, const char *en
   if (!set_end(job, JOB_RETURNED)) return;
   job->has_result = result.ptr != NULL;
   buffer_append(&job->text, result.ptr, result.len);
-  snprintf(job->encoding, sizeof job->encoding, "%s", encoding ? encoding : "");
+  job->encoding[0] = '\0';
+  if (encoding) snprintf(job->encoding, sizeof job->encoding, "%s", encoding);
 }
 
 void ff_job_result(struct ff_job *job, struct ff_bytes result) {

@@ -2,7 +2,7 @@
  * The steps that earlier invocations of a job have saved (runtime.h). The claim includes the first page, and further
  * pages are read on demand.
  */
-#include "worker/step.h"
+#include "worker/task/task.h"
 
 TRY_CALL(list_steps)
 TRY_CALL(read_step)
@@ -121,23 +121,32 @@ static bool mark_unused(struct ff_job *job, const struct ff_step *step) {
 }
 
 void kept_report_unused(struct ff_job *job) {
-  char names[400] = "";
-  size_t len = 0, count = 0;
+  size_t count = 0;
   struct ff_error error;
   bool marks = true;
   if (!job_kept(job)->steps.count && !job_kept(job)->more) return;
   struct job_steps *s = job_steps_of(job);
   while (s->more && read_page(job, &error) == FF_OK) continue;
+  struct ff_step_name *unused = arena_alloc(&s->arena, (s->count + 1) * sizeof *unused);
   for (const struct page *page = s->pages; page; page = page->next)
     for (size_t i = 0; i < page->steps.steps.count; i++) {
       const struct ff_step *step = &page->steps.steps.items[i];
       if (page->used[i]) continue;
       marks = marks && mark_unused(job, step);
-      if (++count > TOLD_MAX) continue;
-      len += (size_t)snprintf(names + len, sizeof names - len, "%s`%.*s`", len ? ", " : "",
-                              (int)(step->name.len < 100 ? step->name.len : 100), step->name.ptr);
+      unused[count++] = (struct ff_step_name){step->name, step->key};
     }
+  job_log_unused(job, (struct ff_step_names){unused, count});
+}
+
+void job_log_unused(const struct ff_job *job, struct ff_step_names unused) {
+  size_t len = 0, count = unused.count;
   if (!count) return;
+  char names[400] = "";
+  for (size_t i = 0; i < count && i < TOLD_MAX; i++) {
+    struct ff_str name = text_cut(unused.items[i].name, 100);
+    len += (size_t)snprintf(names + len, sizeof names - len, "%s`" TEXT_FMT "`", len ? ", " : "",
+                            TEXT_ARG(name));
+  }
   const struct ff_runtime_options *options = &job->runtime->options;
   char message[600];
   snprintf(message, sizeof message,
@@ -156,12 +165,13 @@ static bool is_whole(const struct ff_step *s) {
 
 enum ff_rc ff_job_read_step(struct ff_job *job, struct ff_str name, struct ff_str key,
                             struct ff_read_step_result *result, struct ff_error *error) {
-  const struct job_steps *s = job_steps_of(job);
+  struct job_steps *s = job_steps_of(job);
   struct ff_read_step_args args = FF_ARGS(read_step);
   const struct ff_step *step;
   struct ff_error unused;
   if (!error) error = &unused;
   memset(result, 0, sizeof *result);
+  (void)task_history_find(&s->task.own, name, key); /* marks the step as used */
   TRY(kept_find(job, name, key, &step, error));
   if (step && is_whole(step)) {
     *result = (struct ff_read_step_result){

@@ -24,6 +24,13 @@ void job_tell_cancelled(struct ff_job *job) {
   if (job->cancel_fd >= 0) os_wakeup_signal(job->cancel_fd);
 }
 
+void job_lose_lease(struct ff_job *job) {
+  pthread_mutex_lock(&job->runtime->lock);
+  atomic_store(&job->lost, true);
+  job_tell_cancelled(job);
+  pthread_mutex_unlock(&job->runtime->lock);
+}
+
 void runtime_grant_time(struct ff_runtime *r) {
   int64_t until_us = clock_boot_us() + ttl_us(r);
   pthread_mutex_lock(&r->lock);

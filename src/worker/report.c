@@ -4,7 +4,7 @@
  * A call whose outcome is unknown is repeated as it was: the handle makes it safe (WK-33, WK-34). The
  * lease is kept meanwhile. A completion takes the next task in the same commit.
  */
-#include "worker/worker.h"
+#include "worker/task/task.h"
 
 #include "base/os/wakeup.h"
 
@@ -23,6 +23,9 @@ bool job_error_passes(const struct ff_error *error) {
 }
 
 void job_drop(struct ff_job *job) {
+  if (job->steps) job_free_steps(job);
+  ff_clear(&job->commands.claim);
+  job->invocation = NULL;
   ff_clear(&job->claimed);
   ff_clear(&job->fused);
   job->task = NULL;
@@ -39,14 +42,19 @@ void job_hold(struct ff_job *job, int64_t since_us) {
   atomic_store(&job->lost, false);
   free(atomic_exchange(&job->cancel_asked, NULL));
   job->cancelled = false;
+  if (job->invocation) {
+    job->commands.run_id = job->task->execution_id;
+    job->commands.lost_at_us = 0;
+    atomic_store(&job->commands.saw_cancelled, false);
+    atomic_store(&job->commands.has_successor, false);
+  }
   pthread_mutex_unlock(&r->lock);
 }
 
 struct ff_str job_next_request(struct ff_job *job) {
   struct ff_str instance = job->runtime->options.worker_instance_id;
-  snprintf(job->request, sizeof job->request, "%016llx/%u/%llu",
-           (unsigned long long)hash_fnv1a64(instance.ptr, instance.len), job->index,
-           (unsigned long long)++job->claims);
+  uint64_t parts[] = {hash_fnv1a64(instance.ptr, instance.len), ++job->claims << 16 | job->index};
+  hex_encode(parts, sizeof parts, job->request);
   return ff_text(job->request);
 }
 
@@ -161,14 +169,18 @@ struct report {
 };
 
 static enum ff_rc say(struct ff_job *job, struct report *r) {
+  if (job->invocation && task_ends_with_command(job))
+    return task_send_ending(job, !r->alone, &r->ending);
   switch (job->end) {
   case JOB_RETURNED:
-    return r->alone ? complete(job, &r->ending)
-                    : complete_and_claim(job, &r->next, &r->ending);
+    return r->alone || job->invocation ? complete(job, &r->ending)
+                                       : complete_and_claim(job, &r->next, &r->ending);
   case JOB_FAILED: return fail(job, &r->ending);
   case JOB_DELAYED: return delay(job, &r->ending);
   case JOB_CHILDREN: return wait_children(job, &r->ending);
   case JOB_CANCELLED: return cancel(job, &r->ending);
+  case JOB_WAITING:
+  case JOB_RELEASED: break; /* only tasks end like this */
   case JOB_SUSPENDED: r->ending.outcome = FF_outcome_suspended; break;
   }
   return FF_OK;
@@ -179,6 +191,7 @@ static enum ff_rc say(struct ff_job *job, struct report *r) {
 static bool fail_instead(struct ff_job *job, const struct ff_error *error) {
   bool large = error->code == FF_CODE_payload_too_large;
   if (job->end == JOB_FAILED || (!large && error->code != FF_CODE_invalid_input)) return false;
+  job->is_end_final = false;
   ff_job_fail(job, FF_failure_class_permanent, large ? "result_too_large" : "end_refused", "%s: %s",
               large ? "the result is too large" : "the handler's outcome was rejected",
               error->detail);
@@ -228,10 +241,16 @@ void job_report(struct ff_job *job) {
   int64_t since_us = clock_boot_us();
   job_next_request(job);
   say_until_heard(job, &report);
+  if (job->invocation && report.ending.outcome == FF_outcome_none) task_settle(job);
   look_at_others(job);
   if (job->on_end) job->on_end(job, &report.ending, job->on_end_user);
   job_drop(job);
   job->fused = report.next;
   if (report.next.outcome == FF_outcome_claimed) job->task = &job->fused.task;
+  if (job->commands.next_claim.runs.count) {
+    job->commands.claim = job->commands.next_claim;
+    job->commands.next_claim = (struct ff_apply_commands_result){0};
+    task_accept_claim(job);
+  }
   job_hold(job, since_us);
 }

@@ -4,7 +4,7 @@
  * The thread that runs it keeps the leases and the registration alive, so that no handler, however
  * busy, costs a lease. It ends when it was told to, or when an error came that will not pass.
  */
-#include "worker/worker.h"
+#include "worker/task/task.h"
 
 #include "base/os/wakeup.h"
 #include "base/thread.h"
@@ -60,11 +60,13 @@ void runtime_fail(struct ff_runtime *r, const struct ff_error *error) {
 
 /* ---- making one ---- */
 
+static enum ff_rc reject_queue_count(size_t count, struct ff_error *error) {
+  return error_field(error, FF_CODE_invalid_input, "lane_ids",
+                     "a worker needs 1 to %d queues, got %zu", LANES_MAX, count);
+}
+
 static enum ff_rc check_options(const struct ff_runtime_options *o, struct ff_error *error) {
-  if (o->lane_ids.count < 1 || o->lane_ids.count > LANES_MAX)
-    return error_field(error, FF_CODE_invalid_input, "lane_ids",
-                       "a worker needs 1 to %d queues, got %zu",
-                       LANES_MAX, o->lane_ids.count);
+  if (o->lane_ids.count > LANES_MAX) return reject_queue_count(o->lane_ids.count, error);
   if (o->max_concurrent > CONCURRENT_MAX)
     return error_field(error, FF_CODE_invalid_input, "max_concurrent", "must be at most %d, got %u",
                        CONCURRENT_MAX, o->max_concurrent);
@@ -82,6 +84,14 @@ static struct ff_strs copy_texts(struct arena *arena, struct ff_strs from) {
   struct ff_str *items = ARENA_ARRAY(arena, struct ff_str, from.count + 1);
   for (size_t i = 0; i < from.count; i++) items[i] = arena_text(arena, from.items[i]);
   return (struct ff_strs){items, from.count};
+}
+
+struct ff_strs runtime_copy_names(struct arena *arena, const char *const *names) {
+  size_t count = 0;
+  while (names && names[count]) count++;
+  struct ff_str *items = ARENA_ARRAY(arena, struct ff_str, count + 1);
+  for (size_t i = 0; i < count; i++) items[i] = arena_text(arena, ff_text(names[i]));
+  return (struct ff_strs){items, count};
 }
 
 static void own_options(struct ff_runtime *r) {
@@ -103,15 +113,12 @@ static void own_options(struct ff_runtime *r) {
 }
 
 static void make_jobs(struct ff_runtime *r) {
-  struct ff_strs lanes = r->options.lane_ids;
   r->jobs = ARENA_ARRAY(&r->arena, struct ff_job, r->options.max_concurrent);
   for (uint32_t i = 0; i < r->options.max_concurrent; i++) {
     struct ff_job *job = &r->jobs[i];
     job->runtime = r;
     job->index = i;
     job->cancel_fd = -1;
-    job->lanes = ARENA_ARRAY(&r->arena, struct ff_str, lanes.count);
-    for (size_t k = 0; k < lanes.count; k++) job->lanes[k] = lanes.items[(i + k) % lanes.count];
     buffer_init(&job->text);
   }
 }
@@ -139,6 +146,8 @@ void ff_runtime_free(struct ff_runtime *r) {
   if (!r) return;
   for (uint32_t i = 0; i < r->handler_count; i++) free(r->handlers[i].kind);
   free(r->handlers);
+  free(r->tasks.definitions);
+  free(r->tasks.options);
   for (uint32_t i = 0; i < r->options.max_concurrent; i++) {
     buffer_fini(&r->jobs[i].text);
     free(atomic_load(&r->jobs[i].cancel_asked));
@@ -151,7 +160,8 @@ void ff_runtime_free(struct ff_runtime *r) {
   free(r);
 }
 
-void ff_runtime_on(struct ff_runtime *r, const char *kind, ff_handler_fn handler, void *user) {
+void runtime_set_handler(struct ff_runtime *r, const char *kind, ff_handler_fn handler,
+                         void *user) {
   struct handler *h = r->handlers, *end = h + r->handler_count;
   while (h < end && !(kind ? h->kind && strcmp(h->kind, kind) == 0 : !h->kind)) h++;
   if (h == end) {
@@ -168,9 +178,40 @@ void ff_runtime_on(struct ff_runtime *r, const char *kind, ff_handler_fn handler
   h->user = user;
 }
 
+void ff_runtime_on(struct ff_runtime *r, const char *kind, ff_handler_fn handler, void *user) {
+  r->has_plain_handlers = true;
+  runtime_set_handler(r, kind, handler, user);
+}
+
+enum ff_rc runtime_reject_mixed_handlers(struct ff_error *error) {
+  return error_field(error, FF_CODE_invalid_input, "runtime",
+                     "cannot use both ff_runtime_task and ff_runtime_on on one runtime; create a "
+                     "runtime for each");
+}
+
+static enum ff_rc assign_queues(struct ff_runtime *r, struct ff_error *error) {
+  if (r->tasks.count && r->has_plain_handlers) return runtime_reject_mixed_handlers(error);
+  if (r->tasks.count) task_choose_queues(r);
+  struct ff_strs lanes = r->options.lane_ids;
+  if (!lanes.count) return reject_queue_count(0, error);
+  for (uint32_t i = 0; i < r->options.max_concurrent; i++) {
+    struct ff_job *job = &r->jobs[i];
+    job->lanes = ARENA_ARRAY(&r->arena, struct ff_str, lanes.count + 1);
+    *job->lanes++ = TEXT_LIT("default"); /* for tasks.claims_default */
+    for (size_t k = 0; k < lanes.count; k++) job->lanes[k] = lanes.items[(i + k) % lanes.count];
+  }
+  return FF_OK;
+}
+
 /* ---- the registry: who is there, for `ff workers` and for work that nobody could do ---- */
 
+uint64_t runtime_liveness_ms(const struct ff_runtime *r) {
+  uint64_t ms = r->options.lease_ttl_ms > 500 ? 2 * r->options.lease_ttl_ms : 1000;
+  return ms < LEASE_MAX_MS ? ms : LEASE_MAX_MS;
+}
+
 static enum ff_rc announce(struct ff_runtime *r, struct ff_error *error) {
+  if (r->tasks.count) return task_register(r, error);
   const struct ff_runtime_options *o = &r->options;
   struct ff_register_worker_args args = FF_ARGS(register_worker);
   struct ff_register_worker_result result;
@@ -179,8 +220,7 @@ static enum ff_rc announce(struct ff_runtime *r, struct ff_error *error) {
   args.namespace_ = o->namespace_;
   args.lanes = o->lane_ids;
   args.capabilities = o->capabilities;
-  args.liveness_ttl_ms = o->lease_ttl_ms > 500 ? 2 * o->lease_ttl_ms : 1000;
-  if (args.liveness_ttl_ms > LEASE_MAX_MS) args.liveness_ttl_ms = LEASE_MAX_MS;
+  args.liveness_ttl_ms = runtime_liveness_ms(r);
   TRY(ff_register_worker(r->engine, &args, &result, error));
   ff_clear(&result);
   return FF_OK;
@@ -243,7 +283,8 @@ static int64_t keep_alive(struct ff_runtime *r, bool stopping) {
   int64_t ttl_us = (int64_t)r->options.lease_ttl_ms * 1000;
   struct ff_error error;
   if (!runtime_renew(r, RENEW)) return ttl_us / 20;
-  if (!stopping && announce(r, &error))
+  if (r->tasks.count) r->tasks.is_heartbeat_due = true;
+  else if (!stopping && announce(r, &error))
     runtime_log(r, FF_LOG_WARN, "could not register the worker: %s", ff_code_name(error.code));
   return ttl_us / 3;
 }
@@ -277,6 +318,7 @@ static void watch(struct ff_runtime *r) {
       if (!stopped_at) begin_no_more(r);
       if (!stopped_at) stopped_at = now;
       if (drain_ms != UINT32_MAX) end = stopped_at + (int64_t)drain_ms * 1000;
+      atomic_store(&r->tasks.drain_ends_us, end);
     }
     if (now >= end) {
       if (!atomic_load(&r->given_up)) give_up(r);
@@ -284,6 +326,8 @@ static void watch(struct ff_runtime *r) {
     }
     if (now >= round_at) round_at = clock_boot_us() + keep_alive(r, stopped_at != 0);
     int64_t check_at = look(r, &looked_us), next = round_at < end ? round_at : end;
+    int64_t heartbeat_at = r->tasks.count ? task_send_heartbeat(r) : INT64_MAX;
+    if (heartbeat_at < next) next = heartbeat_at;
     if (wait_until(r, check_at < next ? check_at : next)) continue;
     runtime_grant_time(r);
     if (!atomic_load(&r->given_up)) round_at = 0;
@@ -294,6 +338,7 @@ static enum ff_rc run(struct ff_runtime *r, struct ff_error *error) {
   struct ff_error problem;
   int64_t begun_us = clock_monotonic_us();
   INVARIANT(r->at_work == 0 && !r->over); /* once per runtime */
+  TRY(assign_queues(r, error));
   for (int64_t pause = 50; announce(r, &problem); pause = pause < 500 ? 2 * pause : 1000) {
     if (!job_error_passes(&problem) || runtime_is_out_of_patience(r, begun_us)) {
       if (error) *error = problem;
@@ -311,7 +356,8 @@ static enum ff_rc run(struct ff_runtime *r, struct ff_error *error) {
     runtime_log(r, FF_LOG_WARN, "continuing with fewer threads: %s", problem.detail);
   watch(r);
   for (uint32_t i = 0; i < started; i++) pthread_join(r->jobs[i].thread, NULL);
-  take_leave(r);
+  if (r->tasks.count) task_retire(r, r->options.worker_instance_id, false);
+  else take_leave(r);
   if (r->fatal.rc != FF_OK && error) *error = r->fatal;
   return r->fatal.rc;
 }

@@ -1,5 +1,5 @@
 /*
- * State shared by the steps of a job (step.c, wait.c).
+ * State shared by the steps of a job (step.c, wait.c and task/).
  */
 #ifndef WORKER_STEP_H
 #define WORKER_STEP_H
@@ -16,7 +16,15 @@ struct run {
   char effect_key[EFFECT_KEY_LEN + 1];
   uint64_t behind;
   int64_t began_us;
+  enum ff_step_kind kind;
   bool ended, is_child;
+  bool is_in_loop;        /* the last call began an attempt, so the next one is the same loop's condition */
+  const char *given_name; /* the caller's pointer, which is only compared */
+
+  /* Only for tasks. */
+  bool is_stored;
+  bool is_blocked; /* the step is open, and has to wait */
+  struct ff_str failure_type;
 };
 
 enum { RUN_BUCKETS = 512 };
@@ -37,6 +45,7 @@ struct job_steps {
   uint64_t saved;     /* the number of saved steps in the run */
   uint32_t generation;
   uint32_t count; /* steps in `pages`, plus those that this invocation added */
+  struct task_steps task;
 };
 
 struct job_steps *job_steps_of(struct ff_job *);
@@ -52,15 +61,29 @@ enum ff_rc kept_find(struct ff_job *, struct ff_str name, struct ff_str key,
 enum ff_rc kept_count_new(struct ff_job *, struct ff_error *) MUST_USE;
 /* Marks and logs the saved steps that the handler didn't use. They may have been renamed, and so have run again. */
 void kept_report_unused(struct ff_job *);
+void job_log_unused(const struct ff_job *, struct ff_step_names);
 
 /* ---- step.c ---- */
 /* Ends the job for this handler after a call was rejected. */
 void job_give_up(struct ff_job *, const struct ff_error *);
-/* Returns false if the job is over for this handler or the step has finished. Starts the step if *step is NULL. */
-bool run_begin(struct ff_job *, struct ff_str name, struct ff_str key, struct ff_step_run **step);
+/* Fails the run permanently because of an invalid step, whatever the handler does next. */
+void job_reject_step(struct ff_job *, const struct ff_error *);
+/* False if the invocation is over. The handler then skips a call, so it can no longer complete the run. */
+bool job_may_continue(struct ff_job *);
+/* The step that a call refers to: the one in *step, or a new one, which is stored there. */
+struct run *run_select(struct ff_job *, struct ff_str name, struct ff_str key, enum ff_step_kind,
+                       struct ff_step_run **step);
+/* False if the step has finished or the invocation is over. */
+bool run_may_start(struct run *);
+uint64_t run_took_ms(const struct run *);
+/* The copy ends with NUL, and is valid until the invocation ends. */
+const char *run_copy_string(const struct run *, struct ff_str);
 /* Copies the step's state from the store, or from the call that just changed it. */
 bool run_learn(struct run *, const struct ff_step *);
-bool job_is_over(const struct ff_job *);
+
+/* ---- wait.c ---- */
+/* Calls start_child. False if the invocation is over instead. */
+bool run_start_child(struct run *, struct ff_start_child_args *);
 
 /* Defines try_<operation>, which retries until the store responds, the lease is lost or the call is rejected. */
 #define TRY_CALL(op)                                                                           \

@@ -11,12 +11,22 @@
 #include "api/api.h"
 #include "base/park.h"
 #include "flowfabric/runtime.h"
+#include "worker/task/state.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
 
 /* How an attempt ends, as the handler has it. */
-enum job_end { JOB_RETURNED, JOB_FAILED, JOB_DELAYED, JOB_CHILDREN, JOB_CANCELLED, JOB_SUSPENDED };
+enum job_end {
+  JOB_RETURNED,
+  JOB_FAILED,
+  JOB_DELAYED,
+  JOB_CHILDREN,
+  JOB_CANCELLED,
+  JOB_SUSPENDED, /* the lease has already been released */
+  JOB_WAITING,   /* a task suspends when its handler has returned */
+  JOB_RELEASED   /* a task returns to its queue */
+};
 
 struct ff_job {
   struct ff_runtime *runtime;
@@ -30,8 +40,12 @@ struct ff_job {
   struct ff_claim_task_result claimed;
   struct ff_complete_and_claim_result fused;
   const struct ff_task *task; /* NULL = none */
+  const struct ff_invocation *invocation; /* set if the run belongs to a task of ff_runtime_task */
+  struct job_commands commands;
 
   enum job_end end;
+  bool is_end_final;     /* the runtime has chosen `end`, so the handler can't change it */
+  bool has_skipped_call; /* a step or wait followed the handler's own ending, so the run can't complete */
   struct buffer text;     /* the result, or why */
   bool has_result;
   struct ff_str category; /* points into category_text, or absent */
@@ -68,6 +82,8 @@ struct ff_runtime {
   struct arena arena;
   struct handler *handlers;
   uint32_t handler_count;
+  bool has_plain_handlers; /* from ff_runtime_on */
+  struct runtime_tasks tasks;
   struct ff_job *jobs; /* options.max_concurrent */
 
   struct park wake;        /* the renewing thread has something to decide */
@@ -104,6 +120,11 @@ void runtime_pause_after(const struct ff_error *, int64_t ms);
 bool runtime_is_over(struct ff_runtime *r);
 /* The store has not answered since then (monotonic), which is too long. */
 bool runtime_is_out_of_patience(const struct ff_runtime *r, int64_t since_us);
+void runtime_set_handler(struct ff_runtime *r, const char *kind, ff_handler_fn handler, void *user);
+enum ff_rc runtime_reject_mixed_handlers(struct ff_error *error) MUST_USE;
+/* Copies a list that ends with NULL. The list itself may be NULL. */
+struct ff_strs runtime_copy_names(struct arena *arena, const char *const *names);
+uint64_t runtime_liveness_ms(const struct ff_runtime *r);
 
 /* ---- renew.c ---- */
 #define CHECK_US 1000000 /* a handler hears so soon that its lease is lost */
@@ -117,11 +138,15 @@ void job_renew(struct ff_job *job);
 void runtime_grant_time(struct ff_runtime *r);
 /* Handlers have had their time, or one has lost its lease: wakes who polls. Call with the lock held. */
 void job_tell_cancelled(struct ff_job *job);
+/* A call of the job has found that its lease is lost. */
+void job_lose_lease(struct ff_job *job);
 
 /* ---- job.c ---- */
 void *job_main(void *job);
 /* Nothing that is said later counts, and the lease is not kept any more: the task has been given back. */
 void job_let_go(struct ff_job *job);
+/* False if the job already has a final ending. */
+bool job_set_final_end(struct ff_job *job, enum job_end end);
 
 /* ---- kept.c ---- */
 /* What the claim has brought of its steps. */
@@ -144,12 +169,13 @@ void apart_wait(struct ff_runtime *r, pthread_cond_t *cond);
 void job_hear_cancel(struct ff_job *job, struct ff_str reason);
 /* The handler has returned `code`: a step that failed for good says why. */
 void job_end_steps(struct ff_job *job, int code);
+void job_free_steps(struct ff_job *job);
 
 /* ---- effect_key.c ---- */
 #define EFFECT_KEY_LEN 32
 /* The same for every try of a step. */
-void effect_key_make(const char *execution_id, uint32_t generation, struct ff_str name,
-                     struct ff_str key, char out[EFFECT_KEY_LEN + 1]);
+void effect_key_make(struct ff_str prefix, struct ff_str name, struct ff_str key,
+                     char out[EFFECT_KEY_LEN + 1]);
 
 /* ---- report.c ---- */
 /* Whether the same call may help later. */

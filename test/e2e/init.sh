@@ -1,5 +1,5 @@
 #!/bin/sh
-# ff init c: the worker has less than 30 lines, builds without a warning, and greets; nothing is ever written over.
+# ff init c: the worker is the program of the C guide, builds without a warning, and works; nothing is ever written over.
 . "$SOURCE_DIR/test/e2e/lib.inc"
 build=$(cd "$(dirname "$FF")" && pwd)
 cached() { sed -n "s/^$1:[A-Z]*=//p" "$build/CMakeCache.txt"; }
@@ -8,7 +8,8 @@ expect 0 init c hello
 equal "$(cat out)" 'hello/worker.c
 hello/Makefile
 hello/README.md'
-[ "$(lines hello/worker.c)" -lt 30 ] || fail "worker.c has $(lines hello/worker.c) lines"
+awk '/^```c$/ { on = 1; next } on && /^```/ { exit } on' "$SOURCE_DIR/doc/guides/embedding-in-c.md" >guide.c
+cmp guide.c hello/worker.c || fail 'worker.c differs from the guide'
 
 # ---- the library of this build as pkg-config would show it, with what it was instrumented with ----
 flags=
@@ -29,10 +30,14 @@ start_server --store-url "sqlite:$work/a.db"
 export FF_URL="http://127.0.0.1:$port"
 hello/worker >said 2>&1 &
 ids="$ids $!"
-expect 0 submit greet --lane greet -p Ada --wait --timeout 60s
-equal "$(cat out)" 'hello Ada'
-expect 0 submit greet --lane greet --wait --timeout 60s
-equal "$(cat out)" 'hello '
+expect 0 submit order visa --key order-1
+expect 0 send order-1 ship yes
+expect 0 wait order-1 --timeout 60s
+expect 0 result order-1
+equal "$(cat out)" receipt-1
+expect 0 submit order visa --key order-2
+expect 0 send order-2 ship no
+until_true 60 grep -q 'refunding receipt-1' said || fail 'no refund'
 FF_URL=http://127.0.0.1:1 hello/worker >out 2>err && fail 'it works without a server'
 has err transport
 

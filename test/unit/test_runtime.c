@@ -557,8 +557,10 @@ static void bad_options(void **state) {
   struct ff_str lane = ff_text("one");
   struct ff_runtime *runtime;
   struct ff_runtime_options options = FF_RUNTIME_OPTIONS_INIT;
-  assert_int_equal(ff_runtime_new(engine, &options, &runtime, &error), FF_VALIDATION);
+  assert_int_equal(ff_runtime_new(engine, &options, &runtime, &error), FF_OK);
+  assert_int_equal(ff_runtime_run(runtime, &error), FF_VALIDATION); /* it has no task either */
   assert_string_equal(error.field, "lane_ids");
+  ff_runtime_free(runtime);
   options.lane_ids = (struct ff_strs){&lane, 1};
   options.max_concurrent = 1025;
   assert_int_equal(ff_runtime_new(engine, &options, &runtime, &error), FF_VALIDATION);

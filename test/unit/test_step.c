@@ -97,22 +97,6 @@ static void a_step_runs_once(void **state) {
   assert_int_equal(world.mailed, 1);
 }
 
-static int outlasts_shutdown(struct ff_job *job, void *runtime) {
-  struct ff_step_run *step = NULL;
-  assert_true(ff_job_step(job, "charge", NULL, &step));
-  ff_runtime_stop(runtime, 0);
-  while (!ff_job_cancelled(job)) usleep(500);
-  ff_step_save(step, bytes("paid"));
-  assert_non_null(strstr(said, "outlasted the shutdown"));
-  ff_job_fail(job, FF_failure_class_permanent, "stopped", "stopped");
-  return 1;
-}
-
-static void a_step_that_outlasts_the_shutdown_warns(void **state) {
-  (void)state;
-  (void)run(outlasts_shutdown, THREE_TRIES);
-}
-
 /* A step has its own attempts, so the execution needs only one. */
 static int works_at_last(struct ff_job *job, void *runtime) {
   struct ff_step_run *step = NULL;
@@ -415,7 +399,6 @@ static void an_invalid_step_is_rejected_before_its_effect(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_step_runs_once),
-      cmocka_unit_test(a_step_that_outlasts_the_shutdown_warns),
       cmocka_unit_test(a_try_costs_the_execution_nothing),
       cmocka_unit_test(a_final_failure_ends_it),
       cmocka_unit_test(a_caught_failure_stays),

@@ -48,6 +48,18 @@ static struct ff_str stat_field(const char *fields, int number) {
   return text_of(fields, strcspn(fields, " "));
 }
 
+bool process_identify_self(struct process_identity *out) {
+  char text[1024];
+  pthread_once(&this_machine_once, identify_machine);
+  if (!this_machine[0] || !read_small_file("/proc/self/stat", text, sizeof text)) return false;
+  const char *name_end = strrchr(text, ')');
+  if (!name_end || !name_end[1]) return false;
+  struct ff_str start = stat_field(name_end + 2, STAT_START);
+  snprintf(out->machine, sizeof out->machine, "%s", this_machine);
+  snprintf(out->start_time, sizeof out->start_time, TEXT_FMT, TEXT_ARG(start));
+  return true;
+}
+
 bool process_has_exited(int pid, const char *start_time) {
   char path[40], text[1024];
   snprintf(path, sizeof path, "/proc/%d/stat", pid);

@@ -133,6 +133,11 @@ bool process_is_local(struct ff_str machine) {
   return false;
 }
 
+bool process_identify_self(struct process_identity *out) {
+  (void)out;
+  return false;
+}
+
 bool process_has_exited(int pid, const char *start_time) {
   (void)start_time;
   HANDLE process = OpenProcess(SYNCHRONIZE, FALSE, (DWORD)pid);

@@ -1,0 +1,111 @@
+/*
+ * The steps that a task's run has saved, and those of the failed run that a failure handler reads.
+ */
+#include "worker/task/task.h"
+
+#include <stdlib.h>
+
+TRY_CALL(read_history)
+
+struct history_page {
+  struct history_page *next;
+  struct ff_read_history_result result;
+};
+
+struct history_entry {
+  const struct ff_history_step *step;
+  bool is_used;
+};
+
+static int compare_entries(const void *left, const void *right) {
+  const struct ff_history_step *a = ((const struct history_entry *)left)->step;
+  const struct ff_history_step *b = ((const struct history_entry *)right)->step;
+  int order = text_compare(a->name, b->name);
+  return order ? order : text_compare(a->key, b->key);
+}
+
+static void add_page(struct arena *arena, struct task_history *h,
+                     const struct ff_read_history_result *result) {
+  struct history_page page = {h->pages, *result};
+  h->pages = arena_copy(arena, &page, sizeof page);
+  h->last = result->history.last;
+}
+
+static void build_index(struct arena *arena, struct task_history *h) {
+  size_t total = 0;
+  for (const struct history_page *page = h->pages; page; page = page->next)
+    total += page->result.history.steps.count;
+  h->entries = ARENA_ARRAY(arena, struct history_entry, total + 1);
+  for (const struct history_page *page = h->pages; page; page = page->next)
+    for (size_t i = 0; i < page->result.history.steps.count; i++)
+      h->entries[h->count++].step = &page->result.history.steps.items[i];
+  qsort(h->entries, h->count, sizeof *h->entries, compare_entries);
+}
+
+static bool read_pages(struct ff_job *job, struct task_history *h, bool failed_run) {
+  struct ff_read_history_args args = FF_ARGS(read_history);
+  struct ff_read_history_result page = {0};
+  struct ff_error error;
+  args.handle = job->task->handle;
+  args.failed_run = failed_run;
+  while (!page.history.complete) {
+    if (try_read_history(job, &args, &page, &error) != FF_OK) {
+      if (error.code == FF_CODE_replay_not_allowed) job_reject_step(job, &error);
+      else job_give_up(job, &error);
+      return false;
+    }
+    add_page(&job->steps->arena, h, &page);
+    struct ff_history_steps steps = page.history.steps;
+    if (steps.count) args.after = steps.items[steps.count - 1].seq;
+  }
+  return true;
+}
+
+bool task_load_history(struct ff_job *job) {
+  struct ff_read_history_result claimed = {.history = job->invocation->history};
+  /* An earlier invocation in this process may have saved its step just after the claim. */
+  bool is_current = claimed.history.complete &&
+                    job->commands.late_saves == atomic_load(&job->runtime->tasks.late_saves);
+  if (is_current && !claimed.history.steps.count && !claimed.history.last) return true;
+  struct job_steps *s = job_steps_of(job);
+  if (is_current) add_page(&s->arena, &s->task.own, &claimed);
+  else if (!read_pages(job, &s->task.own, false)) return false;
+  build_index(&s->arena, &s->task.own);
+  s->task.seen = s->task.own.last;
+  s->task.stored_count = s->count = (uint32_t)s->task.own.count;
+  return true;
+}
+
+bool task_load_failed_run(struct ff_job *job) {
+  struct job_steps *s = job_steps_of(job);
+  if (s->task.failed_run.entries) return true;
+  if (!read_pages(job, &s->task.failed_run, true)) return false;
+  build_index(&s->arena, &s->task.failed_run);
+  return true;
+}
+
+const struct ff_history_step *task_history_find(struct task_history *h, struct ff_str name,
+                                                struct ff_str key) {
+  if (!h->count) return NULL;
+  struct ff_history_step step = {.name = name, .key = key};
+  struct history_entry wanted = {.step = &step};
+  struct history_entry *found =
+      bsearch(&wanted, h->entries, h->count, sizeof wanted, compare_entries);
+  if (!found) return NULL;
+  found->is_used = true;
+  return found->step;
+}
+
+struct ff_step_names task_list_unused(struct job_steps *s) {
+  const struct task_history *h = &s->task.own;
+  struct ff_step_name *names = ARENA_ARRAY(&s->arena, struct ff_step_name, h->count + 1);
+  size_t count = 0;
+  for (size_t i = 0; i < h->count; i++)
+    if (!h->entries[i].is_used)
+      names[count++] = (struct ff_step_name){h->entries[i].step->name, h->entries[i].step->key};
+  return (struct ff_step_names){names, count};
+}
+
+void task_history_free(struct task_history *h) {
+  for (struct history_page *page = h->pages; page; page = page->next) ff_clear(&page->result);
+}

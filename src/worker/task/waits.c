@@ -1,0 +1,81 @@
+/*
+ * The waits and children of a task, and continue as new.
+ */
+#include "worker/task/task.h"
+
+static bool open_wait(struct run *run, const struct ff_await_step_args *wait) {
+  struct ff_command_options options = {.approvers = wait->approvers};
+  struct task_call call = {
+      .command = {.type = FF_command_type_wait,
+                  .signal = wait->approvers.count && !wait->signal.len ? wait->name : wait->signal,
+                  .question = wait->question,
+                  .has_duration_ms = wait->wait_ms != 0,
+                  .duration_ms = wait->wait_ms < INT64_MAX ? (int64_t)wait->wait_ms : INT64_MAX,
+                  .until = wait->until},
+      .options = wait->approvers.count ? &options : NULL};
+  return task_send_for_step(run, &call);
+}
+
+bool task_await_step(struct run *run, const struct ff_await_step_args *wait) {
+  struct ff_job *job = run->job;
+  const char *unsupported = wait->stay      ? "stay"
+                            : wait->news    ? "news"
+                            : wait->cleanup ? "cleanup"
+                                            : NULL;
+  if (unsupported) {
+    struct ff_error error;
+    (void)error_field(&error, FF_CODE_invalid_input, unsupported,
+                      "a task's wait cannot set `%s`; use ff_runtime_on for this handler",
+                      unsupported);
+    job_reject_step(job, &error);
+    return false;
+  }
+  if (!task_may_wait(job, run) || (!run->is_stored && !open_wait(run, wait))) return false;
+  if (!run->ended && task_may_wait(job, run)) task_suspend_run(job, UINT32_MAX);
+  return run->ended;
+}
+
+static bool send_child(struct run *run, const struct ff_start_child_args *child) {
+  run->behind = run->job->steps->task.children_after;
+  if (!is_json_encoding(child->payload_encoding)) { /* a command can't carry another encoding */
+    struct ff_start_child_args args = *child;
+    args.inherit = true;
+    return run_start_child(run, &args);
+  }
+  struct task_call call = {.command = {.type = FF_command_type_start_child,
+                                       .execution_kind = child->execution_kind,
+                                       .lane_id = child->lane_id,
+                                       .value = child->input_payload,
+                                       .priority = child->priority,
+                                       .tags = child->tags,
+                                       .policy = child->policy,
+                                       .detached = child->detached,
+                                       .limits = child->limits,
+                                       .extra_limits = child->extra_limits,
+                                       .share = child->share,
+                                       .definition = child->definition,
+                                       .trace = child->trace}};
+  return task_send_for_step(run, &call);
+}
+
+bool task_start_child(struct run *run, const struct ff_start_child_args *child) {
+  if (!run->is_stored && !(task_may_start_work(run) && send_child(run, child))) return false;
+  run->job->steps->task.open_children += !run->ended;
+  return true;
+}
+
+bool task_join(struct ff_job *job, uint32_t open) {
+  struct job_steps *s = job_steps_of(job);
+  s->task.children_after = s->saved;
+  if (s->task.open_children <= open) return true;
+  if (task_may_wait(job, NULL)) task_suspend_run(job, s->task.open_children - open);
+  return false;
+}
+
+void task_continue_as_new(struct ff_job *job, struct ff_bytes input) {
+  struct ff_error error;
+  struct task_call call = {.command = {.type = FF_command_type_continue_as_new, .value = input}};
+  if (task_send(job, &call, &error) == FF_OK) job_let_go(job);
+  else task_abort(job, &error);
+  ff_clear(&call.result);
+}
