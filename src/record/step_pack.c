@@ -85,15 +85,42 @@ struct ff_str step_pack_encode(const struct step_pack *pack, struct arena *arena
   return step_pack_extend(pack, TEXT_LIT(""), 0, arena);
 }
 
-static bool read_item(const struct json *array, struct item *item) {
-  if (array->type != JSON_ARRAY || array->count != STEP_PACK_POSITIONS) return false;
-  const struct json *value = array->first;
-  for (unsigned i = 0; i <= STEP_PACK_RESULT; i++, value = value->next) {
-    if (value->type != JSON_STRING) return false;
-    item->texts[i] = value->text;
-  }
-  for (unsigned i = STEP_PACK_RESULT + 1; i < STEP_PACK_POSITIONS; i++, value = value->next)
-    if (!json_i64(value, &item->numbers[i]) || item->numbers[i] < 0) return false;
+/* Every save decodes the pack, so it is read token by token instead of being parsed into a tree. */
+struct reader {
+  struct json_cursor cursor;
+  char *strings; /* the free part of a buffer that is as long as the pack */
+};
+
+static bool skip_byte(struct reader *r, char byte) {
+  if (json_peek(&r->cursor) != byte) return false;
+  r->cursor.at++;
+  return true;
+}
+
+static bool read_string(struct reader *r, struct ff_str *out) {
+  if (json_peek(&r->cursor) != '"' || !json_decode_string(&r->cursor, false, r->strings, &out->len))
+    return false;
+  out->ptr = r->strings;
+  r->strings += out->len + 1;
+  return true;
+}
+
+static bool read_number(struct reader *r, int64_t *out) {
+  struct json_cursor *c = &r->cursor;
+  if (json_peek(c) < 0) return false;
+  struct ff_str digits = text_of(c->text.ptr + c->at, 0);
+  while (c->at + digits.len < c->text.len && (unsigned)(digits.ptr[digits.len] - '0') <= 9)
+    digits.len++;
+  c->at += digits.len;
+  return parse_i64(digits, out);
+}
+
+static bool read_item(struct reader *r, struct item *item) {
+  for (unsigned i = 0; i <= STEP_PACK_RESULT; i++)
+    if (!skip_byte(r, i ? ',' : '[') || !read_string(r, &item->texts[i])) return false;
+  for (unsigned i = STEP_PACK_RESULT + 1; i < STEP_PACK_POSITIONS; i++)
+    if (!skip_byte(r, ',') || !read_number(r, &item->numbers[i])) return false;
+  if (!skip_byte(r, ']')) return false;
   return item->numbers[STEP_PACK_GENERATION] <= UINT32_MAX &&
          item->numbers[STEP_PACK_ATTEMPT_INDEX] <= UINT32_MAX;
 }
@@ -106,20 +133,19 @@ static int compare_keys(const void *left, const void *right) {
 }
 
 static bool read_steps(const struct execution *x, struct arena *arena, struct step_pack *out) {
-  const struct json *list;
-  if (!json_parse(x->packed_steps, arena, &list, NULL) || list->type != JSON_ARRAY) return false;
-  if (list->count != x->step_count || list->count > STEP_PACK_MAX_STEPS) return false;
-  for (const struct json *array = list->first; array; array = array->next) {
+  struct reader r = {{.text = x->packed_steps}, arena_alloc(arena, x->packed_steps.len + 1)};
+  if (x->step_count > STEP_PACK_MAX_STEPS || !skip_byte(&r, '[')) return false;
+  while (out->count < x->step_count) {
     struct item item;
-    if (!read_item(array, &item)) return false;
+    if ((out->count && !skip_byte(&r, ',')) || !read_item(&r, &item)) return false;
     struct step *s = arena_alloc(arena, sizeof *s);
     expand(&item, x->partition, x->id, s);
-    size_t at = list->count - ++out->count;
+    size_t at = x->step_count - ++out->count;
     out->steps[at] = s;
-    for (size_t i = at + 1; i < list->count; i++)
+    for (size_t i = at + 1; i < x->step_count; i++)
       if (compare_keys(&out->steps[i], &out->steps[at]) == 0) return false;
   }
-  return true;
+  return skip_byte(&r, ']') && json_expect_end(&r.cursor);
 }
 
 enum ff_rc step_pack_decode(const struct execution *x, struct arena *arena, struct step_pack *out,
