@@ -118,6 +118,7 @@ enum ff_rc task_send(struct ff_job *job, struct task_call *call, struct ff_error
     if (!failing_since_us) failing_since_us = clock_monotonic_us();
     if (!may_repeat(job, failing_since_us)) return rc;
     ff_clear(&call->result);
+    call->result = (struct ff_apply_commands_result){0};
     runtime_pause_after(error, pause);
   }
 }
