@@ -75,6 +75,22 @@ DRAW(retry_now) {
   x->execution_id = arena_text(a, ff_text(pick_known(h, belief)->id));
 }
 
+DRAW_BY_ID(pause_run, BELIEF_WAITING)
+DRAW_BY_ID(unpause_run, BELIEF_WAITING)
+DRAW_BY_ID(dismiss_run, BELIEF_ENDED)
+
+DRAW(edit_run) {
+  x->execution_id = arena_text(a, ff_text(pick_known(h, BELIEF_WAITING)->id));
+  if (chance(h, 50)) x->input_payload = pick_payload(h, a);
+  else x->delay_until = pick_time(h, now);
+}
+
+DRAW(find_orphaned_runs) {
+  UNUSED;
+  x->tag_key = TEXT_LIT("app.colour");
+  x->tag_value = TEXT_LIT("red");
+}
+
 static const struct draw draws[] = {
     {OP_submit_many, 3, DRAW_ANY, draw_submit_many},
     {OP_describe_run, 1, DRAW_READ, draw_describe_run},
@@ -82,5 +98,10 @@ static const struct draw draws[] = {
     {OP_preview_retry, 1, DRAW_READ, draw_preview_retry},
     {OP_retry_now, 3, DRAW_ANY, draw_retry_now},
     {OP_query_executions, 1, DRAW_READ, draw_query_executions},
+    {OP_pause_run, 1, DRAW_UNMODELED, draw_pause_run},
+    {OP_unpause_run, 1, DRAW_UNMODELED, draw_unpause_run},
+    {OP_dismiss_run, 1, DRAW_UNMODELED, draw_dismiss_run},
+    {OP_edit_run, 1, DRAW_UNMODELED, draw_edit_run},
+    {OP_find_orphaned_runs, 1, DRAW_UNMODELED, draw_find_orphaned_runs},
 };
 const struct draw_table history_run_draws = {draws, ARRAY_LEN(draws)};

@@ -108,6 +108,8 @@ static const struct rule rules[] = {
     {"read_stats.interval", CHOICE, 0, "1h", 0},
     {"search.cursor", CURSOR, 0, NULL, 0},
     {"query_executions.tag_key", TEXT, 256, "app.k", 0},
+    {"find_orphaned_runs.tag_key", TEXT, 256, "app.k", 0},
+    {"find_orphaned_runs.tag_value", TEXT, 4096, "v", 0},
     {"trim_retention.tag_key", TEXT, 256, "app.k", 0},
     {"reconcile_execution_index.tag_key", TEXT, 256, "app.k", 0},
     {"query_executions.public_state", STATES, 0, "waiting", 0},
