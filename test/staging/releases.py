@@ -61,9 +61,10 @@ def compile_typescript_sdk(source, node):
     with (CACHE / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (folder / "compiled").exists():
-            version = json.loads((source / "package.json").read_text())["devDependencies"]["typescript"]
+            versions = json.loads((source / "package.json").read_text())["devDependencies"]
+            compilers = [f"{name}@{versions[name]}" for name in ("typescript", "esbuild") if name in versions]
             install = ["npm", "install", "--prefix", CACHE, "--prefer-offline", "--ignore-scripts", "--no-audit"]
-            subprocess.check_output([*install, "--no-update-notifier", f"typescript@{version}"])
+            subprocess.check_output([*install, "--no-update-notifier", *compilers])
             outputs = shutil.ignore_patterns("node_modules", "dist", "out")
             shutil.copytree(source, folder / "flowfabric", ignore=outputs, dirs_exist_ok=True)
             subprocess.run([node, "scripts/build.js"], cwd=folder / "flowfabric", check=True)

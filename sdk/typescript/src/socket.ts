@@ -13,13 +13,15 @@ export type Address = RequestOptions & { path: string; localToken?: string; rout
 
 /**
  * On macOS and Windows the server listens on a loopback port. Any user can take that port after the server has exited,
- * so the server must first prove that it knows the token. runtime/heartbeat.ts has a copy of this for its thread.
+ * so the server must first prove that it knows the token.
  */
-export async function connectEmbedded({ socketPath, hostname, port, localToken = "" }: Address): Promise<Socket> {
+export async function connectEmbedded(address: Address, signal?: AbortSignal): Promise<Socket> {
+  const { socketPath, hostname, port, localToken = "" } = address;
   const socket = (socketPath ? connect(socketPath) : connect(Number(port), hostname!)).on("error", () => undefined);
   if (socketPath) return socket;
   const challenge = randomBytes(16).toString("hex");
-  const reply = await exchange(socket.setNoDelay(), { path: `/v1/proof/${challenge}` }, "", 1024).catch(() => null);
+  const request = { path: `/v1/proof/${challenge}`, signal };
+  const reply = await exchange(socket.setNoDelay(), request, "", 1024).catch(() => null);
   if (reply?.text === `{"proof":"${createHmac("sha256", localToken).update(challenge).digest("hex")}"}`) return socket;
   socket.destroy();
   throw Object.assign(new Error("the embedded server has exited"), { code: "ECONNREFUSED" });

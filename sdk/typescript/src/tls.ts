@@ -47,7 +47,7 @@ function checkIdentity({ cert, key, passphrase }: ClientCertificate): ClientCert
   }
 }
 
-/** If the proxy opens no tunnel, the agent connects directly. runtime/heartbeat.ts has a copy of this for its thread. */
+/** If the proxy opens no tunnel, the agent connects directly. */
 export function tlsAgent({ authorities, identity, tunnel }: TlsRoute): https.Agent {
   const secureContext = tls.createSecureContext({ ca: authorities, ...identity });
   const agent = new https.Agent({ keepAlive: true, secureContext });

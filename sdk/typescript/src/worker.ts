@@ -19,6 +19,7 @@ import { type Call, type Registration, WAIT_MS } from "./runtime/protocol.js";
 import { type MemorySize, processLimits, Retirement, type Supervision } from "./runtime/recycling.js";
 import { WorkerKeys } from "./runtime/worker-keys.js";
 import type { Server } from "./server.js";
+import type { Address } from "./socket.js";
 
 export const VERSION = "0.5.0";
 /** @internal Marks the worker of a process that `flowfabric work` can replace. */
@@ -145,7 +146,7 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
     if (message === "gave up") dispatcher.recoverFromFreeze();
     register().catch(() => undefined);
   });
-  const onJoin = (address: object) => heartbeat.postMessage({ address });
+  const onJoin = (address: Address) => heartbeat.postMessage({ address });
   const keys = new WorkerKeys(connection.keys.entries());
   const dispatcher = new Dispatcher(call, hooks, keys, tasks, settings, heartbeat, pulse);
   let leaveProcess: (() => void) | undefined;

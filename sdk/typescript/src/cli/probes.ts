@@ -2,10 +2,9 @@
 
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { createServer } from "node:http";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
-import { type HealthAddress, listenError, PROBE_RESPONSES, STATE_DESCRIPTOR } from "../runtime/probes.js";
+import { createProbeServer, type HealthAddress, listenError, STATE_DESCRIPTOR } from "../runtime/probes.js";
 
 /** One ready process is enough, so that recycling another doesn't make the command unready. */
 const PRECEDENCE = ["frozen", "ready", "unauthorized", "server"];
@@ -18,11 +17,7 @@ export class SupervisorProbes {
   #unreadyUntil = 0;
 
   async listen(address: HealthAddress): Promise<void> {
-    const server = createServer((request, response) => {
-      const [status, body] = PROBE_RESPONSES[`${request.url?.split("?")[0]} ${this.#state()}`] ?? [404, "{}"];
-      const headers = { "content-type": "application/json", "content-length": body.length, connection: "close" };
-      response.writeHead(status, headers).end(body);
-    });
+    const server = createProbeServer(() => this.#state());
     server.unref().on("connection", (socket) => socket.unref());
     await once(server.listen(address), "listening").catch((error: Error) => {
       throw listenError(error.message);

@@ -6,30 +6,12 @@ import { Worker as Thread } from "node:worker_threads";
 import { importApp } from "../app-module.js";
 import type { App } from "../app.js";
 import { FlowFabricError } from "../client/errors.js";
-import { RUNNING_STEPS_READER } from "../runtime/running-steps.js";
 import { flushSentry } from "../sentry.js";
 import { IS_IMPORTING, type Report, REPORT_FD, type Terms } from "./messages.js";
 import { killTree } from "./process-tree.js";
 
-/** The worker enforces timeouts itself, unless it is blocked or can't reach the server. */
-const OVERDUE_MS = 1000;
-
-// A thread, because the task's code may block the event loop.
-const WATCHDOG = `
-const { parentPort, workerData } = require("node:worker_threads");
-const { killTree } = require(workerData.processTree);
-const pages = [];
-parentPort.on("message", (page) => pages.push(page));
-${RUNNING_STEPS_READER}
-setInterval(() => {
-  const isOverdue = ({ startedAt, timeoutMs }) => clock() > startedAt + timeoutMs + ${OVERDUE_MS};
-  if (process.ppid !== workerData.workerPid || runningSteps(pages).some(isOverdue)) killTree(process.pid);
-}, 200);
-`;
-
 const terms = JSON.parse(process.argv.splice(2)[0]!) as Terms;
-const workerData = { processTree: require.resolve("./process-tree.js"), workerPid: terms.workerPid };
-const watchdog = new Thread(WATCHDOG, { eval: true, workerData, execArgv: [], env: {} });
+const watchdog = new Thread(require.resolve("./watchdog.js"), { workerData: terms.workerPid, execArgv: [], env: {} });
 
 function report(message: Report): void {
   const line = Buffer.from(`${JSON.stringify(message)}\n`);

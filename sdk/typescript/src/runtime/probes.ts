@@ -1,5 +1,6 @@
 // A worker's liveness and readiness probes. The heartbeat thread answers them, because a step may block the event loop.
 
+import { createServer, type Server } from "node:http";
 import { BadValue } from "../client/errors.js";
 
 export type HealthAddress = { host?: string; port: number };
@@ -8,11 +9,11 @@ export type HealthAddress = { host?: string; port: number };
 export const STATE_DESCRIPTOR = 4;
 
 /** Workers that share an address report the first of these states that any of them has. */
-const STATES = ["frozen", "ready", "unauthorized", "server", "starting", "draining"];
+export const PROBE_STATES = ["frozen", "ready", "unauthorized", "server", "starting", "draining"];
 
 /** The status and body for a path and a state, as in "/readyz starting". */
-export const PROBE_RESPONSES: Record<string, [number, string]> = {};
-for (const state of STATES) {
+const PROBE_RESPONSES: Record<string, [number, string]> = {};
+for (const state of PROBE_STATES) {
   const failure: [number, string] = [503, `{"status":"not_ready","reason":"${state}"}`];
   PROBE_RESPONSES[`/healthz ${state}`] = state === "frozen" ? failure : [200, '{"status":"ok"}'];
   PROBE_RESPONSES[`/readyz ${state}`] = state === "ready" ? [200, '{"status":"ready"}'] : failure;
@@ -32,58 +33,10 @@ export function listenError(problem: string): BadValue {
   return new BadValue("healthAddr", problem, 'give each process its own address, or "none"', "config");
 }
 
-/** Source code for the heartbeat thread. Workers share a server, because a process often has one for each queue. */
-export const SHARED_PROBE_SERVERS = `
-const probeServers = new Map();
-function startProbeServer(address) {
-  const responses = ${JSON.stringify(PROBE_RESPONSES)};
-  const readers = new Set();
-  const server = require("node:http").createServer((request, response) => {
-    const states = [...readers].map((readState) => readState());
-    const state = ${JSON.stringify(STATES)}.find((state) => states.includes(state)) ?? "draining";
-    const [status, body] = responses[request.url.split("?")[0] + " " + state] ?? [404, "{}"];
-    response.writeHead(status, { "content-type": "application/json", "content-length": body.length, connection: "close" });
-    response.end(body);
+export function createProbeServer(readState: () => string): Server {
+  return createServer((request, response) => {
+    const [status, body] = PROBE_RESPONSES[`${request.url?.split("?")[0]} ${readState()}`] ?? [404, "{}"];
+    const headers = { "content-type": "application/json", "content-length": body.length, connection: "close" };
+    response.writeHead(status, headers).end(body);
   });
-  const listening = new Promise((resolve) => server.on("error", (error) => resolve(error.message)).listen(address, resolve));
-  return { server, readers, listening };
 }
-function joinProbeServer(address, readState, onListening) {
-  const key = JSON.stringify(address);
-  if (!probeServers.has(key)) probeServers.set(key, startProbeServer(address));
-  const { server, readers, listening } = probeServers.get(key);
-  readers.add(readState);
-  listening.then(onListening);
-  return function leave() {
-    readers.delete(readState);
-    if (readers.size > 0) return;
-    probeServers.delete(key);
-    server.close();
-  };
-}
-`;
-
-/** Source code for the heartbeat thread. It uses the variables of the heartbeat and the freeze detector. */
-export const PROBE_SERVER = `
-let contactAt = 0; // of the last successful heartbeat
-let stopProbes;
-function probeState() {
-  if (state.isDraining) return "draining";
-  const isBusy = () => Atomics.load(state.pulse, 2) > 0 || runningSteps(pages).length > 0;
-  if (hasGivenUp() || (unresponsiveMs >= state.leaseMs && !isBusy())) return "frozen";
-  if (denials) return "unauthorized";
-  if (!state.registeredAt) return "starting";
-  return clock() - Math.max(state.registeredAt, contactAt) > state.leaseMs ? "server" : "ready";
-}
-function serveProbes(address) {
-  stopProbes = joinProbeServer(address, probeState, (problem) => notify(problem, "listening"));
-}
-function reportStates() {
-  let last;
-  const reporter = setInterval(() => {
-    const current = probeState();
-    if (current !== last) require("node:fs").write(${STATE_DESCRIPTOR}, (last = current) + "\\n", () => {});
-  }, CHECK_MS);
-  stopProbes = () => clearInterval(reporter);
-}
-`;

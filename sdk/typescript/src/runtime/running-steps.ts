@@ -72,29 +72,24 @@ export class RunningSteps implements StepTracker {
   }
 }
 
-/**
- * Source code for the reading thread. It defines `clock`, `runningEntry` (with the lease) and `runningSteps(pages)`.
- * A slot whose version changes while it is being read held a step that has just returned, so it is skipped.
- */
-export const RUNNING_STEPS_READER = `
-const clock = () => performance.timeOrigin + performance.now();
-function runningEntry({ lease, name, key, attempt, startedAfter, startedAt }) {
-  return { lease, name, key, attempt, started_after: startedAfter, took_ms: Math.round(clock() - startedAt) };
-}
-function runningSteps(pages) {
-  const steps = [];
+/** For another thread. A slot whose version changes during the read held a step that has just returned. */
+export function readRunningSteps(pages: SharedArrayBuffer[]): RunningStep[] {
+  const steps: RunningStep[] = [];
   for (const page of pages) {
     const words = new Int32Array(page);
-    for (let at = 0; at < page.byteLength; at += ${SLOT_BYTES}) {
+    for (let at = 0; at < page.byteLength; at += SLOT_BYTES) {
       const version = Atomics.load(words, at / 4);
       if (version % 2 === 0) continue;
-      const [attempt, startedAt, timeout, startedAfter] = new Float64Array(page, at + 8, 4);
-      const [lease, name, key] = Buffer.from(page, at + ${TEXT_OFFSET}, words[at / 4 + 1]).toString().split("\\0");
+      const [attempt = 0, startedAt = 0, timeoutMs, startedAfter = 0] = new Float64Array(page, at + 8, 4);
+      const text = Buffer.from(page, at + TEXT_OFFSET, words[at / 4 + 1]).toString();
+      const [lease = "", name = "", key = ""] = text.split("\0");
       if (Atomics.load(words, at / 4) !== version) continue;
-      const timeoutMs = timeout === Infinity ? undefined : timeout;
       steps.push({ lease, name, key, attempt, startedAfter, startedAt, timeoutMs });
     }
   }
   return steps;
 }
-`;
+
+export function isOverdue({ startedAt, timeoutMs = Infinity }: RunningStep, graceMs = 0): boolean {
+  return clock() > startedAt + timeoutMs + graceMs;
+}
