@@ -14,6 +14,9 @@ T = TypeVar("T")
 Transfer: TypeAlias = Generator[Literal["read", "write"], None, T]
 
 RECEIVE = 1 << 16
+MAX_HEAD = 1 << 16  # also for a chunk's size line, and for all trailers
+MAX_INTERIM_RESPONSES = 100
+DIGITS = {10: b"0123456789", 16: b"0123456789abcdefABCDEF"}
 MAX_SENDALL = 1 << 20  # its timeout applies to the whole call, and would end a long upload that is progressing
 
 
@@ -115,13 +118,18 @@ class Connection:
         self._socket.close()
 
     def _read_response(self, request: Request) -> Transfer[Response]:
-        head = (yield from self._read_until(b"\r\n\r\n")).lower()
-        status = int(head[9:12]) if head[9:12].isdigit() else 0
-        if not head.startswith(b"http/1.") or not status:
-            raise ConnectionError("the response is not HTTP")
+        for _ in range(MAX_INTERIM_RESPONSES + 1):  # such as 103 Early Hints from a proxy
+            head = (yield from self._read_until(b"\r\n\r\n")).lower()
+            status = int(head[9:12]) if head[9:12].isdigit() else 0
+            if not head.startswith(b"http/1.") or status < 100 or status == 101:
+                raise ConnectionError("the response is not HTTP")
+            if status >= 200:
+                break
+        else:
+            raise ConnectionError(f"the server sent more than {MAX_INTERIM_RESPONSES} interim responses")
         self.is_over = (b"close" in head and value_of(b"connection", head) == b"close") or head.startswith(b"http/1.0")
         self._is_chunked = b"chunked" in head and value_of(b"transfer-encoding", head) == b"chunked"
-        if request.is_stream and status == 200:
+        if (request.is_stream and status == 200) or status in (204, 304):
             return Response(status, None, b"")
         body = yield from self._read_body(head)
         if status < 400 or not (retry_after := value_of(b"retry-after", head)):
@@ -134,21 +142,29 @@ class Connection:
             while chunk := (yield from self._read_chunk()):
                 chunks.append(chunk)
             return b"".join(chunks)
-        if length := value_of(b"content-length", head):
+        if (length := value_of(b"content-length", head)) or b"\r\ncontent-length:" in head:
             return (yield from self._read(parse_length(length, 10)))
-        self.is_over = True  # a proxy's error page, which ends with the connection and is of no use here
-        return b""
+        self.is_over = True  # the body ends with the connection
+        parts, self._unread = [self._unread], b""
+        while part := (yield from self._receive(may_end=True)):
+            parts.append(part)
+        return b"".join(parts)
 
     def _read_chunk(self) -> Transfer[bytes]:
         line = yield from self._read_until(b"\r\n")
-        if size := parse_length(line.partition(b";")[0], 16):
-            return (yield from self._read(size + 2))[:size]
-        while (yield from self._read_until(b"\r\n")) != b"\r\n":  # trailers
-            pass
+        if size := parse_length(line.partition(b";")[0].rstrip(), 16):
+            chunk = yield from self._read(size + 2)
+            if not chunk.endswith(b"\r\n"):
+                raise ConnectionError(f"a chunk of the response is longer than its declared {size} bytes")
+            return chunk[:size]
+        self._unread = b"\r\n" + self._unread  # an empty line follows, after any trailers
+        yield from self._read_until(b"\r\n\r\n")
         return b""
 
     def _read_until(self, end: bytes) -> Transfer[bytes]:
-        while (at := self._unread.find(end)) < 0:
+        while (at := self._unread.find(end, 0, MAX_HEAD)) < 0:
+            if len(self._unread) >= MAX_HEAD:
+                raise ConnectionError(f"the headers of the response exceed {MAX_HEAD} bytes")
             self._unread += yield from self._receive()
         text, self._unread = self._unread[: at + len(end)], self._unread[at + len(end) :]
         return text
@@ -176,10 +192,10 @@ class Connection:
                 readiness = wanted_readiness(problem, "write")
             yield readiness
 
-    def _receive(self) -> Transfer[bytes]:
+    def _receive(self, may_end: bool = False) -> Transfer[bytes]:
         while True:
             try:
-                if data := self._socket.recv(RECEIVE):
+                if (data := self._socket.recv(RECEIVE)) or may_end:
                     return data
                 raise ConnectionResetError("the connection was closed")
             except OSError as problem:
@@ -188,10 +204,10 @@ class Connection:
 
 
 def parse_length(text: bytes, base: int) -> int:
-    try:
-        return int(text, base)
-    except ValueError:
-        raise ConnectionError("the response has an invalid length") from None
+    """`int` alone would accept signs, underscores and a prefix."""
+    if not 0 < len(text) <= 20 or text.strip(DIGITS[base]):
+        raise ConnectionError(f"the response has an invalid length: {text[:40]!r}")
+    return int(text, base)
 
 
 def value_of(name: bytes, head: bytes) -> bytes:
