@@ -27,6 +27,8 @@ static bool is_token(char c) {
   return is_word(c) || c == '-' || (c && strchr("!#$%&'*+.^_`|~", c) != NULL);
 }
 
+bool http_is_token(char c) { return is_token(c); }
+
 static bool all_tokens(struct ff_str t) {
   for (size_t i = 0; i < t.len; i++)
     if (!is_token(t.ptr[i])) return false;

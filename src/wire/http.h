@@ -54,6 +54,8 @@ static inline struct ff_str http_header(const struct http_head *h, const char *n
 }
 /* ASCII letters alike. */
 bool http_same(struct ff_str, const char *) MUST_USE;
+/* Whether a header's name may contain the character. */
+bool http_is_token(char) MUST_USE;
 
 /* A body in chunks, read piece by piece. Zero it first. */
 struct http_chunks {

@@ -8,8 +8,8 @@
 #define LINE_OCTETS_MAX 1024   /* of the extensions of one chunk */
 #define TRAILER_OCTETS_MAX 8192
 
-enum { SIZE, BLANKS, EXTENSION, SIZE_LF, DATA, DATA_CR, DATA_LF, TRAILER, TRAILER_LF, END_LF,
-       OVER };
+enum { SIZE, BLANKS, EXTENSION, QUOTED, ESCAPED, SIZE_LF, DATA, DATA_CR, DATA_LF, TRAILER,
+       TRAILER_VALUE, TRAILER_LF, END_LF, OVER };
 
 static bool is_plain(char c) { return (unsigned char)c >= ' ' ? c != 0x7f : c == '\t'; }
 
@@ -36,17 +36,29 @@ static bool take(struct http_chunks *c, char octet) {
     case BLANKS: return take_size_end(c, octet);
     case EXTENSION:
       if (octet == '\r') c->state = SIZE_LF;
+      if (octet == '"') c->state = QUOTED;
       return octet == '\r' || (is_plain(octet) && ++c->line <= LINE_OCTETS_MAX);
+    case QUOTED:
+    case ESCAPED:
+      if (c->state == ESCAPED) c->state = QUOTED;
+      else if (octet == '\\') c->state = ESCAPED;
+      else if (octet == '"') c->state = EXTENSION;
+      return is_plain(octet) && ++c->line <= LINE_OCTETS_MAX;
     case SIZE_LF:
       c->state = c->left ? DATA : TRAILER;
       c->line = 0;
-      c->digits = 0; /* of the trailer: octets of the line */
+      c->digits = 0; /* of the trailer: whether a name has begun */
       return octet == '\n';
     case DATA_CR: c->state = DATA_LF; return octet == '\r';
     case DATA_LF: c->state = SIZE; return octet == '\n';
     case TRAILER:
-      if (octet == '\r') c->state = c->digits ? TRAILER_LF : END_LF;
-      c->digits = octet != '\r';
+      if (octet == '\r') c->state = END_LF;
+      if (octet == '\r') return !c->digits;
+      if (octet == ':' && c->digits) c->state = TRAILER_VALUE;
+      c->digits = c->state == TRAILER;
+      return (!c->digits || http_is_token(octet)) && ++c->line <= TRAILER_OCTETS_MAX;
+    case TRAILER_VALUE:
+      if (octet == '\r') c->state = TRAILER_LF;
       return octet == '\r' || (is_plain(octet) && ++c->line <= TRAILER_OCTETS_MAX);
     case TRAILER_LF: c->state = TRAILER; return octet == '\n';
     case END_LF: c->state = OVER; return octet == '\n';
