@@ -2,11 +2,9 @@
 //!
 //! Every client of the file, in any language, holds a shared lock on `<file>.users` and connects to `<file>.sock`.
 
-use std::ffi::OsString;
 use std::fs::{File, OpenOptions};
-use std::io::{BufRead, BufReader, Error, ErrorKind};
+use std::io::{Error, ErrorKind};
 use std::os::fd::AsRawFd;
-use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -16,23 +14,6 @@ use ff_core::EngineError;
 
 use crate::address::without_secrets;
 use crate::error::{invalid, transport};
-
-/// Settings in the environment that are meant for other servers.
-const OTHERS: [&str; 10] = [
-    "FF_API_TOKEN",
-    "FF_API_TOKEN_HASHES",
-    "FF_ACCESS_FILE",
-    "FF_LISTEN_ADDR",
-    "FF_BACKEND",
-    "FF_TLS_CERT",
-    "FF_TLS_KEY",
-    "FF_ENV_FILE",
-    "FF_SERVER",
-    "FF_TLS_CA",
-];
-
-/// Variables for the application's own telemetry and service manager, which the server must not inherit.
-const APPLICATION_PREFIXES: [&str; 5] = ["OTEL_", "NOTIFY_SOCKET", "WATCHDOG_", "LISTEN_", "JOURNAL_STREAM"];
 
 pub(crate) struct FileServer {
     file: PathBuf,
@@ -69,76 +50,27 @@ impl FileServer {
     /// Ensures that a server is running for the file. Returns false if the previous server is still shutting down.
     pub async fn start(self: &Arc<Self>) -> Result<bool, EngineError> {
         let this = self.clone();
-        blocking(move || {
-            let log = beside(&this.file, ".log");
-            let turn = open(&log).map_err(|e| invalid("file", format!("{}: {e}", log.display())))?;
-            turn.lock().map_err(transport)?; // one process starts it, the others wait
-            if UnixStream::connect(this.socket()).is_ok() {
-                return Ok(true);
-            }
-            this.launch(&log)
-        })
-        .await
+        blocking(move || if UnixStream::connect(this.socket()).is_ok() { Ok(true) } else { this.join() }).await
     }
 
-    fn launch(&self, log: &Path) -> Result<bool, EngineError> {
-        let said = File::create(log).map_err(transport)?;
+    /// `ff-server --join` exits at once because it has no input. Our own lock keeps the server running.
+    fn join(&self) -> Result<bool, EngineError> {
         let mut command = Command::new(find_server()?);
-        for name in OTHERS {
-            command.env_remove(name);
+        command.arg("--join").arg(&self.file).env_remove("FF_SERVER").env_remove("FF_TLS_CA");
+        let output = command.stdin(Stdio::null()).output().map_err(transport)?;
+        let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        if output.status.success() || report["error"]["code"] == "store_busy" {
+            return Ok(output.status.success());
         }
-        for (name, _) in std::env::vars_os() {
-            if APPLICATION_PREFIXES.iter().any(|prefix| name.as_bytes().starts_with(prefix.as_bytes())) {
-                command.env_remove(name);
-            }
-        }
-        let mut server = command
-            .args(["--listen", "none", "--store-url"])
-            .arg(store_url(&self.file))
-            .arg("--users")
-            .arg(beside(&self.file, ".users"))
-            .env("FF_LOG", "warn,server=info")
-            .env("FF_LOG_FORMAT", "text")
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(said)
-            .spawn()
-            .map_err(transport)?;
-        let mut ready = String::new();
-        let told = server.stdout.take().map(|out| BufReader::new(out).read_line(&mut ready));
-        std::thread::spawn(move || server.wait()); // it may end before this process
-        if matches!(told, Some(Ok(length)) if length > 0) {
-            return Ok(true);
-        }
-        let log = std::fs::read_to_string(log).unwrap_or_default();
-        let why = log.lines().last().unwrap_or("ff-server did not start");
-        if is_store_busy(&log) { Ok(false) } else { Err(transport(Error::other(why.to_owned()))) }
+        let fallback = format!("ff-server did not start: {}", String::from_utf8_lossy(&output.stderr).trim());
+        Err(transport(Error::other(report["error"]["message"].as_str().map_or(fallback, str::to_owned))))
     }
-}
-
-/// A server that cannot open its store logs the error code as JSON. An older server logs only a message.
-fn is_store_busy(log: &str) -> bool {
-    let mut reports = log.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
-    reports
-        .find_map(|report| report["open_error"].as_str().map(|code| code == "store_busy"))
-        .unwrap_or_else(|| log.lines().last().is_some_and(|message| message.contains("store_busy")))
 }
 
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, EngineError> + Send + 'static,
 ) -> Result<T, EngineError> {
     tokio::task::spawn_blocking(work).await.map_err(transport)?
-}
-
-/// A `?` would start the URL's parameters, so only the `file:` form can express a path that contains one.
-fn store_url(file: &Path) -> OsString {
-    let name = file.as_os_str().as_bytes();
-    if !name.contains(&b'?') {
-        return OsString::from_iter(["sqlite:".as_ref(), file.as_os_str()]);
-    }
-    let plain = |octet: u8| octet.is_ascii_alphanumeric() || b"/.-_".contains(&octet);
-    let escape = |&octet: &u8| if plain(octet) { char::from(octet).to_string() } else { format!("%{octet:02X}") };
-    format!("sqlite:file:{}", name.iter().map(escape).collect::<String>()).into()
 }
 
 fn beside(file: &Path, ending: &str) -> PathBuf {
@@ -167,16 +99,4 @@ fn find_server() -> Result<PathBuf, EngineError> {
             "cannot find ff-server next to this program or in PATH; install FlowFabric or set FF_SERVER to its path",
         ))
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::is_store_busy;
-
-    #[test]
-    fn the_error_code_overrides_the_message() {
-        assert!(is_store_busy("{\"open_error\":\"store_busy\"}\nff-server: the file is in use"));
-        assert!(!is_store_busy("{\"open_error\":\"config\"}\nff-server: cannot open store_busy.db"));
-        assert!(is_store_busy("ff-server: store_busy: the file is in use"));
-    }
 }
