@@ -7,7 +7,7 @@
 #ifndef OP_VALUES_H
 #define OP_VALUES_H
 
-#include "base/base.h"
+#include "base/base64.h"
 #include "base/error.h"
 #include "base/json/json.h"
 #include "flowfabric/engine.h"
@@ -86,10 +86,5 @@ enum ff_rc values_parse_json_noting(const struct ff_struct *, void *dst_struct,
 const struct ff_field *values_field(const struct ff_struct *, struct ff_str name);
 /* A `has_…` member: does the number behind it count? */
 bool values_is_presence(const struct ff_field *);
-
-/* Standard alphabet with padding. */
-void base64_append(struct buffer *out, struct ff_bytes bytes);
-/* Padding is optional; false for anything outside the alphabet. */
-bool base64_decode(struct ff_str text, struct arena *, struct ff_bytes *out) MUST_USE;
 
 #endif

@@ -6,7 +6,6 @@
  */
 #include "op/values.h"
 
-#include <endian.h>
 #include <math.h>
 #include <stdio.h>
 
@@ -371,37 +370,4 @@ void values_json(const struct ff_struct *s, const void *values, struct buffer *o
     before = ',';
   }
   buffer_append_c(out, before == '{' ? "{}" : "}");
-}
-
-void base64_append(struct buffer *out, struct ff_bytes bytes) {
-  static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  const uint8_t *p = bytes.ptr;
-  char *at = buffer_extend(out, (bytes.len + 2) / 3 * 4);
-  size_t left = bytes.len;
-  for (; left >= 8; left -= 6, p += 6, at += 8) {
-    uint64_t v;
-    memcpy(&v, p, sizeof v);
-    v = be64toh(v);
-    at[0] = digits[v >> 58];
-    at[1] = digits[v >> 52 & 63];
-    at[2] = digits[v >> 46 & 63];
-    at[3] = digits[v >> 40 & 63];
-    at[4] = digits[v >> 34 & 63];
-    at[5] = digits[v >> 28 & 63];
-    at[6] = digits[v >> 22 & 63];
-    at[7] = digits[v >> 16 & 63];
-  }
-  for (; left >= 3; left -= 3, p += 3, at += 4) {
-    uint32_t v = (uint32_t)p[0] << 16 | (uint32_t)p[1] << 8 | p[2];
-    at[0] = digits[v >> 18];
-    at[1] = digits[v >> 12 & 63];
-    at[2] = digits[v >> 6 & 63];
-    at[3] = digits[v & 63];
-  }
-  if (!left) return;
-  uint32_t v = (uint32_t)p[0] << 16 | (left > 1 ? (uint32_t)p[1] << 8 : 0);
-  at[0] = digits[v >> 18];
-  at[1] = digits[v >> 12 & 63];
-  at[2] = left > 1 ? digits[v >> 6 & 63] : '=';
-  at[3] = '=';
 }

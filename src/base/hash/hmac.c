@@ -28,20 +28,25 @@ void sha256(struct ff_bytes message, uint8_t out[HMAC_SIZE]) {
   INVARIANT(EVP_Digest(message.ptr, message.len, out, NULL, EVP_sha256(), NULL));
 }
 
+void hash_md5(struct ff_bytes message, uint8_t out[16]) {
+  INVARIANT(EVP_Digest(message.ptr, message.len, out, NULL, EVP_md5(), NULL));
+}
+
 bool secret_equal(const void *a, const void *b, size_t len) {
   return CRYPTO_memcmp(a, b, len) == 0;
 }
 #else
 #include <nettle/hmac.h>
+#include <nettle/md5.h>
 #include <nettle/memops.h>
 #include <nettle/sha2.h>
 #include <nettle/version.h>
 #include <string.h>
 
 #if NETTLE_VERSION_MAJOR >= 4 /* a digest is always whole */
-#define WHOLE(out) out
+#define WHOLE(size, out) out
 #else
-#define WHOLE(out) HMAC_SIZE, out
+#define WHOLE(size, out) size, out
 #endif
 
 static_assert(HMAC_SIZE == SHA256_DIGEST_SIZE, "the digest");
@@ -52,7 +57,7 @@ bool hmac_sha256(struct ff_bytes key, struct ff_bytes message, uint8_t out[HMAC_
   if (key.len == 0) return false;
   hmac_sha256_set_key(&c, key.len, (const uint8_t *)key.ptr);
   hmac_sha256_update(&c, message.len, (const uint8_t *)message.ptr);
-  hmac_sha256_digest(&c, WHOLE(out));
+  hmac_sha256_digest(&c, WHOLE(HMAC_SIZE, out));
   secret_wipe(&c, sizeof c);
   return true;
 }
@@ -61,8 +66,15 @@ void sha256(struct ff_bytes message, uint8_t out[HMAC_SIZE]) {
   struct sha256_ctx c;
   sha256_init(&c);
   sha256_update(&c, message.len, (const uint8_t *)message.ptr);
-  sha256_digest(&c, WHOLE(out));
+  sha256_digest(&c, WHOLE(HMAC_SIZE, out));
   secret_wipe(&c, sizeof c);
+}
+
+void hash_md5(struct ff_bytes message, uint8_t out[16]) {
+  struct md5_ctx c;
+  md5_init(&c);
+  md5_update(&c, message.len, (const uint8_t *)message.ptr);
+  md5_digest(&c, WHOLE(MD5_DIGEST_SIZE, out));
 }
 
 bool secret_equal(const void *a, const void *b, size_t len) { return memeql_sec(a, b, len) != 0; }

@@ -3,6 +3,7 @@
  *
  * Integers are printed exactly; bytes are base64; absent texts, ids and times are null; maps keep the engine's order.
  */
+#include "base/base64.h"
 #include "cli/args.h"
 #include "out.h"
 
@@ -55,39 +56,24 @@ void cli_json_text(FILE *out, const char *text, size_t len) {
   fputc('"', out);
 }
 
-static const char digits64[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
 void cli_base64(FILE *out, const void *data, size_t size) {
-  const unsigned char *bytes = data;
-  for (size_t at = 0; at < size; at += 3) {
-    size_t left = size - at;
-    uint32_t group = (uint32_t)bytes[at] << 16;
-    if (left > 1) group |= (uint32_t)bytes[at + 1] << 8;
-    if (left > 2) group |= bytes[at + 2];
-    fputc(digits64[group >> 18], out);
-    fputc(digits64[group >> 12 & 63], out);
-    fputc(left > 1 ? digits64[group >> 6 & 63] : '=', out);
-    fputc(left > 2 ? digits64[group & 63] : '=', out);
-  }
+  struct buffer text;
+  if (!size) return;
+  buffer_init(&text);
+  base64_append(&text, (struct ff_bytes){data, size});
+  fwrite(text.ptr, 1, text.len, out);
+  buffer_fini(&text);
 }
 
 bool cli_base64_decode(const char *text, size_t len, unsigned char **data, size_t *size) {
-  while (len && text[len - 1] == '=') len--;
-  unsigned char *bytes = cli_alloc(len);
-  size_t used = 0;
-  uint32_t group = 0;
-  for (size_t i = 0; i < len; i++) {
-    const char *digit = text[i] ? strchr(digits64, text[i]) : NULL;
-    if (!digit) {
-      free(bytes);
-      return false;
-    }
-    group = group << 6 | (uint32_t)(digit - digits64);
-    if (i % 4 != 0) bytes[used++] = (unsigned char)(group >> (6 - 2 * (i % 4)));
-  }
-  *data = bytes;
-  *size = used;
-  return len % 4 != 1;
+  struct arena arena;
+  struct ff_bytes bytes;
+  while (len && text[len - 1] == '=') len--; /* ff accepts any amount of padding */
+  arena_init(&arena);
+  bool is_valid = base64_decode(text_of(text, len), &arena, &bytes);
+  if (is_valid) *data = memcpy(cli_alloc(len), bytes.ptr, *size = bytes.len);
+  arena_fini(&arena);
+  return is_valid;
 }
 
 /* Whether 0 in an i64 of this name means that there is no such time. */

@@ -7,6 +7,7 @@
  */
 #include "op/create/submission.h"
 
+#include "base/hash/hmac.h"
 #include "op/create/run_create.h"
 #include "op/create/submit.h"
 #include "op/create/supersede.h"
@@ -17,7 +18,6 @@
 #include "op/value_types.h"
 #include "op/values.h"
 
-#include <nettle/md5.h>
 
 #define KEY_PREFIX "key:" /* of the argument execution_id, which carries the key */
 #define KEY_NAMES_MAX 4
@@ -238,35 +238,32 @@ static enum ff_rc create_unique_run(struct tx *tx, const struct parsed_submissio
 
 /* ---- the ids that the SQL function derives from a key ---- */
 
-static void hash_literal(struct md5_ctx *md5, const char *text) {
-  md5_update(md5, strlen(text), (const uint8_t *)text);
-}
-
 /* As PostgreSQL prints a string inside jsonb. */
-static void hash_json_string(struct md5_ctx *md5, struct ff_str text) {
+static void append_json_string(struct buffer *json, struct ff_str text) {
   static const char special[] = "\b\f\n\r\t\"\\", letters[] = "bfnrt\"\\";
-  hash_literal(md5, "\"");
+  buffer_append_c(json, "\"");
   for (size_t i = 0; i < text.len; i++) {
     char out[8] = {text.ptr[i]};
     const char *at = text.ptr[i] ? strchr(special, text.ptr[i]) : NULL;
     if (at) snprintf(out, sizeof out, "\\%c", letters[at - special]);
     else if ((uint8_t)text.ptr[i] < ' ') snprintf(out, sizeof out, "\\u%04x", (uint8_t)text.ptr[i]);
-    hash_literal(md5, out);
+    buffer_append_c(json, out);
   }
-  hash_literal(md5, "\"");
+  buffer_append_c(json, "\"");
 }
 
 /* md5(jsonb_build_array(…)::text)::uuid */
 static struct uuid hash_json_array(const struct ff_str *items, size_t count) {
-  struct md5_ctx md5;
+  struct buffer json;
   struct uuid id;
-  md5_init(&md5);
+  buffer_init(&json);
   for (size_t i = 0; i < count; i++) {
-    hash_literal(&md5, i ? ", " : "[");
-    hash_json_string(&md5, items[i]);
+    buffer_append_c(&json, i ? ", " : "[");
+    append_json_string(&json, items[i]);
   }
-  hash_literal(&md5, "]");
-  md5_digest(&md5, sizeof id.b, id.b);
+  buffer_append_c(&json, "]");
+  hash_md5((struct ff_bytes){json.ptr, json.len}, id.b);
+  buffer_fini(&json);
   return id;
 }
 
