@@ -603,6 +603,9 @@ struct ff_replay_execution_args {
   size_t reserved2;                   /* leave it 0 */
   bool failed_steps FF_OMIT_EMPTY;    /* clears only failed, interrupted and undone steps, also in children */
   bool skip_abandoned FF_OMIT_EMPTY; /* also skip a child of a cancelled or dismissed run */
+  size_t reserved3;                  /* leave it 0 */
+  bool skip_expired FF_OMIT_EMPTY;   /* skip a run that expired before it started */
+  bool keep_start FF_OMIT_EMPTY; /* a run that ended before its start time waits for that time again */
 };
 struct ff_replay_execution_result {
   struct ff_memory *memory;

@@ -418,6 +418,8 @@ struct ff_list_steps_result {
   /* One for each step. Empty unless a step has error details, or is throttled or ready for its first attempt. */
   struct ff_step_details details FF_OMIT_EMPTY;
   struct ff_wait_access_list access FF_OMIT_EMPTY; /* one for each step; empty unless a step has either field */
+  /* One for each step: "started" or "completed" if a failure handler undoes it, or else "". Empty if none does. */
+  struct ff_strs undo FF_OMIT_EMPTY;
 };
 FF_OPERATION(list_steps, .summary = "Lists the steps of a run", .class = "read",
              .scopes = "read work", .required = "execution_id", .route = "run");

@@ -9,6 +9,7 @@ type RetryOptions struct {
 	Keep              bool   // also keeps failed steps, so that the task function handles the same errors again
 	Force             bool   // overrides a dismissal and the limit of ten retries; with Fresh, also skips a failed undo
 	FailedSteps       bool   // repeats only the failed, interrupted and undone steps, and keeps the steps after them
+	KeepStart         bool   // waits for the start time again if it is still in the future
 }
 
 func (o RetryOptions) fields() map[string]any {
@@ -18,6 +19,9 @@ func (o RetryOptions) fields() map[string]any {
 	}
 	if o.FailedSteps {
 		fields["failed_steps"] = true
+	}
+	if o.KeepStart {
+		fields["keep_start"] = true
 	}
 	return fields
 }

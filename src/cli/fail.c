@@ -213,6 +213,10 @@ int cli_fail_about(const struct cli *cli, const char *subject, const struct ff_e
   fflush(stdout);
   fprintf(stderr, "ff: %s", ff_code_name(error->code));
   const char *message = error->detail[0] ? error->detail : default_message(cli, error);
+  if (message && strncmp(message, "TooLong(", strlen("TooLong(")) == 0) {
+    fputs(": ", stderr);
+    print_clean(error->field);
+  }
   if (message) {
     fputs(": ", stderr);
     print_clean(message);

@@ -298,7 +298,7 @@ void openapi_runs_schemas(struct wanted *w, struct buffer *out) {
                        ",\"kind\":" TEXT ",\"status\":" TEXT ",\"attempts\":" COUNT
                        ",\"seq\":" COUNT ",\"error\":" REF("run_error") ",\"started_at\":" COUNT
                        ",\"finished_at\":" COUNT ",\"due_at\":" COUNT
-                       ",\"unused\":{\"type\":\"boolean\"}"
+                       ",\"undo\":" TEXT ",\"unused\":{\"type\":\"boolean\"}"
                        "},\"required\":[\"name\",\"state\"]}"
                        ",\"run_steps\":{\"type\":\"object\",\"properties\":{\"steps\":{\"type\":"
                        "\"array\",\"items\":{\"$ref\":\"" SCHEMAS "run_step\"}},\"more\":{\"type\":"

@@ -695,4 +695,8 @@ void run_error_name(const struct run_request *request, struct ff_error *e) {
     snprintf(e->field, sizeof e->field, "request%.*s", (int)(name.len - skipped),
              name.ptr + skipped);
   }
+  if (text_starts_with(ff_text(e->detail), "TooLong(")) {
+    struct ff_error given = *e;
+    snprintf(e->detail, sizeof e->detail, "%.64s: %.160s", given.field, given.detail);
+  }
 }

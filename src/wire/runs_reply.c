@@ -309,6 +309,8 @@ static void put_step(struct buffer *out, const struct ff_list_steps_result *r, s
   put_time(out, "started_at", s->began_at);
   put_time(out, "finished_at", s->ended_at);
   put_time(out, "due_at", s->due_at ? s->due_at : s->next_try_at);
+  if (index < r->undo.count && r->undo.items[index].len)
+    write_text(out, "undo", r->undo.items[index]);
   if (s->unused) buffer_append_c(out, ",\"unused\":true");
   buffer_append_char(out, '}');
 }

@@ -105,6 +105,31 @@ def every_pod_takes_env_from(cluster: Cluster) -> None:
     assert (manifest.count("for-servers"), manifest.count("for-workers")) == (2, 1), manifest
 
 
+def render(cluster: Cluster, settings: str) -> str:
+    return cluster.shell(f"helm template {CHART} --values values.yaml --set '{settings}'")
+
+
+def every_pod_takes_metadata_and_keeps_its_security_context(cluster: Cluster) -> None:
+    settings = "podLabels.team=sales,podAnnotations.mesh=inject,podSecurityContext.fsGroup=1000"
+    manifest = render(cluster, f"{settings},workers.video.podLabels.team=media")
+    parts = '"sales"', '"media"', '"inject"', "fsGroup: 1000", "runAsNonRoot: true", "RuntimeDefault"
+    assert [manifest.count(part) for part in parts] == [2, 1, 3, 3, 3, 3], manifest
+
+
+def servers_get_a_temporary_folder_unless_they_have_one(cluster: Cluster) -> None:
+    assert "mountPath: /tmp" in render(cluster, "server.replicas=1")
+    assert "emptyDir" not in render(cluster, "server.volumeMounts[0].name=own,server.volumeMounts[0].mountPath=/tmp")
+
+
+def alert_rules_can_be_changed_or_omitted(cluster: Cluster) -> None:
+    rules = "monitoring.enabled=true,monitoring.rules"
+    manifest = render(cluster, f"{rules}.FlowFabricWorkFails.for=77m,{rules}.FlowFabricAbsent=false")
+    assert "for: 77m" in manifest and "FlowFabricServerDown" in manifest and "FlowFabricAbsent" not in manifest
+    assert "PrometheusRule" not in render(cluster, f"{rules}=false")
+    with pytest.raises(AssertionError, match="has no such alert"):
+        render(cluster, f"{rules}.Misspelled=false")
+
+
 def installs_under_restricted(cluster: Cluster) -> None:
     cluster.shell("kubectl label namespace default pod-security.kubernetes.io/enforce=restricted")
     cluster.shell(CREATE_SECRETS)
@@ -192,6 +217,9 @@ CHECKS = (  # each continues with the release that the previous one has left
     invalid_values_are_rejected,
     workers_get_grace_and_probes_unless_they_opt_out,
     every_pod_takes_env_from,
+    every_pod_takes_metadata_and_keeps_its_security_context,
+    servers_get_a_temporary_folder_unless_they_have_one,
+    alert_rules_can_be_changed_or_omitted,
     installs_under_restricted,
     rollout_repeats_no_step,
     schema_job_can_run_twice,

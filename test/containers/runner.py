@@ -55,11 +55,13 @@ class Pod:
         for port in self._container.get("ports", ()):
             for host in "0.0.0.0", "":
                 replacements[f"{host}:{port['containerPort']}"] = f"127.0.0.1:{self.ports[port['name']]}"
-        volumes = {volume["name"]: volume["secret"]["secretName"] for volume in self._spec.get("volumes", ())}
+        volumes = {volume["name"]: volume for volume in self._spec.get("volumes", ())}
         for mount in self._container.get("volumeMounts", ()):
+            if "emptyDir" in volumes[mount["name"]]:
+                continue  # the process uses this machine's temporary folder
             folder = self.folder.with_suffix(f".{mount['name']}")
             folder.mkdir()
-            for key, value in self._read_secret(volumes[mount["name"]]).items():
+            for key, value in self._read_secret(volumes[mount["name"]]["secret"]["secretName"]).items():
                 (folder / key).write_text(value)
             replacements[mount["mountPath"]] = str(folder)
         variables = {}

@@ -2,12 +2,13 @@
 
 import json
 import subprocess
+import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from release import FOLDER, MACHINE, VERSION, mount_system_folders, run
-from servers import Daemon, free_port, is_listening, running
+from servers import Daemon, free_port, is_listening, running, until
 
 PLATFORMS = {"x86_64": "linux/amd64", "aarch64": "linux/arm64"}
 ELF_MACHINES = {"x86_64": 62, "aarch64": 183}
@@ -88,6 +89,21 @@ def test_a_run_survives_a_restart(image: str, tmp_path: Path, store: str, reques
     with running(container.server()):
         assert "greet" in run(*ff, "list")
     assert (container.volume / "flowfabric.db").exists() == (store == "sqlite")
+
+
+def test_search_works_with_the_mounts_of_the_chart(image: str, tmp_path: Path, postgres_url: str) -> None:
+    container = Container(image, tmp_path)
+    container.variables.append(f"FF_STORE_URL={postgres_url}")
+    run("mount", "-o", "remount,bind,ro", container.volume)
+    run("mount", "-t", "tmpfs", "tmpfs", container.root / "tmp")
+    curl = ["curl", "-fsS", "-H", f"Authorization: Bearer {'t' * 32}"]
+    api = f"http://127.0.0.1:{container.port}/v1"
+    keys = [uuid.uuid4().hex for _ in range(2000)]  # the index of fewer runs fits in memory
+    with running(container.server()):
+        for first in range(0, len(keys), 250):
+            batch = [{"task": "mail", "key": key} for key in keys[first : first + 250]]
+            run(*curl, f"{api}/runs/batch", "--json", json.dumps({"runs": batch}))
+        until(lambda: json.loads(run(*curl, f"{api}/runs?q={keys[-1]}"))["runs"], "the search to find the last run")
 
 
 def test_health_check_accepts_tls(image: str, tmp_path: Path) -> None:

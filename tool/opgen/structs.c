@@ -177,6 +177,9 @@ struct structure *use_struct(struct model *model, const char *name, const struct
     if (token_is(cursor, "size_t") && token_is(cursor->next, "reserved2") &&
         accept_sequence(model, &cursor, "size_t reserved2 ;"))
       continue;
+    if (token_is(cursor, "size_t") && token_is(cursor->next, "reserved3") &&
+        accept_sequence(model, &cursor, "size_t reserved3 ;"))
+      continue;
     struct field type = read_type(model, &cursor);
     do {
       *end = read_field(model, &cursor, type);

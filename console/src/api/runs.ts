@@ -24,6 +24,8 @@ export interface RetryOptions {
   /** Marks a bulk retry, in which the server skips runs that are no longer wanted. */
   skip_replaced?: boolean;
   skip_abandoned?: boolean;
+  skip_expired?: boolean;
+  keep_start?: boolean;
 }
 
 type Parameters = URLSearchParams | Record<string, string>;

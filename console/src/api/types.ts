@@ -90,6 +90,7 @@ export interface Step {
   comment?: string;
   child?: string;
   unused?: boolean;
+  undo?: 'started' | 'completed';
   started_at?: number;
   finished_at?: number;
   due_at?: number;

@@ -6,6 +6,12 @@ image:
   tag: ""
 imagePullSecrets: []
 
+# Labels and annotations of every pod, including those of the schema jobs.
+podLabels: {}
+podAnnotations: {}
+# Adds or replaces fields of every pod's security context, such as {fsGroup: 1000}, and keeps the others.
+podSecurityContext: {}
+
 store:
   # Required. A Secret whose key FF_STORE_URL has the URL of PostgreSQL or Valkey.
   existingSecret: ""
@@ -23,8 +29,10 @@ server:
   envFrom: []
   resources:
     requests: {cpu: 250m, memory: 256Mi}
+  podLabels: {}
   podAnnotations: {}
-  # Adds or replaces fields of the pod's spec, such as nodeSelector or securityContext. The schema jobs use it too.
+  # Adds or replaces whole fields of the pod's spec, such as nodeSelector. The schema jobs use it too.
+  # A securityContext here replaces the chart's, so prefer podSecurityContext.
   podSpec: {}
   # Mounts of the volumes in podSpec, such as the certificate of the database's CA. The schema jobs use them too.
   volumeMounts: []
@@ -48,7 +56,7 @@ workers: {}
 #    probes: false  # for a program that serves none, such as `ff work`
 #    replicas: 1    # ignored with autoscaling
 #    autoscaling: {queue: video, slots: 8, min: 0, max: 20}
-#    # env, envFrom, resources, podAnnotations, podSpec and volumeMounts work as they do for the server.
+#    # env, envFrom, resources, podLabels, podAnnotations, podSpec and volumeMounts work as they do for the server.
 
 monitoring:
   # Create a ServiceMonitor and a PrometheusRule for the Prometheus Operator, and a ConfigMap for Grafana's sidecar.
@@ -59,13 +67,16 @@ monitoring:
   existingSecret: ""
   # Where KEDA sends its queries. Required for autoscaling.
   prometheusUrl: ""
+  # Changes to the rules in files/alerts.yaml, by alert name. `false` omits a rule, and `rules: false` omits them all.
+  # For example: {FlowFabricWorkFails: {for: 30m, labels: {team: shop}}, FlowFabricAbsent: false}
+  rules:
 
 ingress:
   enabled: false
   host: ""
   className: ""
   tlsSecret: ""
-  # These are for ingress-nginx. Give another controller the same limits.
+  # These are for ingress-nginx. The guide lists what another controller needs.
   annotations:
     nginx.ingress.kubernetes.io/proxy-body-size: 64m
     nginx.ingress.kubernetes.io/proxy-read-timeout: "3660" # the longest wait is an hour

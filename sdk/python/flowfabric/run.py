@@ -414,6 +414,7 @@ class Run(Generic[R]):
         fresh: bool = False,
         force: bool = False,
         failed_steps: bool = False,
+        keep_start: bool = False,
     ) -> None:
         """Start a finished run again under the same ID. Completed steps are skipped, and failed steps run again.
 
@@ -426,13 +427,15 @@ class Run(Generic[R]):
             force: Retry even if the run is dismissed, or if it or a child has reached the limit of ten manual retries.
                 With `fresh`, also skip an undo that didn't complete.
             failed_steps: Run only the failed, interrupted and undone steps again, and keep the steps after them.
+            keep_start: Wait for the start time again if it is still in the future.
 
         Raises:
             DuplicateRun: Another unfinished run now has this run's key.
             FlowFabricError: The run has not finished, or it has no such step. Also if steps started after the failed
                 one, such as a refund. In that case, choose with `from_step`, `failed_steps` or `fresh`.
         """
-        self._perform(self._retry(retry_fields(from_step, from_key, fresh, force, failed_steps)))
+        fields = retry_fields(from_step, from_key, fresh, force, failed_steps, keep_start)
+        self._perform(self._retry(fields))
 
     async def aretry(
         self,
@@ -442,9 +445,11 @@ class Run(Generic[R]):
         fresh: bool = False,
         force: bool = False,
         failed_steps: bool = False,
+        keep_start: bool = False,
     ) -> None:
         """The async form of `retry`."""
-        await self._aperform(self._retry(retry_fields(from_step, from_key, fresh, force, failed_steps)))
+        fields = retry_fields(from_step, from_key, fresh, force, failed_steps, keep_start)
+        await self._aperform(self._retry(fields))
 
     def preview_retry(
         self,
@@ -454,13 +459,15 @@ class Run(Generic[R]):
         fresh: bool = False,
         force: bool = False,
         failed_steps: bool = False,
+        keep_start: bool = False,
     ) -> RetryPreview:
         """Return which steps `retry` would repeat with the same arguments. This changes nothing.
 
         Raises:
             FlowFabricError: The run has not finished, or it has no such step.
         """
-        return self._perform(self._preview_retry(retry_fields(from_step, from_key, fresh, force, failed_steps)))
+        fields = retry_fields(from_step, from_key, fresh, force, failed_steps, keep_start)
+        return self._perform(self._preview_retry(fields))
 
     async def apreview_retry(
         self,
@@ -470,9 +477,11 @@ class Run(Generic[R]):
         fresh: bool = False,
         force: bool = False,
         failed_steps: bool = False,
+        keep_start: bool = False,
     ) -> RetryPreview:
         """The async form of `preview_retry`."""
-        return await self._aperform(self._preview_retry(retry_fields(from_step, from_key, fresh, force, failed_steps)))
+        fields = retry_fields(from_step, from_key, fresh, force, failed_steps, keep_start)
+        return await self._aperform(self._preview_retry(fields))
 
     def stream(self, after: int | str | None = None) -> Generator[StreamEvent, None, None]:
         """Yield the stream items that the run emits, from the beginning, until the run has finished.
@@ -763,9 +772,9 @@ class Run(Generic[R]):
 
 
 def retry_fields(
-    from_step: str | None, from_key: str | None, fresh: bool, force: bool, failed_steps: bool
+    from_step: str | None, from_key: str | None, fresh: bool, force: bool, failed_steps: bool, keep_start: bool
 ) -> dict[str, Any]:
-    flags = {"fresh": fresh, "force": force, "failed_steps": failed_steps}
+    flags = {"fresh": fresh, "force": force, "failed_steps": failed_steps, "keep_start": keep_start}
     return {"from_step": from_step, "from_key": from_key} | {name: value for name, value in flags.items() if value}
 
 

@@ -189,7 +189,8 @@ static enum ff_rc read_fields(struct ff_str text, struct cron *out, struct ff_er
                        "expression: expected 5 fields (minute, hour, day of month, month, day of "
                        "week), but '%.*s' has %u; %s",
                        shown(text), text.ptr, count,
-                       count > FIELDS ? "seconds, years and commands are not supported"
+                       count > FIELDS ? "seconds, years and commands are not supported, and a time "
+                                        "zone belongs in `zone`"
                                       : "you can also use @daily or 'every 90s'");
   for (unsigned i = 0; i < FIELDS; i++)
     TRY(read_field(&fields[i], words[i], &bits[i], &relative, e));

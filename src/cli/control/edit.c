@@ -3,12 +3,14 @@
  */
 #include "cli/control/change.h"
 
+#include "base/json/json.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 struct edit {
   const char *input, *start_at;
-  bool now;
+  bool now, has_other_than_json;
   char *input_bytes;
   struct ff_edit_run_args args;
 };
@@ -41,6 +43,25 @@ static int parse_start(struct cli *cli, const char *text, struct ff_edit_run_arg
   return CLI_OK;
 }
 
+static bool is_json(struct ff_bytes input) {
+  const struct json *value = NULL;
+  struct arena arena;
+  arena_init(&arena);
+  bool is_valid = json_parse_nul(text_of(input.ptr, input.len), &arena, &value, NULL);
+  arena_fini(&arena);
+  return is_valid;
+}
+
+static bool has_json_input(struct cli *cli, struct ff_str id) {
+  struct ff_read_execution_context_result run;
+  if (ff_read_execution_context(cli->engine, FF_WITH(read_execution_context, .execution_id = id),
+                                &run, NULL) != FF_OK)
+    return false;
+  bool has_json = run.input_payload.len && is_json(run.input_payload);
+  ff_clear(&run);
+  return has_json;
+}
+
 static int check_options(struct change *change) {
   struct edit *edit = change->own;
   struct cli *cli = change->cli;
@@ -56,16 +77,24 @@ static int check_options(struct change *change) {
   if (code != CLI_OK || !edit->input) return code;
   code = cli_read_value(cli, "the input", edit->input, &edit->input_bytes, &size);
   edit->args.input_payload = (struct ff_bytes){edit->input_bytes, size};
+  edit->has_other_than_json = code == CLI_OK && !is_json(edit->args.input_payload);
   return code;
 }
 
 static enum ff_rc apply_edit(struct change *change, size_t index, struct ff_error *error) {
-  struct ff_edit_run_args args = ((const struct edit *)change->own)->args;
+  const struct edit *edit = change->own;
+  struct ff_edit_run_args args = edit->args;
   struct ff_edit_run_result result;
   args.execution_id = ff_text(change->ids[index]);
+  bool loses_json = edit->has_other_than_json && has_json_input(change->cli, args.execution_id);
   enum ff_rc rc = ff_edit_run(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   cli_change_print(change, "edit_run", index, "edited", &result);
+  if (loses_json)
+    cli_note(change->cli,
+             "ff: warning: the input of run %s was JSON, but the new input is not valid JSON; "
+             "a task that expects JSON will fail",
+             change->ids[index]);
   ff_clear(&result);
   return FF_OK;
 }

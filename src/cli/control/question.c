@@ -59,6 +59,16 @@ const char *cli_pending_approvals(struct cli *cli, const char *id, char *out, si
   return out;
 }
 
+void cli_note_pause(struct cli *cli, const char *id) {
+  struct ff_describe_run_result run;
+  if (cli->format != CLI_TABLE) return;
+  if (cli_describe_run(cli, id, false, &run, &(struct ff_error){0}) != FF_OK) return;
+  fflush(stdout);
+  if (run.details.status == FF_run_status_paused)
+    cli_note(cli, "ff: note: the run's status is paused, so it continues only when the pause ends");
+  ff_clear(&run);
+}
+
 void cli_note_unread_signal(struct cli *cli, const char *id, const char *signal) {
   char pending[400];
   cli_pending_approvals(cli, id, pending, sizeof pending);
@@ -88,6 +98,7 @@ int cli_answer(struct cli *cli, const char *id, const char *signal, const char *
   else if (cli->format == CLI_TABLE)
     printf("%s  %s\n", ff_word(FF_WORD_outcome, sent.outcome), answer);
   else cli_print_json("send_signal", &sent);
+  if (sent.outcome == FF_outcome_resumed) cli_note_pause(cli, id);
   ff_clear(&sent);
   return CLI_OK;
 }

@@ -12,6 +12,7 @@
 
 #define UNSUCCESSFUL_STATES "failed,expired,cancelled,skipped"
 #define CANCELLED_HINT "add --status failed,timed_out to leave out cancelled runs"
+#define EXPIRED_HINT "expired before starting; add --skip-expired to leave such runs out"
 
 enum { HANDLER_PATIENCE_MS = 30000, HANDLER_POLL_MS = 100 };
 
@@ -31,12 +32,13 @@ static const struct {
     {"undeclared_undo", "their strict tasks have after_failure handlers without `undoes`"},
     {"undo_key_mismatch", "their strict tasks have undos whose keys match no step"},
     {"key_taken", "other unfinished runs have their keys"},
+    {"expired", "they expired before they started"},
     {"", "use `ff retry RUN --dry-run` to see why"},
 };
 
 struct selected_run {
   uint8_t status;
-  bool is_handler, is_retried;
+  bool is_handler, is_expired, is_retried;
   size_t *awaited_skips; /* the counter of its skip, if a failure handler may be the cause */
 };
 
@@ -48,6 +50,7 @@ struct retry {
   struct selected_run *runs; /* parallel to the IDs, and empty without a filter */
   size_t run_count, run_capacity;
   size_t selected[FF_run_status_COUNT], retried[FF_run_status_COUNT];
+  size_t selected_expired, retried_expired;
   size_t dismissed[FF_dismissal_COUNT], skipped[CLI_COUNT(skips)], rejected;
 };
 
@@ -72,16 +75,21 @@ static void count_selected(struct change *change, const struct ff_execution *exe
   const struct ff_run_details *run = change->selection.details;
   uint8_t status = run && run->status < FF_run_status_COUNT ? run->status : 0;
   uint8_t reason = run && run->dismissed < FF_dismissal_COUNT ? run->dismissed : 0;
+  bool is_expired = execution->public_state == FF_public_state_expired &&
+                    text_equal_c(execution->failure_reason, "expired before it started");
   add_run(retry, (struct selected_run){.status = status,
+                                       .is_expired = is_expired,
                                        .is_handler = is_handler_task(execution->execution_kind)});
   if (reason == FF_dismissal_parent && !retry->args.skip_abandoned) reason = FF_dismissal_none;
   if (reason) retry->dismissed[reason]++;
-  else retry->selected[status]++;
+  else if (!is_expired || !retry->args.skip_expired) retry->selected[status]++;
+  retry->selected_expired += is_expired && !reason;
 }
 
 static void count_retried(struct retry *retry, size_t index) {
   if (index >= retry->run_count) return;
   retry->retried[retry->runs[index].status]++;
+  retry->retried_expired += retry->runs[index].is_expired;
   retry->runs[index].is_retried = true;
 }
 
@@ -118,6 +126,9 @@ static void describe_selection(const struct change *change, struct buffer *out) 
   append_counts(out, out->len ? "; skipped as dismissed: " : " (skipped as dismissed: ",
                 FF_WORD_dismissal, retry->dismissed);
   if (retry->selected[FF_run_status_cancelled]) buffer_append_c(out, "; " CANCELLED_HINT);
+  if (retry->selected_expired && change->previews)
+    buffer_printf(out, "%s%zu %s", out->len ? "; " : " (", retry->selected_expired,
+                  retry->args.skip_expired ? "skipped as expired" : EXPIRED_HINT);
   if (out->len) buffer_append_char(out, ')');
 }
 
@@ -130,6 +141,8 @@ static void print_summary(const struct change *change) {
     cli_note(change->cli, "ff: note: by status: " TEXT_FMT "%s", TEXT_ARG(buffer_text(&statuses)),
              has_cancelled ? "; " CANCELLED_HINT : "");
   buffer_fini(&statuses);
+  if (retry->retried_expired && change->previews)
+    cli_note(change->cli, "ff: note: %zu " EXPIRED_HINT, retry->retried_expired);
   if (retry->left_to_parent)
     cli_note(change->cli, "ff: note: %zu skipped: child runs are retried through their parent",
              (size_t)retry->left_to_parent);
@@ -151,7 +164,8 @@ static enum ff_rc preview_run(struct change *change, size_t index, struct ff_err
       *FF_WITH(preview_retry, .execution_id = ff_text(change->ids[index]),
                .from_step = a->from_step, .from_key = a->from_key, .fresh = a->fresh,
                .keep = a->keep, .force = a->force, .failed_steps = a->failed_steps,
-               .skip_replaced = a->skip_replaced, .skip_abandoned = a->skip_abandoned);
+               .skip_replaced = a->skip_replaced, .skip_abandoned = a->skip_abandoned,
+               .skip_expired = a->skip_expired, .keep_start = a->keep_start);
   struct ff_preview_retry_result plan;
   enum ff_rc rc = ff_preview_retry(change->cli->engine, &args, &plan, error);
   if (rc != FF_OK) return rc;
@@ -195,9 +209,10 @@ static enum ff_rc apply_retry(struct change *change, size_t index, struct ff_err
   change->unchanged += is_covered;
   if (rc != FF_OK || is_covered) return rc;
   rc = change->dry_run ? preview_run(change, index, error) : retry_run(change, index, error);
-  if (rc == FF_OK || !retry->args.skip_replaced || !skip_reason_of(error)) return rc;
+  const char *reason = rc == FF_OK ? NULL : skip_reason_of(error);
+  if (!reason || (!retry->args.skip_replaced && strcmp(reason, "expired") != 0)) return rc;
   cli_change_await_turn(change, index);
-  count_skipped(retry, index, ff_text(skip_reason_of(error)));
+  count_skipped(retry, index, ff_text(reason));
   change->unchanged++;
   return FF_OK;
 }
@@ -270,6 +285,8 @@ static int take_option(struct change *change, const char *name, const char *valu
   else if (strcmp(name, "now") == 0) retry->ends_backoff = true;
   else if (strcmp(name, "fresh") == 0) retry->args.fresh = true;
   else if (strcmp(name, "force") == 0) retry->args.force = true;
+  else if (strcmp(name, "skip-expired") == 0) retry->args.skip_expired = true;
+  else if (strcmp(name, "keep-start") == 0) retry->args.keep_start = true;
   else retry->args.keep = true;
   return CLI_OK;
 }
@@ -344,6 +361,8 @@ static const struct cli_option retry_options[] = {
     REPLAY_ROWS,
     {"failed-steps", 0, NULL, "repeat only failed, interrupted and undone steps"},
     {"force", 0, NULL, "override the retry limit, a dismissal and strict mode"},
+    {"skip-expired", 0, NULL, "leave out runs that expired before they started"},
+    {"keep-start", 0, NULL, "keep a start time that is still in the future"},
     {"now", 0, NULL, "end the backoff of runs that are retrying"},
     {NULL, 0, NULL, NULL},
 };
@@ -355,10 +374,10 @@ const struct cli_verb cli_verb_retry = {
     .usage =
         "retry RUN... | --stdin | FILTER [--dry-run] [--force]\n"
         "                [--from STEP [--from-key KEY] | --failed-steps | --fresh |\n"
-        "                 --keep | --now]",
+        "                 --keep | --now] [--skip-expired] [--keep-start]",
     .examples =
         "ff retry RUN --dry-run\n"
-        "ff retry --task sync_crm --error-type KeyError --ended 1h --yes",
+        "ff retry --task sync_crm --ended 1h --skip-expired --yes",
     .notes =
         "By default, completed steps reuse their saved results, failed steps run again\n"
         "and failed children resume. The run gets its full number of retries again.\n"

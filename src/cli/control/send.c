@@ -35,6 +35,7 @@ static int send_to(struct cli *cli, const char *id, struct ff_send_signal_args *
   else cli_print_json("send_signal", &sent);
   if (sent.outcome == FF_outcome_accepted && cli_for_people())
     cli_note_unread_signal(cli, id, cli_str(call->name, (char[160]){0}, 160));
+  if (sent.outcome == FF_outcome_resumed) cli_note_pause(cli, id);
   ff_clear(&sent);
   return CLI_OK;
 }

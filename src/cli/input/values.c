@@ -125,7 +125,7 @@ static bool parse_date(const char *text, int64_t *out_ms) {
   static const char form[] = "0000-00-00T00:00:00", offset_form[] = "+00:00";
   const char *offset = text + sizeof(form) - 1;
   int64_t ahead_s = 0;
-  if (!has_form(text, form)) return false;
+  if (!has_form(text, form) && !has_form(text, "0000-00-00 00:00:00")) return false;
   if (strcmp(offset, "Z") != 0) {
     if (!has_form(offset, offset_form) || offset[sizeof(offset_form) - 1]) return false;
     ahead_s = digits(offset + 1, 2) * 3600 + digits(offset + 4, 2) * 60;

@@ -21,6 +21,7 @@ struct listed_step {
   const struct ff_step *step;
   const char *started; /* "running", "interrupted" or NULL */
   struct ff_wait_access access;
+  struct ff_str undo;
 };
 
 static struct listed_step listed_step(const struct ff_list_steps_result *page, size_t index) {
@@ -28,7 +29,8 @@ static struct listed_step listed_step(const struct ff_list_steps_result *page, s
   bool started = state == FF_history_state_running || state == FF_history_state_interrupted;
   return (struct listed_step){&page->steps.items[index],
                               started ? ff_word(FF_WORD_history_state, state) : NULL,
-                              cli_access_at(page->access, index)};
+                              cli_access_at(page->access, index),
+                              index < page->undo.count ? page->undo.items[index] : ff_text("")};
 }
 
 static const char *status_of(struct listed_step listed) {
@@ -42,6 +44,12 @@ static const char *status_of(struct listed_step listed) {
 static const char *state_of(struct listed_step listed) {
   if (listed.started || cli_for_people()) return status_of(listed);
   return ff_word(FF_WORD_step_state, listed.step->state);
+}
+
+static const char *state_suffix(struct listed_step listed) {
+  if (listed.undo.len && cli_for_people()) /* a script expects the stored state in this column */
+    return text_equal_c(listed.undo, "completed") ? ", undone" : ", undo started";
+  return listed.step->unused ? ", unused" : "";
 }
 
 /* The step's result or error, or what it is waiting for. A list includes only the size of a large result. */
@@ -91,7 +99,7 @@ static bool add_step(struct cli_table *table, struct cli_step_times *times,
                      struct listed_step listed) {
   const struct ff_step *s = listed.step;
   char name[160], key[300], tries[16], at[32], took[96] = "", result[800], state[32];
-  snprintf(state, sizeof state, "%s%s", state_of(listed), s->unused ? ", unused" : "");
+  snprintf(state, sizeof state, "%s%s", state_of(listed), state_suffix(listed));
   if (s->ended_at && s->began_at) cli_span_text(s->ended_at - s->began_at, took);
   if (cli_for_people()) cli_step_time_text(times, s, took, sizeof took);
   snprintf(tries, sizeof tries, "%" PRIu32, s->tries);
@@ -134,6 +142,10 @@ static void print_steps(struct cli *cli, const char *id, struct listed_step *ste
                                 status_of(steps[i]));
   if (as_table) cli_table_print(&table, stdout);
   else cli_list_end(&list);
+  for (size_t i = 0; i < count && as_table && !cli_for_people(); i++)
+    if (steps[i].undo.len)
+      cli_note(cli, "ff: note: the undo of step %s has " TEXT_FMT,
+               cli_line(steps[i].step->name, (char[160]){0}, 160), TEXT_ARG(steps[i].undo));
   if (is_abridged) puts("Add `-o wide` for the stored names and the bookkeeping steps.");
   cli_step_times_fini(&times);
 }

@@ -112,12 +112,14 @@ static void sort_by_seq(struct ff_list_steps_result *page, struct arena *arena) 
   struct ff_step *steps = ARENA_ARRAY(arena, struct ff_step, count + 1);
   struct ff_step_detail *details = ARENA_ARRAY(arena, struct ff_step_detail, count + 1);
   struct ff_wait_access *access = ARENA_ARRAY(arena, struct ff_wait_access, count + 1);
+  struct ff_str *undo = ARENA_ARRAY(arena, struct ff_str, count + 1);
   for (size_t i = 0; i < count; i++) order[i] = &page->steps.items[i];
   qsort(order, count, sizeof *order, compare_saved_first);
   for (size_t i = 0; i < count; i++) {
     size_t from = (size_t)(order[i] - page->steps.items);
     steps[i] = *order[i];
     if (from < page->access.count) access[i] = page->access.items[from];
+    if (from < page->undo.count) undo[i] = page->undo.items[from];
     details[i] =
         from < page->details.count ? page->details.items[from] : (struct ff_step_detail){0};
   }
@@ -125,6 +127,7 @@ static void sort_by_seq(struct ff_list_steps_result *page, struct arena *arena) 
   page->details.items = details;
   page->details.count = count;
   page->access = (struct ff_wait_access_list){access, count};
+  page->undo = (struct ff_strs){undo, count};
 }
 
 /* by_seq applies only if there are no more steps, because the next page starts after the last name. */

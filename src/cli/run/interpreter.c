@@ -94,6 +94,20 @@ static size_t offset_in_source(const struct run_reader *reader, size_t offset,
   return offset;
 }
 
+/* A command that tests for bash already handles other shells. */
+static bool tests_for_bash(struct ff_str command) {
+  return memmem(command.ptr, command.len, "BASH_VERSION", strlen("BASH_VERSION")) != NULL;
+}
+
+bool interpreter_skips_part(const struct interpreter *shell, struct ff_str command) {
+  bool lacks_source = shell->warned[BASHISM_SOURCE], lacks_builtin = shell->warned[BASHISM_BUILTIN];
+  struct bashisms found;
+  if (shell->chosen || (!lacks_source && !lacks_builtin) || tests_for_bash(command)) return false;
+  shell_find_bashisms(command.ptr, command.len, &found);
+  return (lacks_source && found.first[BASHISM_SOURCE].len) ||
+         (lacks_builtin && found.first[BASHISM_BUILTIN].len);
+}
+
 bool interpreter_check(struct interpreter *shell, struct run_reader *reader, struct ff_str command,
                        size_t offset) {
   struct bashisms found;
@@ -104,8 +118,7 @@ bool interpreter_check(struct interpreter *shell, struct run_reader *reader, str
     struct shell_span span = found.first[which];
     char shown[48];
     if (!span.len || shell->warned[which] || has_feature(shell, which)) continue;
-    /* A command that tests for bash already handles other shells. */
-    if (memmem(command.ptr, command.len, "BASH_VERSION", strlen("BASH_VERSION"))) break;
+    if (tests_for_bash(command)) break;
     /* Naming the shell overrides the check, for the rare command that means what it says. */
     shell->warned[which] = !rule->certain || shell->chosen;
     (shell->warned[which] ? run_warn : run_wrong)(

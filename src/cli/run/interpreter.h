@@ -32,5 +32,7 @@ int interpreter_choose(const struct cli *cli, struct interpreter *shell, const c
  * reader's text, possibly quoted or indented. Returns false if it reported an error, and not just a warning. */
 bool interpreter_check(struct interpreter *shell, struct run_reader *reader, struct ff_str command,
                        size_t offset);
+/* Whether the default shell skips a part of the command that only bash can run. Call it after the check. */
+bool interpreter_skips_part(const struct interpreter *shell, struct ff_str command);
 
 #endif

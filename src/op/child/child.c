@@ -63,13 +63,13 @@ enum ff_rc family_end(struct tx *tx, struct execution *x, enum ff_terminal_outco
   TRY(steps_stop_tracking(tx, x, outcome == FF_terminal_outcome_success));
   x->awaited_children = 0;
   x->awaits_any = 0;
-  if (uuid_is_nil(x->parent_id)) return FF_OK;
+  if (uuid_is_nil(x->parent_id) && (x->total_attempt_count || !x->delay_until)) return FF_OK;
   execution_move_dates(tx, x);
   /* A pause, a batch and an expiry also delay a run, but they don't set its start time. */
   bool has_start_time = !x->total_attempt_count && !x->task_hold && x->delay_until != STEP_FOREVER;
   if (has_start_time && x->delay_until > tx_now(tx))
     x->unreached_start_at = tx_clock(tx, x->delay_until);
-  return notify_parent(tx, x, outcome);
+  return uuid_is_nil(x->parent_id) ? FF_OK : notify_parent(tx, x, outcome);
 }
 
 /* ---- await_children ---- */

@@ -77,6 +77,19 @@ static bool has_policy_hold(const struct execution *x) {
   return x->eligibility_state == FF_eligibility_state_blocked_by_lane_state && !x->task_hold;
 }
 
+/* Counts an expiry that was given as a duration from the new start time. A date stays as it is. */
+static enum ff_rc postpone_expiry(struct tx *tx, struct execution *x, struct ff_error *e) {
+  const struct registered_task *task = NULL;
+  struct policy_facts policy;
+  int64_t previous = x->start_by;
+  TRY(execution_policy(tx, x, &policy, e));
+  TRY(task_find(tx, x->execution_kind, &task));
+  expiry_apply(tx, x, &policy);
+  task_apply_expiry(tx, x, task);
+  if (!x->start_by) x->start_by = previous; /* its task no longer has the setting */
+  return FF_OK;
+}
+
 static enum ff_rc change_start(struct tx *tx, struct execution *x, const struct ff_edit_run_args *a,
                                struct ff_error *e) {
   int64_t delay_ms = a->delay_ms < STEP_FOREVER ? (int64_t)a->delay_ms : STEP_FOREVER;
@@ -90,11 +103,11 @@ static enum ff_rc change_start(struct tx *tx, struct execution *x, const struct 
     return FF_OK;
   }
   if (has_policy_hold(x)) return reject_state(e, "the run is on hold; release the hold first");
-  TRY(check_start_is_before(start_at, x->start_by, "expiry", a, e));
-  TRY(check_start_is_before(start_at, x->execution_deadline_at, "deadline", a, e));
   delay_start(tx, x, start_at);
   if (!has_delay(a)) execution_add_date(tx, x, DATE_DELAY);
-  return FF_OK;
+  if (x->start_by && start_at >= x->start_by) TRY(postpone_expiry(tx, x, e));
+  TRY(check_start_is_before(start_at, x->start_by, "expiry", a, e));
+  return check_start_is_before(start_at, x->execution_deadline_at, "deadline", a, e);
 }
 
 /* ---- the input ---- */

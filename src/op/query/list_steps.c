@@ -4,6 +4,7 @@
 #include "op/execution/read.h"
 #include "op/step/approvers.h"
 #include "op/step/running.h"
+#include "op/step/undo.h"
 
 enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000, PAGE_BYTES = 1 << 20 };
 
@@ -104,6 +105,9 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   struct ff_step_detail *details = ARENA_ARRAY(tx_arena(tx), struct ff_step_detail, limit);
   struct ff_wait_access *access = ARENA_ARRAY(tx_arena(tx), struct ff_wait_access, limit);
   bool has_details = false, has_access = false;
+  struct undone_steps undone;
+  TRY(undone_steps_load_pending(tx, x, &undone));
+  struct ff_str *undo = undone.count ? ARENA_ARRAY(tx_arena(tx), struct ff_str, limit) : NULL;
   TRY(tx_scan_open(tx, INDEX_step_by_execution, &from, after, limit + 1, &scan));
   for (;;) {
     const void *record = NULL;
@@ -120,6 +124,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
                    (s->state == FF_step_state_trying && !s->tries);
     access[count] = step_view_access(tx_arena(tx), s);
     has_access |= s->actor.len || s->approvers.len;
+    if (undo) undo[count] = ff_text(undone_steps_progress(undone, s));
     view(x, s, &items[count]);
     if (omits) items[count].result = (struct ff_bytes){NULL, 0};
     count++;
@@ -127,6 +132,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   r->steps = (struct ff_steps){items, count};
   if (has_details) r->details = (struct ff_step_details){details, count};
   if (has_access) r->access = (struct ff_wait_access_list){access, count};
+  if (undo) r->undo = (struct ff_strs){undo, count};
   return FF_OK;
 }
 

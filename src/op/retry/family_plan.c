@@ -3,7 +3,9 @@
  */
 #include "op/retry/family_plan.h"
 
+#include "base/time/zone.h"
 #include "op/access/access.h"
+#include "op/execution/expiry.h"
 #include "op/flow/cancel.h"
 #include "op/publish/cancel_on.h"
 #include "op/retry/child_resume.h"
@@ -92,6 +94,16 @@ static enum ff_rc check_dismissal(struct planner *p) {
   return FF_OK;
 }
 
+static void check_expiry(struct planner *p) {
+  struct ff_error error = {0};
+  if (!p->args->skip_expired || p->x->terminal_outcome != FF_terminal_outcome_expired ||
+      !text_equal_c(p->x->failure_reason, EXPIRY_REASON))
+    return;
+  (void)error_set(&error, FF_CODE_replay_not_allowed,
+                  "the run " EXPIRY_REASON ", so the retry skips it");
+  set_outcome(p, RETRY_SKIPPED, "expired", &error);
+}
+
 static enum ff_rc check_obstacles(struct planner *p, struct ff_error *e) {
   const struct flow *flow = NULL;
   TRY(retry_check_limit(p->tx, p->x, p->args->force, e));
@@ -120,6 +132,18 @@ static enum ff_rc plan_root(struct planner *p, struct ff_error *e) {
   return retry_plan_make(p->tx, p->x, &request, &root->plan, e);
 }
 
+static void warn_about_start_time(struct planner *p) {
+  enum { MINUTE_MS = 60000, DAY_MINUTES = 24 * 60 };
+  int64_t start_at = p->x->unreached_start_at;
+  if (p->args->keep_start || start_at <= tx_clock(p->tx, tx_now(p->tx))) return;
+  struct date date = date_of_days(start_at / MINUTE_MS / DAY_MINUTES);
+  int minute = (int)(start_at / MINUTE_MS % DAY_MINUTES);
+  struct ff_str shown = arena_printf(tx_arena(p->tx), "%d-%02d-%02d %02d:%02d UTC", date.year,
+                                     date.month, date.day, minute / 60, minute % 60);
+  warning_append_detail(tx_arena(p->tx), p->x, WARNING_start_time_removed, shown.ptr,
+                        &p->out->root.plan.warnings);
+}
+
 static void add_root_warnings(struct planner *p) {
   struct ff_run_warnings *warnings = &p->out->root.plan.warnings;
   if (p->dismissal.may_be_discarded)
@@ -129,6 +153,7 @@ static void add_root_warnings(struct planner *p) {
                           ff_word(FF_WORD_dismissal, (int)p->dismissal.reason), warnings);
   if (!uuid_is_nil(p->x->resubmitted_as))
     warn_about_run(p, WARNING_resubmitted, p->x->resubmitted_as);
+  warn_about_start_time(p);
 }
 
 /* ---- its descendants ---- */
@@ -237,6 +262,7 @@ static void check_strict_undos(struct planner *p, const struct planned_run *run)
 
 static enum ff_rc plan_family(struct planner *p, struct ff_error *e) {
   if (p->x->lifecycle_phase == FF_lifecycle_phase_terminal) TRY(check_dismissal(p));
+  check_expiry(p);
   if (p->out->outcome != RETRY_SKIPPED) TRY(check_obstacles(p, e));
   if (p->out->outcome != RETRY_SKIPPED) TRY(plan_root(p, e));
   if (p->out->outcome == RETRY_SKIPPED) return FF_OK;

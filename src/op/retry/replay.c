@@ -117,7 +117,9 @@ static void delay_start(struct tx *tx, struct execution *x, int64_t start_at) {
                                 .eligibility = FF_eligibility_state_not_eligible_until_time,
                                 .blocking = FF_blocking_reason_waiting_for_delay,
                                 .attempt = FF_attempt_state_pending_replay_attempt};
-  execution_move(tx, x, to, arena_printf(tx_arena(tx), "delayed until %lld", (long long)start_at));
+  if (x->eligibility_state != FF_eligibility_state_blocked_by_dependencies)
+    execution_move(tx, x, to,
+                   arena_printf(tx_arena(tx), "delayed until %lld", (long long)start_at));
   x->delay_until = tx_from_clock(tx, start_at);
   execution_add_date(tx, x, DATE_DELAY);
 }
@@ -140,7 +142,8 @@ static void enter_next_phase(struct tx *tx, struct execution *x, const struct re
 enum ff_rc execution_replay(struct tx *tx, const struct execution *read,
                             const struct retry_plan *plan, struct ff_error *e) {
   struct member_replay member = {0};
-  int64_t start_at = plan->request.by_parent ? read->unreached_start_at : 0;
+  bool keeps_start = plan->request.by_parent || plan->request.args.keep_start;
+  int64_t start_at = keeps_start ? read->unreached_start_at : 0;
   if (!uuid_is_nil(read->flow_id)) TRY(replay_member(tx, read, &member, e));
   struct execution *x = tx_edit_execution(tx, read);
   if (!plan->request.by_parent) TRY(child_reopen_step(tx, read));
@@ -152,7 +155,7 @@ enum ff_rc execution_replay(struct tx *tx, const struct execution *read,
   forget_outcome(tx, x);
   x->replay_count++;
   move_back(tx, x, &member);
-  if (start_at > tx_clock(tx, tx_now(tx)) && !member.blocked) delay_start(tx, x, start_at);
+  if (start_at > tx_clock(tx, tx_now(tx))) delay_start(tx, x, start_at);
   append_events(tx, x, &member, plan->request.args.source_identity);
   return FF_OK;
 }

@@ -18,9 +18,15 @@ static enum ff_rc set_record(struct tx *tx, const struct execution *handler, boo
 static enum ff_rc set_alarm(struct tx *tx, const struct execution *read, enum undo_alarm alarm) {
   if (read->undo_alarm == alarm) return FF_OK;
   TRY(set_record(tx, read, alarm == UNDO_ALARM_OPEN));
+  bool was_retained = execution_retention_ms(read, tx_config(tx)) == INT64_MAX;
   struct execution *handler = tx_edit_execution(tx, read);
   handler->undo_alarm = (uint8_t)alarm;
-  if (handler->purge_at) handler->purge_at = execution_purge_at(handler, tx_config(tx));
+  if (!handler->purge_at) return FF_OK;
+  /* The alarm may have outlasted the retention, which therefore starts when the alarm ends. */
+  int64_t retention_ms = execution_retention_ms(handler, tx_config(tx));
+  if (was_retained && retention_ms != INT64_MAX)
+    handler->purge_held_until = add_saturating(tx_now(tx), retention_ms);
+  handler->purge_at = execution_purge_at(handler, tx_config(tx));
   return FF_OK;
 }
 

@@ -83,6 +83,13 @@ bool undone_steps_contain(struct undone_steps undone, const struct step *s) {
   return search(undone, s) || covers_all_keys(search(undone, &keyless));
 }
 
+const char *undone_steps_progress(struct undone_steps undone, const struct step *s) {
+  if (!undone_steps_contain(undone, s)) return "";
+  const struct undone_step *u = search(undone, s);
+  if (!u) u = search(undone, &(struct step){.name = s->name, .step_key = TEXT_LIT("")});
+  return u && u->open_undos.len ? "started" : "completed";
+}
+
 const struct undone_step *undone_steps_find_open(struct undone_steps undone) {
   for (uint32_t i = 0; i < undone.count; i++)
     if (undone.items[i]->open_undos.len) return undone.items[i];

@@ -48,6 +48,8 @@ static inline bool undone_step_is_pending(const struct undone_step *u, const str
 enum ff_rc undone_steps_load_pending(struct tx *, const struct execution *,
                                      struct undone_steps *) MUST_USE;
 bool undone_steps_contain(struct undone_steps, const struct step *);
+/* "started" or "completed" for a step that these records name, and otherwise "". */
+const char *undone_steps_progress(struct undone_steps, const struct step *);
 /* The first of these records with an undo that has started and not completed, or NULL. */
 const struct undone_step *undone_steps_find_open(struct undone_steps);
 /* Finds a completed step that the next retry will redo, and that finished before `later` started. */

@@ -107,6 +107,9 @@ static const struct {
             "cleanup in the task did not wait for it.",
             "", "Check the child's effects. Name the child in an after_failure handler's `undoes`.",
             false),
+    WARNING(start_time_removed, "The retry starts the run now, although it was not due until ", ".",
+            "To keep a future start time, retry with --keep-start or its equivalent in your SDK.",
+            true),
 };
 
 static struct ff_run_warning describe(struct arena *arena, const struct execution *x,

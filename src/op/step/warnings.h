@@ -36,6 +36,7 @@ enum warning_code {
   WARNING_parent_keeps_failure,
   WARNING_undecryptable_value,
   WARNING_child_outlasted_wait,
+  WARNING_start_time_removed,
   WARNING_COUNT
 };
 

@@ -82,3 +82,29 @@ test('an incident can be dismissed, and a bulk retry then skips its runs', async
   const statuses = await Promise.all([unwanted, wanted, cancelled].map(({ id }) => server.status(id)));
   assert.deepEqual(statuses, ['failed', 'queued', 'cancelled']);
 });
+
+test('a retry keeps a future start time by default', async ({ ui, server }) => {
+  const id = await server.submit('renew-plan', { delay: '30d' });
+  await server.request(`runs/${id}/cancel`, {});
+  await ui.open(`runs/${id}`);
+  await ui.press('Retry…');
+  assert.equal(await ui.button('Rerun with edited input…').count(), 0);
+  await ui.dialog.getByLabel('Keep the start time').uncheck();
+  await ui.shows('was not due until', ui.dialog);
+  await ui.dialog.getByLabel('Keep the start time').check();
+  await ui.confirm('Retry');
+  assert.equal(await server.status(id), 'scheduled');
+});
+
+test('a bulk retry starts expired runs only on request', async ({ ui, page, server }) => {
+  await server.work('send-code', {}, fail('no'));
+  const stale = await server.submit('send-code', { expires: '1ms' });
+  await until('the run has expired', async () => (await server.status(stale)) === 'timed_out');
+  await ui.open('runs?task=send-code');
+  await ui.click(page.getByLabel('Select all on this page'));
+  await ui.press('Retry…');
+  await ui.shows('Skips 1 run: expired before starting.', ui.dialog);
+  await ui.dialog.getByLabel('Also start the runs that expired').click();
+  await ui.confirm('Retry 2 runs');
+  assert.equal(await server.status(stale), 'queued');
+});

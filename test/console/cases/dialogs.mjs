@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { audit } from '../audit.mjs';
 import { test, testChangingBrowser, until } from '../harness.mjs';
-import { ask, fail, failStep, save, suspend } from '../server.mjs';
+import { ask, complete, fail, failStep, save, suspend } from '../server.mjs';
 
 function countDialogsInSource() {
   const folder = `${process.env.SOURCE_DIR}/console/src`;
@@ -15,6 +15,7 @@ function countDialogsInSource() {
 async function createSubjects(server) {
   await server.call('put_schedule', { name: 'poll', expression: 'every 1s', lane_id: 'poll', execution_kind: 'poll' });
   await server.work('refund', { key: 'refund-1' }, save('charge'), failStep('ship'), save('undo'), fail('no'));
+  await server.work('refund', { key: 'refund-2' }, complete());
   await server.work('review', { key: 'review-1' }, ask('Publish it?'), suspend());
   await server.submit('review', { key: 'review-2' });
   await server.createBudget('legal');
@@ -41,7 +42,7 @@ const dialogsOf = (ui, [failedFlow, openFlow]) => [
   ['RetryFlow', `flows/${failedFlow}`, 'Retry failed steps…'],
   ['CancelFlow', `flows/${openFlow}`, 'Cancel flow…'],
   ['Retry', 'runs/refund-1', 'Retry…'],
-  ['StartRun', 'runs/refund-1', 'Rerun with edited input…'],
+  ['StartRun', 'runs/refund-2', 'Rerun with edited input…'],
   ['Answer', 'runs/review-1', /^Reject review-1/],
   ['Signal', 'runs/review-1', () => ui.press('Send signal…').then(() => ui.fill('Signal name', 'unknown'))],
   ['Bulk', 'runs/review-2', 'Change priority…'],

@@ -91,7 +91,7 @@ test('a rerun with edited input starts a new run, and keeps every digit', async 
   await server.request('runs', `${body}"input": {"account": 12345678901234567890, "cents": 1}}`);
   await (
     await server.claim('books')
-  )(fail('no'));
+  )(complete());
   await ui.open('runs/ledger-1');
   assert.equal(await ui.value('Input'), '{"account": 12345678901234567890, "cents": 1}');
   await ui.press('Rerun with edited input…');
@@ -108,7 +108,7 @@ test('a rerun with edited input starts a new run, and keeps every digit', async 
   await ui.heading('ledger-2');
   assert.equal(await ui.value('Input'), '{"account": 12345678901234567890, "cents": 2}');
   const { queue, tags, limits } = await server.run('ledger-2');
-  assert.deepEqual([queue, tags, limits, await server.status('ledger-1')], ['books', { a: 'b' }, ['db'], 'failed']);
+  assert.deepEqual([queue, tags, limits, await server.status('ledger-1')], ['books', { a: 'b' }, ['db'], 'completed']);
 });
 
 test('the start form names an invalid field', async ({ ui, server }) => {

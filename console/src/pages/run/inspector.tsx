@@ -202,6 +202,7 @@ export function StepInspector({ data, step, logs }: { data: RunData; step: Step;
         ]}
       />
       <div class="card-body">
+        {step.undo && <p class="warning">The failure handler has {step.undo} an undo of this step.</p>}
         {step.unused && <p class="warning">The task finished without using this step.</p>}
         {step.status === 'interrupted' && (
           <p class="warning">This step started, but its outcome was not saved. Its side effects may have happened.</p>

@@ -26,7 +26,7 @@ function Actions({ data }: { data: RunData }) {
   const { run, execution, input } = data;
   const target = { runs: [run] };
   const isCompleted = run.status === 'completed';
-  const mayCopy = run.task && !run.flow && input.text !== null;
+  const mayCopy = isCompleted && run.task && !run.flow && input.text !== null;
   return (
     <>
       <CopyButton

@@ -156,7 +156,8 @@ export function PlanSummary({ plans }: { plans: RetryPlan[] }) {
   );
 }
 
-const flagsOf = ({ from_step, from_key, fresh, force, failed_steps }: RetryOptions) => [
+const flagsOf = ({ from_step, from_key, fresh, force, failed_steps, keep_start }: RetryOptions) => [
+  ...(keep_start ? ['--keep-start'] : []),
   ...(failed_steps ? ['--failed-steps'] : []),
   ...(from_step ? ['--from', from_step] : []),
   ...(from_key ? ['--from-key', from_key] : []),
@@ -171,10 +172,14 @@ export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
   const [force, setForce] = useState<true>();
   const chosen: RetryOptions = mode ? { [mode]: true, force } : { from_step: from?.name, from_key: from?.key, force };
   const preview = useQuery(`${mode} ${force}`, (abort) => previewRetry(run.id, chosen, abort), REFRESH.onAction);
-  const plan = preview.data;
+  const [startsNow, setStartsNow] = useState(false);
+  const startWarning = preview.data?.warnings?.find(({ code }) => code === 'start_time_removed');
+  const warnings = preview.data?.warnings?.filter((warning) => startsNow || warning !== startWarning);
+  const plan = preview.data && { ...preview.data, warnings: warnings?.length ? warnings : undefined };
   // The server chooses a step if the run continued after a failure, and a fresh start after cleanup.
   const suggested = { from_step: plan?.from_step, from_key: plan?.from_key, fresh: plan?.fresh, force };
-  const options = (plan?.from_step || plan?.fresh) && !fresh ? suggested : chosen;
+  const scope = (plan?.from_step || plan?.fresh) && !fresh ? suggested : chosen;
+  const options = { ...scope, keep_start: startWarning && !startsNow };
   const needsForce = plan?.outcome === 'reject' && plan.reason !== 'needs_option';
   const fromName = options.from_step && stepName({ name: options.from_step, key: options.from_key });
   const parent = !handledRun(run) && run.ancestors?.at(-1);
@@ -204,7 +209,13 @@ export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
       {plan?.fresh && (
         <p class="warning">The run cleaned up after its cancellation, so it starts over without its saved results.</p>
       )}
-      <Loaded query={preview}>{(loaded) => <PlanSummary plans={[loaded]} />}</Loaded>
+      <Loaded query={preview}>{() => <PlanSummary plans={[plan!]} />}</Loaded>
+      {startWarning && (
+        <label class="checkbox">
+          <input type="checkbox" checked={!startsNow} onChange={() => setStartsNow(!startsNow)} />
+          Keep the start time, {startWarning.key}
+        </label>
+      )}
       {verb === 'Rerun' && <p>The current result moves to the run's list of attempts.</p>}
       {parent && (
         <p>

@@ -33,7 +33,8 @@ const ATTEMPT_STATUSES: Record<string, string> = {
 };
 export const attemptStatus = (attempt: Attempt) => ATTEMPT_STATUSES[attempt.attempt_state] ?? 'queued';
 
-export function stepStatus({ status, kind, question }: Step): string {
+export function stepStatus({ status, kind, question, undo }: Step): string {
+  if (undo === 'completed' && status === 'completed') return 'undone';
   if (status !== 'waiting') return status;
   if (kind === 'signal') return question ? 'awaiting_approval' : 'awaiting_signal';
   return kind === 'sleep' ? 'sleeping' : 'running';
@@ -63,7 +64,8 @@ export function endOf({ events }: RunData, { status, started_at = 0, finished_at
 const endsLease = (leaseEvent: string, completion: string) =>
   completion !== 'none' || !['none', 'acquired', 'renewed'].includes(leaseEvent);
 
-function noteOf({ unused, status, attempts = 0, by }: Step): string | undefined {
+function noteOf({ undo, unused, status, attempts = 0, by }: Step): string | undefined {
+  if (undo) return undo === 'completed' ? 'undone' : 'undo started';
   if (unused) return 'unused';
   if (status === 'interrupted') return status;
   return attempts > 1 ? `${attempts} attempts` : by && `by ${by}`;

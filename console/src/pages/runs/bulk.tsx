@@ -46,9 +46,11 @@ interface BulkAction {
 
 export type BulkActionName = 'retry' | 'rerun' | 'retryNow' | 'dismiss' | 'pause' | 'unpause' | 'priority' | 'cancel';
 
-const retryOptionsOf = ({ filter, parent = filter?.parent }: Target): RetryOptions => ({
+const retryOptionsOf = ({ filter, parent = filter?.parent, withExpired }: Target): RetryOptions => ({
   skip_replaced: true,
   skip_abandoned: !parent || parent === 'none',
+  skip_expired: !withExpired,
+  keep_start: true,
 });
 const RETRY: Pick<BulkAction, 'scope' | 'command' | 'prepare'> = {
   scope: 'operate',
@@ -59,6 +61,7 @@ const RETRY: Pick<BulkAction, 'scope' | 'command' | 'prepare'> = {
 /** The reasons for which the server leaves a run out of a bulk retry. */
 const SKIP_REASONS: Record<string, string> = {
   ...DISMISSALS,
+  expired: 'expired before starting',
   blocked_child: "a child run can't resume",
   undeclared_undo: "the failure handler didn't declare what it undid",
   undo_key_mismatch: 'an undo matched no step',
@@ -143,7 +146,10 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
 };
 
 /** `parent` is the filter of the list from which the runs were selected. */
-type Target = ({ filter: Filter; runs?: undefined } | { runs: Run[]; filter?: undefined }) & { parent?: string };
+type Target = ({ filter: Filter; runs?: undefined } | { runs: Run[]; filter?: undefined }) & {
+  parent?: string;
+  withExpired?: boolean;
+};
 
 interface Batch {
   runs: Run[];
@@ -223,7 +229,9 @@ function commandFor(action: BulkAction, target: Target, runs: Run[]): string[] |
   const flags = filter && filter.queue !== 'default' ? filterToFlags(narrowFilter(filter, action)) : null;
   if (filter?.queue) flags?.push('--include-task-queue');
   const selector = flags ?? (runs.length <= IDS_IN_COMMAND && runs.map((run) => run.id));
-  return action.command && selector ? [...action.command, ...selector] : null;
+  const options =
+    action !== BULK_ACTIONS.retry ? [] : [...(target.withExpired ? [] : ['--skip-expired']), '--keep-start'];
+  return action.command && selector ? [...action.command, ...selector, ...options] : null;
 }
 
 function BatchPreview({ batch }: { batch: Batch }) {
@@ -273,17 +281,19 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
   const [batch, setBatch] = useState<Batch>();
   const [error, setError] = useState('');
   const [progress, setProgress] = useState<number>();
+  const [withExpired, setWithExpired] = useState(false);
+  const target = { ...props.target, withExpired };
+  useEffect(() => () => abort.abort(), []);
   useEffect(() => {
-    findRuns(props.target, action, abort.signal)
+    findRuns(target, action, abort.signal)
       .then((found) =>
-        action.prepare === RETRY.prepare ? planRetries(found, retryOptionsOf(props.target), abort.signal) : found,
+        action.prepare === RETRY.prepare ? planRetries(found, retryOptionsOf(target), abort.signal) : found,
       )
       .then(setBatch, (failure: Error) => setError(failure.message));
-    return () => abort.abort();
-  }, []);
+  }, [withExpired]);
 
   async function apply(field: (name: string) => string): Promise<string> {
-    const change = action.prepare(field, props.target);
+    const change = action.prepare(field, target);
     const failures: string[] = [];
     let finished = 0;
     await forEachConcurrently(batch!.runs, abort.signal, async ({ id }) => {
@@ -309,6 +319,16 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
       onSubmit={apply}
     >
       {error ? <Alert>{error}</Alert> : batch ? <BatchPreview batch={batch} /> : <p class="muted loading">Loading…</p>}
+      {batch && (withExpired || batch.skipped?.includes(SKIP_REASONS.expired)) && (
+        <label class="checkbox">
+          <input
+            type="checkbox"
+            checked={withExpired}
+            onChange={() => (setBatch(undefined), setWithExpired(!withExpired))}
+          />
+          Also start the runs that expired
+        </label>
+      )}
       {action.note && <p>{action.note}</p>}
       {props.action === 'priority' && (
         <Field label="Priority" hint="0 to 9000, higher starts first">
@@ -321,7 +341,7 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
         </Field>
       )}
       {progress && <progress max={batch!.runs.length} value={progress} aria-label="Progress" />}
-      {batch?.runs.length ? <Command args={commandFor(action, props.target, batch.runs)} /> : null}
+      {batch?.runs.length ? <Command args={commandFor(action, target, batch.runs)} /> : null}
     </Dialog>
   );
 }

@@ -37,11 +37,17 @@ app.kubernetes.io/component: {{ last . }}
 enableServiceLinks: false # a Service named ff would set FF_PORT
 automountServiceAccountToken: false
 imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 999
-  runAsGroup: 999
-  seccompProfile: {type: RuntimeDefault}
+{{- $context := dict "runAsNonRoot" true "runAsUser" 999 "runAsGroup" 999 "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- range $field, $value := .Values.podSecurityContext }}{{ $_ := set $context $field $value }}{{ end }}
+securityContext: {{ toJson $context }}
+{{- end }}
+
+{{/* Takes the root context, the labels of the selector, and the component's values. The selector's labels win. */}}
+{{- define "flowfabric.podMetadata" -}}
+{{- $all := (first .).Values -}}
+{{- $own := last . -}}
+labels: {{ merge (fromYaml (index . 1)) ($own.podLabels | default dict) ($all.podLabels | default dict) | toJson }}
+annotations: {{ merge dict ($own.podAnnotations | default dict) ($all.podAnnotations | default dict) | toJson }}
 {{- end }}
 
 {{/* Takes whether the root file system is read-only. */}}

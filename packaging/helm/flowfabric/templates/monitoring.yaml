@@ -1,3 +1,22 @@
+{{/* Takes the root context, and returns the alert rules with the changes in monitoring.rules. */}}
+{{- define "flowfabric.rules" -}}
+{{- $spec := .Files.Get "files/alerts.yaml" | fromYaml -}}
+{{- $changes := ternary .Values.monitoring.rules dict (kindIs "map" .Values.monitoring.rules) -}}
+{{- $unknown := keys $changes -}}
+{{- range $group := $spec.groups -}}
+  {{- $rules := list -}}
+  {{- range $rule := $group.rules -}}
+    {{- $change := dig ($rule.alert | default "") true $changes -}}
+    {{- $unknown = without $unknown $rule.alert -}}
+    {{- if kindIs "map" $change }}{{ $rules = append $rules (mergeOverwrite $rule $change) }}
+    {{- else if $change }}{{ $rules = append $rules $rule }}{{ end -}}
+  {{- end -}}
+  {{- $_ := set $group "rules" $rules -}}
+{{- end -}}
+{{- if $unknown }}{{ fail (printf "monitoring.rules has %s, but files/alerts.yaml has no such alert." (first $unknown)) }}{{ end -}}
+{{ toYaml $spec }}
+{{- end -}}
+
 {{- if .Values.monitoring.enabled }}
 {{- $name := include "flowfabric.name" . }}
 {{- $labels := merge (include "flowfabric.labels" (list . "monitoring") | fromYaml) .Values.monitoring.labels | toYaml }}
@@ -19,13 +38,15 @@ spec:
       authorization:
         credentials: {name: {{ quote . }}, key: FF_API_TOKEN}
       {{- end }}
+{{- if ne (toJson .Values.monitoring.rules) "false" }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $name }}
   labels: {{- $labels | nindent 4 }}
-spec: {{- .Files.Get "files/alerts.yaml" | nindent 2 }}
+spec: {{- include "flowfabric.rules" . | nindent 2 }}
+{{- end }}
 ---
 apiVersion: v1
 kind: ConfigMap

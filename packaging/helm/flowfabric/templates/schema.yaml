@@ -27,8 +27,7 @@ metadata:
 spec:
   backoffLimit: 4 # the retries outlast an old server's termination period
   template:
-    metadata:
-      labels: {{- $labels | nindent 8 }}
+    metadata: {{- include "flowfabric.podMetadata" (list .root $labels dict) | nindent 6 }}
     spec: {{- include "flowfabric.podSpec" (list .root (include "flowfabric.schemaPod" .) .root.Values.server.podSpec) | nindent 6 }}
 {{- end -}}
 

@@ -3,6 +3,8 @@
 {{- $access := required "Set access.existingSecret to a Secret that has the key access.json." .Values.access.existingSecret -}}
 {{- $env := dict "FF_LISTEN_ADDR" "0.0.0.0:9090" "FF_ACCESS_FILE" "/etc/flowfabric/access/access.json" -}}
 {{- $_ := set $env "FF_STORE_URL" (dict "secretKeyRef" (dict "name" $store "key" "FF_STORE_URL")) -}}
+{{- $needsTmp := true -}}
+{{- range .Values.server.volumeMounts }}{{ if eq (clean .mountPath) "/tmp" }}{{ $needsTmp = false }}{{ end }}{{ end -}}
 terminationGracePeriodSeconds: 60
 topologySpreadConstraints:
   - maxSkew: 1
@@ -12,6 +14,9 @@ topologySpreadConstraints:
       matchLabels: {{- include "flowfabric.labels" (list . "server") | nindent 8 }}
 volumes:
   - {name: access, secret: {secretName: {{ quote $access }}}}
+  {{- if $needsTmp }}
+  - {name: flowfabric-tmp, emptyDir: {}} # for the search index
+  {{- end }}
 containers:
   - name: server
     image: {{ include "flowfabric.image" . }}
@@ -25,6 +30,9 @@ containers:
     securityContext: {{ include "flowfabric.containerSecurity" true }}
     volumeMounts:
       - {name: access, mountPath: /etc/flowfabric/access, readOnly: true} # with a subPath, it would never be updated
+      {{- if $needsTmp }}
+      - {name: flowfabric-tmp, mountPath: /tmp}
+      {{- end }}
       {{- range .Values.server.volumeMounts }}
       - {{ toJson . }}
       {{- end }}
@@ -45,9 +53,7 @@ spec:
   selector:
     matchLabels: {{- $labels | nindent 6 }}
   template:
-    metadata:
-      labels: {{- $labels | nindent 8 }}
-      annotations: {{ toJson .Values.server.podAnnotations }}
+    metadata: {{- include "flowfabric.podMetadata" (list . $labels .Values.server) | nindent 6 }}
     spec: {{- include "flowfabric.podSpec" (list . (include "flowfabric.serverPod" .) .Values.server.podSpec) | nindent 6 }}
 ---
 apiVersion: v1
@@ -66,5 +72,8 @@ metadata:
   labels: {{- $labels | nindent 4 }}
 spec:
   maxUnavailable: 1
+  {{- if semverCompare ">=1.27-0" .Capabilities.KubeVersion.Version }}
+  unhealthyPodEvictionPolicy: AlwaysAllow # otherwise a database outage would block the drain of a node
+  {{- end }}
   selector:
     matchLabels: {{- $labels | nindent 6 }}

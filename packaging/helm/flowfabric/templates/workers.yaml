@@ -54,9 +54,7 @@ spec:
   selector:
     matchLabels: {{- $labels | nindent 6 }}
   template:
-    metadata:
-      labels: {{- $labels | nindent 8 }}
-      annotations: {{ $worker.podAnnotations | default dict | toJson }}
+    metadata: {{- include "flowfabric.podMetadata" (list $ $labels $worker) | nindent 6 }}
     spec: {{- include "flowfabric.podSpec" (list $ (include "flowfabric.workerPod" (list $ $worker)) $worker.podSpec) | nindent 6 }}
 {{- with $worker.autoscaling }}
 {{- if gt (int .min) (int .max) }}

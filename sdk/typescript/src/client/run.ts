@@ -58,6 +58,8 @@ export interface RunRetryOptions {
   fresh?: boolean;
   /** Repeats only the failed, interrupted and undone steps, and keeps the steps after them. */
   failedSteps?: boolean;
+  /** Waits for the start time again if it is still in the future. */
+  keepStart?: boolean;
   /** Keeps failed steps too, so the handler receives their failures again. */
   keep?: boolean;
   /** Overrides a dismissal and the limit of ten retries. With `fresh`, it also skips a failed undo. */
@@ -429,11 +431,15 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   }
 }
 
-const RETRY_OPTIONS = ["fromStep", "fromKey", "fresh", "keep", "force", "failedSteps"];
+const RETRY_OPTIONS = ["fromStep", "fromKey", "fresh", "keep", "force", "failedSteps", "keepStart"];
 
-/** Older servers reject `force` and `failed_steps`, even if they are false. */
-function retryFields({ fromStep, fromKey, fresh, keep, force, failedSteps }: RunRetryOptions): object {
-  const newer = { force: force || undefined, failed_steps: failedSteps || undefined };
+/** Older servers reject the newer fields, even if they are false. */
+function retryFields({ fromStep, fromKey, fresh, keep, force, failedSteps, keepStart }: RunRetryOptions): object {
+  const newer = {
+    force: force || undefined,
+    failed_steps: failedSteps || undefined,
+    keep_start: keepStart || undefined,
+  };
   return { from_step: fromStep, from_key: fromKey, fresh, keep, ...newer };
 }
 

@@ -1,0 +1,97 @@
+"""What ff and the HTTP API tell an operator about expired, future, paused, edited and undone work."""
+
+from e2e.recovery.compensation import DONE, ERROR, PAID, Shop, advance, get, save, undo
+from e2e.support.http_api import Server, run_cases, serving
+from servers import until
+
+DAY_MS = 86_400_000
+
+
+def a_bulk_retry_counts_expired_runs_and_can_skip_them(server: Server) -> None:
+    shop = Shop(server)
+    failed, code = shop.begin(ERROR), server.submit(shop.name, expires="1ms")
+    until(lambda: get(server, code)["status"] == "timed_out", "the code to expire")
+    retry = "retry", f"--task={shop.name}"
+    for option in [], ["--dry-run"]:
+        assert "1 expired before starting; add --skip-expired" in server.ff(*retry, *option).stderr
+    assert "(1 failed; 1 skipped as expired)" in server.ff(*retry, "--skip-expired").stderr
+    result = server.ff(*retry, "--skip-expired", "--yes")
+    assert result.returncode == 0 and "1 skipped: they expired" in result.stderr, result
+    assert [get(server, run)["status"] for run in (failed, code)] == ["queued", "timed_out"]
+
+
+def a_retry_can_keep_a_future_start(server: Server) -> None:
+    run = server.submit("renew", start_at="2099-03-04T05:06:00Z")
+    server.ok("POST", f"/v1/runs/{run}/cancel", {})
+    preview = server.ff("retry", run, "--dry-run")
+    assert "2099-03-04 05:06 UTC" in preview.stdout + preview.stderr, preview
+    assert server.ff("retry", run, "--keep-start").returncode == 0
+    assert get(server, run)["status"] == "scheduled"
+    assert server.ff("edit", run, "--start-at", "2098-03-04 00:00:00Z").returncode == 0
+
+
+def the_list_of_steps_shows_an_undo_until_the_retry(server: Server) -> None:
+    shop = Shop(server, after_failure=True)
+    run = shop.begin(save("charge"), save("mail"), ERROR)
+
+    def undos():
+        return [step.get("undo") for step in server.ok("GET", f"/v1/runs/{run}/steps")["steps"]]
+
+    shop.handle(undo("charge"))
+    assert undos() == ["started", None]
+    shop.do(save("refund"), DONE)
+    assert undos() == ["completed", None]
+    assert "completed, undone" in server.ff("steps", run, "-o", "wide").stdout
+    assert "the undo of step charge has completed" in server.ff("steps", run).stderr
+    server.ok("POST", f"/v1/runs/{run}/retry", {})
+    shop.resume(save("charge"), DONE)
+    assert undos() == [None, None]
+
+
+def a_signal_reports_that_its_run_stays_paused(server: Server) -> None:
+    shop = Shop(server)
+    paused, other = (shop.begin(PAID, {"type": "suspend", "after": 99}) for _ in range(2))
+    server.ok("POST", f"/v1/runs/{paused}/pause", {})
+    assert "status is paused" in server.ff("send", paused, "paid").stderr
+    assert not server.ff("send", other, "paid").stderr
+
+
+def an_edit_warns_if_json_becomes_something_else(server: Server) -> None:
+    run = server.submit("report", input={"month": 4})
+    warned = ["not valid JSON" in server.ff("edit", run, "--input", text).stderr for text in ("[5]", "{month: 5}", "x")]
+    assert warned == [False, True, False]
+
+
+def errors_say_which_field_to_change(server: Server) -> None:
+    run, reason = server.submit("report"), "x" * 1026
+    assert server.request("POST", f"/v1/runs/{run}/pause", {"reason": reason}).json["detail"].startswith("reason: ")
+    assert "reason: TooLong(1026)" in server.ff("pause", run, "--reason", reason).stderr
+    schedule = {"name": "payroll", "task": "report", "cron": "0 8 L * * Asia/Dubai"}
+    assert "`zone`" in server.request("POST", "/v1/schedule", schedule).json["detail"]
+
+
+def a_handler_is_retained_from_the_end_of_its_alarm(server: Server) -> None:
+    shop = Shop(server, after_failure=True)
+    shop.begin(save("charge"), ERROR)
+    handler = shop.handle(undo("charge"), ERROR | {"final": True})["run"]
+    advance(server, 20 * DAY_MS)
+    server.ok("POST", f"/v1/runs/{handler}/dismiss", {"reason": "refunded by hand"})
+    advance(server, 13 * DAY_MS)
+    assert "refunded by hand" in server.ff("get", handler).stdout
+    advance(server, 2 * DAY_MS)
+    until(lambda: server.request("GET", f"/v1/runs/{handler}").status == 404, "the handler to be deleted")
+
+
+CASES = [
+    a_bulk_retry_counts_expired_runs_and_can_skip_them,
+    a_retry_can_keep_a_future_start,
+    the_list_of_steps_shows_an_undo_until_the_retry,
+    a_signal_reports_that_its_run_stays_paused,
+    an_edit_warns_if_json_becomes_something_else,
+    errors_say_which_field_to_change,
+    a_handler_is_retained_from_the_end_of_its_alarm,  # moves the clock
+]
+
+if __name__ == "__main__":
+    with serving("memory:", FF_DEV_MODE="1") as started:
+        run_cases(started, CASES)
