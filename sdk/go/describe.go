@@ -81,6 +81,7 @@ type wireRun struct {
 	Error        *wireError      `json:"error"`
 	Result       json.RawMessage `json:"result"`
 	ResultBase64 json.RawMessage `json:"result_base64"`
+	ResultTypes  json.RawMessage `json:"result_types"`
 	IsDiscarded  bool            `json:"result_discarded"`
 	CreatedAt    int64           `json:"created_at"`
 	StartedAt    int64           `json:"started_at"`

@@ -72,7 +72,7 @@ func (inv *invocation) checkInputFields(data json.RawMessage) error {
 // decodeResult decodes the value of a step, and reports a field that seems to have been renamed. It takes the lock.
 func (inv *invocation) decodeResult(s *wireStep, target any) error {
 	data, codec := s.value(), inv.worker.client.codec
-	if (s.Kind == "step" || s.Kind == "child") && bytes.Contains(data, unstorableMarker) {
+	if s.Kind == "step" && bytes.Contains(data, unstorableMarker) {
 		return decodeSalvaged(s.Name, data, target)
 	}
 	if s.Kind != "step" || inv.claim.History == nil || s.Seq > inv.claim.History.Last || bytes.IndexByte(data, '{') < 0 {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	ff "flowfabric"
 	"flowfabric/flowfabrictest"
@@ -62,4 +63,26 @@ func TestOneofGetsAWarningAndAdvice(t *testing.T) {
 		matches(t, errorOf(pay.Run(t.Context(), env.Client, nil, nil)), ff.ErrInvalid, "concrete type and retry the run")
 	}
 	equal(t, strings.Count(logs.String(), "field=flowfabric_test.charge.Method"), 2)
+}
+
+func TestEmittingLessInAReplayWarns(t *testing.T) {
+	advise := ff.NewJob("advise", nil, func(ctx context.Context, hasSource bool) error {
+		check(ff.Do(ctx, "search", func(context.Context) error { hasSource = true; return nil }))
+		if hasSource {
+			check(ff.Emit(ctx, "source"))
+		}
+		if err := ff.Sleep(ctx, "think", time.Hour); err != nil {
+			return err
+		}
+		return ff.Emit(ctx, "answer")
+	})
+	var logs journalWriter
+	client := ff.Config{Logger: slog.New(slog.NewTextHandler(&logs, nil))}
+	env := flowfabrictest.NewWithConfig(t, flowfabrictest.Config{Client: client, Worker: workerFor(advise)})
+	for warnings, isReplayed := range []bool{true, false} {
+		run := must(advise.Submit(t.Context(), env.Client, isReplayed, nil))
+		env.Advance(2 * time.Hour)
+		reaches(t, run, ff.StatusCompleted)
+		equal(t, strings.Count(logs.String(), "fewer stream items"), warnings)
+	}
 }

@@ -208,6 +208,11 @@ func readOutcome(ctx context.Context, s *wireStep, target any) error {
 		return withdrawalError(ctx)
 	}
 	scope := scopeOf(ctx)
+	if s.Kind == "child" {
+		if isIncomplete, err := scope.codec().readIncompleteChild(s, target); isIncomplete {
+			return err
+		}
+	}
 	err := scope.inv.decodeResult(s, target)
 	if err == nil {
 		return nil

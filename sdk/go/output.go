@@ -20,6 +20,8 @@ type outputState struct {
 	exposed     map[string]exposure
 	recent      []*sentEmit // sent again if a database failover loses some of them
 	recentBytes int
+
+	hasCheckedReplay bool
 }
 
 type sentEmit struct {
@@ -55,10 +57,32 @@ func Emit(ctx context.Context, value any) error {
 			cmd.stepID, cmd.Attempt, cmd.Position = a.id, a.number, a.emitted
 			a.emitted++
 		} else if cmd.Position = inv.output.count("emit") - 1; cmd.Position < inv.claim.Emitted {
+			inv.warnIfItemIsNew()
 			return
 		}
 		inv.sendEmit(&sentEmit{source: a, cmd: cmd})
 	})
+}
+
+// A run that resumes from its only open wait has not emitted anything after that wait yet.
+func (inv *invocation) warnIfItemIsNew() {
+	if inv.output.hasCheckedReplay || inv.delivered < inv.history.claimed {
+		return
+	}
+	inv.output.hasCheckedReplay = true
+	wait := ""
+	for _, s := range inv.history.steps {
+		if s.Seq == 0 && s.State != "" {
+			return
+		}
+		if s.Seq > 0 && s.Seq == inv.history.claimed && (s.Kind == "signal" || s.Kind == "sleep") {
+			wait = s.Name
+		}
+	}
+	if wait != "" {
+		inv.logger().Warn("the run emitted fewer stream items before a wait than it has stored, so readers may miss "+
+			"the next ones; emit inside a step, or emit only what the steps return", "wait", wait)
+	}
 }
 
 func (inv *invocation) sendEmit(emit *sentEmit) {

@@ -41,6 +41,7 @@ type wireStep struct {
 	Value        json.RawMessage `json:"value"`
 	ValueText    json.RawMessage `json:"value_text"`
 	ValueBase64  json.RawMessage `json:"value_base64"`
+	ValueTypes   json.RawMessage `json:"value_types"`
 }
 
 func (s *wireStep) value() json.RawMessage { return storedJSON(s.Value, s.ValueText, s.ValueBase64) }

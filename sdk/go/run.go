@@ -152,7 +152,7 @@ func (r *Run[Out]) Result(ctx context.Context) (result Out, err error) {
 			err = &Error{Code: "result_discarded", Message: "the run completed, but its task has NoHistory and stores no result"}
 		}
 	case run.Status == StatusCompleted:
-		err = client.codec.decodeStored("result", storedJSON(run.Result, run.ResultBase64), &result)
+		err = client.codec.decodeRunResult(&run, &result)
 	case run.Status == StatusFailed && run.Error != nil:
 		err = &RunError{run.ID, run.Status, run.Error.failure().loggingTo(client.logger)}
 	default:

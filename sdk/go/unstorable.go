@@ -118,7 +118,7 @@ func (s *salvager) encodeWhole(v reflect.Value, path string) any {
 
 func (s *salvager) replace(path, reason string) any {
 	s.noteLoss(path)
-	return []any{0, map[string]string{unstorableField: reason}}
+	return omissionMarker(reason)
 }
 
 func (s *salvager) salvageFields(v reflect.Value, path string) map[string]any {

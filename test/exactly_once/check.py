@@ -121,6 +121,9 @@ def check_retries_and_results(stage: Stage) -> None:
         run.retry(fresh=is_fresh)
         expect_failure(run, "after the commit")
         assert stage.count("effects WHERE name ~ '^fails'") == effects
+    stage.submit("repeat").result(120)  # commits, and calls again as if the response had been lost
+    expect_failure(stage.submit("loop"), "called twice")  # makes two calls in every attempt
+    assert stage.count("effects WHERE name ~ '^(repeat|loop)'") == 2
     for case in "empty", "unstorable":
         for run in [stage.submit(case, adapter) for adapter in stage.adapters]:
             run.result(120)

@@ -12,7 +12,7 @@ import django.db.transaction
 import psycopg
 import psycopg2
 import sqlalchemy
-from flowfabric import App, NonRetryable, Task, aexactly_once, exactly_once
+from flowfabric import App, NonRetryable, Task, aexactly_once, current_step, exactly_once
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
@@ -33,7 +33,9 @@ def with_cursor(connection: Any) -> Opened:
 def begin(adapter: str) -> Iterator[Opened]:
     if adapter == "psycopg":
         with psycopg.connect(str(URL), autocommit=True) as connection, connection.transaction():
-            yield with_cursor(connection)
+            opened = with_cursor(connection)
+            connection.row_factory = psycopg.rows.class_row(object)  # fits none of the SDK's rows
+            yield opened
     elif adapter == "psycopg2":
         with contextlib.closing(psycopg2.connect(str(URL))) as connection, connection:
             yield with_cursor(connection)
@@ -92,6 +94,8 @@ async def acommit(case: str, adapter: str, sql: str) -> Any:
 def write(task: Task, case: str, adapter: str, place: str, name: str) -> None:
     def work() -> Any:
         args = case, adapter, f"INSERT INTO effects (name) VALUES ('{name}') RETURNING id"
+        if case == "loop" or (case == "repeat" and current_step().attempt == 0):
+            commit(*args)
         effect = asyncio.run(acommit(*args)) if adapter.startswith("async") else commit(*args)
         if os.environ["HANG_AFTER_COMMIT"]:
             threading.Event().wait()

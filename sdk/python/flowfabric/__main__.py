@@ -170,7 +170,7 @@ def run(
     app: App, options: argparse.Namespace, sources: Sources, supervisor: Supervised | None, restart_pipes: list[int]
 ) -> bool:
     report = supervisor.report if supervisor else lambda _event: None
-    queues = [name for name in ",".join([*options.queues, options.lanes]).split(",") if name]
+    queues = chosen_queues(options)
     names = ["threads", "concurrency", "lease", "grace", "use_full_grace", "exit_when_idle"]
     names += ["max_runs_per_process", "max_memory_per_process", "health_addr"]
     worker = app.worker(queues=queues, module=options.app, **{name: getattr(options, name) for name in names})
@@ -201,10 +201,17 @@ def run(
     return False
 
 
+def chosen_queues(options: argparse.Namespace) -> list[str]:
+    return [name for name in ",".join([*options.queues, options.lanes]).split(",") if name]
+
+
 def announce_if_registered(app: App, worker: "Worker", options: argparse.Namespace) -> bool:
     if not worker._has_registered:
         return False
-    say(f"{', '.join(app.tasks)} (worker started)")
+    queues = ", ".join(chosen_queues(options))
+    say(
+        f"{', '.join(app.tasks)} (worker started)" + (f", taking runs only from the queues: {queues}" if queues else "")
+    )
     if options.console:
         say(f"console: {app.console_url()}")
     return True

@@ -379,7 +379,7 @@ class App(AppClient):
         if name in self.tasks and not is_typed(function):
             advice = "put all of the cleanup into one function"
             raise FlowFabricError(f"{name} is already defined", code="config", field="after_failure", advice=advice)
-        signature = FailedRunSignature(function, name)
+        signature = FailedRunSignature(function, name, task.signature)
         definition = task.definition.add_failure_handler(signature, check_flag(immediate, "immediate"))
         handler: Handler[..., Any] = Handler(
             self, function, name, definition.policy(), Options(lane=definition.queue), {}, definition=definition

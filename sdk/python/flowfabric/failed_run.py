@@ -27,6 +27,7 @@ class FailedRun:
         key: The key that the run was submitted with, or `None`.
         status: `"failed"`, `"timed_out"` or `"cancelled"`.
         input: The run's input as plain JSON. For a Python task, it is a dict of the arguments by name.
+            `input[name]` returns the default of an argument that the caller omitted, but `get` and `in` ignore it.
         error_type: The class name of the original exception, or `None`.
         message: The exception's message without the traceback, or the reason for the cancellation or timeout.
         interrupted: The names of the steps that were running at the end. Their effects may have happened.
@@ -96,11 +97,28 @@ def steps_of(failure: FailedRun, name: object) -> StepSource:
     return steps
 
 
+class InputWithDefaults(dict[str, Any]):
+    """The stored arguments. Looking up an omitted one returns its default, as the task function received it."""
+
+    defaults: Mapping[str, Any] = {}
+
+    def __missing__(self, name: str) -> Any:
+        try:
+            return to_json(self.defaults[name], name)
+        except BadValue:
+            return self.defaults[name]
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return dict, (dict(self),)  # a default may be impossible to pickle
+
+
 class FailedRunSignature(Signature):
     """The run's whole input is the function's one argument."""
 
-    def __init__(self, function: Callable[..., Any], name: str) -> None:
+    def __init__(self, function: Callable[..., Any], name: str, of_task: Signature) -> None:
         super().__init__(function, name)
+        parameters = of_task.inner.parameters.values()
+        self._defaults = {one.name: one.default for one in parameters if one.default is not one.empty}
         try:
             self.inner.bind(None)
         except TypeError:
@@ -117,4 +135,8 @@ class FailedRunSignature(Signature):
         names = [field.name for field in dataclasses.fields(FailedRun) if field.name not in OPTIONAL_FIELDS]
         if not isinstance(packed, dict) or not packed.keys() >= set(names):
             raise BadValue(self.name, "the run's input does not describe a failed run", f"include {', '.join(names)}")
-        return (FailedRun(**{name: packed[name] for name in (*names, *OPTIONAL_FIELDS) if name in packed}),), {}
+        fields: dict[str, Any] = {name: packed[name] for name in (*names, *OPTIONAL_FIELDS) if name in packed}
+        if isinstance(fields["input"], dict) and self._defaults.keys() - fields["input"].keys():
+            fields["input"] = InputWithDefaults(fields["input"])
+            fields["input"].defaults = self._defaults
+        return (FailedRun(**fields),), {}

@@ -19,7 +19,8 @@ from ._client.run_control import send_action, send_edit, send_start_now
 from ._client.run_messages import read_value, send_request
 from ._client.run_stream import StreamCursor, aread_stream, read_stream
 from ._codec.decode import from_foreign_json
-from ._codec.unsaved import MARKER, has_marker, load_partly
+from ._codec.omissions import MARKER_PREFIX, has_marker, mark_listed_omissions
+from ._codec.unsaved import load_partly
 from ._codec.values import dump_json, load_json
 from ._encryption.responses import decrypt_description, decrypt_input, decrypt_step
 from ._transport.client import Client
@@ -619,7 +620,7 @@ class Run(Generic[R]):
             with contextlib.suppress(BadValue, RunNotFound):  # raised again below, with more context
                 saved = (yield from call_operation("get_execution_result", execution_id=self.id)).body
                 if saved.get("payload"):
-                    return self._decode_result(saved["payload"], "result")
+                    return self._decode_result(saved["payload"], saved.get("encoding"), "result")
             self._client.expects_result = False
         longest, began_at = HINT_MS, time.time() * 1000
         while True:
@@ -631,7 +632,7 @@ class Run(Generic[R]):
                 ended = answer.body["execution"]
                 is_completed = ended["public_state"] == "completed"
                 self._client.expects_result = is_completed and ended.get("completed_at", math.inf) < began_at
-                return (yield from self._result_of(ended, answer.body.get("result_payload")))
+                return (yield from self._result_of(ended, answer.body))
             unserved = self._client.unserved_queues
             if over is not None and time.monotonic() >= over:
                 message = f"run {self.id} has not finished yet: {(yield from self._why())['sentence']}"
@@ -673,21 +674,25 @@ class Run(Generic[R]):
         advice = f"use submit(), then {'signal the run or ' if may_be_told else ''}call advance(…) before result()"
         raise FlowFabricError(said, code="config", field="run", advice=advice)
 
-    def _decode_result(self, payload: str | None, field: str) -> R:
+    def _decode_result(self, payload: str | None, encoding: str | None, field: str) -> R:
         raw = base64.b64decode(payload or "")
         stored = load_json(raw)
         result = self._client.keys.decrypt(stored, "result")
-        if (result is not stored or MARKER.encode() in raw) and has_marker(result):
+        if types := (encoding or "").partition(";types=")[2]:
+            result = mark_listed_omissions(result, self._client.keys.decrypt(load_json(types.encode()), "result"))
+        if (types or result is not stored or MARKER_PREFIX.encode() in raw) and has_marker(result):
             return cast(R, load_partly(result, self._returns(), field))
         return cast(R, from_foreign_json(result, self._returns(), field))
 
-    def _result_of(self, ended: dict[str, Any], payload: str | None) -> Exchange[R]:
+    def _result_of(self, ended: dict[str, Any], response: dict[str, Any]) -> Exchange[R]:
         """The low-level operation returns the stored bytes, so text from a shell command is decoded like an input."""
         state = ended["public_state"]
         if state == "completed":
+            payload, encoding = response.get("result_payload"), response.get("result_encoding")
             if not payload:  # the result is large or absent, or the server is older
-                payload = (yield from call_operation("get_execution_result", execution_id=self.id)).body.get("payload")
-            return self._decode_result(payload, f"result of {ended.get('execution_kind', '')}")
+                saved = (yield from call_operation("get_execution_result", execution_id=self.id)).body
+                payload, encoding = saved.get("payload"), saved.get("encoding")
+            return self._decode_result(payload, encoding, f"result of {ended.get('execution_kind', '')}")
         reason = ended.get("cancellation_reason" if state == "cancelled" else "failure_reason") or state
         reason = self._client.keys.decrypt_text(reason, "error")
         category = ended.get("failure_category", "")

@@ -8,8 +8,9 @@ from typing import Any, ParamSpec, TypeVar, cast
 
 from ._client.transaction_adapters import adapt
 from ._codec.deep_json import parse_json
+from ._codec.omissions import MARKER
 from ._codec.signature import return_type
-from ._codec.unsaved import MARKER, dump_result, load_partly
+from ._codec.unsaved import dump_result, load_partly
 from ._codec.values import load_step
 from ._transport.exchange import Effect
 from .context import StepInfo, running_step, running_task
@@ -33,7 +34,8 @@ SAVE = """WITH saved AS (INSERT INTO flowfabric_writes (key, result)
     SELECT CAST(%(key)s AS text), CAST(%(result)s AS text)
     WHERE txid_current()::text = CAST(%(txid)s AS text)) SELECT txid_current()::text AS value"""
 
-callers: "weakref.WeakSet[StepInfo | Session]" = weakref.WeakSet()  # attempts and invocations that have made a call
+# For each attempt or invocation that has made a call, the ID of the transaction in which it wrote, or "".
+callers: "weakref.WeakKeyDictionary[StepInfo | Session, str]" = weakref.WeakKeyDictionary()
 
 
 def exactly_once(transaction: Any, function: Callable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -49,13 +51,13 @@ def exactly_once(transaction: Any, function: Callable[P, R], /, *args: P.args, *
 
     Raises:
         BadValue: No PostgreSQL transaction is open, the table is missing, the step has already made its write, or the
-            call is in a batch task or outside a task. The step is not retried.
+            call is in a batch task or outside a task. The step is not retried, unless this attempt committed the write.
     """
     with failing_permanently():
         write = Write(transaction, function, is_async=False)
         check_database(write.is_postgres().perform())
         write.note_lock(write.query(LOCK).perform())
-        stored = write.find_result(write.query(READ).perform())
+    stored = write.find_result(write.query(READ).perform())
     if not stored:
         stored = write.encode(function(*args, **kwargs))
         write.check_saved(write.query(SAVE).perform())
@@ -70,7 +72,7 @@ async def aexactly_once(
         write = Write(transaction, function, is_async=True)
         check_database(await write.is_postgres().aperform())
         write.note_lock(await write.query(LOCK).aperform())
-        stored = write.find_result(await write.query(READ).aperform())
+    stored = write.find_result(await write.query(READ).aperform())
     if not stored:
         returned: object = function(*args, **kwargs)  # a session's `add` is not async
         stored = write.encode(await returned if inspect.isawaitable(returned) else returned)
@@ -130,10 +132,13 @@ class Write:
         """Returns an empty string if the write is still to be made."""
         txid, _, stored = reply.partition(" ")
         if txid != self._parameters["txid"]:
-            raise BadValue("transaction", "the connection is in autocommit mode", "open a transaction first")
+            problem = BadValue("transaction", "the connection is in autocommit mode", "open a transaction first")
+            raise annotate_failure(problem, retryable=False)
         if stored and self._caller in callers:
-            raise BadValue(self._where, "it was called twice", "give each write its own step")
-        callers.add(self._caller)
+            # The step may be repeating a commit whose response was lost. If so, its next attempt makes only one call.
+            problem = BadValue(self._where, "it was called twice", "give each write its own step")
+            raise annotate_failure(problem, retryable=callers[self._caller] not in ("", txid))
+        callers[self._caller] = "" if stored else txid
         return stored
 
     def encode(self, result: object) -> str:

@@ -4,7 +4,6 @@ import os
 import random
 
 import pytest
-
 from flowfabric._transport.connection import MAX_HEAD, Connection
 
 h11 = pytest.importorskip("h11")

@@ -29,6 +29,7 @@ def test_a_supervisor_is_ready_once_a_worker_has_registered(tmp_path: Path) -> N
     log, probe = tmp_path / "worker.log", ("ready", "--url", f"http://{address}")
     assert ff(*probe).returncode == 5
     command = [sys.executable, "-m", "flowfabric", "work", "shop:app", "--processes=2", f"--health-addr={address}"]
+    command += ["--queues=mail,mial"]
     with log.open("w") as output, subprocess.Popen(command, cwd=tmp_path, stderr=output) as supervisor:
         try:
             until(lambda: "waiting for the server" in log.read_text())
@@ -37,6 +38,7 @@ def test_a_supervisor_is_ready_once_a_worker_has_registered(tmp_path: Path) -> N
             assert "worker started" not in log.read_text()
             with running(server):
                 until(lambda: log.read_text().count("mail (worker started)") == 2)
+                assert "only from the queues: mail, mial" in log.read_text()
                 until(lambda: ff(*probe).returncode == 0)
                 assert ff("submit", "mail", "--url", server.origin).returncode == 0
                 until(lambda: "not ready: starting" in ff(*probe).stderr, "the crash of one of the two processes")

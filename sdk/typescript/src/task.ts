@@ -27,6 +27,7 @@ import { retriesOf } from "./runtime/protocol.js";
 import { StepEvents } from "./runtime/recent-emits.js";
 import { planRequest, requestStepName, type TaskRequest } from "./runtime/requests.js";
 import { NESTED_STEP, type Scope, scopes } from "./runtime/scope.js";
+import { warnIfItemIsNew } from "./runtime/skipped-items.js";
 import { planStep } from "./runtime/step-attempt.js";
 import { checkEarlierSubmissions } from "./runtime/strict.js";
 import { LIMIT_POINTERS } from "./runtime/worker-keys.js";
@@ -324,6 +325,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict
     if (step) (scope.events ??= new StepEvents()).add(json);
     if (scope.isOver) return;
     const runs = this.#runs.filter(({ claim }) => step ?? position >= (claim.emitted ?? 0));
+    if (runs.length === 0) warnIfItemIsNew(this.#run);
     if (step) scope.sent = scope.emitted;
     else for (const run of runs) if (!run.outcome) run.emitted = scope.emitted;
     this.#report(runs, "emit", { position, name: step?.name, key: step?.key, attempt: step?.attempt }, `[${json}]`);

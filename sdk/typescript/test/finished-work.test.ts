@@ -73,3 +73,17 @@ test("a retention of zero causes a warning", async () => {
   assert.match(warnings.at(-1)!, /task brief has a retention of 0/);
   await clock.advance();
 });
+
+test("emitting less in a replay warns", async () => {
+  const advise = app.task("advise", async (task, isReplayed: boolean) => {
+    const found: string[] = [];
+    await task.step("search", () => found.push("source"));
+    for (const item of isReplayed ? ["source"] : found) task.emit(item);
+    await task.sleep("think", "1h");
+    task.emit("answer");
+  });
+  const [, lossy] = [await advise.submit(true), await advise.submit(false)];
+  await clock.advance("2h");
+  const aboutLossy = warnings.filter((text) => text.includes("fewer stream")).map((text) => text.includes(lossy.id));
+  assert.deepEqual(aboutLossy, [true]);
+});

@@ -108,7 +108,7 @@ test("work serves only the named queues of a CommonJS module", async (context) =
     module.exports = { billing: app };`;
   project.write("tasks.cjs", source);
   const ignored = await project.submit("d");
-  project.flowfabric("work tasks.cjs:billing --queue a --queues b,c");
+  await project.flowfabric("work tasks.cjs:billing --queue a --queues b,c").prints("only from the queues: a, b, c");
   assert.deepEqual(await Promise.all(["a", "b", "c"].map((name) => project.run(name))), ["a", "b", "c"]);
   assert.equal((await ignored.describe()).status, "queued");
 });

@@ -14,6 +14,8 @@
 #include "cli/output/style.h"
 #include "cli/output/terminal.h"
 
+#include "base/json/omission.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -226,6 +228,14 @@ int cli_print_result(struct cli *cli, const char *execution_id, const char *path
   else if (path) code = write_file(cli, path, &result.payload);
   else if (cli->format != CLI_TABLE) print_payload_json(execution_id, &result);
   else cli_print_bytes(result.payload, raw);
+  if (code == CLI_OK && json_has_omission(result.payload, result.encoding)) {
+    fflush(stdout);
+    /* A command that waits reports whether the run completed. */
+    code = cli_error(cli->verb == &cli_verb_result ? CLI_MISSING : CLI_OK,
+                     "the result of %s is incomplete, because JSON cannot hold a part of it; the "
+                     "worker's log names the part",
+                     execution_id);
+  }
   ff_clear(&result);
   return code;
 }
@@ -334,7 +344,7 @@ const struct cli_verb cli_verb_result = {
              "than colors are removed unless you pass --raw.\n"
              "\n"
              "-o json prints an object that has the result as base64, and also as a string\n"
-             "if it is text. Exits with 3 if the run has no result.",
+             "if it is text. Exits with 3 if the run has no result, or an incomplete one.",
     .options = result_options,
     .run = run_result,
 };

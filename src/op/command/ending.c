@@ -1,6 +1,7 @@
 /*
  * The commands that end an invocation other than by suspending: finish, continue_as_new, release and reject.
  */
+#include "base/json/omission.h"
 #include "op/child/after_failure.h"
 #include "op/child/child_cancel.h"
 #include "op/command/command.h"
@@ -109,9 +110,30 @@ static enum ff_rc clear_unusable(struct command_call *c, const struct execution 
   return step_delete(c->tx, x, s);
 }
 
+static enum ff_rc warn_of_repeated_timeout(struct command_call *c, const struct execution *x) {
+  struct step_list steps;
+  if (x->retry_count < 2 || !text_equal_c(c->args->error.type, "TimeoutError")) return FF_OK;
+  TRY(steps_load_all(c->tx, x, &steps));
+  for (uint32_t i = 0; i < steps.count; i++)
+    if (steps.items[i]->saved == x->steps_saved && steps.items[i]->state == FF_step_state_timed_out)
+      command_warn(c, x, WARNING_timeout_repeated, steps.items[i]);
+  return FF_OK;
+}
+
+/* The worker has logged the omission, so the response doesn't repeat it. */
+static void warn_of_incomplete_result(struct command_call *c, const struct execution *x) {
+  struct ff_run_warnings added = {0};
+  if (!c->args->value.len || x->no_history ||
+      !json_has_omission(c->args->value, x->result_encoding))
+    return;
+  warning_append(tx_arena(c->tx), x, WARNING_result_incomplete, NULL, &added);
+  warning_store(tx_arena(c->tx), tx_edit_execution(c->tx, x), added.items);
+}
+
 static enum ff_rc warn_of_failure(struct command_call *c, const struct execution *x) {
   struct step key = step_key_of(x, c->args->name, c->args->key);
   const struct step *wait = NULL;
+  TRY(warn_of_repeated_timeout(c, x));
   if (x->lifecycle_phase != FF_lifecycle_phase_terminal && !text_nonempty(x->cancel_asked))
     return command_warn_of_cleanup(c, x, WARNING_retried_after_cleanup, 0);
   if (key.name.len && text_equal_c(c->args->error.type, "DecryptionFailed"))
@@ -220,6 +242,7 @@ static enum ff_rc follow_up_finish(struct command_call *c) {
   if (x->lifecycle_phase == FF_lifecycle_phase_terminal && text_nonempty(x->cancel_asked))
     children_begin_grace(c->tx, tx_edit_execution(c->tx, x));
   if (is_failure(c->args)) TRY(warn_of_failure(c, x));
+  else warn_of_incomplete_result(c, x);
   if (x->undone_count && x->terminal_outcome == FF_terminal_outcome_success)
     TRY(warn_of_unknown_undo(c, x));
   /* A race warning can arise while no worker has the run, so the last worker logs it. */

@@ -14,6 +14,7 @@
 #include "op/step/phase.h"
 #include "op/task/inherit.h"
 #include "op/task/limit_by.h"
+#include "op/task/run_settings.h"
 #include "op/value_types.h"
 
 static bool has_delay(const struct ff_edit_run_args *a) { return a->has_delay_ms || a->delay_ms; }

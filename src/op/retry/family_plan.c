@@ -138,7 +138,7 @@ static void warn_about_start_time(struct planner *p) {
   if (p->args->keep_start || start_at <= tx_clock(p->tx, tx_now(p->tx))) return;
   struct date date = date_of_days(start_at / MINUTE_MS / DAY_MINUTES);
   int minute = (int)(start_at / MINUTE_MS % DAY_MINUTES);
-  struct ff_str shown = arena_printf(tx_arena(p->tx), "%d-%02d-%02d %02d:%02d UTC", date.year,
+  struct ff_str shown = arena_printf(tx_arena(p->tx), "%d-%02d-%02d %02d:%02d UTC", (int)date.year,
                                      date.month, date.day, minute / 60, minute % 60);
   warning_append_detail(tx_arena(p->tx), p->x, WARNING_start_time_removed, shown.ptr,
                         &p->out->root.plan.warnings);

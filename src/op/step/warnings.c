@@ -110,6 +110,15 @@ static const struct {
     WARNING(start_time_removed, "The retry starts the run now, although it was not due until ", ".",
             "To keep a future start time, retry with --keep-start or its equivalent in your SDK.",
             true),
+    WARNING(result_incomplete,
+            "The run completed, but a part of its result could not be stored, and reading that "
+            "part fails.",
+            "", "Return only values that JSON can hold, and rerun the run if you need the part.",
+            true),
+    WARNING(timeout_repeated, "A retry failed with a timeout after the wait ",
+            " timed out. That outcome is saved, so every retry gets it again.",
+            "Catch the timeout in the task, and raise a non-retryable error to fail at once.",
+            true),
 };
 
 static struct ff_run_warning describe(struct arena *arena, const struct execution *x,

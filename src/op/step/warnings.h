@@ -37,6 +37,8 @@ enum warning_code {
   WARNING_undecryptable_value,
   WARNING_child_outlasted_wait,
   WARNING_start_time_removed,
+  WARNING_result_incomplete,
+  WARNING_timeout_repeated,
   WARNING_COUNT
 };
 

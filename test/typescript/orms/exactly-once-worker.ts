@@ -70,9 +70,15 @@ async function commit(input: Input): Promise<unknown> {
   return effect;
 }
 
+let repeats = 0;
+async function step(input: Input): Promise<unknown> {
+  if (input.case === "loop" || (input.case === "repeat" && repeats++ === 0)) await commit(input);
+  return commit(input);
+}
+
 const app = new App(process.env.STORE_URL!, { strict: 1 });
 app.task("write", { retries: 2, values: "rich" }, async (task, input: Input) => {
-  const effect = await (input.place === "step" ? task.step("write", () => commit(input)) : commit(input));
+  const effect = await (input.place === "step" ? task.step("write", () => step(input)) : commit(input));
   if (input.case === "empty") assert.equal(effect, undefined);
   if (typeof effect !== (input.place === "step" ? "bigint" : "number")) return;
   await pool.query("INSERT INTO results VALUES ($1, $2)", [effect, input.name]);

@@ -153,6 +153,9 @@ func main() {
 		results := must(client.Check(ctx, ff.CheckOptions{Tasks: tasks, Run: os.Args[2]}))
 		check(output.Encode([]ff.Verdict{results[0].Verdict}))
 	default:
+		if os.Getenv("OMISSIONS") != "" {
+			tasks = omissionTasks(client)
+		}
 		must(client.StartWorker(ctx, ff.WorkerConfig{Tasks: tasks}))
 		fmt.Println("ready")
 		must(io.Copy(io.Discard, os.Stdin))

@@ -61,11 +61,16 @@ class Transaction:
         return await result if inspect.isawaitable(result) else result
 
     def _cursor(self) -> Any:
-        """psycopg's raw cursors take no named parameters."""
+        """psycopg's raw cursors take no named parameters, and the connection's row factory may not fit our rows."""
         psycopg, prefix = sys.modules.get("psycopg"), "Async" if self.is_async else ""
         cursor = self.handle.cursor()
         is_raw = isinstance(cursor, getattr(psycopg, f"{prefix}RawCursor", ()))
-        return getattr(psycopg, f"{prefix}Cursor")(self.handle) if is_raw else cursor
+        own_class = getattr(psycopg, f"{prefix}Cursor", None)
+        if own_class and is_raw:
+            cursor = own_class(self.handle)
+        if own_class and isinstance(cursor, own_class):
+            cursor.row_factory = sys.modules["psycopg.rows"].tuple_row
+        return cursor
 
 
 class AsyncPsycopg(Transaction):

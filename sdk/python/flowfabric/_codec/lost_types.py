@@ -1,33 +1,32 @@
 """Warns of values that come back as plain JSON, because their annotation doesn't name their type."""
 
+import contextlib
+import dataclasses
 import logging
-import typing
 from collections.abc import Mapping
 from typing import Any
-
-from .decode import LISTS, MAPPINGS
 
 log = logging.getLogger("flowfabric")
 
 JSON_TYPES = (str, int, float, list, dict)
-UNTYPED = (Any, object, tuple, *LISTS, *MAPPINGS)
+ADVICE = "Add a type annotation that names this type. Type variables of functions and base classes are not resolved."
 MAX_WARNINGS = 1024
 
 warned: set[str] = set()
 
 
-def has_type_variable(annotation: Any) -> bool:
-    return isinstance(annotation, typing.TypeVar) or any(map(has_type_variable, typing.get_args(annotation)))
-
-
-def has_untyped_part(annotation: Any) -> bool:
-    if arguments := typing.get_args(annotation):
-        return any(map(has_untyped_part, arguments))
-    return isinstance(annotation, typing.TypeVar) or (typing.get_origin(annotation) or annotation) in UNTYPED
+def fields_of(value: Any) -> list[Any]:
+    if dataclasses.is_dataclass(value):
+        return [getattr(value, field.name, None) for field in dataclasses.fields(value) if field.init]
+    return list(value) if isinstance(value, tuple) else []
 
 
 def find_lost_type(sent: Any, read: Any) -> str | None:
     """Describes the first part that has lost its type. A tuple that becomes a list doesn't count."""
+    with contextlib.suppress(Exception):  # this is much faster than the search, but a class can override it
+        if (sent == read) is True:
+            return None
+    seen: set[int] = set()  # a __post_init__ can create a cycle
     parts = [(sent, read)]  # not recursive, because a value can be nested as deeply as the stack allows
     while parts:
         sent, read = parts.pop()
@@ -35,13 +34,19 @@ def find_lost_type(sent: Any, read: Any) -> str | None:
             parts += [*zip(sent, read, strict=False), *zip(sent.values(), read.values(), strict=False)]
         elif type(read) in (list, tuple) and type(sent) in (list, tuple):
             parts += zip(sent, read, strict=False)
-        elif type(read) in JSON_TYPES and sent is not read and sent != read:
+        elif type(read) is type(sent):
+            parts += [] if id(read) in seen else zip(fields_of(sent), fields_of(read), strict=False)
+            seen.add(id(read))
+        elif type(read) in JSON_TYPES and sent is not None and sent != read:
             return f"{type(sent).__name__} becomes {type(read).__name__}"
     return None
 
 
-def warn_of_lost_type(sent: Any, read: Any, where: str, advice: str) -> None:
+def warn_of_lost_type(sent: Any, read: Any, where: str) -> None:
     """Warns once for each place."""
-    if where not in warned and len(warned) < MAX_WARNINGS and (change := find_lost_type(sent, read)):
-        warned.add(where)
-        log.warning("%s: a value changes its type when it is stored (%s). %s", where, change, advice)
+    if sent is read or where in warned or len(warned) >= MAX_WARNINGS:
+        return
+    with contextlib.suppress(Exception):  # a comparison that fails must not fail finished work
+        if change := find_lost_type(sent, read):
+            warned.add(where)
+            log.warning("%s: a value changes its type when it is stored (%s). %s", where, change, ADVICE)

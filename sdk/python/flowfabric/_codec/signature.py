@@ -18,7 +18,7 @@ from .._util.celery_habits import OPTION_ADVICE
 from ..errors import BadValue
 from .decode import TEXTS, from_foreign_json, from_json, unknown_fields
 from .encode import PLAIN, Json, to_json
-from .lost_types import has_untyped_part, warn_of_lost_type
+from .lost_types import warn_of_lost_type
 from .values import json_text
 
 TASK_AS_TYPE = r"""(['"]|not |type )(GuardedAsync)?Task\b"""  # as in Python's own messages
@@ -133,10 +133,6 @@ class Signature:
         return kinds if all(type(kind) is type and kind in PLAIN for kind in kinds) else None
 
     @functools.cached_property
-    def _untyped_names(self) -> set[str]:
-        return {name for name, hint in self.hints.items() if has_untyped_part(hint)}
-
-    @functools.cached_property
     def _plain_template(self) -> str:
         return "{" + ",".join(f"{encode_basestring(name)}:%s" for name in self.hints) + "}"
 
@@ -162,8 +158,7 @@ class Signature:
         data = json_text(written, self.name)  # first: a __post_init__ may change what it is given
         for name, value in bound.items():
             read = from_json(written[name], self.hints[name], f"{self.name}.{name}", value)
-            if name in self._untyped_names and written[name] != value:
-                warn_of_lost_type(value, read, f"{self.name}.{name}", "Add a type annotation that names this type.")
+            warn_of_lost_type(value, read, f"{self.name}.{name}")
         return data
 
     def _is_implicitly_optional(self, name: str) -> bool:

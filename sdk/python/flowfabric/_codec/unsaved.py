@@ -12,12 +12,12 @@ import types
 from collections.abc import Coroutine, Mapping
 from typing import Any, NoReturn
 
-from ..errors import BadValue, WouldChange
+from ..errors import BadValue, StepFailed, WouldChange
 from .decode import from_json
 from .encode import Json, to_json
+from .omissions import MARKER, omission_reason
 from .values import dump_json, dump_step, json_text
 
-MARKER = "$flowfabric.unsaved"
 MAX_DEPTH = 8  # a part that is nested more deeply is replaced together with its container
 LAZY_TYPES = (types.CoroutineType, types.GeneratorType, types.AsyncGeneratorType)
 ADVICE = "return a supported type from the step or task, and run it again"
@@ -46,8 +46,29 @@ class Unsaved:
         return reject(self) if name == "__class__" or not name.startswith("_") else object.__getattribute__(self, name)
 
 
+class UnsavedOfChild(Unsaved):
+    __slots__ = ()
+
+
+class BadChildValue(BadValue, StepFailed):
+    """A parent's fallback for a failed child also applies to a child's result that can't be read."""
+
+    def __init__(self, problem: BadValue) -> None:
+        StepFailed.__init__(self, problem.field, str(problem), "BadValue")
+        vars(self).update(vars(problem))
+        self.args = problem.args
+
+
+BadChildValue.__name__ = "BadValue"  # the type under which a failure is stored
+
+
+def error_of_use(unsaved: Unsaved) -> BadValue:
+    problem = BadValue(unsaved._where, f"this value was not saved, because {unsaved._problem}", unsaved._advice)
+    return BadChildValue(problem) if type(unsaved) is UnsavedOfChild else problem
+
+
 def reject(unsaved: Unsaved, *_arguments: object, **_keywords: object) -> NoReturn:
-    raise BadValue(unsaved._where, f"this value was not saved, because {unsaved._problem}", unsaved._advice)
+    raise error_of_use(unsaved)
 
 
 for use in USES.split():
@@ -125,21 +146,13 @@ def warn_of_omission(path: str, problem: str) -> None:
     log.warning("the result of %s was not saved, and using it raises BadValue (%s). %s", path, problem, advice)
 
 
-def has_marker(written: Json, depth: int = 0) -> bool:
-    if depth > MAX_DEPTH or not isinstance(written, dict | list):
-        return False
-    if isinstance(written, list):
-        return any(has_marker(item, depth + 1) for item in written)
-    return MARKER in written or any(has_marker(item, depth + 1) for item in written.values())
-
-
-def load_partly(written: Json, annotation: Any, where: str) -> Any:
+def load_partly(written: Json, annotation: Any, where: str, kind: type[Unsaved] = Unsaved) -> Any:
     """If the annotation describes a part that is missing, the whole result is unusable."""
     missing: list[Unsaved] = []
 
     def restore(part: Json, path: str) -> Any:
-        if isinstance(part, dict) and part.keys() == {MARKER}:
-            missing.append(Unsaved(path, part[MARKER]))
+        if (reason := omission_reason(part)) is not None:
+            missing.append(kind(path, reason))
             return missing[-1]
         if isinstance(part, dict):
             return {key: restore(item, f"{path}[{key!r}]") for key, item in part.items()}

@@ -10,7 +10,7 @@ from ..errors import BadValue, WouldChange
 from .decode import from_json
 from .deep_json import loads_compact
 from .encode import PLAIN, Json, to_json
-from .lost_types import has_type_variable, warn_of_lost_type
+from .lost_types import warn_of_lost_type
 from .renamed import Read, has_model, renamed_member, without_ignored
 
 ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
@@ -42,9 +42,8 @@ def dump_and_read(value: Any, where: str, annotation: Any) -> tuple[str, Any]:
         raise
     except Exception:  # the reader gets the error; the value is saved, so a fixed annotation can read it
         read = None
-    if annotation is not Any and type(annotation) is not type and has_type_variable(annotation):
-        advice = "Type variables are not resolved, so wrap the call in a function with a concrete return annotation."
-        warn_of_lost_type(value, read, where, advice)
+    if annotation is not Any:
+        warn_of_lost_type(value, read, where)
     return data, read
 
 

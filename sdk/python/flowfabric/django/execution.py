@@ -11,7 +11,8 @@ from typing import Any
 from django.utils import timezone
 
 from .. import BadValue, StepFailed, Task, annotate_failure
-from .._codec.unsaved import dump_result, has_marker, load_partly
+from .._codec.omissions import has_marker
+from .._codec.unsaved import dump_result, load_partly
 from .frameworks import Framework
 from .records import save_record
 from .results import FAILED_STEP, STARTED_STEP, Enqueued, Record, build_result, class_path, import_task, update_result

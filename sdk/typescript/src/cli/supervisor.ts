@@ -167,7 +167,9 @@ export class Supervisor {
       this.#embedded = embedded && new Server(embedded.store, undefined, embedded.env);
       this.#embedded?.address().catch(() => undefined); // the worker processes report the store's problems
     }
-    say(`${tasks.join(", ") || "no tasks"} (worker started)`);
+    const queues = this.plan.job.options.queues?.join(", ");
+    const limit = queues ? `, taking runs only from the queues: ${queues}` : "";
+    say(`${tasks.join(", ") || "no tasks"} (worker started)${limit}`);
     if (consoleUrl !== this.#consoleUrl) say(`console: ${(this.#consoleUrl = consoleUrl)}`);
   }
 }

@@ -89,6 +89,14 @@ export class Failure extends FlowFabricError {
 /** A step has no retries left, or a child run did not complete. `field` is the step's name. */
 export class StepFailed extends Failure {}
 
+/** @internal A parent's fallback for a failed child also applies to a child's result that can't be read. */
+export function markAsStepFailure(error: BadValue): BadValue {
+  for (const name of ["Failure", "StepFailed"]) {
+    Object.defineProperty(error, Symbol.for(`flowfabric.${name}`), { value: true });
+  }
+  return Object.assign(error, { errorType: "BadValue" });
+}
+
 /** A run did not complete. `code` is `run_failed`, `run_cancelled` or `run_expired`. */
 export class RunFailed extends Failure {
   readonly runId: string = "";

@@ -13,7 +13,7 @@ import { describePreview, describeRun, describeStep, fromWire, queryString, warn
 import type { RetryPreview, RunDescription, RunWarning, StepDescription, StreamEvent } from "./descriptions.js";
 import { decryptDescription, inFailure, inInput, inStep, inValue } from "./encrypted-parts.js";
 import { BadValue, FlowFabricError, hasCode, RunFailed, RunNotFound, ServerAway, TimeoutError } from "./errors.js";
-import { restore, unpack } from "./stored-values.js";
+import { restore, unpack, unpackResult } from "./stored-values.js";
 import { editBody, type EditOptions } from "./run-edit.js";
 import {
   type Poll,
@@ -443,7 +443,8 @@ function retryFields({ fromStep, fromKey, fresh, keep, force, failedSteps, keepS
   return { from_step: fromStep, from_key: fromKey, fresh, keep, ...newer };
 }
 
-const resultOf = (run: { result: unknown; result_types?: unknown }) => unpack(run.result, run.result_types, "result");
+const resultOf = (run: { result: unknown; result_types?: unknown }) =>
+  unpackResult(run.result, run.result_types, "result");
 
 export async function findRun<R, S, E>(
   connection: Connection,

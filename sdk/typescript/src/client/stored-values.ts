@@ -1,7 +1,7 @@
 // Values that JSON cannot carry as they are. The stored value stays plain JSON, which every SDK can read, and a list
 // of paths and types beside it says what to restore.
 
-import { BadValue } from "./errors.js";
+import { BadValue, markAsStepFailure } from "./errors.js";
 import { checkIsContainer, circularReference, convertedByToJson, decode, encode, pathPart } from "./values.js";
 import type { ValueMode } from "./values.js";
 
@@ -62,13 +62,13 @@ export function pack(value: unknown, field: string, options: PackOptions = {}): 
 export const restore = ({ json, types }: Packed, field: string) => unpack(decode(json), types, field);
 
 /** Restores a parsed value in place. The list may come from any client, so entries that don't fit are ignored. */
-export function unpack(value: unknown, types: unknown, field: string): unknown {
+export function unpack(value: unknown, types: unknown, field: string, isOfChild = false): unknown {
   if (!Array.isArray(types)) return value;
   const root = { value };
   const entries = (types as ValueTypes).filter((entry) => Array.isArray(entry) && Array.isArray(entry[0]));
   // The contents of a Map or a Set are restored while it is still an array.
   for (const [path, type, reason] of entries.sort(([a], [b]) => b.length - a.length)) {
-    const reject = () => notStored(field + path.map((part) => pathPart(part ?? "*")).join(""), reason);
+    const reject = () => notStored(field + path.map((part) => pathPart(part ?? "*")).join(""), reason, isOfChild);
     if (type === OMITTED && path.length === 0) return unreadable(reject);
     for (const [parent, name] of placesOf(root, path, type)) {
       if (type === OMITTED) makeUnreadable(parent, name, reject);
@@ -76,6 +76,31 @@ export function unpack(value: unknown, types: unknown, field: string): unknown {
     }
   }
   return root.value;
+}
+
+/** Like `unpack`, for the result of a run. Python and Go put a marker in place of an omitted part. */
+export function unpackResult(value: unknown, types: unknown, field: string, isOfChild = false): unknown {
+  if (types) return unpack(value, types, field, isOfChild);
+  const ofWhole = omissionReason(value);
+  if (ofWhole) return unreadable(() => notStored(field, ofWhole, isOfChild));
+  const containers: [Fields, string][] = value && typeof value === "object" ? [[value as Fields, field]] : [];
+  for (const [parent, path] of containers) {
+    for (const name of Array.isArray(parent) ? parent.keys() : Object.keys(parent)) {
+      const part = parent[name];
+      if (!part || typeof part !== "object") continue;
+      const [reason, place] = [omissionReason(part), path + pathPart(name)];
+      if (reason) makeUnreadable(parent, name, () => notStored(place, reason, isOfChild));
+      else containers.push([part as Fields, place]);
+    }
+  }
+  return value;
+}
+
+function omissionReason(part: unknown): string | undefined {
+  const isOfGo = Array.isArray(part) && part.length === 2 && part[0] === 0;
+  const marker = Object(isOfGo ? part[1] : part) as Fields;
+  const reason = marker[isOfGo ? "$flowfabric.unstorable" : "$flowfabric.unsaved"];
+  return typeof reason === "string" ? reason : undefined;
 }
 
 type Fields = Record<string | number, unknown>;
@@ -208,9 +233,10 @@ function placesOf(root: { value: unknown }, path: Path, type: string): [parent: 
   return places.filter((place) => ((valueAt(place) ?? null) === null) === isLeftOut);
 }
 
-function notStored(place: string, reason = "this part of the result could not be stored"): never {
+function notStored(place: string, reason = "this part of the result could not be stored", isOfChild = false): never {
   const advice = 'return only JSON, or use values: "rich" for dates, BigInts, maps, sets and bytes';
-  throw new BadValue(place, reason, advice);
+  const error = new BadValue(place, reason, advice);
+  throw isOfChild ? markAsStepFailure(error) : error;
 }
 
 /** Takes the place of a whole result. A promise can be resolved with it, and every other use throws. */

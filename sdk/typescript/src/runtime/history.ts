@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { StepFailed, TimeoutError } from "../client/errors.js";
-import { unpack } from "../client/stored-values.js";
+import { unpack, unpackResult } from "../client/stored-values.js";
 import { decode } from "../client/values.js";
 import { readValue, type WireStep } from "./protocol.js";
 
@@ -140,7 +140,9 @@ export function failureOf({ name, key, error }: SavedStep, options?: { cause: un
 /** Returns the result of a finished step, or throws its failure. */
 export function valueOf<T>(step: SavedStep, cause?: unknown): T {
   const { name, state, json, deepValue, value_types } = step;
-  if (state === "completed") return (deepValue ?? unpack(decode(json), value_types, name)) as T;
+  const isChild = step.kind === "child";
+  const read = isChild ? unpackResult : unpack;
+  if (state === "completed") return (deepValue ?? read(decode(json), value_types, name, isChild)) as T;
   if (state === "failed") throw failureOf(step, { cause });
   const problem = state === "withdrawn" ? "was cancelled by an earlier invocation" : "timed out";
   throw new TimeoutError(`"${name}" ${problem}`, { code: "timeout", field: name });

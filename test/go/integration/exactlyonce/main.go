@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"flowfabric"
@@ -82,11 +83,16 @@ func (in input) commit(ctx context.Context) (effect any, err error) {
 	return effect, err
 }
 
+var hasRepeated atomic.Bool
+
 func write(ctx context.Context, in input) (effect any, err error) {
 	if in.Place == "step" {
 		effect, err = flowfabric.Step(ctx, "write", func(stepCtx context.Context) (any, error) {
 			if _, err := in.commit(ctx); !errors.Is(err, flowfabric.ErrInvalid) {
 				log.Fatal("a step must not write with the task's context, but got ", err)
+			}
+			if in.Case == "loop" || in.Case == "repeat" && !hasRepeated.Swap(true) {
+				_, _ = in.commit(stepCtx)
 			}
 			return in.commit(stepCtx)
 		})

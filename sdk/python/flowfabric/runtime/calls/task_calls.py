@@ -11,6 +11,7 @@ from ..._codec.decode import from_json, null_as_empty
 from ..._codec.encode import to_json
 from ..._codec.message import check_size
 from ..._codec.signature import return_type
+from ..._codec.unsaved import UnsavedOfChild, error_of_use
 from ..._codec.values import ENCODER, dump_json
 from ..._definition.approvers import check_approvers
 from ..._definition.events import check_event_name, check_subject, listen_step_name
@@ -256,10 +257,12 @@ class Calls:
             failures = {key: failure_of(f"{name}[{key!r}]", step) for key, step in steps.items() if has_failed(step)}
             if failures and not return_exceptions:
                 raise next(iter(failures.values()))
-            results = {
+            results: dict[Any, Any] = {
                 key: failures.get(key) or child_result(step, given[key].returns(), f"{name}[{key!r}]")
                 for key, step in steps.items()
             }
+            if return_exceptions:
+                results = {key: error_of_use(r) if type(r) is UnsavedOfChild else r for key, r in results.items()}
             return results if isinstance(calls, Mapping) else list(results.values())
 
         return Pending(children, read)

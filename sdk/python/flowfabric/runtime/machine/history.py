@@ -10,7 +10,8 @@ from typing import Any, TypeAlias
 
 from ..._codec.decode import from_json
 from ..._codec.deep_json import loads
-from ..._codec.unsaved import MARKER, load_partly
+from ..._codec.omissions import MARKER, MARKER_PREFIX, mark_listed_omissions
+from ..._codec.unsaved import UnsavedOfChild, load_partly
 from ..._codec.values import load_json, load_step
 from ..._encryption.keyring import Keyring, key_id_of
 from ..._encryption.responses import decrypt_step
@@ -66,8 +67,8 @@ class Step:
         return STEP_OVERHEAD_BYTES + len(self._scalar if isinstance(self._scalar, str) else self._text or "")
 
     def value(self, annotation: Any, where: str) -> Any:
-        if self.kind == "child" and MARKER in (self._text or ""):
-            return self.step_result(annotation, where)
+        if self.kind == "child" and self._text and MARKER_PREFIX in self._text:
+            return load_partly(loads(self._text), annotation, where, UnsavedOfChild)
         return from_json(self._scalar if self._text is None else loads(self._text), annotation, where)
 
     def step_result(self, annotation: Any, where: str) -> Any:
@@ -89,7 +90,11 @@ class UndecryptableStep(Step):
 
 def read_step(keys: Keyring, fields: Fields, text: str | None = None) -> Step:
     try:
-        step = Step(decrypt_step(keys, fields), text)
+        plain = decrypt_step(keys, fields)
+        if "value_types" in plain and plain.get("kind") == "child":
+            types = keys.decrypt(plain["value_types"], f"step {plain['name']}")
+            plain = {**plain, "value": mark_listed_omissions(read_value(plain, "value"), types)}
+        step = Step(plain, text)
     except DecryptionFailed as problem:
         step = UndecryptableStep(fields, problem)
     if keys.ids:

@@ -39,7 +39,7 @@ class StreamItems:
     def __init__(self, run: Invocation) -> None:
         self._run = run
         self._recent = RecentEmits()
-        self._has_warned = False
+        self._has_warned = self._has_checked_replay = False
 
     def emit(self, value: str, step: StepInfo | None) -> None:
         with self._run.lock:
@@ -54,6 +54,20 @@ class StreamItems:
                 position, self._run.emitted = self._run.emitted, self._run.emitted + 1
             if step or position >= self._run.claim.get("emitted", 0):
                 self._send(value, step, position)
+            elif not self._has_checked_replay and not self._run.is_replaying():
+                self._has_checked_replay = True
+                self._warn_if_item_is_new()
+
+    def _warn_if_item_is_new(self) -> None:
+        """A run that resumes from its only open wait has not emitted anything after that wait yet."""
+        run, history = self._run, self._run.history
+        last = history.by_seq.get(history.claimed)
+        if last and last.kind in ("signal", "sleep") and all(step.seq for step in history.steps.values()):
+            message = (
+                "run %s emitted fewer stream items before the wait %r than it has stored, so readers may miss the "
+                "next ones. Emit inside a step, or emit only what the steps return."
+            )
+            log.warning(message, run.run_id, last.id[0], extra=log_fields(run.claim))
 
     def _send(self, value: str, step: StepInfo | None, position: int) -> None:
         run = self._run

@@ -1,0 +1,104 @@
+"""Programs that look correct get the expected behavior, or a warning."""
+
+import dataclasses
+import math
+from decimal import Decimal
+from typing import Generic, TypeVar
+
+import pytest
+from flowfabric import App, NonRetryable, StepFailed
+
+T = TypeVar("T")
+
+
+@pytest.fixture
+def app(flowfabric_app):
+    return App("never-opened.db")
+
+
+def test_return_exceptions_covers_a_child_without_a_usable_result(app):
+    @app.task
+    def divide(task, by: int) -> float:
+        return 1 / by if by else math.nan
+
+    @app.task
+    def parent(task):
+        task.run("ignored", divide.call(0))
+        results = task.all("all", [divide.call(2), divide.call(0)], return_exceptions=True)
+        return [result.error_type if isinstance(result, StepFailed) else result for result in results]
+
+    assert parent.run() == [0.5, "BadValue"]
+
+
+def test_a_failure_handler_reads_default_arguments(app, flowfabric_app):
+    seen = []
+
+    @app.task
+    def order(task, item: str, price: Decimal = Decimal("4.20")):
+        raise NonRetryable("sold out")
+
+    @order.after_failure
+    def refund(task, failure):
+        with pytest.raises(KeyError):
+            failure.input["unknown"]
+        stored = task.step("copy", lambda: failure.input)
+        seen.append((failure.input["price"], "price" in failure.input, stored, dataclasses.asdict(failure)["input"]))
+
+    order.submit("tea")
+    flowfabric_app.advance("1m")
+    assert seen == [("4.20", False, {"item": "tea"}, {"item": "tea"})]
+
+
+@pytest.mark.parametrize("is_handled", [False, True])
+def test_retrying_a_saved_timeout_warns(app, flowfabric_app, is_handled):
+    @app.task(retries=5, backoff=["1m"])
+    def order(task):
+        try:
+            task.approval("ship", "Ship it?", timeout="1m")
+        except TimeoutError:
+            if not is_handled:
+                raise
+        raise ConnectionError
+
+    run = order.submit()
+    flowfabric_app.advance("4m")
+    assert [warning.code for warning in run.describe().warnings] == ([] if is_handled else ["timeout_repeated"])
+
+
+@pytest.mark.parametrize("is_replayed", [False, True])
+def test_emitting_less_in_a_replay_warns(app, flowfabric_app, caplog, is_replayed):
+    @app.task
+    def advise(task):
+        found = []
+        task.step("search", found.append, "source")
+        for item in ["source"] if is_replayed else found:
+            task.emit(item)
+        task.sleep("think", "1h")
+        task.emit("answer")
+
+    run = advise.submit()
+    flowfabric_app.advance("2h")
+    assert run.status == "completed"
+    assert ("fewer stream items before the wait 'think'" in caplog.text) != is_replayed
+
+
+@dataclasses.dataclass
+class Box(Generic[T]):
+    content: T
+
+
+class PriceBox(Box[Decimal]):
+    pass
+
+
+def test_an_inherited_generic_field_that_loses_its_type_warns(app, caplog):
+    def pack() -> PriceBox:
+        return PriceBox(Decimal(1))
+
+    @app.task
+    def unbox(task, direct: Box[Decimal], inherited: PriceBox):
+        task.step("pack", pack)
+
+    unbox.run(Box(Decimal(1)), pack())
+    warned = [message.partition(":")[0] for message in caplog.messages if "Decimal becomes str" in message]
+    assert warned == ["unbox.inherited", "result of step pack"]
