@@ -93,5 +93,5 @@ CASES = [
 ]
 
 if __name__ == "__main__":
-    with serving("memory:", FF_DEV_MODE="1") as started:
+    with serving("memory:", FF_DEV_MODE="1", FF_TEST_CLOCK="1") as started:
         run_cases(started, CASES)
