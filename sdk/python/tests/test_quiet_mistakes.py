@@ -101,4 +101,4 @@ def test_an_inherited_generic_field_that_loses_its_type_warns(app, caplog):
 
     unbox.run(Box(Decimal(1)), pack())
     warned = [message.partition(":")[0] for message in caplog.messages if "Decimal becomes str" in message]
-    assert warned == ["unbox.inherited", "result of step pack"]
+    assert warned == ["unbox.inherited", "step pack"]

@@ -54,13 +54,13 @@ def random_request(chance, body, faults):
     return "\r\n".join([*head, f"Transfer-Encoding: {pick('coding')}", "", f"{''.join(chunks)}0", pick("trailer"), ""])
 
 
-def received_task(port, request):
-    """Returns the task in the body that the server has read, or None if it has rejected the request."""
+def response_to(port, request):
+    """Returns the response's JSON, or None if the server has rejected the request."""
     with socket.create_connection(("127.0.0.1", port), timeout=120) as connection:
         connection.sendall(request.encode("latin-1"))
         with contextlib.closing(http.client.HTTPResponse(connection)) as response:
             response.begin()
-            return None if response.status == 400 else json.loads(response.read())["task"]
+            return None if response.status == 400 else json.loads(response.read())
 
 
 def both_parsers_agree(work):
@@ -70,8 +70,11 @@ def both_parsers_agree(work):
         while len(tried) < sum(len(invalid) for _, invalid in PARTS.values()):
             task, faults = f"task-{chance.randrange(20)}", []
             request = random_request(chance, json.dumps({"task": task}), faults)
-            ours, theirs = received_task(server.port, request), received_task(port, request)
-            assert ours == theirs == (None if faults else task), (request, ours, theirs)
+            ours, theirs = response_to(server.port, request), response_to(port, request)
+            if ours:
+                ours = response_to(server.port, f"GET /v1/runs/{ours['id']} HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            tasks = [response and response["task"] for response in (ours, theirs)]
+            assert tasks == [None if faults else task] * 2, (request, ours, theirs)
             tried.update(faults)
 
 
