@@ -10,6 +10,7 @@ DAY_MS = 86_400_000
 def a_bulk_retry_counts_expired_runs_and_can_skip_them(server: Server) -> None:
     shop = Shop(server)
     failed, code = shop.begin(ERROR), server.submit(shop.name, expires="1ms")
+    advance(server, 2)
     until(lambda: get(server, code)["status"] == "timed_out", "the code to expire")
     retry = "retry", f"--task={shop.name}"
     for option in [], ["--dry-run"]:
@@ -89,7 +90,7 @@ CASES = [
     a_signal_reports_that_its_run_stays_paused,
     an_edit_warns_if_json_becomes_something_else,
     errors_say_which_field_to_change,
-    a_handler_is_retained_from_the_end_of_its_alarm,  # moves the clock
+    a_handler_is_retained_from_the_end_of_its_alarm,
 ]
 
 if __name__ == "__main__":
