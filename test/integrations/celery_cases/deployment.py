@@ -56,6 +56,9 @@ class Deployment:
         library = celery if system == "celery" else flowfabric.celery
         self.app = library.Celery("shop")
         self.app.conf.update(settings)
+        if settings["result_backend"] == servers.valkey:
+            # Celery 5.6 unsubscribes twice, which Valkey 8.0 rejects unless another subscription is left.
+            self.app.backend.result_consumer.consume_from("unused")
         self.environment = os.environ | {
             "SHOP_LIBRARY": library.__name__,
             "SHOP_SETTINGS": json.dumps(settings),

@@ -131,7 +131,8 @@ def test_a_failed_chord_stays_failed(deploy: Deploy) -> None:
 
 
 @pytest.mark.parametrize("database", [Postgres, Valkey])
-def test_a_database_url_and_an_outage(deploy: Deploy, database: Any) -> None:
+def test_a_database_url_and_an_outage(deploy: Deploy, database: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("FLOWFABRIC_SERVER", os.environ["FFSERVER"])  # the tests' wheel lacks the stores' modules
     with temporary_folder() as work, running(database(work)) as server:
         shop = deploy(broker_url=f"flowfabric+{server.url}", broker_transport_options={"lease": "5m"})
         shop.start_worker()

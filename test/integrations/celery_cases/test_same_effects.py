@@ -131,7 +131,7 @@ def test_chains_groups_and_chords(shop: Deployment) -> None:
     assert sorted(get(chord([s("grow_chord"), s("echo", 2)])(s("echo")))) == [1, 2, 40]
     assert get(chord([s("echo", "x" * 100_000), s("echo", "")])(s("echo"))) == ["x" * 100_000, ""]
     saved = group(s("echo", 1), s("echo", 2)).delay().save()
-    assert get(shop.app.GroupResult.restore(saved.id)) == [1, 2]
+    assert get(saved) == [member.result for member in shop.app.GroupResult.restore(saved.id)] == [1, 2]
     saved.delete()
 
 

@@ -30,6 +30,15 @@ class Celery(celery.Celery):
         )
         return self.subclass_with_self(f"{module}:Worker")
 
+    @property
+    def _custom_task_cls_used(self) -> bool:
+        """Celery 5.6.0 assumes this of every subclass, and Django's tasks would then lack `delay_on_commit`."""
+        return bool(self.task_cls != celery.Celery.task_cls)
+
+    @_custom_task_cls_used.setter
+    def _custom_task_cls_used(self, _assumed: bool) -> None:  # pyright: ignore[reportIncompatibleVariableOverride]
+        pass
+
     def _connection(self, url: Any, *args: Any, **options: Any) -> Any:
         if is_flowfabric_url(url):  # kombu cannot parse every store's URL, so it travels as an option
             own = {"url": url, "bindings": list_bindings(self.amqp.queues.values())}
