@@ -10,11 +10,15 @@
 #include "test/lib/seed.h"
 
 #include <glob.h>
+#include <spawn.h>
+#include <sys/wait.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 enum { SOAK_FACTOR = 4, BOOTS = 3 };
+
+extern char **environ;
 
 static void run_seeds(void (*check)(uint64_t seed), uint64_t count) {
   if (getenv("FF_SOAK")) count *= SOAK_FACTOR;
@@ -54,15 +58,22 @@ static glob_t released_stores;
 
 static void check_upgrade(uint64_t seed) {
   struct power_history h;
-  struct buffer command;
+  pid_t tar;
+  int status;
   power_history_init(&h, seed);
-  buffer_init(&command);
-  buffer_printf(
-      &command,
-      "tar -xzf '%s' -C '%s' --wildcards --transform 's,.*store.db,test.db,' '*store.db*'",
-      released_stores.gl_pathv[seed % released_stores.gl_pathc], h.disk.directory);
-  assert_int_equal(system(command.ptr), 0);
-  buffer_fini(&command);
+  char *archive = released_stores.gl_pathv[seed % released_stores.gl_pathc];
+  char *command[] = {"tar",
+                     "-xzf",
+                     archive,
+                     "-C",
+                     h.disk.directory,
+                     "--wildcards",
+                     "--transform=s,.*store.db,test.db,",
+                     "*store.db*",
+                     NULL};
+  assert_int_equal(posix_spawnp(&tar, "tar", NULL, NULL, command, environ), 0);
+  assert_int_equal(waitpid(tar, &status, 0), tar);
+  assert_int_equal(status, 0);
   power_start_recording(&h);
   power_boot(&h);
   assert_true(h.commits[0].digest);

@@ -8,6 +8,8 @@
 #define _DEFAULT_SOURCE /* explicit_bzero */
 #include "base/hash/hmac.h"
 
+#include "base/hash/md5.h"
+
 #ifdef FF_BUNDLED
 #include <openssl/evp.h>
 

@@ -12,8 +12,6 @@ enum { HMAC_SIZE = 32 };
 /* The 32-byte digest of message under key. False when key is empty; out is then all zeros. */
 bool hmac_sha256(struct ff_bytes key, struct ff_bytes message, uint8_t out[HMAC_SIZE]) MUST_USE;
 void sha256(struct ff_bytes message, uint8_t out[HMAC_SIZE]);
-/* Only to reproduce the IDs that PostgreSQL derives from keys. */
-void hash_md5(struct ff_bytes message, uint8_t out[16]);
 /* Looks at every byte whatever they are (H-8). Secrets are compared by this and nothing else. */
 bool secret_equal(const void *a, const void *b, size_t len) MUST_USE;
 /* Overwrites a secret that is no longer needed; the compiler cannot leave it out. */

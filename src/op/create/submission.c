@@ -7,7 +7,7 @@
  */
 #include "op/create/submission.h"
 
-#include "base/hash/hmac.h"
+#include "base/hash/md5.h"
 #include "op/create/run_create.h"
 #include "op/create/submit.h"
 #include "op/create/supersede.h"
