@@ -1,5 +1,6 @@
 // Drives `flowfabric/chat` with the class behind `useChat`. ../nextjs/browser.mjs uses the hook itself, in Chromium.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
 import * as ai from "ai";
 import { App, TestApp } from "flowfabric";
@@ -29,6 +30,7 @@ async function start(context, model, options = {}) {
       refund: { inputSchema, needsApproval: true, execute: refund },
       read: { inputSchema, execute: ({ order }) => "😀".repeat(order) },
       broken: { inputSchema, execute: () => assert.fail("a secret") },
+      hang: { inputSchema, execute: (_input, { abortSignal }) => once(abortSignal, "abort") },
       locate: { inputSchema },
     };
     task.emit("not a part of the reply");
@@ -178,9 +180,11 @@ test("a chat continues after answers that no reply has acted on", async (context
   const chat = await ask(open());
   await (await latestRun()).cancel();
   await answer(chat, { approved: true }, { approved: false });
+  assert.deepEqual([chat.error, shown(chat)], [undefined, ["output-denied", "output-denied"]]);
+  await ai.validateUIMessages({ messages: chat.messages });
   await ask(chat);
   assert.ifError(chat.error);
-  assert.match(shown(chat).join(), /unknown whether this tool call was executed/);
+  assert.equal(chat.messages.length, 4);
 });
 
 for (const [status, next] of [
@@ -198,12 +202,67 @@ for (const [status, next] of [
     await answer(connected, { approved: true });
     assert.equal((await (await latestRun()).describe()).status, status);
     await ask(stopped);
-    assert.equal(history[1].parts.at(-1).output, "sent 1");
+    assert.equal(history[1].parts[1].output, "sent 1");
     settings.id = "another chat";
     await ask(stopped);
     assert.equal(history[1].parts.at(-1).state, "output-error");
   });
 }
+
+test("DELETE ends a reply whose model is stalled, and starts no further tool", async (context) => {
+  const gate = Promise.withResolvers();
+  const model = fakeModel([[says("Sure."), calls("mail", 1)]], () => gate.promise);
+  const execute = context.mock.fn();
+  const { open, route, store } = await start(context, model, { tools: { mail: { inputSchema, execute } } });
+  const [chat, reloaded] = [open(), open()];
+  const finished = ask(chat);
+  await until(() => chat.messages.length === 2 && shown(chat).includes("Sure."));
+  await route(api, { method: "DELETE" });
+  await finished;
+  gate.resolve();
+  await store.advance();
+  await reloaded.resumeStream();
+  for (const page of [chat, reloaded]) assert.deepEqual([page.status, shown(page)], ["ready", ["Sure."]]);
+  assert.equal(execute.mock.callCount(), 0);
+});
+
+test("after DELETE, the next turn knows the finished tool and the running one", async (context) => {
+  const { open, route } = await start(context, fakeModel([[calls("read", 1), calls("hang", 1)], [says("$")]]));
+  const stop = async () => assert.equal((await route(api, { method: "DELETE" })).status, 204);
+  await stop(); // there is no reply yet
+  const chat = open({ sendAutomaticallyWhen: ai.lastAssistantMessageIsCompleteWithToolCalls });
+  const finished = ask(chat);
+  await until(() => chat.messages.length === 2 && shown(chat).includes("output-available"));
+  await stop();
+  await finished;
+  await chat.resumeStream();
+  assert.deepEqual([chat.status, shown(chat)], ["ready", ["output-available", "output-error"]]);
+  await ai.validateUIMessages({ messages: chat.messages });
+  assert.match(shown(await ask(chat)).join(), /unknown whether this tool call was executed.,😀/);
+  await stop(); // the reply has completed
+});
+
+test("every later turn has the tool calls that followed stop(), unless the reply was edited", async (context) => {
+  const gate = Promise.withResolvers();
+  const replies = [[says("Sure."), calls("read", 1)], [says("Done.")], [says("$")], [says("$")]];
+  const model = fakeModel(replies, () => gate.promise);
+  const { open, latestRun } = await start(context, model);
+  let history;
+  const chat = open({ settings: { input: async (body) => (history = await ai.validateUIMessages(body)) } });
+  const finished = ask(chat);
+  await until(() => chat.messages.length === 2 && shown(chat).includes("Sure."));
+  await chat.stop();
+  await finished;
+  gate.resolve();
+  await (await latestRun()).result();
+  for (let turn = 0; turn < 2; turn++) {
+    assert.deepEqual(shown(await ask(chat)), ["😀"]);
+    assert.deepEqual(shown({ lastMessage: history[1] }), ["Sure.", "output-available", "Done."]);
+  }
+  chat.messages[1].parts = history[1].parts.slice(0, 3).with(1, says("Edited."));
+  await ask(chat);
+  assert.deepEqual(shown({ lastMessage: history[1] }), ["Edited.", "output-available"]);
+});
 
 const DELEGATION = [[calls("delegate", 1)], [says("$")]];
 

@@ -150,9 +150,26 @@ async function chatThroughCrash(origin) {
     await expectChat(...lines);
   };
   const stalling = start(['flowfabric', 'work', 'src/agent/stalling-tasks.ts']);
+  const lookup = [question, GREETING, 'readOrder: done'];
+
+  // The stalled model never finishes, so only the Stop button can enable Send again.
+  await openHydratedForm(`${origin}/chat/1002`);
+  await ask();
+  const stopped = [...lookup, startOfOffer('linen apron for $29.00')];
+  for (const lines of [stopped, [...stopped, ...stopped]]) {
+    if (lines !== stopped) await ask();
+    await expectChat(...lines);
+    await page.getByRole('button', { name: 'Stop' }).click();
+    await page.getByRole('button', { name: 'Send', disabled: false }).waitFor();
+    assert.equal((await (await store.find('chat:1002')).describe()).status, 'cancelled');
+    await expectAcrossReload(...lines);
+    await page.getByRole('button', { name: 'Send', disabled: false }).waitFor();
+    assert.deepEqual(await page.locator('main [role=alert]').allInnerTexts(), []);
+  }
+  await screenshot('stopped');
+
   await openHydratedForm(`${origin}/chat/1004`);
   await ask();
-  const lookup = [question, GREETING, 'readOrder: done'];
   const offer = startOfOffer('cast iron skillet for $54.00');
   await expectAcrossReload(...lookup, offer);
 
@@ -173,6 +190,12 @@ async function chatThroughCrash(origin) {
   await (await store.find('chat:1004')).result();
   await expectAcrossReload(...rejected, ...offered, 'refund: done', REFUND_SENT);
   assert.ok((await (await fetch(page.url())).text()).includes(REFUND_SENT), 'the reply must be saved');
+
+  const resumed = [];
+  page.on('request', (request) => request.url().includes('/api/chat/') && resumed.push(request.url()));
+  await openHydratedForm(page.url());
+  await page.waitForLoadState('networkidle');
+  assert.deepEqual(resumed, [], "the run's stream must not replace a saved reply");
 }
 
 async function checkEdgeRoute(origin) {

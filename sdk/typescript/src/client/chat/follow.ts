@@ -3,10 +3,17 @@
 import { backoffMs, pause } from "../connection.js";
 import { AlreadyAnswered, FlowFabricError, ServerAway } from "../errors.js";
 import type { Run } from "../run.js";
+import { MessageParts } from "./parts.js";
 import type { Answer, Chunk, Update } from "./protocol.js";
 import { Reply } from "./reply.js";
 
 const REWRITTEN = "The reply was retried from an earlier step. Reload the page once it has finished, or regenerate it.";
+
+/**
+ * Ends a cancelled reply. If its last step had only finished tool calls, `sendAutomaticallyWhen` would restart it.
+ * `useChat` adds a step only together with a part, so this adds one and removes it again.
+ */
+const EMPTY_STEP = [{ type: "start-step" }, { type: "text-start", id: "empty" }, { type: "reset-step" }];
 
 export interface FollowOptions {
   /** The chunks to send first. */
@@ -23,6 +30,7 @@ export async function* followRun(
 ): AsyncGenerator<Update, void, void> {
   const { opening = [], after = 0, answers = [], answerAs } = options;
   const reply = new Reply(run.id, Boolean(answerAs));
+  const message = new MessageParts();
   const unsent = new Set(answers);
   const last = (...chunks: Chunk[]) => ({ run: run.id, after: reply.after, chunks, isLast: true });
   yield { run: run.id, after, chunks: opening };
@@ -36,6 +44,7 @@ export async function* followRun(
       const item = await next;
       if (item.done) break;
       const chunks = reply.add(item.value);
+      for (const chunk of chunks) message.add(chunk);
       if (reply.isRewritten) return yield last({ type: "error", errorText: REWRITTEN });
       if (reply.after > after && chunks.length > 0) yield { run: run.id, after: reply.after, chunks };
       // The browser can answer only the approvals that the stream has requested, and not the task's other ones.
@@ -44,6 +53,11 @@ export async function* followRun(
       }
     }
     const { status } = await run.describe();
+    if (status === "cancelled") {
+      const denials = reply.denyOpenRequests();
+      for (const chunk of denials) message.add(chunk);
+      return yield last(...denials, ...message.closingChunks(), ...EMPTY_STEP, { type: "finish" });
+    }
     const errorText = `The reply did not complete (${status}).`;
     yield last(status === "completed" ? { type: "finish" } : { type: "error", errorText });
   } catch (error) {

@@ -12,16 +12,15 @@ export type Update = Position & { chunks: Chunk[]; isLast?: boolean };
 export type Answer = Position & { name: string; approved: boolean; reason?: string };
 
 /** The fields of a UI message that are needed here. */
-export type Message = {
-  id?: string;
-  role: string;
-  parts: {
-    type: string;
-    state?: string;
-    toolCallId?: string;
-    providerExecuted?: boolean;
-    approval?: { id: string; approved?: boolean; reason?: string };
-  }[];
+export type Message = { id?: string; role: string; parts: Part[] };
+
+export type Part = {
+  type: string;
+  state?: string;
+  text?: string;
+  toolCallId?: string;
+  providerExecuted?: boolean;
+  approval?: { id: string; approved?: boolean; reason?: string };
 };
 
 /** Starts the ID of a subagent's tool call, which the chat shows for its approval. */

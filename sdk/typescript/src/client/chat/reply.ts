@@ -4,6 +4,7 @@ import type { StreamEvent } from "../descriptions.js";
 import { approvalId, type Chunk } from "./protocol.js";
 
 const CHUNK_TYPE = /^((data|text|reasoning|tool|source)-.+|file|start-step|message-metadata)$/;
+const STOPPED = "The reply was stopped before this tool call was approved.";
 
 const stepOf = ({ step, key }: StreamEvent) => JSON.stringify([step, key]);
 const hasSameStep = (a: StreamEvent, b: StreamEvent) => a.step === b.step && a.key === b.key;
@@ -49,6 +50,15 @@ export class Reply {
 
   openRequests(): Chunk[] {
     return [...this.answerable].map((name) => this.#withPosition(this.#requests.get(name)!));
+  }
+
+  /** A cancelled run reads no answers, and the browser would keep sending an answer that has no outcome. */
+  denyOpenRequests(): Chunk[] {
+    return [...this.#requests].flatMap(([name, request]) => [
+      this.#withPosition(request),
+      this.#withPosition({ type: "tool-approval-response", approvalId: name, approved: false, reason: STOPPED }),
+      { type: "tool-output-denied", toolCallId: request.toolCallId },
+    ]);
   }
 
   #translate(event: StreamEvent, value: unknown): Chunk[] {

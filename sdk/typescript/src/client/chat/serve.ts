@@ -1,11 +1,11 @@
 // The route behind `DurableChatTransport`. Each reply is a run, and all runs of a chat have the same key.
 
-import { BadValue } from "../errors.js";
+import { BadValue, hasCode } from "../errors.js";
 import type { TaskHandle } from "../handle.js";
 import { HEADERS, toStream } from "../relay.js";
 import type { Run } from "../run.js";
 import { checkOptions, checkText } from "../values.js";
-import { closeOpenCalls } from "./abandoned.js";
+import { completeReply } from "./abandoned.js";
 import { type FollowOptions, followRun, wasRewritten } from "./follow.js";
 import { type Answer, type Message, type Position, readAnswers } from "./protocol.js";
 
@@ -27,7 +27,7 @@ const CONTINUATION_TAG = "chat_continuation";
 
 const reject = (status: number, message: string) => new Response(message, { status });
 
-/** Handles the GET and POST requests of a `DurableChatTransport`. A new message cancels an unfinished reply. */
+/** Handles the GET and POST requests of a `DurableChatTransport`. DELETE or a new message cancels the reply. */
 export async function serveChat<Input>(
   request: Request,
   task: TaskHandle<Input>,
@@ -61,7 +61,14 @@ export async function serveChat<Input>(
       found?.status === "completed" && (found.tags?.[CONTINUATION_TAG] || (await wasRewritten(run!)));
     return run && !needsSavedMessage ? start(run, run.id) : new Response(null, { status: 204, headers: HEADERS });
   }
-  if (request.method !== "POST") return reject(405, `Expected GET or POST, got ${request.method}.`);
+  if (request.method === "DELETE") {
+    const run = await task.find(key);
+    await run?.cancel("stopped by the user").catch((error: unknown) => {
+      if (!hasCode(error, "execution_not_active")) throw error; // the reply has just finished
+    });
+    return new Response(null, { status: 204, headers: HEADERS });
+  }
+  if (request.method !== "POST") return reject(405, `Expected GET, POST or DELETE, got ${request.method}.`);
   // A form on another site can't send this content type.
   if (!request.headers.get("content-type")?.startsWith("application/json")) {
     return reject(415, "The content type must be application/json.");
@@ -74,7 +81,7 @@ export async function serveChat<Input>(
   if (answers[0]) return answerAs ? continueAt(answers[0], answers) : reject(403, "You cannot answer this approval.");
   const tags = message.role === "assistant" ? { [CONTINUATION_TAG]: "true" } : undefined;
   const messages: unknown[] = [];
-  for (const sent of body.messages) messages.push(await closeOpenCalls(sent, findReply));
+  for (const sent of body.messages) messages.push(await completeReply(sent, findReply));
   const input = await options.input({ ...body, messages });
   const run = await task.submit(input, { key, tags, uniqueUntil: "finished", onConflict: "replace" });
   return start(run, tags ? undefined : run.id);

@@ -65,7 +65,7 @@ export class DurableChatTransport {
     };
     const response = await send(api, { method: body ? "POST" : "GET", headers, body, signal });
     if (response.status === 204) return null;
-    const chunks = readChunks(response, reconnect);
+    const chunks = delayTextEnds(readChunks(response, reconnect));
     return new ReadableStream<Chunk>({
       async pull(controller) {
         const next = await chunks.next();
@@ -90,6 +90,15 @@ async function* readChunks(response: Response, reconnect: (position: Position) =
       if (update.isLast) return;
     }
     if (!update) throw failure("closed the connection before the reply began");
+  }
+}
+
+/** A tool call may follow a text. If `stop()` comes between them, the route must see that the message is partial. */
+async function* delayTextEnds(chunks: AsyncIterable<Chunk>): AsyncGenerator<Chunk> {
+  const delayed: Chunk[] = [];
+  for await (const chunk of chunks) {
+    delayed.push(chunk);
+    if (chunk.type !== "text-end") yield* delayed.splice(0);
   }
 }
 

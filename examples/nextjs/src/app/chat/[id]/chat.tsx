@@ -4,6 +4,7 @@ import { useChat } from "@ai-sdk/react";
 import { type ChatAddToolApproveResponseFunction, getToolName, isToolUIPart, type UIMessage } from "ai";
 import { allApprovalsAnswered, DurableChatTransport } from "flowfabric/chat";
 import { useRouter } from "next/navigation";
+import { useState } from "react";
 
 const OUTCOMES: Record<string, string> = {
   "output-available": "done",
@@ -11,13 +12,14 @@ const OUTCOMES: Record<string, string> = {
   "output-denied": "not done",
 };
 
-export function Chat({ id, saved }: { id: string; saved: UIMessage[] }) {
+export function Chat({ id, savedMessages }: { id: string; savedMessages: UIMessage[] }) {
   const router = useRouter();
+  const [saved] = useState(savedMessages); // a refresh of the page must not change `resume`
   const { messages, sendMessage, addToolApprovalResponse, status, error } = useChat({
     id,
     messages: saved,
     transport: new DurableChatTransport({ api: `/api/chat/${id}` }),
-    resume: true,
+    resume: saved.at(-1)?.role === "user" || "toolCallId" in (saved.at(-1)?.parts.at(-1) ?? {}),
     sendAutomaticallyWhen: allApprovalsAnswered,
     onFinish: () => router.refresh(), // shows a refund beside the chat
   });
@@ -42,6 +44,9 @@ export function Chat({ id, saved }: { id: string; saved: UIMessage[] }) {
         </label>
         <button className="primary" disabled={isBusy}>
           Send
+        </button>
+        <button type="button" disabled={!isBusy} onClick={() => fetch(`/api/chat/${id}`, { method: "DELETE" })}>
+          Stop
         </button>
       </form>
     </>

@@ -9,7 +9,7 @@ export default async function ChatPage({ params }: PageProps<"/chat/[id]">) {
     <>
       <section className="card">
         <h1>Chat about order {order.id}</h1>
-        <Chat id={String(order.id)} saved={messages} />
+        <Chat id={String(order.id)} savedMessages={messages} />
       </section>
       <aside>
         <OrderList title="Order" orders={[order]} />

@@ -19,4 +19,4 @@ async function handle(request: Request, { params }: RouteContext<"/api/chat/[id]
   });
 }
 
-export { handle as GET, handle as POST };
+export { handle as GET, handle as POST, handle as DELETE };
