@@ -4,6 +4,7 @@ from typing import Annotated, TypedDict
 
 import pytest
 from flowfabric import CancelRequested
+from flowfabric._agents.steps import UNKNOWN_OUTCOME
 from flowfabric.langchain import as_step, durable
 from langchain.agents.middleware import HumanInTheLoopMiddleware, SummarizationMiddleware, before_model
 from langchain_core.messages import RemoveMessage
@@ -58,8 +59,9 @@ def test_a_failed_turn_keeps_its_finished_tool_calls(last_turn):
                 await reply(agent, "Hi", THREAD)
             return [message.content for message in (await agent.aget_state(THREAD)).values["messages"]]
 
+    failed_call = [] if isinstance(last_turn, Exception) else ["", UNKNOWN_OUTCOME]
     for way in "undisturbed", "killed":
-        assert run_one_way(way, chat).result == ["Hi", "", "refunded 7"]
+        assert run_one_way(way, chat).result == ["Hi", "", "refunded 7", *failed_call]
 
 
 def test_a_graceful_cancellation_keeps_the_running_tool_call():

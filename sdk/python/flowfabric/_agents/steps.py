@@ -8,6 +8,7 @@ from ..context import running_step, running_task
 
 DEFAULT_MODEL_RETRIES = 3
 MAX_RETRY_AFTER_S = 3600
+UNKNOWN_OUTCOME = "This tool call has not returned a result, so it is unknown whether it took effect."
 
 
 class StepOptions(TypedDict, total=False):

@@ -1,8 +1,8 @@
 """Lets a graph that is replayed from the top use a checkpointer.
 
 One step reads the thread, so every invocation starts from the same checkpoint. New checkpoints stay in memory until a
-round of tool calls or the graph has finished. If an invocation ends after writing some, the next one writes a newer
-branch from the same checkpoint.
+step executes or the graph has finished. If an invocation ends after writing some, the next one writes a newer branch
+from the same checkpoint.
 """
 
 # LangGraph always sets "configurable" in a config.
@@ -12,7 +12,6 @@ import logging
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
-from langchain_core.messages import AIMessage, ToolMessage
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import (
     BaseCheckpointSaver,
@@ -27,6 +26,7 @@ from .._agents.names import MAX_NAME_BYTES, shorten, step_key
 from .._agents.steps import is_in_step
 from .graph_run import GraphRun
 from .graph_types import decode, encode
+from .open_rounds import awaits_model, close_round, messages_of, open_calls
 from .steps import NOT_A_STEP
 
 ADDRESS_FIELDS = "thread_id", "checkpoint_ns", "checkpoint_id"
@@ -47,6 +47,8 @@ class BufferedCheckpointer(BaseCheckpointSaver[Any]):
         self._checkpoints: list[tuple[RunnableConfig, RunnableConfig, ChannelVersions]] = []  # each with its parent
         self._stored_count = 0  # of those checkpoints
         self._writes: list[tuple[RunnableConfig, list[tuple[str, Any]], str, str]] = []
+        self._open_round: str | None = None  # the ID of the checkpoint whose tool calls have started
+        self._stored_round: tuple[str, int] | None = None  # that ID, and the number of its stored results
 
     def get_next_version(self, current: Any, channel: None) -> Any:
         return (self._target or self._memory).get_next_version(current, channel)
@@ -114,8 +116,10 @@ class BufferedCheckpointer(BaseCheckpointSaver[Any]):
     async def aput(self, *args: Any, **kwargs: Any) -> RunnableConfig:
         return self.put(*args, **kwargs)
 
-    async def aput_writes(self, *args: Any, **kwargs: Any) -> None:
-        self.put_writes(*args, **kwargs)
+    async def aput_writes(self, config: RunnableConfig, *args: Any, **kwargs: Any) -> None:
+        self.put_writes(config, *args, **kwargs)
+        if config["configurable"]["checkpoint_id"] == self._open_round:
+            await self.save_progress(config)
 
     async def save(self, config: RunnableConfig) -> RunnableConfig | None:
         """Returns the address of the last stored checkpoint, which may be from an earlier invocation."""
@@ -140,27 +144,55 @@ class BufferedCheckpointer(BaseCheckpointSaver[Any]):
         self._note_stored(config, checkpoint_id)
         return address(config, checkpoint_id=checkpoint_id)
 
-    async def save_tool_results(self, config: RunnableConfig) -> None:
-        """Runs at the start of a step, so that later turns see the executed tools even if this turn never finishes."""
+    async def save_progress(self, config: RunnableConfig, *, is_tool: bool = False) -> None:
+        """Runs before a step and after a tool, so that later turns see this one even if it never finishes."""
         if not (target := self._target) or self._stored_count == len(self._checkpoints):
-            return
-        latest = self._memory.get_tuple(address(config, checkpoint_id=None))
-        if not latest or not ends_with_all_tool_results(latest.checkpoint["channel_values"].get("messages")):
             return
         try:
             async with self._run.invocation.thread_lock:
-                if not await self._has_other_turn(target, config):
-                    await self._flush(target)
+                latest = self._memory.get_tuple(address(config, checkpoint_id=None))
+                if not latest or self._run.task._calls.session.invocation.is_lost:  # the next turn may have started
+                    return
+                if is_tool and open_calls(messages_of(latest)):
+                    self._open_round = latest.checkpoint["id"]
+                if self._open_round == latest.checkpoint["id"]:
+                    await self._save_open_round(target, latest)
+                elif awaits_model(latest) and not await self._has_other_turn(target, config):
+                    await self._flush(target, latest)
         except Exception as error:  # middleware would mistake it for the model's error
             log.warning("run %s failed to save its thread, and will try again later: %r", self._run.task.id, error)
 
-    async def _flush(self, target: BaseCheckpointSaver[Any]) -> None:
+    async def _save_open_round(self, target: BaseCheckpointSaver[Any], latest: CheckpointTuple) -> None:
+        results = sum(channel == "messages" for _, channel, _ in latest.pending_writes or ())
+        if self._stored_round == (latest.checkpoint["id"], results):
+            return
+        start: CheckpointTuple | None = latest
+        while start and not awaits_model(start):
+            start = self._memory.get_tuple(start.parent_config) if start.parent_config else None
+        current = latest.checkpoint["channel_versions"]["messages"]
+        version = self.get_next_version(current, None)
+        # A checkpointer that merely counts versions could confuse the side branch's messages with the graph's.
+        if not start or version == self.get_next_version(current, None):
+            return
+        if not await self._has_other_turn(target, latest.config):
+            await self._flush(target, start)
+            closed = close_round(latest, start, version, results + 1)
+            metadata: Any = {**latest.metadata, "source": "update", WRITER: self._writer}
+            await target.aput(start.config, closed, metadata, {"messages": version})
+            self._stored_round = latest.checkpoint["id"], results
+
+    async def _flush(self, target: BaseCheckpointSaver[Any], last: CheckpointTuple | None = None) -> None:
+        """The writes of `last` stay in memory, because they may contain tool calls without results."""
         for saved, parent, versions in self._checkpoints[self._stored_count :]:
+            if last and saved["configurable"]["checkpoint_id"] > last.checkpoint["id"]:
+                break
             if buffered := self._memory.get_tuple(saved):
                 metadata: Any = {**buffered.metadata, WRITER: self._writer}
                 await target.aput(parent, buffered.checkpoint, metadata, versions)
             self._stored_count += 1
         while self._writes:
+            if last and self._writes[0][0]["configurable"]["checkpoint_id"] >= last.checkpoint["id"]:
+                break
             await target.aput_writes(*self._writes[0])
             del self._writes[0]
 
@@ -190,18 +222,6 @@ class BufferedCheckpointer(BaseCheckpointSaver[Any]):
         name = shorten(f"{run.name}.thread.{action}", MAX_NAME_BYTES)
         key = run.take(name, f"{run.position}/{namespace}" if namespace else run.position)
         return await run.task.options(key=step_key(key)).step(name, function)
-
-
-def ends_with_all_tool_results(messages: object) -> bool:
-    """Providers reject a history in which a tool call has no result."""
-    answered: set[str] = set()
-    for message in reversed(messages) if isinstance(messages, list) else ():
-        if isinstance(message, AIMessage):
-            return bool(answered) and all(call["id"] in answered for call in message.tool_calls)
-        if not isinstance(message, ToolMessage):
-            break
-        answered.add(message.tool_call_id)
-    return False
 
 
 def is_persistent(config: RunnableConfig) -> bool:

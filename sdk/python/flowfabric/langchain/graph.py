@@ -132,7 +132,7 @@ class DurableGraph(Runnable[Any, Any]):
             raise run.fail('The graph has a checkpointer. Pass the config {"configurable": {"thread_id": …}}.')
         config["configurable"]["thread_id"] = str(config["configurable"]["thread_id"])
         checkpointer = BufferedCheckpointer(run, target, is_fork=bool(config["configurable"].get("checkpoint_id")))
-        run.save_progress = lambda: checkpointer.save_tool_results(config)
+        run.save_progress = lambda is_tool: checkpointer.save_progress(config, is_tool=is_tool)
         # A cache would skip different nodes in each invocation.
         graph = self._graph.copy({"checkpointer": checkpointer, "config": None, "cache": None})
         if isinstance(graph.store, InMemoryStore):
@@ -176,7 +176,7 @@ async def saving_if_cancelled(checkpointer: BufferedCheckpointer, config: Runnab
     try:
         yield
     except CancelRequested:
-        await checkpointer.save_tool_results(config)
+        await checkpointer.save_progress(config)
         raise
 
 

@@ -54,7 +54,7 @@ class GraphRun:
         self.step_nodes: dict[str, tuple[str, str]] = {}  # the latest step of each node, by namespace segment
         self.model_message_ids: set[str | None] = set()
         self.fatal_error: Exception | None = None
-        self.save_progress: Callable[[], Awaitable[None]] | None = None
+        self.save_progress: Callable[[bool], Awaitable[None]] | None = None  # the argument is true for a tool
         self._open_steps = 0
         self._step_closed = asyncio.Event()
         self._labels: dict[str, str] = {}  # by namespace segment

@@ -79,5 +79,5 @@ class FlowFabricMiddleware(AgentMiddleware[Any, Any, Any]):
                 inline_tool.reset(token)
         name = tool_step_name(run.agent_name(node), call["name"])
         position = f"{run.turn_position(node)}.{call['id']}"
-        step = GraphStep(run, name, position, self._tool_options, request.state, request.runtime.context)
+        step = GraphStep(run, name, position, self._tool_options, request.state, request.runtime.context, is_tool=True)
         return await step.perform(lambda: call_checking_state(run, name, request.state, lambda: handler(request)))

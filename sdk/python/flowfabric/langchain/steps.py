@@ -65,6 +65,7 @@ class GraphStep:
     state: Any = None
     context: Any = None
     emits_text: bool = False
+    is_tool: bool = False
 
     async def perform(self, function: Callable[[], Awaitable[Any]]) -> Any:
         run, node, ids = self.run, current_node(), MessageIds(self.state)
@@ -78,7 +79,7 @@ class GraphStep:
             nonlocal was_executed
             was_executed = True
             if run.save_progress:
-                await run.save_progress()
+                await run.save_progress(self.is_tool)
             return await changes.record(lambda: self._execute(function, ids))
 
         try:

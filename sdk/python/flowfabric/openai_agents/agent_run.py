@@ -8,7 +8,8 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
-from agents import Agent, UserError
+from agents import Agent, Session, UserError
+from agents.tool_context import ToolContext
 
 from .. import AsyncTask, BadValue, CancelRequested, Duration, FlowFabricError, annotate_failure
 from .._agents.context_changes import ContextChanges
@@ -38,6 +39,8 @@ class AgentRun:
         self.invocation = self.task._calls.session.invocation
         self.agent = agent  # changes with a handoff
         self.turn = 0
+        self.session: Session | None = None
+        self.round: dict[str, tuple[ToolContext[Any], Any]] = {}  # the turn's started calls and their outputs, by ID
         self.error: FlowFabricError | None = None  # the latest one, which the library may wrap in a UserError
         self.delayed_cancellation: CancelRequested | None = None  # the next step raises it
         self._counts = counts_by_invocation.setdefault(self.task, Counter())

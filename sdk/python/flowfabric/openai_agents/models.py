@@ -98,4 +98,5 @@ async def run_model_step(run: AgentRun, request: Callable[[], Awaitable[Saved]],
             raise
 
     run.turn += 1
+    run.round.clear()
     return await run.step(model_step_name(run.agent), run.position(), execute, options=run.settings.model_options)

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import copy
 import dataclasses
-from collections.abc import AsyncIterator, Collection, Iterator
+from collections.abc import AsyncGenerator, AsyncIterator, Collection, Iterator
 from typing import Any, cast
 
 from agents import (
@@ -37,6 +37,7 @@ from .approvals import ask_for_approvals
 from .guardrails import durable_guardrails
 from .models import DurableProvider, durable_model
 from .sessions import DurableSession
+from .stopped_turns import saving_calls_if_cancelled
 from .tools import NESTED_APPROVAL
 
 Input = str | list[TResponseInputItem]
@@ -143,8 +144,9 @@ class DurableResult:
                 config.tool_execution = dataclasses.replace(execution, max_function_tool_concurrency=1)
         self._input: Any = input
         self._options: dict[str, Any] = {**options, "run_config": config}
-        if options.get("session") is not None:
-            self._options["session"] = DurableSession(run, options["session"])
+        run.session = options.get("session")
+        if run.session is not None:
+            self._options["session"] = DurableSession(run, run.session)
 
     def __getattr__(self, name: str) -> Any:
         value = getattr(self._latest, name)
@@ -154,7 +156,7 @@ class DurableResult:
         return str(self._latest)
 
     async def run_to_end(self) -> None:
-        with contextlib.closing(self._conversation), self._translating_errors():
+        async with self._conversing():
             self._latest = await Runner.run(self._agent, self._input, **self._options)
             while self._latest.interruptions:
                 state = await ask_for_approvals(self._run, self._latest)
@@ -164,7 +166,7 @@ class DurableResult:
         self._latest = Runner.run_streamed(self._agent, self._input, **self._options)
 
     async def stream_events(self) -> AsyncIterator[StreamEvent]:
-        with contextlib.closing(self._conversation), self._translating_errors():
+        async with self._conversing():
             while True:
                 async for event in self._latest.stream_events():
                     yield event
@@ -172,6 +174,12 @@ class DurableResult:
                     return
                 self._input = await ask_for_approvals(self._run, self._latest)
                 self.start_stream()
+
+    @contextlib.asynccontextmanager
+    async def _conversing(self) -> AsyncGenerator[None, None]:
+        async with saving_calls_if_cancelled(self._run):
+            with contextlib.closing(self._conversation), self._translating_errors():
+                yield
 
     @contextlib.contextmanager
     def _translating_errors(self) -> Iterator[None]:

@@ -10,6 +10,7 @@ from agents.tool_context import ToolContext
 
 from .. import CancelRequested, FlowFabricError
 from .._agents.names import tool_step_name
+from .._agents.steps import UNKNOWN_OUTCOME
 from .._agents.typed_values import decode
 from .agent_run import AgentRun, Saved, calling_tool, encode_output, usage_error
 from .approvals import durable_approval_rule
@@ -17,6 +18,7 @@ from .guardrails import durable_guardrails
 from .saved_responses import USAGE
 from .tool_errors import invoke_tool
 
+WITHHELD = "This tool call has finished. Its output is withheld, because a guardrail may reject it."
 NESTED_APPROVAL = (
     "An agent inside a step cannot wait for an approval. Call `await runner.run(…)` in an async function tool, and "
     "list that tool in DurableRunner(plain_tools=[…])."
@@ -50,12 +52,18 @@ class ToolCalls:
 
     async def invoke(self, context: ToolContext[Any], arguments: str) -> Any:
         is_plain = self._tool.name in self._run.settings.plain_tools
+        self._run.round[context.tool_call_id] = context, UNKNOWN_OUTCOME
         try:
-            return await (self._invoke_plainly if is_plain else self._invoke_as_step)(context, arguments)
+            output = await (self._invoke_plainly if is_plain else self._invoke_as_step)(context, arguments)
         except asyncio.CancelledError:
             if self._run.invocation.is_ended:  # the library would report the cancellation to the model, and continue
                 raise UserError("The invocation stopped, for example because the run was suspended.") from None
             raise
+        self._run.round[context.tool_call_id] = context, self._stored_output(output)
+        return output
+
+    def _stored_output(self, output: Any) -> Any:
+        return WITHHELD if self._tool.tool_output_guardrails else output
 
     async def _invoke_plainly(self, context: ToolContext[Any], arguments: str) -> Any:
         token = calling_tool.set(f"{self._run.agent}:{self._run.position(context.tool_call_id)}/")
@@ -76,6 +84,9 @@ class ToolCalls:
         run, tool, usage = self._run, self._tool, context.usage
 
         async def execute() -> Saved:
+            if run.session is not None:  # a cancellation must arrive before the next turn reads the session
+                with run.invocation.lock:
+                    run.invocation.host.watch(run.invocation)
             before = USAGE.dump_python(usage, mode="json")
             context.usage = copy.deepcopy(usage)  # so that concurrent agent tools don't count each other's tokens
             try:
@@ -83,6 +94,7 @@ class ToolCalls:
                 added = subtract(USAGE.dump_python(context.usage, mode="json"), before)
             finally:
                 context.usage = usage
+            run.round[context.tool_call_id] = context, self._stored_output(output)  # even if the step is never saved
             if output is None and not has_own_function(tool):  # an agent from `as_tool` was interrupted
                 raise usage_error(NESTED_APPROVAL)
             spent = {"usage": added, "tokens": added["total_tokens"]} if added["requests"] else {}

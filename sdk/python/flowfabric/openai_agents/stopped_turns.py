@@ -1,0 +1,49 @@
+"""Adds the tool calls of a cancelled run to its session. The library would write them only after their whole round."""
+
+import asyncio
+import contextlib
+import inspect
+import logging
+from collections.abc import AsyncGenerator
+from typing import Any
+
+from agents import ItemHelpers
+
+from .agent_run import AgentRun
+
+log = logging.getLogger("flowfabric")
+
+
+@contextlib.asynccontextmanager
+async def saving_calls_if_cancelled(run: AgentRun) -> AsyncGenerator[None, None]:
+    try:
+        yield
+    finally:
+        if run.session is not None and run.round and run.invocation.is_lost:
+            try:
+                # If the lease was lost for another reason, the next invocation writes the round.
+                if await asyncio.to_thread(is_cancelled, run):
+                    await save_round(run, run.session)
+            except Exception as error:
+                log.warning("run %s failed to add its last tool calls to the session: %r", run.task.id, error)
+
+
+def is_cancelled(run: AgentRun) -> bool:
+    response = run.task._calls.session.services.client.call("describe_execution", execution_id=run.task.id)
+    return bool(response.body["execution"]["public_state"] == "cancelled")
+
+
+async def save_round(run: AgentRun, session: Any) -> None:
+    calls = list(run.round.values())
+    options = {"wrapper": calls[0][0]} if "wrapper" in inspect.signature(session.add_items).parameters else {}
+    requests, outputs = [], []
+    for context, output in calls:
+        if call := context.tool_call:
+            # With its item ID, the provider would also require the reasoning item before the call.
+            requests.append(call.model_dump(exclude_unset=True, exclude={"id"}))
+            outputs.append(ItemHelpers.tool_call_output_item(call, output))
+    # The library writes a part of the round before an approval.
+    stored = {(item.get("type"), item.get("call_id")) for item in await session.get_items(**options)}
+    items: list[Any] = [*requests, *outputs]
+    if missing := [item for item in items if (item["type"], item["call_id"]) not in stored]:
+        await session.add_items(missing, **options)
