@@ -16,16 +16,21 @@ log = logging.getLogger("flowfabric")
 
 @contextlib.asynccontextmanager
 async def saving_calls_if_cancelled(run: AgentRun) -> AsyncGenerator[None, None]:
+    if run.session is None:
+        yield
+        return
+    run.invocation.open_histories += 1
     try:
         yield
     finally:
-        if run.session is not None and run.round and run.invocation.is_lost:
-            try:
-                # If the lease was lost for another reason, the next invocation writes the round.
-                if await asyncio.to_thread(is_cancelled, run):
-                    await save_round(run, run.session)
-            except Exception as error:
-                log.warning("run %s failed to add its last tool calls to the session: %r", run.task.id, error)
+        try:
+            # If the lease was lost for another reason, the next invocation writes the round.
+            if run.round and run.invocation.is_lost and await asyncio.to_thread(is_cancelled, run):
+                await save_round(run, run.session)
+        except Exception as error:
+            log.warning("run %s failed to add its last tool calls to the session: %r", run.task.id, error)
+        finally:
+            run.invocation.open_histories -= 1
 
 
 def is_cancelled(run: AgentRun) -> bool:

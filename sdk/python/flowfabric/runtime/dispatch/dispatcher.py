@@ -173,6 +173,7 @@ class Dispatcher(BaseHost):
         with self._lock:
             self._has_fewer_runs.wait_for(lambda: not self._held, timeout_s)
             active = [invocation.claim.get("task", "") for invocation, _ in self._held.values()]
+        active += self._lost.wait_for_histories(deadline)
         return sorted(active + self._lost.wait_for_undoable_steps(deadline))
 
     def stop(self, timeout_s: float) -> bool:

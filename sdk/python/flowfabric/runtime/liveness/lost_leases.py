@@ -8,6 +8,7 @@ import contextlib
 import logging
 import threading
 import time
+import weakref
 
 from ..._transport.client import HungUp
 from ...errors import FlowFabricError
@@ -73,11 +74,15 @@ class LostLeases:
         self._worker_id = worker_id
         self._interval_s = lease_ms / 3000
         self._settlements: list[Settlement] = []  # one thread reports them while there are any
+        self._writing: weakref.WeakSet[Invocation] = weakref.WeakSet()  # runs that were lost with open histories
         self._lock = threading.Lock()
         self._is_stopped = False
 
     def add(self, run: Invocation, job: Job | None) -> None:
         """The caller may hold the run's lock."""
+        if run.open_histories:
+            with self._lock:
+                self._writing.add(run)
         if run.loss_reason is not None:
             report_timeout(run, run.loss_reason)
         elif job and job.timeout_ms():
@@ -108,6 +113,14 @@ class LostLeases:
             if not tasks or time.monotonic() >= deadline:
                 return tasks
             time.sleep(POLL_S)
+
+    def wait_for_histories(self, deadline: float) -> list[str]:
+        """Returns the tasks whose agents have not finished writing."""
+        with self._lock:
+            runs = list(self._writing)
+        while any(run.open_histories for run in runs) and time.monotonic() < deadline:
+            time.sleep(POLL_S)
+        return [run.claim.get("task", "") for run in runs if run.open_histories]
 
     def stop(self) -> None:
         """The handlers of runs whose steps are still running start when those leases expire."""

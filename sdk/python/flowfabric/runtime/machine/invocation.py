@@ -116,6 +116,7 @@ class Invocation:
     stop_notice: StopNotice | None = None  # a stopping worker replaces it without the lock
     is_paused = False  # the watcher sets it without the lock
     is_lost = False
+    open_histories = 0  # chat histories that an agent writes after a cancellation; a stopping worker waits for them
     loss_reason: str | None = None  # known only if an event has reported the loss
     failed_steps: FailedSteps | None = None  # in an `after_failure` handler
     backoff_wait: BackoffWait | None = None

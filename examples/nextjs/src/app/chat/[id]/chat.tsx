@@ -57,9 +57,10 @@ function Part({ part, answer }: { part: UIMessage["parts"][number]; answer: Chat
   if (part.type === "text") return <p>{part.text}</p>;
   if (!isToolUIPart(part)) return null;
   if (part.state !== "approval-requested") {
+    const wasInterrupted = part.errorText?.includes("interrupted");
     return (
       <small className="muted">
-        {getToolName(part)}: {OUTCOMES[part.state] ?? "running"}
+        {getToolName(part)}: {wasInterrupted ? "outcome unknown" : (OUTCOMES[part.state] ?? "running")}
       </small>
     );
   }
