@@ -97,6 +97,7 @@ static const struct rule rules[] = {
     {"place_hold.reason", CHOICE, 0, NULL, 0},
     {"dismiss_run.reason", TEXT, 1024, NULL, 0},
     {"pause_run.reason", TEXT, 1024, NULL, 0},
+    {"edit_run.has_delay_ms", ANY, 0, NULL, 1},
     {"edit_run.delay_ms", ANY, 0, NULL, 1},
     {"block_execution_for_admission.reason", ANY, 0, "waiting_for_budget", 0},
     {"unblock_execution.expected_blocking_reason", CHOICE, 0, "waiting_for_budget", 0},

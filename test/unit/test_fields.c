@@ -147,7 +147,8 @@ static void fields_are_sound(void **state) {
 static bool follows_reserved_field(const struct ff_struct *s, const struct ff_field *f) {
   bool has_reserved = strcmp(s->name, "ff_replay_execution_args") == 0 ||
                       strcmp(s->name, "ff_preview_retry_args") == 0;
-  return has_reserved && (strcmp(f->name, "force") == 0 || strcmp(f->name, "failed_steps") == 0);
+  return has_reserved && (strcmp(f->name, "force") == 0 || strcmp(f->name, "failed_steps") == 0 ||
+                          strcmp(f->name, "skip_expired") == 0);
 }
 
 /* Fields stand in the order of the struct and leave no hole but what the next one's alignment

@@ -137,6 +137,6 @@ class FailedRunSignature(Signature):
             raise BadValue(self.name, "the run's input does not describe a failed run", f"include {', '.join(names)}")
         fields: dict[str, Any] = {name: packed[name] for name in (*names, *OPTIONAL_FIELDS) if name in packed}
         if isinstance(fields["input"], dict) and self._defaults.keys() - fields["input"].keys():
-            fields["input"] = InputWithDefaults(fields["input"])
-            fields["input"].defaults = self._defaults
+            arguments = fields["input"] = InputWithDefaults(fields["input"])
+            arguments.defaults = self._defaults
         return (FailedRun(**fields),), {}
