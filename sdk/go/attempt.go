@@ -32,7 +32,7 @@ type attempt struct {
 	ctx          context.Context // ends at the latest when the function has returned
 	cancel       context.CancelCauseFunc
 
-	onceWriter atomic.Value // after a call of ExactlyOnce, the ID of the transaction in which it wrote, or ""
+	hasCalledExactlyOnce atomic.Bool
 
 	// The invocation's lock guards these.
 	startedAt   time.Time

@@ -30,8 +30,7 @@ const (
 // one such write, and so can a task function outside its steps.
 //
 // The error is [ErrInvalid], and the step is not retried, if tx is not a PostgreSQL transaction, the table is missing,
-// fn ends the transaction, the step has already made its write, or the task is a batch task. Only a second call after
-// the attempt's own commit leaves the step's retries in place.
+// fn ends the transaction, the step has already made its write, or the task is a batch task.
 func ExactlyOnce[T any](ctx context.Context, tx *Tx, fn func(context.Context) (T, error)) (T, error) {
 	var zero T
 	write, err := beginWrite(ctx, tx)
@@ -56,9 +55,6 @@ func ExactlyOnce[T any](ctx context.Context, tx *Tx, fn func(context.Context) (T
 	return result, err
 }
 
-// The step may be repeating a commit whose response was lost. If so, its next attempt makes only one call.
-var errCommittedEarlier = errors.New("the first call was committed")
-
 type onceWrite struct {
 	tx        *Tx
 	codec     codec
@@ -74,9 +70,9 @@ func beginWrite(ctx context.Context, tx *Tx) (*onceWrite, error) {
 	if tx == nil || tx.queryRow == nil {
 		return nil, invalid("tx", "is empty; create it with PgxTx or SQLTx")
 	}
-	id, writer := stepID{}, &s.inv.onceWriter
+	id, hasCalled := stepID{}, &s.inv.hasCalledExactlyOnce
 	if s.attempt != nil {
-		id, writer = s.attempt.id, &s.attempt.onceWriter
+		id, hasCalled = s.attempt.id, &s.attempt.hasCalledExactlyOnce
 	} else if currentGoroutine() == stepGoroutine { // All such steps would share the run's key.
 		return nil, invalid("ExactlyOnce", "got the task's context in a step; pass the context that the step function receives")
 	}
@@ -84,14 +80,8 @@ func beginWrite(ctx context.Context, tx *Tx) (*onceWrite, error) {
 	if err := w.lockAndRead(ctx); err != nil {
 		return nil, err
 	}
-	if w.stored == "" {
-		writer.Store(w.txid)
-	} else if !writer.CompareAndSwap(nil, "") {
-		err := invalid("ExactlyOnce", "was called twice; give each write its own step")
-		if txid := writer.Load(); txid != "" && txid != w.txid {
-			return nil, fmt.Errorf("%w (%w)", err, errCommittedEarlier)
-		}
-		return nil, err
+	if hasCalled.Swap(true) && w.stored != "" {
+		return nil, invalid("ExactlyOnce", "was called twice; give each write its own step")
 	}
 	return w, nil
 }
@@ -150,7 +140,7 @@ func (w *onceWrite) query(ctx context.Context, query string, args ...any) (value
 }
 
 func permanentIfInvalid(err error) error {
-	if errors.Is(err, ErrInvalid) && !errors.Is(err, errCommittedEarlier) {
+	if errors.Is(err, ErrInvalid) {
 		return NonRetryable(err)
 	}
 	return err

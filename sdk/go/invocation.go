@@ -43,7 +43,7 @@ type invocation struct {
 
 	postponed atomic.Int32 // how many of its commands are in Worker.retries
 
-	onceWriter atomic.Value // as in an attempt, for calls outside steps
+	hasCalledExactlyOnce atomic.Bool // outside steps
 
 	mu               sync.Mutex
 	history          history

@@ -121,7 +121,8 @@ def check_retries_and_results(stage: Stage) -> None:
         run.retry(fresh=is_fresh)
         expect_failure(run, "after the commit")
         assert stage.count("effects WHERE name ~ '^fails'") == effects
-    stage.submit("repeat").result(120)  # commits, and calls again as if the response had been lost
+    # Only the first attempt makes two calls, like a loop over pending rows. A retry would skip the second write.
+    expect_failure(stage.submit("repeat"), "called twice")
     expect_failure(stage.submit("loop"), "called twice")  # makes two calls in every attempt
     assert stage.count("effects WHERE name ~ '^(repeat|loop)'") == 2
     for case in "empty", "unstorable":

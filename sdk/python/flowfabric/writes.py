@@ -34,8 +34,7 @@ SAVE = """WITH saved AS (INSERT INTO flowfabric_writes (key, result)
     SELECT CAST(%(key)s AS text), CAST(%(result)s AS text)
     WHERE txid_current()::text = CAST(%(txid)s AS text)) SELECT txid_current()::text AS value"""
 
-# For each attempt or invocation that has made a call, the ID of the transaction in which it wrote, or "".
-callers: "weakref.WeakKeyDictionary[StepInfo | Session, str]" = weakref.WeakKeyDictionary()
+callers: "weakref.WeakSet[StepInfo | Session]" = weakref.WeakSet()  # attempts and invocations that have made a call
 
 
 def exactly_once(transaction: Any, function: Callable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -51,13 +50,13 @@ def exactly_once(transaction: Any, function: Callable[P, R], /, *args: P.args, *
 
     Raises:
         BadValue: No PostgreSQL transaction is open, the table is missing, the step has already made its write, or the
-            call is in a batch task or outside a task. The step is not retried, unless this attempt committed the write.
+            call is in a batch task or outside a task. The step is not retried.
     """
     with failing_permanently():
         write = Write(transaction, function, is_async=False)
         check_database(write.is_postgres().perform())
         write.note_lock(write.query(LOCK).perform())
-    stored = write.find_result(write.query(READ).perform())
+        stored = write.find_result(write.query(READ).perform())
     if not stored:
         stored = write.encode(function(*args, **kwargs))
         write.check_saved(write.query(SAVE).perform())
@@ -72,7 +71,7 @@ async def aexactly_once(
         write = Write(transaction, function, is_async=True)
         check_database(await write.is_postgres().aperform())
         write.note_lock(await write.query(LOCK).aperform())
-    stored = write.find_result(await write.query(READ).aperform())
+        stored = write.find_result(await write.query(READ).aperform())
     if not stored:
         returned: object = function(*args, **kwargs)  # a session's `add` is not async
         stored = write.encode(await returned if inspect.isawaitable(returned) else returned)
@@ -132,13 +131,10 @@ class Write:
         """Returns an empty string if the write is still to be made."""
         txid, _, stored = reply.partition(" ")
         if txid != self._parameters["txid"]:
-            problem = BadValue("transaction", "the connection is in autocommit mode", "open a transaction first")
-            raise annotate_failure(problem, retryable=False)
+            raise BadValue("transaction", "the connection is in autocommit mode", "open a transaction first")
         if stored and self._caller in callers:
-            # The step may be repeating a commit whose response was lost. If so, its next attempt makes only one call.
-            problem = BadValue(self._where, "it was called twice", "give each write its own step")
-            raise annotate_failure(problem, retryable=callers[self._caller] not in ("", txid))
-        callers[self._caller] = "" if stored else txid
+            raise BadValue(self._where, "it was called twice", "give each write its own step")
+        callers.add(self._caller)
         return stored
 
     def encode(self, result: object) -> str:

@@ -25,8 +25,8 @@ const FIELD = "exactlyOnce";
 /** An object with this field wraps a result that plain JSON can't express. */
 const TYPES = "$flowfabric.types";
 
-/** For each attempt or invocation that has made a call, the ID of the transaction in which it wrote, or "". */
-const callers = new WeakMap<object, string>();
+/** The attempts and invocations that have made a call. */
+const callers = new WeakSet<object>();
 
 /**
  * Calls `write`, which writes to PostgreSQL in `transaction`, unless an earlier attempt of this step has committed that
@@ -35,8 +35,7 @@ const callers = new WeakMap<object, string>();
  *
  * Open and commit the transaction inside the step. Each step can make one such write, and so can a handler outside its
  * steps. The call throws `BadValue`, and the step is not retried, if no PostgreSQL transaction is open, the table is
- * missing, `write` commits, the step has already made its write, or the task is a batch task. Only a second call after
- * the attempt's own commit leaves the step's retries in place.
+ * missing, `write` commits, the step has already made its write, or the task is a batch task.
  */
 export async function exactlyOnce<T, Values extends ValueMode = "json">(
   transaction: Transaction | OrmTransaction,
@@ -56,13 +55,8 @@ export async function exactlyOnce<T, Values extends ValueMode = "json">(
     throw misuse("transaction", "the connection is in autocommit mode", "open a transaction first");
   }
   let stored = reply.slice(txid.length + 1);
-  const writer = callers.get(step ?? run);
-  if (stored && writer !== undefined) {
-    // The step may be repeating a commit whose response was lost. If so, its next attempt makes only one call.
-    const error = new BadValue(FIELD, "it was called twice", "give each write its own step");
-    throw writer && writer !== txid ? error : annotateFailure(error, { retryable: false });
-  }
-  callers.set(step ?? run, stored ? "" : txid);
+  if (stored && callers.has(step ?? run)) throw misuse(FIELD, "it was called twice", "give each write its own step");
+  callers.add(step ?? run);
   if (!stored) {
     const result = await write();
     stored = failPermanently(() => encodeResult(scope, result));
