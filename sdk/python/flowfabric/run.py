@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 from ._client.run_control import send_action, send_edit, send_start_now
 from ._client.run_messages import read_value, send_request
 from ._client.run_stream import StreamCursor, aread_stream, read_stream
-from ._codec.decode import from_foreign_json
+from ._codec.decode import from_foreign_json, null_as_empty
 from ._codec.omissions import MARKER_PREFIX, has_marker, mark_listed_omissions
 from ._codec.unsaved import load_partly
 from ._codec.values import dump_json, load_json
@@ -681,7 +681,8 @@ class Run(Generic[R]):
         if types := (encoding or "").partition(";types=")[2]:
             result = mark_listed_omissions(result, self._client.keys.decrypt(load_json(types.encode()), "result"))
         if (types or result is not stored or MARKER_PREFIX.encode() in raw) and has_marker(result):
-            return cast(R, load_partly(result, self._returns(), field))
+            with null_as_empty():
+                return cast(R, load_partly(result, self._returns(), field))
         return cast(R, from_foreign_json(result, self._returns(), field))
 
     def _result_of(self, ended: dict[str, Any], response: dict[str, Any]) -> Exchange[R]:

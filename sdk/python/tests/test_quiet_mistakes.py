@@ -6,7 +6,7 @@ from decimal import Decimal
 from typing import Generic, TypeVar
 
 import pytest
-from flowfabric import App, NonRetryable, StepFailed
+from flowfabric import App, BadValue, NonRetryable, StepFailed
 
 T = TypeVar("T")
 
@@ -28,6 +28,22 @@ def test_return_exceptions_covers_a_child_without_a_usable_result(app):
         return [result.error_type if isinstance(result, StepFailed) else result for result in results]
 
     assert parent.run() == [0.5, "BadValue"]
+
+
+@dataclasses.dataclass
+class Invoice:
+    cents: int = 0
+
+
+def test_a_reader_ignores_only_omitted_fields_that_its_type_lacks(app):
+    @app.task
+    def bill(task, omitted: str):
+        return [{"cents": 4200, omitted: math.nan}]
+
+    remote = app.remote("bill", returns=list[Invoice])
+    assert remote.run(omitted="growth") == [Invoice(4200)]
+    with pytest.raises(BadValue, match="was not saved"):
+        len(remote.run(omitted="cents"))
 
 
 def test_a_failure_handler_reads_default_arguments(app, flowfabric_app):

@@ -28,6 +28,16 @@ def has_marker(value: object) -> bool:
     return False
 
 
+def replace_markers(value: Any, substitute: Any) -> Any:
+    """Returns a copy. If the substitute is None, an omitted field is removed."""
+    if omission_reason(value) is not None:
+        return substitute
+    if isinstance(value, dict):
+        names = [name for name in value if substitute is not None or omission_reason(value[name]) is None]
+        return {name: replace_markers(value[name], substitute) for name in names}
+    return [replace_markers(item, substitute) for item in value] if isinstance(value, list) else value
+
+
 def mark_listed_omissions(value: Any, types: object) -> Any:
     """TypeScript leaves such parts null or absent, and lists their paths in the types beside the value."""
     for entry in types if isinstance(types, list) else ():

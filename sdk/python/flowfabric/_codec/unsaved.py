@@ -13,9 +13,10 @@ from collections.abc import Coroutine, Mapping
 from typing import Any, NoReturn
 
 from ..errors import BadValue, StepFailed, WouldChange
-from .decode import from_json
+from .decode import from_json, unknown_fields
 from .encode import Json, to_json
-from .omissions import MARKER, omission_reason
+from .omissions import MARKER, omission_reason, replace_markers
+from .renamed import is_same
 from .values import dump_json, dump_step, json_text
 
 MAX_DEPTH = 8  # a part that is nested more deeply is replaced together with its container
@@ -162,6 +163,19 @@ def load_partly(written: Json, annotation: Any, where: str, kind: type[Unsaved] 
     try:
         return from_json(value, annotation, where)
     except Exception:
-        if missing:
-            return missing[0]
-        raise
+        if not missing:
+            raise
+    with contextlib.suppress(Exception):
+        rest = from_json(replace_markers(written, None), annotation, where)
+        if ignores_omitted_parts(written, annotation, rest):
+            return rest
+    return missing[0]
+
+
+def ignores_omitted_parts(written: Json, annotation: Any, rest: Any) -> bool:
+    """A model can have aliases and validators, so this decodes again with a value that no typed field accepts."""
+    token = unknown_fields.set("ignore")
+    try:
+        return is_same(rest, from_json(replace_markers(written, [0, {MARKER: ""}]), annotation, ""))
+    finally:
+        unknown_fields.reset(token)
