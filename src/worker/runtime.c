@@ -127,7 +127,7 @@ enum ff_rc ff_runtime_new(struct ff_engine *engine, const struct ff_runtime_opti
                           struct ff_runtime **out, struct ff_error *error) {
   struct ff_runtime_options full = FF_RUNTIME_OPTIONS_INIT;
   *out = NULL;
-  TRY(api_sized_copy(&full, sizeof full, options, options->size, "options", error));
+  if (options) TRY(api_sized_copy(&full, sizeof full, options, options->size, "options", error));
   TRY(check_options(&full, error));
   struct ff_runtime *r = heap_zalloc(sizeof *r);
   r->engine = engine;

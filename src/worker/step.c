@@ -129,7 +129,7 @@ static struct run *begin(struct ff_job *job, struct ff_str name, struct ff_str k
   if (*place) {
     ff_job_fail(job, FF_failure_class_permanent, "step",
                 "step \"" TEXT_FMT
-                "\" was started twice in one invocation; give each call its own key",
+                "\" was started twice in one invocation; give each call its own name or key",
                 TEXT_ARG(name));
     job->is_end_final = true;
   } else {

@@ -514,11 +514,10 @@ static void expect_rejection(enum ff_rc rc, const char *field) {
 }
 
 static void invalid_definitions_name_their_field(void **state) {
-  struct ff_runtime_options options = FF_RUNTIME_OPTIONS_INIT;
   struct ff_task_spec spec = FF_TASK_SPEC_INIT;
   char name[244] = "";
   (void)state;
-  OK(ff_runtime_new(engine, &options, &runtime, &error));
+  OK(ff_runtime_new(engine, NULL, &runtime, &error));
   expect_rejection(ff_runtime_task(runtime, NULL, &error), "task");
   expect_rejection(ff_runtime_task(runtime, &spec, &error), "name");
   spec.name = memset(name, 'x', sizeof name - 1);
