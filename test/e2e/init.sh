@@ -8,6 +8,7 @@ expect 0 init c hello
 equal "$(cat out)" 'hello/worker.c
 hello/Makefile
 hello/README.md'
+has err 'cd hello && make && ./worker'
 awk '/^```c$/ { on = 1; next } on && /^```/ { exit } on' "$SOURCE_DIR/doc/guides/embedding-in-c.md" >guide.c
 cmp guide.c hello/worker.c || fail 'worker.c differs from the guide'
 
@@ -40,6 +41,17 @@ expect 0 send order-2 ship no
 until_true 60 grep -q 'refunding receipt-1' said || fail 'no refund'
 FF_URL=http://127.0.0.1:1 hello/worker >out 2>err && fail 'it works without a server'
 has err transport
+
+# ---- a second worker waits for the owner of a SQLite file ----
+FF_URL=sqlite:b.db hello/worker >first 2>&1 &
+owner=$!
+ids="$ids $owner"
+until_true 60 grep -qs 'waiting for orders' first || fail 'the first worker did not start'
+FF_URL=sqlite:b.db hello/worker >second 2>&1 &
+ids="$ids $!"
+until_true 60 grep -qs 'is open in process' second || fail 'the second worker did not report the owner'
+kill "$owner"
+until_true 60 grep -q 'waiting for orders' second || fail 'the second worker did not take over'
 
 # ---- nothing is written over ----
 echo mine >hello/worker.c

@@ -16,6 +16,7 @@ static const char worker_c[] =
     "#include <signal.h>\n"
     "#include <stdio.h>\n"
     "#include <stdlib.h>\n"
+    "#include <unistd.h>\n"
     "\n"
     "static struct ff_runtime *runtime;\n"
     "\n"
@@ -66,8 +67,11 @@ static const char worker_c[] =
     "  struct ff_error error;\n"
     "  store.share = true; /* lets ff and other programs use the file too */\n"
     "  setvbuf(stdout, NULL, _IOLBF, 0);\n"
-    "  bool failed = ff_open(url, &store, &engine, &error) ||\n"
-    "                ff_runtime_new(engine, &worker, &runtime, &error) ||\n"
+    "  while (ff_open(url, &store, &engine, &error) && error.code == FF_CODE_store_busy) {\n"
+    "    fprintf(stderr, \"retrying: %s\\n\", error.detail); /* another process owns the file */\n"
+    "    sleep(1);\n"
+    "  }\n"
+    "  bool failed = !engine || ff_runtime_new(engine, &worker, &runtime, &error) ||\n"
     "                ff_runtime_task(runtime, task, &error);\n"
     "  if (!failed) {\n"
     "    signal(SIGINT, stop);\n"
@@ -216,7 +220,7 @@ static const struct language {
   struct file files[4];
 } languages[] = {
     {"c",
-     "run `ff dev` in another terminal, then: make -C %s && %s/worker",
+     "cd %s && make && ./worker (README.md shows how to submit a run)",
      {{"worker.c", worker_c}, {"Makefile", makefile}, {"README.md", readme}}},
     {"go",
      "cd %s && go mod init shop && " GO_REPLACE_COMMAND "go mod tidy && go run .",
