@@ -42,6 +42,12 @@ def send_and_sleep(name: str, in_step: bool) -> None:
     current_task().sleep("pause", 0.1)
 
 
+@app.task(name="shop.retry_in_step", bind=True, acks_late=True)
+def retry_in_step(self: Any, name: str) -> None:
+    current_task().step("charge", ledger.add, name)
+    current_task().step("ship", lambda: self.request.retries or self.retry(countdown=0))
+
+
 def snooze_once(self: Any, name: str) -> None:
     if ledger.add(name, self.request.retries) == 1:
         raise Snooze(0.1)

@@ -46,6 +46,15 @@ def test_code_that_would_repeat_is_rejected(shop: Deployment) -> None:
     assert (shop.ledger.read("early"), shop.await_entries("before"), shop.await_entries("inside")) == ([], [1], [1])
 
 
+def test_a_retry_inside_a_step_creates_no_run_that_repeats_saved_steps(shop: Deployment) -> None:
+    result = shop.send("retry_in_step", "retried in a step")
+    error = get(result, propagate=False)
+    assert len(shop.ledger.read("retried in a step")) == 1
+    assert "self.retry inside a step" in str(error)
+    shop.await_status(result.id, "failed")
+    assert len(list(shop.store.runs(task="shop.retry_in_step", queue=shop.queue))) == 1
+
+
 def test_a_snooze_needs_acks_late_and_is_no_failure(shop: Deployment) -> None:
     get(shop.send("snooze_late", "snoozed", link_error=shop.s("note_error", "snoozed")))
     shop.await_status(shop.send("snooze", "not snoozed").id, "failed")

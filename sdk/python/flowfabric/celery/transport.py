@@ -76,6 +76,9 @@ class Channel(virtual.Channel):
         priority, fields = self._run_priority(message["properties"]["priority"]), encode_input(message)
         delivery = delivery_from(self._store)
         retried = delivery if delivery and delivery.is_retried_by(headers) else None
+        if retried and running_step.get():  # the step would fail this run, and a new run would repeat the saved steps
+            advice = "Give the step its own retries with current_task().options(retries=3), or raise Snooze."
+            raise unsupported("self.retry inside a step", advice)
         if retried and route.items() <= retried.request["delivery_info"].items():
             queues = [retried.queue]
         else:
