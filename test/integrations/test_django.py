@@ -7,7 +7,7 @@ import pytest
 from servers import Postgres, running, temporary_folder
 from virtualenvs import HERE, ROOT, Virtualenv
 
-CASES = 33
+CASES = 35
 
 
 def import_error(virtualenv: Virtualenv) -> str:

@@ -107,6 +107,19 @@ def test_a_retry_that_succeeds(sent: Sent) -> None:
     ]
 
 
+def test_a_snooze_is_not_an_error() -> None:
+    result = finish(tasks.snooze_and_fail.enqueue())
+    assert (result.attempts, [error.exception_class for error in result.errors]) == (1, [tasks.OutOfStock])
+
+
+def test_the_backends_records_are_not_steps_in_strict_mode(tmp_path: Path) -> None:
+    options = with_options(STORE=tmp_path / "strict.db", STRICT=1, TASK_DEFAULTS={"retries": 1, "backoff": ["1ms"]})
+    with options, backend.create_worker_app().worker(queues=["default"]):
+        job, workflow = (finish(tasks.submit_a_run.enqueue(has_step)) for has_step in (False, True))
+    assert (job.status, [error.exception_class for error in job.errors]) == ("SUCCESSFUL", [tasks.OutOfStock])
+    assert "strict mode forbids" in workflow.errors[-1].traceback
+
+
 def test_a_failure_and_a_manual_retry(sent: Sent) -> None:
     result = finish(tasks.fail.enqueue(3))
     assert (result.status, result.attempts, len(result.errors)) == ("FAILED", 3, 3)

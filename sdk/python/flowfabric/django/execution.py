@@ -13,6 +13,7 @@ from django.utils import timezone
 from .. import BadValue, StepFailed, Task, annotate_failure
 from .._codec.omissions import has_marker
 from .._codec.unsaved import dump_result, load_partly
+from ..runtime.failures.failure import snooze_ms_of
 from .frameworks import Framework
 from .records import save_record
 from .results import FAILED_STEP, STARTED_STEP, Enqueued, Record, build_result, class_path, import_task, update_result
@@ -55,6 +56,7 @@ def encode_result(task: Task, framework: Framework, returned: Any, where: str) -
 def execute(task: Task, enqueued: Enqueued, alias: str) -> Any:
     starts, failures = earlier_records(task, STARTED_STEP), earlier_records(task, FAILED_STEP)
     start, is_new = record_start(task)
+    task._calls.session.invocation.adapter_records = 2 * task.attempt + 1  # strict mode doesn't count them as steps
     where = f"result of {enqueued.path}"
     try:
         _, framework = import_task(enqueued.path)
@@ -72,6 +74,8 @@ def execute(task: Task, enqueued: Enqueued, alias: str) -> Any:
     except StepFailed:
         raise  # `read_result` reports it as a RunFailed
     except (Exception, SystemExit) as error:
+        if snooze_ms_of(error) is not None:
+            raise
         failure = error
     else:
         successful = framework.base.TaskResultStatus.SUCCESSFUL

@@ -5,7 +5,7 @@ import sys
 import threading
 
 from django.db import connection
-from flowfabric import CancelAsked, NonRetryable, RetryAfter, current_task
+from flowfabric import CancelAsked, NonRetryable, RetryAfter, Snooze, current_task
 
 from . import framework
 
@@ -36,6 +36,21 @@ def fail(context, times, permanently=False):
     if context.attempt <= times:
         raise OutOfStock(f"attempt {context.attempt}")
     return [context.attempt, len(context.task_result.errors)]
+
+
+@framework.task()
+def snooze_and_fail() -> None:
+    calls.append("poll")
+    raise Snooze(0) if calls.count("poll") == 1 else OutOfStock()
+
+
+@framework.task()
+def submit_a_run(has_step: bool) -> None:
+    if has_step:
+        current_task().step("first", int)
+    framework.default_task_backend.app.remote("not-django").submit()
+    if current_task().attempt == 0:
+        raise OutOfStock
 
 
 @framework.task()

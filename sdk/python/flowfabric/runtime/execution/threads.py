@@ -106,7 +106,8 @@ class Threads:
         with invocation.lock:
             if invocation.is_ended:
                 raise TaskEnded
-            self._session.check_earlier_submissions()
+            if not operation.is_adapter_record:
+                self._session.check_earlier_submissions()
             operation.branch = threading.get_ident()
             if operation.branch != self._main_thread:
                 self._has_other_threads = True

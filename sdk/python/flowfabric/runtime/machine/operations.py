@@ -40,6 +40,7 @@ class Operation:
     handles_timeout = False  # it is cleanup only because it started in the handler of a TimeoutError
     handles_saved_error = False  # it started in the handler of an error that every invocation raises
     is_withdrawable = True
+    is_adapter_record = False  # strict mode doesn't count it as a step
     is_ordered = True  # the outcome has a seq
     rival_names: Collection[str] = ()  # of the other waits that take the same messages
 
