@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"strings"
 )
 
 const pythonMarkerField = "$flowfabric.unsaved"
@@ -31,6 +32,8 @@ func (c codec) markOmissions(data, storedTypes json.RawMessage, target any) (jso
 		if path, ok := entry[0].([]any); ok && entry[1] == "omitted" {
 			if len(path) == 0 {
 				value = nil
+			} else if reason, _ := entry[2].(string); strings.HasPrefix(reason, "a function ") {
+				continue // A function is not data, so it stays absent, as in a result of this SDK.
 			}
 			value = markPath(value, path, omissionMarker(entry[2]))
 		}

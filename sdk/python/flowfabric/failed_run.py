@@ -1,6 +1,7 @@
 """The argument of an `after_failure` handler."""
 
 import dataclasses
+import sys
 from collections.abc import Callable, Mapping
 from typing import Any, Literal, Protocol, TypeVar, overload
 
@@ -139,4 +140,6 @@ class FailedRunSignature(Signature):
         if isinstance(fields["input"], dict) and self._defaults.keys() - fields["input"].keys():
             arguments = fields["input"] = InputWithDefaults(fields["input"])
             arguments.defaults = self._defaults
+            if dumper := getattr(sys.modules.get("yaml"), "SafeDumper", None):  # it rejects unknown subclasses
+                dumper.add_representer(InputWithDefaults, dumper.represent_dict)
         return (FailedRun(**fields),), {}

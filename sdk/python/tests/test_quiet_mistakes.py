@@ -7,6 +7,7 @@ from typing import Generic, TypeVar
 
 import pytest
 from flowfabric import App, BadValue, NonRetryable, StepFailed
+from flowfabric._codec.omissions import mark_listed_omissions
 
 T = TypeVar("T")
 
@@ -118,3 +119,8 @@ def test_an_inherited_generic_field_that_loses_its_type_warns(app, caplog):
     unbox.run(Box(Decimal(1)), pack())
     warned = [message.partition(":")[0] for message in caplog.messages if "Decimal becomes str" in message]
     assert warned == ["unbox.inherited", "step pack"]
+
+
+def test_a_method_that_typescript_omitted_stays_absent():
+    types = [[["format"], "omitted", "a function cannot be stored as JSON"]]
+    assert mark_listed_omissions({"cents": 1}, types) == {"cents": 1}

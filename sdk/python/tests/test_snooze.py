@@ -68,3 +68,21 @@ def test_the_waits_of_other_branches_survive(is_in_step: bool) -> None:
         assert run.status == "sleeping"
         clock.advance("2m")
         assert run.result(60) == 7
+
+
+def test_different_items_and_values_after_a_snooze_reach_readers() -> None:
+    app, states = App("unused.db", strict=1), iter(["pending", "pending", "done"])
+
+    @app.task
+    def export(task: Task) -> None:
+        task.emit("started")
+        task.emit(state := next(states))
+        task.expose("state", state)
+        if state == "pending":
+            raise Snooze("1m")
+
+    with TestApp(app) as clock:
+        run = export.submit()
+        clock.advance("1h")
+        assert [event.value for event in run.stream() if not event.reset] == ["started", "pending", "done"]
+        assert run.value("state") == "done"

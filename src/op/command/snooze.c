@@ -6,6 +6,7 @@
  */
 #include "op/child/child_cancel.h"
 #include "op/command/command.h"
+#include "op/message/message.h"
 #include "op/step/phase.h"
 
 static void postpone_run(struct tx *tx, struct execution *x, uint64_t delay_ms) {
@@ -14,6 +15,8 @@ static void postpone_run(struct tx *tx, struct execution *x, uint64_t delay_ms) 
   x->attempt_timeout_remaining_ms = x->policy_attempt_timeout_ms;
   x->wait_status = FF_run_status_sleeping;
   x->batch_size *= 2; /* a claim halves it if the run has used a retry */
+  /* The task function can take another path next time, so its stream items are compared as after a retry. */
+  if (tx_has_feature(tx, FEATURE_unconfirmed_items)) x->emits_unconfirmed = (uint32_t)x->emitted;
   if (!delay_ms) execution_wake(tx, x);
 }
 
@@ -37,6 +40,7 @@ static enum ff_rc end_invocation(struct command_call *c) {
   TRY(execution_load(c->tx, c->prep->handle.execution, &read, c->e));
   TRY(run_phase_of(c->tx, read, &phase));
   TRY(command_begin(c));
+  TRY(exposed_values_reopen(c->tx, c->x));
   if (phase.cancel == CANCEL_PHASE_ASKED) return snooze_with_undelivered_request(c);
   /* A snooze outside steps has passed through the task's cleanup code, as an error would. */
   if (phase.cancel == CANCEL_PHASE_WORKING && !c->options->running.count)

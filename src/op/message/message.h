@@ -15,6 +15,8 @@ enum ff_rc message_check_size(struct ff_bytes, const char *field, struct ff_erro
 /* Checks the size and the syntax of a command's `value`. */
 enum ff_rc message_check_json(struct ff_bytes, struct ff_error *) MUST_USE;
 
+/* Makes the next invocation compare its writes with the stored ones, as a new attempt does. */
+enum ff_rc exposed_values_reopen(struct tx *, const struct execution *) MUST_USE;
 /* For a purge or a fresh retry. The caller resets value_count. */
 enum ff_rc exposed_values_delete(struct tx *, const struct execution *) MUST_USE;
 /* What a claim reports about the runs that it has read. */

@@ -36,6 +36,15 @@ enum ff_rc exposed_values_delete(struct tx *tx, const struct execution *x) {
   return FF_OK;
 }
 
+enum ff_rc exposed_values_reopen(struct tx *tx, const struct execution *x) {
+  struct value_list all = {.count = 0};
+  if (x->value_count) TRY(load_all(tx, x, &all));
+  for (size_t i = 0; i < all.count; i++)
+    if (all.items[i]->attempt_index == x->attempt_index)
+      tx_edit_exposed_value(tx, all.items[i])->attempt_index = INT32_MAX; /* no attempt has it */
+  return FF_OK;
+}
+
 void exposed_values_view_marks(struct tx *tx, const struct execution *const *runs, size_t count,
                                struct ff_exposed_marks *out) {
   struct ff_exposed_mark *items = NULL;

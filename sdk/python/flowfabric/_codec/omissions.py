@@ -42,6 +42,8 @@ def mark_listed_omissions(value: Any, types: object) -> Any:
     """TypeScript leaves such parts null or absent, and lists their paths in the types beside the value."""
     for entry in types if isinstance(types, list) else ():
         match entry:
+            case [[*_, str()], "omitted", str() as reason] if reason.startswith("a function "):
+                pass  # a method is not data, so it stays absent
             case [list() as path, "omitted", reason]:
                 value = mark_path(value, path, reason) if path else {MARKER: reason}
     return value
