@@ -491,7 +491,7 @@ class Model:
         is_waiting = not run.has_started and not run.outcome
         if delay is None:
             return not run.parent and (is_waiting or run.outcome in UNSUCCESSFUL)
-        return is_waiting and not (run.expires_at and self.now + delay * HOUR >= run.expires_at)
+        return is_waiting
 
     def edit(self, run: Run, label: int, delay: int | None) -> None:
         self.features.add("edit")
@@ -499,6 +499,8 @@ class Model:
             run.edited_label = label
         else:
             run.due_at, run.has_edited_start, run.has_left_line = self.now + delay * HOUR, True, True
+            if run.expires_at and run.due_at >= run.expires_at:
+                run.set_expiry(run.due_at)
 
     def last_holder(self, run: Run) -> Run | None:
         """The unfinished run that last had the key that a retry of the run would need. The retry may be rejected."""
