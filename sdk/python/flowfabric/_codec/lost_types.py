@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import logging
+import typing
 from collections.abc import Mapping
 from typing import Any
 
@@ -13,6 +14,13 @@ ADVICE = "Add a type annotation that names this type. Type variables of function
 MAX_WARNINGS = 1024
 
 warned: set[str] = set()
+
+
+def asks_for_json(annotation: Any) -> bool:
+    """With an annotation such as `str` or `list[str]`, the conversion of a UUID is intended."""
+    if arguments := typing.get_args(annotation):
+        return all(map(asks_for_json, arguments))
+    return annotation in (str, int, float, bool, type(None), ...)
 
 
 def fields_of(value: Any) -> list[Any]:
@@ -42,11 +50,11 @@ def find_lost_type(sent: Any, read: Any) -> str | None:
     return None
 
 
-def warn_of_lost_type(sent: Any, read: Any, where: str) -> None:
+def warn_of_lost_type(sent: Any, read: Any, annotation: Any, where: str) -> None:
     """Warns once for each place."""
     if sent is read or where in warned or len(warned) >= MAX_WARNINGS:
         return
     with contextlib.suppress(Exception):  # a comparison that fails must not fail finished work
-        if change := find_lost_type(sent, read):
+        if (change := find_lost_type(sent, read)) and not asks_for_json(annotation):
             warned.add(where)
             log.warning("%s: a value changes its type when it is stored (%s). %s", where, change, ADVICE)

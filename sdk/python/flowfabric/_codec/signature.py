@@ -158,7 +158,7 @@ class Signature:
         data = json_text(written, self.name)  # first: a __post_init__ may change what it is given
         for name, value in bound.items():
             read = from_json(written[name], self.hints[name], f"{self.name}.{name}", value)
-            warn_of_lost_type(value, read, f"{self.name}.{name}")
+            warn_of_lost_type(value, read, self.hints[name], f"{self.name}.{name}")
         return data
 
     def _is_implicitly_optional(self, name: str) -> bool:

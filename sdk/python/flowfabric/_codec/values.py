@@ -43,7 +43,7 @@ def dump_and_read(value: Any, where: str, annotation: Any) -> tuple[str, Any]:
     except Exception:  # the reader gets the error; the value is saved, so a fixed annotation can read it
         read = None
     if annotation is not Any:
-        warn_of_lost_type(value, read, where)
+        warn_of_lost_type(value, read, annotation, where)
     return data, read
 
 
