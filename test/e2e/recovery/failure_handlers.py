@@ -199,7 +199,9 @@ def an_incomplete_undo_is_retained(server):
     assert all(exists(server, one) for one in (run, parts.run, shop.run))
     assert "retained_until" not in get(server, run)
     server.operation("dismiss_run", execution_id=shop.run)
-    advance(server, 3 * DAY_MS)
+    advance(server, 13 * DAY_MS)
+    assert exists(server, shop.run)  # its retention starts with the dismissal
+    advance(server, 4 * DAY_MS)
     assert not any(exists(server, one) for one in (run, parts.run, shop.run))
 
 
