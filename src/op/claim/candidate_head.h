@@ -12,6 +12,7 @@ struct candidate_head {
   uint32_t passed;              /* skipped because of a live grant or a cancelled flow */
   uint32_t cancelling;          /* of the skipped runs, members of a cancelled flow */
   bool ended;
+  bool has_one_task; /* a pause applies to all its runs or to none */
   /* Runs that were read from the scan and sorted (op/create/order.h). They come before the rest of the scan. */
   const struct execution **tied;
   uint32_t tied_count;

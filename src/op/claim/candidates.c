@@ -24,12 +24,15 @@
 #include "op/limit/share.h"
 #include "op/signal/suspension.h"
 #include "op/step/step.h"
+#include "op/task/hold.h"
 
 enum {
   PREFETCH_MAX = 256,   /* candidates per head */
   PREFETCH_LARGE = 16,  /* of these, with a payload in a record of its own */
   CANCELLING_MAX = 256, /* members of cancelled flows skipped per head and call: they are about to end */
   HELD_BACK_MAX = 256,  /* blocked by a walk: bounds what one transaction writes (S-46) */
+  LINES_MAX = 256,      /* that replace a head with paused runs; with more, those runs are parked */
+  PAUSED_NODES_MAX = 256, /* that a walk enters and skips; it parks the runs of further nodes */
   WAITING_MAX = 256     /* of what dead workers had: more are not held up */
 };
 
@@ -112,6 +115,7 @@ static struct candidate_head *head_new(struct candidates *c) {
 static enum ff_rc head_open(struct candidates *c, enum index_id index,
                             const struct execution *from) {
   struct candidate_head *head = head_new(c);
+  head->has_one_task = index != INDEX_execution_eligible;
   enum ff_rc rc = tx_scan_open(c->tx, index, from, false, c->expect, &head->scan);
   if (rc == FF_MISS) c->missing = true;
   return rc == FF_MISS ? FF_OK : rc;
@@ -213,6 +217,80 @@ enum ff_rc candidates_open_all(struct tx *tx, struct ff_str lane_id, uint32_t ex
   return c->missing ? FF_MISS : FF_OK;
 }
 
+/* ---- paused runs ---- */
+
+/* Adds a head for each line of the set that is not paused. Adds none unless *added, which needs a paused line. */
+static enum ff_rc add_unpaused_lines(struct candidates *c, struct ff_str lane_id,
+                                     struct ff_str required, bool *added) {
+  VEC(const struct ready_line *) active = {0};
+  struct listed_lines lines;
+  enum ff_rc worst = FF_OK;
+  *added = false;
+  if (!tx_has_feature(c->tx, FEATURE_ready_lines)) return FF_OK;
+  TRY(tx_lines(c->tx, lane_id, &lines));
+  if (lines.count > LINES_MAX) return FF_OK;
+  for (uint32_t i = 0; i < lines.count; i++) {
+    const struct ready_line *line = &lines.items[i].line;
+    bool paused = false;
+    if (line->is_root || !text_equal(line->required, required)) continue;
+    tx_note(task_runs_are_paused(c->tx, line->task, line->kind_offer, &paused), &worst);
+    if (!paused) VEC_PUSH(tx_arena(c->tx), active, line);
+    *added |= paused;
+  }
+  TRY(worst);
+  for (uint32_t i = 0; *added && i < active.count; i++) {
+    struct execution from = ready_line_key(active.items[i]);
+    TRY(head_open(c, INDEX_execution_ready, &from));
+  }
+  return FF_OK;
+}
+
+static enum ff_rc open_unpaused_set(void *user, struct ff_str required) {
+  const struct opening *o = user;
+  bool added = false;
+  TRY(add_unpaused_lines(o->walk, o->lane_id, required, &added));
+  return added ? FF_OK : open_set(user, required);
+}
+
+enum ff_rc candidates_open_unpaused(struct tx *tx, struct ff_str lane_id, uint32_t expect,
+                                    struct candidates *c) {
+  struct opening opening = {c, lane_id, NULL};
+  *c = (struct candidates){.tx = tx, .expect = expect};
+  TRY(open_unpaused_set(&opening, TEXT_LIT("")));
+  TRY(sets_listed(tx, lane_id, (struct sets_visitor){open_unpaused_set, &opening}));
+  return c->missing ? FF_MISS : FF_OK;
+}
+
+/* Ends the head that returned the paused run `x`. If it has other tasks too, their lines replace it. */
+static enum ff_rc skip_paused_head(struct candidates *c, const struct execution *x, bool *skipped) {
+  *skipped = c->heads[c->latest_head].has_one_task;
+  if (!*skipped && !tx_hurried(c->tx))
+    TRY(add_unpaused_lines(c, x->lane_id, x->required_capabilities, skipped));
+  if (c->missing) return FF_MISS;
+  c->heads[c->latest_head].ended |= *skipped;
+  c->returned_before_split = c->returned.count;
+  return FF_OK;
+}
+
+/* Parks the run if the claim can't skip it together with the others of its task. */
+static enum ff_rc skip_paused(struct candidates *c, const struct execution *x,
+                              struct queue_walk *in) {
+  bool skipped = false;
+  if (in && (tx_hurried(c->tx) || in->paused_nodes == PAUSED_NODES_MAX)) queue_walk_pass(in);
+  else if (in) in->paused_nodes += skipped = queue_walk_pass_task(in);
+  else if (!c->worker) TRY(skip_paused_head(c, x, &skipped));
+  c->held_back += !skipped;
+  return skipped ? FF_OK : hold_park(c->tx, x);
+}
+
+static bool was_returned(const struct candidates *c, const struct execution *x) {
+  for (uint32_t i = 0; i < c->returned_before_split; i++)
+    if (uuid_equal(c->returned.items[i]->id, x->id) &&
+        c->returned.items[i]->partition == x->partition)
+      return true;
+  return false;
+}
+
 /* ---- the merge ---- */
 
 /* FX-15. What is not loaded yet counts as good: candidate_load asks for it. */
@@ -275,6 +353,10 @@ static enum ff_rc find_first(struct candidates *c, struct candidate_head **out) 
   for (uint32_t i = 0; i < c->count; i++) {
     struct candidate_head *head = &c->heads[i];
     enum ff_rc rc = candidate_head_fill(c->tx, head);
+    while (rc == FF_OK && head->next && was_returned(c, head->next)) {
+      head->next = NULL;
+      rc = candidate_head_fill(c->tx, head);
+    }
     if (rc == FF_MISS) candidates_expand(c);
     if (rc != FF_OK) return rc;
     if (head->next && (!best || candidate_runs_before(head->next, best->next))) best = head;
@@ -290,6 +372,8 @@ enum ff_rc candidates_next(struct candidates *c, const struct execution **out) {
   if (!head) return FF_OK;
   *out = head->next;
   head->next = NULL;
+  c->latest_head = (uint32_t)(head - c->heads);
+  if (!head->has_one_task) VEC_PUSH(tx_arena(c->tx), c->returned, *out);
   return FF_OK;
 }
 
@@ -396,13 +480,15 @@ static enum ff_rc admit(struct candidates *c, const struct execution *x, struct 
   return rc;
 }
 
-static enum ff_rc judge_by_task(struct candidates *c, const struct execution *x, bool *takes) {
+static enum ff_rc judge_by_task(struct candidates *c, const struct execution *x, bool *takes,
+                                bool *is_paused) {
   enum task_verdict verdict;
   enum ff_rc rc = task_claim_check(c->by_task, x, &verdict);
   c->admission.tx = c->tx;
   if (rc == FF_MISS) want_more(c, false);
   if (rc == FF_MISS) return rc;
   *takes = rc == FF_OK && verdict == TASK_TAKE; /* a task that cannot be read holds up no other */
+  *is_paused = rc == FF_OK && verdict == TASK_PAUSED_RUN;
   c->held_back += rc == FF_OK && verdict == TASK_CHANGED;
   return FF_OK;
 }
@@ -525,7 +611,12 @@ static enum ff_rc next_admitted(struct candidates *c, const struct execution **o
       c->held_back++;
       good = false;
     }
-    if (good) TRY(judge_by_task(c, *out, &good));
+    bool is_paused = false;
+    if (good) TRY(judge_by_task(c, *out, &good, &is_paused));
+    if (is_paused) {
+      TRY(skip_paused(c, *out, in));
+      continue;
+    }
     if (good) TRY(judge_death(c, *out, &trial));
     c->alone = trial == TRIAL_ALONE;
     if (c->alone && c->in_company) *out = NULL;

@@ -12,11 +12,15 @@
 #include "op/claim/reserve.h"
 #include "op/limit/admission.h"
 #include "op/task/claim.h"
+#include "op/vec.h"
 
 struct candidates {
   struct tx *tx;
   struct candidate_head *heads;
   uint32_t count, capacity;
+  uint32_t latest_head; /* of the run that candidates_next returned last */
+  VEC(const struct execution *) returned; /* by heads with several tasks */
+  uint32_t returned_before_split;         /* the lines that replace such a head have these runs again */
   uint32_t expect;
   bool tasks; /* whoever takes one answers it as a task */
   bool in_company; /* who asks has some already: what must run alone ends the walk */
@@ -62,6 +66,10 @@ enum ff_rc candidates_add_kinds(struct tx *, struct ff_strs kinds, struct ff_str
 /* For a listing: every requirement set, whatever the lane's state. */
 enum ff_rc candidates_open_all(struct tx *, struct ff_str lane_id, uint32_t expect,
                                struct candidates *) MUST_USE;
+
+/* candidates_open_all without the runs of paused tasks and queues, where they can be skipped. */
+enum ff_rc candidates_open_unpaused(struct tx *, struct ff_str lane_id, uint32_t expect,
+                                    struct candidates *) MUST_USE;
 
 /* The next eligible, ungranted execution, NULL at the end. */
 enum ff_rc candidates_next(struct candidates *, const struct execution **) MUST_USE;

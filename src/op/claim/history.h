@@ -15,7 +15,8 @@ enum source_type {
   SOURCE_LANE, /* all lines of a lane, which execution_eligible has merged */
   SOURCE_TREE, /* some children of a root of the admission tree */
   SOURCE_ROOT, /* only a hint: the claim read this root */
-  SOURCE_TASK /* only a hint: the claim read the definition of this line's task */
+  SOURCE_TASK, /* only a hint: the claim read the definition of this line's task */
+  SOURCE_PAUSED /* only a hint: the claim skipped the runs of this line's task */
 };
 
 struct source_hint {

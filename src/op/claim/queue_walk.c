@@ -346,7 +346,7 @@ static bool may_come_first(const struct queue_walk *w, const struct queue *q,
 static enum ff_rc search_unseen(struct queue_walk *w, struct branch *b) {
   while (b->unseen && may_come_first(w, b->unseen, b)) {
     struct branch *in;
-    uint32_t ways = w->requirements + w->taken_by_others;
+    uint32_t ways = w->requirements + w->taken_by_others + w->paused_nodes;
     if (w->looked >= LOOKED_MAX + w->requeued + ways * PLACE_PARTS_MAX) {
       w->cut = b->later = true;
       break;
@@ -532,10 +532,11 @@ void queue_walk_pass(struct queue_walk *w) {
   b->later = true;
 }
 
-void queue_walk_pass_task(struct queue_walk *w) {
+bool queue_walk_pass_task(struct queue_walk *w) {
   struct branch *top = w->root->best->best;
   queue_walk_pass(w);
   if (part_is_kind(top->row->place)) top->closed = top->later = true;
+  return top->closed;
 }
 
 void queue_walk_close(struct queue_walk *w, struct ff_str by) {

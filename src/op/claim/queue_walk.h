@@ -31,6 +31,7 @@ struct queue_walk {
   uint32_t requirements;
   uint32_t looked; /* the number of nodes opened */
   uint32_t taken_by_others; /* runs that it has left to other claims; each lets it look further */
+  uint32_t paused_nodes;    /* the same for the nodes of paused tasks that it has entered and skipped */
   bool loaded_only;         /* it skips whatever is not loaded */
   bool stored_only;         /* it stops at nodes that its batch has created, which no prefetch covers */
   uint32_t requeued; /* continued runs that it took, each of which can have its own node */
@@ -78,8 +79,8 @@ void queue_walk_foresee(struct queue_walk *);
 /* Advances to the next run, after the first was claimed (take) or turned out to be unavailable (pass). */
 enum ff_rc queue_walk_take(struct queue_walk *) MUST_USE;
 void queue_walk_pass(struct queue_walk *);
-/* Skips the first run, and all others below its task's node if it has one. */
-void queue_walk_pass_task(struct queue_walk *);
+/* Skips the first run, and all others below its task's node. Returns false if it has no such node. */
+bool queue_walk_pass_task(struct queue_walk *);
 /* Like queue_walk_take, for a run that leaves its node in this transaction. A granted run doesn't. */
 enum ff_rc queue_walk_dequeue(struct queue_walk *) MUST_USE;
 /* Closes the node of the first run until the limit or budget `by` reopens it. */

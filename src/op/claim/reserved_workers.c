@@ -5,6 +5,7 @@
 
 #include "base/lines.h"
 #include "op/claim/trial.h"
+#include "op/task/hold.h"
 
 #include <stdlib.h>
 
@@ -31,8 +32,9 @@ static enum ff_rc load_entry(struct tx *tx, struct ff_str line, struct reserved_
   entry.is_isolating = trial_is_running(tx, x) && tx_now(tx) < entry.until &&
                        entry.until == x->lease_acquired_at + TRIAL_MS &&
                        text_equal(x->worker_instance_id, parts.value);
-  if (entry.is_isolating || (execution_is_ready(x) && execution_lost_its_worker(x)))
-    all->items[all->count++] = entry;
+  bool waits = execution_is_ready(x) && execution_lost_its_worker(x), paused = false;
+  if (waits) TRY(task_runs_are_paused(tx, x->execution_kind, x->kind_offer, &paused));
+  if (entry.is_isolating || (waits && !paused)) all->items[all->count++] = entry;
   return FF_OK;
 }
 

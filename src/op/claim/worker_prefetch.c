@@ -151,6 +151,7 @@ void worker_walk_declare(struct declare *d, const struct acquire_args *a,
     const struct source_hint *hint = &scope->hints.sources.items[i];
     if (!is_listed(scope, hint->line.lane_id)) continue;
     if (hint->type == SOURCE_ROOT) claim_scope_declare_root(d, scope, &hint->line);
+    if (hint->type == SOURCE_PAUSED) declare_definitions(d, hint);
     if (hint->type == SOURCE_TASK || hint->line.kind_offer) task_declare(d, hint->line.task);
   }
   struct worker worker = roster_key(a->worker_instance_id);
@@ -200,6 +201,7 @@ enum ff_rc source_open(struct worker_walk *w, struct source *s) {
   /* A corrupt queue must not stop the others. */
   s->hint.is_empty = (worst == FF_UNREADABLE && w->scope->args->lane_ids.count > 1) ||
                      (lane && !lane_state_gives_work((enum ff_lane_state)lane->lane_state));
+  if (!s->hint.is_empty) tx_note(source_skip_paused(w, s), &worst);
   if (s->hint.is_empty) {
     s->is_stored = false; /* its runs are not worth prefetching */
     return FF_OK;
@@ -233,10 +235,17 @@ enum ff_rc worker_walk_list_all(struct worker_walk *w) {
 
 /* ---- hints for the next claim ---- */
 
+static bool is_replaced_by_pause(const struct source_hint *hint, struct ff_str paused_task) {
+  return hint->type == SOURCE_LANE ||
+         (hint->type == SOURCE_LINE && text_equal(hint->line.task, paused_task));
+}
+
 static bool has_hint(const struct claim_hints *hints, const struct source_hint *hint) {
   for (uint32_t i = 0; i < hints->sources.count; i++) {
     const struct source_hint *other = &hints->sources.items[i];
-    if (other->type == hint->type && text_equal(other->line.lane_id, hint->line.lane_id) &&
+    if (!text_equal(other->line.lane_id, hint->line.lane_id)) continue;
+    if (other->type == SOURCE_PAUSED && is_replaced_by_pause(hint, other->line.task)) return true;
+    if (other->type == hint->type &&
         (hint->type != SOURCE_LINE || (text_equal(other->line.task, hint->line.task) &&
                                        other->line.attempt_state == hint->line.attempt_state)))
       return true;
@@ -265,7 +274,7 @@ const struct claim_notes *worker_walk_finish(struct worker_walk *w) {
   for (uint32_t i = 0; i < old->sources.count; i++) {
     struct source_hint hint = old->sources.items[i];
     if (is_listed(w->scope, hint.line.lane_id)) {
-      if (empty >= EMPTY_HINTS_MAX || hint.type == SOURCE_TASK || has_hint(hints, &hint)) continue;
+      if (empty >= EMPTY_HINTS_MAX || hint.type >= SOURCE_TASK || has_hint(hints, &hint)) continue;
       hint.misses += hint.type == SOURCE_ROOT && w->candidates->by_task->taken;
       if (hint.misses == ROOT_MISSES_MAX) continue;
       hint.is_empty = true;

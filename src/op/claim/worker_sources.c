@@ -6,6 +6,7 @@
 #include "op/claim/worker_walk.h"
 #include "op/contention.h"
 #include "op/execution/task_and_queue.h"
+#include "op/task/hold.h"
 #include "op/task/task.h"
 
 enum { ROOT_PAGE = 64, TASKLESS_NODES_MAX = 32 };
@@ -14,8 +15,6 @@ struct finder {
   struct worker_walk *walk;
   struct tx *tx;
   const struct claim_scope *scope;
-  struct ff_str
-      registered; /* the worker's tasks, if it has been read and belongs to one of the SDKs */
   struct name_table queue_tasks; /* the position of each task's queue; built when first needed */
 };
 
@@ -35,7 +34,7 @@ static enum ff_rc load_registration(struct finder *f) {
     name_table_add(known, name_hash(line_pair(tasks.items[i]).key), 0);
   for (size_t i = 0; i < named.count; i++) name_table_add(known, name_hash(named.items[i]), 0);
   f->walk->known_tasks = known;
-  f->registered = worker->tasks.len ? worker->tasks : TEXT_LIT("");
+  f->walk->registered = worker->tasks.len ? worker->tasks : TEXT_LIT("");
   return FF_OK;
 }
 
@@ -49,7 +48,7 @@ static enum ff_rc drop_if_unregistered(struct finder *f, uint64_t task, uint32_t
   TRY(load_registration(f));
   struct name_table known = f->walk->known_tasks;
   if (!known.entries || name_table_find(known, task) != NAME_ABSENT) return FF_OK;
-  f->walk->only_tasks = f->registered;
+  f->walk->only_tasks = f->walk->registered;
   *position = NAME_ABSENT;
   return FF_OK;
 }
@@ -63,7 +62,7 @@ static enum ff_rc drop_if_strict(struct finder *f, const struct registered_task 
     return FF_OK;
   TRY(load_registration(f));
   if (!f->walk->known_tasks.entries) return FF_OK;
-  f->walk->only_tasks = f->registered; /* makes the engine wake another claim */
+  f->walk->only_tasks = f->walk->registered; /* makes the engine wake another claim */
   *position = NAME_ABSENT;
   return FF_OK;
 }
@@ -73,7 +72,7 @@ static enum ff_rc drop_node_if_strict(struct finder *f, uint64_t hash, uint32_t 
   const struct registered_task *task = NULL;
   if (*position == NAME_ABSENT) return FF_OK;
   TRY(load_registration(f));
-  for (struct ff_str rest = f->registered, line; !task && lines_next(&rest, &line);) {
+  for (struct ff_str rest = f->walk->registered, line; !task && lines_next(&rest, &line);) {
     struct ff_str name = line_pair(line).key;
     if (name_hash(name) == hash && task_find(f->tx, name, &task) == FF_MISS) return FF_MISS;
   }
@@ -211,7 +210,7 @@ static enum ff_rc add_root(struct finder *f, const struct ready_line *root, bool
     tx_note(add_node(f, root, first, node), &worst);
   }
   TRY(load_registration(f));
-  f->walk->only_tasks = f->registered;
+  f->walk->only_tasks = f->walk->registered;
   f->walk->sources.count = first;
   add_source(f, whole);
   return FF_OK;
@@ -238,10 +237,14 @@ static enum ff_rc merge_lines(struct finder *f, uint32_t first) {
   for (uint32_t i = first; i < all->count; i++) {
     const struct source *s = &all->items[i];
     const struct registered_task *task = NULL;
+    bool paused = false;
     if (has_failure_handlers(&s->hint.line)) return FF_OK;
     if (task_find(f->tx, s->hint.line.task, &task) == FF_MISS) worst = FF_MISS;
     if (!are_served_alike(s, &merged) || s->hint.line.required.len || (task && task->batch_size))
       return FF_OK;
+    tx_note(task_runs_are_paused(f->tx, s->hint.line.task, s->hint.line.kind_offer, &paused),
+            &worst);
+    if (paused) return FF_OK;
     if (queue_rank_before(s->rank, merged.rank)) merged = *s;
     stored += s->is_stored;
   }

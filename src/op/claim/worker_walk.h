@@ -68,6 +68,7 @@ struct worker_walk {
   uint32_t queues_finished;
   struct let_in *let_in;
   struct ff_str only_tasks;     /* see acquire_result */
+  struct ff_str registered;     /* the worker's tasks, if it has been read and belongs to one of the SDKs */
   struct name_table known_tasks; /* those that a worker of the SDKs has registered or names, once they are loaded */
   struct worker_choice choice;
   struct share_heads heads; /* memory that worker_overdue.c reuses */
@@ -114,6 +115,10 @@ const struct claim_notes *worker_walk_finish(struct worker_walk *);
 /* ---- worker_sources.c ---- */
 /* Makes `candidates` a walk over all queues of the claim. Its `by_task` must be set. */
 enum ff_rc worker_walk_open(struct candidates *, struct claim_scope *) MUST_USE;
+
+/* ---- worker_pauses.c ---- */
+/* Removes the paused nodes from a source that is not open yet, and marks it as empty if all its runs are paused. */
+enum ff_rc source_skip_paused(struct worker_walk *, struct source *) MUST_USE;
 
 /* ---- worker_overdue.c ---- */
 /* Notes how long the shares of one queue have waited in `default`, where `leader` is next. If a share is overdue,

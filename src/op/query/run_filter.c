@@ -131,15 +131,20 @@ static enum ff_rc has_paused_row(struct tx *tx, enum index_id index, const void 
   return FF_OK;
 }
 
-enum ff_rc run_filter_skips_ready(struct tx *tx, const struct run_filter *f, bool *skips) {
+enum ff_rc store_may_have_pause(struct tx *tx, bool *may) {
   bool queue, task;
-  *skips = false;
-  if (f->statuses != STATUS_BIT(paused)) return FF_OK;
   enum ff_rc worst = has_paused_row(tx, INDEX_lane_by_id, &(struct lane){0}, &queue);
   tx_note(has_paused_row(tx, INDEX_walk_registered_task, &(struct registered_task){0}, &task),
           &worst);
-  *skips = !queue && !task;
+  *may = queue || task;
   return worst;
+}
+
+enum ff_rc run_filter_skips_ready(struct tx *tx, const struct run_filter *f, bool *skips) {
+  bool may = true;
+  enum ff_rc rc = f->statuses == STATUS_BIT(paused) ? store_may_have_pause(tx, &may) : FF_OK;
+  *skips = !may;
+  return rc;
 }
 
 /* A child has its parent's partition and the first half of its id (child_id.c). So the primary key holds a family in

@@ -1,7 +1,7 @@
 /*
  * Counts index keys where they are enough, and otherwise loads the runs as a claim does.
  *
- * A key doesn't show whether its run is granted, belongs to a cancelled flow or is hidden from the caller.
+ * A key doesn't show whether its run is granted, paused, hidden from the caller or part of a cancelled flow.
  */
 #include "op/query/runs_ahead.h"
 
@@ -9,6 +9,7 @@
 #include "op/access/access.h"
 #include "op/claim/candidates.h"
 #include "op/claim/sets.h"
+#include "op/query/run_filter.h"
 #include "op/vec.h"
 #include "record/access.h"
 
@@ -100,12 +101,13 @@ static enum ff_rc count_keys(struct key_count *c) {
   return worst;
 }
 
-static enum ff_rc count_rows(struct tx *tx, const struct execution *run, uint32_t *count,
-                             bool *has_more) {
+static enum ff_rc count_rows(struct tx *tx, const struct execution *run, bool has_pause,
+                             uint32_t *count, bool *has_more) {
   struct candidates walk;
   const struct execution *next = NULL;
   *count = 0;
-  TRY(candidates_open_all(tx, run->lane_id, FIRST_PAGE, &walk));
+  if (has_pause) TRY(candidates_open_unpaused(tx, run->lane_id, FIRST_PAGE, &walk));
+  else TRY(candidates_open_all(tx, run->lane_id, FIRST_PAGE, &walk));
   for (uint32_t seen = 0;; seen++) {
     TRY(candidates_next(&walk, &next));
     *has_more = next && candidate_runs_before(next, run);
@@ -117,8 +119,10 @@ static enum ff_rc count_rows(struct tx *tx, const struct execution *run, uint32_
 enum ff_rc count_runs_ahead(struct tx *tx, const struct execution *run, uint32_t *count,
                             bool *has_more) {
   struct key_count keys = {.tx = tx, .run = run, .needs_rows = caller_is_limited(tx_caller(tx))};
+  bool has_pause = false;
   if (!keys.needs_rows) TRY(count_keys(&keys));
-  if (keys.needs_rows) return count_rows(tx, run, count, has_more);
+  if (keys.needs_rows || keys.total) TRY(store_may_have_pause(tx, &has_pause));
+  if (keys.needs_rows || has_pause) return count_rows(tx, run, has_pause, count, has_more);
   *has_more = keys.total > AHEAD_MAX;
   *count = *has_more ? AHEAD_MAX : keys.total;
   return FF_OK;

@@ -5,6 +5,9 @@
 
 #include "base/lines.h"
 #include "op/execution/task_and_queue.h"
+#include "op/limit/queue.h"
+#include "op/listing.h"
+#include "op/task/hold.h"
 #include "op/task/task.h"
 #include "op/worker/worker.h"
 
@@ -64,6 +67,71 @@ static enum ff_rc add_queues_after(struct stuck_sample *s, struct ff_str lane_id
   return FF_OK;
 }
 
+/* Follows the first child of each node down from a task's node. */
+static enum ff_rc add_first_path(struct stuck_sample *s, const struct queue *node) {
+  while (node) {
+    const void *child = NULL;
+    struct tx_scan scan;
+    add_range(s, INDEX_execution_queued, &(struct execution){.queue_id = node->id}, false,
+              PROBE_ROWS);
+    TRY(tx_scan_open(s->tx, INDEX_queue_inside, &(struct queue){.around = node->id}, false, 1,
+                     &scan));
+    TRY(tx_scan_next(&scan, &child));
+    node = child;
+  }
+  return FF_OK;
+}
+
+static enum ff_rc add_task_nodes(struct stuck_sample *s, const struct ready_line *root,
+                                 uint32_t *probes) {
+  struct queue from = {.around = queue_root(tx_arena(s->tx), root->lane_id, root->required)};
+  struct tx_scan scan;
+  TRY(tx_scan_open(s->tx, INDEX_queue_inside, &from, false, PROBES_MAX, &scan));
+  for (; *probes < PROBES_MAX; ++*probes) {
+    const void *node = NULL;
+    TRY(tx_scan_next(&scan, &node));
+    if (!node) break;
+    tx_note(add_first_path(s, node), &s->worst);
+  }
+  return FF_OK;
+}
+
+static enum ff_rc add_lines(struct stuck_sample *s, struct ff_str lane_id, uint32_t *probes) {
+  struct listed_lines lines;
+  TRY(tx_lines(s->tx, lane_id, &lines));
+  for (uint32_t i = 0; i < lines.count && *probes < PROBES_MAX; i++, ++*probes) {
+    const struct ready_line *line = &lines.items[i].line;
+    struct execution from = ready_line_key(line);
+    if (line->is_root) tx_note(add_task_nodes(s, line, probes), &s->worst);
+    else add_range(s, INDEX_execution_ready, &from, false, PROBE_ROWS);
+  }
+  return FF_OK;
+}
+
+/* A paused backlog stays in the indexes of ready runs. It would hide the other tasks of its lane, and other lanes' runs
+ * in the admission tree, so this probes each line and each task's node. */
+static enum ff_rc add_behind_pauses(struct stuck_sample *s, uint32_t first_ready) {
+  uint32_t probes = 0;
+  bool paused = false;
+  struct tx_scan scan;
+  for (uint32_t i = first_ready; i < s->runs.count && !paused; i++) {
+    const struct execution *x = s->runs.items[i];
+    tx_note(task_runs_are_paused(s->tx, x->execution_kind, x->kind_offer, &paused), &s->worst);
+  }
+  if (!paused || !tx_has_feature(s->tx, FEATURE_ready_lines)) return FF_OK;
+  tx_note(add_lines(s, TEXT_LIT("default"), &probes), &s->worst);
+  TRY(tx_scan_open(s->tx, INDEX_lane_by_id, &(struct lane){0}, false, PROBES_MAX, &scan));
+  for (uint32_t i = 0; i < PROBES_MAX; i++) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    const struct lane *lane = record;
+    if (!lane) break;
+    if (!text_equal_c(lane->lane_id, "default"))
+      tx_note(add_lines(s, lane->lane_id, &probes), &s->worst);
+  }
+  return FF_OK;
+}
+
 /* Returns whether the range may have more rows. */
 static bool add_held(struct stuck_sample *s, uint8_t reason) {
   struct execution from = {.blocking_reason = reason};
@@ -72,7 +140,7 @@ static bool add_held(struct stuck_sample *s, uint8_t reason) {
   return more;
 }
 
-/* The backlog of a paused task shares its range with the runs that wait for another worker. */
+/* The parked backlog of a paused task shares its range with the runs that wait for another worker. */
 static void add_parked_by_task(struct stuck_sample *s) {
   VEC(struct ff_str) names = {0};
   for (size_t i = 0; i < s->workers.count; i++) {
@@ -165,9 +233,11 @@ enum ff_rc stuck_sample_load(struct tx *tx, struct stuck_sample *sample) {
   add_range(s, INDEX_execution_due, &runnable, false, PROBE_ROWS);
   add_range(s, INDEX_execution_due, &suspended, false, PROBE_ROWS);
   s->omits_waiting = add_range(s, INDEX_execution_lease_lost, &active, false, HEAD_ROWS) != NULL;
+  uint32_t first_ready = s->runs.count;
   add_ready(s, INDEX_execution_queued_all);
   const struct execution *last = add_ready(s, INDEX_execution_eligible_all);
   if (last) tx_note(add_queues_after(s, last->lane_id), &s->worst);
+  if (s->omits_waiting) tx_note(add_behind_pauses(s, first_ready), &s->worst);
   add_held(s, FF_blocking_reason_waiting_for_capable_worker);
   add_held(s, FF_blocking_reason_waiting_for_locality_match);
   add_held(s, FF_blocking_reason_waiting_for_budget);

@@ -42,7 +42,8 @@ void task_claim_prefetch(struct tx *tx, const struct execution *x) {
   enum task_pause pause;
   if (x->shared_policy) (void)!policy_record_read(tx, x, &policy); /* for claim_details_view */
   if (find_task_of(tx, x, &task) != FF_OK || !task) return;
-  if (hold_find_pause(tx, task, x, &pause) != FF_OK || pause || hold_needs_definition(x))
+  if (hold_find_pause(tx, task, x, &pause) == FF_OK && pause) return;
+  if (hold_needs_definition(x))
     (void)!tx_get_task_backlog(tx, &(struct task_backlog){.name = task->name}, &backlog);
   bool gets_limits = task_has_place(task) && task_is_unapplied(x);
   struct ff_bytes input;
@@ -158,13 +159,10 @@ static void follow_moved_task(struct tx *tx, const struct execution *x,
 
 static enum ff_rc check_holds(struct task_claim *c, const struct registered_task *task,
                               const struct execution *x, enum task_verdict *verdict) {
-  enum task_pause pause;
   bool moved = false;
-  TRY(hold_find_pause(c->tx, task, x, &pause));
   if (task_is_unapplied(x)) TRY(task_apply_to_queued(c->tx, x, task, &moved));
   else follow_moved_task(c->tx, x, task);
-  if (pause || moved) *verdict = TASK_CHANGED;
-  if (pause) return hold_park(c->tx, x);
+  if (moved) *verdict = TASK_CHANGED;
   c->moved |= moved;
   if (hold_needs_definition(x)) TRY(check_definition(c, task, x, verdict));
   if (*verdict != TASK_TAKE) return FF_OK;
@@ -175,10 +173,16 @@ static enum ff_rc check_holds(struct task_claim *c, const struct registered_task
 enum ff_rc task_claim_check(struct task_claim *c, const struct execution *x,
                             enum task_verdict *verdict) {
   const struct registered_task *task;
+  enum task_pause pause = TASK_NOT_PAUSED;
   *verdict = TASK_TAKE;
   c->capacity = 0;
   c->joins = NULL;
   TRY(find_task_of(c->tx, x, &task));
+  if (task) TRY(hold_find_pause(c->tx, task, x, &pause));
+  if (pause) {
+    *verdict = TASK_PAUSED_RUN;
+    return FF_OK;
+  }
   if (task && task->batch_size && c->takes_batches) TRY(find_batch(c, task, x));
   if (can_take(c)) return task ? check_holds(c, task, x, verdict) : FF_OK;
   *verdict = TASK_SKIP;

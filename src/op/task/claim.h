@@ -31,6 +31,7 @@ struct task_claim {
 enum task_verdict {
   TASK_TAKE,   /* as far as its task is concerned */
   TASK_SKIP,   /* it is left for another claim */
+  TASK_PAUSED_RUN, /* its task or queue is paused, so the caller skips or parks it */
   TASK_CHANGED /* it was parked, or moved to wait for its limits */
 };
 

@@ -15,17 +15,33 @@ enum {
 
 /* ---- reasons ---- */
 
-enum ff_rc hold_find_pause(struct tx *tx, const struct registered_task *task,
-                           const struct execution *x, enum task_pause *pause) {
+static enum ff_rc find_pause(struct tx *tx, const struct registered_task *task, bool without_queue,
+                             enum task_pause *pause) {
   const struct lane *lane = NULL;
   *pause = task->paused_at ? TASK_PAUSED : TASK_NOT_PAUSED;
-  if (*pause || !x->kind_offer) return FF_OK;
+  if (*pause || !without_queue) return FF_OK;
   TRY(tx_get_lane(tx, &(struct lane){.lane_id = task->lane_id}, &lane));
   if (lane && !lane_state_gives_work((enum ff_lane_state)lane->lane_state))
     *pause = TASK_QUEUE_PAUSED;
-  else if (lane && lane->lane_state == FF_lane_state_draining && x->awaits_active_queue)
-    *pause = TASK_QUEUE_DRAINING;
+  else if (lane && lane->lane_state == FF_lane_state_draining) *pause = TASK_QUEUE_DRAINING;
   return FF_OK;
+}
+
+enum ff_rc hold_find_pause(struct tx *tx, const struct registered_task *task,
+                           const struct execution *x, enum task_pause *pause) {
+  TRY(find_pause(tx, task, x->kind_offer, pause));
+  if (*pause == TASK_QUEUE_DRAINING && !x->awaits_active_queue) *pause = TASK_NOT_PAUSED;
+  return FF_OK;
+}
+
+enum ff_rc task_runs_are_paused(struct tx *tx, struct ff_str name, bool without_queue,
+                                bool *paused) {
+  const struct registered_task *task;
+  enum task_pause pause = TASK_NOT_PAUSED;
+  enum ff_rc rc = task_find(tx, name, &task);
+  if (task) rc = find_pause(tx, task, without_queue, &pause);
+  *paused = pause == TASK_PAUSED || pause == TASK_QUEUE_PAUSED;
+  return rc == FF_MISS ? rc : FF_OK;
 }
 
 bool hold_accepts(const struct registered_task *task, const struct execution *x,

@@ -1,9 +1,11 @@
 /*
  * Runs that their task holds back.
  *
- * A claim that meets a run which must not start parks it, so that later claims don't meet it again. This happens if the
- * task is paused, or if the run needs a definition that no live worker has. When that may have changed, the task's
- * backlog becomes due, and settle_task_backlog releases the runs page by page.
+ * The runs of a paused task or queue stay where they are, and claims skip their lines and tree nodes.
+ *
+ * A claim parks a run that needs a definition which no live worker has, so that later claims don't meet it again. It
+ * also parks a paused run that it can't skip, as engines up to 0.5.0 do with every paused run. When the reason may have
+ * ended, the task's backlog becomes due, and settle_task_backlog releases the runs page by page.
  *
  * A new run of a batch task is delayed until its batch is due. The run that fills the batch releases the others.
  */
@@ -16,6 +18,9 @@ enum task_pause { TASK_NOT_PAUSED, TASK_PAUSED, TASK_QUEUE_PAUSED, TASK_QUEUE_DR
 /* The queue's state counts only for a run that was submitted without a queue. */
 enum ff_rc hold_find_pause(struct tx *, const struct registered_task *, const struct execution *,
                            enum task_pause *) MUST_USE;
+/* The same for all ready runs of a task that have no queue, or all that named one. Fails only with FF_MISS. */
+enum ff_rc task_runs_are_paused(struct tx *, struct ff_str task, bool without_queue,
+                                bool *paused) MUST_USE;
 
 static inline bool hold_needs_definition(const struct execution *x) {
   return x->rejected_by.len || x->needs_current || x->undone_count;
