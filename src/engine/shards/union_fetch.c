@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "engine/shards/residence.h"
 #include "engine/shards/union.h"
+#include "record/ready.h"
 #include "store/calls.h"
 #include "store/line_count.h"
 
@@ -84,6 +85,10 @@ static void select_scans(const struct fetch *f, struct member_fetch *m) {
     if (!(residence_members_of_range(scan.index, scan.from, f->shards) >> m->member & 1)) continue;
     if (kind == RECORD_KIND_event && scan.after)
       scan.from = event_in_shard(f, scan.from, m->member);
+    if (scan.listing) {
+      scan.listing = ARENA_NEW(f->arena, struct ready_listing);
+      scan.listing->lanes = f->scans[i].listing->lanes;
+    }
     if (!m->scans) m->scans = ARENA_ARRAY(f->arena, struct record_scan, f->scan_count - i);
     m->scan_origins[m->scan_count] = i;
     m->scans[m->scan_count++] = scan;
@@ -157,8 +162,19 @@ static const void *take_record(struct partial_range *parts, enum record_kind kin
   return record;
 }
 
+/* A listing may repeat a line. */
+static enum ff_rc merge_listing(struct record_scan *scan, const struct partial_range *parts,
+                                struct arena *arena) {
+  ready_listing_reset(scan);
+  for (const struct partial_range *part = parts; part; part = part->next)
+    for (uint32_t i = 0; i < part->scan->listing->count; i++)
+      (void)ready_listing_add(scan->listing, &part->scan->listing->lines[i], arena);
+  return FF_OK;
+}
+
 static enum ff_rc merge_range(struct record_scan *scan, struct partial_range *parts,
                               struct arena *arena, struct ff_error *e) {
+  if (scan->listing) return merge_listing(scan, parts, arena);
   store_scan_reset(scan);
   for (struct partial_range *part = parts; part; part = part->next) {
     load_key(part, arena);

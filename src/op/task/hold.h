@@ -4,8 +4,8 @@
  * The runs of a paused task or queue stay where they are, and claims skip their lines and tree nodes.
  *
  * A claim parks a run that needs a definition which no live worker has, so that later claims don't meet it again. It
- * also parks a paused run that it can't skip, as engines up to 0.5.0 do with every paused run. When the reason may have
- * ended, the task's backlog becomes due, and settle_task_backlog releases the runs page by page.
+ * also parks a paused run that it can't skip, as engines up to 0.5.0 do with every paused run. When the reason may no
+ * longer apply, the task's backlog becomes due, and settle_task_backlog releases the runs page by page.
  *
  * A new run of a batch task is delayed until its batch is due. The run that fills the batch releases the others.
  */

@@ -401,7 +401,7 @@ def queue_of_the_task(server: Server) -> None:
     assert "ff work default" not in note, note
     on_pipe(server, "tasks", "pause", worker.name)
     assert worker.post("claim", **worker.claim_fields())["runs"] == []
-    assert "paused_by_policy" in on_pipe(server, "get", "parked", "--json")
+    assert "waiting_for_worker" in on_pipe(server, "get", "parked", "--json")
     for command in (("get", "parked"), ("list", "--task", worker.name, "-o", "wide")):
         shown = on_terminal(server, *command)
         assert ("paused" in shown.split(), "default" in shown, "paused_by_policy" in shown) == (True, False, False)
