@@ -4,6 +4,9 @@
  * Runs arrive faster than two engines hand them out, and some fail on every attempt. They may name their queue or a
  * limit. Each queue may also have an older backlog of a task that the worker hasn't registered. A ledger outside the
  * engines checks that the oldest new run and the oldest due retry of each queue are overtaken only a few times.
+ *
+ * In the histories with loops, other runs poll or snooze forever. New runs and retries must then keep one claim in eight,
+ * and the runs that return from a wait must get most of the others.
  */
 #include "engine/engine.h"
 #include "op/values.h"
@@ -15,23 +18,35 @@
 enum { QUEUES = 3, TASKS = 2 * QUEUES, ENGINES = 2, SLOTS = 2, CLAIMS = 90, RUNS_MAX = 512 };
 /* Every queue is first in one of QUEUES claims, and each engine may prefer the other kind of run once. */
 enum { OVERTAKEN_MAX = SLOTS * QUEUES * (ENGINES + 1) };
+/* Within a queue, each engine gives seven claims in eight to other runs. */
+enum { OVERTAKEN_BY_LOOPS_MAX = 7 * ENGINES, LOOP_CLAIMS = 230, SHARES = 2 };
+/* Tied shares keep that ratio only on average. */
+enum { OVERTAKEN_IN_SHARE_MAX = 2 * OVERTAKEN_BY_LOOPS_MAX };
+
+enum behavior { COMPLETES, FAILS, POLLS, SNOOZES };
 
 static const char *const queue_names[QUEUES] = {"bulk", "default", "urgent"};
 static const char *const task_names[TASKS] = {"a", "b", "c", "d", "e", "f"};
 
 struct ledger_run {
-  uint32_t queue;
-  bool fails, has_started, is_finished;
+  uint32_t queue, share;
+  enum behavior behavior;
+  bool has_started, is_finished;
   int64_t due_at;
 };
 
 struct world {
   uint64_t seed, random;
   int64_t now;
+  struct arena arena;
   struct engine *engines[ENGINES];
   struct ledger_run runs[RUNS_MAX];
   uint32_t run_count, retries;
   uint32_t overtaken[QUEUES][2]; /* for new runs and for retries */
+  enum behavior last_behavior;   /* runs have this behavior or an earlier one */
+  bool has_shares;
+  uint32_t overtaken_in_share[QUEUES][SHARES][2];
+  uint32_t waits, waits_due, waits_served;
 };
 
 static uint32_t draw(struct world *w, uint32_t below) {
@@ -60,7 +75,7 @@ static void register_worker(struct world *w) {
   for (uint32_t i = 0; i < TASKS; i++)
     tasks[i] = (struct ff_task_definition){.name = ff_text(task_names[i]),
                                            .lane_id = ff_text(queue_names[i % QUEUES]),
-                                           .retries = 100};
+                                           .retries = 1000};
   args.worker_instance_id = TEXT_LIT("w");
   args.sdk = TEXT_LIT("python/1");
   args.liveness_ttl_ms = 86400000;
@@ -76,7 +91,8 @@ static void submit(struct world *w, const char *task, uint32_t queue, uint32_t n
   struct ff_str limit = TEXT_LIT("api");
   args.execution_kind = ff_text(task);
   args.input_payload = (struct ff_bytes){&number, sizeof number};
-  args.offer_by_kind = draw(w, 2);
+  args.offer_by_kind = draw(w, 2) && !w->has_shares;
+  if (w->has_shares && number < RUNS_MAX) args.share = ff_text(w->runs[number].share ? "x" : "y");
   if (!args.offer_by_kind) args.lane_id = ff_text(queue_names[queue]);
   if (draw(w, 2) < w->seed % 3) args.limits = (struct ff_strs){&limit, 1};
   w->now++;
@@ -87,7 +103,9 @@ static void submit(struct world *w, const char *task, uint32_t queue, uint32_t n
 static void submit_work(struct world *w, uint32_t count) {
   while (count--) {
     uint32_t task = draw(w, 2) ? 0 : draw(w, TASKS);
-    w->runs[w->run_count] = (struct ledger_run){.queue = task % QUEUES, .fails = draw(w, 2)};
+    w->runs[w->run_count] =
+        (struct ledger_run){.queue = task % QUEUES, .behavior = draw(w, w->last_behavior + 1)};
+    if (w->has_shares) w->runs[w->run_count].share = draw(w, SHARES);
     submit(w, task_names[task], task % QUEUES, w->run_count++);
   }
 }
@@ -105,28 +123,75 @@ static void check_turn(struct world *w, const struct ledger_run *claimed) {
   }
 }
 
+/* Whether such a run is due in the queue and share of `own`. */
+static bool has_due_run(const struct world *w, const struct ledger_run *own, bool has_started,
+                        enum behavior behavior) {
+  for (const struct ledger_run *run = w->runs; run < w->runs + w->run_count; run++)
+    if (run->queue == own->queue && run->share == own->share && !run->is_finished &&
+        run->due_at <= w->now && run->has_started == has_started &&
+        (!has_started || run->behavior == behavior))
+      return true;
+  return false;
+}
+
+static void check_turn_among_loops(struct world *w, const struct ledger_run *claimed) {
+  require(w, claimed != NULL, "the worker got a task that it hasn't registered");
+  uint32_t *overtaken = w->overtaken_in_share[claimed->queue][claimed->share];
+  uint32_t most = w->has_shares ? OVERTAKEN_IN_SHARE_MAX : OVERTAKEN_BY_LOOPS_MAX;
+  bool is_resumed = claimed->has_started && claimed->behavior == POLLS;
+  bool overtakes_new = claimed->has_started && has_due_run(w, claimed, false, COMPLETES);
+  bool overtakes_retry =
+      (is_resumed || !claimed->has_started) && has_due_run(w, claimed, true, FAILS);
+  overtaken[0] = overtakes_new ? overtaken[0] + 1 : 0;
+  overtaken[1] = overtakes_retry ? overtaken[1] + 1 : 0;
+  require(w, overtaken[0] <= most, "loops are starving new runs");
+  /* If both are due, the new run goes first. */
+  require(w, overtaken[1] <= most + ENGINES, "loops are starving retries");
+  w->waits_due += has_due_run(w, claimed, true, POLLS);
+  w->waits_served += is_resumed;
+}
+
+/* Returns the number of commands. */
+static uint32_t end_invocation(struct world *w, struct ledger_run *run, struct ff_command *out) {
+  uint32_t delay_ms = 0;
+  out->type = FF_command_type_finish;
+  if (run->behavior == FAILS) {
+    out->failed = out->has_retry_after_ms = true;
+    out->retry_after_ms = delay_ms = 1 + draw(w, 6000);
+  } else if (run->behavior == SNOOZES) {
+    out->type = FF_command_type_snooze;
+    out->delay_ms = delay_ms = draw(w, 3) * 1000;
+  } else if (run->behavior == POLLS) {
+    out[1] = (struct ff_command){.type = FF_command_type_suspend, .handle = out->handle};
+    out->type = FF_command_type_wait;
+    out->name = TEXT_LIT("poll");
+    out->key = arena_printf(&w->arena, "%u", w->waits++);
+    out->has_duration_ms = true;
+    out->duration_ms = delay_ms = draw(w, 3) * 1000;
+  }
+  w->retries += run->has_started;
+  run->has_started = true;
+  run->is_finished = run->behavior == COMPLETES;
+  run->due_at = w->now + delay_ms + !delay_ms; /* later than the other runs of this claim */
+  return run->behavior == POLLS ? 2 : 1;
+}
+
 static void execute(struct world *w, const struct ff_task *task) {
-  struct ff_command command = {.type = FF_command_type_release, .handle = task->handle};
+  /* The SDKs release an unknown task like this. */
+  struct ff_command commands[2] = {
+      {.type = FF_command_type_release, .handle = task->handle, .delay_ms = 10000}};
   struct ff_apply_commands_args args = FF_ARGS(apply_commands);
   struct ff_apply_commands_result result;
   uint32_t number;
   memcpy(&number, task->input_payload.ptr, sizeof number);
   struct ledger_run *run = number < RUNS_MAX ? &w->runs[number] : NULL;
-  check_turn(w, run);
-  if (run) {
-    command.type = FF_command_type_finish;
-    command.failed = command.has_retry_after_ms = run->fails;
-    command.retry_after_ms = run->fails ? 1 + draw(w, 6000) : 0;
-    w->retries += run->has_started;
-    run->has_started = true;
-    run->is_finished = !run->fails;
-    run->due_at = w->now + (int64_t)command.retry_after_ms;
-  } else {
-    command.delay_ms = 10000; /* as the SDKs release an unknown task */
-  }
-  args.commands = (struct ff_commands){&command, 1};
+  if (w->last_behavior >= POLLS) check_turn_among_loops(w, run);
+  else check_turn(w, run);
+  if (run) commands->delay_ms = 0;
+  args.commands = (struct ff_commands){commands, run ? end_invocation(w, run, commands) : 1};
   call(w, OP_apply_commands, &args, &result);
-  require(w, result.results.items[0].error.rc == FF_OK, result.results.items[0].error.detail);
+  for (size_t i = 0; i < args.commands.count; i++)
+    require(w, result.results.items[i].error.rc == FF_OK, result.results.items[i].error.detail);
   values_free(result.memory);
 }
 
@@ -148,10 +213,13 @@ static void claim(struct world *w, uint32_t first_queue) {
   values_free(result.memory);
 }
 
-static void run_history(uint64_t seed) {
-  struct world w = {.seed = seed, .random = seed, .now = INT64_C(1700000000000)};
+static void run_history(uint64_t seed, enum behavior last_behavior) {
+  struct world w = {
+      .seed = seed, .random = seed, .now = INT64_C(1700000000000), .last_behavior = last_behavior};
   struct engine_options options = {.manual = true, .open = FF_OPEN_OPTIONS_INIT};
   struct ff_error error;
+  w.has_shares = last_behavior >= POLLS && seed % 4 == 3;
+  arena_init(&w.arena);
   options.open.clock_ms = read_clock;
   options.open.clock_user = &w;
   options.open.dev_mode = true;
@@ -163,7 +231,7 @@ static void run_history(uint64_t seed) {
   register_worker(&w);
   for (uint32_t i = 0; i < 30 && seed % 2 == 0; i++) submit(&w, "unknown", i % QUEUES, RUNS_MAX);
   submit_work(&w, 40);
-  for (uint32_t i = 0; i < CLAIMS; i++) {
+  for (uint32_t i = 0; i < (last_behavior >= POLLS ? LOOP_CLAIMS : CLAIMS); i++) {
     submit_work(&w, SLOTS);
     w.now += 2000;
     for (uint32_t k = 0; k < ENGINES; k++)
@@ -171,12 +239,18 @@ static void run_history(uint64_t seed) {
     claim(&w, i);
   }
   require(&w, w.retries > 0, "the history had no retries");
+  /* A snoozed run can hide the younger runs of its line. */
+  if (last_behavior == POLLS)
+    require(&w, 3 * w.waits_served > 2 * w.waits_due, "runs that return from a wait don't go first");
   for (uint32_t i = 0; i < ENGINES; i++) engine_close(w.engines[i]);
+  arena_fini(&w.arena);
 }
 
 int main(void) {
   uint64_t count = getenv("FF_SOAK") ? 600 : 12;
-  for (uint64_t i = 0; i < count; i++) run_history(test_first_seed() + i);
-  printf("cases: %llu tried, 0 failed\n", (unsigned long long)count);
+  for (uint64_t i = 0; i < count; i++)
+    for (enum behavior last = FAILS; last <= SNOOZES; last++)
+      run_history(test_first_seed() + i, last);
+  printf("cases: %llu tried, 0 failed\n", 3 * (unsigned long long)count);
   return 0;
 }

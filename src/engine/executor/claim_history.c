@@ -52,12 +52,14 @@ static struct claim_hints read_hints(struct claim_history *base, uint64_t identi
   return hints;
 }
 
-static enum turn read_turn(struct claim_history *base, uint64_t key) {
+static struct claim_turn read_turn(struct claim_history *base, uint64_t key) {
   struct history_tables *history = (struct history_tables *)base;
   pthread_mutex_lock(&history->lock);
   struct claim_turn turn = history->turns[key % TURN_SLOTS];
   pthread_mutex_unlock(&history->lock);
-  return turn.key == key || turn.next == TURN_OLDEST ? turn.next : TURN_FORGOTTEN;
+  if (turn.key == key) return turn;
+  return (struct claim_turn){.key = key,
+                             .next = turn.next == TURN_OLDEST ? TURN_OLDEST : TURN_FORGOTTEN};
 }
 
 /* Returns the key's slot, or else the slot to replace. */

@@ -38,6 +38,7 @@ enum turn { TURN_OLDEST, TURN_FIRST_SIDE, TURN_SECOND_SIDE, TURN_FORGOTTEN };
 struct claim_turn {
   uint64_t key;
   enum turn next;
+  uint8_t since_first_start, since_retry; /* how many other runs have won a contest of stages */
 };
 struct claim_turns {
   struct claim_turn *items;
@@ -65,7 +66,7 @@ struct claim_notes {
 /* engine/executor/claim_history.c implements it. */
 struct claim_history {
   struct claim_hints (*copy_hints)(struct claim_history *, uint64_t identity, struct arena *);
-  enum turn (*next_turn)(struct claim_history *, uint64_t key);
+  struct claim_turn (*next_turn)(struct claim_history *, uint64_t key);
   struct share_wait (*share_wait)(struct claim_history *, uint64_t key);
   /* The hashes of a claim's queues, sorted by name (names.c). */
   bool (*copy_order)(struct claim_history *, uint64_t identity, uint64_t *hashes, uint32_t count);

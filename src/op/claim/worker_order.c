@@ -1,8 +1,9 @@
 /*
  * Chooses the next run for a worker: see worker_walk.h.
  *
- * Queues are served in the order given. Within a queue, the share's turn and the priority come first, and then first
- * starts alternate with returning runs. A line is read only when its bound says that it may have the next run.
+ * Queues are served in the order given. Within a queue, the share's turn and the priority come first. Then runs that
+ * return from a wait go first, and first starts alternate with retries. A line is read only when its bound says that it
+ * may have the next run.
  */
 #include "op/access/access.h"
 #include "op/claim/worker_walk.h"
@@ -11,6 +12,9 @@
 
 /* How many failure handlers a claim skips in one line. The backlog of another queue must stay cheap. */
 enum { OWN_SKIPPED_MAX = 1000, OTHER_SKIPPED_MAX = 100 };
+
+/* First starts and retries each get one claim in CYCLE. */
+enum { CYCLE = 8, OVERTAKEN_MAX = CYCLE - 1 };
 
 /* ---- the first run of a source ---- */
 
@@ -73,12 +77,13 @@ static bool is_wanted(const struct worker_walk *w, const struct source *s) {
 
 /* ---- alternating ---- */
 
-/* Released and reclaimed runs, and retries without a backoff, have not left their place in the queue. */
+/* Released and reclaimed runs, and retries without a backoff, have not left their place in the queue. A snooze always
+ * gives up the place, because nothing limits how often a run snoozes. */
 static bool keeps_its_place(const struct execution *x) {
   if (execution_lost_its_worker(x)) return true;
   if (x->attempt_state == FF_attempt_state_pending_retry_attempt)
     return x->receipt_op == FF_receipt_op_fail && x->receipt_delay_until <= x->attempt_ended_at;
-  return x->receipt_op == FF_receipt_op_delay &&
+  return x->receipt_op == FF_receipt_op_delay && !execution_retries_a_step(x) &&
          x->receipt_delay_until <= x->attempt_suspended_at && uuid_is_nil(x->receipt_lease_id);
 }
 
@@ -88,28 +93,36 @@ static struct claim_turn *find_turn(struct claim_turns turns, uint64_t key) {
   return NULL;
 }
 
-static enum turn current_turn(struct worker_walk *w, uint64_t key) {
+static struct claim_turn current_turn(struct worker_walk *w, uint64_t key) {
   const struct claim_turn *known = find_turn(w->notes.turns, key);
   if (!known) known = find_turn(w->scope->turns, key);
-  if (known) return known->next;
+  if (known) return *known;
   struct claim_history *history = w->scope->args->history;
-  struct claim_turn turn = {key, history ? history->next_turn(history, key) : TURN_OLDEST};
+  struct claim_turn turn = history ? history->next_turn(history, key) : (struct claim_turn){.key = key};
   /* A fixed choice would starve one side of two queues that keep displacing each other's turn. */
-  if (turn.next == TURN_FORGOTTEN)
-    turn.next = hash_mix64(key + (uint64_t)tx_now(w->tx)) & 1 ? TURN_SECOND_SIDE : TURN_FIRST_SIDE;
+  if (turn.next == TURN_FORGOTTEN) {
+    uint64_t random = hash_mix64(key + (uint64_t)tx_now(w->tx));
+    turn.next = random & 1 ? TURN_SECOND_SIDE : TURN_FIRST_SIDE;
+    turn.since_first_start = random / 2 % CYCLE;
+    turn.since_retry = (turn.since_first_start + 1) % CYCLE;
+  }
   VEC_PUSH(tx_arena(w->tx), w->scope->turns, turn);
-  return turn.next;
+  return turn;
 }
 
 static bool are_in_one_lane(const struct source *a, const struct source *b) {
   return text_equal(a->hint.line.lane_id, b->hint.line.lane_id);
 }
 
-/* Chooses one of two sides, and notes that the other is next. */
-static bool take_turns(struct worker_walk *w, enum contest contest, uint64_t key, bool oldest) {
-  enum turn turn = current_turn(w, key);
-  bool side = turn == TURN_OLDEST ? oldest : turn == TURN_SECOND_SIDE;
-  w->choice.turns[contest] = (struct claim_turn){key, side ? TURN_FIRST_SIDE : TURN_SECOND_SIDE};
+static bool is_second_side_next(struct claim_turn turn, bool oldest) {
+  return turn.next == TURN_OLDEST ? oldest : turn.next == TURN_SECOND_SIDE;
+}
+
+/* Chooses one of the queue's lanes, and notes that the other is next. */
+static bool take_lane_turns(struct worker_walk *w, uint64_t key, bool oldest) {
+  bool side = is_second_side_next(current_turn(w, key), oldest);
+  w->choice.turns[CONTEST_LANES] =
+      (struct claim_turn){.key = key, .next = side ? TURN_FIRST_SIDE : TURN_SECOND_SIDE};
   return side;
 }
 
@@ -117,19 +130,83 @@ static uint64_t queue_key(const struct worker_walk *w, const struct source *s) {
   return hash_mix64(w->scope->identity + name_hash(s->hint.queue));
 }
 
-static bool prefers_returning(struct worker_walk *w, const struct source *first_start,
-                              const struct source *returning) {
-  const struct execution *x = returning->run;
-  bool is_ahead = candidate_runs_before(x, first_start->run);
-  if (x->priority != first_start->run->priority || keeps_its_place(x)) return is_ahead;
-  uint64_t key =
-      hash_mix64(queue_key(w, returning) + name_hash(share_of(returning)) + (uint64_t)x->priority);
-  if (text_equal(share_of(first_start), share_of(returning)))
-    return take_turns(w, CONTEST_STAGES, key, is_ahead);
+/* ---- between stages ---- */
+
+static struct claim_turn stage_turn(struct worker_walk *w, const struct source *s) {
+  return current_turn(
+      w, hash_mix64(queue_key(w, s) + name_hash(share_of(s)) + (uint64_t)s->run->priority));
+}
+
+static bool have_one_share(const struct source *a, const struct source *b) {
+  return text_equal(share_of(a), share_of(b));
+}
+
+/* Whether the share of `s` owes a claim to first starts, or to retries. */
+static bool is_due(struct worker_walk *w, const struct source *s, enum queue_stage stage) {
+  struct claim_turn turn = stage_turn(w, s);
+  return (stage == QUEUE_FIRST ? turn.since_first_start : turn.since_retry) >= OVERTAKEN_MAX;
+}
+
+static bool prefers_retry(struct worker_walk *w, const struct source *first_start,
+                          const struct source *retry) {
+  if (have_one_share(first_start, retry))
+    return is_second_side_next(stage_turn(w, retry),
+                               candidate_runs_before(retry->run, first_start->run));
   /* Both shares have this turn, so the choice only decides which kind of run they spend it on. Each share's other kind
    * is hidden behind these runs, and a fixed choice could hide it in every round. */
-  w->choice.turns[CONTEST_STAGES] = (struct claim_turn){key, TURN_FIRST_SIDE};
-  return hash_mix64((uint64_t)returning->rank.turn) & 1;
+  return hash_mix64((uint64_t)retry->rank.turn) & 1;
+}
+
+/* A share's due run can be hidden behind that of a tied share, so that stage goes first in one round of each cycle.
+ * Multiples of the golden ratio spread those rounds evenly, even if a queue sees only every n-th round. */
+static bool is_round_of(int64_t turn, enum queue_stage stage) {
+  uint64_t fraction = (uint64_t)turn * (UINT64_C(0x9e3779b97f4a7c15) / SHARE_TURN);
+  return fraction / (UINT64_MAX / CYCLE + 1) == stage;
+}
+
+/* At least two stages have a leader, and all leaders have the same priority. */
+static enum queue_stage next_stage(struct worker_walk *w, struct source *leaders[QUEUE_STAGES]) {
+  const struct source *resumed = leaders[QUEUE_RESUMED];
+  if (leaders[QUEUE_FIRST] && is_due(w, leaders[QUEUE_FIRST], QUEUE_FIRST)) return QUEUE_FIRST;
+  if (!resumed)
+    return prefers_retry(w, leaders[QUEUE_FIRST], leaders[QUEUE_RETRY]) ? QUEUE_RETRY : QUEUE_FIRST;
+  if (leaders[QUEUE_RETRY] && is_due(w, leaders[QUEUE_RETRY], QUEUE_RETRY)) return QUEUE_RETRY;
+  for (enum queue_stage stage = QUEUE_FIRST; stage < QUEUE_RESUMED; stage++)
+    if (leaders[stage] && is_due(w, resumed, stage) && is_round_of(resumed->rank.turn, stage))
+      return stage;
+  return QUEUE_RESUMED;
+}
+
+static void note_stage(struct worker_walk *w, const struct source *s, enum queue_stage stage) {
+  struct claim_turn turn = stage_turn(w, s);
+  turn.since_first_start += turn.since_first_start < OVERTAKEN_MAX;
+  turn.since_retry += turn.since_retry < OVERTAKEN_MAX;
+  if (stage == QUEUE_FIRST) turn.since_first_start = 0;
+  if (stage == QUEUE_RETRY) turn.since_retry = 0;
+  if (stage != QUEUE_RESUMED || turn.next == TURN_OLDEST)
+    turn.next = stage == QUEUE_RETRY ? TURN_FIRST_SIDE : TURN_SECOND_SIDE;
+  w->choice.turns[CONTEST_STAGES] = turn;
+}
+
+/* `leaders` has the best source of each stage, or NULL. */
+static struct source *choose_stage(struct worker_walk *w, struct source *leaders[QUEUE_STAGES]) {
+  struct source *oldest = NULL;
+  uint32_t rivals = 0;
+  for (int i = 0; i < QUEUE_STAGES; i++)
+    if (leaders[i] && (!oldest || candidate_runs_before(leaders[i]->run, oldest->run)))
+      oldest = leaders[i];
+  for (int i = 0; i < QUEUE_STAGES; i++) {
+    if (!leaders[i]) continue;
+    bool keeps_place = i != QUEUE_FIRST && keeps_its_place(leaders[i]->run);
+    if (keeps_place && leaders[i] == oldest) return oldest;
+    bool is_behind = keeps_place && oldest == leaders[QUEUE_FIRST];
+    if (is_behind || leaders[i]->run->priority < oldest->run->priority) leaders[i] = NULL;
+    else rivals++;
+  }
+  if (rivals < 2) return oldest;
+  enum queue_stage stage = next_stage(w, leaders);
+  note_stage(w, leaders[stage], stage);
+  return leaders[stage];
 }
 
 enum ff_rc worker_walk_take(struct worker_walk *w) {
@@ -168,16 +245,21 @@ static void find_lane_leaders(struct worker_walk *w, uint32_t from, uint32_t end
   }
   if (!lanes[0] || !lanes[1] || text_equal(share_of(lanes[0]), share_of(lanes[1]))) return;
   bool oldest = comes_before(lanes[1], lanes[0]);
-  lanes[!take_turns(w, CONTEST_LANES, queue_key(w, lanes[0]), oldest)] = NULL;
+  lanes[!take_lane_turns(w, queue_key(w, lanes[0]), oldest)] = NULL;
 }
 
-/* Finds the best first start and the best returning run that have the turn of their lane's leader. */
+static enum queue_stage stage_of(const struct source *s) {
+  bool retries_step = s->stage == QUEUE_RESUMED && s->run && execution_retries_a_step(s->run);
+  return retries_step ? QUEUE_RETRY : s->stage;
+}
+
+/* Finds the best source of each stage that has the turn of its lane's leader. */
 static void find_leaders(struct worker_walk *w, uint32_t from, uint32_t end,
-                         const struct source *lanes[2], struct source *leaders[2]) {
-  leaders[0] = leaders[1] = NULL;
+                         const struct source *lanes[2], struct source *leaders[QUEUE_STAGES]) {
+  for (int i = 0; i < QUEUE_STAGES; i++) leaders[i] = NULL;
   for (struct source *s = w->sources.items + from; s < w->sources.items + end; s++) {
     const struct source *lane = lanes[is_in_default(s)];
-    struct source **leader = &leaders[s->is_returning];
+    struct source **leader = &leaders[stage_of(s)];
     if (!is_wanted(w, s) || !lane || s->rank.turn > lane->rank.turn) continue;
     if (!*leader || comes_before(s, *leader)) *leader = s;
   }
@@ -209,7 +291,7 @@ static enum ff_rc read_rivals(struct worker_walk *w, uint32_t from, uint32_t end
 static enum ff_rc choose_in_queue(struct worker_walk *w, uint32_t from, struct source **out) {
   uint32_t end = sources_queue_end(w->sources, from);
   const struct source *lanes[2];
-  struct source *leaders[2];
+  struct source *leaders[QUEUE_STAGES];
   enum ff_rc worst = FF_OK;
   for (uint32_t i = from; i < end; i++) {
     struct source *s = &w->sources.items[i];
@@ -221,12 +303,13 @@ static enum ff_rc choose_in_queue(struct worker_walk *w, uint32_t from, struct s
     w->choice = (struct worker_choice){.twin = NULL};
     find_lane_leaders(w, from, end, lanes);
     find_leaders(w, from, end, lanes, leaders);
-    struct source *unread = leaders[0] && !leaders[0]->run ? leaders[0] : leaders[1];
-    if (!unread || unread->run) break;
+    struct source *unread = NULL;
+    for (int i = 0; i < QUEUE_STAGES && !unread; i++)
+      if (leaders[i] && !leaders[i]->run) unread = leaders[i];
+    if (!unread) break;
     TRY(read_first(w, unread));
   }
-  if (leaders[0] && leaders[1]) *out = leaders[prefers_returning(w, leaders[0], leaders[1])];
-  else *out = leaders[0] ? leaders[0] : leaders[1];
+  *out = choose_stage(w, leaders);
   if (!*out) return FF_OK;
   const struct source *twin = lanes[!is_in_default(*out)];
   TRY(read_rivals(w, from, end, lanes[1]));

@@ -66,13 +66,13 @@ void sources_sort(struct sources sources) {
 /* The n-th line gets 1/n of the runs. That is enough both if the first line supplies all of them and if the lines are
  * interleaved. Returns whether the queue has runs. */
 static bool plan_queue(struct source *sources, uint32_t count, uint32_t runs) {
-  uint32_t seen[2] = {0, 0}, width = runs;
+  uint32_t seen[QUEUE_STAGES] = {0}, width = runs;
   for (uint32_t i = 0; i < count; i++) width += sources[i].head ? 2 : 0;
   for (struct source *s = sources; s < sources + count; s++) {
-    uint32_t nth = s->hint.is_empty ? 1 : ++seen[s->is_returning];
+    uint32_t nth = s->hint.is_empty ? 1 : ++seen[s->stage];
     s->expect = nth > width ? 0 : runs / nth + (nth > 1);
   }
-  return seen[0] || seen[1];
+  return seen[QUEUE_FIRST] || seen[QUEUE_RETRY] || seen[QUEUE_RESUMED];
 }
 
 /* Plans as many queues as should supply `runs`, and returns the end of their sources. */
@@ -113,7 +113,7 @@ static struct sources hinted_sources(const struct claim_scope *scope, struct are
   for (uint32_t i = 0; i < scope->hints.sources.count; i++) {
     struct source s = {.hint = scope->hints.sources.items[i]};
     s.position = claim_scope_position(scope, s.hint.queue);
-    s.is_returning = line_is_returning(&s.hint.line);
+    s.stage = line_stage(&s.hint.line);
     s.rank = (struct queue_rank){0, s.hint.line.priority, s.hint.line.created_at};
     if (s.hint.type <= SOURCE_TREE && s.position != NAME_ABSENT) VEC_PUSH(arena, sources, s);
   }

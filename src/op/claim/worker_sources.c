@@ -166,7 +166,7 @@ static void add_source(struct finder *f, struct source s) {
 }
 
 static bool are_served_alike(const struct source *a, const struct source *b) {
-  return a->position == b->position && a->is_returning == b->is_returning &&
+  return a->position == b->position && a->stage == b->stage &&
          a->hint.line.kind_offer == b->hint.line.kind_offer;
 }
 
@@ -175,7 +175,7 @@ static enum ff_rc add_node(struct finder *f, const struct ready_line *root, uint
                            const struct queue *node) {
   struct sources *all = &f->walk->sources;
   struct source s = {.hint = {.line = *root, .type = SOURCE_TREE},
-                     .is_returning = node->stage != QUEUE_FIRST};
+                     .stage = (enum queue_stage)node->stage};
   TRY(place_node(f, node, &s));
   if (s.position == NAME_ABSENT) return FF_OK;
   while (first < all->count && !are_served_alike(&all->items[first], &s)) first++;
@@ -218,7 +218,7 @@ static enum ff_rc add_root(struct finder *f, const struct ready_line *root, bool
 
 static enum ff_rc add_line(struct finder *f, const struct listed_line *listed, bool has_shares) {
   struct source s = {.hint = {.line = listed->line, .type = SOURCE_LINE},
-                     .is_returning = line_is_returning(&listed->line),
+                     .stage = line_stage(&listed->line),
                      .is_stored = listed->is_stored,
                      .has_shares = has_shares};
   TRY(place_line(f, &s));

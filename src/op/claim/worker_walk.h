@@ -29,7 +29,7 @@ struct source {
   uint32_t position; /* of its queue in the claim */
   uint32_t sequence; /* breaks ties when sources are sorted */
   uint32_t expect;   /* how many runs to load */
-  bool is_returning; /* its runs have started before */
+  enum queue_stage stage; /* a line of resumed runs also has the snoozed ones, and the retries of steps */
   bool is_stored, has_shares;
   bool is_of_other_queue;          /* failure handlers of a task whose queue the claim doesn't serve */
   uint32_t skipped_handlers;
@@ -45,7 +45,7 @@ struct sources {
   uint32_t count, capacity;
 };
 
-/* First starts alternate with returning runs, and a queue's own lane with `default`. */
+/* First starts take turns with returning runs, and a queue's own lane with `default`. */
 enum contest { CONTEST_STAGES, CONTEST_LANES, CONTESTS };
 
 /* What changes if the claim takes the latest candidate. */
@@ -87,9 +87,9 @@ static inline bool is_in_default(const struct source *s) {
   return text_equal_c(s->hint.line.lane_id, "default");
 }
 
-static inline bool line_is_returning(const struct ready_line *line) {
-  return line->attempt_state == FF_attempt_state_pending_retry_attempt ||
-         line->attempt_state == FF_attempt_state_attempt_interrupted;
+static inline enum queue_stage line_stage(const struct ready_line *line) {
+  if (line->attempt_state == FF_attempt_state_attempt_interrupted) return QUEUE_RESUMED;
+  return line->attempt_state == FF_attempt_state_pending_retry_attempt ? QUEUE_RETRY : QUEUE_FIRST;
 }
 
 /* ---- worker_prefetch.c ---- */
