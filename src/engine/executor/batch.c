@@ -265,6 +265,7 @@ static void run_request(struct batch *b, struct call *call, struct request *r, i
   if (r->op == OP_acquire && r->rc == FF_OK) learn_from_claim(b, call, r->result);
   if ((r->op == OP_set_lane_state || r->op == OP_set_task_state) && r->wrote)
     b->effects.retry_all = true;
+  if (r->op == OP_accept_permits && r->wrote) b->effects.has_grant = true;
   if (r->op == OP_register_worker && r->wrote) b->effects.registered = true;
   if (r->op == OP_copy_definitions && r->wrote) b->effects.retry_all = b->effects.registered = true;
   if (r->op == OP_store_tasks && r->wrote) b->effects.retry_all = true;

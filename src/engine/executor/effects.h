@@ -42,6 +42,7 @@ struct effects {
   bool registered; /* a worker was registered */
   bool blocked;    /* a run was blocked, for example for lack of a capable worker */
   /* for claims */
+  bool has_grant; /* a shard has received permits for the runs in `ready` */
   bool retry_all; /* any of them may find work now */
   struct ready_work *ready;
   struct declined_work *declined;

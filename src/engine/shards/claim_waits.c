@@ -5,6 +5,9 @@
  * runs. A shard counts as empty for a group until a commit makes work for it, another engine changes
  * the shard, or a second has passed.
  * One waiting claim then tries the shard, and each claim that is filled wakes two more.
+ *
+ * Claims visit the shards in turn. A shard that has just received permits gets an extra visit,
+ * because its runs have already missed one claim.
  */
 #include "engine/common/clock.h"
 #include "engine/common/interval.h"
@@ -44,6 +47,9 @@ struct claim_waits {
   struct claim_group *groups;
   uint64_t groups_created;
   int64_t timer_at;
+  /* Filters like a group's `names`. They are not in the groups, which don't outlast the pauses of a busy worker. */
+  uint64_t granted[SHARDS_MAX]; /* have received permits since a claim last came */
+  uint64_t made_extra_visit;    /* at their latest claim */
 };
 
 static void check_by(struct claim_waits *waits, int64_t at) {
@@ -59,6 +65,7 @@ static void set_target(struct claim *claim, uint32_t index) {
   claim->target_changes = claim->group->supplies[index].changes;
   claim->tried |= 1U << index;
   claim->group->next_shard = index + 1;
+  claim->call->shards->claim_waits->granted[index] &= ~claim->group->names;
 }
 
 static bool choose_among(struct claim *claim, uint32_t candidates) {
@@ -71,6 +78,22 @@ static bool choose_among(struct claim *claim, uint32_t candidates) {
     return true;
   }
   return false;
+}
+
+/* At most every second claim makes an extra visit, so a shard with constant grants can't starve the others. */
+static bool choose_granted(struct claim *claim) {
+  const struct shards *shards = claim->call->shards;
+  struct claim_waits *waits = shards->claim_waits;
+  struct claim_group *group = claim->group;
+  uint32_t granted = 0, next_shard = group->next_shard;
+  if (claim->tried) return false;
+  for (uint32_t i = 0; i < shards->count; i++)
+    if (waits->granted[i] & group->names) granted |= 1U << i;
+  bool visits = !(waits->made_extra_visit & group->names) && choose_among(claim, granted);
+  if (visits) waits->made_extra_visit |= group->names;
+  else waits->made_extra_visit &= ~group->names;
+  group->next_shard = next_shard;
+  return visits;
 }
 
 static uint32_t shards_with_work(const struct shards *shards, const struct claim_group *group,
@@ -193,7 +216,8 @@ bool claim_choose_target(struct claim *claim, uint32_t fallbacks) {
   struct shards *shards = claim->call->shards;
   claim->target = NULL;
   pthread_mutex_lock(&shards->claim_waits->lock);
-  bool has_target = choose_among(claim, shards_with_work(shards, claim->group, false)) ||
+  bool has_target = choose_granted(claim) ||
+                    choose_among(claim, shards_with_work(shards, claim->group, false)) ||
                     choose_among(claim, fallbacks);
   pthread_mutex_unlock(&shards->claim_waits->lock);
   return has_target;
@@ -254,6 +278,7 @@ void claim_waits_committed(struct shard *shard, const struct effects *effects) {
   uint64_t names = effects->retry_all ? UINT64_MAX : names_with_work(effects->ready);
   if (!names || shard >= shards->home) return;
   pthread_mutex_lock(&shards->claim_waits->lock);
+  if (effects->has_grant) shards->claim_waits->granted[shard->index] |= names;
   for (struct claim_group *group = shards->claim_waits->groups; group; group = group->next) {
     if (!(group->names & names)) continue;
     note_change(&group->supplies[shard->index]);

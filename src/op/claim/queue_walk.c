@@ -217,6 +217,7 @@ static void close_by(struct queue_walk *w, struct branch *b, struct ff_str name)
 static enum ff_rc close_full(struct queue_walk *w, struct branch *b, int64_t free_at) {
   struct ff_str name = part_name(queue_name(b->row));
   struct limit_want want = wants_now(w, b->row);
+  TRY(queue_request_inner_permits(w->tx, b->row));
   close_by(w, b, name);
   return limit_closes(w->tx, name, &want, free_at);
 }

@@ -67,6 +67,11 @@ enum ff_rc capacity_may_overbook(struct tx *tx, const struct named_limit *l, boo
   return uses_permits(tx) ? holding_may_overbook(tx, l, may) : FF_OK;
 }
 
+enum ff_rc capacity_is_first_request(struct tx *tx, struct ff_str name, bool *is_first) {
+  *is_first = false;
+  return uses_permits(tx) ? holding_is_first_request(tx, name, is_first) : FF_OK;
+}
+
 enum ff_rc capacity_request(struct tx *tx, struct named_limit *l, const struct limit_want *w) {
   return uses_permits(tx) ? holding_request(tx, l, w) : FF_OK;
 }

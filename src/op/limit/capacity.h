@@ -25,6 +25,8 @@ enum ff_rc capacity_may_overbook(struct tx *, const struct named_limit *, bool *
 
 /* The remaining functions do nothing in a store without shards. */
 
+/* Whether the shard has no permit of the limit, and no reason to expect a wait for one. */
+enum ff_rc capacity_is_first_request(struct tx *, struct ff_str name, bool *is_first) MUST_USE;
 /* Requests what the shard lacks for a closed node or a throttled step. */
 enum ff_rc capacity_request(struct tx *, struct named_limit *, const struct limit_want *) MUST_USE;
 /* The same for a caller that will retry without being woken. */

@@ -9,10 +9,11 @@
 #include "op/limit/quota_permits.h"
 #include "op/limit/step_slots.h"
 #include "op/limit/turns.h"
+#include "op/limit/waiting_runs.h"
 
 enum {
   BATCH_MS = 20,          /* collects starts and spare permits for one report */
-  IDLE_MS = 2000,         /* how long spare permits stay if no other shard waits */
+  IDLE_MS = 2000,         /* how long spare permits stay if no other shard and no local run waits */
   RESERVE_MS = 250,       /* how long a grant waits for a claim if another shard wants it */
   RESERVE_MAX_MS = 300000 /* the same for the slowest workers, or if no other shard wants it */
 };
@@ -116,6 +117,15 @@ static enum ff_rc request(struct tx *tx, struct named_limit *l, const struct lim
   return FF_OK;
 }
 
+enum ff_rc holding_is_first_request(struct tx *tx, struct ff_str name, bool *is_first) {
+  const struct named_limit *own = NULL, *bounds = NULL;
+  TRY(limit_find(tx, name, &own, &bounds));
+  struct holding h = holding_of(own, bounds);
+  *is_first = !(h.held[PERMIT_RUNNING] | h.held[PERMIT_OPEN] | h.held[PERMIT_START] | h.started |
+                h.exhausted | h.sharers);
+  return FF_OK;
+}
+
 enum ff_rc holding_request(struct tx *tx, struct named_limit *l, const struct limit_want *w) {
   return request(tx, l, w, false);
 }
@@ -145,9 +155,10 @@ enum ff_rc holding_note_unused(struct tx *tx, struct ff_str name, bool blocked) 
   const struct named_limit *own = NULL, *bounds = NULL;
   TRY(limit_find(tx, name, &own, &bounds));
   struct holding h = holding_of(own, bounds);
-  if (!h.offered_at) return FF_OK;
+  bool was_kept = !blocked && h.return_at > tx_now(tx) + IDLE_MS; /* see return_spares_if_due */
+  if (!h.offered_at && !was_kept) return FF_OK;
+  if (h.offered_at) h.reserved_until = blocked ? tx_now(tx) + RESERVE_MS / 2 : 0;
   h.offered_at = h.return_at = 0;
-  h.reserved_until = blocked ? tx_now(tx) + RESERVE_MS / 2 : 0;
   schedule_return(tx, &h);
   store(tx, tx_edit_named_limit(tx, own), &h);
   return FF_OK;
@@ -229,18 +240,24 @@ static void return_spares(const struct tx *tx, struct holding *h, const struct n
   if (has_spares(h, l) || is_empty(h)) set_earlier(&h->report_at, tx_now(tx));
   for (enum permit_kind kind = 0; kind < PERMIT_KINDS; kind++)
     if (h->held[kind] > in_use(l, kind)) h->held[kind] = in_use(l, kind);
-  if (is_reached(tx, h->offered_at + RESERVE_MAX_MS)) h->offered_at = 0;
   h->return_at = 0;
 }
 
 /* Spare permits stay while a step is invited. Its run has to be claimed and replayed first, and may need a permit of
- * another limit for that. The step would otherwise arrive too late, and be throttled again. */
+ * another limit for that. The step would otherwise arrive too late, and be throttled again.
+ *
+ * They also stay while a local run waits for a worker, unless home has prompted the shard or another shard wants them. */
 static enum ff_rc return_spares_if_due(struct tx *tx, struct holding *h,
                                        const struct named_limit *l) {
   struct invited_steps invited = {0};
   if (has_spares(h, l)) TRY(step_slots_find_invited(tx, l, &invited));
-  if (is_reached(tx, h->return_at) && invited.count) h->return_at = invited.until;
-  else if (is_reached(tx, h->return_at)) return_spares(tx, h, l);
+  bool is_due = is_reached(tx, h->return_at), is_awaited = false;
+  if (is_due && !invited.count && !h->sharers && !h->report_at && has_spares(h, l))
+    TRY(limit_has_waiting_run(tx, l->name, &is_awaited));
+  if (is_due && is_reached(tx, h->offered_at + RESERVE_MAX_MS)) h->offered_at = 0;
+  if (is_due && invited.count) h->return_at = invited.until;
+  else if (is_awaited) h->return_at = tx_now(tx) + RESERVE_MAX_MS;
+  else if (is_due) return_spares(tx, h, l);
   else if (l->steps_wait && !invited.count && has_spares(h, l)) schedule_return(tx, h);
   return FF_OK;
 }

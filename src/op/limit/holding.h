@@ -35,7 +35,8 @@ struct holding holding_of(const struct named_limit *own, const struct named_limi
 unsigned holding_lacks(const struct named_limit *own, const struct named_limit *bounds,
                        const struct limit_want *);
 
-/* capacity.h describes the next six functions. Only a shard may call them. */
+/* capacity.h describes the next seven functions. Only a shard may call them. */
+enum ff_rc holding_is_first_request(struct tx *, struct ff_str name, bool *is_first) MUST_USE;
 enum ff_rc holding_request(struct tx *, struct named_limit *, const struct limit_want *) MUST_USE;
 enum ff_rc holding_request_standing(struct tx *, struct ff_str name,
                                     const struct limit_want *) MUST_USE;

@@ -403,7 +403,30 @@ enum ff_rc queue_blocker(struct tx *tx, const struct execution *x, struct queue_
   return worst;
 }
 
-/* Requests the permits of the first limit for which the shard has none, so that the caller can try again. */
+static enum ff_rc request_if_lacking(struct tx *tx, enum queue_stage stage, struct ff_str part) {
+  struct limit_want want = limit_wants(stage, part);
+  int64_t free_at = 0;
+  if (part_is_limit(part)) TRY(limit_ask(tx, part_name(part), &want, &free_at));
+  return free_at ? capacity_request_standing(tx, part_name(part), &want) : FF_OK;
+}
+
+enum ff_rc queue_request_inner_permits(struct tx *tx, const struct queue *q) {
+  bool is_first = false;
+  if (!tx_hurried(tx)) TRY(capacity_is_first_request(tx, part_name(queue_name(q)), &is_first));
+  while (is_first) {
+    struct tx_scan inside;
+    const void *child = NULL;
+    TRY(tx_scan_open(tx, INDEX_queue_inside, &(struct queue){.around = q->id}, false, 1, &inside));
+    TRY(tx_scan_next(&inside, &child));
+    q = child;
+    if (!q || q->shut) break;
+    TRY(request_if_lacking(tx, (enum queue_stage)q->stage, queue_name(q)));
+  }
+  return FF_OK;
+}
+
+/* Requests the permits of the first limit for which the shard has none, so that the caller can try again. If they
+ * should arrive at once, it requests those of the later limits too. */
 static enum ff_rc request_permits(struct tx *tx, const struct execution *x,
                                   struct queue_blocker *r) {
   struct ff_str place = x->place;
@@ -415,7 +438,11 @@ static enum ff_rc request_permits(struct tx *tx, const struct execution *x,
     if (!r->name.len)
       *r = (struct queue_blocker){part_name(part), TEXT_LIT("waiting for a permit"), free_at};
     tx_commit_on_error(tx);
+    bool is_first = false;
     TRY(capacity_note_blocked(tx, x->place, part));
+    TRY(capacity_is_first_request(tx, part_name(part), &is_first));
+    for (struct ff_str later; is_first && place_next(&place, &later);)
+      TRY(request_if_lacking(tx, queue_stage_of(x), later));
     return capacity_request_standing(tx, part_name(part), &want);
   }
   return FF_OK;

@@ -79,6 +79,8 @@ enum ff_rc queue_shown_state(struct tx *, const struct execution *, uint8_t *sta
 /* Reopens a node whose limit or budget has capacity again. A limit or budget reopens at most this many at a time. */
 enum { QUEUES_OPENED_MAX = 256 };
 enum ff_rc queue_open(struct tx *, const struct queue *) MUST_USE;
+/* Before a shard closes a node only to fetch its first permit, requests the other permits of the node's first run. */
+enum ff_rc queue_request_inner_permits(struct tx *, const struct queue *) MUST_USE;
 
 /* Makes a staged, waiting run reachable, whichever nodes of its path are missing or idle. */
 enum ff_rc queue_restore_path(struct tx *, struct execution *) MUST_USE;
