@@ -5,8 +5,8 @@
  * limit. Each queue may also have an older backlog of a task that the worker hasn't registered. A ledger outside the
  * engines checks that the oldest new run and the oldest due retry of each queue are overtaken only a few times.
  *
- * In the histories with loops, other runs poll or snooze forever. New runs and retries must then keep one claim in eight,
- * and the runs that return from a wait must get most of the others.
+ * In the histories with loops, other runs poll or snooze forever. New runs and retries must then keep one claim in
+ * eight, and the runs that return from a wait must get most of the others.
  */
 #include "engine/engine.h"
 #include "op/values.h"
@@ -241,7 +241,7 @@ static void run_history(uint64_t seed, enum behavior last_behavior) {
   require(&w, w.retries > 0, "the history had no retries");
   /* A snoozed run can hide the younger runs of its line. */
   if (last_behavior == POLLS)
-    require(&w, 3 * w.waits_served > 2 * w.waits_due, "runs that return from a wait don't go first");
+    require(&w, 3 * w.waits_served > 2 * w.waits_due, "resumed runs don't go first");
   for (uint32_t i = 0; i < ENGINES; i++) engine_close(w.engines[i]);
   arena_fini(&w.arena);
 }

@@ -98,7 +98,8 @@ static struct claim_turn current_turn(struct worker_walk *w, uint64_t key) {
   if (!known) known = find_turn(w->scope->turns, key);
   if (known) return *known;
   struct claim_history *history = w->scope->args->history;
-  struct claim_turn turn = history ? history->next_turn(history, key) : (struct claim_turn){.key = key};
+  struct claim_turn turn = {.key = key};
+  if (history) turn = history->next_turn(history, key);
   /* A fixed choice would starve one side of two queues that keep displacing each other's turn. */
   if (turn.next == TURN_FORGOTTEN) {
     uint64_t random = hash_mix64(key + (uint64_t)tx_now(w->tx));

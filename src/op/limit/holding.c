@@ -246,13 +246,14 @@ static void return_spares(const struct tx *tx, struct holding *h, const struct n
 /* Spare permits stay while a step is invited. Its run has to be claimed and replayed first, and may need a permit of
  * another limit for that. The step would otherwise arrive too late, and be throttled again.
  *
- * They also stay while a local run waits for a worker, unless home has prompted the shard or another shard wants them. */
+ * They also stay while a local run waits, unless home has prompted the shard or another shard wants them. */
 static enum ff_rc return_spares_if_due(struct tx *tx, struct holding *h,
                                        const struct named_limit *l) {
   struct invited_steps invited = {0};
   if (has_spares(h, l)) TRY(step_slots_find_invited(tx, l, &invited));
   bool is_due = is_reached(tx, h->return_at), is_awaited = false;
-  if (is_due && !invited.count && !h->sharers && !h->report_at && has_spares(h, l))
+  bool may_keep = !h->sharers && !h->report_at && !limit_is_internal(l->name);
+  if (is_due && !invited.count && may_keep && has_spares(h, l))
     TRY(limit_has_waiting_run(tx, l->name, &is_awaited));
   if (is_due && is_reached(tx, h->offered_at + RESERVE_MAX_MS)) h->offered_at = 0;
   if (is_due && invited.count) h->return_at = invited.until;

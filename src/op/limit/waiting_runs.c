@@ -3,7 +3,6 @@
  */
 #include "op/limit/waiting_runs.h"
 
-#include "op/limit/permit.h"
 #include "op/limit/queue.h"
 
 enum { NODES_MAX = 256, PROBES_MAX = 32 };
@@ -29,7 +28,6 @@ enum ff_rc limit_has_waiting_run(struct tx *tx, struct ff_str name, bool *has) {
   enum ff_rc worst = FF_OK;
   struct tx_scan scan;
   *has = false;
-  if (limit_is_internal(name)) return FF_OK;
   TRY(tx_scan_open(tx, INDEX_walk_queue, &(struct queue){0}, false, NODES_MAX, &scan));
   for (uint32_t seen = 0, probes = 0; seen < NODES_MAX && probes < PROBES_MAX && !*has; seen++) {
     const void *node = NULL;
