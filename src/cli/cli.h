@@ -163,6 +163,7 @@ int cli_error(int code, const char *format, ...) CLI_PRINTF(2, 3);
 void cli_note(const struct cli *cli, const char *format, ...) CLI_PRINTF(2, 3);
 /* The same for an answer that is not whole: with -q, too, unless so much was asked for. */
 void cli_partial(const struct cli *cli, bool asked, const char *format, ...) CLI_PRINTF(3, 4);
+enum { CLI_PROGRESS_RUNS = 5000 }; /* a bulk change reports its progress after this many runs */
 /* Asks before something destructive or bulk. CLI_OK = go on. Without a terminal and without --yes: CLI_USAGE. */
 int cli_confirm(const struct cli *cli, const char *format, ...) CLI_PRINTF(2, 3);
 

@@ -1,8 +1,9 @@
 /*
  * ff call: any operation by its name, its arguments as name=value or as JSON objects.
  *
- * Arguments are written into the struct the operation describes; nothing here knows an operation.
+ * Arguments are written into the struct the operation describes; parsing them needs no knowledge of an operation.
  */
+#include "cli/admin/trim.h"
 #include "cli/args.h"
 #include "cli/input/json.h"
 #include "cli/operation.h"
@@ -367,8 +368,10 @@ static int call_operation(struct call *call, const struct ff_operation *op, stru
                                                              : CLI_WRITE);
   if (code != CLI_OK) return code;
   struct ff_error error = {0};
-  if (ff_call(call->cli->engine, op, values, result, &error) != FF_OK)
-    return cli_fail(call->cli, &error);
+  enum ff_rc rc = strcmp(op->name, "trim_retention") == 0
+                      ? cli_trim_in_batches(call->cli, values, result, &error)
+                      : ff_call(call->cli->engine, op, values, result, &error);
+  if (rc != FF_OK) return cli_fail(call->cli, &error);
   cli_json_struct(stdout, op->result, result);
   putchar('\n');
   ff_clear(result);
@@ -407,6 +410,9 @@ const struct cli_verb cli_verb_call = {
              "\n"
              "Write a list of strings as a,b,c or as a JSON array, and a structure as JSON.\n"
              "Bytes are literal in NAME=VALUE and base64 in JSON.\n"
+             "\n"
+             "For trim_retention, batch_size can exceed 1000. ff then repeats the call until\n"
+             "it has deleted that many runs or finds no more.\n"
              "\n"
              "Operations use the low-level names: execution for run, execution kind for\n"
              "task, and lane for queue.",

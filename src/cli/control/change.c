@@ -34,6 +34,10 @@ static void end_list(struct change *change, int code) {
 
 /* ---- what one execution gets ---- */
 
+const char *cli_change_id(const struct change *change, size_t index) {
+  return change->current[index % CALLERS_MAX].text;
+}
+
 /* Everything is told in the order of the ids. What belongs to no caller alone is touched in its turn only. */
 void cli_change_await_turn(struct change *change, size_t index) {
   pthread_mutex_lock(&change->lock);
@@ -47,20 +51,20 @@ void cli_change_print(struct change *change, const char *operation, size_t index
                       const char *now, const void *result) {
   cli_change_await_turn(change, index);
   if (change->cli->format == CLI_TABLE)
-    printf("%s  %s\n", cli_id(change->ids[index], (char[FF_ID_MAX]){0}), now);
+    printf("%s  %s\n", cli_id(cli_change_id(change, index), (char[FF_ID_MAX]){0}), now);
   else cli_list_item(list_of(change), ff_operation_find(ff_text(operation))->result, result);
 }
 
 static enum ff_rc apply_cancel(struct change *change, size_t index, struct ff_error *error) {
   struct ff_cancel_execution_args args = FF_ARGS(cancel_execution);
   struct ff_cancel_execution_result result;
-  args.execution_id = ff_text(change->ids[index]);
+  args.execution_id = ff_text(cli_change_id(change, index));
   args.reason = ff_text(change->reason);
   args.ask = change->ask;
   enum ff_rc rc = ff_cancel_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   cli_change_print(change, "cancel_execution", index,
-                   cli_output_status(change->cli, change->ids[index], result.public_state),
+                   cli_output_status(change->cli, args.execution_id.ptr, result.public_state),
                    &result);
   ff_clear(&result);
   return rc;
@@ -74,7 +78,7 @@ static enum ff_rc refuse(struct ff_error *error, struct ff_str code) {
 
 static enum ff_rc apply_priority(struct change *change, size_t index, struct ff_error *error) {
   struct ff_change_priority_args args =
-      *FF_WITH(change_priority, .execution_id = ff_text(change->ids[index]),
+      *FF_WITH(change_priority, .execution_id = ff_text(cli_change_id(change, index)),
                .new_priority = change->priority, .source_identity = ff_text(change->by));
   struct ff_change_priority_result result;
   char now[32];
@@ -89,7 +93,7 @@ static enum ff_rc apply_priority(struct change *change, size_t index, struct ff_
 static enum ff_rc apply_hold(struct change *change, size_t index, struct ff_error *error) {
   struct ff_place_hold_args args = FF_ARGS(place_hold);
   struct ff_place_hold_result result;
-  args.execution_id = ff_text(change->ids[index]);
+  args.execution_id = ff_text(cli_change_id(change, index));
   args.reason_detail = ff_text(change->reason);
   enum ff_rc rc = ff_place_hold(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
@@ -101,7 +105,7 @@ static enum ff_rc apply_hold(struct change *change, size_t index, struct ff_erro
 static enum ff_rc apply_release(struct change *change, size_t index, struct ff_error *error) {
   struct ff_release_hold_args args = FF_ARGS(release_hold);
   struct ff_release_hold_result result;
-  args.execution_id = ff_text(change->ids[index]);
+  args.execution_id = ff_text(cli_change_id(change, index));
   enum ff_rc rc = ff_release_hold(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   cli_change_print(change, "release_hold", index, "released", &result);
@@ -112,7 +116,7 @@ static enum ff_rc apply_release(struct change *change, size_t index, struct ff_e
 static enum ff_rc apply_block(struct change *change, size_t index, struct ff_error *error) {
   struct ff_block_execution_for_admission_args args = FF_ARGS(block_execution_for_admission);
   struct ff_block_execution_for_admission_result result;
-  args.execution_id = ff_text(change->ids[index]);
+  args.execution_id = ff_text(cli_change_id(change, index));
   args.reason = ff_text(change->waits_for);
   args.reason_detail = ff_text(change->reason);
   enum ff_rc rc = ff_block_execution_for_admission(change->cli->engine, &args, &result, error);
@@ -130,7 +134,7 @@ static enum ff_rc apply_unblock(struct change *change, size_t index, struct ff_e
   struct ff_describe_execution_result found;
   struct ff_unblock_execution_args args = FF_ARGS(unblock_execution);
   struct ff_unblock_execution_result result;
-  look.execution_id = args.execution_id = ff_text(change->ids[index]);
+  look.execution_id = args.execution_id = ff_text(cli_change_id(change, index));
   enum ff_rc rc = ff_describe_execution(change->cli->engine, &look, &found, error);
   if (rc != FF_OK) return rc;
   bool missing = found.outcome == FF_outcome_none;
@@ -148,7 +152,7 @@ static enum ff_rc apply_unblock(struct change *change, size_t index, struct ff_e
 static enum ff_rc apply_revoke(struct change *change, size_t index, struct ff_error *error) {
   struct ff_revoke_lease_args args = FF_ARGS(revoke_lease);
   struct ff_revoke_lease_result result;
-  args.execution_id = ff_text(change->ids[index]);
+  args.execution_id = ff_text(cli_change_id(change, index));
   args.reason = ff_text(change->reason);
   enum ff_rc rc = ff_revoke_lease(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
@@ -161,7 +165,7 @@ static enum ff_rc apply_revoke(struct change *change, size_t index, struct ff_er
 static enum ff_rc apply_resume(struct change *change, size_t index, struct ff_error *error) {
   struct ff_resume_execution_args args = FF_ARGS(resume_execution);
   struct ff_resume_execution_result result;
-  args.execution_id = ff_text(change->ids[index]);
+  args.execution_id = ff_text(cli_change_id(change, index));
   args.trigger_type = ff_text("operator");
   enum ff_rc rc = ff_resume_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
@@ -172,17 +176,17 @@ static enum ff_rc apply_resume(struct change *change, size_t index, struct ff_er
 
 /* ---- which ones ---- */
 
-static void add_id(struct change *change, const char *id) {
-  if (change->count == change->capacity) {
-    change->capacity = change->capacity ? change->capacity * 2 : 64;
-    change->ids = cli_grow(change->ids, change->capacity * sizeof(*change->ids));
-  }
-  snprintf(change->ids[change->count++], FF_ID_MAX, "%s", id);
+static void add_id(struct change *change, const char *text) {
+  struct ff_id id = {0};
+  snprintf(id.text, sizeof id.text, "%s", text);
+  cli_spool_append(&change->ids, &id);
+  change->count++;
 }
 
 void cli_change_repeat(struct change *change, size_t index) {
-  char id[FF_ID_MAX]; /* add_id can move the array */
-  add_id(change, memcpy(id, change->ids[index], sizeof id));
+  struct ff_id id;
+  cli_spool_get(&change->ids, index, &id);
+  cli_spool_append(&change->ids, &id);
 }
 
 static void show_chosen(struct change *change, const struct ff_execution *e) {
@@ -224,11 +228,13 @@ static void show_ids(struct change *change) {
     struct ff_describe_execution_args args = FF_ARGS(describe_execution);
     struct ff_describe_execution_result found;
     int code = CLI_OK;
-    args.execution_id = ff_text(change->ids[i]);
+    struct ff_id id;
+    cli_spool_get(&change->ids, i, &id);
+    args.execution_id = ff_text(id.text);
     if (ff_describe_execution(change->cli->engine, &args, &found, &error) != FF_OK) {
-      code = cli_fail_about(change->cli, change->ids[i], &error);
+      code = cli_fail_about(change->cli, id.text, &error);
     } else {
-      if (found.outcome == FF_outcome_none) code = cli_missing(change->cli, change->ids[i]);
+      if (found.outcome == FF_outcome_none) code = cli_missing(change->cli, id.text);
       else show_chosen(change, &found.execution);
       ff_clear(&found);
     }
@@ -265,7 +271,7 @@ static void print_outcome(struct change *change, size_t index, bool moved, enum 
              (error->code == change->moot || error->code == FF_CODE_execution_not_found)) {
     change->passed++;
   } else if (!change->stopped) {
-    int code = cli_fail_about(change->cli, change->ids[index], error);
+    int code = cli_fail_about(change->cli, cli_change_id(change, index), error);
     if (change->code == CLI_OK) change->code = code;
     change->stopped = code == CLI_UNREACHABLE;
   }
@@ -273,10 +279,20 @@ static void print_outcome(struct change *change, size_t index, bool moved, enum 
 
 static bool take(struct change *change, size_t *index) {
   pthread_mutex_lock(&change->lock);
-  bool any = !change->stopped && change->next < change->count;
-  if (any) *index = change->next++;
+  bool any = !change->stopped && change->next < change->ids.count;
+  if (any) {
+    *index = change->next++;
+    cli_spool_get(&change->ids, *index, &change->current[*index % CALLERS_MAX]);
+  }
   pthread_mutex_unlock(&change->lock);
   return any;
+}
+
+static void print_progress(const struct change *change) {
+  if (change->turn % CLI_PROGRESS_RUNS || change->turn >= change->count) return;
+  fflush(stdout);
+  cli_note(change->cli, "ff: note: %zu of %zu processed (%zu%%)", change->turn, change->count,
+           change->turn * 100 / change->count);
 }
 
 static void *apply_some(void *user) {
@@ -285,12 +301,13 @@ static void *apply_some(void *user) {
   while (take(change, &index)) {
     struct ff_error error = {0};
     bool moved = false;
-    enum ff_rc rc = look_again(change, change->ids[index], &moved, &error);
+    enum ff_rc rc = look_again(change, cli_change_id(change, index), &moved, &error);
     if (rc == FF_OK && !moved) rc = change->apply(change, index, &error);
     cli_change_await_turn(change, index);
     pthread_mutex_lock(&change->lock);
     print_outcome(change, index, moved, rc, &error);
     change->turn++;
+    print_progress(change);
     pthread_cond_signal(&change->turns[change->turn % CALLERS_MAX]);
     pthread_mutex_unlock(&change->lock);
   }
@@ -300,7 +317,7 @@ static void *apply_some(void *user) {
 /* This thread is one of the callers, and the only one when others cannot be had. */
 static void apply_remaining(struct change *change) {
   pthread_t others[CALLERS_MAX];
-  size_t count = 0, wanted = (change->count - change->next) / EACH_AT_LEAST;
+  size_t count = 0, wanted = (change->ids.count - change->next) / EACH_AT_LEAST;
   if (wanted >= CALLERS_MAX) wanted = CALLERS_MAX - 1;
   while (count < wanted && !os_thread_create(&others[count], NULL, apply_some, change)) count++;
   apply_some(change);
@@ -308,7 +325,6 @@ static void apply_remaining(struct change *change) {
 }
 
 static void apply_all(struct change *change) {
-  size_t selected = change->count;
   pthread_mutex_init(&change->lock, NULL);
   for (int i = 0; i < CALLERS_MAX; i++) pthread_cond_init(&change->turns[i], NULL);
   if (change->before_applying) change->before_applying(change);
@@ -316,7 +332,6 @@ static void apply_all(struct change *change) {
   if (change->add_second_pass && !change->stopped) {
     change->add_second_pass(change);
     apply_remaining(change);
-    change->count = selected;
   }
   for (int i = 0; i < CALLERS_MAX; i++) pthread_cond_destroy(&change->turns[i]);
   pthread_mutex_destroy(&change->lock);
@@ -406,9 +421,12 @@ static int change_open(struct change *change) {
 }
 
 static int take_key(struct change *change, size_t index) {
-  const char *id = change->ids[index];
+  struct ff_id given;
+  cli_spool_get(&change->ids, index, &given);
+  const char *id = given.text;
   int code = cli_take_key(change->cli, &id);
-  if (id != change->ids[index]) snprintf(change->ids[index], FF_ID_MAX, "%s", id);
+  if (id != given.text) snprintf(given.text, sizeof given.text, "%s", id);
+  cli_spool_set(&change->ids, index, &given);
   return code;
 }
 
@@ -429,7 +447,9 @@ static int change_selected(struct change *change, struct cli_args *args) {
   if (code == CLI_OK && change->count > 1) code = confirm(change);
   if (code != CLI_OK) return code;
   enum cli_access access = change->dry_run ? CLI_READ : CLI_WRITE;
-  code = change->count ? cli_open_of(cli, access, change->ids[0]) : cli_open(cli, access);
+  struct ff_id first;
+  if (change->count) cli_spool_get(&change->ids, 0, &first);
+  code = change->count ? cli_open_of(cli, access, first.text) : cli_open(cli, access);
   for (size_t i = 0; i < change->count && code == CLI_OK; i++) code = take_key(change, i);
   if (code != CLI_OK) return code;
   code = change_open(change);
@@ -473,7 +493,9 @@ int cli_change_run(struct change *change, const char *states, int argc, char **a
   cli_line(ff_text(cli_own_name((char[32]){0})), change->by, sizeof change->by);
   if (!text_is_utf8(ff_text(change->by))) change->by[0] = '\0';
   cli_args_init(&args, change->cli, argc, argv);
-  change->selection = (struct cli_selection){.args = FF_ARGS(query_executions)};
+  change->selection =
+      (struct cli_selection){.args = FF_ARGS(query_executions), .ignores_arrivals = true};
+  change->ids.record_size = sizeof(struct ff_id);
   change->selection.args.public_state = ff_text(states);
   int option, code = CLI_OK;
   while (code == CLI_OK && (option = cli_args_next(&args)) >= 0) {
@@ -487,7 +509,7 @@ int cli_change_run(struct change *change, const char *states, int argc, char **a
   if (code == CLI_OK && change->apply == apply_priority) code = take_priority(change, &args);
   if (code == CLI_OK && change->check_options) code = change->check_options(change);
   if (code == CLI_OK) code = change_selected(change, &args);
-  free(change->ids);
+  cli_spool_fini(&change->ids);
   return code;
 }
 

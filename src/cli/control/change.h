@@ -9,6 +9,7 @@
 #include "cli/args.h"
 #include "cli/inspect/select.h"
 #include "cli/output/out.h"
+#include "spool.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -56,8 +57,9 @@ struct change {
   struct cli_selection selection;
   bool from_stdin, dry_run, includes_task_queue;
   size_t in_task_queue; /* runs that were skipped because only their task names the queue */
-  char (*ids)[FF_ID_MAX];
-  size_t count, capacity;
+  struct cli_spool ids; /* of struct ff_id; a second pass appends to the selected runs */
+  size_t count;         /* of the selected runs */
+  struct ff_id current[CALLERS_MAX]; /* the runs that are being changed, by index modulo CALLERS_MAX */
   size_t changed, passed, moved;
   atomic_size_t unchanged; /* runs that `apply` skipped without an error */
   int code;                /* the exit status of the first failure */
@@ -71,6 +73,8 @@ struct change {
 
 /* Parses the arguments and runs the command. A filter without --state or --status selects `states`. */
 int cli_change_run(struct change *, const char *states, int argc, char **argv);
+/* The ID of the run for which `apply` was called. */
+const char *cli_change_id(const struct change *, size_t index);
 /* Calls `apply` again, under a new index, for a run that it left unchanged. */
 void cli_change_repeat(struct change *, size_t index);
 /* Waits for the runs before this index. Afterwards, `apply` may print and change shared data. */

@@ -85,7 +85,7 @@ static enum ff_rc apply_edit(struct change *change, size_t index, struct ff_erro
   const struct edit *edit = change->own;
   struct ff_edit_run_args args = edit->args;
   struct ff_edit_run_result result;
-  args.execution_id = ff_text(change->ids[index]);
+  args.execution_id = ff_text(cli_change_id(change, index));
   bool loses_json = edit->has_other_than_json && has_json_input(change->cli, args.execution_id);
   enum ff_rc rc = ff_edit_run(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
@@ -94,7 +94,7 @@ static enum ff_rc apply_edit(struct change *change, size_t index, struct ff_erro
     cli_note(change->cli,
              "ff: warning: the input of run %s was JSON, but the new input is not valid JSON; "
              "a task that expects JSON will fail",
-             change->ids[index]);
+             cli_change_id(change, index));
   ff_clear(&result);
   return FF_OK;
 }

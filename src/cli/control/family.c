@@ -10,16 +10,31 @@
 #include <stdlib.h>
 #include <string.h>
 
-static int compare_ids(const void *a, const void *b) { return strcmp(a, b); }
-
-void cli_family_init(struct cli_family *family, const void *ids, size_t count) {
-  family->count = count;
-  family->ids = memcpy(cli_alloc(count * FF_ID_MAX), ids, count * FF_ID_MAX);
-  for (size_t i = 0; i < count; i++) cli_plain_ids(family->ids[i]);
-  qsort(family->ids, count, FF_ID_MAX, compare_ids);
+/* Returns whether the table has the ID. Otherwise *slot is the free slot for it. */
+static bool find_slot(const struct cli_family *family, const char *id, size_t *slot) {
+  uint64_t hash = UINT64_C(14695981039346656037); /* FNV-1a */
+  for (const char *at = id; *at; at++) hash = (hash ^ (uint8_t)*at) * UINT64_C(1099511628211);
+  for (*slot = hash % family->slots.count;; *slot = (*slot + 1) % family->slots.count) {
+    struct ff_id stored;
+    cli_spool_get(&family->slots, *slot, &stored);
+    if (!stored.text[0]) return false;
+    if (strcmp(stored.text, id) == 0) return true;
+  }
 }
 
-void cli_family_fini(struct cli_family *family) { free(family->ids); }
+void cli_family_init(struct cli_family *family, const struct cli_spool *ids) {
+  if (ids->count < 2) return;
+  family->slots.record_size = sizeof(struct ff_id);
+  cli_spool_extend(&family->slots, 2 * ids->count + 1);
+  for (size_t i = 0; i < ids->count; i++) {
+    struct ff_id id;
+    size_t slot = 0;
+    cli_spool_get(ids, i, &id);
+    if (!find_slot(family, cli_plain_ids(id.text), &slot)) cli_spool_set(&family->slots, slot, &id);
+  }
+}
+
+void cli_family_fini(struct cli_family *family) { cli_spool_fini(&family->slots); }
 
 /* Replaces the ID of a run with its parent's ID, or with an empty string. */
 static enum ff_rc read_parent(struct ff_engine *engine, char id[FF_ID_MAX], bool *has_completed,
@@ -50,14 +65,14 @@ enum ff_rc cli_family_covers(const struct cli_family *family, struct ff_engine *
                              const char *id, bool fresh, bool *covered, struct ff_error *error) {
   char ancestor[FF_ID_MAX];
   bool has_completed = false;
+  size_t slot = 0;
   *covered = false;
-  if (family->count < 2) return FF_OK;
+  if (!family->slots.count) return FF_OK;
   snprintf(ancestor, sizeof ancestor, "%s", id);
   do {
     enum ff_rc rc = read_parent(engine, ancestor, &has_completed, error);
     if (rc != FF_OK || !*ancestor) return rc;
-    *covered = (fresh || !has_completed) &&
-               bsearch(cli_plain_ids(ancestor), family->ids, family->count, FF_ID_MAX, compare_ids);
+    *covered = (fresh || !has_completed) && find_slot(family, cli_plain_ids(ancestor), &slot);
   } while (fresh && !*covered);
   return FF_OK;
 }

@@ -5,14 +5,14 @@
 #define CLI_CONTROL_FAMILY_H
 
 #include "flowfabric/flowfabric.h"
+#include "spool.h"
 
-/* A sorted copy of the selected run ids. */
+/* The IDs of the selected runs, as a hash table with linear probing. It is empty if only one run is selected. */
 struct cli_family {
-  char (*ids)[FF_ID_MAX];
-  size_t count;
+  struct cli_spool slots;
 };
 
-void cli_family_init(struct cli_family *, const void *ids, size_t count);
+void cli_family_init(struct cli_family *, const struct cli_spool *ids);
 void cli_family_fini(struct cli_family *);
 /* Sets *covered if the run's parent is selected too, so that retrying the parent takes care of the
  * run. A fresh retry also covers completed children and all deeper descendants.

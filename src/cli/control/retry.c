@@ -47,21 +47,19 @@ struct retry {
   bool ends_backoff;
   struct cli_family family;
   atomic_size_t left_to_parent;
-  struct selected_run *runs; /* parallel to the IDs, and empty without a filter */
-  size_t run_count, run_capacity;
+  struct cli_spool runs; /* of struct selected_run; parallel to the IDs, and empty without a filter */
   size_t selected[FF_run_status_COUNT], retried[FF_run_status_COUNT];
   size_t selected_expired, retried_expired;
+  size_t retried_handlers, awaiting_handlers;
   size_t dismissed[FF_dismissal_COUNT], skipped[CLI_COUNT(skips)], rejected;
 };
 
 /* ---- counting ---- */
 
-static void add_run(struct retry *retry, struct selected_run run) {
-  if (retry->run_count == retry->run_capacity) {
-    retry->run_capacity = retry->run_capacity ? 2 * retry->run_capacity : 64;
-    retry->runs = cli_grow(retry->runs, retry->run_capacity * sizeof run);
-  }
-  retry->runs[retry->run_count++] = run;
+static struct selected_run get_run(const struct retry *retry, size_t index) {
+  struct selected_run run;
+  cli_spool_get(&retry->runs, index, &run);
+  return run;
 }
 
 static bool is_handler_task(struct ff_str task) {
@@ -77,9 +75,12 @@ static void count_selected(struct change *change, const struct ff_execution *exe
   uint8_t reason = run && run->dismissed < FF_dismissal_COUNT ? run->dismissed : 0;
   bool is_expired = execution->public_state == FF_public_state_expired &&
                     text_equal_c(execution->failure_reason, "expired before it started");
-  add_run(retry, (struct selected_run){.status = status,
-                                       .is_expired = is_expired,
-                                       .is_handler = is_handler_task(execution->execution_kind)});
+  struct selected_run selected;
+  memset(&selected, 0, sizeof selected); /* the padding is written to a file too */
+  selected.status = status;
+  selected.is_expired = is_expired;
+  selected.is_handler = is_handler_task(execution->execution_kind);
+  cli_spool_append(&retry->runs, &selected);
   if (reason == FF_dismissal_parent && !retry->args.skip_abandoned) reason = FF_dismissal_none;
   if (reason) retry->dismissed[reason]++;
   else if (!is_expired || !retry->args.skip_expired) retry->selected[status]++;
@@ -87,19 +88,25 @@ static void count_selected(struct change *change, const struct ff_execution *exe
 }
 
 static void count_retried(struct retry *retry, size_t index) {
-  if (index >= retry->run_count) return;
-  retry->retried[retry->runs[index].status]++;
-  retry->retried_expired += retry->runs[index].is_expired;
-  retry->runs[index].is_retried = true;
+  if (index >= retry->runs.count) return;
+  struct selected_run run = get_run(retry, index);
+  retry->retried[run.status]++;
+  retry->retried_expired += run.is_expired;
+  retry->retried_handlers += run.is_handler;
+  run.is_retried = true;
+  cli_spool_set(&retry->runs, index, &run);
 }
 
 static void count_skipped(struct retry *retry, size_t index, struct ff_str reason) {
   size_t row = 0;
   while (row + 1 < CLI_COUNT(skips) && !text_equal_c(reason, skips[row].reason)) row++;
   retry->skipped[row]++;
-  if (index < retry->run_count &&
-      (text_equal_c(reason, "handler") || text_equal_c(reason, "blocked_child")))
-    retry->runs[index].awaited_skips = &retry->skipped[row];
+  if (index >= retry->runs.count) return;
+  if (!text_equal_c(reason, "handler") && !text_equal_c(reason, "blocked_child")) return;
+  struct selected_run run = get_run(retry, index);
+  run.awaited_skips = &retry->skipped[row];
+  cli_spool_set(&retry->runs, index, &run);
+  retry->awaiting_handlers++;
 }
 
 /* NULL if the error is not a skip. Servers up to 0.4.0 send no reason. */
@@ -161,7 +168,7 @@ static enum ff_rc preview_run(struct change *change, size_t index, struct ff_err
   struct retry *retry = change->own;
   const struct ff_replay_execution_args *a = &retry->args;
   struct ff_preview_retry_args args =
-      *FF_WITH(preview_retry, .execution_id = ff_text(change->ids[index]),
+      *FF_WITH(preview_retry, .execution_id = ff_text(cli_change_id(change, index)),
                .from_step = a->from_step, .from_key = a->from_key, .fresh = a->fresh,
                .keep = a->keep, .force = a->force, .failed_steps = a->failed_steps,
                .skip_replaced = a->skip_replaced, .skip_abandoned = a->skip_abandoned,
@@ -188,11 +195,11 @@ static enum ff_rc retry_run(struct change *change, size_t index, struct ff_error
   struct retry *retry = change->own;
   struct ff_replay_execution_args args = retry->args;
   struct ff_replay_execution_result result;
-  args.execution_id = ff_text(change->ids[index]);
+  args.execution_id = ff_text(cli_change_id(change, index));
   enum ff_rc rc = ff_replay_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   cli_change_print(change, "replay_execution", index,
-                   cli_output_status(change->cli, change->ids[index], result.public_state),
+                   cli_output_status(change->cli, args.execution_id.ptr, result.public_state),
                    &result);
   cli_print_warnings(result.warnings);
   count_retried(retry, index);
@@ -202,9 +209,10 @@ static enum ff_rc retry_run(struct change *change, size_t index, struct ff_error
 
 static enum ff_rc apply_retry(struct change *change, size_t index, struct ff_error *error) {
   struct retry *retry = change->own;
+  const char *id = cli_change_id(change, index);
   bool is_covered;
-  enum ff_rc rc = cli_family_covers(&retry->family, change->cli->engine, change->ids[index],
-                                    retry->args.fresh, &is_covered, error);
+  enum ff_rc rc = cli_family_covers(&retry->family, change->cli->engine, id, retry->args.fresh,
+                                    &is_covered, error);
   retry->left_to_parent += is_covered;
   change->unchanged += is_covered;
   if (rc != FF_OK || is_covered) return rc;
@@ -218,7 +226,7 @@ static enum ff_rc apply_retry(struct change *change, size_t index, struct ff_err
 }
 
 static enum ff_rc apply_retry_now(struct change *change, size_t index, struct ff_error *error) {
-  struct ff_retry_now_args args = {sizeof args, ff_text(change->ids[index])};
+  struct ff_retry_now_args args = {sizeof args, ff_text(cli_change_id(change, index))};
   struct ff_retry_now_result result;
   enum ff_rc rc = ff_retry_now(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
@@ -236,8 +244,10 @@ static bool is_final(uint8_t state) {
 
 /* Returns false if the handler is still unfinished after HANDLER_PATIENCE_MS. */
 static bool await_handler(struct change *change, size_t index) {
+  struct ff_id id;
+  cli_spool_get(&change->ids, index, &id);
   struct ff_read_execution_state_args args =
-      *FF_WITH(read_execution_state, .execution_id = ff_text(change->ids[index]));
+      *FF_WITH(read_execution_state, .execution_id = ff_text(id.text));
   for (int64_t until = cli_monotonic_ms() + HANDLER_PATIENCE_MS; cli_monotonic_ms() < until;
        cli_sleep_ms(HANDLER_POLL_MS)) {
     struct ff_read_execution_state_result read;
@@ -253,11 +263,8 @@ static bool await_handler(struct change *change, size_t index) {
 /* A long outage fails both a run and its handler, and one command should recover both. */
 static void repeat_after_handlers(struct change *change) {
   struct retry *retry = change->own;
-  size_t count = retry->run_count, handlers = 0, waiting = 0;
-  for (size_t i = 0; i < count; i++) {
-    handlers += retry->runs[i].is_handler && retry->runs[i].is_retried;
-    waiting += retry->runs[i].awaited_skips != NULL;
-  }
+  size_t count = retry->runs.count;
+  size_t handlers = retry->retried_handlers, waiting = retry->awaiting_handlers;
   if (!handlers || !waiting) return;
   fflush(stdout);
   cli_note(change->cli,
@@ -265,12 +272,15 @@ static void repeat_after_handlers(struct change *change) {
            change->dry_run ? "the retry would wait" : "waiting", handlers, handlers == 1 ? "" : "s",
            waiting, waiting == 1 ? "" : "s");
   if (change->dry_run) return;
-  for (size_t i = 0; i < count; i++)
-    if (retry->runs[i].is_handler && retry->runs[i].is_retried && !await_handler(change, i)) break;
   for (size_t i = 0; i < count; i++) {
-    if (!retry->runs[i].awaited_skips) continue;
-    --*retry->runs[i].awaited_skips;
-    add_run(retry, retry->runs[i]);
+    struct selected_run run = get_run(retry, i);
+    if (run.is_handler && run.is_retried && !await_handler(change, i)) break;
+  }
+  for (size_t i = 0; i < count; i++) {
+    struct selected_run run = get_run(retry, i);
+    if (!run.awaited_skips) continue;
+    --*run.awaited_skips;
+    cli_spool_append(&retry->runs, &run);
     cli_change_repeat(change, i);
   }
 }
@@ -322,12 +332,13 @@ static int check_options(struct change *change) {
 
 static void index_families(struct change *change) {
   struct retry *retry = change->own;
-  if (!retry->args.keep) cli_family_init(&retry->family, change->ids, change->count);
+  if (!retry->args.keep) cli_family_init(&retry->family, &change->ids);
 }
 
 static int run_retry(struct cli *cli, int argc, char **argv) {
   bool is_retry = cli->verb == &cli_verb_retry;
-  struct retry retry = {.args = FF_ARGS(replay_execution)};
+  struct retry retry = {.args = FF_ARGS(replay_execution),
+                        .runs = {.record_size = sizeof(struct selected_run)}};
   struct change change = {.cli = cli,
                           .own = &retry,
                           .take_option = take_option,
@@ -344,7 +355,7 @@ static int run_retry(struct cli *cli, int argc, char **argv) {
                           .why = is_retry ? "they have not finished or were already retried"
                                           : "they have not finished or were already replayed"};
   int code = cli_change_run(&change, UNSUCCESSFUL_STATES, argc, argv);
-  free(retry.runs);
+  cli_spool_fini(&retry.runs);
   cli_family_fini(&retry.family);
   return code;
 }
@@ -416,8 +427,9 @@ const struct cli_verb cli_verb_replay = {
 /* ---- ff dismiss ---- */
 
 static enum ff_rc apply_dismiss(struct change *change, size_t index, struct ff_error *error) {
-  struct ff_dismiss_run_args args = *FF_WITH(
-      dismiss_run, .execution_id = ff_text(change->ids[index]), .reason = ff_text(change->reason));
+  struct ff_dismiss_run_args args =
+      *FF_WITH(dismiss_run, .execution_id = ff_text(cli_change_id(change, index)),
+               .reason = ff_text(change->reason));
   struct ff_dismiss_run_result result;
   enum ff_rc rc = ff_dismiss_run(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;

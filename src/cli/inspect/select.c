@@ -193,6 +193,7 @@ struct walk {
   int64_t until;   /* monotonic ms; INT64_MAX = to the end */
   int64_t until_found; /* the same while there is nothing to show */
   bool stopped;    /* before its end, because of that */
+  bool ignores_arrivals;
 };
 
 /* Not every filter has an index, nor have all together: then all executions are looked through. */
@@ -206,11 +207,36 @@ static void note_progress(struct walk *walk) {
            cli_time_text(strtoll(walk->cursor, NULL, 10), time));
 }
 
+/* Leaves out the runs that are created from now on. After the clock was set back, or on a shard whose clock is
+ * ahead, the newest run can be later than the store's time. */
+static int exclude_later_runs(struct walk *walk) {
+  struct ff_error error = {0};
+  struct ff_server_time_ms_args clock = FF_ARGS(server_time_ms);
+  struct ff_server_time_ms_result now;
+  struct ff_query_executions_args query = *FF_WITH(
+      query_executions, .namespace_ = walk->args->namespace_, .limit = 1, .newest_first = true);
+  struct ff_query_executions_result newest;
+  if (ff_server_time_ms(walk->cli->engine, &clock, &now, &error) != FF_OK)
+    return cli_fail(walk->cli, &error);
+  int64_t latest = now.now_ms;
+  ff_clear(&now);
+  if (ff_query_executions(walk->cli->engine, &query, &newest, &error) != FF_OK)
+    return cli_fail(walk->cli, &error);
+  if (newest.executions.count && newest.executions.items[0].created_at > latest)
+    latest = newest.executions.items[0].created_at;
+  ff_clear(&newest);
+  walk->args->created_to = latest + 1;
+  return CLI_OK;
+}
+
 /* Walks what args->lane_id and the other filters name. */
 static int walk_pages(struct walk *walk) {
   for (bool more = true; more && walk->left > 0 && !walk->stopped;) {
     struct ff_error error = {0};
     struct ff_query_executions_result page;
+    bool needs_end = walk->ignores_arrivals && walk->cursor && !walk->args->created_to;
+    int code = needs_end ? exclude_later_runs(walk) : CLI_OK;
+    if (code != CLI_OK) return code;
     walk->args->limit = walk->left < 1000 ? (uint32_t)walk->left : 1000;
     if (ff_query_executions(walk->cli->engine, walk->args, &page, &error) != FF_OK)
       return cli_fail(walk->cli, &error);
@@ -339,6 +365,7 @@ int cli_select(struct cli *cli, struct cli_selection *selection, int64_t limit,
   struct walk walk = {
       .cli = cli, .args = &selection->args, .each = each, .user = user, .left = limit};
   walk.details = &selection->details;
+  walk.ignores_arrivals = selection->ignores_arrivals;
   int64_t patience_ms = selection->patience_ms;
   walk.until = patience_ms ? cli_monotonic_ms() + patience_ms : INT64_MAX;
   walk.until_found = patience_ms ? walk.until - patience_ms * 3 / 4 : INT64_MAX;
