@@ -11,6 +11,10 @@
 #include "engine/executor/internal.h"
 #include "engine/executor/read.h"
 
+/* Other writes wait for each commit. A large trim commits continuously, so its commits are much smaller than the
+ * usual budget of background work. */
+enum { DELETIONS_AT_ONCE = 32 };
+
 struct trim {
   const struct ff_trim_retention_args *args;
   int64_t retention_ms;
@@ -40,9 +44,11 @@ static enum ff_rc purge_some(struct engine *e, struct trim *t, const struct ff_e
                              size_t *at, struct ff_error *error) {
   struct call call = {.op = OP_run_scanner};
   arena_init(&call.arena);
-  call.requests = ARENA_ARRAY(&call.arena, struct request, page->count + 1);
+  call.requests = ARENA_ARRAY(&call.arena, struct request, DELETIONS_AT_ONCE);
   enum ff_rc rc = FF_OK;
-  for (; *at < page->count && call.request_count + t->purged < t->limit && rc == FF_OK; ++*at) {
+  uint32_t wanted = t->limit - t->purged;
+  if (wanted > DELETIONS_AT_ONCE) wanted = DELETIONS_AT_ONCE;
+  for (; *at < page->count && call.request_count < wanted && rc == FF_OK; ++*at) {
     const struct ff_execution *x = &page->items[*at];
     struct purge_execution_args *args = ARENA_NEW(&call.arena, struct purge_execution_args);
     args->size = sizeof *args;
@@ -68,8 +74,10 @@ static enum ff_rc purge_some(struct engine *e, struct trim *t, const struct ff_e
 static enum ff_rc purge_page(struct engine *e, struct trim *t, const struct ff_executions *page,
                              struct ff_error *error) {
   enum ff_rc rc = FF_OK;
-  for (size_t at = 0; at < page->count && t->purged < t->limit && rc == FF_OK;)
+  for (size_t at = 0; at < page->count && t->purged < t->limit && rc == FF_OK;) {
+    if (at) internal_pace(e);
     rc = purge_some(e, t, page, &at, error);
+  }
   return rc;
 }
 
