@@ -1,6 +1,6 @@
 // The list of runs: filters, tabs, folded children and bulk actions.
 import assert from 'node:assert/strict';
-import { test, until } from '../harness.mjs';
+import { PATIENCE_MS, test, testChangingBrowser, until } from '../harness.mjs';
 import { complete, fail, failStep, save, suspend } from '../server.mjs';
 
 const lists = (ui, keys) =>
@@ -240,6 +240,72 @@ test('a bulk action changes only the selected runs, or all that match', async ({
   await ui.confirm('Cancel 60 runs');
   assert.equal((await server.request('runs?task=digest&status=cancelled&limit=100')).runs.length, 60);
   assert.equal(await server.status(other), 'queued');
+});
+
+testChangingBrowser('a large bulk action can be stopped and repeated, and ends', async ({ ui, page, server }) => {
+  const [task, tags] = ['flood', { batch: 'flood' }];
+  const startChild = { type: 'start_child', name: 'part', task: 'flood-part', queue: 'flood-part', tags };
+  const listed = async (status) => (await server.request(`runs?task=${task}&status=${status}&limit=1000`)).runs;
+  const begin = async (filter, button) => {
+    await ui.open(`runs?${filter}`);
+    await ui.click(page.getByLabel('Select all on this page'));
+    await ui.press(/^Select all .* matching/);
+    await ui.press(button);
+  };
+  const finish = async (button) => {
+    await ui.submit(button);
+    await ui.dialog.waitFor({ state: 'detached', timeout: 5 * PATIENCE_MS });
+  };
+  // The parent is on the first page of the retry, and its child is on the second.
+  const parent = await server.work('flood-all', { tags });
+  for (const count of [1000, 20])
+    await server.request('runs/batch', { runs: Array(count).fill({ task, queue: task, tags }) });
+  await parent(startChild);
+  const child = await server.claim('flood-part');
+  await child(fail('no'));
+  await parent(fail('no'));
+
+  let [requests, release] = [0, undefined];
+  const released = new Promise((resolve) => (release = resolve));
+  await page.route('**/cancel', async (route) => (++requests > 5 && (await released), route.continue()));
+  await begin(`task=${task}`, 'Cancel…');
+  await ui.shows(/1,0\d\d runs match/, ui.dialog);
+  await ui.submit('Cancel all matching runs');
+  await ui.shows(/Processed [1-5] /, ui.dialog);
+  await ui.submit('Stop');
+  release();
+  await ui.shows(/Cancelled \d runs, and then stopped/);
+  await page.unrouteAll({ behavior: 'wait' });
+
+  await begin(`task=${task}`, 'Cancel…');
+  await ui.shows('runs match', ui.dialog);
+  const { now_ms } = await server.call('server_time_ms');
+  await until('the clock has advanced', async () => (await server.call('server_time_ms')).now_ms > now_ms);
+  const late = await server.submit(task);
+  await finish('Cancel all matching runs');
+  assert.deepEqual(
+    (await listed('queued')).map((run) => run.id),
+    [late],
+  );
+  await server.request(`runs/${late}/cancel`, {});
+
+  // A run on the second page is retried and fails again after the preview, so the action leaves it out.
+  const newest = (await listed('cancelled'))[1].id;
+  await begin('tag=batch%3Dflood', 'Retry…');
+  await ui.shows('This also restarts cancelled runs.', ui.dialog);
+  await server.request(`runs/${newest}/retry`, {});
+  await (
+    await server.claim(task)
+  )(fail('again'));
+  await finish('Retry all matching runs');
+  await ui.shows('Retried 1,020 runs.');
+  const statuses = await Promise.all([parent.id, child.id, newest].map(server.status));
+  assert.deepEqual(statuses, ['queued', 'failed', 'failed']);
+  await (
+    await server.claim('flood-all')
+  )(complete());
+  for (const max of [1000, 19])
+    await server.send((await server.claimMany(task, max)).map(({ lease }) => ({ ...complete(), lease })));
 });
 
 test('a bulk retry handles each family once, and skips runs that need a decision', async ({ ui, page, server }) => {

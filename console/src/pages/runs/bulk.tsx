@@ -5,7 +5,6 @@ import {
   cancelRun,
   changePriority,
   dismissRun,
-  listRuns,
   pauseRun,
   previewRetry,
   retryNow,
@@ -23,9 +22,12 @@ import { Command } from '../../ui/copy';
 import { Alert } from '../../ui/layout';
 import { StatusIcon } from '../../ui/status';
 import { PlanSummary } from '../run/retry';
+import { PAGE_SIZE, previewSelection, readPages, type LargeSelection } from './selection';
 
-const MAX_RUNS = 10_000;
 const CONCURRENCY = 4;
+const PROGRESS_INTERVAL_MS = 100;
+/** With these HTTP statuses, the server rejects one run. Other errors are likely to affect every run. */
+const REJECTIONS = [400, 404, 409];
 const RUNS_LISTED = 6;
 const IDS_IN_COMMAND = 5;
 export const MAX_PRIORITY = 9000;
@@ -153,8 +155,8 @@ type Target = ({ filter: Filter; runs?: undefined } | { runs: Run[]; filter?: un
 
 interface Batch {
   runs: Run[];
-  /** More runs match than one batch holds. */
-  truncated: boolean;
+  /** Set if these runs are only a sample. */
+  large?: LargeSelection;
   plans?: RetryPlan[];
   resumedByParent?: number;
   /** The reason for each run that the server would not retry. */
@@ -176,20 +178,18 @@ const narrowFilter = (filter: Filter, { statuses }: BulkAction): Filter => ({
 });
 
 async function findRuns(target: Target, action: BulkAction, abort: AbortSignal): Promise<Batch> {
-  if (target.runs) return { runs: target.runs.filter((run) => action.statuses.includes(run.status)), truncated: false };
-  const parameters = filterToParameters(narrowFilter(target.filter, action));
-  const runs = new Map<string, Run>();
-  let next: string | undefined;
-  do {
-    const page = await listRuns(parameters, 1000, abort, next);
-    page.runs.forEach((run) => runs.set(run.id, run));
-    next = page.next;
-  } while (next && runs.size < MAX_RUNS);
-  return { runs: [...runs.values()].slice(0, MAX_RUNS), truncated: Boolean(next) || runs.size > MAX_RUNS };
+  if (target.runs) return { runs: target.runs.filter((run) => action.statuses.includes(run.status)) };
+  return previewSelection(filterToParameters(narrowFilter(target.filter, action)), abort);
 }
 
-/** Asks the server for the plan of each run, and leaves out the children that a retried parent will resume. */
-async function planRetries(batch: Batch, options: RetryOptions, abort: AbortSignal): Promise<Batch> {
+/** The IDs of the runs that a retried ancestor will resume, and of the parents whose plans omit some children. */
+const noFamilies = () => ({ descendants: new Set<string>(), largeParents: new Set<string>() });
+
+/**
+ * Asks the server for the plan of each run, and leaves out the children that a retried parent will resume.
+ * `families` carries those children from one page to the next.
+ */
+async function planRetries(batch: Batch, options: RetryOptions, abort: AbortSignal, families = noFamilies()) {
   const plans = new Map<string, RetryPlan>();
   const skipped = new Map<string, string>();
   await forEachConcurrently(batch.runs, abort, async ({ id }) => {
@@ -198,49 +198,139 @@ async function planRetries(batch: Batch, options: RetryOptions, abort: AbortSign
       if (plan.reason) skipped.set(id, SKIP_REASONS[plan.reason] ?? plan.reason);
       else plans.set(id, plan);
     } catch (error) {
-      if (![400, 404, 409].includes((error as ApiError).status)) throw error;
+      if (!REJECTIONS.includes((error as ApiError).status)) throw error;
       skipped.set(id, 'the server rejects the retry, so open each run for details');
     }
   });
-  const descendants = new Set([...plans.values()].flatMap((plan) => plan.runs.slice(1).map((run) => run.id)));
-  const roots = batch.runs.filter((run) => !descendants.has(run.id) && !plans.get(run.parent ?? '')?.more);
+  const { descendants, largeParents } = families;
+  for (const [id, plan] of plans) {
+    plan.runs.slice(1).forEach((run) => descendants.add(run.id));
+    if (plan.more) largeParents.add(id);
+  }
+  const roots = batch.runs.filter((run) => !descendants.delete(run.id) && !largeParents.has(run.parent ?? ''));
   const runs = roots.filter((run) => plans.has(run.id));
   return {
     runs,
-    truncated: batch.truncated,
+    large: batch.large,
     plans: runs.map((run) => plans.get(run.id)!),
     resumedByParent: batch.runs.length - roots.length,
     skipped: roots.flatMap((run) => skipped.get(run.id) ?? []),
   };
 }
 
-function countEach(words: string[]): Record<string, number> {
-  const counts: Record<string, number> = {};
+/** Yields the runs to change. Unless the preview has all of them, it reads and plans one page at a time. */
+async function* readBatches(preview: Batch, target: Target, abort: AbortSignal): AsyncGenerator<Batch> {
+  if (!preview.large) {
+    yield preview;
+    return;
+  }
+  const families = noFamilies();
+  for await (const runs of readPages(preview.large.parameters, abort))
+    yield preview.plans ? await planRetries({ runs }, retryOptionsOf(target), abort, families) : { runs };
+}
+
+function countEach(words: string[], counts: Record<string, number> = {}): Record<string, number> {
   for (const word of words) counts[word] = (counts[word] ?? 0) + 1;
   return counts;
 }
 
-const describeSkips = ({ skipped = [] }: Batch) =>
-  Object.entries(countEach(skipped)).map(([reason, n]) => `${plural(n, 'run')}: ${reason}.`);
+const describeSkips = (reasons: Record<string, number>) =>
+  Object.entries(reasons).map(([reason, n]) => `${plural(n, 'run')}: ${reason}.`);
 
-function commandFor(action: BulkAction, target: Target, runs: Run[]): string[] | null {
+/** Returns the summary. An abort stops it after the current requests. */
+async function changeRuns(
+  batches: AsyncIterable<Batch>,
+  change: (id: string) => Promise<unknown>,
+  action: BulkAction,
+  abort: AbortSignal,
+  onProgress: (processed: number) => void,
+): Promise<string> {
+  const skips: Record<string, number> = {};
+  let [changed, failed, skipped, reportedAt] = [0, 0, 0, 0];
+  let firstFailure: Error | undefined;
+  try {
+    for await (const batch of batches) {
+      const changedBefore = changed;
+      let outage: Error | undefined;
+      countEach(batch.skipped ?? [], skips);
+      skipped += (batch.skipped?.length ?? 0) + (batch.resumedByParent ?? 0);
+      await forEachConcurrently(batch.runs, abort, async ({ id }) => {
+        try {
+          await change(id);
+          changed++;
+        } catch (error) {
+          failed++;
+          firstFailure ??= error as Error;
+          if (!REJECTIONS.includes((error as ApiError).status)) outage = error as Error;
+        }
+        if (performance.now() - reportedAt < PROGRESS_INTERVAL_MS) return;
+        reportedAt = performance.now();
+        onProgress(changed + failed + skipped);
+      });
+      if (outage && changed === changedBefore) throw outage;
+    }
+  } catch (error) {
+    const done = changed ? `${action.done} ${plural(changed, 'run')}, and then stopped: ` : '';
+    if (!abort.aborted) throw new Error(`${done}${(error as Error).message}`, { cause: error });
+  }
+  if (firstFailure && !changed) throw firstFailure;
+  return [
+    `${action.done} ${plural(changed, 'run')}${abort.aborted ? ', and then stopped' : ''}.`,
+    ...describeSkips(skips).map((text) => `Skipped ${text}`),
+    ...(firstFailure ? [`${plural(failed, 'run')} could not be changed: ${firstFailure.message}`] : []),
+  ].join(' ');
+}
+
+function commandFor(action: BulkAction, target: Target, { runs, large }: Batch): string[] | null {
   const { filter } = target;
   // `--queue default` would also change the runs that are shown under their task's queue.
   const flags = filter && filter.queue !== 'default' ? filterToFlags(narrowFilter(filter, action)) : null;
   if (filter?.queue) flags?.push('--include-task-queue');
-  const selector = flags ?? (runs.length <= IDS_IN_COMMAND && runs.map((run) => run.id));
+  const selector = flags ?? (!large && runs.length <= IDS_IN_COMMAND && runs.map((run) => run.id));
   const options =
     action !== BULK_ACTIONS.retry ? [] : [...(target.withExpired ? [] : ['--skip-expired']), '--keep-start'];
   return action.command && selector ? [...action.command, ...selector, ...options] : null;
 }
 
+function LargeSelectionNote({ large, isRetry }: { large: LargeSelection; isRetry: boolean }) {
+  return (
+    <>
+      <p>
+        {large.isLowerBound ? 'At least' : 'About'} {plural(large.count, 'run')} match. The action covers all of them,
+        but no runs that are created later. Keep this tab open until it finishes. The details below describe a sample of{' '}
+        {count(PAGE_SIZE)} runs.
+      </p>
+      {isRetry && large.parameters.get('status')!.includes('cancelled') && (
+        <p class="warning">This also restarts cancelled runs. To retry only failures, filter by status:failed.</p>
+      )}
+    </>
+  );
+}
+
+function Progress({ processed, batch: { runs, large } }: { processed: number; batch: Batch }) {
+  const expected = large?.count ?? runs.length;
+  const isKnown = !large?.isLowerBound && processed <= expected;
+  return (
+    <>
+      {isKnown && <progress max={expected} value={processed} aria-label="Progress" />}
+      {large && (
+        <p>
+          Processed {count(processed)} {isKnown ? `of ${plural(expected, 'run')}` : 'so far'}. You can stop now and
+          repeat the action later.
+        </p>
+      )}
+    </>
+  );
+}
+
 function BatchPreview({ batch }: { batch: Batch }) {
-  const { runs, plans, resumedByParent } = batch;
+  const { runs, plans, resumedByParent, large } = batch;
   const statuses = countEach(runs.map((run) => run.status));
   return (
     <>
+      {large && <LargeSelectionNote large={large} isRetry={Boolean(plans)} />}
       {plans && runs.length > 0 && <p>By status: {summarizeCounts(statuses)}.</p>}
-      {plans && statuses.cancelled && (
+      {plans && !large && statuses.cancelled && (
         <p class="warning">
           This restarts {plural(statuses.cancelled, 'cancelled run')}. To retry only failures, filter by status:failed.
         </p>
@@ -257,18 +347,15 @@ function BatchPreview({ batch }: { batch: Batch }) {
               </span>
             </li>
           ))}
-          {runs.length > RUNS_LISTED && <li class="muted">and {count(runs.length - RUNS_LISTED)} more</li>}
+          {runs.length > RUNS_LISTED && <li class="muted">and {!large && count(runs.length - RUNS_LISTED)} more</li>}
         </ul>
       ) : (
-        <p>This action does not apply to any of these runs.</p>
-      )}
-      {batch.truncated && (
-        <p>Only the first {count(MAX_RUNS)} matching runs are included. Repeat the action for more.</p>
+        <p>This action does not apply to any of {large ? 'the previewed' : 'these'} runs.</p>
       )}
       {resumedByParent ? (
         <p>Skips {plural(resumedByParent, 'child run')}, because a parent resumes its children.</p>
       ) : null}
-      {describeSkips(batch).map((text) => (
+      {describeSkips(countEach(batch.skipped ?? [])).map((text) => (
         <p key={text}>Skips {text}</p>
       ))}
     </>
@@ -294,36 +381,36 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
 
   async function apply(field: (name: string) => string): Promise<string> {
     const change = action.prepare(field, target);
-    const failures: string[] = [];
-    let finished = 0;
-    await forEachConcurrently(batch!.runs, abort.signal, async ({ id }) => {
-      await change(id).catch((failure: Error) => failures.push(failure.message));
-      setProgress(++finished);
-    });
-    if (failures.length && failures.length === finished) throw new Error(failures[0]);
+    const batches = readBatches(batch!, target, abort.signal);
+    setProgress(0);
+    const summary = await changeRuns(batches, change, action, abort.signal, setProgress).finally(() =>
+      setProgress(undefined),
+    );
     props.onDone?.();
-    const failed = failures.length ? ` ${plural(failures.length, 'run')} could not be changed: ${failures[0]}` : '';
-    const skipped = describeSkips(batch!).map((text) => ` Skipped ${text}`);
-    return `${action.done} ${plural(finished - failures.length, 'run')}.${skipped.join('')}${failed}`;
+    return summary;
   }
 
-  const title = `${action.verb} ${batch ? plural(batch.runs.length, 'run') : 'runs'}${props.action === 'retryNow' ? ' now' : ''}`;
+  const subject = batch?.large ? 'all matching runs' : batch ? plural(batch.runs.length, 'run') : 'runs';
+  const title = `${action.verb} ${subject}${props.action === 'retryNow' ? ' now' : ''}`;
+  const hasRuns = Boolean(batch?.runs.length || batch?.large);
+  const mayHaveExpired = batch?.plans && batch.large?.parameters.get('status')!.includes('timed_out');
   const isCancel = props.action === 'cancel';
   return (
     <Dialog
       title={`${title}?`}
       confirm={title}
-      dismiss={progress ? 'Stop' : isCancel ? 'Go back' : undefined}
+      dismiss={progress !== undefined ? 'Stop' : isCancel ? 'Go back' : undefined}
       danger={isCancel}
-      disabled={!batch?.runs.length}
+      disabled={!hasRuns}
       onSubmit={apply}
     >
       {error ? <Alert>{error}</Alert> : batch ? <BatchPreview batch={batch} /> : <p class="muted loading">Loading…</p>}
-      {batch && (withExpired || batch.skipped?.includes(SKIP_REASONS.expired)) && (
+      {batch && (withExpired || mayHaveExpired || batch.skipped?.includes(SKIP_REASONS.expired)) && (
         <label class="checkbox">
           <input
             type="checkbox"
             checked={withExpired}
+            disabled={progress !== undefined}
             onChange={() => (setBatch(undefined), setWithExpired(!withExpired))}
           />
           Also start the runs that expired
@@ -340,8 +427,8 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
           <input name="reason" />
         </Field>
       )}
-      {progress && <progress max={batch!.runs.length} value={progress} aria-label="Progress" />}
-      {batch?.runs.length ? <Command args={commandFor(action, target, batch.runs)} /> : null}
+      {progress !== undefined && <Progress processed={progress} batch={batch!} />}
+      {hasRuns && <Command args={commandFor(action, target, batch!)} />}
     </Dialog>
   );
 }
