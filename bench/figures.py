@@ -50,6 +50,22 @@ def summarize_retention(samples: Rows) -> str:
     )
 
 
+def backlog_tables(rows: Rows) -> str:
+    """Returns a table of the latencies, and one of the costs."""
+    backlog = {"store": "Store", "shape": "Backlog", "runs": "Runs"}
+    phases = {phase: phase.title() for phase in ("counted", "paused", "resumed", "cancelled", "deleted")}
+    costs = table_of(
+        **backlog,
+        count_error="Worst count, % off",
+        count_cpu="Counting, % of a core",
+        cancel_cpu="Cancel, µs",
+        cancel_ratio="Growth",
+        delete_cpu="Delete, µs",
+        ff_mb="`ff`, MB",
+    )
+    return f"{table_of(**backlog, usual='Usual p95, ms', **phases)(rows)}\n{costs(rows)}"
+
+
 # The part of a name before the first dot is the section that supplies the rows.
 BLOCKS: dict[str, Callable[[Rows], str]] = {
     "access": table_of(feature="Feature", workload="Workload", cost="Cost"),
@@ -63,6 +79,7 @@ BLOCKS: dict[str, Callable[[Rows], str]] = {
     "engine": table_of(work="Workload", store="Store", per_s="Lifecycles/s", p50_ms="p50, ms", p99_ms="p99, ms"),
     "footprint": table_of(store="Store", run="Run", stored="Stored, bytes", log="Log, bytes", trips="Round trips"),
     "isolated": report.isolated,
+    "large-backlog": backlog_tables,
     "large-burst": table_of(store="Store", runs="Runs", idle="Idle, MB", one="1 client, MB", many="32 clients, MB"),
     "large-family": table_of(
         store="Store",

@@ -1,34 +1,61 @@
-"""Measures large stores and large families of runs, and the memory of a burst.
+"""Measures large stores, families of runs and backlogs, and the memory of a burst.
 
 `stores` compares common calls on a store with a million finished and a million sleeping runs, and on one with a tenth
 of that. It needs about 6 GB of memory and 10 GB of disk. `family` cancels and erases a run with 100,000 descendants.
 `burst` measures the peak memory of ff-server while 100,000 runs are submitted.
+`backlog` floods a queue, and then counts, pauses, resumes, cancels and deletes the runs.
 """
 
 import argparse
+from pathlib import Path
 
 import result_file
 from figures import BLOCKS
 from peers.report import Rows
-from peers.servers import scratch_folder
+from peers.servers import FF, scratch_folder
 
+from .backlog import BACKLOG_STORES, BATCH, SHAPES, measure_backlogs
 from .burst import measure_burst
 from .calls import compare
 from .family import measure_family
 from .stores import STORES
 
 
-def main() -> None:
+def backlog_size(text: str) -> int:
+    if int(text) < BATCH or int(text) % BATCH:
+        raise argparse.ArgumentTypeError(f"must be a positive multiple of {BATCH}, not {text}")
+    return int(text)
+
+
+def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench large", description=__doc__)
-    parser.add_argument("part", choices=("stores", "family", "burst"))
-    parser.add_argument("--store", action="append", choices=STORES, help="repeatable (default: all)")
+    parser.add_argument("part", choices=("stores", "family", "burst", "backlog"))
+    parser.add_argument("--store", action="append", choices=BACKLOG_STORES, help="repeatable (default: all)")
     parser.add_argument("--scale", type=float, default=1, help="multiplies the number of runs (default: 1)")
     parser.add_argument("--rounds", type=int, default=7, help="alternating pairs for `stores` (default: 7)")
+    add = parser.add_argument_group("options of `backlog`").add_argument
+    add("--runs", action="append", type=backlog_size, help="repeatable (default: 100000 and 1000000, times --scale)")
+    add("--shape", action="append", choices=SHAPES, help="repeatable (default: both)")
+    add("--window", type=float, default=30, help="seconds from the flood to reading the counts (default: 30)")
+    add("--programs", type=Path, default=FF.parent, help="the folder of ff, ff-server and the store modules")
     result_file.add_record_option(parser)
     options = parser.parse_args()
+    if options.part != "backlog" and "Shards" in (options.store or ()):
+        parser.error(f"--store Shards needs the part backlog, not {options.part}")
+    if options.window <= 0:
+        parser.error(f"--window must be positive, not {options.window}")
+    return options
+
+
+def main() -> None:
+    options = parse_options()
     runs = max(1, round(100 * options.scale)) * 1000
     rows: Rows = []
-    for name in options.store or STORES:
+    for name in options.store or (BACKLOG_STORES if options.part == "backlog" else STORES):
+        if options.part == "backlog":
+            sizes, programs = options.runs or [runs, 10 * runs], options.programs.resolve()
+            rows += measure_backlogs(name, options.shape or SHAPES, sizes, programs, options.window)
+            continue
         with scratch_folder() as folder, scratch_folder() as other:
             if options.part == "family":
                 with STORES[name](folder, 0) as store:

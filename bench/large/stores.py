@@ -10,13 +10,12 @@ from pathlib import Path
 from peers import servers
 from peers.servers import FF, ROOT, Store
 from servers import Valkey
+from shards import PRIMARIES, cluster
 
 POSTGRES_SEED_RUNS = 10_000  # the others are copied in SQL, which is several times cheaper
 
 
 def fill(folder: Path, url: str, runs: int) -> None:
-    if not runs:
-        return
     if not runs:
         return
     program, source = folder / "fill", Path(__file__).with_name("fill.c")
@@ -61,6 +60,14 @@ def valkey(folder: Path, runs: int) -> Iterator[Store]:
         os.sync()
         server.call("CONFIG", "SET", "appendfsync", "always")
         yield Store(server.url, [pid])
+
+
+@contextlib.contextmanager
+def shards(folder: Path, runs: int) -> Iterator[Store]:
+    with cluster(folder) as nodes:
+        url = f"{nodes[0].url}?shards={PRIMARIES}"
+        fill(folder, url, runs)
+        yield Store(url, [node.process.pid for node in nodes])
 
 
 STORES = {"SQLite": sqlite, "PostgreSQL": postgres, "Valkey": valkey}

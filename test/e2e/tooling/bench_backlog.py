@@ -1,0 +1,33 @@
+"""`./dev bench large backlog` measures every phase of a tiny backlog, and rejects invalid options."""
+
+import json
+import subprocess
+import sys
+
+FIGURES = "usual", "counted", "paused", "resumed", "cancelled", "deleted", "count_cpu", "cancel_cpu", "delete_cpu"
+
+
+def bench(*arguments: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([sys.executable, "-B", "-m", "large", *arguments], capture_output=True, text=True, check=False)
+
+
+def measure(*arguments: str) -> list[dict[str, float]]:
+    result = bench("backlog", "--window=0.2", *arguments)
+    assert result.returncode == 0, result.stderr
+    rows = [json.loads(line) for line in result.stderr.splitlines() if line.startswith("{")]
+    assert all(row[name] > 0 for row in rows for name in FIGURES), rows
+    assert sum(",000 |" in line for line in result.stdout.splitlines()) == 2 * len(rows), result.stdout
+    return rows
+
+
+if __name__ == "__main__":
+    small, large = measure("--store=SQLite", "--shape=plain", "--runs=1000", "--runs=2000")
+    assert large["cancel_ratio"] == large["cancel_cpu"] / small["cancel_cpu"]
+    assert len(measure("--store=SQLite", "--store=Shards", "--shape=limited", "--runs=1000")) == 2
+    for wrong, message in (
+        (["backlog", "--runs=1500"], "must be a positive multiple of 1000, not 1500"),
+        (["backlog", "--window=0"], "--window must be positive"),
+        (["family", "--store=Shards"], "--store Shards needs the part backlog"),
+    ):
+        rejected = bench(*wrong)
+        assert rejected.returncode == 2 and message in rejected.stderr, rejected
