@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 
 from distance.client import Client, RequestFailed
 
+from .backlog import remove_backlog
 from .customer import Customer
 from .deployment import LANGUAGES
 from .disruptions import Gate, finish_held_run
@@ -153,4 +154,12 @@ def killed_worker(workload: Workload) -> None:
     workload.play_all(finish_held_run, interrupted)
 
 
-INCIDENTS = {play.__name__: play for play in (silent_server, only_server_restart, two_host_failover, killed_worker)}
+def runaway_backlog(workload: Workload) -> None:
+    with undisturbed_runs(workload):
+        remove_backlog(workload, lambda: check_runs_start(workload))
+
+
+INCIDENTS = {
+    play.__name__: play
+    for play in (silent_server, only_server_restart, two_host_failover, killed_worker, runaway_backlog)
+}
