@@ -58,6 +58,7 @@ def backlog_tables(rows: Rows) -> str:
         **backlog,
         count_error="Worst count, % off",
         count_cpu="Counting, % of a core",
+        removed="Removed",
         cancel_cpu="Cancel, µs",
         cancel_ratio="Growth",
         delete_cpu="Delete, µs",

@@ -14,7 +14,7 @@ from figures import BLOCKS
 from peers.report import Rows
 from peers.servers import FF, scratch_folder
 
-from .backlog import BACKLOG_STORES, BATCH, SHAPES, measure_backlogs
+from .backlog import BACKLOG_STORES, BATCH, SHAPES, Settings, measure_backlogs
 from .burst import measure_burst
 from .calls import compare
 from .family import measure_family
@@ -35,6 +35,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, default=7, help="alternating pairs for `stores` (default: 7)")
     add = parser.add_argument_group("options of `backlog`").add_argument
     add("--runs", action="append", type=backlog_size, help="repeatable (default: 100000 and 1000000, times --scale)")
+    add("--remove", type=backlog_size, help="the most runs to cancel and delete in one command (default: all)")
     add("--shape", action="append", choices=SHAPES, help="repeatable (default: both)")
     add("--window", type=float, default=30, help="seconds from the flood to reading the counts (default: 30)")
     add("--programs", type=Path, default=FF.parent, help="the folder of ff, ff-server and the store modules")
@@ -53,8 +54,9 @@ def main() -> None:
     rows: Rows = []
     for name in options.store or (BACKLOG_STORES if options.part == "backlog" else STORES):
         if options.part == "backlog":
-            sizes, programs = options.runs or [runs, 10 * runs], options.programs.resolve()
-            rows += measure_backlogs(name, options.shape or SHAPES, sizes, programs, options.window)
+            sizes = options.runs or [runs, 10 * runs]
+            settings = Settings(sizes, options.programs.resolve(), options.window, options.remove)
+            rows += [row for shape in options.shape or SHAPES for row in measure_backlogs(name, shape, settings)]
             continue
         with scratch_folder() as folder, scratch_folder() as other:
             if options.part == "family":

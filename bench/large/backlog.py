@@ -3,11 +3,13 @@
 import contextlib
 import json
 import os
+import statistics
 import subprocess
 import sys
 import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 from pathlib import Path
 
 from distance.client import Client, Worker
@@ -24,45 +26,54 @@ from .usage import Stopwatch, peak_mb
 BACKLOG_STORES = STORES | {"Shards": shards}
 SHAPES = ("plain", "limited")
 FLOOD, LIMIT, BATCH = "flood", "provider", 1000
-PHASES = ("counted", "paused", "resumed", "cancelled", "deleted")
+PAIRS = 5
+UNWANTED, WANTED = "bad", "good"  # values of the tag `import`; the others number the samples
+
+
+@dataclass(frozen=True)
+class Settings:
+    sizes: Sequence[int]
+    programs: Path
+    window_s: float
+    most_removed: int | None
 
 
 class Backlog:
     """The runs of the task and queue FLOOD on one server."""
 
     def __init__(self, server: FfServer, store: Store, programs: Path) -> None:
-        self.port, self.pids = server.port, [server.process.pid, *store.pids]
-        self._command = [str(programs / "ff"), "--url", server.origin]
-        self.runs = 0
+        self.port, self.pids, self.store_url = server.port, [server.process.pid, *store.pids], store.url
+        self._command = [str(programs / "ff"), "--url", server.origin, "-q"]
+        self.runs_by_tag: dict[str, int] = {}
 
     def ff(self, *arguments: str) -> str:
-        return subprocess.check_output([*self._command, "-q", *arguments], text=True)
+        return subprocess.check_output([*self._command, *arguments], text=True)
 
-    def flood(self, runs: int, is_limited: bool) -> None:
+    def flood(self, runs_by_tag: dict[str, int], is_limited: bool) -> None:
         """Behind a limit, one more run holds the limit's only slot."""
-        run = {"task": FLOOD, "queue": FLOOD, "input": "x" * 100, "tags": {"import": "bad"}}
-        run |= {"limits": [LIMIT]} if is_limited else {}
+        run = {"task": FLOOD, "queue": FLOOD, "input": "x" * 100, "limits": [LIMIT] if is_limited else []}
 
-        def submit(count: int) -> None:
+        def submit(tag: str, count: int) -> None:
             with contextlib.closing(Client(self.port)) as client:
-                submitted = client.request("/v1/runs/batch", {"runs": [run] * count})["runs"]
-            if not all(one.get("created") for one in submitted):
-                raise RuntimeError(f"a batch failed: {submitted!r:.300}")
+                response = client.request("/v1/runs/batch", {"runs": [run | {"tags": {"import": tag}}] * count})
+            if not all(one.get("created") for one in response["runs"]):
+                raise RuntimeError(f"a batch failed: {response!r:.300}")
 
         with contextlib.closing(Worker(self.port, FLOOD)) as worker:
             if is_limited:
                 self.ff("limit", "set", LIMIT, "--running", "1")
-                submit(1)
+                submit(WANTED, 1)
                 while not worker.claim():
                     pass
+        batches = [(tag, min(BATCH, left)) for tag, runs in runs_by_tag.items() for left in range(runs, 0, -BATCH)]
         with ThreadPoolExecutor(2) as pool:
-            list(pool.map(submit, [BATCH] * (runs // BATCH)))
-        self.runs = runs + is_limited
+            list(pool.map(lambda batch: submit(*batch), batches))
+        self.runs_by_tag = runs_by_tag
 
-    def cancel(self) -> Row:
+    def cancel(self, tag: str) -> Row:
         """Returns the CPU time of a run in ff, the server and the database, and the memory of ff."""
-        command = [*self._command, "-q", "cancel", "--queue", FLOOD, "--tag", "import=bad", "--yes"]
-        watch, memory, cancelled = Stopwatch(*self.pids), 0.0, 0
+        command = [*self._command, "cancel", "--task", FLOOD, "--tag", f"import={tag}", "--yes"]
+        watch, memory, cancelled, runs = Stopwatch(*self.pids), 0.0, 0, self.runs_by_tag[tag]
         with subprocess.Popen(command, stdout=subprocess.PIPE) as ff:
             while ff.stdout and (lines := ff.stdout.read(1 << 16)):
                 cancelled += lines.count(b"\n")
@@ -70,29 +81,46 @@ class Backlog:
                     memory = peak_mb(ff.pid)
             _, status, usage = os.wait4(ff.pid, 0)
         elapsed_ms, cpu_ms = watch.read()
-        if status or cancelled != self.runs:
-            raise RuntimeError(f"ff cancel ended with status {status} after {cancelled} of {self.runs} runs")
+        if status or cancelled != runs:
+            raise RuntimeError(f"ff cancel ended with status {status} after {cancelled} of {runs} runs")
         cpu_us = cpu_ms * 1000 + (usage.ru_utime + usage.ru_stime) * 1e6
-        return {"cancel_cpu": cpu_us / self.runs, "cancel_s": elapsed_ms / 1000, "ff_mb": memory}
+        return {"removed": runs, "cancel_cpu": cpu_us / runs, "cancel_s": elapsed_ms / 1000, "ff_mb": memory}
 
-    def delete(self) -> Row:
-        watch = Stopwatch(*self.pids)
-        selection = f"lane_id={FLOOD}", "tag_key=import", "tag_value=bad", "retention_ms=1"
-        deleted = json.loads(self.ff("call", "trim_retention", *selection, f"batch_size={2 * self.runs}"))["count"]
+    def delete(self, tag: str) -> Row:
+        watch, runs = Stopwatch(*self.pids), self.runs_by_tag[tag]
+        selection = f"lane_id={FLOOD}", "tag_key=import", f"tag_value={tag}", "retention_ms=1"
+        deleted = json.loads(self.ff("call", "trim_retention", *selection, f"batch_size={2 * runs}"))["count"]
         elapsed_ms, cpu_ms = watch.read()
-        if deleted != self.runs:
-            raise RuntimeError(f"trim_retention deleted {deleted} of {self.runs} runs")
-        return {"delete_cpu": cpu_ms * 1000 / self.runs, "delete_s": elapsed_ms / 1000}
+        if deleted != runs:
+            raise RuntimeError(f"trim_retention deleted {deleted} of {runs} runs")
+        return {"delete_cpu": cpu_ms * 1000 / runs, "delete_s": elapsed_ms / 1000}
 
 
-def measure_counting(backlog: Backlog, store: Store, runs: int, window_s: float) -> Row:
+@contextlib.contextmanager
+def empty_backlog(name: str, programs: Path) -> Iterator[Backlog]:
+    with servers.scratch_folder() as folder, BACKLOG_STORES[name](folder, 0) as store:
+        server = FfServer(store.url, folder / "servers.log", program="ff-server", folder=folder)
+        server.use_build(programs)
+        with servers.disposable(server):
+            yield Backlog(server, store, programs)
+
+
+def divide_runs(runs: int, settings: Settings) -> dict[str, int]:
+    """The samples for the cost of a cancellation have the same size in every backlog."""
+    samples = {str(pair): min(settings.sizes) // (4 * PAIRS) for pair in range(PAIRS)}
+    rest = runs - sum(samples.values())
+    removed = min(rest, settings.most_removed or rest)
+    return samples | {UNWANTED: removed, WANTED: rest - removed}
+
+
+def measure_counting(backlog: Backlog, window_s: float) -> Row:
     """Call it when the flood has just ended."""
     time.sleep(window_s)
-    counts = read_displayed_counts(backlog.port, FLOOD, backlog.ff)
+    runs, counts = sum(backlog.runs_by_tag.values()), read_displayed_counts(backlog.port, FLOOD, backlog.ff)
     if wrong := {name: count for name, count in counts.items() if abs(count - runs) > runs / 100}:
-        print(f"  counts that are not within 1% of {runs}: {wrong}", file=sys.stderr)
-    if store.url.startswith("postgres"):
-        servers.sql(store.url, "VACUUM ANALYZE")  # otherwise autovacuum would count as counting
+        print(f"counts that are not within 1% of {runs}: {wrong}", file=sys.stderr)
+    if backlog.store_url.startswith("postgres"):
+        servers.sql(backlog.store_url, "VACUUM ANALYZE")  # otherwise autovacuum would count as counting
     watch = Stopwatch(*backlog.pids)
     time.sleep(window_s)
     elapsed_ms, cpu_ms = watch.read()
@@ -100,45 +128,53 @@ def measure_counting(backlog: Backlog, store: Store, runs: int, window_s: float)
     return {"count_error": 100 * error, "count_cpu": 100 * cpu_ms / elapsed_ms}
 
 
-def measure_phases(backlog: Backlog, store: Store, runs: int, shape: str, window_s: float) -> Row:
-    port, row, latencies = backlog.port, {}, {}
+def measure_idle_latency(backlog: Backlog, settings: Settings, other_tasks: Sequence[str] = ()) -> float:
+    return p95(measure_latencies(backlog.port, lambda: time.sleep(settings.window_s / 3), other_tasks))
 
-    def wait() -> None:
-        time.sleep(window_s / 2)
 
-    with open_console(port, FLOOD):
-        usual = measure_latencies(port, wait)
-        backlog.flood(runs, shape == "limited")
-        row |= measure_counting(backlog, store, runs, window_s)
-        latencies["counted"] = measure_latencies(port, wait)
+def measure_waiting(backlog: Backlog, runs: int, shape: str, settings: Settings) -> Row:
+    """Floods the queue, and leaves its task paused."""
+    with open_console(backlog.port, FLOOD):
+        usual = measure_idle_latency(backlog, settings)
+        backlog.flood(divide_runs(runs, settings), shape == "limited")
+        row = measure_counting(backlog, settings.window_s)
+        row |= {"usual": usual, "counted": measure_idle_latency(backlog, settings) / usual}
         for phase, command, other_tasks in ("paused", "pause", [FLOOD]), ("resumed", "resume", []):
             backlog.ff("tasks", command, FLOOD)
-            latencies[phase] = measure_latencies(port, wait, other_tasks)
-        backlog.ff("tasks", "pause", FLOOD)
-        latencies["cancelled"] = measure_latencies(port, lambda: row.update(backlog.cancel()))
-        latencies["deleted"] = measure_latencies(port, lambda: row.update(backlog.delete()))
-        usual += measure_latencies(port, wait)
-    return row | {"usual": p95(usual)} | {phase: p95(latencies[phase]) / p95(usual) for phase in PHASES}
+            row[phase] = measure_idle_latency(backlog, settings, other_tasks) / usual
+    backlog.ff("tasks", "pause", FLOOD)
+    return row
 
 
-def measure_backlog(name: str, shape: str, runs: int, programs: Path, window_s: float) -> Row:
-    with servers.scratch_folder() as folder, BACKLOG_STORES[name](folder, 0) as store:
-        server = FfServer(store.url, folder / "servers.log", program="ff-server", folder=folder)
-        server.use_build(programs)
-        with servers.disposable(server):
-            figures = measure_phases(Backlog(server, store, programs), store, runs, shape, window_s)
-    return {"store": name, "shape": shape, "runs": runs, **figures}
+def compare_cancellations(backlogs: Sequence[Backlog]) -> list[float]:
+    """Returns the median cost of a cancellation in each backlog, as a multiple of that in the first."""
+    rounds = []
+    for pair in range(PAIRS):
+        order = 1 if pair % 2 else -1
+        rounds.append([backlog.cancel(str(pair))["cancel_cpu"] for backlog in backlogs[::order]][::order])
+    return [statistics.median(costs[index] / costs[0] for costs in rounds) for index in range(len(backlogs))]
 
 
-def measure_backlogs(
-    name: str, shapes: Sequence[str], sizes: Sequence[int], programs: Path, window_s: float
-) -> Iterator[Row]:
-    """Compares the cost of a cancellation with that of the first size. Reports each row at once, as a row is slow."""
-    for shape in shapes:
+def measure_removal(backlog: Backlog, usual: float) -> Row:
+    row: Row = {}
+    with open_console(backlog.port, FLOOD):
+        cancelled = measure_latencies(backlog.port, lambda: row.update(backlog.cancel(UNWANTED)))
+        deleted = measure_latencies(backlog.port, lambda: row.update(backlog.delete(UNWANTED)))
+    return row | {"cancelled": p95(cancelled) / usual, "deleted": p95(deleted) / usual}
+
+
+def measure_backlogs(name: str, shape: str, settings: Settings) -> Rows:
+    """Each size has a store of its own. A row takes minutes, so it is also printed as soon as it is complete."""
+    with contextlib.ExitStack() as stack:
+        backlogs: list[Backlog] = []
         rows: Rows = []
-        for runs in sizes:
-            row = measure_backlog(name, shape, runs, programs, window_s)
-            row |= {"cancel_ratio": row["cancel_cpu"] / rows[0]["cancel_cpu"]} if rows else {}
+        for runs in settings.sizes:
+            backlogs.append(stack.enter_context(empty_backlog(name, settings.programs)))
+            figures = measure_waiting(backlogs[-1], runs, shape, settings)
+            rows.append({"store": name, "shape": shape, "runs": runs, **figures})
+        for row, ratio in zip(rows[1:], compare_cancellations(backlogs)[1:], strict=True):
+            row["cancel_ratio"] = ratio
+        for row, backlog in zip(rows, backlogs, strict=True):
+            row |= measure_removal(backlog, row["usual"])
             print(json.dumps(row), file=sys.stderr)
-            rows.append(row)
-        yield from rows
+    return rows

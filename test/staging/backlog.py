@@ -66,8 +66,8 @@ class Operator:
 
     def start(self, command: str) -> subprocess.Popen[str]:
         print(f"staging: $ {command}", flush=True)
-        shell, pipe = ["sh", "-c", f"exec {command}"], subprocess.PIPE
-        return subprocess.Popen(shell, cwd=self.machine.folder, env=self._environment, stdout=pipe, stderr=pipe, text=True)
+        shell, folder, pipe = ["sh", "-c", f"exec {command}"], self.machine.folder, subprocess.PIPE
+        return subprocess.Popen(shell, cwd=folder, env=self._environment, stdout=pipe, stderr=pipe, text=True)
 
     def run(self, command: str) -> tuple[str, str]:
         with self.start(command) as process:

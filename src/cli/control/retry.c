@@ -47,7 +47,8 @@ struct retry {
   bool ends_backoff;
   struct cli_family family;
   atomic_size_t left_to_parent;
-  struct cli_spool runs; /* of struct selected_run; parallel to the IDs, and empty without a filter */
+  struct cli_spool
+      runs; /* of struct selected_run; parallel to the IDs, and empty without a filter */
   size_t selected[FF_run_status_COUNT], retried[FF_run_status_COUNT];
   size_t selected_expired, retried_expired;
   size_t retried_handlers, awaiting_handlers;

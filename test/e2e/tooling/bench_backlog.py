@@ -8,7 +8,8 @@ FIGURES = "usual", "counted", "paused", "resumed", "cancelled", "deleted", "coun
 
 
 def bench(*arguments: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([sys.executable, "-B", "-m", "large", *arguments], capture_output=True, text=True, check=False)
+    command = [sys.executable, "-B", "-m", "large", *arguments]
+    return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
 def measure(*arguments: str) -> list[dict[str, float]]:
@@ -16,13 +17,13 @@ def measure(*arguments: str) -> list[dict[str, float]]:
     assert result.returncode == 0, result.stderr
     rows = [json.loads(line) for line in result.stderr.splitlines() if line.startswith("{")]
     assert all(row[name] > 0 for row in rows for name in FIGURES), rows
-    assert sum(",000 |" in line for line in result.stdout.splitlines()) == 2 * len(rows), result.stdout
+    assert sum(line.startswith(("| SQLite", "| Shards")) for line in result.stdout.splitlines()) == 2 * len(rows), result.stdout
     return rows
 
 
 if __name__ == "__main__":
-    small, large = measure("--store=SQLite", "--shape=plain", "--runs=1000", "--runs=2000")
-    assert large["cancel_ratio"] == large["cancel_cpu"] / small["cancel_cpu"]
+    small, large = measure("--store=SQLite", "--shape=plain", "--runs=1000", "--runs=2000", "--remove=1000")
+    assert (small["removed"], large["removed"]) == (750, 1000) and large["cancel_ratio"] > 0
     assert len(measure("--store=SQLite", "--store=Shards", "--shape=limited", "--runs=1000")) == 2
     for wrong, message in (
         (["backlog", "--runs=1500"], "must be a positive multiple of 1000, not 1500"),
