@@ -314,11 +314,32 @@ static void *apply_some(void *user) {
   return NULL;
 }
 
+/* The calls of other queues wait behind ours, so a long command keeps few calls at the store. A distant store gets
+ * more callers, because most of their calls are on the network. */
+static size_t choose_caller_count(const struct change *change) {
+  enum { LONG_COMMAND_RUNS = 5000, CALLS_AT_STORE = 16, CALLS_PER_MS = 4, PROBES = 3 };
+  struct ff_id first;
+  int64_t round_trip_ms = CALLERS_MAX;
+  if (change->count <= LONG_COMMAND_RUNS) return CALLERS_MAX;
+  cli_spool_get(&change->ids, 0, &first);
+  struct ff_read_execution_state_args args =
+      *FF_WITH(read_execution_state, .execution_id = ff_text(first.text));
+  for (int i = 0; i < PROBES; i++) {
+    int64_t began = cli_monotonic_ms();
+    if (ff_read_execution_state(change->cli->engine, &args, NULL, NULL) != FF_OK) break;
+    int64_t elapsed_ms = cli_monotonic_ms() - began;
+    if (elapsed_ms < round_trip_ms) round_trip_ms = elapsed_ms;
+  }
+  size_t callers = CALLS_AT_STORE + CALLS_PER_MS * (size_t)round_trip_ms;
+  return callers < CALLERS_MAX ? callers : CALLERS_MAX;
+}
+
 /* This thread is one of the callers, and the only one when others cannot be had. */
 static void apply_remaining(struct change *change) {
   pthread_t others[CALLERS_MAX];
   size_t count = 0, wanted = (change->ids.count - change->next) / EACH_AT_LEAST;
-  if (wanted >= CALLERS_MAX) wanted = CALLERS_MAX - 1;
+  size_t callers = choose_caller_count(change);
+  if (wanted >= callers) wanted = callers - 1;
   while (count < wanted && !os_thread_create(&others[count], NULL, apply_some, change)) count++;
   apply_some(change);
   while (count) pthread_join(others[--count], NULL);
