@@ -27,7 +27,6 @@ HERE = pathlib.Path(__file__).resolve().parent
 FF = os.environ["FF"]
 NEED_SCHEMA_UPGRADE = {"cd0cba5"}  # their servers don't announce themselves, so no store is upgraded unasked
 CAN_SHARE_STORE = {"fbc84f8a", "de5a5557", "7a71456e", "a407178e"}  # their servers work beside this version
-HAVE_CURRENT_FORMAT = {"a407178e"}  # their stores need no migration
 SHARDS = "?shards=3"
 problems = []
 
@@ -297,8 +296,6 @@ def served(server):
         with server(release, work) as (url, was, env):
             if release.name in NEED_SCHEMA_UPGRADE:
                 compare_upgraded(was, url, env)
-            elif release.name in HAVE_CURRENT_FORMAT:
-                compare(was, url, env)
             elif release.name in CAN_SHARE_STORE:
                 compare_unraised(was, url, env)
             else:

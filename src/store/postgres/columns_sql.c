@@ -77,6 +77,22 @@ static void insert_sql(const char *schema, const struct column_plan *plan, struc
   postgres_insert_end(schema, plan->kind, out);
 }
 
+static void append_stamp_if_needed(const struct column_plan *plan, struct buffer *out) {
+  const struct postgres_layout *layout = postgres_layout(plan->kind);
+  const struct field *eligibility = index_infos[INDEX_execution_ready].when_field;
+  struct buffer sent_eligibility;
+  bool may_move = false;
+  buffer_init(&sent_eligibility);
+  for (unsigned column = 0; column < layout->hot_count; column++) {
+    if (!(plan->sent & COLUMN_BIT(column))) continue;
+    may_move |= postgres_moves_ready_run(layout->hot[column]);
+    if (layout->hot[column] == eligibility) append_value(plan, column, &sent_eligibility);
+  }
+  if (may_move)
+    postgres_append_stamp(out, sent_eligibility.len ? sent_eligibility.ptr : eligibility->name);
+  buffer_fini(&sent_eligibility);
+}
+
 /* The aggregate consumes the UPDATE before the clock is read, so the deadline is checked after any
  * wait for a row. */
 static void update_sql(const char *schema, const struct column_plan *plan, struct buffer *out) {
@@ -87,6 +103,7 @@ static void update_sql(const char *schema, const struct column_plan *plan, struc
   postgres_table(out, schema, info->name, "");
   buffer_append_c(out, " SET ");
   append_each(plan, plan->sent & ~matched, append_equation, ",", out);
+  append_stamp_if_needed(plan, out);
   append_rows(plan, " FROM ", out);
   buffer_append_c(out, " WHERE ");
   append_each(plan, matched, append_match, " AND ", out);

@@ -22,6 +22,7 @@ _Static_assert(ARRAY_LEN(tag_indexes) == TAG_EVENTS_EARLIER_MAX, "each distance 
 
 static const char *name_of(unsigned index) {
   if (index >= POSTGRES_FIRST_TAG_INDEX) return tag_indexes[index - POSTGRES_FIRST_TAG_INDEX];
+  if (index == POSTGRES_STAMP_INDEX) return "execution_stamp";
   return index == POSTGRES_LINE_INDEX ? "execution_line" : index_infos[index].name;
 }
 
@@ -39,6 +40,12 @@ void postgres_index_ddl(const char *schema, unsigned index, bool concurrently, s
     postgres_table(out, schema, "event", "");
     buffer_printf(out, "((event_id-%u)) WHERE " POSTGRES_EARLIER_TAGS ">=%u;\n", distance,
                   distance);
+    return;
+  }
+  if (index == POSTGRES_STAMP_INDEX) {
+    postgres_table(out, schema, "execution", "");
+    buffer_printf(out, "(" POSTGRES_STAMP ") WHERE eligibility_state=%d AND " POSTGRES_HAS_STAMP ";\n",
+                  FF_eligibility_state_eligible_now);
     return;
   }
   enum index_id declared = postgres_declared_index(index);

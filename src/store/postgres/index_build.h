@@ -16,11 +16,13 @@
 
 /* The last indexes are those that the view of events needs (tag_events.c). */
 enum {
-  POSTGRES_FIRST_TAG_INDEX = POSTGRES_LINE_INDEX + 1,
+  POSTGRES_STAMP_INDEX = POSTGRES_LINE_INDEX + 1,
+  POSTGRES_FIRST_TAG_INDEX,
   POSTGRES_INDEXES = POSTGRES_FIRST_TAG_INDEX + TAG_EVENTS_EARLIER_MAX
 };
 static inline enum record_kind postgres_index_kind(unsigned index) {
   if (index >= POSTGRES_FIRST_TAG_INDEX) return RECORD_KIND_event;
+  if (index == POSTGRES_STAMP_INDEX) return RECORD_KIND_execution;
   return index_infos[postgres_declared_index(index)].kind;
 }
 

@@ -41,6 +41,28 @@ static inline enum index_id postgres_declared_index(unsigned index) {
   POSTGRES_LINE_KEY("$1::text", "$2::text", "$3::int2", "$4::text", "$5::int2")
 _Static_assert(FF_attempt_state_COUNT < 8 && FF_kind_offer_COUNT <= 4, "one control character");
 
+/* A run's stamp is the transaction that last put it into a line, or moved it there (windows.h). Inserts use the
+ * column's default. The index's condition names the stamp, so that the planner chooses it for no other query. */
+#define POSTGRES_STAMP "ready_stamp"
+#define POSTGRES_STAMP_COLUMN POSTGRES_STAMP " xid8 NOT NULL DEFAULT pg_current_xact_id()"
+#define POSTGRES_HAS_STAMP POSTGRES_STAMP ">'0'"
+
+/* Whether an update of this field can put a run into a line, or move it. */
+static inline bool postgres_moves_ready_run(const struct field *field) {
+  const struct index_info *info = &index_infos[INDEX_execution_ready];
+  for (unsigned i = 0; i < info->part_count; i++)
+    if (info->parts[i].field == field) return !(field->flags & FIELD_KEY);
+  return field == info->when_field;
+}
+
+/* Continues an UPDATE's assignments. Other runs keep their stamp, so that their updates needn't write the indexes. */
+static inline void postgres_append_stamp(struct buffer *out, const char *new_eligibility) {
+  buffer_printf(out,
+                "," POSTGRES_STAMP "=CASE WHEN %s=%d THEN pg_current_xact_id() ELSE " POSTGRES_STAMP
+                " END",
+                new_eligibility, FF_eligibility_state_eligible_now);
+}
+
 /* Appends the expression under which an index stores a column or parameter. */
 static inline void postgres_append_index_key(struct buffer *out, enum index_id index, unsigned part,
                                              const char *value) {

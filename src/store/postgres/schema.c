@@ -127,6 +127,8 @@ static void table_ddl(const char *schema, enum record_kind kind, struct buffer *
   }
   for (unsigned group = COLUMNS_KEY + 1; group < COLUMN_GROUPS; group++) {
     if (group == versioned && !l->log) buffer_append_c(out, ",\n  \"version\" int8 NOT NULL");
+    if (group == COLUMNS_FIXED_WIDTH && kind == RECORD_KIND_execution)
+      buffer_append_c(out, ",\n  " POSTGRES_STAMP_COLUMN);
     append_column_group(kind, group, out);
     if (group == COLUMNS_OTHER && info->has_cold) buffer_append_c(out, ",\n  \"cold\" text");
   }
@@ -221,7 +223,6 @@ uint64_t postgres_schema_fingerprint(const char *schema) {
   buffer_init(&tables);
   buffer_init(&derived);
   schema_ddl(schema, NULL, &tables, &derived);
-  postgres_submit_format5_ddl(schema, &derived);
   uint64_t hash = hash_fnv1a64(tables.ptr, tables.len);
   hash = hash_mix64(hash ^ hash_fnv1a64(derived.ptr, derived.len));
   buffer_fini(&tables);
@@ -394,6 +395,13 @@ static void add_column(const char *schema, const char *table, const struct field
   buffer_append_c(sql, ";\n");
 }
 
+static void add_declared_column(const char *schema, const char *table, const char *declaration,
+                                struct buffer *sql) {
+  buffer_append_c(sql, "ALTER TABLE ");
+  postgres_table(sql, schema, table, "");
+  buffer_printf(sql, " ADD COLUMN %s;\n", declaration);
+}
+
 /* Those of the table aside. */
 static void aside_columns_sql(const char *schema, const PGresult *there, struct buffer *sql) {
   const struct record_info *info = &record_infos[POSTGRES_ASIDE_KIND];
@@ -426,10 +434,10 @@ static enum ff_rc columns_sql(struct postgres_store *s, PGconn *conn, const char
     }
     if (l->log && !has_column(r, table, earlier_tags.name))
       add_column(s->target.schema, table, &earlier_tags, sql);
-    if (!record_infos[kind].has_cold || has_column(r, table, "cold")) continue;
-    buffer_append_c(sql, "ALTER TABLE ");
-    postgres_table(sql, s->target.schema, table, "");
-    buffer_append_c(sql, " ADD COLUMN \"cold\" text;\n");
+    if (kind == RECORD_KIND_execution && !has_column(r, table, POSTGRES_STAMP))
+      add_declared_column(s->target.schema, table, POSTGRES_STAMP_COLUMN, sql);
+    if (record_infos[kind].has_cold && !has_column(r, table, "cold"))
+      add_declared_column(s->target.schema, table, "\"cold\" text", sql);
   }
   if (!only) aside_columns_sql(s->target.schema, r, sql);
   PQclear(r);

@@ -229,6 +229,7 @@ static void update_sql(const char *schema, enum record_kind kind, struct buffer 
   for (unsigned i = info->key_count; i < s->count; i++)
     buffer_printf(out, ",\"%s\"=k.\"%s\"", s->fields[i]->name, s->fields[i]->name);
   if (s->cold) buffer_append_c(out, ",\"cold\"=k.\"cold\"");
+  if (kind == RECORD_KIND_execution) postgres_append_stamp(out, "k.eligibility_state");
   buffer_append_c(out, " FROM unnest($1::");
   postgres_type_name(kind, POSTGRES_CHANGE, type);
   postgres_table(out, schema, type, "");

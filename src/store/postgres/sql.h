@@ -164,8 +164,6 @@ void postgres_stripes_delete(const char *schema, struct buffer *out);
 /* ---- view.c, submit.c ---- */
 void postgres_view_ddl(const char *schema, enum record_kind kind, struct buffer *out);
 void postgres_submit_ddl(const char *schema, struct buffer *out);
-/* What the fingerprint covers in its place (submit_format5.h). */
-void postgres_submit_format5_ddl(const char *schema, struct buffer *out);
 
 /* ---- lines_sql.c ---- */
 static inline bool postgres_reads_lines(unsigned statement) {

@@ -16,7 +16,6 @@
 #include "store/mark.h"
 #include "store/postgres/connection.h"
 #include "store/postgres/submit_checks.h"
-#include "store/postgres/submit_format5.h"
 
 #define REVISION "12" /* count it up with every change of the text */
 
@@ -282,10 +281,6 @@ void postgres_submit_ddl(const char *schema, struct buffer *out) {
                          find_holder,  find_newest, choose_key_id, insert_row};
   for (size_t i = 0; i < ARRAY_LEN(parts); i++) substitute(schema, parts[i], out);
   buffer_fini(&checks);
-}
-
-void postgres_submit_format5_ddl(const char *schema, struct buffer *out) {
-  substitute(schema, postgres_submit_format5, out);
 }
 
 static bool is_outdated(const struct postgres_store *s, PGconn *conn) {
