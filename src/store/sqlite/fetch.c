@@ -216,19 +216,27 @@ static bool is_index_empty(sqlite3 *db, enum index_id index) {
   return is_empty;
 }
 
+static const enum index_id claim_indexes[] = {INDEX_execution_eligible, INDEX_execution_ready,
+                                              INDEX_execution_claim_request, INDEX_queue_by_lane};
+
+static bool scans_claim_index(const struct record_scan *scans, uint32_t count) {
+  for (uint32_t i = 0; i < count; i++)
+    for (size_t k = 0; k < ARRAY_LEN(claim_indexes); k++)
+      if (scans[i].listing || scans[i].index == claim_indexes[k]) return true;
+  return false;
+}
+
 /* If the tables have no entry in an index, all its records are in memory until the first of them is evicted. Claims
  * then need no SQL. */
 static enum ff_rc probe_indexes(struct sqlite_session *c, struct ff_error *e) {
   enum { FETCHES_PER_PROBE = 1024 };
-  static const enum index_id indexes[] = {INDEX_execution_eligible, INDEX_execution_ready,
-                                          INDEX_execution_claim_request, INDEX_queue_by_lane};
   struct sqlite_covers *all = &c->store->recent->covers;
   if (all->fetches_until_probe--) return FF_OK;
   all->fetches_until_probe = FETCHES_PER_PROBE;
-  for (size_t i = 0; i < ARRAY_LEN(indexes); i++) {
-    if (all->has_whole_index[indexes[i]]) continue;
+  for (size_t i = 0; i < ARRAY_LEN(claim_indexes); i++) {
+    if (all->has_whole_index[claim_indexes[i]]) continue;
     TRY(sqlite_table_view(c, e));
-    all->has_whole_index[indexes[i]] = is_index_empty(c->db, indexes[i]);
+    all->has_whole_index[claim_indexes[i]] = is_index_empty(c->db, claim_indexes[i]);
   }
   return FF_OK;
 }
@@ -343,7 +351,7 @@ static enum ff_rc fetch_as_writer(struct sqlite_session *c, struct arena *arena,
                                   struct record_get *gets, uint32_t get_count,
                                   struct record_scan *scans, uint32_t scan_count,
                                   struct ff_error *e) {
-  TRY(probe_indexes(c, e));
+  if (scans_claim_index(scans, scan_count)) TRY(probe_indexes(c, e));
   for (uint32_t i = 0; i < get_count; i++) TRY(get_as_writer(c, arena, &gets[i], e));
   for (uint32_t i = 0; i < scan_count; i++) TRY(scan_as_writer(c, arena, &scans[i], e));
   return FF_OK;
