@@ -43,6 +43,9 @@ void postgres_settings_sql(const struct postgres_store *s, const PGconn *conn, s
                   settings[i].value, is_local);
   limit_timeout("statement_timeout", s->target.statement_timeout_ms, is_local, out);
   limit_timeout("idle_in_transaction_session_timeout", s->target.idle_timeout_ms, is_local, out);
+  /* The default method takes three times the CPU for a large input. */
+  if (link->can_use_lz4)
+    buffer_printf(out, ",set_config('default_toast_compression','lz4',%s)", is_local);
   if (link->pooled) buffer_printf(out, ",set_config('application_name','%s',true)", link->tag);
   if (s->target.read_only)
     buffer_printf(out, ",set_config('%stransaction_read_only','on',%s)",

@@ -93,7 +93,11 @@ enum ff_rc postgres_log_in(struct postgres_store *s, const char *const *override
 }
 
 #define DATABASE "(SELECT oid FROM pg_database WHERE datname=current_database())"
-#define BACKEND "SELECT pg_backend_pid()," POSTGRES_STARTED_US ",pg_is_in_recovery()," DATABASE
+#define CAN_USE_LZ4                                                            \
+  "EXISTS(SELECT FROM pg_settings WHERE name='default_toast_compression' AND " \
+  "source='default' AND 'lz4'=ANY(enumvals))"
+#define BACKEND \
+  "SELECT pg_backend_pid()," POSTGRES_STARTED_US ",pg_is_in_recovery()," DATABASE "," CAN_USE_LZ4
 #define TIMELINE \
   "CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_lsn()),8) END"
 #define SYSTEM "(SELECT system_identifier FROM pg_control_system())"
@@ -116,8 +120,9 @@ enum ff_rc postgres_identify(struct postgres_store *s, PGconn *conn, int64_t tim
   link->started_us = strtoll(PQgetvalue(r, 0, 1), NULL, 10);
   link->standby = *PQgetvalue(r, 0, 2) == 't';
   link->database = (Oid)strtoul(PQgetvalue(r, 0, 3), NULL, 10);
-  link->timeline = (uint32_t)strtoul(PQgetvalue(r, 0, 4), NULL, 16);
-  link->system = strtoll(PQgetvalue(r, 0, 5), NULL, 10);
+  link->can_use_lz4 = *PQgetvalue(r, 0, 4) == 't';
+  link->timeline = (uint32_t)strtoul(PQgetvalue(r, 0, 5), NULL, 16);
+  link->system = strtoll(PQgetvalue(r, 0, 6), NULL, 10);
   PQclear(r);
   return FF_OK;
 }

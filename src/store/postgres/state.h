@@ -36,6 +36,7 @@ struct postgres_link {
   bool pooled; /* each transaction may get another backend, which other clients use too */
   bool timed_out;
   bool standby;
+  bool can_use_lz4; /* the server has it, and no compression method is configured */
   int64_t pid;        /* of the backend, unless it is pooled */
   char tag[32];       /* the application_name of its pooled transactions */
   int64_t system;     /* the cluster's system_identifier; 0 if the role may not read it */
