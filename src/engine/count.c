@@ -37,7 +37,7 @@ static struct ff_str lane_of(const struct call *call) {
 /* ---- calls ---- */
 
 static void count_request(const struct request *r) {
-  if (r->op == OP_renew || r->op == OP_renew_lease) { /* M-6 */
+  if (op_renews_handle(r->op) || r->op == OP_renew_lease) { /* M-6 */
     if (!r->refused)
       metric_add(METRIC_lease_renewal, 0, r->rc == FF_OK ? METRIC_renewal_ok : METRIC_renewal_err,
                  1);

@@ -111,6 +111,15 @@ struct acquire_result {
   const struct declined_run *declined;
   bool awaits_idle_worker, is_draining; /* op/claim/isolation.h */
 };
+struct renew_unless_recent_args {
+  struct ff_renew_args renew;
+};
+struct renew_unless_recent_result {
+  struct ff_renew_result renew;
+};
+static inline bool op_renews_handle(enum op_id op) {
+  return op == OP_renew || op == OP_renew_unless_recent;
+}
 struct purge_execution_args {
   uint32_t size;
   struct exec_id execution;

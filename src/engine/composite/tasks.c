@@ -136,7 +136,7 @@ enum ff_rc renew_worker_build(struct engine *e, struct call *call, struct ff_err
   TRY(r->rc);
   for (size_t i = 0; i < a->leases.count; i++) {
     each[i] = (struct ff_renew_args){.size = sizeof each[i], .handle = a->leases.items[i].handle};
-    call_request(e, call, OP_renew, &each[i]);
+    call_request(e, call, OP_renew_unless_recent, &each[i]);
   }
   running_request(e, call, a->running, NULL);
   return FF_OK;

@@ -129,7 +129,7 @@ static void start_lease_grace(struct engine *e) {
 
 /* A lost connection is excluded, because store_time_read measures that outage. */
 static void note_rejected_renewal(struct engine *e, enum op_id op, enum ff_code code) {
-  if (op != OP_renew && op != OP_renew_lease) return;
+  if (!op_renews_handle(op) && op != OP_renew_lease) return;
   if (code == FF_CODE_store_full || store_is_sqlite_file(e->store)) start_lease_grace(e);
 }
 

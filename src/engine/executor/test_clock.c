@@ -144,7 +144,7 @@ void test_clock_note_call(struct engine *e, const struct call *call) {
   pthread_mutex_lock(&c->lock);
   for (uint32_t i = 0; i < call->request_count; i++) {
     const struct request *r = &call->requests[i];
-    if (r->op != OP_renew || r->rc != FF_OK) continue;
+    if (!op_renews_handle(r->op) || r->rc != FF_OK) continue;
     struct held_run *h = test_clock_find_run(c, ((const struct handle_body *)r->prep)->execution);
     if (h) h->heard_us = clock_monotonic_us();
   }

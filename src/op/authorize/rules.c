@@ -95,6 +95,10 @@ static enum ff_rc check_running_step(const struct check *c) {
   return require_lease(c, ((const struct mark_running_args *)c->args)->handle);
 }
 
+static enum ff_rc check_renewal(const struct check *c) {
+  return require_lease(c, &((const struct renew_unless_recent_args *)c->args)->renew.handle);
+}
+
 /* ---- new runs ---- */
 
 static enum ff_rc require_task(const struct check *c, struct ff_str task) {

@@ -51,3 +51,23 @@ static enum ff_rc renew_run(struct tx *tx, const void *args, const void *prep, v
 
 const struct op_code op_code_renew = {sizeof(struct handle_body), renew_prepare,
                                       declare_prepared_execution, renew_run};
+
+/* ---- renew_unless_recent ---- */
+
+/* Workers repeat an unanswered heartbeat. If each copy wrote, a slow database would get more work. */
+static bool was_just_renewed(const struct execution *x, int64_t now) {
+  int64_t duration_ms = x->lease_expires_at - x->lease_last_renewed_at;
+  return x->lease_last_renewed_at > x->lease_acquired_at &&
+         now - x->lease_last_renewed_at < duration_ms / 10;
+}
+
+static enum ff_rc renew_unless_recent(struct tx *tx, const void *args, const void *prep,
+                                      void *result, struct ff_error *e) {
+  struct lease_holder holder;
+  TRY(lease_holder_load(tx, prep, &holder, e));
+  if (!was_just_renewed(holder.execution, tx_now(tx))) return renew_run(tx, args, prep, result, e);
+  return fence_check(tx, holder.execution, &holder.fence, FENCE_FULL, e);
+}
+
+const struct op_code op_code_renew_unless_recent = {sizeof(struct handle_body), renew_prepare,
+                                                    declare_prepared_execution, renew_unless_recent};
