@@ -15,6 +15,9 @@ struct store_probe {
   enum record_kind kind; /* of a row; not an event */
   enum index_id index;   /* of a range */
   const void *key;       /* a record with the row's key or the range's prefix */
+  /* Of a range that is ordered by time: if `until` isn't 0, the store may ignore entries outside these times. All
+   * probes of one index must have the same times. */
+  int64_t from, until;
   /* Out: a row's version, or the time of a range's first entry (0 unless it is ordered by time). */
   int64_t value;
 };

@@ -201,18 +201,20 @@ _Static_assert(SCANS_AT_ONCE > 0, "a load fits a pipeline");
 
 enum progress { STEP_DONE, STEP_FAILED, STEP_AGAIN, STEP_LOCKED };
 
+static enum progress report_failure(struct postgres_session *c, struct ff_error *e) {
+  const PGresult *bad = postgres_pipe_failure(c);
+  (void)postgres_error(c->store, c->conn, bad, "read", e);
+  postgres_session_failed(c, bad);
+  return c->pipe.lost || postgres_is_conflict(bad) ? STEP_AGAIN : STEP_FAILED;
+}
+
 static enum progress run_part(struct fetch *f, uint32_t from, uint32_t to, int64_t *now,
                           struct ff_error *e) {
   struct postgres_session *c = f->c;
   bool first = from == 0, last = to == f->scan_count;
   fill(f, from, to, first, last);
   if (c->writer) c->in_transaction = true;
-  if (!postgres_pipe_run(c)) {
-    const PGresult *bad = postgres_pipe_failure(c);
-    (void)postgres_error(c->store, c->conn, bad, "read", e);
-    postgres_session_failed(c, bad);
-    return c->pipe.lost || postgres_is_conflict(bad) ? STEP_AGAIN : STEP_FAILED;
-  }
+  if (!postgres_pipe_run(c)) return report_failure(c, e);
   enum ff_rc rc = FF_OK;
   if (queues_left_out(f)) return STEP_LOCKED;
   c->queues |= f->queues;
@@ -293,6 +295,9 @@ static void take_answers(struct fetch *f, struct record_get *gets, uint32_t get_
 }
 
 static enum progress run_all(struct fetch *f, int64_t *now, struct ff_error *e) {
+  f->c->windows = NULL;
+  if (postgres_ranges_want_windows(&f->ranges) && !postgres_update_windows(f->c))
+    return report_failure(f->c, e);
   enum progress step = run_once(f, now, e);
   while (step == STEP_DONE && (unguess(f) || postgres_ranges_widen(&f->ranges))) {
     postgres_pipe_clear(f->c);
@@ -337,6 +342,7 @@ static enum ff_rc load(struct postgres_session *c, struct arena *arena, struct r
   if (c->recalls &&
       postgres_guess(c, arena, gets, get_count, scans, scan_count, f.known, now))
     return FF_OK;
+  if (c->writer && scan_count) postgres_check_old_snapshot(c);
   f.guessed = -1;
   if (c->recalls && !c->in_transaction)
     f.guessed = postgres_guess_globals(c, arena, gets, get_count, f.known);

@@ -28,6 +28,7 @@ uint32_t postgres_lines_ask(struct postgres_session *c, const struct ready_listi
                             bool expects_none) {
   unsigned which = expects_none ? POSTGRES_LIST_IDLE_LINES : POSTGRES_LIST_LINES;
   if (!store_has_feature(&c->store->base, FEATURE_line_keys)) which = POSTGRES_LIST_FORMAT9_LINES;
+  if (c->windows) which = POSTGRES_LIST_ROOTS;
   struct postgres_param lanes =
       (which == POSTGRES_LIST_IDLE_LINES ? lanes_as_text : lanes_as_array)(c, listing->lanes);
   return postgres_pipe_add(c, POSTGRES_ST_FIXED(which), &lanes, 1);

@@ -59,7 +59,7 @@ static void append_format9_lines(const char *schema, struct buffer *out) {
                 FF_eligibility_state_eligible_now);
 }
 
-static void append_roots_and_result(const char *schema, struct buffer *out) {
+static void append_roots(const char *schema, struct buffer *out) {
   buffer_append_c(out, "root(lane,required,wanted) AS (SELECT " NO_TEXT "," NO_TEXT
                        ",false "
                        "UNION ALL SELECT n.*," IS_WANTED
@@ -69,10 +69,7 @@ static void append_roots_and_result(const char *schema, struct buffer *out) {
   buffer_append_c(out,
                   " WHERE (lane_id,required_capabilities)>=(" NEXT_LANE
                   ",CASE WHEN p.wanted THEN p.required||chr(1) ELSE '' END) AND lane_id<=" LAST_LANE
-                  " ORDER BY 1,2 LIMIT 1) n(lane)) "
-                  "SELECT lane,required,task,offer::int8,state::int8,priority::int8,created_at "
-                  "FROM line WHERE wanted UNION ALL SELECT lane,required,NULL,0,0,0,0 "
-                  "FROM root WHERE wanted");
+                  " ORDER BY 1,2 LIMIT 1) n(lane)) ");
 }
 
 /* Starting the recursive plan costs more than running it. In a function, it starts only if a run is ready. */
@@ -92,9 +89,16 @@ void postgres_lines_sql(const char *schema, unsigned fixed_statement, struct buf
     append_idle_listing(schema, out);
     return;
   }
-  if (fixed_statement == POSTGRES_LIST_LINES) append_lines(schema, out);
+  if (fixed_statement == POSTGRES_LIST_ROOTS) buffer_append_c(out, "WITH RECURSIVE ");
+  else if (fixed_statement == POSTGRES_LIST_LINES) append_lines(schema, out);
   else append_format9_lines(schema, out);
-  append_roots_and_result(schema, out);
+  append_roots(schema, out);
+  if (fixed_statement != POSTGRES_LIST_ROOTS)
+    buffer_append_c(out,
+                    "SELECT lane,required,task,offer::int8,state::int8,priority::int8,created_at "
+                    "FROM line WHERE wanted UNION ALL ");
+  buffer_append_c(out,
+                  "SELECT lane,required,NULL,0::int8,0::int8,0::int8,0::int8 FROM root WHERE wanted");
 }
 
 void postgres_lines_ddl(const char *schema, struct buffer *out) {

@@ -77,6 +77,8 @@ static void idle(struct store_session *session, bool *more) {
 static void close_store(struct store *store) {
   struct postgres_store *s = postgres_store_of(store);
   postgres_vacuum_fini(&s->vacuum);
+  pthread_mutex_destroy(&s->windows.lock);
+  arena_fini(&s->windows.arena);
   hints_free(s->hints);
   recall_free(s->recall);
   tree_cache_fini(&s->tree.cache);
@@ -149,6 +151,8 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   pthread_mutex_init(&s->turn_lock, NULL);
   os_cond_init(&s->turn_ended);
   postgres_vacuum_init(&s->vacuum);
+  pthread_mutex_init(&s->windows.lock, NULL);
+  arena_init(&s->windows.arena);
   s->recall = recall_new(false);
   tree_cache_init(&s->tree.cache);
   atomic_store(&s->changes, -1);

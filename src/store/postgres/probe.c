@@ -35,6 +35,15 @@ static unsigned group_of(const struct store_probe *p) {
   return p->is_range ? RECORD_KIND_COUNT + (unsigned)p->index : (unsigned)p->kind;
 }
 
+static bool is_about_lines(const struct store_probe *p) {
+  return p->is_range && (p->index == INDEX_execution_ready || p->index == INDEX_execution_eligible ||
+                         p->index == INDEX_execution_eligible_in_lane);
+}
+
+static bool is_answered_by_windows(const struct query *q, const struct store_probe *p) {
+  return q->session->windows && is_about_lines(p);
+}
+
 static unsigned key_count(const struct store_probe *p) {
   return p->is_range ? index_infos[p->index].prefix_count : record_infos[p->kind].key_count;
 }
@@ -63,6 +72,12 @@ static void write_lookup(struct query *q, const struct store_probe *p) {
   buffer_append_c(&q->sql, " AS t WHERE true");
   for (unsigned i = 0; i < key_count(p); i++)
     buffer_printf(&q->sql, " AND t.\"%s\"=k.p%u", key_field(p, i)->name, i);
+  if (time && p->until) {
+    buffer_printf(&q->sql, " AND t.\"%s\" BETWEEN $%d::int8 AND $%d::int8", time->name,
+                  q->param_count + 1, q->param_count + 2);
+    q->params[q->param_count++] = postgres_param_i64(q->session, p->from);
+    q->params[q->param_count++] = postgres_param_i64(q->session, p->until);
+  }
   if (p->is_range) write_first_entry(&q->sql, p->index);
 }
 
@@ -78,7 +93,7 @@ static void add_key_array(struct query *q, unsigned group, const struct field *f
 
 static void add_group(struct query *q, const struct store_probe *first) {
   unsigned group = group_of(first), keys = key_count(first);
-  buffer_append_c(&q->sql, q->column_count++ ? "," : "SELECT ");
+  if (q->column_count++) buffer_append_char(&q->sql, ',');
   buffer_append_c(&q->sql, "ARRAY(SELECT coalesce((");
   write_lookup(q, first);
   buffer_printf(&q->sql, "),%lld) FROM ", (long long)PROBE_NOTHING);
@@ -101,23 +116,45 @@ static void build_query(struct query *q) {
   size_t params = 0;
   for (const struct store_probe *p = q->probes; p < q->probes + q->count; p++) {
     struct group *group = &q->groups[group_of(p)];
-    if (group->size++) continue;
+    if (is_answered_by_windows(q, p) || group->size++) continue;
     group->column = columns;
     firsts[columns++] = p;
-    params += key_count(p);
+    params += key_count(p) + 2;
   }
-  arena_reset(&q->session->scratch);
+  buffer_append_c(&q->sql, "SELECT ");
   q->params = ARENA_ARRAY(&q->session->scratch, struct postgres_param, params + 1);
   for (int i = 0; i < columns; i++) add_group(q, firsts[i]);
 }
 
 static void read_values(struct query *q, const PGresult *result) {
   for (struct store_probe *p = q->probes; p < q->probes + q->count; p++) {
+    if (is_answered_by_windows(q, p)) {
+      struct window_set range =
+          window_set_of_range(q->session->windows, p->index, p->key, false, &q->session->scratch);
+      p->value = range.count ? 0 : PROBE_NOTHING;
+      continue;
+    }
     struct group *group = &q->groups[group_of(p)];
     size_t at = ARRAY_HEADER_BYTES + (size_t)ELEMENT_BYTES * group->values_read++;
     INVARIANT(at + ELEMENT_BYTES <= (size_t)PQgetlength(result, 0, group->column));
     p->value = postgres_get_i64(PQgetvalue(result, 0, group->column) + at + LENGTH_BYTES);
   }
+}
+
+/* Returns false if a pipeline failed. */
+static bool run_query(struct query *q) {
+  struct postgres_session *c = q->session;
+  bool has_lines = false;
+  for (uint32_t i = 0; i < q->count; i++) has_lines |= is_about_lines(&q->probes[i]);
+  arena_reset(&c->scratch);
+  c->windows = NULL;
+  if (has_lines && postgres_uses_windows(c->store) && !postgres_update_windows(c)) return false;
+  build_query(q);
+  postgres_pipe_begin(c);
+  uint32_t entry = postgres_pipe_add_text(c, q->sql.ptr, q->params, q->param_count);
+  if (!postgres_pipe_run(c)) return false;
+  read_values(q, postgres_pipe_result(c, entry));
+  return true;
 }
 
 static enum ff_rc probe_once(struct postgres_session *c, struct store_probe *probes, uint32_t count,
@@ -126,14 +163,11 @@ static enum ff_rc probe_once(struct postgres_session *c, struct store_probe *pro
   enum ff_rc rc = postgres_session_ready(c, e);
   if (rc) return rc;
   buffer_init(&q.sql);
-  build_query(&q);
-  postgres_pipe_begin(c);
-  uint32_t entry = postgres_pipe_add_text(c, q.sql.ptr, q.params, q.param_count);
-  if (postgres_pipe_run(c)) read_values(&q, postgres_pipe_result(c, entry));
-  else rc = postgres_error(c->store, c->conn, postgres_pipe_failure(c), "read", e);
+  if (!run_query(&q)) rc = postgres_error(c->store, c->conn, postgres_pipe_failure(c), "read", e);
   *lost = c->pipe.lost;
   postgres_pipe_clear(c);
   if (rc) postgres_session_drop(c);
+  else postgres_check_old_snapshot(c);
   buffer_fini(&q.sql);
   return rc;
 }

@@ -5,6 +5,8 @@
 #include "store/event_rows.h"
 #include "store/postgres/transaction.h"
 
+#define NO_STATEMENT (UINT32_MAX - 1) /* the entry of a range that is known to be empty */
+
 void postgres_ranges_init(struct postgres_ranges *r, struct postgres_session *c,
                           struct arena *arena, struct record_scan *scans, uint32_t count) {
   *r = (struct postgres_ranges){c,
@@ -20,6 +22,41 @@ void postgres_ranges_init(struct postgres_ranges *r, struct postgres_session *c,
 /* Whether the scan finds runs to claim. Concurrent claims must lock different runs. */
 static bool is_claim(const struct postgres_ranges *r, const struct record_scan *s) {
   return r->c->writer && postgres_gives_work(s->index);
+}
+
+/* A reader's scans must share the snapshot of its other reads, so only claims scan windows. */
+static bool can_scan_windows(const struct postgres_ranges *r, const struct record_scan *s) {
+  return is_claim(r, s) && s->index != INDEX_execution_offered && !s->keys_only && !s->listing &&
+         !s->subtrees && !s->reservation;
+}
+
+bool postgres_ranges_want_windows(const struct postgres_ranges *r) {
+  if (!postgres_uses_windows(r->c->store)) return false;
+  for (uint32_t i = 0; i < r->count; i++)
+    if (r->scans[i].listing || can_scan_windows(r, &r->scans[i])) return true;
+  return false;
+}
+
+static uint32_t add_window_scan(struct postgres_ranges *r, uint32_t scan) {
+  enum { LIMIT_PARAM = 3, POSITION_PARTS = 4 };
+  const struct record_scan *s = &r->scans[scan];
+  const struct index_info *info = &index_infos[s->index];
+  struct postgres_session *c = r->c;
+  struct window_set windows =
+      window_set_of_range(c->windows, s->index, s->from, s->after, &c->scratch);
+  if (!windows.count) return NO_STATEMENT;
+  struct execution from = *(const struct execution *)s->from;
+  if (!s->after) from.priority = INT32_MAX;
+  struct postgres_param params[LIMIT_PARAM + 1 + INDEX_PARTS_MAX];
+  postgres_encode_windows(c, &windows, params);
+  params[LIMIT_PARAM] = postgres_param_i64(c, (int64_t)s->limit + r->extra[scan]);
+  for (unsigned i = 0; i < info->part_count; i++) /* the position comes before the prefix */
+    params[LIMIT_PARAM + 1 + (i + POSITION_PARTS) % info->part_count] =
+        postgres_param_of(&c->out[i], info->parts[i].field, &from);
+  c->held_unseen = true;
+  unsigned which =
+      s->index == INDEX_execution_ready ? POSTGRES_SCAN_LINE_WINDOWS : POSTGRES_SCAN_LANE_WINDOWS;
+  return postgres_pipe_add(c, POSTGRES_ST_FIXED(which), params, LIMIT_PARAM + 1 + info->part_count);
 }
 
 static uint32_t add_key_scan(struct postgres_session *c, const struct postgres_param *params) {
@@ -61,6 +98,7 @@ static void add_scan(struct postgres_ranges *r, uint32_t scan) {
 /* Whether the scan can share a statement. A claim scans many queues, and a statement for each would
  * dominate its cost. */
 static bool is_plain(const struct postgres_ranges *r, const struct record_scan *s) {
+  if (r->c->windows && can_scan_windows(r, s)) return false;
   if (s->listing || (is_claim(r, s) && s->index != INDEX_execution_ready)) return false;
   return !s->after && !s->backwards && !s->keys_only && index_infos[s->index].prefix_count &&
          !postgres_index_is_aside(s->index) && !s->subtrees && !s->reservation;
@@ -110,6 +148,7 @@ void postgres_ranges_ask(struct postgres_ranges *r, uint32_t from, uint32_t to) 
     else if (s->subtrees) r->answers[i].entry = postgres_subtrees_ask(r->c, s->subtrees, s->limit);
     else if (s->reservation) r->answers[i].entry = postgres_reservation_ask(r->c, s->reservation);
     else if (s->listing) r->answers[i].entry = add_listing(r->c, s->listing);
+    else if (r->c->windows && can_scan_windows(r, s)) r->answers[i].entry = add_window_scan(r, i);
     else add_scan(r, i);
   }
 }
@@ -140,6 +179,11 @@ static const void *read_key(const PGresult *rows, int row, const struct record_s
 static enum ff_rc read_scan(struct postgres_ranges *r, uint32_t scan, struct ff_error *e) {
   struct record_scan *s = &r->scans[scan];
   const struct postgres_answer *a = &r->answers[scan];
+  if (a->entry == NO_STATEMENT) {
+    store_scan_reset(s);
+    s->complete = true;
+    return FF_OK;
+  }
   const PGresult *rows = postgres_pipe_result(r->c, a->entry);
   int row = row_of(rows, a->place);
   int end = a->place ? row_of(rows, a->place + 1) : PQntuples(rows);
@@ -147,6 +191,7 @@ static enum ff_rc read_scan(struct postgres_ranges *r, uint32_t scan, struct ff_
   if (s->reservation) postgres_reservation_read(rows, s->reservation);
   if (s->reservation) postgres_early_note_reservation(r->c, s->reservation);
   if (s->listing) postgres_lines_read(rows, r->arena, s);
+  if (s->listing && r->c->windows) window_set_list_lines(r->c->windows, s->listing, r->arena);
   if (s->subtrees || s->reservation || s->listing) end = row;
   uint32_t found = (uint32_t)(end - row);
   enum record_kind kind = index_infos[s->index].kind;

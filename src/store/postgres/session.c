@@ -16,6 +16,7 @@ static void forget(struct postgres_store *s) {
   recall_forget_all(s->recall);
   atomic_store(&s->changes, -1);
   server_clock_forget(&s->clock);
+  postgres_forget_windows(s);
 }
 
 void postgres_session_drop(struct postgres_session *c) {

@@ -537,6 +537,8 @@ static void fixed_sql(const char *schema, unsigned which, struct buffer *out) {
     postgres_table(out, schema, "meta", "");
   } else if (postgres_reads_lines(POSTGRES_ST_FIXED(which))) {
     postgres_lines_sql(schema, which, out);
+  } else if (which >= POSTGRES_FIND_WINDOWS && which <= POSTGRES_SCAN_LANE_WINDOWS) {
+    postgres_windows_sql(schema, which, out);
   } else if (which == POSTGRES_CHANGED) {
     buffer_append_c(out, "UPDATE ");
     postgres_table(out, schema, "meta", "");

@@ -6,6 +6,7 @@
 
 #include "store/postgres/index_key.h"
 #include "store/postgres/layout.h"
+#include "store/postgres/windows.h"
 
 #include <libpq-fe.h>
 
@@ -84,7 +85,12 @@ enum postgres_fixed_statement {
   POSTGRES_CLOCK_CHECK, /* reads the clock and the schema's identity */
   POSTGRES_VALID_UNTIL,
   POSTGRES_PROVE_CACHE, /* guard_sql.c */
-  POSTGRES_LIST_LINES, /* these five: lines_sql.c */
+  POSTGRES_FIND_WINDOWS, /* these four: windows_sql.c */
+  POSTGRES_UPDATE_WINDOWS,
+  POSTGRES_SCAN_LINE_WINDOWS,
+  POSTGRES_SCAN_LANE_WINDOWS,
+  POSTGRES_LIST_LINES, /* these six: lines_sql.c */
+  POSTGRES_LIST_ROOTS,
   POSTGRES_LIST_IDLE_LINES,
   POSTGRES_LIST_FORMAT9_LINES,
   POSTGRES_PROVE_NO_LINES,
@@ -176,5 +182,16 @@ void postgres_lines_sql(const char *schema, unsigned fixed_statement, struct buf
 void postgres_lines_ddl(const char *schema, struct buffer *out);
 /* The condition that a run is in the line of $1 to $5, or of k.p1 to k.p5. */
 const char *postgres_line_condition(bool uses_row);
+
+/* ---- windows_sql.c ---- */
+/* A row has a line and a priority as in a listing, two values, and this kind. A search adds the stamp and the key of
+ * each window's first run. */
+enum window_row {
+  WINDOW_ROW_WINDOW,           /* the values are its first and last creation time */
+  WINDOW_ROW_FIRST_RUN,        /* of a line's old windows: its creation time, and the window's subscript */
+  WINDOW_ROW_OPEN_TRANSACTION, /* its ID */
+  WINDOW_ROW_XMAX
+};
+void postgres_windows_sql(const char *schema, enum postgres_fixed_statement, struct buffer *out);
 
 #endif

@@ -30,6 +30,29 @@ struct postgres_vacuum {
   _Atomic uint32_t changes; /* of executions since then */
 };
 
+/* See old_snapshot.c. The session that has set is_checking owns the fields that aren't atomic. */
+struct postgres_old_snapshot {
+  atomic_bool is_checking;
+  _Atomic int64_t own_updates; /* of runs, since the store was opened */
+  _Atomic int64_t checked_us, checked_updates; /* the monotonic time and own_updates at the last check */
+  _Atomic int64_t held_since_us;               /* since when `oldest` has been old; else 0 */
+  int64_t xmax;                                /* of the last check */
+  uint32_t oldest;                             /* the oldest transaction that a snapshot needed then */
+  int64_t own_updates_before, all_updates_before; /* at the last check that found no old snapshot */
+};
+
+/* The windows that an engine's sessions share (windows_update.c). */
+struct postgres_windows {
+  _Atomic int64_t unusable_until_us; /* monotonic: there were too many */
+  pthread_mutex_t lock;              /* guards the rest */
+  struct window_set set;             /* its xmax is 0 if there is none */
+  struct arena arena;
+  uint32_t generation; /* a session shares its update only if this hasn't changed meanwhile */
+  uint32_t history;    /* of the connection that read the set, with its server's start time */
+  int64_t started_us;
+  int64_t searched_us; /* monotonic */
+};
+
 #define POSTGRES_TAG_PREFIX "flowfabric #"
 /* What is known about one connection and the server behind it. */
 struct postgres_link {
@@ -143,6 +166,8 @@ struct postgres_store {
   _Atomic uint32_t early_waste;                  /* rises with unused early reservations, and falls with used ones */
   struct postgres_tree tree;
   struct postgres_vacuum vacuum;
+  struct postgres_old_snapshot old_snapshot;
+  struct postgres_windows windows;
   atomic_bool pooled; /* a pooler in transaction mode was found, or the URL says so */
   atomic_bool was_read_only; /* a write has been rejected for that reason */
   struct postgres_presence presence;
@@ -199,6 +224,7 @@ struct postgres_session {
   bool held_unseen; /* a scan may have locked more rows than it returned */
   struct postgres_tree_use tree;
   struct postgres_early early;
+  const struct window_set *windows; /* of the current fetch or probe, in `scratch`; NULL if it scans whole lines */
   uint32_t failures;      /* consecutive failed attempts to connect */
   int64_t retry_at_us;    /* monotonic: the earliest time to reconnect */
   bool prepared[POSTGRES_ST_COUNT];
@@ -229,6 +255,12 @@ static inline struct postgres_store *postgres_store_of(struct store *s) {
 }
 static inline struct postgres_session *postgres_session_of(struct store_session *s) {
   return (struct postgres_session *)s;
+}
+static inline void postgres_forget_windows(struct postgres_store *s) {
+  pthread_mutex_lock(&s->windows.lock);
+  s->windows.set = (struct window_set){0};
+  s->windows.generation++;
+  pthread_mutex_unlock(&s->windows.lock);
 }
 /* The server's time when no clock was given. */
 static inline int64_t postgres_clock(const struct postgres_store *s, int64_t server_ms) {

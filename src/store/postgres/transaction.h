@@ -74,6 +74,18 @@ void postgres_lines_add_check(struct postgres_session *, struct postgres_guard *
 struct ready_line postgres_read_line(const PGresult *, int row);
 void postgres_lines_read(const PGresult *, struct arena *, struct record_scan *);
 
+/* ---- old_snapshot.c ---- */
+/* Updates the store's keeps_dead_rows if a check is due. Ignores errors, but may drop the connection. */
+void postgres_check_old_snapshot(struct postgres_session *);
+
+/* ---- windows_update.c ---- */
+bool postgres_uses_windows(const struct postgres_store *);
+/* Runs a pipeline, and returns false if it failed. Sets the session's `windows`, unless they can't be used. */
+bool postgres_update_windows(struct postgres_session *);
+/* Encodes the priorities and the first and last creation times as three arrays. */
+void postgres_encode_windows(struct postgres_session *, const struct window_set *,
+                             struct postgres_param params[3]);
+
 /* ---- seen.c ---- */
 /* Orders runs by key, which is also the order of their locks. */
 int postgres_compare_runs(const struct execution *a, const struct execution *b);
@@ -125,6 +137,8 @@ struct postgres_ranges {
 };
 void postgres_ranges_init(struct postgres_ranges *, struct postgres_session *, struct arena *,
                           struct record_scan *scans, uint32_t count);
+/* Whether these scans are cheaper after postgres_update_windows. */
+bool postgres_ranges_want_windows(const struct postgres_ranges *);
 /* Queues the statements of [from, to); then reads their results. */
 void postgres_ranges_ask(struct postgres_ranges *, uint32_t from, uint32_t to);
 enum ff_rc postgres_ranges_read(struct postgres_ranges *, uint32_t from, uint32_t to,

@@ -152,6 +152,7 @@ void postgres_vacuum_fini(struct postgres_vacuum *v) {
 
 void postgres_vacuum_note(struct postgres_store *s, uint32_t changes) {
   struct postgres_vacuum *v = &s->vacuum;
+  s->old_snapshot.own_updates += changes;
   if (atomic_fetch_add(&v->changes, changes) + changes < CHANGES) return;
   pthread_mutex_lock(&v->lock);
   if (atomic_load(&v->changes) >= CHANGES) { /* nobody was quicker */

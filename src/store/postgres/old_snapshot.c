@@ -1,0 +1,76 @@
+/*
+ * Notices when an old snapshot keeps PostgreSQL from removing the dead versions of runs.
+ *
+ * A snapshot is old if it precedes the previous check. Dead rows matter only once there are many, so the store reports
+ * them after enough updates of runs. This engine counts its own updates, and PostgreSQL's statistics add those of other
+ * engines after a short delay.
+ */
+#include "store/postgres/transaction.h"
+
+enum { CHECK_EVERY_US = 5000000, CHECK_EVERY_UPDATES = 4000, MANY_UPDATES = 8000 };
+enum { COLUMN_XMAX, COLUMN_OLDEST, COLUMN_UPDATES };
+
+/* Every role may read these columns. Our own backend's xmin covers the transactions of other databases. */
+static void append_check(const char *schema, struct buffer *out) {
+  buffer_append_c(
+      out,
+      "SELECT pg_snapshot_xmax(pg_current_snapshot())::text::int8,(SELECT id::text::int8 FROM ("
+      "SELECT backend_xmin FROM pg_stat_activity WHERE (datid IS NULL OR "
+      "datname=current_database()) AND pid NOT IN (SELECT pid FROM pg_stat_progress_vacuum) "
+      "UNION ALL SELECT xmin FROM pg_replication_slots) s(id) WHERE id IS NOT NULL "
+      "ORDER BY age(id) DESC LIMIT 1),pg_stat_get_tuples_updated(t)-pg_stat_get_tuples_hot_updated(t)"
+      " FROM (SELECT ");
+  postgres_sequence(schema, "execution", out);
+  buffer_append_c(out, ") r(t)");
+}
+
+static int64_t read_number(const PGresult *row, int column) {
+  return PQgetisnull(row, 0, column) ? 0 : postgres_get_i64(PQgetvalue(row, 0, column));
+}
+
+static void record_check(struct postgres_store *store, const PGresult *row) {
+  struct postgres_old_snapshot *old = &store->old_snapshot;
+  uint32_t oldest = (uint32_t)read_number(row, COLUMN_OLDEST); /* these IDs wrap around */
+  int64_t all_updates = read_number(row, COLUMN_UPDATES), own_updates = old->own_updates;
+  bool is_old = old->xmax && !PQgetisnull(row, 0, COLUMN_OLDEST) &&
+                (int32_t)(oldest - (uint32_t)old->xmax) < 0;
+  if (!is_old) {
+    old->all_updates_before = all_updates;
+    old->own_updates_before = own_updates;
+  }
+  if (!is_old || oldest != old->oldest) old->held_since_us = is_old ? clock_monotonic_us() : 0;
+  old->oldest = oldest;
+  old->xmax = read_number(row, COLUMN_XMAX);
+  store->base.keeps_dead_rows = all_updates - old->all_updates_before >= MANY_UPDATES ||
+                                own_updates - old->own_updates_before >= MANY_UPDATES;
+  if (!store->base.keeps_dead_rows) postgres_forget_windows(store);
+}
+
+/* A writer's check delays a batch, so writers leave the checks that are due by time to the polls, if they can. */
+static bool is_check_due(const struct postgres_session *c) {
+  const struct postgres_old_snapshot *old = &c->store->old_snapshot;
+  if (old->own_updates - old->checked_updates >= CHECK_EVERY_UPDATES) return true;
+  if (c->writer && !c->store->base.keeps_dead_rows) return false;
+  return clock_monotonic_us() - old->checked_us >= (c->writer ? 2 : 1) * (int64_t)CHECK_EVERY_US;
+}
+
+void postgres_check_old_snapshot(struct postgres_session *c) {
+  struct postgres_old_snapshot *old = &c->store->old_snapshot;
+  if (!c->conn || c->in_transaction || c->store->visitor || !is_check_due(c)) return;
+  if (atomic_exchange(&old->is_checking, true)) return;
+  old->checked_updates = old->own_updates;
+  old->checked_us = clock_monotonic_us();
+  struct buffer sql;
+  bool reconnected = c->reconnected;
+  buffer_init(&sql);
+  append_check(c->store->target.schema, &sql);
+  postgres_pipe_begin(c);
+  uint32_t entry = postgres_pipe_add_text(c, sql.ptr, NULL, 0);
+  if (postgres_pipe_run(c)) record_check(c->store, postgres_pipe_result(c, entry));
+  else c->store->base.keeps_dead_rows = false;
+  c->reconnected = reconnected;
+  if (c->pipe.lost) postgres_session_drop(c);
+  postgres_pipe_clear(c);
+  buffer_fini(&sql);
+  old->is_checking = false;
+}
