@@ -221,7 +221,7 @@ enum ff_rc run_scanner_run(struct engine *e, const void *args, void *result,
   bool due = !unblock && !cancels && !schedules && !sweep && which != SCANNER_EVENTS;
   int64_t now = store_now(e);
   if (asked & SCANNERS_CASCADE) atomic_store(&e->due->flow_work, true);
-  if (all || due) out->processed += scan_due(e, run, now, &out->errors);
+  if (all || due) out->processed += scan_due(e, run, now, true, &out->errors);
   if (which == SCANNER_DEPENDENCIES) out->processed += scan_untold_ends(e, &out->errors);
   if (which == SCANNER_PURGE) out->processed += scan_retention(e, now, &out->errors);
   if (which == SCANNER_PURGE) erasures_resume(e);

@@ -338,6 +338,8 @@ struct list_due_args {
   uint32_t limit;
   const struct due_item *after; /* NULL = from the oldest; else what is behind this one */
   uint32_t without; /* a bit for each kind that is left to others */
+  int64_t purge_from; /* no expired run is due before this time */
+  bool only_finished; /* reads only the runs that have finished */
 };
 struct list_due_result {
   struct ff_memory *memory;
@@ -346,6 +348,7 @@ struct list_due_result {
   uint32_t seen; /* with those left to others; less than limit = no more is due */
   struct due_item last; /* of them */
   int64_t from; /* stored time of the first that is or will be more than what is left; INT64_MAX = none */
+  uint32_t expired; /* how many of those seen only await their deletion */
   int64_t now;
   int64_t next_due_at; /* of what was seen or is behind it, INT64_MAX = none */
 };

@@ -44,7 +44,7 @@ static int64_t due_left(const struct engine *e, int64_t now) {
 
 static bool run_due(struct engine *e, int64_t now) {
   uint32_t errors = 0;
-  return scan_due(e, e->due->scanning, now, &errors) > 0;
+  return scan_due(e, e->due->scanning, now, false, &errors) > 0;
 }
 
 /* ---- unfinished cascades, if the scanners are not running (FK-3) ---- */

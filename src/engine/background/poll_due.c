@@ -2,6 +2,7 @@
  * Finds the earliest due times with one probe (poll.h), so that idle scanners read nothing.
  */
 #include "engine/background/poll.h"
+#include "engine/background/scan.h"
 #include "engine/background/scan_events.h"
 #include "engine/common/clock.h"
 #include "engine/executor/read.h"
@@ -55,6 +56,16 @@ static void schedule_scan(struct engine *e, const struct due_index *source, int6
   scan_hint(e, at > now ? at : now);
 }
 
+/* While retention rests, expired runs must not start a scan. They share their range with the parents whose children have
+ * to be cancelled, so that range is read separately. */
+static bool is_about_resting_runs(const struct engine *e, const struct store_probe *probe,
+                                  int64_t now) {
+  const struct execution *key = probe->key;
+  return probe->index == INDEX_execution_due &&
+         key->lifecycle_phase == FF_lifecycle_phase_terminal && e->due->purge_from > now &&
+         probe->value < e->due->purge_from;
+}
+
 void poll_due_times(struct engine *e, int64_t now) {
   struct execution phases[FF_lifecycle_phase_COUNT] = {0}; /* the other indexes have no prefix */
   struct store_probe probes[PROBES_MAX];
@@ -62,6 +73,7 @@ void poll_due_times(struct engine *e, int64_t now) {
   uint32_t count = 0, scanners = 0;
   int64_t began_us = clock_monotonic_us(), every_ms = interval_shortest_ms(e, SCANNERS_TIMED, 0);
   e->due->next_poll = every_ms ? now + every_ms : INT64_MAX;
+  int64_t from = scan_poll_from(e, now), until = now + 2 * every_ms;
   for (const struct due_index *d = due_indexes; d < due_indexes + ARRAY_LEN(due_indexes); d++) {
     unsigned ranges = d->index == INDEX_execution_due ? FF_lifecycle_phase_COUNT : 1;
     if (!(d->scanners & e->due->scanning)) continue;
@@ -71,12 +83,21 @@ void poll_due_times(struct engine *e, int64_t now) {
       phases[i].lifecycle_phase = (uint8_t)i;
       sources[count] = d;
       probes[count++] =
-          (struct store_probe){.is_range = true, .index = d->index, .key = &phases[i]};
+          (struct store_probe){.is_range = true,
+                               .index = d->index,
+                               .key = &phases[i],
+                               .from = from,
+                               .until = from && d->index == INDEX_execution_due ? until : 0};
     }
   }
   bool failed = !reader_probe(e, probes, count);
-  for (uint32_t i = 0; i < count; i++)
-    schedule_scan(e, sources[i], failed ? 0 : probes[i].value, now);
+  bool is_idle = !failed;
+  for (uint32_t i = 0; i < count; i++) {
+    if (probes[i].index == INDEX_execution_due && probes[i].value <= now) is_idle = false;
+    if (!failed && is_about_resting_runs(e, &probes[i], now)) scan_finished_runs(e, now);
+    else schedule_scan(e, sources[i], failed ? 0 : probes[i].value, now);
+  }
+  if (from && is_idle) scan_note_idle_poll(e, from, now);
   for (int i = 0; i < SCANNER_COUNT && !failed; i++)
     if (scanners & SCANNER_BIT(i)) count_cycle(e, (enum scanner_id)i, now, began_us);
 }

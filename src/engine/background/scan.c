@@ -28,9 +28,12 @@
 #define WAKE_LOTS 16 /* then others get their turn on the service thread */
 #define PAUSE_MS 1000 /* before what failed is tried again */
 #define REST_MS 5000 /* of a scanner whose writes are refused */
+#define PURGE_REST_MS 5000 /* after expired runs were deleted, so that the next ones share a commit */
+#define FULL_SCAN_EVERY_MS 60000 /* while the store keeps dead rows, and other scans skip the past */
 
 struct due_scan {
-  _Atomic int64_t ours_from; /* earlier due times belong to scanners that are disabled here */
+  _Atomic int64_t ours_from; /* earlier due times are handled, or belong to scanners that are disabled here */
+  int64_t next_full_scan;    /* only the poll uses it */
   _Atomic int64_t rests_until[SCANNER_COUNT]; /* after the store has rejected its writes */
 };
 
@@ -211,14 +214,33 @@ struct look {
   bool behind;          /* it, else from the start */
   int64_t ours_from;    /* see list_due */
   uint32_t processed;
+  bool batches_purges; /* retention may rest */
+  bool only_finished;  /* see list_due */
+  uint32_t expired;    /* since the look began */
 };
+
+/* A full page of expired runs is worth a commit, so it ends the rest. */
+static void update_purge_rest(struct engine *e, struct look *look, bool is_last_page) {
+  bool rests = e->due->purge_from > look->now;
+  if (rests && look->expired >= SCAN_BATCH) {
+    e->due->purge_from = 0;
+    look->batches_purges = false;
+    scan_hint(e, look->now);
+  } else if (!rests && look->expired && is_last_page) {
+    e->due->purge_from = look->now + PURGE_REST_MS;
+  }
+}
 
 /* One page of what is due; answers how much it was, with what is left to others. */
 static uint32_t scan_page(struct engine *e, struct look *look, uint32_t *errors) {
   struct arena arena;
   struct ff_error error;
-  struct list_due_args args = {sizeof args, SCAN_BATCH, look->behind ? &look->last : NULL,
-                               look->without};
+  struct list_due_args args = {.size = sizeof args,
+                               .limit = SCAN_BATCH,
+                               .after = look->behind ? &look->last : NULL,
+                               .without = look->without,
+                               .purge_from = look->batches_purges ? e->due->purge_from : 0,
+                               .only_finished = look->only_finished};
   struct list_due_result due;
   arena_init(&arena);
   enum ff_rc rc = read_step(e, OP_list_due, &args, &due, &arena, &error);
@@ -237,7 +259,9 @@ static uint32_t scan_page(struct engine *e, struct look *look, uint32_t *errors)
     if (due.from < look->ours_from) look->ours_from = due.from;
     look->last = due.last;
     look->behind = true;
+    look->expired += due.expired;
   }
+  if (rc == FF_OK && look->batches_purges) update_purge_rest(e, look, seen < SCAN_BATCH);
   if (rc == FF_OK && due.next_due_at != INT64_MAX) scan_hint(e, due.next_due_at);
   arena_fini(&arena);
   return seen;
@@ -246,6 +270,7 @@ static uint32_t scan_page(struct engine *e, struct look *look, uint32_t *errors)
 /* What is left to others may be more every day (retention): a usual look begins behind it. What others
  * are about to commit may have fallen due a moment ago. */
 #define LATE_MS 60000
+#define BRIEFLY_LATE_MS 5000 /* while the store keeps dead rows; the next full scan finds later commits */
 
 static void look_begin(struct engine *e, struct look *look) {
   /* Before it looks: a commit that lowers it meanwhile must not be overwritten. */
@@ -255,10 +280,12 @@ static void look_begin(struct engine *e, struct look *look) {
   look->behind = look->usual && from > 0;
   look->last = (struct due_item){.stored_at = from};
   look->ours_from = INT64_MAX;
+  look->expired = 0;
 }
 
 static void look_end(struct engine *e, const struct look *look) {
-  int64_t from = look->now - LATE_MS, told = atomic_load(&e->due->next_due);
+  int64_t late_ms = e->store->keeps_dead_rows ? BRIEFLY_LATE_MS : LATE_MS;
+  int64_t from = look->now - late_ms, told = atomic_load(&e->due->next_due);
   if (look->ours_from < from) from = look->ours_from;
   atomic_store(&modules_of(e)->due_scan->ours_from, told < from ? told : from);
 }
@@ -267,9 +294,12 @@ static void look_end(struct engine *e, const struct look *look) {
  * must not wait for them. At the end again from the start, as long as that gets something done: what
  * was applied may have made more due. Only rounds that got something done are counted, so that any
  * number of failing items is passed. */
-static uint32_t scan_rounds(struct engine *e, uint32_t scanners, int64_t now, uint32_t *errors) {
+static uint32_t scan_rounds(struct engine *e, uint32_t scanners, int64_t now, bool is_requested,
+                            uint32_t *errors) {
   struct look look = {.now = now, .without = kinds_without(scanners)};
-  look.usual = look.without && scanners == e->due->scanning;
+  bool skips_past = look.without || (e->store->keeps_dead_rows && !is_requested);
+  look.usual = skips_past && scanners == e->due->scanning;
+  look.batches_purges = !is_requested && !e->clock && !e->options.manual;
   uint32_t before = *errors, at_start = 0;
   bool begins = true;
   for (int round = 0; round < SCAN_ROUNDS;) {
@@ -291,14 +321,15 @@ static uint32_t scan_rounds(struct engine *e, uint32_t scanners, int64_t now, ui
 
 /* Nobody tells an engine what falls due by the commits of others: one that died may have been the only
  * one to know of its leases. What its own commits have left of a cascade it finishes in any case. */
-uint32_t scan_due(struct engine *e, uint32_t scanners, int64_t now, uint32_t *errors) {
+uint32_t scan_due(struct engine *e, uint32_t scanners, int64_t now, bool is_requested,
+                  uint32_t *errors) {
   int64_t began_us = clock_monotonic_us();
   for (int i = 0; i < SCANNER_COUNT; i++) {
     if (modules_of(e)->due_scan->rests_until[i] <= now) continue;
     scanners &= ~SCANNER_BIT(i);
     scan_hint(e, modules_of(e)->due_scan->rests_until[i]);
   }
-  uint32_t processed = scan_rounds(e, scanners, now, errors);
+  uint32_t processed = scan_rounds(e, scanners, now, is_requested, errors);
   /* Behind that look, which forgets what it was told before: what is handed in from now on is told anew. */
   if (scanners & SCANNER_BIT(SCANNER_SUBMISSIONS)) processed += scan_submissions(e, now, errors);
   if (atomic_load(&e->due->flow_work) || (scanners & SCANNERS_CASCADE))
@@ -311,6 +342,36 @@ uint32_t scan_due(struct engine *e, uint32_t scanners, int64_t now, uint32_t *er
   int64_t next_ms = interval_shortest_ms(e, SCANNERS_DUE | SCANNER_BIT(SCANNER_SUBMISSIONS), 0);
   if (e->store->traits.shared && !e->is_remote && next_ms) scan_hint(e, now + next_ms);
   return processed;
+}
+
+void scan_finished_runs(struct engine *e, int64_t now) {
+  int64_t from = e->store->keeps_dead_rows ? modules_of(e)->due_scan->ours_from : 0;
+  struct look look = {.now = now,
+                      .without = kinds_without(e->due->scanning),
+                      .last = {.stored_at = from},
+                      .behind = from > 0,
+                      .batches_purges = true,
+                      .only_finished = true};
+  uint32_t errors = 0;
+  if (scan_page(e, &look, &errors) == SCAN_BATCH || look.processed || errors) scan_hint(e, now);
+}
+
+int64_t scan_poll_from(struct engine *e, int64_t now) {
+  struct due_scan *scan = modules_of(e)->due_scan;
+  if (!e->store->keeps_dead_rows) {
+    scan->next_full_scan = 0;
+    return 0;
+  }
+  if (now < scan->next_full_scan) return scan->ours_from;
+  scan->next_full_scan = now + FULL_SCAN_EVERY_MS;
+  scan->ours_from = 0;
+  scan_hint(e, now);
+  return now;
+}
+
+void scan_note_idle_poll(struct engine *e, int64_t from, int64_t now) {
+  if (from < now - BRIEFLY_LATE_MS)
+    atomic_compare_exchange_strong(&modules_of(e)->due_scan->ours_from, &from, now - BRIEFLY_LATE_MS);
 }
 
 /* Runs the requests a sweep has made, one for each thing to be removed; answers how many went well. */

@@ -20,6 +20,7 @@ struct due_times {
   /* In store time. INT64_MAX means that nothing is due. */
   _Atomic int64_t next_due, next_sweep, next_unblock, next_cancel, next_event, next_poll,
       next_stats;
+  _Atomic int64_t purge_from;    /* retention rests until then, so that it deletes many runs together */
   _Atomic int64_t next_schedule; /* in clock time */
   /* In engine time. */
   _Atomic int64_t next_worker_check; /* 0 if there is no local process to watch */

@@ -376,11 +376,15 @@ static struct execution due_start(const struct list_due_args *a) {
                             .id = a->after->execution.uuid};
 }
 
+static uint32_t due_phases(const struct list_due_args *a) {
+  return a->only_finished ? 1U << FF_lifecycle_phase_terminal : DUE_ALL;
+}
+
 static void due_declare(struct declare *d, const void *args, const void *prep) {
   const struct list_due_args *a = args;
   struct execution from = due_start(a);
   (void)prep;
-  declare_due(d, DUE_ALL, &from, a->after, a->limit + 1);
+  declare_due(d, due_phases(a), &from, a->after, a->limit + 1);
 }
 
 static void see_next_due(struct list_due_result *r, int64_t due_at) {
@@ -401,16 +405,22 @@ static enum ff_rc due_run(struct tx *tx, const void *args, const void *prep, voi
   struct due_item *items = ARENA_ARRAY(tx_arena(tx), struct due_item, a->limit);
   struct execution from = due_start(a);
   struct due_walk due;
+  uint32_t future_expiries = 0;
   (void)prep, (void)e;
   r->now = tx_now(tx);
   r->next_due_at = r->from = INT64_MAX;
-  TRY(due_open(tx, DUE_ALL, &from, a->after, a->limit + 1, &due));
+  TRY(due_open(tx, due_phases(a), &from, a->after, a->limit + 1, &due));
   while (r->seen < a->limit) {
     const struct execution *x = NULL;
     TRY(due_next(&due, &x));
     if (!x) break;
+    bool is_postponed = a->purge_from > r->now && x->next_due_at < a->purge_from &&
+                        execution_only_awaits_expiry(x);
     if (x->next_due_at > r->now) {
-      see_next_due(r, x->next_due_at);
+      /* Other work can become due between the expiries, so this looks past them, but for one page at most. */
+      bool looks_past = is_postponed && ++future_expiries < a->limit;
+      see_next_due(r, looks_past ? a->purge_from : x->next_due_at);
+      if (looks_past) continue;
       break;
     }
     int64_t due_at;
@@ -422,10 +432,12 @@ static enum ff_rc due_run(struct tx *tx, const void *args, const void *prep, voi
     }
     bool waits = kind == DUE_LEASE_EXPIRY && !lease_is_over(tx, x);
     if (waits) see_next_due(r, lease_over_at(tx, x));
+    r->expired += kind == DUE_PURGE && execution_only_awaits_expiry(x);
+    if (is_postponed && !others) see_next_due(r, a->purge_from);
     if (r->from == INT64_MAX && !(others && due_at == INT64_MAX)) r->from = x->next_due_at;
     r->seen++;
     r->last = (struct due_item){execution_id_of(x), kind, due_at, x->next_due_at};
-    if (!others && !waits) items[r->count++] = r->last;
+    if (!others && !waits && !is_postponed) items[r->count++] = r->last;
   }
   r->items = items;
   return FF_OK;

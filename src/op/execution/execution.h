@@ -392,6 +392,10 @@ void view_claimed(const struct execution *, enum ff_backend, enum ff_handle_kind
                   struct ff_claimed *);
 /* Whether the input payload is a record of its own: too large to ride in the execution's, or put there
  * by a dependency (FR-5). */
+/* Whether the start of its deletion is the only work that can become due for the run. */
+static inline bool execution_only_awaits_expiry(const struct execution *x) {
+  return x->lifecycle_phase == FF_lifecycle_phase_terminal && !x->open_children && !x->erasing;
+}
 static inline bool execution_has_payload_record(const struct execution *x) {
   return x->payload_external || x->payload_replaced;
 }
