@@ -339,10 +339,10 @@ static enum ff_rc load(struct postgres_session *c, struct arena *arena, struct r
   arena_reset(&c->scratch);
   f.known = ARENA_ARRAY(&c->scratch, bool, get_count + 1);
   if (is_reserved_early(&f, now)) return FF_OK;
+  if (c->writer && scan_count) postgres_check_old_snapshot(c);
   if (c->recalls &&
       postgres_guess(c, arena, gets, get_count, scans, scan_count, f.known, now))
     return FF_OK;
-  if (c->writer && scan_count) postgres_check_old_snapshot(c);
   f.guessed = -1;
   if (c->recalls && !c->in_transaction)
     f.guessed = postgres_guess_globals(c, arena, gets, get_count, f.known);
