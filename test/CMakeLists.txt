@@ -165,8 +165,8 @@ if(NOT FF_FUZZ)
       ff_test_tool(${name})
     endforeach()
     set_property(TEST e2e/step_kills APPEND PROPERTY LABELS crash) # it has a long tier
-    set_property(TEST e2e/little_memory e2e/many_schedules e2e/published_events e2e/requests e2e/run_keys
-      e2e/run_stream e2e/shared_limits e2e/step_lifecycle e2e/worker_protocol APPEND PROPERTY LABELS long)
+    set_property(TEST e2e/little_memory e2e/many_schedules e2e/old_snapshots e2e/published_events e2e/requests
+      e2e/run_keys e2e/run_stream e2e/shared_limits e2e/step_lifecycle e2e/worker_protocol APPEND PROPERTY LABELS long)
   endif()
 
   ff_test(dist/install e2e ${CMAKE_CURRENT_SOURCE_DIR}/dist/run.sh)

@@ -78,7 +78,7 @@ enum ff_rc postgres_check_server(struct postgres_store *s, PGconn *conn, struct 
   return rc;
 }
 
-/* Claims read past every row that vacuum may not remove yet. The start of a transaction is hidden from other roles, and
+/* Scans read past every row that vacuum may not remove yet. The start of a transaction is hidden from other roles, and
  * a slot has none, so those are measured by the number of transactions since. */
 static void find_vacuum_blocker(const struct postgres_store *s, PGconn *conn,
                                 struct store_use *out) {
@@ -101,7 +101,8 @@ static void find_vacuum_blocker(const struct postgres_store *s, PGconn *conn,
   if (held_since_us) out->snapshot_age_ms = (clock_monotonic_us() - held_since_us) / 1000;
   if (PQntuples(r)) {
     snprintf(out->slowdown, sizeof out->slowdown,
-             "%.160s keeps vacuum from removing old rows; claims get slower until it ends",
+             "%.160s keeps vacuum from removing old rows; tables grow and some queries get slower "
+             "until it ends",
              PQgetvalue(r, 0, 0));
     if (!PQgetisnull(r, 0, 1)) out->snapshot_age_ms = strtoll(PQgetvalue(r, 0, 1), NULL, 10);
   }

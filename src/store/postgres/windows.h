@@ -2,7 +2,7 @@
  * Windows: the parts of each line (record/ready.h) that can hold ready runs.
  *
  * While any session holds an old snapshot, PostgreSQL keeps the index entries of claimed runs, and a scan from the
- * start of a line visits all of them. An engine then scans only the windows. doc/internals/claiming.md has the method.
+ * start of a line visits all of them. An engine then scans only the windows. See doc/internals/old-snapshots.md.
  *
  * A set of windows belongs to a snapshot, and covers every run that was ready in that snapshot. Any other ready run has
  * a stamp (index_key.h) that the snapshot couldn't see. A window may be too large, which only costs time.

@@ -72,7 +72,10 @@ class Deployment:
         self.servers = []
         for role in ROLES:
             url = f"postgres://{role}@127.0.0.1:{(pooler if role == 'second' else self.proxy).port}/postgres"
-            self.servers.append(stack.enter_context(running(dev_server(url, work / f"{role}.log"))))
+            server = dev_server(url, work / f"{role}.log")
+            if self.servers:  # an engine that loses the race for a submission briefly locks the run, so claims skip it
+                server.environment["FF_SUBMISSIONS_INTERVAL_S"] = "0"
+            self.servers.append(stack.enter_context(running(server)))
         self.postgres.sql(GATE + TRIGGER)
 
     def switch_to(self, postgres):
@@ -174,10 +177,12 @@ class History:
             body = f'{{"task": "mail", "queue": "mail", "key": "{uuid.uuid4()}"}}'
             response = pool.submit(self.servers[-1].ask, "POST", "/v1/runs", body)
             until(lambda: self.database.sql("SELECT count(*) FROM pg_locks WHERE objid = 1 AND NOT granted") == ["1"])
-            for server in self.servers[:2]:
-                submit_mail(server)
-                self.claim(server, self.random.choice([1, 50]))
-            self.database.sql("SELECT pg_advisory_unlock(1)")
+            try:
+                for server in self.servers[:2]:
+                    submit_mail(server)
+                    self.claim(server, self.random.choice([1, 50]))
+            finally:
+                self.database.sql("SELECT pg_advisory_unlock(1)")
             assert (response.result()[0] >= 300) == rolls_back
         self.database.sql("SELECT pg_advisory_unlock_all()")
 
