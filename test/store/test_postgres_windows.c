@@ -65,9 +65,9 @@ static void write_until_snapshot_is_noticed(struct engine *engine) {
   for (int round = 0; !engine->place.store->keeps_dead_rows; round++) {
     assert_true(round < 20);
     write_fillers(engine, false);
-    (void)fetch_scan(engine->place.writer, (struct record_scan){.index = INDEX_execution_eligible,
-                                                                .from = numbered(0),
-                                                                .limit = 1});
+    (void)fetch_scan(
+        engine->place.writer,
+        (struct record_scan){.index = INDEX_execution_eligible, .from = numbered(0), .limit = 1});
     roll_back(engine);
   }
 }
@@ -76,15 +76,17 @@ static int open_engines(void **state) {
   if (server_begin(state)) return -1;
   for (struct engine *engine = engines; engine < engines + ENGINES; engine++) {
     place_open(&engine->place, server.url, NULL);
-    if (engine == engines) continue; /* it writes every column, and the others only those that change */
+    if (engine == engines)
+      continue; /* it writes every column, and the others only those that change */
     store_session_close(engine->place.writer);
     assert_fine(
         store_session_open(engine->place.store, STORE_RECALLER, &engine->place.writer, &error));
     store_set_contended(engine->place.writer, true); /* so that it locks what it loads */
   }
   report = PQconnectdb(server.url);
-  PQclear(PQexec(report, "SET idle_in_transaction_session_timeout=0;"
-                         "BEGIN ISOLATION LEVEL REPEATABLE READ;SELECT 1"));
+  PQclear(PQexec(report,
+                 "SET idle_in_transaction_session_timeout=0;"
+                 "BEGIN ISOLATION LEVEL REPEATABLE READ;SELECT 1"));
   for (int i = 0; i < ENGINES; i++) write_until_snapshot_is_noticed(&engines[i]);
   return 0;
 }
@@ -182,10 +184,10 @@ static bool is_same_line(const struct ready_line *a, const struct ready_line *b)
 static void compare_listing(struct engine *engine, struct store_session *session,
                             struct ff_str lane) {
   struct ready_listing listing = {.lanes = {&lane, 1}};
-  (void)fetch_scan(session, (struct record_scan){.index = INDEX_execution_ready,
-                                                 .from = numbered(0),
-                                                 .limit = 1,
-                                                 .listing = &listing});
+  (void)fetch_scan(
+      session,
+      (struct record_scan){
+          .index = INDEX_execution_ready, .from = numbered(0), .limit = 1, .listing = &listing});
   struct record_scan plain = scan_lane(engine, lane);
   bool *was_found = ARENA_ARRAY(&arena, bool, listing.count + 1);
   for (uint32_t i = 0; i < plain.count; i++) {

@@ -56,8 +56,8 @@ static void schedule_scan(struct engine *e, const struct due_index *source, int6
   scan_hint(e, at > now ? at : now);
 }
 
-/* While retention rests, expired runs must not start a scan. They share their range with the parents whose children have
- * to be cancelled, so that range is read separately. */
+/* While retention rests, expired runs must not start a scan. They share their range with the parents whose children
+ * have to be cancelled, so that range is read separately. */
 static bool is_about_resting_runs(const struct engine *e, const struct store_probe *probe,
                                   int64_t now) {
   const struct execution *key = probe->key;

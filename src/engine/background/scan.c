@@ -370,8 +370,9 @@ int64_t scan_poll_from(struct engine *e, int64_t now) {
 }
 
 void scan_note_idle_poll(struct engine *e, int64_t from, int64_t now) {
-  if (from < now - BRIEFLY_LATE_MS)
-    atomic_compare_exchange_strong(&modules_of(e)->due_scan->ours_from, &from, now - BRIEFLY_LATE_MS);
+  int64_t later = now - BRIEFLY_LATE_MS;
+  if (from < later)
+    atomic_compare_exchange_strong(&modules_of(e)->due_scan->ours_from, &from, later);
 }
 
 /* Runs the requests a sweep has made, one for each thing to be removed; answers how many went well. */

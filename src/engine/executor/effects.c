@@ -96,8 +96,8 @@ static void changed(void *user, const struct execution *before, const struct exe
   if (!after) return;
   if (!before) note_created(e, after);
   int64_t purge_from = execution_only_awaits_expiry(after) ? e->due->purge_from : 0;
-  falls_due(b, after->next_due_at && after->next_due_at < purge_from ? purge_from
-                                                                     : after->next_due_at);
+  falls_due(
+      b, after->next_due_at && after->next_due_at < purge_from ? purge_from : after->next_due_at);
   b->effects.blocked |= after->eligibility_state == FF_eligibility_state_blocked_by_route ||
                         !uuid_is_nil(after->blocked_on);
   if (!execution_is_ready(after)) return;

@@ -69,5 +69,5 @@ static enum ff_rc renew_unless_recent(struct tx *tx, const void *args, const voi
   return fence_check(tx, holder.execution, &holder.fence, FENCE_FULL, e);
 }
 
-const struct op_code op_code_renew_unless_recent = {sizeof(struct handle_body), renew_prepare,
-                                                    declare_prepared_execution, renew_unless_recent};
+const struct op_code op_code_renew_unless_recent = {
+    sizeof(struct handle_body), renew_prepare, declare_prepared_execution, renew_unless_recent};

@@ -44,7 +44,8 @@ void postgres_index_ddl(const char *schema, unsigned index, bool concurrently, s
   }
   if (index == POSTGRES_STAMP_INDEX) {
     postgres_table(out, schema, "execution", "");
-    buffer_printf(out, "(" POSTGRES_STAMP ") WHERE eligibility_state=%d AND " POSTGRES_HAS_STAMP ";\n",
+    buffer_printf(out,
+                  "(" POSTGRES_STAMP ") WHERE eligibility_state=%d AND " POSTGRES_HAS_STAMP ";\n",
                   FF_eligibility_state_eligible_now);
     return;
   }

@@ -97,8 +97,8 @@ void postgres_lines_sql(const char *schema, unsigned fixed_statement, struct buf
     buffer_append_c(out,
                     "SELECT lane,required,task,offer::int8,state::int8,priority::int8,created_at "
                     "FROM line WHERE wanted UNION ALL ");
-  buffer_append_c(out,
-                  "SELECT lane,required,NULL,0::int8,0::int8,0::int8,0::int8 FROM root WHERE wanted");
+  buffer_append_c(
+      out, "SELECT lane,required,NULL,0::int8,0::int8,0::int8,0::int8 FROM root WHERE wanted");
 }
 
 void postgres_lines_ddl(const char *schema, struct buffer *out) {

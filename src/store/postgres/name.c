@@ -82,3 +82,32 @@ void postgres_columns(struct buffer *out, enum record_kind kind, const char *ali
   if (l->log) buffer_printf(out, ",%s." POSTGRES_EARLIER_TAGS, alias);
   if (record_infos[kind].has_cold) buffer_printf(out, ",%s.\"cold\"", alias);
 }
+
+static void column(struct buffer *out, const char *alias, const char *name) {
+  buffer_printf(out, "%s.\"%s\"", alias, name);
+}
+
+static void is_default(struct buffer *out, const char *alias, const struct field *f) {
+  column(out, alias, f->name);
+  if (postgres_default_is_null(f)) buffer_append_c(out, " IS NULL");
+  else buffer_append_char(out, '='), postgres_default(out, f);
+  buffer_append_c(out, " AND ");
+}
+
+void postgres_fresh_columns(struct buffer *out, enum record_kind kind, const char *alias) {
+  const struct postgres_layout *l = postgres_layout(kind);
+  column(out, alias, "version");
+  for (unsigned i = 0; i < l->hot_count; i++)
+    if (l->fresh >> i & 1) buffer_append_char(out, ','), column(out, alias, l->hot[i]->name);
+  buffer_append_c(out, ",CASE WHEN ");
+  for (unsigned i = 0; i < l->hot_count; i++)
+    if (!(l->fresh >> i & 1)) is_default(out, alias, l->hot[i]);
+  const char *glue = "true THEN NULL ELSE ROW(";
+  for (unsigned i = 0; i < l->hot_count; i++) {
+    if (l->fresh >> i & 1) continue;
+    buffer_append_c(out, glue), column(out, alias, l->hot[i]->name);
+    glue = ",";
+  }
+  buffer_append_c(out, ") END AS rest,");
+  column(out, alias, "cold");
+}

@@ -18,7 +18,8 @@ static void append_check(const char *schema, struct buffer *out) {
       "SELECT backend_xmin FROM pg_stat_activity WHERE (datid IS NULL OR "
       "datname=current_database()) AND pid NOT IN (SELECT pid FROM pg_stat_progress_vacuum) "
       "UNION ALL SELECT xmin FROM pg_replication_slots) s(id) WHERE id IS NOT NULL "
-      "ORDER BY age(id) DESC LIMIT 1),pg_stat_get_tuples_updated(t)-pg_stat_get_tuples_hot_updated(t)"
+      "ORDER BY age(id) DESC LIMIT "
+      "1),pg_stat_get_tuples_updated(t)-pg_stat_get_tuples_hot_updated(t)"
       " FROM (SELECT ");
   postgres_sequence(schema, "execution", out);
   buffer_append_c(out, ") r(t)");

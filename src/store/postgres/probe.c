@@ -36,8 +36,9 @@ static unsigned group_of(const struct store_probe *p) {
 }
 
 static bool is_about_lines(const struct store_probe *p) {
-  return p->is_range && (p->index == INDEX_execution_ready || p->index == INDEX_execution_eligible ||
-                         p->index == INDEX_execution_eligible_in_lane);
+  return p->is_range &&
+         (p->index == INDEX_execution_ready || p->index == INDEX_execution_eligible ||
+          p->index == INDEX_execution_eligible_in_lane);
 }
 
 static bool is_answered_by_windows(const struct query *q, const struct store_probe *p) {

@@ -13,35 +13,6 @@
 #include "store/postgres/index_key.h"
 #include "store/postgres/key_lookup.h"
 
-static void column(struct buffer *out, const char *alias, const char *name) {
-  buffer_printf(out, "%s.\"%s\"", alias, name);
-}
-
-static void is_default(struct buffer *out, const char *alias, const struct field *f) {
-  column(out, alias, f->name);
-  if (postgres_default_is_null(f)) buffer_append_c(out, " IS NULL");
-  else buffer_append_char(out, '='), postgres_default(out, f);
-  buffer_append_c(out, " AND ");
-}
-
-void postgres_fresh_columns(struct buffer *out, enum record_kind kind, const char *alias) {
-  const struct postgres_layout *l = postgres_layout(kind);
-  column(out, alias, "version");
-  for (unsigned i = 0; i < l->hot_count; i++)
-    if (l->fresh >> i & 1) buffer_append_char(out, ','), column(out, alias, l->hot[i]->name);
-  buffer_append_c(out, ",CASE WHEN ");
-  for (unsigned i = 0; i < l->hot_count; i++)
-    if (!(l->fresh >> i & 1)) is_default(out, alias, l->hot[i]);
-  const char *glue = "true THEN NULL ELSE ROW(";
-  for (unsigned i = 0; i < l->hot_count; i++) {
-    if (l->fresh >> i & 1) continue;
-    buffer_append_c(out, glue), column(out, alias, l->hot[i]->name);
-    glue = ",";
-  }
-  buffer_append_c(out, ") END AS rest,");
-  column(out, alias, "cold");
-}
-
 /* unnest($1::a[],$2::b[]…) of the key columns, and of a version behind them when asked. */
 static void unnest_keys(struct buffer *out, enum record_kind kind, bool version) {
   const struct record_info *info = &record_infos[kind];

@@ -17,6 +17,8 @@ void postgres_name(struct buffer *out, const char *name);
 void postgres_table(struct buffer *out, const char *schema, const char *name, const char *suffix);
 /* The columns of a SELECT, each with `alias`. */
 void postgres_columns(struct buffer *out, enum record_kind kind, const char *alias);
+/* The columns of unclaimed runs, and one column with all others, which is NULL if they are at their defaults. */
+void postgres_fresh_columns(struct buffer *out, enum record_kind kind, const char *alias);
 const char *postgres_type(const struct field *f);
 /* The value of a column whose field is unset: NULL, or this literal. */
 bool postgres_default_is_null(const struct field *f);
@@ -151,8 +153,6 @@ void postgres_else_conflict(const char *schema, const char *reason, struct buffe
 void postgres_deadline_sql(const char *schema, unsigned param, struct buffer *out);
 /* Selects the first row of the range whose prefix is k.p1, k.p2 and so on, without any columns. */
 void postgres_range_head_sql(const char *schema, unsigned index, struct buffer *out);
-/* The columns of unclaimed runs, and one column with all others, which is NULL if they are at their defaults. */
-void postgres_fresh_columns(struct buffer *out, enum record_kind kind, const char *alias);
 /* Inserts the missing rows of execution_fixed, which older schemas lack. */
 void postgres_fill_aside(const char *schema, struct buffer *out);
 

@@ -22,7 +22,8 @@ static void append_ready_runs(const char *schema, struct buffer *out) {
 /* A snapshot doesn't list its own transaction, which can still write stamps. */
 static void append_snapshot(struct buffer *out) {
   buffer_printf(out,
-                " UNION ALL SELECT " NO_LINE ",id::text::int8,0,%d,0,NULL FROM ("
+                " UNION ALL SELECT " NO_LINE
+                ",id::text::int8,0,%d,0,NULL FROM ("
                 "SELECT pg_snapshot_xip(pg_current_snapshot()) UNION ALL "
                 "SELECT pg_current_xact_id_if_assigned()) o(id) WHERE id IS NOT NULL "
                 "UNION ALL SELECT " NO_LINE "," XMAX "::text::int8,0,%d,0,NULL",
@@ -66,10 +67,9 @@ static void append_new_windows(const char *schema, struct buffer *out) {
                 ") unseen(low,high),LATERAL (SELECT priority,created_at," LINE_COLUMNS,
                 WINDOW_ROW_WINDOW);
   append_ready_runs(schema, out);
-  buffer_append_c(out, POSTGRES_HAS_STAMP " AND " POSTGRES_STAMP
-                                          " BETWEEN low AND high ORDER BY " POSTGRES_STAMP
-                                          " OFFSET 0) r GROUP BY " LINE_COLUMNS
-                                          ",priority,created_at/1000");
+  buffer_append_c(out, POSTGRES_HAS_STAMP
+                  " AND " POSTGRES_STAMP " BETWEEN low AND high ORDER BY " POSTGRES_STAMP
+                  " OFFSET 0) r GROUP BY " LINE_COLUMNS ",priority,created_at/1000");
 }
 
 /* $3 to $7 are the lines. $8 and $9 have each line's first and last subscript in $10 to $12, the old windows. */

@@ -39,8 +39,8 @@ static void copy_shared_windows(struct update *update) {
   pthread_mutex_lock(&shared->lock);
   if (is_from_same_server(shared, c)) update->old = window_set_copy(&shared->set, &c->scratch);
   update->generation = shared->generation;
-  update->searches = !update->old.xmax || now_us - shared->searched_us >=
-                                              (c->writer ? 2 : 1) * (int64_t)SEARCH_EVERY_US;
+  update->searches = !update->old.xmax ||
+                     now_us - shared->searched_us >= (c->writer ? 2 : 1) * (int64_t)SEARCH_EVERY_US;
   if (update->searches) shared->searched_us = now_us;
   pthread_mutex_unlock(&shared->lock);
 }
@@ -197,7 +197,8 @@ bool postgres_update_windows(struct postgres_session *c) {
   c->reconnected = reconnected;
   const PGresult *rows = postgres_pipe_result(c, entry);
   struct window_set set = read_windows(&update, rows);
-  bool has_lost_transactions = set.xmax < update.old.xmax; /* after a crash, their IDs are used again */
+  bool has_lost_transactions =
+      set.xmax < update.old.xmax; /* after a crash, their IDs are used again */
   if (set.count > WINDOWS_MAX || has_lost_transactions) {
     postgres_forget_windows(c->store);
     if (!has_lost_transactions)
