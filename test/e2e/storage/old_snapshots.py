@@ -156,7 +156,8 @@ class History:
             self.any_server().call("change_priority", execution_id=run, new_priority=priority)
 
     def submit_in_sql(self):
-        self.application.sql(f"SELECT flowfabric.submit('mail', lane => 'mail', priority => {self.random.randrange(3)})")
+        priority = self.random.randrange(3)
+        self.application.sql(f"SELECT flowfabric.submit('mail', lane => 'mail', priority => {priority})")
 
     def end_transaction(self):
         self.application.sql(self.random.choice(["COMMIT", "COMMIT", "ROLLBACK"]) + "; BEGIN")
@@ -234,7 +235,8 @@ def restore_dump(stack, work, deployment):
 def move_to_logical_replica(stack, work, deployment):
     """The replicated stamps are behind the new cluster's transaction IDs."""
     source, target = deployment.postgres, start_other_cluster(stack, work, deployment, "--schema-only")
-    target.sql("SET synchronous_commit = off; DO $$BEGIN FOR i IN 1..20000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END$$")
+    use_ids = "DO $$BEGIN FOR i IN 1..20000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END$$"
+    target.sql(f"SET synchronous_commit = off; {use_ids}")
     source.sql("CREATE PUBLICATION everything FOR ALL TABLES")
     target.sql("ALTER SYSTEM SET wal_retrieve_retry_interval = 10; SELECT pg_reload_conf()")
     target.sql(f"CREATE SUBSCRIPTION everything CONNECTION '{source.url}' PUBLICATION everything")
@@ -280,7 +282,8 @@ def cost_is_flat_and_a_search_finds_missed_runs(work):
             postgres.sql(
                 f"UPDATE flowfabric.execution SET ({fields}) = (SELECT {fields} {READY}) WHERE id = '{hidden[-36:]}'"
             )
-            assert shown in (claimed := claim_mail(server, 2))
+            claimed = claim_mail(server, 2)
+            assert shown in claimed
             until(lambda: claimed.extend(claim_mail(server, 1, wait_ms=20_000)) or hidden in claimed, timeout_s=600)
             assert deployment.missed_runs() == [hidden]
             with contextlib.closing(Client(server.port)) as client:
