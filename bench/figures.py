@@ -90,6 +90,8 @@ BLOCKS: dict[str, Callable[[Rows], str]] = {
         memory="Added memory, MB",
         cpu="Total CPU, s",
     ),
+    "large-overload": table_of(store="Store", usual="At capacity", overloaded="At twice that", ratio="Ratio"),
+    "large-permits": table_of(store="Store", plain="Plain run, s", limited="Limited run, s", ratio="Ratio"),
     "large-stores": table_of(
         store="Store",
         call="Call",

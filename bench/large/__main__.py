@@ -4,6 +4,8 @@
 of that. It needs about 6 GB of memory and 10 GB of disk. `family` cancels and erases a run with 100,000 descendants.
 `burst` measures the peak memory of ff-server while 100,000 runs are submitted.
 `backlog` floods a queue, and then counts, pauses, resumes, cancels and deletes the runs.
+`overload` counts the workflows that finish at twice a worker's capacity.
+`permits` compares the waits of limited and plain runs on busy shards.
 """
 
 import argparse
@@ -18,7 +20,11 @@ from .backlog import BACKLOG_STORES, BATCH, SHAPES, Settings, measure_backlogs
 from .burst import measure_burst
 from .calls import compare
 from .family import measure_family
+from .overload import measure_overload
+from .permits import measure_permits
 from .stores import STORES
+
+STORES_BY_PART = {"backlog": [*BACKLOG_STORES], "overload": [*BACKLOG_STORES], "permits": ["Shards"]}
 
 
 def backlog_size(text: str) -> int:
@@ -29,7 +35,7 @@ def backlog_size(text: str) -> int:
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench large", description=__doc__)
-    parser.add_argument("part", choices=("stores", "family", "burst", "backlog"))
+    parser.add_argument("part", choices=("stores", "family", "burst", "backlog", "overload", "permits"))
     parser.add_argument("--store", action="append", choices=BACKLOG_STORES, help="repeatable (default: all)")
     parser.add_argument("--scale", type=float, default=1, help="multiplies the number of runs (default: 1)")
     parser.add_argument("--rounds", type=int, default=7, help="alternating pairs for `stores` (default: 7)")
@@ -41,8 +47,10 @@ def parse_options() -> argparse.Namespace:
     add("--programs", type=Path, default=FF.parent, help="the folder of ff, ff-server and the store modules")
     result_file.add_record_option(parser)
     options = parser.parse_args()
-    if options.part != "backlog" and "Shards" in (options.store or ()):
-        parser.error(f"--store Shards needs the part backlog, not {options.part}")
+    usable = STORES_BY_PART.get(options.part, [*STORES])
+    options.store = options.store or usable
+    for name in sorted({*options.store} - {*usable}):
+        parser.error(f"--store must be one of {', '.join(usable)} for the part {options.part}, not {name}")
     if options.window <= 0:
         parser.error(f"--window must be positive, not {options.window}")
     return options
@@ -52,7 +60,7 @@ def main() -> None:
     options = parse_options()
     runs = max(1, round(100 * options.scale)) * 1000
     rows: Rows = []
-    for name in options.store or (BACKLOG_STORES if options.part == "backlog" else STORES):
+    for name in options.store:
         if options.part == "backlog":
             sizes = options.runs or [runs, 10 * runs]
             settings = Settings(sizes, options.programs.resolve(), options.window, options.remove)
@@ -65,6 +73,10 @@ def main() -> None:
             elif options.part == "burst":
                 with STORES[name](folder, 0) as store:
                     rows.append(measure_burst(name, folder, store.url, runs))
+            elif options.part in ("overload", "permits"):
+                measure = measure_overload if options.part == "overload" else measure_permits
+                with BACKLOG_STORES[name](folder, 0) as store:
+                    rows.append({"store": name} | measure(folder, store.url, options.scale))
             else:
                 with STORES[name](folder, runs) as small, STORES[name](other, 10 * runs) as large:
                     rows += compare(name, small, large, options.rounds)

@@ -1,4 +1,4 @@
-"""`./dev bench large backlog` measures every phase of a tiny backlog, and rejects invalid options."""
+"""`./dev bench large` measures a tiny backlog and one pair of waits for permits, and rejects invalid options."""
 
 import json
 import subprocess
@@ -25,10 +25,12 @@ if __name__ == "__main__":
     small, large = measure("--store=SQLite", "--shape=plain", "--runs=1000", "--runs=2000", "--remove=1000")
     assert (small["removed"], large["removed"]) == (750, 1000) and large["cancel_ratio"] > 0
     assert len(measure("--store=SQLite", "--store=Shards", "--shape=limited", "--runs=1000")) == 2
+    permits = bench("permits", "--scale=0.01")
+    assert permits.returncode == 0 and "| Shards |" in permits.stdout, permits
     for wrong, message in (
         (["backlog", "--runs=1500"], "must be a positive multiple of 1000, not 1500"),
         (["backlog", "--window=0"], "--window must be positive"),
-        (["family", "--store=Shards"], "--store Shards needs the part backlog"),
+        (["family", "--store=Shards"], "for the part family, not Shards"),
     ):
         rejected = bench(*wrong)
         assert rejected.returncode == 2 and message in rejected.stderr, rejected
