@@ -515,7 +515,7 @@ int cli_change_run(struct change *change, const char *states, int argc, char **a
   if (!text_is_utf8(ff_text(change->by))) change->by[0] = '\0';
   cli_args_init(&args, change->cli, argc, argv);
   change->selection =
-      (struct cli_selection){.args = FF_ARGS(query_executions), .ignores_arrivals = true};
+      (struct cli_selection){.args = FF_ARGS(query_executions), .is_for_change = true};
   change->ids.record_size = sizeof(struct ff_id);
   change->selection.args.public_state = ff_text(states);
   int option, code = CLI_OK;

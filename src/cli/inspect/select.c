@@ -342,21 +342,71 @@ static int bound_ages(struct cli *cli, struct cli_selection *selection) {
 /* Keys and IDs are found even if the search index is off. */
 static struct ff_strs find_search_hits(struct cli *cli,
                                        const struct ff_query_executions_args *query,
-                                       struct ff_search_result *found) {
+                                       struct ff_str cursor, struct ff_search_result *found,
+                                       struct ff_error *error) {
   struct ff_search_args args = FF_ARGS(search);
+  args.cursor = cursor;
   args.words = query->search;
   args.execution_kind = query->execution_kind;
   args.match = ff_text("prefix");
   args.limit = 1000;
-  if (!args.words.len || ff_search(cli->engine, &args, found, NULL) != FF_OK)
+  if (!args.words.len || ff_search(cli->engine, &args, found, error) != FF_OK)
     return (struct ff_strs){NULL, 0};
-  if (found->next_cursor.len)
-    cli_partial(cli, false, "ff: note: --search considers only its newest %zu matches",
-                found->executions.count);
   struct ff_str *ids = cli_alloc((found->executions.count + 1) * sizeof *ids);
   for (size_t i = 0; i < found->executions.count; i++)
     ids[i] = ff_text(found->executions.items[i].execution_id.text);
   return (struct ff_strs){ids, found->executions.count};
+}
+
+/* The query adds the runs whose key or ID matches to every page of a search. They are selected with the first. */
+struct search_pages {
+  bool (*each)(void *user, const struct ff_execution *execution);
+  void *user;
+  struct ff_id *first_ids;
+  size_t first_count;
+  bool is_first;
+};
+
+static bool select_once(void *user, const struct ff_execution *execution) {
+  struct search_pages *pages = user;
+  if (pages->is_first) {
+    pages->first_ids =
+        cli_grow(pages->first_ids, (pages->first_count + 1) * sizeof *pages->first_ids);
+    pages->first_ids[pages->first_count++] = execution->execution_id;
+  }
+  for (size_t i = 0; !pages->is_first && i < pages->first_count; i++)
+    if (strcmp(pages->first_ids[i].text, execution->execution_id.text) == 0) return true;
+  return pages->each(pages->user, execution);
+}
+
+/* Walks the selection once, or once for each page of a search. */
+static int walk_selection(struct walk *walk, const struct cli_selection *selection) {
+  struct search_pages pages = {.each = walk->each, .user = walk->user, .is_first = true};
+  struct ff_search_result hits = {0};
+  int code = CLI_OK;
+  if (walk->args->search.len) {
+    walk->each = select_once;
+    walk->user = &pages;
+  }
+  do {
+    struct ff_search_result previous = hits;
+    struct ff_error error = {0};
+    hits = (struct ff_search_result){0};
+    walk->args->search_hits =
+        find_search_hits(walk->cli, walk->args, previous.next_cursor, &hits, &error);
+    ff_clear(&previous);
+    if (hits.next_cursor.len && !selection->is_for_change)
+      cli_partial(walk->cli, false, "ff: note: --search considers only its newest %zu matches",
+                  hits.executions.count);
+    if (error.rc != FF_OK && !pages.is_first) code = cli_fail(walk->cli, &error);
+    else code = selection->run[0] ? walk_run(walk, selection->run) : walk_pages(walk);
+    free((void *)(uintptr_t)walk->args->search_hits.items);
+    pages.is_first = false;
+  } while (code == CLI_OK && selection->is_for_change && hits.next_cursor.len && walk->left > 0);
+  ff_clear(&hits);
+  free(pages.first_ids);
+  walk->user = NULL;
+  return code;
 }
 
 int cli_select(struct cli *cli, struct cli_selection *selection, int64_t limit,
@@ -365,12 +415,11 @@ int cli_select(struct cli *cli, struct cli_selection *selection, int64_t limit,
   struct walk walk = {
       .cli = cli, .args = &selection->args, .each = each, .user = user, .left = limit};
   walk.details = &selection->details;
-  walk.ignores_arrivals = selection->ignores_arrivals;
+  walk.ignores_arrivals = selection->is_for_change;
   int64_t patience_ms = selection->patience_ms;
   walk.until = patience_ms ? cli_monotonic_ms() + patience_ms : INT64_MAX;
   walk.until_found = patience_ms ? walk.until - patience_ms * 3 / 4 : INT64_MAX;
   if (cli->namespace_) selection->args.namespace_ = ff_text(cli->namespace_);
-  struct ff_search_result hits = {0};
   const char *parent = selection->args.parent.ptr;
   int code = bound_ages(cli, selection);
   if (code == CLI_OK && parent && strcmp(parent, "none") != 0) code = cli_take_key(cli, &parent);
@@ -385,12 +434,8 @@ int cli_select(struct cli *cli, struct cli_selection *selection, int64_t limit,
   }
   selection->args.with_details |=
       cli_select_needs_details(&selection->args) || selection->args.queue.len;
-  selection->args.search_hits = find_search_hits(cli, &selection->args, &hits);
-  if (code == CLI_OK)
-    code = selection->run[0] ? walk_run(&walk, selection->run) : walk_pages(&walk);
+  if (code == CLI_OK) code = walk_selection(&walk, selection);
   selection->args.cursor = (struct ff_str){0};
-  free((void *)(uintptr_t)selection->args.search_hits.items);
-  ff_clear(&hits);
   selection->args.status = statuses;
   buffer_fini(&words);
   selection->stopped = walk.stopped;

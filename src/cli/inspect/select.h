@@ -52,7 +52,7 @@ struct cli_selection {
   int64_t older_ms, newer_ms, ended_ms; /* judged by the store's clock, not ours */
   int64_t patience_ms;        /* then it stops where it is; 0 = it looks at all there is */
   bool stopped;               /* it did */
-  bool ignores_arrivals;      /* the walk ends even if new runs arrive faster than it reads them */
+  bool is_for_change;         /* selects every match of a search, and ends although new runs keep arriving */
   char run[80];               /* the lane of a job file; its lines' own lanes begin with it and ':' */
   char key[260];
   const char *dismissed; /* the word that --dismissed adds to args.status, or NULL */

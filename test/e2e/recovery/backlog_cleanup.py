@@ -13,7 +13,7 @@ from typing import Any
 
 from e2e.recovery.compensation import ERROR, Shop, advance, child, get
 from e2e.support.http_api import ALL_SCOPES, Server, run_cases, serving
-from servers import temporary_folder
+from servers import temporary_folder, until
 
 PAGE = 1000
 
@@ -28,6 +28,10 @@ def list_ids(server: Server, *filters: str) -> list[str]:
     result = server.ff("list", "--all", "-o", "jsonl", *filters)
     assert result.returncode == 0, result
     return [json.loads(line)["execution_id"] for line in reversed(result.stdout.splitlines())]
+
+
+def count_commits(server: Server) -> int:
+    return int(server.operation("engine_stats")["stats"]["batches"])
 
 
 def start_ff(port: int, *arguments: str, **environment: str) -> subprocess.Popen[str]:
@@ -99,6 +103,21 @@ def a_selection_ends_although_runs_keep_arriving(server: Server) -> None:
     assert "pass --yes to cancel 3000 runs" in errors, errors
 
 
+def a_search_selects_every_match_once(server: Server) -> None:
+    server.submit("mail", queue="mail", key="newsletter")  # matches by its key on every page of the search
+    advance(server, 1)
+    flood(server, "mail", 2, tags={"kind": "newsletter"})
+    cancel = "cancel", "--search=newsletter"
+
+    def is_indexed() -> bool:
+        advance(server, 1000)
+        return "cancel 2001 runs" in server.ff(*cancel).stderr
+
+    until(is_indexed, "the search to find every run")
+    assert "2001 of 2001 cancelled" in server.ff(*cancel, "--yes").stderr
+    assert "considers only its newest" in server.ff("list", "--search=newsletter").stderr
+
+
 def a_large_retry_handles_each_run_and_family_once(server: Server) -> None:
     parents, children, tags = Shop(server), Shop(server), {"outage": "1"}
     parent = parents.begin(child("pay", children, tags=tags), tags=tags)
@@ -140,7 +159,9 @@ def one_command_deletes_more_than_a_batch(server: Server) -> None:
     unfinished = server.submit("junk", queue="junk", tags={"batch": "bad"})
     advance(server, 1)
     assert [json.loads(trim(most).stdout)["count"] for most in (0, 1480)] == [20, 1480]
+    commits_before = count_commits(server)
     rest = trim(1_000_000)
+    assert count_commits(server) - commits_before >= 5500 / 32, "commits are too large"
     assert json.loads(rest.stdout)["count"] == 5500 and "5000 deleted so far" in rest.stderr, rest
     assert [get(server, run)["status"] for run in (kept, unfinished)] == ["cancelled", "queued"]
     assert len(list_ids(server, "--task=junk")) == 2
@@ -150,6 +171,7 @@ def one_command_deletes_more_than_a_batch(server: Server) -> None:
 CASES = [
     an_interrupted_cancellation_can_be_repeated,
     a_selection_ends_although_runs_keep_arriving,
+    a_search_selects_every_match_once,
     a_large_retry_handles_each_run_and_family_once,
     a_full_disk_stops_the_command_before_any_change,
     one_command_deletes_more_than_a_batch,

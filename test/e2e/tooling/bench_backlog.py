@@ -17,7 +17,7 @@ def measure(*arguments: str) -> list[dict[str, float]]:
     assert result.returncode == 0, result.stderr
     rows = [json.loads(line) for line in result.stderr.splitlines() if line.startswith("{")]
     assert all(row[name] > 0 for row in rows for name in FIGURES), rows
-    assert sum(line.startswith(("| SQLite", "| Shards")) for line in result.stdout.splitlines()) == 2 * len(rows), result.stdout
+    assert result.stdout.count("| SQLite") + result.stdout.count("| Shards") == 2 * len(rows), result.stdout
     return rows
 
 
