@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import itertools
 import queue
 import socket
 import statistics
@@ -17,6 +18,7 @@ TASK = "bystander"
 WORKERS = 8
 JOB_INTERVAL_S = 0.05
 CONSOLE_INTERVAL_S = 3
+POLLS_PER_SCRAPE = 5
 
 
 @contextlib.contextmanager
@@ -87,15 +89,18 @@ def p95(latencies: list[float]) -> float:
 
 @contextlib.contextmanager
 def open_console(port: int, name: str) -> Iterator[None]:
-    """Sends the requests of two tabs: the overview, and the list of the runs in the queue `name`."""
+    """Scrapes the metrics, and sends the requests of two tabs: the overview, and the runs in the queue `name`."""
     paths = "stats?period=1h", "runs?parent=none&limit=10", f"runs?queue={name}&limit=50", f"counts?queue={name}"
 
     def poll(stop: threading.Event) -> None:
         with contextlib.closing(Client(port)) as client:
-            while not stop.is_set():
+            for number in itertools.count():
                 for path in paths:
                     client.request(f"/v1/{path}")
-                stop.wait(CONSOLE_INTERVAL_S)
+                if number % POLLS_PER_SCRAPE == 0:
+                    client.request("/metrics")
+                if stop.wait(CONSOLE_INTERVAL_S):
+                    return
 
     def follow_changes(stop: threading.Event) -> None:
         with contextlib.suppress(http.client.IncompleteRead):
