@@ -106,6 +106,10 @@ enum ff_rc tx_get(struct tx *tx, enum record_kind kind, const void *key, const v
   return FF_OK;
 }
 
+void tx_expect_absent(struct tx *tx, enum record_kind kind, const void *key) {
+  overlay_slot(tx->overlay, kind, key)->likely_absent = true;
+}
+
 /* A list with a row missing would be a wrong answer. */
 static enum ff_rc range_check(struct tx *tx, const struct range *r) {
   if (!r->unreadable || index_is_queue(r->index)) return FF_OK;

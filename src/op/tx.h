@@ -131,6 +131,8 @@ uint64_t tx_random(struct tx *);
 enum ff_rc tx_get(struct tx *, enum record_kind, const void *key, const void **out) MUST_USE;
 
 /* ---- writing: staged, taken over when the operation succeeds, dropped when it refuses ---- */
+/* Like declare_get_absent, for a key that depends on a loaded record. Call it before tx_get. */
+void tx_expect_absent(struct tx *, enum record_kind, const void *key);
 /* The staged copy of a record that was read; the same pointer when called again in this run. */
 void *tx_edit(struct tx *, enum record_kind, const void *read);
 /* A new record with defaults and key's KEY fields. The key must have been read as absent in this

@@ -111,7 +111,9 @@ static enum ff_rc reject_worker_ahead_of_store(struct command_call *c) {
 enum ff_rc command_begin_step(struct command_call *c, struct ff_str name, enum ff_step_kind kind) {
   TRY(command_begin(c));
   TRY(reject_worker_ahead_of_store(c));
-  c->step = (struct step_call){.tx = c->tx, .handle = &c->prep->handle};
+  c->step = (struct step_call){.tx = c->tx,
+                               .handle = &c->prep->handle,
+                               .is_likely_new = c->args->type == FF_command_type_save_step};
   TRY(step_call_read(&c->step, name, c->args->key, c->e));
   const struct step *s = c->step.stored;
   if (!s || s->saved || kind == FF_step_kind_COUNT || step_kind_of(s) == kind) return FF_OK;

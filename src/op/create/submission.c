@@ -8,11 +8,11 @@
 #include "op/create/submission.h"
 
 #include "base/hash/md5.h"
+#include "op/create/reused_id.h"
 #include "op/create/run_create.h"
 #include "op/create/submit.h"
 #include "op/create/supersede.h"
 #include "op/create/sql_order.h"
-#include "op/execution/generation.h"
 #include "op/publish/cancel_on.h"
 #include "op/task/task.h"
 #include "op/value_types.h"
@@ -173,7 +173,7 @@ static enum ff_rc insert_run(struct tx *tx, const struct parsed_submission *s,
                               .prep = &s->prep,
                               .submitted_at = tx_from_clock(tx, s->submitted_at)};
   TRY(run_create(tx, &submitted, out, e));
-  if (has_id_from_key(s)) generation_start_from_clock(*out);
+  if (has_id_from_key(s)) TRY(reused_id_start_generation(tx, *out));
   /* The claims of earlier engines would take the mark for the size of the tie. */
   if (tx_has_feature(tx, FEATURE_ready_lines))
     (*out)->tied_runs = (uint16_t)(TIED_BY_SQL | s->microsecond);
@@ -356,7 +356,7 @@ enum ff_rc submission_follows(struct tx *tx, const struct execution *x, bool *fo
 
 struct settle_prep {
   struct parsed_submission parsed; /* of a row that is to be taken */
-  struct key_name names[KEY_NAMES_MAX];
+  struct key_name names[KEY_NAMES_MAX + 1];
   uint32_t name_count;
 };
 
@@ -367,6 +367,8 @@ static enum ff_rc settle_prepare(const struct op_config *config, const void *arg
   if (a->state != SUBMISSION_TAKEN) return FF_OK;
   TRY(submission_parse(config, a->row, arena, &p->parsed, e));
   p->name_count = list_key_names(config, &p->parsed, p->names);
+  if (has_id_from_key(&p->parsed))
+    p->names[p->name_count++] = reused_id_reservation(arena, p->parsed.prep.id);
   return FF_OK;
 }
 

@@ -1,6 +1,7 @@
 /*
  * erase_run_page and end_erasure: delete a run that is marked as erased, and then its mark.
  */
+#include "op/create/reused_id.h"
 #include "op/erase/names.h"
 #include "op/erase/purge.h"
 #include "op/op.h"
@@ -13,6 +14,7 @@ static enum ff_rc erase_page(struct tx *tx, const void *args, const void *prep, 
   TRY(tx_get_execution(tx, &(struct execution){.partition = key->partition, .id = key->id}, &x));
   if (!x || !x->erasing) return FF_OK;
   enum ff_rc worst = erased_run_forget_limits(tx, x);
+  tx_note(reused_id_reserve_generations(tx, x), &worst);
   tx_note(execution_delete(tx, x, true), &worst);
   return worst;
 }

@@ -18,7 +18,7 @@
  * Costs: a call receives at most SCHEDULE_TIMES_MAX due times and as many backfill times, however long the outage was.
  * It checks at most LOOK_AHEAD waiting times for existing runs, and loads those in one round.
  */
-#include "op/execution/generation.h"
+#include "op/create/reused_id.h"
 #include "op/schedule/schedule.h"
 #include "op/task/roster.h"
 
@@ -86,7 +86,8 @@ static enum ff_rc start(struct fire *f, int64_t at, bool *there) {
     skip(f, METRIC_skip_refused, at, at, 1);
     return FF_OK;
   }
-  if (there) generation_start_from_clock(run); /* a backfill can repeat the time of a deleted run */
+  /* A backfill can repeat the time of a deleted run. */
+  if (there) TRY(reused_id_start_generation(f->tx, run));
   f->made = run;
   s->run_id = key.id;
   s->run_at = at;

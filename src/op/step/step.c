@@ -86,6 +86,7 @@ enum ff_rc step_call_read(struct step_call *c, struct ff_str name, struct ff_str
   TRY(execution_load(c->tx, c->handle->execution, &c->read, e));
   if (!c->lease_lost) TRY(fence_check(c->tx, c->read, &fence, FENCE_FULL, e));
   struct step at = step_key_of(c->read, name, key);
+  if (c->is_likely_new && at.generation) tx_expect_absent(c->tx, RECORD_KIND_step, &at);
   TRY(tx_get_step(c->tx, &at, &c->stored));
   if (c->stored || c->read->step_count < STEPS_MAX) return FF_OK;
   return error_field(e, FF_CODE_step_limit_exceeded, "name",
@@ -233,7 +234,7 @@ static enum ff_rc save_run(struct tx *tx, const void *args, const void *prep, vo
                            struct ff_error *e) {
   const struct ff_save_step_args *a = args;
   struct ff_save_step_result *r = result;
-  struct step_call c = {.tx = tx, .handle = prep};
+  struct step_call c = {.tx = tx, .handle = prep, .is_likely_new = true};
   TRY(step_call_read(&c, a->name, a->key, e));
   if (a->unused) TRY(note_unused(&c, e));
   else step_call_write(&c, a->name, a->key, a->behind, a->took_ms);

@@ -39,6 +39,7 @@ struct step_call {
   const struct step *stored; /* NULL = there is none */
   struct step *step;         /* the staged step; NULL if it has already finished */
   bool lease_lost;           /* the caller has allowed a lost lease, so it is neither checked nor extended */
+  bool is_likely_new;        /* the step usually has no record yet */
 };
 enum ff_rc step_call_prepare(const struct op_config *, const struct ff_handle *, struct ff_str name,
                              struct ff_str key, void *prep, struct ff_error *) MUST_USE;

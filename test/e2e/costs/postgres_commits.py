@@ -42,6 +42,29 @@ def a_job_takes_15_statements_and_a_step_2(work):
             until(lambda: count_step.run() == 2)
 
 
+def a_large_step_costs_the_same_in_a_later_generation(work):
+    """A run with an SQL key starts in such a generation. A result of this size is stored in a row of its own."""
+    postgres = Postgres(work, *LOG_STATEMENTS)
+    log = StatementLog(postgres)
+    with running(postgres), serving_without_scanners(postgres.url, work) as server:
+        app = App(server.origin)
+
+        @app.task
+        def count_statements(task, restarts):
+            if restarts:
+                task.continue_as_new(restarts - 1)
+            counts = []
+            for number in range(12):
+                log.read_new()
+                task.step(f"step-{number}", lambda: "x" * 2000)
+                counts.append(len(log.read_new()))
+            return min(counts[4:])
+
+        with app.worker():
+            first, later = count_statements.run(0), count_statements.run(1)
+        assert 0 < later <= first, (first, later)
+
+
 def start_run(server):
     worker = Worker(server.port, task=uuid.uuid4().hex)
     return worker, worker.submit(), worker.claim(wait_ms=30_000)
@@ -129,4 +152,5 @@ def failures_are_atomic_and_reported(work):
 
 
 if __name__ == "__main__":
-    run_cases([a_job_takes_15_statements_and_a_step_2, failures_are_atomic_and_reported])
+    costs = [a_job_takes_15_statements_and_a_step_2, a_large_step_costs_the_same_in_a_later_generation]
+    run_cases([*costs, failures_are_atomic_and_reported])

@@ -384,6 +384,27 @@ def reused_id(work: pathlib.Path) -> None:
         assert (len(ids), len(set(keys))) == (2, 24), (ids, keys)
 
 
-run_cases(
-    [both_orders, superseding, start_order, released_keys, unique_until, reused_id, waiting_row, races, released_store]
-)
+def erased_id(work: pathlib.Path) -> None:
+    """Each restart uses the generation of one more second, so the replacement always comes before the clock has passed."""
+    postgres = Postgres(work)
+    with running(postgres), serving(postgres.url, work) as server:
+        app = App(server.origin)
+        keys: list[str] = []
+
+        @app.task
+        def charge(task: Task, restarts: int = 99) -> None:
+            task.step("charge", lambda: keys.append(current_step().idempotency_key))
+            if restarts:
+                task.continue_as_new(restarts - 1)
+
+        ids = set()
+        with app.worker():
+            for _ in range(3):
+                ids.add(run_id := postgres.sql("SELECT flowfabric.submit('charge', '{}', key => 'user-7');"))
+                until(lambda: count_runs(postgres, "public_state = 'completed'") == 1)
+                server.call("erase_run", execution_id=run_id)
+        assert (len(ids), len(set(keys))) == (1, 300), (ids, len(set(keys)))
+
+
+KEY_CASES = [both_orders, superseding, start_order, released_keys, unique_until]
+run_cases([*KEY_CASES, reused_id, erased_id, waiting_row, races, released_store])
