@@ -31,6 +31,19 @@ func TestRunWithAnUnstorableResultCompletes(t *testing.T) {
 	matches(t, errorOf(parent.Result(t.Context())), ff.ErrInvalid, "NaN")
 }
 
+func TestUntypedReaderGetsTheRestOfAnotherSDKsResult(t *testing.T) {
+	invoice := map[string]any{"cents": 4200.0, "growth": map[string]any{"$flowfabric.unsaved": "NaN"}}
+	untyped := ff.Remote[none, any]("invoice")
+	env, parent := start(t, nil, func(ctx context.Context) error {
+		return errorOf(untyped.RunChild(ctx, "invoice", none{}))
+	}, returning("invoice", invoice))
+	must(parent.Result(t.Context()))
+	equal(t, must(untyped.Run(t.Context(), env.Client, none{}, nil)), any(invoice))
+	equal(t, must(ff.Remote[none, map[string]any]("invoice").Run(t.Context(), env.Client, none{}, nil)), invoice)
+	typed := ff.Remote[none, struct{ Growth struct{ Percent int } }]("invoice")
+	matches(t, errorOf(typed.Run(t.Context(), env.Client, none{}, nil)), ff.ErrInvalid, "NaN")
+}
+
 func TestProgressIsClamped(t *testing.T) {
 	for percent, want := range map[int]string{-1: "{0 rows}", 101: "{100 rows}"} {
 		_, run := start(t, nil, func(ctx context.Context) error {

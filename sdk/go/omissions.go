@@ -4,13 +4,15 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"strings"
 )
 
 const pythonMarkerField = "$flowfabric.unsaved"
 
 // markOmissions gives the parts that Python or TypeScript omitted from a run's result the marker of this SDK.
-// TypeScript leaves such parts null or absent, and lists their paths in the types beside the value.
+// TypeScript leaves such parts null or absent, and lists their paths in the types beside the value. The data is unchanged
+// unless the target has a typed place for such a part.
 func (c codec) markOmissions(data, storedTypes json.RawMessage, target any) (json.RawMessage, error) {
 	switch target.(type) {
 	case *struct{}, *json.RawMessage:
@@ -38,7 +40,12 @@ func (c codec) markOmissions(data, storedTypes json.RawMessage, target any) (jso
 			value = markPath(value, path, omissionMarker(entry[2]))
 		}
 	}
-	return encodeJSON(replacePythonMarkers(value))
+	marked, err := encodeJSON(replacePythonMarkers(value))
+	// A type such as any accepts the marker. Its reader has to check each part anyway, and may not need this one.
+	if err == nil && c.decode("result", marked, reflect.New(reflect.TypeOf(target).Elem()).Interface()) == nil {
+		return data, nil
+	}
+	return marked, err
 }
 
 func omissionMarker(reason any) any {

@@ -43,5 +43,6 @@ def test_every_pair_of_sdks(keys, monkeypatch):
                     assert seen == ([2, 2] if is_valid else ["StepFailed", "BadValue"]), (writer, reader, shape)
                 run = app.remote(f"write_{writer}").submit(shape=shape)
                 assert server.ff("wait", run.id).returncode == 0
-                shown = server.ff("result", run.id).returncode, [warning.code for warning in run.describe().warnings]
-                assert shown == ((0, []) if is_valid or keys else (3, ["result_incomplete"])), (writer, shape)
+                printed, codes = server.ff("result", run.id), [warning.code for warning in run.describe().warnings]
+                expected = (False, []) if is_valid or keys else (True, ["result_incomplete"])
+                assert (printed.returncode, "incomplete" in printed.stderr, codes) == (0, *expected), (writer, shape)

@@ -230,8 +230,8 @@ int cli_print_result(struct cli *cli, const char *execution_id, const char *path
   else cli_print_bytes(result.payload, raw);
   if (code == CLI_OK && json_has_omission(result.payload, result.encoding)) {
     fflush(stdout);
-    /* A command that waits reports whether the run completed. */
-    code = cli_error(cli->verb == &cli_verb_result ? CLI_MISSING : CLI_OK,
+    /* A script may need only the other parts, or take a failure to mean that the run had no effect. */
+    code = cli_error(CLI_OK,
                      "the result of %s is incomplete, because JSON cannot hold a part of it; the "
                      "worker's log names the part",
                      execution_id);
@@ -344,7 +344,8 @@ const struct cli_verb cli_verb_result = {
              "than colors are removed unless you pass --raw.\n"
              "\n"
              "-o json prints an object that has the result as base64, and also as a string\n"
-             "if it is text. Exits with 3 if the run has no result, or an incomplete one.",
+             "if it is text. Exits with 3 if the run has no result. If a part of the result\n"
+             "was omitted, prints a warning and exits with 0.",
     .options = result_options,
     .run = run_result,
 };
