@@ -1,18 +1,32 @@
 """What a Stop button must do with every agent library.
 
-A library's test supplies `turn(task, question)`, whose model follows `Chat.respond` and has `Chat.tools`.
+A library's test supplies `turn(task, question, stopped)`, whose model follows `Chat.respond` and has `Chat.tools`.
 """
 
 import asyncio
+import itertools
+import re
 import threading
 import time
 from collections.abc import AsyncIterator, Callable
+from pathlib import Path
 
-from flowfabric import App, TestApp
+from flowfabric import App, RetryAfter
 
 TIMEOUT_S = 120
-MOMENTS = ["endless text", "before a tool", "beside a tool", "after a tool"]
+MOMENTS = ["endless text", "before a tool", "beside a tool", "after a tool", "suspended", "queued"]
 QUESTION, NEXT_QUESTION = "Mail me the offers.", "What have you done?"
+QUEUED_QUESTIONS = ["Are you there?", "Is it raining?"]
+GUIDES = Path(__file__).parents[2] / "doc/guides"
+
+
+def load_stopped_turns(app: App) -> Callable:
+    """Returns the function that all three guides show."""
+    guides = [(GUIDES / f"{name}.md").read_text() for name in ("agents", "openai-agents", "langgraph")]
+    [source] = {guide[guide.index("def stopped_turns") :].partition("\n\n\n")[0] for guide in guides}
+    names = {**vars(itertools), "app": app}
+    exec(source, names)
+    return names["stopped_turns"]
 
 
 def wait_until(condition: Callable[[], object]) -> None:
@@ -39,6 +53,8 @@ class Chat:
             self.started.append("search")
             self.is_busy.set()
             try:
+                if moment == "suspended":
+                    raise RetryAfter("1h")
                 return await asyncio.Future()
             finally:
                 self.has_ended.set()
@@ -50,7 +66,7 @@ class Chat:
         if NEXT_QUESTION in str(prompt):
             self.next_prompt = str(prompt)
             yield "Done."
-        elif self.moment == "beside a tool":
+        elif self.moment in ("beside a tool", "suspended", "queued"):
             yield ["send_mail", "search"]
         elif self.moment == "after a tool" and not self.started:
             yield ["send_mail"]
@@ -66,28 +82,44 @@ class Chat:
             finally:
                 self.has_ended.set()
 
-    def check_stop(self, turn: Callable, has_mail_result: Callable[[], bool]) -> None:
-        app, has_unwound = App("unused.db", strict=1), threading.Event()
+    def check_stop(self, folder: Path, turn: Callable, has_mail_result: Callable[[], bool]) -> None:
+        app, has_unwound = App(str(folder / "runs.db"), strict=1), threading.Event()
 
-        @app.task(retries=0)
+        @app.task(retries=int(self.moment == "suspended"))
         async def reply(task, question: str) -> None:
             try:
-                await turn(task, question)
+                await turn(task, question, await task.step("stopped turns", load_stopped_turns(app), "ada", task.id))
             finally:
                 has_unwound.set()
 
-        expected = {"beside a tool": ["search", "send_mail"], "after a tool": ["send_mail"]}.get(self.moment, [])
-        with TestApp(app):
-            run = reply.submit(QUESTION)
+        expected = ["send_mail"] if self.moment == "after a tool" else []
+        if self.moment in ("beside a tool", "suspended", "queued"):
+            expected = ["search", "send_mail"]
+        queued = QUEUED_QUESTIONS if self.moment == "queued" else []
+        ask = reply.options(tags={"chat": "ada"})
+        with app.worker():
+            for question in queued[:1]:  # the turn that recovers this question is also stopped
+                ask.options(delay="1h").submit(question).cancel()
+            run = ask.submit(QUESTION)
             wait_until(lambda: self.is_busy.is_set() or has_unwound.is_set())
             assert self.is_busy.is_set(), run.result()
             if expected:
                 wait_until(has_mail_result)
+            if self.moment == "suspended":
+                wait_until(lambda: run.status != "running")
             run.cancel()
+            time.sleep(0.002)  # a late response must get a later timestamp than the cancellation
             self.is_stopped.set()
             list(run.stream())  # ends, and raises no error
             assert self.has_ended.wait(TIMEOUT_S) and has_unwound.wait(TIMEOUT_S)
-            reply.submit(NEXT_QUESTION).result(TIMEOUT_S)
+            for question in queued[1:]:
+                ask.options(delay="1h").submit(question).cancel()
+            ask.submit(NEXT_QUESTION).result(TIMEOUT_S)
         assert sorted(self.started) == expected
-        counts = [self.next_prompt.count(text) for text in (QUESTION, "mail sent", "unknown")]
-        assert counts == [1, expected.count("send_mail"), expected.count("search")], self.next_prompt
+        known = [{"send_mail": "mail sent", "search": "unknown"}[tool] for tool in reversed(expected)]
+        check_prompt(self.next_prompt, [*queued[:1], QUESTION, *known, *queued[1:], NEXT_QUESTION])
+
+
+def check_prompt(prompt: str, expected: list[str]) -> None:
+    texts = [QUESTION, NEXT_QUESTION, *QUEUED_QUESTIONS, "mail sent", "unknown"]
+    assert re.findall("|".join(map(re.escape, texts)), prompt) == expected, prompt[-5000:]

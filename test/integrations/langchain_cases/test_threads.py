@@ -64,6 +64,21 @@ def test_a_failed_turn_keeps_its_finished_tool_calls(last_turn):
         assert run_one_way(way, chat).result == ["Hi", "", "refunded 7", *failed_call]
 
 
+@pytest.mark.parametrize("earlier", [[], ["Hi", "Hello."]], ids=["first turn", "later turn"])
+def test_an_app_can_ask_again_after_a_failed_model_call(earlier):
+    async def chat(task):
+        async with open_saver() as saver:
+            if earlier:
+                await reply(durable(agent_with("Hello.", checkpointer=saver)), "Hi", THREAD)
+            with pytest.raises(ConnectionError):
+                await reply(durable(agent_with(*[ConnectionError("down")] * 2, checkpointer=saver)), "Help", THREAD)
+            fallback = durable(agent_with("Sure.", "Sure.", checkpointer=saver))
+            await reply(fallback, "Help", THREAD)
+            return [message.content for message in (await fallback.aget_state(THREAD)).values["messages"]]
+
+    assert run_three_ways(chat).result == [*earlier, "Help", "Sure."]
+
+
 def test_a_graceful_cancellation_keeps_the_running_tool_call():
     def ship() -> str:
         """Ships a replacement."""

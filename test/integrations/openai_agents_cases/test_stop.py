@@ -1,11 +1,17 @@
 """A turn that the user stops."""
 
+import os
+import subprocess
+import sys
+from pathlib import Path
+
 import pytest
-from agents import Agent, SQLiteSession, function_tool
+from agents import Agent, SQLiteSession, ToolGuardrailFunctionOutput, function_tool, tool_output_guardrail
 from agents.testing import ScriptedModel, assistant_message, function_call
-from flowfabric.openai_agents import DurableRunner
+from flowfabric import App, TestApp
+from flowfabric.openai_agents import DurableRunner, recover_stopped_turns
 from openai.types.responses import ResponseTextDeltaEvent
-from stopping import MOMENTS, Chat
+from stopping import MOMENTS, NEXT_QUESTION, QUESTION, TIMEOUT_S, Chat, check_prompt, wait_until
 
 
 def scripted_response(item):
@@ -31,8 +37,66 @@ def test_stop(moment, stream, tmp_path):
             async for event in scripted_response(item).stream_response(system_instructions, input, *args, **options):
                 yield event
 
-    async def turn(task, question):
-        agent = Agent("chat", model=Model([]), tools=[function_tool(tool) for tool in chat.tools])
-        await DurableRunner(stream=stream).run(agent, question, session=SQLiteSession("chat", tmp_path / "chats.db"))
+    async def turn(task, question, stopped):
+        tools = [function_tool(tool, failure_error_function=None) for tool in chat.tools]
+        agent, session = Agent("chat", model=Model([]), tools=tools), SQLiteSession("chat", tmp_path / "chats.db")
+        unsaved = await task.step("recover", recover_stopped_turns, session, stopped)
+        messages = [*unsaved, {"role": "user", "content": question}]
+        await DurableRunner(stream=stream).run(agent, messages, session=session)
 
-    chat.check_stop(turn, lambda: "send_mail" in chat.started)
+    chat.check_stop(tmp_path, turn, lambda: "send_mail" in chat.started)
+
+
+@pytest.mark.parametrize("situation", ["crashed", "isolated"])
+def test_stop_when_the_worker_cannot_write(situation, tmp_path):
+    def start_worker():
+        folder = Path(__file__).parent
+        path = os.pathsep.join([str(folder), str(folder.parent), *sys.path])
+        environment = os.environ | {"PYTHONPATH": path, "CHAT_ISOLATION": "process" * (situation == "isolated")}
+        command = [sys.executable, "-B", "-m", "flowfabric", "work", "stopped_chat:app"]
+        return subprocess.Popen(command, cwd=tmp_path, env=environment)
+
+    def has_mail_result():
+        return any(step.name == "chat.tool.send_mail" and step.status == "completed" for step in run.steps())
+
+    ask = App(str(tmp_path / "chat.db")).remote("reply").options(tags={"chat": "ada"}).submit
+    run, worker = ask(question=QUESTION), start_worker()
+    try:
+        wait_until(lambda: (tmp_path / "searching").exists() and has_mail_result())
+        if situation == "crashed":
+            worker.kill()
+            worker.wait()
+        run.cancel()
+        if situation == "crashed":
+            worker = start_worker()
+        ask(question=NEXT_QUESTION).result(TIMEOUT_S)
+    finally:
+        worker.terminate()
+        worker.wait()
+    check_prompt((tmp_path / "prompt").read_text(), [QUESTION, "mail sent", "unknown", NEXT_QUESTION])
+
+
+def test_recovery_omits_guarded_outputs_and_calls_that_await_approval(tmp_path):
+    app, session = App("unused.db", strict=1), SQLiteSession("chat", tmp_path / "chats.db")
+    allow = tool_output_guardrail(lambda data: ToolGuardrailFunctionOutput.allow())
+    tools = [
+        function_tool(lambda: "secret", name_override="read", tool_output_guardrails=[allow]),
+        function_tool(lambda: "paid", name_override="pay", needs_approval=True),
+    ]
+
+    @app.task
+    async def reply(task) -> None:
+        agent = Agent("chat", model=scripted_response(["read", "pay"]), tools=tools)
+        await DurableRunner().run(agent, QUESTION, session=SQLiteSession("other", tmp_path / "chats.db"))
+
+    @app.task
+    async def recover(task, stopped: dict[str, str]) -> list:
+        assert await task.step("recover", recover_stopped_turns, session, stopped) == []
+        return await session.get_items()
+
+    with TestApp(app):
+        run = reply.submit()
+        wait_until(lambda: run.describe().approvals)
+        run.cancel()
+        call, output = recover.submit({run.id: QUESTION}).result(TIMEOUT_S)
+    assert (call["name"], output["call_id"]) == ("read", "read") and "withheld" in output["output"]

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 from flowfabric.pydantic_ai import FlowFabricDurability
-from pydantic_ai import Agent, ApprovalRequired, ModelMessagesTypeAdapter, RunContext
+from pydantic_ai import Agent, ApprovalRequired, ModelMessagesTypeAdapter, RunContext, TextContent
 from pydantic_ai.models.function import DeltaToolCall, FunctionModel
 from stopping import MOMENTS, Chat
 from three_ways import folder, run_three_ways
@@ -25,11 +25,14 @@ def test_stop(moment, tmp_path):
     model = FunctionModel(stream_function=stream)
     agent = Agent(model, name="chat", tools=chat.tools, capabilities=[FlowFabricDurability(stream=True)])
 
-    async def turn(task, question):
-        history = ModelMessagesTypeAdapter.validate_json(await task.step("load", example["load"], path))
-        await agent.run(question, message_history=history, capabilities=[example["SaveHistory"](task, path)])
+    async def turn(task, question, stopped):
+        saved = await task.step("load", example["load"], path)
+        questions = {turn: text for turn, text in stopped.items() if turn not in saved} | {task.id: question}
+        prompt = [TextContent(text, metadata=turn) for turn, text in questions.items()]
+        history = ModelMessagesTypeAdapter.validate_json(saved)
+        await agent.run(prompt, message_history=history, capabilities=[example["SaveHistory"](task, path)])
 
-    chat.check_stop(turn, lambda: "mail sent" in example["load"](path))
+    chat.check_stop(tmp_path, turn, lambda: "mail sent" in example["load"](path))
 
 
 def test_the_history_survives_approvals_and_crashes():

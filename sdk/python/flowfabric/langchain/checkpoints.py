@@ -26,7 +26,7 @@ from .._agents.names import MAX_NAME_BYTES, shorten, step_key
 from .._agents.steps import is_in_step
 from .graph_run import GraphRun
 from .graph_types import decode, encode
-from .open_rounds import awaits_model, close_round, messages_of, open_calls
+from .open_rounds import awaits_model, close_round, has_only_question, messages_of, open_calls, restore_after
 from .steps import NOT_A_STEP
 
 ADDRESS_FIELDS = "thread_id", "checkpoint_ns", "checkpoint_id"
@@ -161,6 +161,23 @@ class BufferedCheckpointer(BaseCheckpointSaver[Any]):
                     await self._flush(target, latest)
         except Exception as error:  # middleware would mistake it for the model's error
             log.warning("run %s failed to save its thread, and will try again later: %r", self._run.task.id, error)
+
+    async def withdraw_question(self, config: RunnableConfig) -> None:
+        """Restores the thread after a failure that preceded every tool call, because the app may ask again."""
+        if not (target := self._target) or not self._checkpoints:
+            return
+        try:
+            async with self._run.invocation.thread_lock:
+                stored = await target.aget_tuple(address(config, checkpoint_id=None))
+                loaded = self._memory.get_tuple(self._loaded[""]) if "" in self._loaded else None
+                if not stored or stored.metadata.get(WRITER) != self._writer or not has_only_question(stored, loaded):
+                    return
+                if not self._run.task._calls.session.invocation.is_lost:
+                    parent = (loaded and loaded.parent_config) or address(config, checkpoint_id=None)
+                    metadata: Any = {**stored.metadata, "source": "update", WRITER: self._writer}
+                    await target.aput(parent, restore_after(stored, loaded), metadata, {})
+        except Exception as error:  # it would hide the turn's own error
+            log.warning("run %s failed to remove its question from the thread: %r", self._run.task.id, error)
 
     async def _save_open_round(self, target: BaseCheckpointSaver[Any], latest: CheckpointTuple) -> None:
         results = sum(channel == "messages" for _, channel, _ in latest.pending_writes or ())

@@ -152,7 +152,7 @@ class DurableGraph(Runnable[Any, Any]):
             while True:
                 is_paused = False
                 items = graph.astream(input, config, stream_mode=needed, **options)
-                async with saving_if_cancelled(graph.checkpointer, config), contextlib.aclosing(items):
+                async with settling_thread(graph.checkpointer, config), contextlib.aclosing(items):
                     async for item in items:
                         raw = item if options.get("version") == "v2" else from_v1(item)
                         is_paused |= raw["type"] == "updates" and "__interrupt__" in raw["data"]
@@ -171,12 +171,15 @@ class DurableGraph(Runnable[Any, Any]):
 
 
 @contextlib.asynccontextmanager
-async def saving_if_cancelled(checkpointer: BufferedCheckpointer, config: RunnableConfig) -> AsyncGenerator[None, None]:
+async def settling_thread(checkpointer: BufferedCheckpointer, config: RunnableConfig) -> AsyncGenerator[None, None]:
     """A graceful cancellation lets tools finish, but prevents the next step, which would save their results."""
     try:
         yield
     except CancelRequested:
         await checkpointer.save_progress(config)
+        raise
+    except Exception:
+        await checkpointer.withdraw_question(config)
         raise
 
 

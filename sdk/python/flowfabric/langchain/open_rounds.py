@@ -8,7 +8,7 @@ from typing import Any
 from uuid import UUID, uuid4
 
 from langchain_core.messages import AIMessage, HumanMessage, ToolMessage
-from langgraph.checkpoint.base import Checkpoint, CheckpointTuple, copy_checkpoint
+from langgraph.checkpoint.base import Checkpoint, CheckpointTuple, copy_checkpoint, empty_checkpoint
 
 from .._agents.steps import UNKNOWN_OUTCOME
 
@@ -56,3 +56,18 @@ def close_round(latest: CheckpointTuple, start: CheckpointTuple, version: Any, n
     closed["channel_values"]["messages"] = messages
     closed["channel_versions"]["messages"] = version
     return closed
+
+
+def has_only_question(saved: CheckpointTuple, start: CheckpointTuple | None) -> bool:
+    """Whether the turn that began at `start` has added a question, but no tool result or placeholder."""
+    earlier = {getattr(message, "id", None) for message in messages_of(start)} if start else set()
+    added = [message for message in messages_of(saved) if getattr(message, "id", None) not in earlier]
+    return bool(added) and awaits_model(saved) and not any(isinstance(message, ToolMessage) for message in added)
+
+
+def restore_after(latest: CheckpointTuple, start: CheckpointTuple | None) -> Checkpoint:
+    """Returns a copy of `start` that supersedes `latest`."""
+    restored = copy_checkpoint(start.checkpoint) if start else empty_checkpoint()
+    restored["id"] = str(UUID(int=UUID(latest.checkpoint["id"]).int + 1))
+    restored["v"], restored["ts"] = latest.checkpoint["v"], latest.checkpoint["ts"]
+    return restored

@@ -4,14 +4,19 @@ import asyncio
 import contextlib
 import inspect
 import logging
+import weakref
 from collections.abc import AsyncGenerator
 from typing import Any
 
 from agents import ItemHelpers
+from openai.types.responses import ResponseFunctionToolCall
 
 from .agent_run import AgentRun
 
 log = logging.getLogger("flowfabric")
+
+# The stopped turn and the next one can add the same calls. If two processes do, the library ignores the repetition.
+write_locks: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = weakref.WeakKeyDictionary()
 
 
 @contextlib.asynccontextmanager
@@ -41,14 +46,17 @@ def is_cancelled(run: AgentRun) -> bool:
 async def save_round(run: AgentRun, session: Any) -> None:
     calls = list(run.round.values())
     options = {"wrapper": calls[0][0]} if "wrapper" in inspect.signature(session.add_items).parameters else {}
-    requests, outputs = [], []
-    for context, output in calls:
-        if call := context.tool_call:
-            # With its item ID, the provider would also require the reasoning item before the call.
-            requests.append(call.model_dump(exclude_unset=True, exclude={"id"}))
-            outputs.append(ItemHelpers.tool_call_output_item(call, output))
-    # The library writes a part of the round before an approval.
-    stored = {(item.get("type"), item.get("call_id")) for item in await session.get_items(**options)}
-    items: list[Any] = [*requests, *outputs]
-    if missing := [item for item in items if (item["type"], item["call_id"]) not in stored]:
-        await session.add_items(missing, **options)
+    started = [(context.tool_call, output) for context, output in calls if context.tool_call]
+    await add_missing_calls(session, started, **options)
+
+
+async def add_missing_calls(session: Any, calls: list[tuple[ResponseFunctionToolCall, Any]], **options: Any) -> None:
+    """Each call is paired with its output."""
+    # With its item ID, the provider would also require the reasoning item before the call.
+    items: list[Any] = [call.model_dump(exclude_unset=True, exclude={"id"}) for call, _ in calls]
+    items += [ItemHelpers.tool_call_output_item(call, output) for call, output in calls]
+    async with write_locks.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
+        # The library writes a part of the round before an approval.
+        stored = {(item.get("type"), item.get("call_id")) for item in await session.get_items(**options)}
+        if missing := [item for item in items if (item["type"], item["call_id"]) not in stored]:
+            await session.add_items(missing, **options)

@@ -98,7 +98,8 @@ class ToolCalls:
             if output is None and not has_own_function(tool):  # an agent from `as_tool` was interrupted
                 raise usage_error(NESTED_APPROVAL)
             spent = {"usage": added, "tokens": added["total_tokens"]} if added["requests"] else {}
-            return {"result": encode_output(output), **spent}
+            guarded = {"has_guardrails": True} if tool.tool_output_guardrails else {}  # for recovery.py
+            return {"result": encode_output(output), **spent, **guarded}
 
         name, position = tool_step_name(run.agent, tool.name), run.position(context.tool_call_id)
         shared = context.context if receives_context(tool) and not self._is_from_mcp else None
