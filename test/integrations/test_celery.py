@@ -10,5 +10,6 @@ from virtualenvs import HERE, Virtualenv
 def test_the_guide_and_the_scenarios(lock: str, tmp_path: Path) -> None:
     virtualenv = Virtualenv(tmp_path, lock=lock)
     virtualenv.follow_guide("celery")
-    virtualenv.run("pip", "install", "pytest", "redis", "cryptography", "django-celery-beat", "django-celery-results")
+    packages = "pytest", "redis", "cryptography", "django-celery-beat", "django-celery-results", "sentry-sdk"
+    virtualenv.run("pip", "install", *packages)
     virtualenv.pytest("celery_cases", "-o", f"pythonpath={HERE.parent}")  # for the package `servers`

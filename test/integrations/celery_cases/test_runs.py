@@ -1,5 +1,7 @@
 """What the adapter adds to Celery: steps, and runs that an operator can read, cancel and retry."""
 
+from collections.abc import Callable
+
 import pytest
 from celery import chord, exceptions
 from deployment import Deployment, eventually, get
@@ -59,6 +61,14 @@ def test_a_snooze_needs_acks_late_and_is_no_failure(shop: Deployment) -> None:
     get(shop.send("snooze_late", "snoozed", link_error=shop.s("note_error", "snoozed")))
     shop.await_status(shop.send("snooze", "not snoozed").id, "failed")
     assert (shop.ledger.read("snoozed"), shop.ledger.read("not snoozed")) == ([0, 0], [0])
+
+
+def test_sentry_reports_a_snooze_only_if_it_fails_the_task(deploy: Callable[..., Deployment]) -> None:
+    shop = deploy()
+    shop.start_worker(app="shop_sentry")
+    get(shop.send("snooze_late", "snoozed"))
+    shop.await_status(shop.send("snooze", "not snoozed").id, "failed")
+    assert shop.ledger.read("sentry") == [["Snooze", "shop.snooze"]]
 
 
 def test_the_adapters_records_are_not_steps_in_strict_mode(shop: Deployment) -> None:

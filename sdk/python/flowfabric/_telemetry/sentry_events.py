@@ -3,7 +3,7 @@
 import contextlib
 import sys
 import threading
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from typing import Any
 
 from ..errors import StepFailed
@@ -46,6 +46,17 @@ def without_sentry_events() -> Generator[None]:
     if sentry := active_sentry():
         with sentry.new_scope() as scope:
             scope.add_error_processor(drop_event)
+            yield
+    else:
+        yield
+
+
+@contextlib.contextmanager
+def ignoring_in_sentry(is_ignored: Callable[[object], bool]) -> Generator[None]:
+    """Drops the events of matching exceptions, which one of Sentry's integrations captures inside the block."""
+    if sentry := active_sentry():
+        with sentry.new_scope() as scope:
+            scope.add_error_processor(lambda event, exc_info: None if is_ignored(exc_info[1]) else event)
             yield
     else:
         yield

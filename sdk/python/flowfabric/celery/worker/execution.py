@@ -8,6 +8,7 @@ from typing import Any, NoReturn
 from celery import states
 from celery.exceptions import Reject, Retry, WorkerLostError
 
+from ..._telemetry.sentry_events import ignoring_in_sentry
 from ...errors import CancelAsked, FlowFabricError, TaskEnded
 from ...runtime.calls.task_calls import Pending
 from ...runtime.failures.failure import failed_step_fields, failure_fields
@@ -105,7 +106,8 @@ class Execution:
         soft_s = soft_s or task.soft_time_limit or worker.soft_time_limit
         hard_s = hard_s or task.time_limit or worker.time_limit
         tracer = self._node.tracer(task)
-        with self._node.time_limits.enforce(soft_s, hard_s):
+        ignoring_interruptions = ignoring_in_sentry(lambda error: is_interruption(task, error))
+        with ignoring_interruptions, self._node.time_limits.enforce(soft_s, hard_s):
             return tracer(request["id"], request["args"], request["kwargs"], request).info
 
     def _finish(self, state: str, error: Any) -> Fields | None:
