@@ -293,6 +293,7 @@ class IsolatedProcess:
 
         command = Command(kind, lease, reply, fields, value=value, is_last=is_last)
         if run and kind == "save_step":
+            command.resumes_process = True
             self._send_result(run, command)
         else:
             self._worker.send(command)

@@ -34,7 +34,7 @@ encode_fields = make_field_encoder()
 class Command:
     """`on_result` receives the server's result. `is_last` means that the command ends the lease."""
 
-    __slots__ = ("_text", "fields", "is_last", "kind", "lease", "on_result", "size", "value")
+    __slots__ = ("_text", "fields", "is_last", "kind", "lease", "on_result", "resumes_process", "size", "value")
 
     def __init__(
         self,
@@ -57,6 +57,7 @@ class Command:
         self.lease = lease
         self.on_result = on_result
         self.is_last = is_last
+        self.resumes_process = False  # an isolated process waits for the result, and may then send its next command
 
     def text(self) -> str:
         if self.value is None:

@@ -199,7 +199,7 @@ class Sender:
                         self._send_or_postpone(half, None)
                 return []
             response = {"results": [{"error": {"code": problem.code, "field": problem.field, "message": str(problem)}}]}
-        again = []
+        again, queued = [], len(self._queue)
         for command, result in zip(batch, response["results"], strict=True):
             if "error" in result:
                 if result["error"].get("retryable"):
@@ -208,9 +208,10 @@ class Sender:
                 if result["error"].get("code") == "lease_lost":
                     self._note_lost(command.lease)
             deliver_result(command, result)
-        queued, runs = len(self._queue), response.get("runs", [])
+        runs = response.get("runs", [])
         self._has_large_claim = len(runs) >= LARGE_CLAIM
-        if claim and (isolated := self._owner.accept(claim, runs)):
+        isolated = self._owner.accept(claim, runs) if claim else 0
+        if isolated := isolated + sum(command.resumes_process for command in batch):
             self._gather(queued + isolated, min(time.monotonic() - began, MAX_GATHER_S))
         return again
 
