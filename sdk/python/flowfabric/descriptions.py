@@ -141,6 +141,7 @@ class StepDescription:
         by: The name that was sent with the signal or answer, or `None`. It is not verified.
         actor: The authenticated sender, such as `"user:ada@example.com"`, or `None`.
         approvers: The approvers of an approval. Empty if any caller may answer.
+        undo: `"started"` or `"completed"` if a failure handler undoes the step, or else `None`.
     """
 
     name: str
@@ -157,6 +158,7 @@ class StepDescription:
     by: str | None = None
     actor: str | None = None
     approvers: tuple[str, ...] = ()
+    undo: str | None = dataclasses.field(default=None, compare=False)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -304,6 +306,7 @@ def read_step(fields: dict[str, Any]) -> StepDescription:
         by=fields.get("by"),
         actor=fields.get("actor"),
         approvers=tuple(fields.get("approvers", ())),
+        undo=fields.get("undo"),
     )
 
 

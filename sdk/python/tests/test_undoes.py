@@ -52,6 +52,7 @@ def test_a_retry_redoes_the_undone_steps_with_new_keys(app):
     assert [result.verdict for result in app.check(task="order.after_failure")] == ["ok"]
     app.advance("1m")
     assert (refunds, run.preview_retry().warnings) == (charges, [])
+    assert {(step.name, step.undo) for step in run.steps()} >= {("quote", None), ("charge", "completed")}
     stock.append("book")
     run.retry()
     run.result(120)

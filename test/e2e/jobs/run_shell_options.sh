@@ -12,7 +12,7 @@ expect 1 run jobs.txt --retries 0 --shell 'bash -e -e -e -e -e -e  -o pipefail'
 expect 0 run jobs.txt --retry-failed --shell bash
 
 # The summary suggests a command that reruns exactly the lines whose `source` the default shell skipped.
-sh -c 'command -v source' >/dev/null && { echo '/bin/sh has source, so it skips nothing'; exit 0; }
+sh -c 'command -v source' >/dev/null && { echo 'SKIP: the source case, because /bin/sh has that command'; exit 0; }
 echo 'precision=double' >lab.sh
 for plain in '' 'echo plain >>results'; do
   file="lab ${#plain}.txt"
