@@ -344,8 +344,7 @@ const struct cli_verb cli_verb_result = {
              "than colors are removed unless you pass --raw.\n"
              "\n"
              "-o json prints an object that has the result as base64, and also as a string\n"
-             "if it is text. Exits with 3 if the run has no result. If a part of the result\n"
-             "was omitted, prints a warning and exits with 0.",
+             "if it is text. Exits with 3 if the run has no result.",
     .options = result_options,
     .run = run_result,
 };

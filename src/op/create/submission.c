@@ -18,7 +18,6 @@
 #include "op/value_types.h"
 #include "op/values.h"
 
-
 #define KEY_PREFIX "key:" /* of the argument execution_id, which carries the key */
 #define KEY_NAMES_MAX 4
 

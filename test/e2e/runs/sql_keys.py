@@ -385,7 +385,7 @@ def reused_id(work: pathlib.Path) -> None:
 
 
 def erased_id(work: pathlib.Path) -> None:
-    """Each restart uses the generation of one more second, so the replacement always comes before the clock has passed."""
+    """Each restart uses the generation of one more second, so the generations run ahead of the clock."""
     postgres = Postgres(work)
     with running(postgres), serving(postgres.url, work) as server:
         app = App(server.origin)

@@ -28,7 +28,7 @@ async def recover_stopped_turns(session: Session, questions: Mapping[str, str]) 
     """
     client = async_task("recover_stopped_turns")._calls.session.services.client
     lost: list[TResponseInputItem] = []
-    for run_id, question in reversed(questions.items()):
+    for run_id, question in reversed([*questions.items()]):
         run = Run[Any](client, run_id, lambda: Any)
         steps = await run.asteps()
         if write := next((step for step in steps if is_completed(step, ".session.add_items")), None):
