@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from ..._definition.definition import Definition
 from ..machine.history import Fields
+from ..protocol.commands import ENCODER, encode_fields
 from .queue_order import QueueOrder
 
 MAX_RUNS = 1000  # in one claim
@@ -41,7 +42,8 @@ class Source:
         self.has_backlog = False  # the last claim got all that it asked for
         self.is_retired = False
         self.queues = QueueOrder(queues)
-        self._tasks = tasks
+        self.tasks = tasks
+        self.tasks_text = ENCODER.encode(tasks)  # an app can have hundreds, and every claim lists them
 
     def free(self) -> int:
         return self.slots.free() - self.reserved
@@ -54,7 +56,6 @@ class Source:
             "max": count,
             "lease_ms": lease_ms,
             "queues": self.queues.for_next_claim(),
-            "tasks": self._tasks,
             "idle": is_idle,
         }
         return Claim(self, count, fields)
@@ -63,7 +64,10 @@ class Source:
 class Claim(NamedTuple):
     source: Source
     size: int
-    fields: Fields
+    fields: Fields  # all but `tasks`
+
+    def text(self) -> str:
+        return f'{{"tasks":{self.source.tasks_text},{encode_fields(self.fields)[1:]}'
 
 
 def plan_sources(

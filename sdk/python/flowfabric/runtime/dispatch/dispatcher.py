@@ -227,7 +227,7 @@ class Dispatcher(BaseHost):
             return None if source.is_retired else source.claim(self._leases.lease_ms, not self._by_run)
 
     def _claim(self, claim: Claim, link: Link) -> list[Fields]:
-        fields = {"worker": self._leases.worker_id, **claim.fields}
+        fields = {"worker": self._leases.worker_id, "tasks": claim.source.tasks, **claim.fields}
         wait_ms = self.idle_exit.wait_ms if self.idle_exit else CLAIM_WAIT_MS
         try:
             try:

@@ -182,7 +182,7 @@ class Sender:
             if claim:
                 self._owner.accept(claim, [])
             return []
-        tail = f'],"claim":{ENCODER.encode(claim.fields)}}}' if claim else "]}"
+        tail = f'],"claim":{claim.text()}}}' if claim else "]}"
         began = time.monotonic()
         try:
             response = self._link.request("commands", self._head + ",".join([one.text() for one in batch]) + tail)
