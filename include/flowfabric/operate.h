@@ -28,10 +28,13 @@ struct ff_run_groups {
   size_t count;
 };
 /*
- * Counts the runs that match a filter, in up to 1,000 groups, largest first. The cost does not depend on the size of
- * the store: the call examines the newest 1,000 candidates and then up to `filter.limit` runs of each status (0 = 500,
- * at most 1,000). A rare status is therefore counted exactly, however many runs have other statuses. The filter's
- * cursor and order are ignored.
+ * Counts the runs that match a filter, in up to 1,000 groups, largest first. The call examines the newest 1,000
+ * candidates and then up to `filter.limit` runs of each status (0 = 500, at most 1,000). A rare status is therefore
+ * counted exactly, however many runs have other statuses. The filter's cursor and order are ignored.
+ *
+ * A larger backlog of queued, throttled or paused runs comes from a count that all callers share, which can be some
+ * seconds old. The call may wait up to 3 seconds for it, and `children` is then an estimate. This needs an unlimited
+ * caller, a `filter.limit` of 0 or at least 100, and no filters other than status, state, task, queue and limit.
  *
  * Errors: invalid_input.
  */

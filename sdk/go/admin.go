@@ -14,7 +14,7 @@ type RunCounts struct {
 	More     []Status       // the statuses whose count is a lower bound, because the server stopped counting
 }
 
-// CountRuns counts the matching runs by status. For a backlog of more than 1,000 runs, use the metric ff_queue_runs.
+// CountRuns counts the matching runs by status. A backlog is counted in full if you filter by status, task or queue.
 func (c *Client) CountRuns(ctx context.Context, filter RunFilter) (RunCounts, error) {
 	var response struct {
 		Counts map[Status]int

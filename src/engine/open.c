@@ -4,6 +4,7 @@
 #include "engine/admin.h"
 #include "engine/background/key_lookup.h"
 #include "engine/background/sample.h"
+#include "engine/background/shared_count.h"
 #include "engine/boot.h"
 #include "engine/compat/repair.h"
 #include "engine/composite/cancel_flow.h"
@@ -66,6 +67,9 @@ static const struct composite composites[OP_COUNT] = {
     [OP_query_executions] = {.has_missed = key_lookup_has_missed,
                              .catch_up = key_lookup_create_waiting_runs},
     [OP_engine_stats] = {.direct = engine_stats_run, .ahead = sample_refresh},
+    [OP_count_runs] = {.direct = count_runs_run, .ahead = count_runs_ahead_of_call},
+    [OP_count_stuck_runs] = {.direct = count_stuck_runs_run,
+                             .ahead = count_stuck_runs_ahead_of_call},
     [OP_read_stats] = {.direct = read_stats_run},
 };
 

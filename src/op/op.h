@@ -10,6 +10,7 @@
 
 #include "flowfabric/flowfabric.h"
 #include "op/args/audit.h"
+#include "op/args/backlog.h"
 #include "op/args/erase.h"
 #include "op/args/permit.h"
 #include "op/args/publish.h"
@@ -273,32 +274,6 @@ struct list_owing_flows_result {
   struct ff_memory *memory;
   const struct owing_flow *items; /* by due time; tx arena */
   uint32_t count;
-};
-struct sample_executions_args {
-  struct ff_query_executions_args query;
-};
-struct sample_executions_result {
-  struct ff_query_executions_result found;
-};
-enum queue_run_range { QUEUE_RUNS_READY, QUEUE_RUNS_LIMITED, QUEUE_RUNS_RUNNING, QUEUE_RUN_RANGES };
-struct list_queue_runs_args {
-  uint32_t size;
-  uint32_t limit;
-  enum queue_run_range range;
-  const struct execution *after; /* `last` of the previous page, or NULL */
-  /* If set, the result describes these `limit` lines instead. It ends early if the runs of a line can differ. */
-  const struct ready_line *lines;
-};
-struct queue_run {
-  struct ff_str queue;
-  uint8_t public_state;
-  bool is_paused;
-};
-struct list_queue_runs_result {
-  struct ff_memory *memory;
-  struct queue_run *items; /* tx arena */
-  uint32_t count;
-  const struct execution *last;
 };
 struct list_failed_members_args {
   uint32_t size;

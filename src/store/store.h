@@ -151,8 +151,9 @@ struct store_vtable {
                       struct ff_error *);
 
   /* See line_count.h. Reader session. NULL if the store has no such count. */
-  enum ff_rc (*count_line)(struct store_session *, struct line_count *, struct arena *,
-                           struct ff_error *);
+  enum ff_rc (*count_line)(struct store_session *, struct line_count *, struct ff_error *);
+  enum ff_rc (*find_line)(struct store_session *, struct line_count *, struct arena *,
+                          struct ff_error *);
 
   /* Applies each group by itself and says how each went. Returns an error only when nothing at all
    * was applied and that is certain; STORE_UNKNOWN marks a group whose commit may or may not have

@@ -81,18 +81,31 @@ static void show_oldest_run(struct cli *cli, struct ff_query_executions_args fil
 
 /* The queue delay covers only runs that have started, so it looks healthy while a queue is stuck. */
 static void show_backlog(struct cli *cli, struct ff_str task) {
+  static const uint8_t statuses[] = {FF_run_status_queued, FF_run_status_throttled,
+                                     FF_run_status_paused};
   struct ff_count_runs_args call = FF_ARGS(count_runs);
   struct ff_count_runs_result counted;
-  uint64_t queued = 0;
-  char line[48];
-  call.filter = *FF_WITH(query_executions, .status = ff_text("queued"), .execution_kind = task);
+  char line[128];
+  size_t used = 0;
+  call.filter = *FF_WITH(query_executions, .status = ff_text("queued,throttled,paused"),
+                         .execution_kind = task);
   if (ff_count_runs(cli->engine, &call, &counted, NULL) != FF_OK) return; /* an older server */
-  for (size_t i = 0; i < counted.groups.count; i++) queued += counted.groups.items[i].count;
-  snprintf(line, sizeof line, "%" PRIu64 "%s queued", queued, counted.more.count ? "+" : "");
-  ff_clear(&counted);
+  for (size_t i = 0; i < CLI_COUNT(statuses); i++) {
+    const char *status = ff_word(FF_WORD_run_status, statuses[i]);
+    uint64_t runs = 0;
+    bool more = false;
+    for (size_t k = 0; k < counted.groups.count; k++)
+      if (counted.groups.items[k].status == statuses[i]) runs += counted.groups.items[k].count;
+    for (size_t k = 0; k < counted.more.count; k++)
+      more |= text_equal_c(counted.more.items[k], status);
+    if (!i || runs || more)
+      used += (size_t)snprintf(line + used, sizeof line - used, "%s%" PRIu64 "%s %s", i ? ", " : "",
+                               runs, more ? "+" : "", status);
+  }
   putchar('\n');
   cli_show(stdout, "backlog", line);
-  if (queued) show_oldest_run(cli, call.filter);
+  if (counted.groups.count) show_oldest_run(cli, call.filter);
+  ff_clear(&counted);
 }
 
 static int show_stats(struct cli *cli, const struct ff_read_stats_args *call) {

@@ -399,7 +399,7 @@ void cli_show_retry_plan(struct cli *cli, const struct ff_preview_retry_result *
 /* ---- queues ---- */
 
 static void add_queue(struct cli_table *table, const struct ff_lane *lane,
-                      struct ff_run_groups groups) {
+                      const struct ff_count_runs_result *counted) {
   static const uint8_t statuses[] = {FF_run_status_queued, FF_run_status_running,
                                      FF_run_status_retrying, FF_run_status_throttled,
                                      FF_run_status_paused};
@@ -409,12 +409,18 @@ static void add_queue(struct cli_table *table, const struct ff_lane *lane,
   char name[80], texts[OTHER + 1][16];
   const char *cells[2 + OTHER + 1] = {cli_line(lane->lane_id, name, sizeof name),
                                       ff_word(FF_WORD_lane_state, lane->state)};
-  for (size_t i = 0; i < groups.count; i++) {
+  for (size_t i = 0; i < counted->groups.count; i++) {
+    const struct ff_run_group *group = &counted->groups.items[i];
     size_t at = 0;
-    if (!text_equal(groups.items[i].queue, lane->lane_id)) continue;
-    while (at < OTHER && statuses[at] != groups.items[i].status) at++;
-    counts[at] += groups.items[i].count;
-    more[at] |= groups.items[i].more;
+    if (!text_equal(group->queue, lane->lane_id)) continue;
+    while (at < OTHER && statuses[at] != group->status) at++;
+    counts[at] += group->count;
+  }
+  for (size_t i = 0; i < counted->more.count; i++) {
+    int status = ff_word_parse(FF_WORD_run_status, counted->more.items[i]);
+    size_t at = 0;
+    while (at < OTHER && statuses[at] != status) at++;
+    more[at] = true;
   }
   for (size_t i = 0; i <= OTHER; i++) {
     snprintf(texts[i], sizeof texts[i], "%" PRIu32 "%s", counts[i], more[i] ? "+" : "");
@@ -436,7 +442,7 @@ bool cli_show_queues(struct cli *cli, struct ff_lanes lanes) {
   args.filter.limit = 1000;
   if (ff_count_runs(cli->engine, &args, &counted, NULL) != FF_OK) return false;
   cli_table_init(&table, headings, CLI_COUNT(headings));
-  for (size_t i = 0; i < lanes.count; i++) add_queue(&table, &lanes.items[i], counted.groups);
+  for (size_t i = 0; i < lanes.count; i++) add_queue(&table, &lanes.items[i], &counted);
   cli_table_print(&table, stdout);
   ff_clear(&counted);
   return true;

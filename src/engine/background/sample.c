@@ -1,16 +1,13 @@
 /*
- * Gauges that nobody keeps: how many executions of each lane are in which state, the oldest that
- * waits, both again for each namespace, kind and lane; live workers, flows that owe cancels, the room the store has
- * (M-4, M-20, M-21, M-23; FB-7).
+ * Schedules the sweeps behind the gauges, and runs the slow one: live workers, flows that owe cancellations, the
+ * store's size, and the unfinished runs that are neither in the backlog nor running (M-4, M-20, M-21, M-23; FB-7).
  *
- * Looked at only while somebody reads the metrics. Executions are read page by page in the order they
- * were made; a store of any size is read at the same pace, and what was counted is shown when the end
- * is reached. Mostly the service thread does it, which calls wait for: a step is one page, and other
- * work goes before the next. What has ended does not change, so a sweep begins at the oldest that had
- * not; only an ended one that was replayed is missed that way, so now and then everything is read again.
+ * A sweep runs only while the metrics are being read. It loads runs page by page, at the same pace in a store of any
+ * size, and publishes its counts at the end. The service thread reads most pages, and serves calls in between.
  */
 #include "engine/background/sample.h"
 
+#include "engine/background/run_gauges.h"
 #include "engine/background/sample_queues.h"
 #include "engine/background/sample_stuck.h"
 #include "engine/common/clock.h"
@@ -20,60 +17,43 @@
 
 #define EACH_MS 1000       /* M-20 allows 15 s */
 #define OTHERS_EACH_MS 15000 /* workers, cancels, the room: a server is asked for them */
-#define WHOLE_EACH_MS 300000
 #define SWEEP_SHARE 50     /* a fiftieth of the time at most is spent on sweeps, */
-#define WHOLE_SHARE 100    /* a hundredth on whole ones, */
 #define PAGE_SHARE 4       /* and a fifth of it while one is under way; */
 #define BUSY_SHARE 24      /* a twenty-fifth, when there were calls since the last page */
 #define AT_ONCE_US 100000  /* so long whoever asks may wait for a small store; others do not */
 #define OVERVIEW_US 40000  /* the same for the overview */
-#define LATE_MS 10000      /* what was made a moment ago may not be seen yet */
 #define PAGE 256           /* rows: the service thread has others to serve */
-
-static_assert(METRIC_state_waiting == (int)FF_public_state_waiting &&
-                  METRIC_state_resumable == (int)FF_public_state_resumable &&
-                  METRIC_state_WORDS == (int)FF_public_state_completed,
-              "the states that have not ended, in their order");
-#define STATES "waiting,delayed,rate_limited,waiting_children,active,suspended,resumable"
 
 /* Executions being counted for the metrics, by the thread that has `taken` it. */
 struct sample {
   struct gauge_sweep sweep;
-  bool whole;
-  bool counted; /* all, at least once */
   bool no_room; /* the store does not know its own: it is not asked again */
-  int64_t next_whole, next_others;
+  int64_t next_others;
   uint64_t batches;          /* engine.counts.batches at the last page */
-  int64_t from, oldest; /* creation times: where the sweep began; the oldest that has not ended */
   uint32_t part;        /* what it looks at: `parts` */
   char cursor[640];     /* in that part, as are */
   struct owing_flow last_owing;
   uint64_t found;
-  struct sample_counts {
-    uint64_t executions[METRIC_NAMES][METRIC_state_WORDS];
-    int64_t since[METRIC_NAMES]; /* when the oldest became eligible that is */
-  } lanes, works;
+  struct arena arena, position; /* of `ranges`, and of the key in the last of them */
+  struct run_ranges ranges;     /* a stack of those that are still to be read */
+  struct held_tallies tallies;
 };
 
-static void init_sample(void *state) { ((struct sample *)state)->sweep.next_page = INT64_MAX; }
-
-const struct module sample_module = {.state_size = sizeof(struct sample), .init = init_sample};
-
-static void count_under(struct sample_counts *c, unsigned name, const struct ff_execution *x) {
-  c->executions[name][x->public_state]++;
-  bool ready = x->eligibility_state == FF_eligibility_state_eligible_now ||
-               x->eligibility_state == FF_eligibility_state_eligible_in_turn;
-  if (ready && (!c->since[name] || x->last_transition_at < c->since[name]))
-    c->since[name] = x->last_transition_at;
+static void init_sample(void *state) {
+  struct sample *s = state;
+  s->sweep.next_page = INT64_MAX;
+  arena_init(&s->arena);
+  arena_init(&s->position);
 }
 
-static void count_execution(struct sample *s, const struct ff_execution *x, struct arena *arena) {
-  if (x->public_state >= METRIC_state_WORDS) return;
-  struct ff_str work = metric_work(arena, x->namespace_, x->execution_kind, x->lane_id);
-  count_under(&s->lanes, metric_name(METRIC_LABEL_lane, x->lane_id), x);
-  count_under(&s->works, metric_name(METRIC_LABEL_work, work), x);
-  if (x->created_at < s->oldest) s->oldest = x->created_at;
+static void free_sample(void *state) {
+  struct sample *s = state;
+  arena_fini(&s->arena);
+  arena_fini(&s->position);
 }
+
+const struct module sample_module = {
+    .state_size = sizeof(struct sample), .init = init_sample, .fini = free_sample};
 
 enum { OTHERS = 4 }; /* how many of the parts are read more seldom */
 
@@ -84,11 +64,9 @@ static void begin_part(struct sample *s, uint32_t part) {
 }
 
 static void begin(struct sample *s, int64_t now, uint64_t batches) {
-  memset(&s->lanes, 0, sizeof s->lanes);
-  memset(&s->works, 0, sizeof s->works);
-  s->whole = now >= s->next_whole;
-  s->from = s->whole ? 0 : s->oldest;
-  s->oldest = now - LATE_MS;
+  memset(&s->tallies, 0, sizeof s->tallies);
+  arena_reset(&s->arena);
+  s->ranges = (struct run_ranges){0};
   s->sweep.next_sweep = now + EACH_MS;
   s->sweep.busy_us = 0;
   s->batches = batches;
@@ -98,27 +76,12 @@ static void begin(struct sample *s, int64_t now, uint64_t batches) {
   begin_part(s, others ? 0 : OTHERS);
 }
 
-typedef void set_gauge(enum metric, unsigned name, unsigned word, uint64_t value);
-
-static void show(const struct sample_counts *c, int64_t now, enum metric executions,
-                 enum metric oldest, set_gauge *set) {
-  for (unsigned name = 0; name < METRIC_NAMES; name++) {
-    int64_t age_ms = c->since[name] ? now - c->since[name] : 0;
-    set(oldest, name, 0, age_ms > 0 ? (uint64_t)age_ms : 0);
-    for (unsigned state = 0; state < METRIC_state_WORDS; state++)
-      set(executions, name, state, c->executions[name][state]);
-  }
-}
-
 static int64_t later(int64_t a, int64_t b) { return a > b ? a : b; }
 
-static void end(struct sample *s, int64_t now) {
-  show(&s->lanes, now, METRIC_executions, METRIC_oldest_waiting, metric_set);
-  show(&s->works, now, METRIC_work_executions, METRIC_work_oldest_waiting, metric_set);
-  s->counted = true;
+static void end(struct engine *e, struct sample *s, int64_t now) {
+  run_gauges_set_held(e, &s->tallies);
   s->sweep.under_way = false;
   s->sweep.next_sweep = later(s->sweep.next_sweep, now + s->sweep.busy_us / 1000 * SWEEP_SHARE);
-  if (s->whole) s->next_whole = now + later(WHOLE_EACH_MS, s->sweep.busy_us / 1000 * WHOLE_SHARE);
 }
 
 /* ---- the parts of a sweep: each reads one page, and says whether there is another ---- */
@@ -199,20 +162,47 @@ static enum ff_rc read_room(struct engine *e, struct sample *s, struct arena *ar
   return FF_OK;
 }
 
+static enum ff_rc find_ranges(struct engine *e, struct sample *s, struct arena *arena) {
+  struct find_held_runs_args args = {sizeof args};
+  struct find_held_runs_result found;
+  struct execution key = {0};
+  struct run_range range = {INDEX_execution_lease_lost, &key, .backwards = true};
+  struct ff_error error;
+  TRY(view_read_available(e, OP_find_held_runs, &args, &found, arena, &error));
+  run_ranges_add(&s->ranges, range, &s->arena);
+  range.index = INDEX_execution_held;
+  for (; key.blocking_reason < FF_blocking_reason_COUNT; key.blocking_reason++)
+    if (found.reasons >> key.blocking_reason & 1) run_ranges_add(&s->ranges, range, &s->arena);
+  run_gauges_add_mixed(e, &s->ranges, &s->arena);
+  return FF_OK;
+}
+
+static void count_run(struct sample *s, const struct run_range *range,
+                      const struct counted_runs *run, struct arena *arena) {
+  if (range->in_stretch) run_tally_add_work(&s->tallies.mixed_works, run, arena);
+  if (run->place != RUN_HELD) return; /* sample_queues.c counts it */
+  run_tally_add_lane(&s->tallies.lanes, run);
+  run_tally_add_work(&s->tallies.works, run, arena);
+}
+
 static enum ff_rc read_executions(struct engine *e, struct sample *s, struct arena *arena,
                                   bool *more) {
-  struct sample_executions_args args = {.query = {.size = sizeof args.query,
-                                                  .public_state = TEXT_LIT(STATES),
-                                                  .created_from = s->from,
-                                                  .cursor = ff_text(s->cursor),
-                                                  .limit = PAGE}};
-  struct sample_executions_result page;
-  struct ff_error error;
-  if (view_is_partial(e)) s->oldest = s->from; /* an omitted shard may have older runs */
-  TRY(view_read_available(e, OP_sample_executions, &args, &page, arena, &error));
-  for (size_t i = 0; i < page.found.executions.count; i++)
-    count_execution(s, &page.found.executions.items[i], arena);
-  *more = keep_cursor(s, page.found.next_cursor);
+  if (!s->ranges.count) TRY(find_ranges(e, s, arena));
+  for (uint32_t loaded = 0; s->ranges.count && loaded < PAGE;) {
+    struct run_range *r = &s->ranges.items[s->ranges.count - 1];
+    struct list_queue_runs_args args = {sizeof args, PAGE - loaded, r->index,     r->from,
+                                        r->after,    r->backwards,  r->in_stretch};
+    struct list_queue_runs_result page;
+    struct ff_error error;
+    TRY(view_read_available(e, OP_list_queue_runs, &args, &page, arena, &error));
+    for (uint32_t i = 0; i < page.count; i++) count_run(s, r, &page.items[i], arena);
+    loaded += page.count;
+    arena_reset(&s->position);
+    if (page.last) r->from = record_copy(RECORD_KIND_execution, page.last, &s->position);
+    else s->ranges.count--;
+    r->after = true;
+  }
+  *more = s->ranges.count > 0;
   return FF_OK;
 }
 
@@ -239,14 +229,8 @@ static void step(struct engine *e) {
   arena_fini(&arena);
   int64_t took_us = clock_monotonic_us() - began_us;
   s->sweep.busy_us += took_us;
-  if (failed) {
-    s->sweep.under_way = false;
-    s->oldest = s->from;
-  } else if (!more) {
-    end(s, now);
-  } else if (!s->counted) { /* people see it grow */
-    show(&s->lanes, now, METRIC_executions, METRIC_oldest_waiting, metric_set_part);
-  }
+  if (failed) s->sweep.under_way = false;
+  else if (!more) end(e, s, now);
   uint64_t batches = e->counts->batches;
   int64_t share = batches == s->batches ? PAGE_SHARE : BUSY_SHARE;
   int64_t pause_ms = (took_us * share + 999) / 1000;
@@ -277,7 +261,9 @@ static bool refresh_sweep(struct engine *e, struct gauge_sweep *s,
 bool sample_refresh(struct engine *e, const void *args) {
   const struct ff_engine_stats_args *a = args;
   if (a->skip_gauges) return false;
-  if (a->overview_gauges) return refresh_sweep(e, &modules_of(e)->sample->sweep, step, true);
+  if (a->overview_gauges)
+    return refresh_sweep(e, queue_sample_sweep(e), queue_sample_step, true) ||
+           refresh_sweep(e, &modules_of(e)->sample->sweep, step, true);
   uint32_t stream_ops = e->gate.stream_ops;
   for (uint32_t i = 0; view_member(e, i); i++) stream_ops += view_member(e, i)->gate.stream_ops;
   metric_set(METRIC_stream_ops, 0, 0, stream_ops);

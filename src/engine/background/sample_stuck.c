@@ -3,8 +3,8 @@
  */
 #include "engine/background/sample_stuck.h"
 
+#include "engine/background/shared_count.h"
 #include "engine/common/clock.h"
-#include "engine/executor/read.h"
 #include "engine/executor/state.h"
 #include "flowfabric/operate.h"
 
@@ -17,12 +17,11 @@ struct stuck_gauge {
 const struct module stuck_gauge_module = {.state_size = sizeof(struct stuck_gauge)};
 
 static void update_gauge(struct engine *e) {
-  struct ff_count_stuck_runs_args args = {sizeof args};
   struct ff_count_stuck_runs_result found;
   struct ff_error error;
   struct arena arena;
   arena_init(&arena);
-  if (read_step(e, OP_count_stuck_runs, &args, &found, &arena, &error) == FF_OK) {
+  if (shared_count_stuck_runs(e, &found, &arena, &error) == FF_OK) {
     /* The last series stays empty, so that a query can distinguish no stuck runs from no count. */
     struct metric_stuck *series = ARENA_ARRAY(&arena, struct metric_stuck, found.groups.count + 1);
     for (size_t i = 0; i < found.groups.count; i++) {

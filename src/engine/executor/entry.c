@@ -21,10 +21,12 @@ static enum ff_rc run_direct(struct engine *e, enum op_id op, const void *args, 
   TRY(gate_enter(e, error));
   const struct composite *row = &executor_of(e)->composites[op];
   enum ff_rc rc;
-  while (row->ahead && row->ahead(e, args)) {
-  }
-  if (row->direct) rc = audit_run_direct(e, op, args, result, error);
-  else rc = read_call(e, op, args, result, error);
+  do {
+    while (row->ahead && row->ahead(e, args)) {
+    }
+    if (row->direct) rc = audit_run_direct(e, op, args, result, error);
+    else rc = read_call(e, op, args, result, error);
+  } while (rc == FF_MISS && row->ahead);
   gate_leave(e);
   return rc;
 }
@@ -126,6 +128,10 @@ static void run_deferred(struct engine *e, struct call *c) {
   if (c->work) c->work(c->user);
   else if (row->direct) c->rc = audit_run_direct(e, c->op, c->args, c->out, &c->error);
   else c->rc = read_call(e, c->op, c->args, c->out, &c->error);
+  if (c->rc == FF_MISS && row->ahead) {
+    call_defer(e, c);
+    return;
+  }
   engine_lock(e);
   call_answered(e, c);
   engine_unlock(e);

@@ -27,6 +27,8 @@
   X(tidying) \
   X(sample) \
   X(queue_sample) \
+  X(run_gauges) \
+  X(shared_count) \
   X(stuck_gauge)
 
 struct modules {

@@ -25,7 +25,8 @@ struct composite {
   composite_build_fn *build;
   composite_finish_fn *finish;
   composite_direct_fn *direct; /* instead of both */
-  /* Runs before `direct`, and again while it returns true. Other calls are served in between. */
+  /* Runs before `direct`, and again while it returns true. Other calls are served in between. If `direct`
+   * then returns FF_MISS, the call starts again here. */
   bool (*ahead)(struct engine *, const void *args);
   /* Returns true if it has taken over an asynchronous call, to run it on another thread. */
   bool (*hand_off)(struct engine *, struct call *);

@@ -52,8 +52,9 @@ const struct event *union_event(const struct event *event, uint32_t shard, uint3
 enum ff_rc union_fetch(struct store_session *session, struct arena *arena, struct record_get *gets,
                        uint32_t get_count, struct record_scan *scans, uint32_t scan_count,
                        int64_t *now, struct ff_error *e);
-enum ff_rc union_count_line(struct store_session *, struct line_count *, struct arena *,
-                            struct ff_error *);
+enum ff_rc union_find_line(struct store_session *, struct line_count *, struct arena *,
+                           struct ff_error *);
+enum ff_rc union_count_line(struct store_session *, struct line_count *, struct ff_error *);
 enum ff_rc union_read_log(struct store_session *session, struct arena *arena,
                           struct ff_bytes cursor, uint32_t limit, const struct event ***events,
                           uint32_t *count, struct ff_bytes *next, bool *dropped,

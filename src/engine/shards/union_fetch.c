@@ -220,13 +220,26 @@ enum ff_rc union_fetch(struct store_session *session, struct arena *arena, struc
   return FF_OK;
 }
 
-enum ff_rc union_count_line(struct store_session *session, struct line_count *count,
-                            struct arena *arena, struct ff_error *e) {
+enum ff_rc union_find_line(struct store_session *session, struct line_count *count,
+                           struct arena *arena, struct ff_error *e) {
   struct union_session *all = (struct union_session *)session;
   struct store_session *member = NULL;
   TRY(union_member_session(all, count->member, &member, e));
-  TRY(store_count_line(member, count, arena, e));
+  TRY(store_find_line(member, count, arena, e));
   if (count->is_done && count->member + 1 < all->store->options.shards)
     *count = (struct line_count){.member = count->member + 1};
+  return FF_OK;
+}
+
+enum ff_rc union_count_line(struct store_session *session, struct line_count *count,
+                            struct ff_error *e) {
+  struct union_session *all = (struct union_session *)session;
+  struct store_session *member = NULL;
+  TRY(union_member_session(all, count->member, &member, e));
+  TRY(store_count_line(member, count, e));
+  if (!count->is_done) return FF_OK;
+  count->at = *count->start;
+  count->awaited = 0;
+  count->is_done = ++count->member == all->store->options.shards;
   return FF_OK;
 }

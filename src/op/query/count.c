@@ -2,14 +2,17 @@
  * count_runs: counts the runs that match a filter, from a bounded number of rows.
  *
  * It first walks the filter's own indexes, which is exact if few runs match. Otherwise it also reads the head of the
- * index range of each status, so that a common status cannot hide a rare one.
+ * index range of each status, so that a common status cannot hide a rare one. If a part of the backlog is too long for
+ * that, the shared count takes its place (doc/internals/counting.md).
  */
 #include "op/execution/status.h"
 #include "op/execution/task_and_queue.h"
 #include "op/limit/run_status.h"
 #include "op/query/query.h"
 #include "op/step/cause.h"
+#include "op/task/hold.h"
 #include "op/task/task.h"
+#include "op/vec.h"
 
 #include <stdlib.h>
 
@@ -21,7 +24,8 @@ enum {
   LANES_MAX = 100,
   LANE_ROWS = 20,
   ROWS_MAX = QUERY_ROWS_MAX + RANGES_MAX * RANGE_ROWS_MAX + LANES_MAX * LANE_ROWS,
-  GROUPS_MAX = 1000
+  GROUPS_MAX = 1000,
+  SHARED_ROWS_MIN = 100 /* a lower `filter.limit` asks for a cheap lower bound */
 };
 #define STATUSES_UNFINISHED (STATUS_BIT(completed) - 1)
 
@@ -35,6 +39,11 @@ struct count {
   uint32_t row_count;
   uint32_t partial; /* a bit for each status that has unread rows */
   enum ff_rc worst;
+
+  const struct shared_backlog *backlog; /* NULL if it isn't known */
+  uint32_t unread_places;          /* a bit for each place of the backlog that has unread rows */
+  struct ff_str first_unread_lane; /* of RUN_IN_LINE */
+  VEC(struct ff_str) later_read_lanes; /* those that have no unread rows */
 };
 
 /* ---- finding rows ---- */
@@ -72,9 +81,10 @@ static enum ff_rc read_range(struct count *c, const struct range_head *r,
     const struct execution *x = record;
     if (!x || is_past_filter(c, r, x)) return FF_OK;
     tx_note(run_status(c->tx, x, &status), &c->worst);
-    statuses |= UINT32_C(1) << status;
+    if (run_place_of(x) > RUN_PARKED) statuses |= UINT32_C(1) << status;
     if (seen == r->most) {
       bool all_finished = r->from.lifecycle_phase == FF_lifecycle_phase_terminal;
+      if (run_place_of(x) <= RUN_PARKED) c->unread_places |= UINT32_C(1) << run_place_of(x);
       c->partial |= all_finished ? STATUS_BIT(completed) : statuses;
       *unread = x;
       return FF_OK;
@@ -105,8 +115,8 @@ static enum ff_rc add_later_lanes(struct count *c, struct ff_str lane_id) {
     struct execution from = {.lane_id = ((const struct lane *)record)->lane_id,
                              .required_capabilities = TEXT_LIT(""),
                              .priority = INT32_MAX};
-    add_range(
-        c, (struct range_head){INDEX_execution_eligible_all, from, LANE_ROWS, .in_one_lane = true});
+    struct range_head head = {INDEX_execution_eligible_all, from, LANE_ROWS, .in_one_lane = true};
+    if (!add_range(c, head)) VEC_PUSH(tx_arena(c->tx), c->later_read_lanes, from.lane_id);
   }
   return FF_OK;
 }
@@ -115,7 +125,9 @@ static void add_ready(struct count *c) {
   add_range(c, (struct range_head){.index = INDEX_execution_queued_all});
   const struct execution *unread =
       add_range(c, (struct range_head){.index = INDEX_execution_eligible_all});
-  if (unread) tx_note(add_later_lanes(c, unread->lane_id), &c->worst);
+  if (!unread) return;
+  c->first_unread_lane = unread->lane_id;
+  tx_note(add_later_lanes(c, unread->lane_id), &c->worst);
 }
 
 static void add_unfinished(struct count *c) {
@@ -222,7 +234,8 @@ static int compare_sizes(const void *left, const void *right) {
 }
 
 static enum ff_rc group_of(struct tx *tx, const struct execution *x, struct ff_run_group *g) {
-  *g = (struct ff_run_group){.task = x->execution_kind};
+  *g = (struct ff_run_group){
+      .task = x->execution_kind, .count = 1, .children = !uuid_is_nil(run_parent(x))};
   enum ff_rc worst = run_status(tx, x, &g->status);
   tx_note(run_queue(tx, x, &g->queue), &worst);
   uint32_t errors = STATUS_BIT(failed) | STATUS_BIT(timed_out) | STATUS_BIT(retrying);
@@ -238,7 +251,7 @@ static enum ff_rc group_of(struct tx *tx, const struct execution *x, struct ff_r
 
 /* `groups` stays sorted by key. False if there is no capacity for another group. */
 static bool add_to_groups(struct ff_run_group *groups, size_t *count,
-                          const struct ff_run_group *one, bool is_child) {
+                          const struct ff_run_group *one) {
   size_t low = 0, high = *count;
   while (low < high) {
     size_t middle = (low + high) / 2;
@@ -250,26 +263,120 @@ static bool add_to_groups(struct ff_run_group *groups, size_t *count,
     if (*count == GROUPS_MAX) return false;
     memmove(g + 1, g, ((*count)++ - low) * sizeof *g);
     *g = *one;
+    return true;
   }
-  g->count++;
-  g->children += is_child;
+  g->count += one->count;
+  g->children += one->children;
   if (one->oldest_at < g->oldest_at) g->oldest_at = one->oldest_at;
   if (one->latest_at > g->latest_at) g->latest_at = one->latest_at, g->message = one->message;
   return true;
 }
 
-static enum ff_rc group_rows(struct count *c, struct ff_count_runs_result *r) {
-  struct arena *arena = tx_arena(c->tx);
-  struct ff_run_group *groups = arena_alloc(arena, GROUPS_MAX * sizeof *groups), one;
-  struct ff_str *more = ARENA_ARRAY(arena, struct ff_str, FF_run_status_COUNT);
-  size_t count = 0;
+struct group_list {
+  struct ff_run_group *items;
+  size_t count;
+};
+
+static struct group_list new_group_list(struct count *c) {
+  struct ff_run_group *items = arena_alloc(tx_arena(c->tx), GROUPS_MAX * sizeof *items);
+  return (struct group_list){items, 0};
+}
+
+static void add_group(struct count *c, struct group_list *list, const struct ff_run_group *one) {
+  if (!add_to_groups(list->items, &list->count, one)) c->partial |= UINT32_C(1) << one->status;
+}
+
+/* ---- the backlog ---- */
+
+/* Whether the runs in that place and lane are taken from the shared count. */
+static bool is_shared(const struct count *c, unsigned place, struct ff_str lane_id) {
+  if (!c->backlog || !(c->unread_places >> place & 1)) return false;
+  if (place != RUN_IN_LINE) return true;
+  for (uint32_t i = 0; i < c->later_read_lanes.count; i++)
+    if (text_equal(c->later_read_lanes.items[i], lane_id)) return false;
+  return text_compare(lane_id, c->first_unread_lane) >= 0;
+}
+
+static bool is_selected(struct ff_str wanted, struct ff_str value) {
+  return !text_present(wanted) || text_equal(wanted, value);
+}
+
+/* The pause is looked up again, so that a count reflects a pause or a resume at once. */
+static void add_shared_runs(struct count *c, struct group_list *list,
+                            const struct counted_runs *runs) {
+  const struct ff_query_executions_args *f = c->filter;
+  struct execution key = {
+      .lane_id = runs->lane_id, .execution_kind = runs->task, .kind_offer = runs->kind_offer};
+  struct ff_run_group g = {.task = runs->task,
+                           .queue = runs->queue,
+                           .count = runs->count,
+                           .children = runs->children,
+                           .oldest_at = runs->oldest_at,
+                           .latest_at = runs->latest_at};
+  struct counted_runs now = *runs;
+  if (!is_shared(c, runs->place, runs->lane_id) || !is_selected(f->execution_kind, runs->task) ||
+      !is_selected(f->lane_id, runs->lane_id) || !is_selected(f->queue, runs->queue) ||
+      !(c->prep->states >> runs->public_state & 1))
+    return;
+  if (runs->place != RUN_PARKED) tx_note(run_is_paused(c->tx, &key, &now.is_paused), &c->worst);
+  g.status = (uint8_t)counted_runs_status(&now);
+  if (g.status == FF_run_status_throttled) g.throttled_by = runs->throttled_by;
+  if (f->throttled_by.len && !text_equal(f->throttled_by, g.throttled_by)) return;
+  if (c->statuses >> g.status & 1) add_group(c, list, &g);
+}
+
+static uint64_t count_like(const struct group_list *list, const struct ff_run_group *like) {
+  uint64_t runs = 0;
+  for (const struct ff_run_group *g = list->items; g < list->items + list->count; g++)
+    if (text_equal(g->task, like->task) && text_equal(g->queue, like->queue)) runs += g->count;
+  return runs;
+}
+
+/* If more runs of a task and queue were just loaded than the shared count has, they arrived after that count. */
+static void add_backlog(struct count *c, struct group_list *all, const struct group_list *loaded) {
+  struct group_list shared = new_group_list(c);
+  for (uint32_t i = 0; i < c->backlog->count; i++)
+    add_shared_runs(c, &shared, &c->backlog->groups[i]);
+  for (const struct ff_run_group *g = shared.items; g < shared.items + shared.count; g++)
+    if (count_like(&shared, g) >= count_like(loaded, g)) add_group(c, all, g);
+  for (const struct ff_run_group *g = loaded->items; g < loaded->items + loaded->count; g++) {
+    uint64_t runs = count_like(loaded, g);
+    if (count_like(&shared, g) >= runs) continue;
+    add_group(c, all, g);
+    if (runs >= LANE_ROWS) c->partial |= UINT32_C(1) << g->status;
+  }
+}
+
+/* The unread runs can have statuses that the loaded runs don't have. */
+static void mark_backlog_partial(struct count *c) {
+  bool has_pause = true;
+  if (!(c->unread_places >> RUN_PARKED & 1)) tx_note(pause_may_exist(c->tx, &has_pause), &c->worst);
+  c->partial |= STATUS_BIT(queued) | (has_pause ? STATUS_BIT(paused) : 0);
+  if (c->unread_places >> RUN_IN_TREE & 1) c->partial |= STATUS_BIT(throttled);
+}
+
+/* ---- the result ---- */
+
+static struct group_list collect_groups(struct count *c) {
+  struct group_list all = new_group_list(c), loaded = c->backlog ? new_group_list(c) : all;
   qsort(c->rows, c->row_count, sizeof *c->rows, compare_rows);
   for (uint32_t i = 0; i < c->row_count; i++) {
-    if (i && c->rows[i] == c->rows[i - 1]) continue;
-    tx_note(group_of(c->tx, c->rows[i], &one), &c->worst);
-    if (!add_to_groups(groups, &count, &one, !uuid_is_nil(run_parent(c->rows[i]))))
-      c->partial |= UINT32_C(1) << one.status;
+    const struct execution *x = c->rows[i];
+    struct ff_run_group one;
+    if (i && x == c->rows[i - 1]) continue;
+    tx_note(group_of(c->tx, x, &one), &c->worst);
+    add_group(c, is_shared(c, run_place_of(x), x->lane_id) ? &loaded : &all, &one);
   }
+  if (c->unread_places && c->backlog) add_backlog(c, &all, &loaded);
+  else if (c->unread_places) mark_backlog_partial(c);
+  return all;
+}
+
+static enum ff_rc group_rows(struct count *c, struct ff_count_runs_result *r) {
+  struct ff_str *more = ARENA_ARRAY(tx_arena(c->tx), struct ff_str, FF_run_status_COUNT);
+  struct group_list all = collect_groups(c);
+  struct ff_run_group *groups = all.items;
+  size_t count = all.count;
   for (size_t i = 0; i < count; i++) groups[i].more = c->partial >> groups[i].status & 1;
   qsort(groups, count, sizeof *groups, compare_sizes);
   r->groups = (struct ff_run_groups){groups, count};
@@ -295,16 +402,44 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   return op_infos[OP_query_executions].code->prepare(config, &filter, prep, arena, e);
 }
 
-static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
-                      struct ff_error *e) {
+bool count_can_share(const struct ff_count_runs_args *args) {
+  const struct ff_query_executions_args *a = &args->filter;
+  return (!a->limit || a->limit >= SHARED_ROWS_MIN) && !text_present(a->namespace_) &&
+         !text_present(a->tag_key) && !a->tags.count && !text_present(a->flow_id) &&
+         !text_present(a->parent) && !a->idempotency_key.len && !a->error_type.len &&
+         !a->id_prefix.len && !a->search.len && !a->search_hits.count && !a->created_from &&
+         !a->created_to && !a->ended_from && !a->ended_to;
+}
+
+static enum ff_rc count_shared(struct tx *tx, const void *args, const void *prep, void *result,
+                               struct ff_error *e) {
+  const struct shared_backlog *backlog = &((const struct count_runs_shared_args *)args)->backlog;
+  struct count_runs_shared_result *out = result;
   struct ff_query_executions_args filter = filter_of(args);
   struct count c = {.tx = tx, .filter = &filter, .prep = prep, .e = e};
+  bool can_share =
+      !c.prep->filter.only_dismissed && !(filter.throttled_by.len && backlog->omits_limit_keys);
+  c.backlog = can_share && backlog->is_known ? backlog : NULL;
   c.statuses = c.prep->filter.statuses ? c.prep->filter.statuses : UINT32_MAX;
   c.range_rows = filter.limit ? filter.limit : RANGE_ROWS;
   if (c.range_rows > RANGE_ROWS_MAX) c.range_rows = RANGE_ROWS_MAX;
   c.rows = arena_alloc(tx_arena(tx), ROWS_MAX * sizeof *c.rows);
   TRY(find_rows(&c));
-  return group_rows(&c, result);
+  out->needs_backlog = can_share && c.unread_places && c.statuses & STATUSES_READY;
+  return group_rows(&c, &out->counts);
+}
+
+static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
+                      struct ff_error *e) {
+  struct count_runs_shared_args alone = {.call = *(const struct ff_count_runs_args *)args};
+  struct count_runs_shared_result found = {0};
+  struct ff_count_runs_result *out = result;
+  TRY(count_shared(tx, &alone, prep, &found, e));
+  out->groups = found.counts.groups;
+  out->more = found.counts.more;
+  return FF_OK;
 }
 
 const struct op_code op_code_count_runs = {sizeof(struct query_prep), prepare, NULL, run};
+const struct op_code op_code_count_runs_shared = {sizeof(struct query_prep), prepare, NULL,
+                                                  count_shared};

@@ -5,15 +5,10 @@
  * cursor. Which rows, and by what way, is in walk.c.
  */
 #include "op/query/query.h"
-#include "op/task/hold.h"
 
 #include "op/execution/status.h"
 
-enum {
-  QUERY_PAGE_DEFAULT = 50,
-  QUERY_PAGE_MAX = 1000,
-  SAMPLE_ROWS_MAX = 256 /* looked at in one go */
-};
+enum { QUERY_PAGE_DEFAULT = 50, QUERY_PAGE_MAX = 1000 };
 
 /* ---- arguments ---- */
 
@@ -122,39 +117,3 @@ static enum ff_rc query_run(struct tx *tx, const void *args, const void *prep, v
 
 const struct op_code op_code_query_executions = {sizeof(struct query_prep), query_prepare,
                                                  query_declare, query_run};
-
-/* ---- sample_executions: others wait for the thread that asks ---- */
-
-static enum ff_rc sample_prepare(const struct op_config *config, const void *args, void *prep,
-                                 struct arena *arena, struct ff_error *e) {
-  TRY(query_prepare(config, args, prep, arena, e));
-  ((struct query_prep *)prep)->rows_max = SAMPLE_ROWS_MAX;
-  return FF_OK;
-}
-
-/* A run that is parked until a suitable worker exists counts as waiting for a worker. */
-static enum ff_rc sample_run(struct tx *tx, const void *args, const void *prep, void *result,
-                             struct ff_error *e) {
-  struct ff_query_executions_result *r = result;
-  const struct execution *last = NULL;
-  struct read_page page;
-  TRY(query_walk(tx, args, prep, &page, &last, e));
-  if (last) r->next_cursor = cursor_text(last, tx_arena(tx));
-  enum ff_rc worst = FF_OK;
-  for (uint32_t i = 0; i < page.count; i++) {
-    const struct execution *x = page.rows[i];
-    bool paused = true;
-    if (x->task_hold == FF_task_hold_parked && hold_needs_definition(x))
-      tx_note(run_is_paused(tx, x, &paused), &worst);
-    if (paused) continue;
-    struct execution *shown = arena_copy(tx_arena(tx), x, sizeof *x);
-    shown->eligibility_state = FF_eligibility_state_eligible_now;
-    shown->blocking_reason = FF_blocking_reason_waiting_for_worker;
-    page.rows[i] = shown;
-  }
-  tx_note(read_page_view(tx, &page, &r->executions, e), &worst);
-  return worst;
-}
-
-const struct op_code op_code_sample_executions = {sizeof(struct query_prep), sample_prepare,
-                                                  query_declare, sample_run};

@@ -43,6 +43,11 @@ bool shortlist_applies(const struct ff_query_executions_args *, const struct que
 enum ff_rc shortlist_load(struct tx *, const struct ff_query_executions_args *,
                           const struct query_prep *, struct run_candidates *) MUST_USE;
 
+/* queue_runs.c */
+enum counted_place run_place_of(const struct execution *);
+/* count.c. Whether the shared count of the backlog knows everything that the filter asks about. */
+bool count_can_share(const struct ff_count_runs_args *);
+
 /* queue_tasks.c. Sets a bit for each part of execution_created that can have runs of this queue
  * which are stored in `default`. The result is 0 if there are too many tasks to check. */
 enum ff_rc queue_find_kind_parts(struct tx *, struct ff_str queue, uint64_t *parts) MUST_USE;

@@ -140,10 +140,19 @@ enum ff_rc store_may_have_pause(struct tx *tx, bool *may) {
   return worst;
 }
 
+enum ff_rc pause_may_exist(struct tx *tx, bool *may) {
+  bool queue, task;
+  enum ff_rc worst = has_paused_row(tx, INDEX_lane_by_id, &(struct lane){0}, &queue);
+  tx_note(has_paused_row(tx, INDEX_walk_registered_task, &(struct registered_task){0}, &task),
+          &worst);
+  *may = queue || task;
+  return worst;
+}
+
 enum ff_rc run_filter_skips_ready(struct tx *tx, const struct run_filter *f, bool *skips) {
-  bool may = true;
-  enum ff_rc rc = f->statuses == STATUS_BIT(paused) ? store_may_have_pause(tx, &may) : FF_OK;
-  *skips = !may;
+  bool has_pause = true;
+  enum ff_rc rc = f->statuses == STATUS_BIT(paused) ? pause_may_exist(tx, &has_pause) : FF_OK;
+  *skips = !has_pause;
   return rc;
 }
 

@@ -34,6 +34,8 @@ enum ff_rc key_find_runs(struct tx *, const struct ff_find_executions_args *,
                          struct run_candidates *) MUST_USE;
 /* False if no queue and no task is paused. */
 enum ff_rc store_may_have_pause(struct tx *, bool *may) MUST_USE;
+/* False if no queue or task is paused. */
+enum ff_rc pause_may_exist(struct tx *, bool *may) MUST_USE;
 /* A ready run is paused only by its queue or task. So if none of those is paused, `paused` matches no ready run. */
 enum ff_rc run_filter_skips_ready(struct tx *, const struct run_filter *, bool *skips) MUST_USE;
 

@@ -141,7 +141,8 @@ static enum ff_rc classify_queued(struct stuck_classifier *c, const struct execu
   bool is_unrouted = x->eligibility_state == FF_eligibility_state_blocked_by_route;
   out->cause = is_unrouted && c->route_cause != &no_worker ? &no_capability : c->route_cause;
   if (out->cause == &no_capability) out->needs = x->required_capabilities;
-  if (out->cause == &no_worker || !hold_needs_definition(x)) return FF_OK;
+  out->is_of_route = out->cause == &no_worker || !hold_needs_definition(x);
+  if (out->is_of_route) return FF_OK;
   TRY(task_find(c->sample->tx, x->execution_kind, &task));
   if (!task || has_taker_in_queue(&c->sample->workers, task, x, out->queue)) return FF_OK;
   out->needs = hold_missing_key(x);
@@ -190,6 +191,7 @@ enum ff_rc stuck_classify(struct stuck_classifier *c, const struct execution *x,
   if (is_delayed || x->grant_expires_at > tx_now(tx)) return worst;
   tx_note(run_status(tx, x, &status), &worst);
   TRY(worst);
+  out->status = status;
   if (status == FF_run_status_queued) return classify_queued(c, x, out);
   if (status == FF_run_status_throttled) return classify_throttled(c, x, out);
   if (status == FF_run_status_running) classify_running(tx, x, out);

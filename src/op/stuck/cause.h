@@ -18,6 +18,8 @@ struct stuck_finding {
   struct ff_str needs;             /* completes the cause's `problem` */
   struct ff_str queue;
   int64_t since;
+  uint8_t status;   /* enum ff_run_status; 0 if the cause didn't depend on it */
+  bool is_of_route; /* the cause applies to all runs with this task, queue and capabilities */
 };
 
 struct stuck_classifier {

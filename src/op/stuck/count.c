@@ -2,6 +2,7 @@
  * count_stuck_runs: the one source of the alarms in the overview, `ff doctor` and ff_stuck_runs.
  */
 #include "op/access/access.h"
+#include "op/query/query.h"
 #include "op/stuck/cause.h"
 #include "op/task/task.h"
 
@@ -14,6 +15,7 @@ enum { GROUPS_OF_EACH_CAUSE = 100 };
 struct stuck_run {
   const struct execution *run;
   struct stuck_finding finding;
+  uint32_t count; /* includes the runs of the shared count that this one stands for */
 };
 
 static int compare_groups(const struct stuck_run *a, const struct stuck_run *b) {
@@ -53,37 +55,82 @@ static void group_runs(struct tx *tx, struct stuck_run *runs, uint32_t count,
   qsort(runs, count, sizeof *runs, compare_runs);
   for (uint32_t first = 0, end = 0; first < count; first = end) {
     const struct stuck_finding *oldest = &runs[first].finding;
-    while (end < count && !compare_groups(&runs[first], &runs[end])) end++;
+    uint32_t total = 0;
+    while (end < count && !compare_groups(&runs[first], &runs[end])) total += runs[end++].count;
     if (first && runs[first - 1].finding.cause != oldest->cause) of_cause = 0;
     if (oldest->since > tx_now(tx) - oldest->cause->after_ms) continue;
     if (of_cause++ >= GROUPS_OF_EACH_CAUSE) out->more = true;
-    else VEC_PUSH(tx_arena(tx), groups, describe_group(tx_arena(tx), &runs[first], end - first));
+    else VEC_PUSH(tx_arena(tx), groups, describe_group(tx_arena(tx), &runs[first], total));
   }
   out->groups = (struct ff_stuck_groups){groups.items, groups.count};
 }
 
-static enum ff_rc count_stuck_runs(struct tx *tx, const void *args, const void *prep, void *result,
-                                   struct ff_error *error) {
-  struct ff_count_stuck_runs_result *out = result;
+static bool belongs_to(const struct stuck_run *s, const struct counted_runs *group) {
+  return run_place_of(s->run) == group->place && !s->run->kind_offer == !group->kind_offer &&
+         text_equal(s->run->execution_kind, group->task) &&
+         text_equal(s->run->lane_id, group->lane_id) &&
+         text_equal(s->finding.queue, group->queue) &&
+         text_equal(s->run->required_capabilities, group->required);
+}
+
+/* Adds the group's runs that the sample omits, if the sampled ones are all stuck for one cause. */
+static void add_unsampled(struct stuck_run *runs, uint32_t count,
+                          const struct counted_runs *group) {
+  struct stuck_run *first = NULL;
+  uint32_t sampled = 0;
+  bool is_alike = true;
+  for (struct stuck_run *s = runs; s < runs + count; s++) {
+    if (!belongs_to(s, group) || s->finding.status != counted_runs_status(group)) continue;
+    if (!first) first = s;
+    sampled++;
+    is_alike &= s->finding.cause == first->finding.cause &&
+                text_equal(s->finding.needs, first->finding.needs);
+  }
+  if (first && is_alike && first->finding.is_of_route && sampled < group->count)
+    first->count += group->count - sampled;
+}
+
+static enum ff_rc count_shared(struct tx *tx, const void *args, const void *prep, void *result,
+                               struct ff_error *error) {
+  const struct count_stuck_runs_shared_args *a = args;
+  struct count_stuck_runs_shared_result *out = result;
   struct stuck_sample sample;
   struct stuck_classifier classifier = {.sample = &sample, .admission = {.tx = tx}};
-  VEC(struct stuck_run) stuck = {0};
+  VEC(struct stuck_run) seen = {0};
+  uint32_t stuck = 0;
   bool is_loaded = true;
-  (void)args, (void)prep, (void)error;
-  TRY(stuck_sample_load(tx, &sample));
+  (void)prep, (void)error;
+  TRY(stuck_sample_load(tx, &a->backlog, &sample));
   for (uint32_t i = 0; i < sample.runs.count; i++) {
-    struct stuck_run one = {.run = sample.runs.items[i]};
+    struct stuck_run one = {.run = sample.runs.items[i], .count = 1};
     if (!access_sees_run(tx, one.run)) continue;
     /* An unreadable task or budget must not hide the other alarms. */
     enum ff_rc rc = stuck_classify(&classifier, one.run, &one.finding);
     if (rc == FF_MISS) is_loaded = false;
-    if (rc == FF_OK && one.finding.cause) VEC_PUSH(tx_arena(tx), stuck, one);
+    if (rc == FF_OK) VEC_PUSH(tx_arena(tx), seen, one);
   }
   if (!is_loaded) return FF_MISS;
-  if (!stuck.count) return FF_OK;
-  out->more = sample.omits_waiting;
-  group_runs(tx, stuck.items, stuck.count, out);
+  out->needs_backlog = sample.omits_backlog;
+  for (uint32_t i = 0; sample.omits_backlog && i < a->backlog.count; i++)
+    add_unsampled(seen.items, seen.count, &a->backlog.groups[i]);
+  for (uint32_t i = 0; i < seen.count; i++)
+    if (seen.items[i].finding.cause) seen.items[stuck++] = seen.items[i];
+  if (!stuck) return FF_OK;
+  out->counts.more = sample.omits_waiting;
+  group_runs(tx, seen.items, stuck, &out->counts);
+  return FF_OK;
+}
+
+static enum ff_rc count_stuck_runs(struct tx *tx, const void *args, const void *prep, void *result,
+                                   struct ff_error *error) {
+  struct count_stuck_runs_shared_result found = {0};
+  struct ff_count_stuck_runs_result *out = result;
+  (void)args;
+  TRY(count_shared(tx, &(struct count_stuck_runs_shared_args){0}, prep, &found, error));
+  out->groups = found.counts.groups;
+  out->more = found.counts.more;
   return FF_OK;
 }
 
 const struct op_code op_code_count_stuck_runs = {.run = count_stuck_runs};
+const struct op_code op_code_count_stuck_runs_shared = {.run = count_shared};

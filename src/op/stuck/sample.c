@@ -41,6 +41,7 @@ static const struct execution *add_range(struct stuck_sample *s, enum index_id i
 static const struct execution *add_ready(struct stuck_sample *s, enum index_id index) {
   const struct execution *last = add_range(s, index, &(struct execution){0}, false, HEAD_ROWS);
   s->omits_waiting |= last != NULL;
+  s->omits_backlog |= last != NULL;
   for (uint32_t i = 0; last && i < SEEKS_MAX; i++) {
     struct execution end = {.lane_id = last->lane_id,
                             .required_capabilities = last->required_capabilities,
@@ -140,6 +141,18 @@ static bool add_held(struct stuck_sample *s, uint8_t reason) {
   return more;
 }
 
+/* Adds the oldest run of each group, so that no backlog hides another. */
+static void add_oldest_runs(struct stuck_sample *s, const struct shared_backlog *backlog) {
+  for (uint32_t i = 0; i < backlog->count; i++) {
+    const struct counted_runs *g = &backlog->groups[i];
+    struct execution key = {.partition = g->oldest_partition, .id = g->oldest_id};
+    const struct execution *run = NULL;
+    if (g->is_paused) continue;
+    if (tx_get_execution(s->tx, &key, &run) == FF_MISS) tx_note(FF_MISS, &s->worst);
+    if (run && !run->erasing) VEC_PUSH(tx_arena(s->tx), s->runs, run);
+  }
+}
+
 /* The parked backlog of a paused task shares its range with the runs that wait for another worker. */
 static void add_parked_by_task(struct stuck_sample *s) {
   VEC(struct ff_str) names = {0};
@@ -222,7 +235,8 @@ static void sort_runs(struct stuck_sample *s) {
   s->runs.count = count;
 }
 
-enum ff_rc stuck_sample_load(struct tx *tx, struct stuck_sample *sample) {
+enum ff_rc stuck_sample_load(struct tx *tx, const struct shared_backlog *backlog,
+                             struct stuck_sample *sample) {
   static const struct execution active = {.lifecycle_phase = FF_lifecycle_phase_active};
   static const struct execution runnable = {.lifecycle_phase = FF_lifecycle_phase_runnable};
   static const struct execution suspended = {.lifecycle_phase = FF_lifecycle_phase_suspended};
@@ -241,7 +255,11 @@ enum ff_rc stuck_sample_load(struct tx *tx, struct stuck_sample *sample) {
   add_held(s, FF_blocking_reason_waiting_for_capable_worker);
   add_held(s, FF_blocking_reason_waiting_for_locality_match);
   add_held(s, FF_blocking_reason_waiting_for_budget);
-  if (add_held(s, FF_blocking_reason_paused_by_policy)) add_parked_by_task(s);
+  if (add_held(s, FF_blocking_reason_paused_by_policy)) {
+    s->omits_backlog = true;
+    add_parked_by_task(s);
+  }
+  if (s->omits_backlog) add_oldest_runs(s, backlog);
   tx_note(add_incomplete_undos(s), &s->worst);
   TRY(s->worst);
   sort_runs(s);

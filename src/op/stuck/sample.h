@@ -5,6 +5,7 @@
 #ifndef OP_STUCK_SAMPLE_H
 #define OP_STUCK_SAMPLE_H
 
+#include "op/args/backlog.h"
 #include "op/task/roster.h"
 #include "op/vec.h"
 
@@ -13,11 +14,13 @@ struct stuck_sample {
   struct roster workers;                 /* all live workers, including those without tasks */
   VEC(const struct execution *) runs;    /* distinct, and sorted by stuck_compare_routes */
   VEC(const struct execution *) running; /* also in `runs` */
+  bool omits_backlog;                    /* the shared count has those runs */
   bool omits_waiting, omits_running;
   enum ff_rc worst;
 };
 
-enum ff_rc stuck_sample_load(struct tx *tx, struct stuck_sample *sample) MUST_USE;
+enum ff_rc stuck_sample_load(struct tx *tx, const struct shared_backlog *backlog,
+                             struct stuck_sample *sample) MUST_USE;
 /* Returns 0 if the runs have the same task, queue and required capabilities. */
 int stuck_compare_routes(const struct execution *a, const struct execution *b);
 

@@ -105,6 +105,7 @@ static const struct store_vtable vtable = {
     .session_open = session_open,
     .session_close = session_close,
     .fetch = postgres_fetch,
+    .find_line = postgres_find_line,
     .count_line = postgres_count_line,
     .set_contended = set_contended,
     .probe = postgres_probe,

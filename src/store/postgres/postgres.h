@@ -16,8 +16,9 @@ void postgres_vacuum_note(struct postgres_store *s, uint32_t changes);
 enum ff_rc postgres_fetch(struct store_session *, struct arena *, struct record_get *gets,
                           uint32_t get_count, struct record_scan *scans, uint32_t scan_count,
                           int64_t *now, struct ff_error *);
-enum ff_rc postgres_count_line(struct store_session *, struct line_count *, struct arena *,
-                               struct ff_error *);
+enum ff_rc postgres_find_line(struct store_session *, struct line_count *, struct arena *,
+                              struct ff_error *);
+enum ff_rc postgres_count_line(struct store_session *, struct line_count *, struct ff_error *);
 enum ff_rc postgres_probe(struct store_session *, struct store_probe *, uint32_t count,
                           struct ff_error *);
 enum ff_rc postgres_apply(struct store_session *, struct store_group *groups, uint32_t group_count,

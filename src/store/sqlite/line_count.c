@@ -1,5 +1,5 @@
 /*
- * Counts the entries of a line in execution_ready (store/line_count.h).
+ * Finds lines, and counts their index entries (store/line_count.h).
  */
 #include "store/line_count.h"
 
@@ -26,71 +26,90 @@ static enum ff_rc hurry_tables(struct sqlite_store *s, struct line_count *count,
   return *are_current || is_writing ? FF_OK : line_count_unavailable(e);
 }
 
-static void bind_position(sqlite3_stmt *st, const struct execution *at) {
+static void bind_position(sqlite3_stmt *st, enum index_id index, int parts,
+                          const struct execution *at) {
   uint8_t bound[INDEX_PARTS_MAX + 1] = {0};
   struct sqlite_prepared p = {.st = st, .bound = bound};
   sqlite3_clear_bindings(st);
-  for (int i = 0; i < sqlite3_bind_parameter_count(st); i++)
-    sqlite_bind_field(&p, i + 1, index_infos[INDEX_execution_ready].parts[i].field, at);
-  sqlite3_bind_int(st, 3, at->kind_offer); /* the index has 0 in place of NULL */
+  for (int i = 0; i < parts; i++)
+    sqlite_bind_field(&p, i + 1, index_infos[index].parts[i].field, at);
+  /* This index has 0 in place of NULL. */
+  if (index == INDEX_execution_ready) sqlite3_bind_int(st, 3, at->kind_offer);
 }
 
 static enum ff_rc enter_next_line(struct sqlite_session *c, struct line_count *count,
                                   struct arena *arena, struct ff_error *e) {
   sqlite3_stmt *st;
-  if (!count->at.lane_id.ptr) line_count_enter(count, &(struct ready_line){0}, arena);
+  struct ready_line line = {0};
+  struct line_count before = *count;
+  if (!before.at.lane_id.ptr) line_count_enter(&before, &line, arena);
+  TRY(sqlite_table_view(c, e));
   TRY(sqlite_prepare_fixed(c, SQLITE_FIXED_NEXT_LINE, &st, e));
-  bind_position(st, &count->at);
+  bind_position(st, INDEX_execution_ready, sqlite3_bind_parameter_count(st), &before.at);
   int code = sqlite3_step(st);
   count->is_done = code == SQLITE_DONE;
   if (code == SQLITE_ROW) {
-    struct ready_line line = sqlite_read_line(st, false);
+    line = sqlite_read_line(st, false);
     line_count_enter(count, &line, arena);
   }
   code = sqlite3_reset(st);
   return code ? sqlite_error(c->store, c->db, code, "scan", e) : FF_OK;
 }
 
-static void read_position(sqlite3_stmt *st, struct execution *at) {
-  at->priority = sqlite3_column_int(st, 0);
-  at->created_at = sqlite3_column_int64(st, 1);
-  at->partition = (uint16_t)sqlite3_column_int(st, 2);
-  const void *id = sqlite3_column_blob(st, 3);
-  if ((size_t)sqlite3_column_bytes(st, 3) == sizeof at->id) memcpy(&at->id, id, sizeof at->id);
+enum ff_rc sqlite_find_line(struct store_session *session, struct line_count *count,
+                            struct arena *arena, struct ff_error *e) {
+  struct sqlite_session *c = sqlite_session_of(session);
+  bool are_current = false;
+  TRY(sqlite_usable(c->store, e));
+  TRY(hurry_tables(c->store, count, &are_current, e));
+  enum ff_rc rc = are_current ? enter_next_line(c, count, arena, e) : FF_OK;
+  sqlite_table_leave(c);
+  return rc;
 }
 
-static enum ff_rc count_keys(struct sqlite_session *c, enum sqlite_fixed_statement which,
-                             struct line_count *count, struct ff_error *e) {
+static void read_position(sqlite3_stmt *st, struct execution *at) {
+  at->created_at = sqlite3_column_int64(st, 0);
+  at->partition = (uint16_t)sqlite3_column_int(st, 1);
+  const void *id = sqlite3_column_blob(st, 2);
+  if ((size_t)sqlite3_column_bytes(st, 2) == sizeof at->id) memcpy(&at->id, id, sizeof at->id);
+}
+
+static enum sqlite_fixed_statement statement_of(enum index_id index) {
+  if (index == INDEX_execution_ready) return SQLITE_FIXED_READY_POSITIONS;
+  return index == INDEX_execution_queued ? SQLITE_FIXED_QUEUED_POSITIONS
+                                         : SQLITE_FIXED_PARKED_POSITIONS;
+}
+
+/* OFFSET skips entries without decoding them, so only the last, partial chunk is stepped through. */
+static enum ff_rc count_chunk(struct sqlite_session *c, struct line_count *count,
+                              struct ff_error *e) {
   sqlite3_stmt *st;
-  TRY(sqlite_prepare_fixed(c, which, &st, e));
-  bind_position(st, &count->at);
-  while (count->runs < RUNS_PER_CALL && sqlite3_step(st) == SQLITE_ROW)
-    if (++count->runs == RUNS_PER_CALL) read_position(st, &count->at);
-  int code = sqlite3_reset(st);
+  int parts = (int)index_infos[count->index].part_count;
+  TRY(sqlite_table_view(c, e));
+  TRY(sqlite_prepare_fixed(c, statement_of(count->index), &st, e));
+  bind_position(st, count->index, parts, &count->at);
+  sqlite3_bind_int(st, parts + 1, RUNS_PER_CALL - 1);
+  int code = sqlite3_step(st);
+  if (code == SQLITE_ROW) {
+    count->runs += RUNS_PER_CALL;
+    read_position(st, &count->at);
+  } else if (code == SQLITE_DONE) {
+    sqlite3_reset(st);
+    sqlite3_bind_int(st, parts + 1, 0);
+    while (sqlite3_step(st) == SQLITE_ROW) count->runs++;
+    count->is_done = true;
+  }
+  code = sqlite3_reset(st);
   return code ? sqlite_error(c->store, c->db, code, "scan", e) : FF_OK;
 }
 
-static enum ff_rc count_in_tables(struct sqlite_session *c, struct line_count *count,
-                                  struct arena *arena, struct ff_error *e) {
-  TRY(sqlite_table_view(c, e));
-  if (count->is_in_line) TRY(count_keys(c, SQLITE_FIXED_KEYS_OF_PRIORITY, count, e));
-  else TRY(enter_next_line(c, count, arena, e));
-  if (count->is_done) return FF_OK;
-  TRY(count_keys(c, SQLITE_FIXED_KEYS_BELOW_PRIORITY, count, e));
-  /* A new line without runs comes from a corrupt row, which the next seek would find again. */
-  if (!count->is_in_line && !count->runs) return line_count_unavailable(e);
-  count->is_in_line = count->runs == RUNS_PER_CALL;
-  return FF_OK;
-}
-
 enum ff_rc sqlite_count_line(struct store_session *session, struct line_count *count,
-                             struct arena *arena, struct ff_error *e) {
+                             struct ff_error *e) {
   struct sqlite_session *c = sqlite_session_of(session);
   bool are_current = false;
-  count->runs = 0;
   TRY(sqlite_usable(c->store, e));
   TRY(hurry_tables(c->store, count, &are_current, e));
-  enum ff_rc rc = are_current ? count_in_tables(c, count, arena, e) : FF_OK;
+  enum ff_rc rc = are_current ? count_chunk(c, count, e) : FF_OK;
   sqlite_table_leave(c);
   return rc;
 }

@@ -133,6 +133,7 @@ static const struct store_vtable vtable = {
     .session_open = session_open,
     .session_close = session_close,
     .fetch = sqlite_fetch,
+    .find_line = sqlite_find_line,
     .count_line = sqlite_count_line,
     .apply = sqlite_apply,
     .read_log = sqlite_read_log,

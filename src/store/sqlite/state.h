@@ -141,8 +141,9 @@ enum sqlite_fixed_statement {
   SQLITE_FIXED_FIRST_ROOT,
   SQLITE_FIXED_NEXT_ROOT,
   SQLITE_FIXED_ELIGIBLE_KEYS,
-  SQLITE_FIXED_KEYS_OF_PRIORITY, /* line_count.c */
-  SQLITE_FIXED_KEYS_BELOW_PRIORITY,
+  SQLITE_FIXED_READY_POSITIONS, /* these three are for line_count.c */
+  SQLITE_FIXED_QUEUED_POSITIONS,
+  SQLITE_FIXED_PARKED_POSITIONS,
   SQLITE_FIXED_COUNT
 };
 /* Level 0 reads a range from its start. Levels 1 to n resume after a record, starting with the last group of index

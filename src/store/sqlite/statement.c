@@ -253,10 +253,16 @@ static void append_next_line(enum index_id index, unsigned parts, struct buffer 
   }
 }
 
-static void append_key_scan(enum index_id index, unsigned level, struct buffer *out) {
+static void append_key_scan(enum index_id index, struct buffer *out) {
   buffer_append_c(out, "SELECT priority,created_at,\"partition\",id FROM (");
-  sqlite_scan_sql(index, level, false, true, out); /* SQLite flattens it */
+  sqlite_scan_sql(index, 0, false, true, out); /* SQLite flattens it */
   buffer_append_c(out, ") ORDER BY priority DESC,created_at,\"partition\",id");
+}
+
+static void append_position_scan(enum index_id index, struct buffer *out) {
+  buffer_append_c(out, "SELECT created_at,\"partition\",id FROM (");
+  sqlite_scan_sql(index, 1, false, true, out);
+  buffer_append_c(out, ") ORDER BY created_at,\"partition\",id LIMIT -1 OFFSET ?");
 }
 
 /* ---- the rest ---- */
@@ -286,11 +292,13 @@ static void fixed_sql(enum sqlite_fixed_statement which, struct buffer *out) {
     append_select(RECORD_KIND_event, out);
     buffer_append_c(out, " WHERE event_id>? ORDER BY event_id LIMIT ?");
   } else if (which == SQLITE_FIXED_ELIGIBLE_KEYS) {
-    append_key_scan(INDEX_execution_eligible, 0, out);
-  } else if (which == SQLITE_FIXED_KEYS_OF_PRIORITY) {
-    append_key_scan(INDEX_execution_ready, 1, out);
-  } else if (which == SQLITE_FIXED_KEYS_BELOW_PRIORITY) {
-    append_key_scan(INDEX_execution_ready, 2, out);
+    append_key_scan(INDEX_execution_eligible, out);
+  } else if (which == SQLITE_FIXED_READY_POSITIONS) {
+    append_position_scan(INDEX_execution_ready, out);
+  } else if (which == SQLITE_FIXED_QUEUED_POSITIONS) {
+    append_position_scan(INDEX_execution_queued, out);
+  } else if (which == SQLITE_FIXED_PARKED_POSITIONS) {
+    append_position_scan(INDEX_execution_task_held, out);
   } else if (which == SQLITE_FIXED_FIRST_LINE) {
     append_line_seek(INDEX_execution_ready, 0, ">=", out);
   } else if (which == SQLITE_FIXED_NEXT_LINE) {

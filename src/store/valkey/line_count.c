@@ -5,15 +5,22 @@
 
 #include "store/valkey/valkey.h"
 
-/* Begins a command on the index, and puts the bounds of the current line into `low` and `high`. */
-static void begin_command(struct valkey_session *c, const char *name, const struct execution *at) {
-  struct ff_str key = c->store->names.indexes[INDEX_execution_ready];
-  buffer_clear(&c->low);
-  buffer_clear(&c->high);
-  valkey_range(&(struct record_scan){.index = INDEX_execution_ready, .from = at}, &c->low,
-               &c->high);
+static enum ff_rc begin_command(struct valkey_session *c, const char *name, enum index_id index,
+                                struct ff_error *e) {
+  struct ff_str key = c->store->names.indexes[index];
+  if (!store_has_feature(&c->store->base, FEATURE_ready_lines)) return line_count_unavailable(e);
+  TRY(valkey_session_ready(c, e));
+  arena_reset(&c->scratch);
   valkey_word_c(&c->words, name);
   valkey_word(&c->words, key.ptr, key.len);
+  return FF_OK;
+}
+
+/* Puts the bounds of the scan into `low` and `high`. */
+static void set_bounds(struct valkey_session *c, struct record_scan scan) {
+  buffer_clear(&c->low);
+  buffer_clear(&c->high);
+  valkey_range(&scan, &c->low, &c->high);
 }
 
 static enum ff_rc send_command(struct valkey_session *c, const struct valkey_reply **reply,
@@ -25,12 +32,14 @@ static enum ff_rc send_command(struct valkey_session *c, const struct valkey_rep
   return rc;
 }
 
-static enum ff_rc enter_next_line(struct valkey_session *c, struct line_count *count,
-                                  struct arena *arena, struct ff_error *e) {
+enum ff_rc valkey_find_line(struct store_session *session, struct line_count *count,
+                            struct arena *arena, struct ff_error *e) {
   static const char *const first_only[] = {"+", "LIMIT", "0", "1"};
+  struct valkey_session *c = valkey_session_of(session);
   const struct valkey_reply *members = NULL;
   struct ready_line line;
-  begin_command(c, "ZRANGEBYLEX", &count->at);
+  TRY(begin_command(c, "ZRANGEBYLEX", INDEX_execution_ready, e));
+  set_bounds(c, (struct record_scan){.index = INDEX_execution_ready, .from = &count->at});
   valkey_word(&c->words, c->high.ptr, c->high.len);
   for (size_t i = 0; i < ARRAY_LEN(first_only); i++) valkey_word_c(&c->words, first_only[i]);
   TRY(send_command(c, &members, e));
@@ -44,20 +53,20 @@ static enum ff_rc enter_next_line(struct valkey_session *c, struct line_count *c
 }
 
 enum ff_rc valkey_count_line(struct store_session *session, struct line_count *count,
-                             struct arena *arena, struct ff_error *e) {
+                             struct ff_error *e) {
   struct valkey_session *c = valkey_session_of(session);
   const struct valkey_reply *number = NULL;
-  count->runs = 0;
-  if (!store_has_feature(&c->store->base, FEATURE_ready_lines)) return line_count_unavailable(e);
-  TRY(valkey_session_ready(c, e));
-  arena_reset(&c->scratch);
-  TRY(enter_next_line(c, count, arena, e));
-  if (count->is_done) return FF_OK;
-  begin_command(c, "ZLEXCOUNT", &count->at);
+  struct execution end = count->at;
+  end.created_at = INT64_MAX;
+  TRY(begin_command(c, "ZLEXCOUNT", count->index, e));
+  set_bounds(c, (struct record_scan){.index = count->index, .from = &count->at, .after = true});
   valkey_word(&c->words, c->low.ptr, c->low.len);
+  set_bounds(c, (struct record_scan){
+                    .index = count->index, .from = &end, .after = true, .backwards = true});
   valkey_word(&c->words, c->high.ptr, c->high.len);
   TRY(send_command(c, &number, e));
   if (!valkey_is(number, VALKEY_INTEGER, 0)) return valkey_strange(c->store, "read", e);
-  count->runs = (uint32_t)number->integer;
+  count->runs += (uint32_t)number->integer;
+  count->is_done = true;
   return FF_OK;
 }

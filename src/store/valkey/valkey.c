@@ -82,6 +82,7 @@ static const struct store_vtable vtable = {
     .session_open = session_open,
     .session_close = session_close,
     .fetch = valkey_fetch,
+    .find_line = valkey_find_line,
     .count_line = valkey_count_line,
     .apply = valkey_apply,
     .read_log = valkey_read_log,

@@ -9,8 +9,9 @@
 enum ff_rc valkey_fetch(struct store_session *, struct arena *, struct record_get *gets,
                         uint32_t get_count, struct record_scan *scans, uint32_t scan_count,
                         int64_t *now, struct ff_error *);
-enum ff_rc valkey_count_line(struct store_session *, struct line_count *, struct arena *,
-                             struct ff_error *);
+enum ff_rc valkey_find_line(struct store_session *, struct line_count *, struct arena *,
+                            struct ff_error *);
+enum ff_rc valkey_count_line(struct store_session *, struct line_count *, struct ff_error *);
 enum ff_rc valkey_apply(struct store_session *, struct store_group *groups, uint32_t group_count,
                         struct ff_error *);
 enum ff_rc valkey_read_log(struct store_session *, struct arena *, struct ff_bytes cursor,

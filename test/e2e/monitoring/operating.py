@@ -338,10 +338,12 @@ def counts(server: Server) -> None:
     assert get(server, "counts", task=worker.name) == {"counts": rare, "more": []}
     advance(server, 10)
     server.ok("POST", "/v1/runs/batch", {"runs": [{"task": worker.name, "queue": "a-long-queue"}] * 1000})
-    assert get(server, "counts", task=worker.name) == {"counts": {**rare, "queued": 1000}, "more": ["queued"]}
+    assert get(server, "counts", task=worker.name) == {"counts": {**rare, "queued": 1000}, "more": []}
+    assert "queued" in get(server, "counts", task=worker.name, parent="none")["more"]
     server.submit("last", queue="z-short-queue")
     short = {"queue": "z-short-queue", "counts": {"queued": 1}}
-    assert until(lambda: (backlog := get(server, "overview")["backlog"]).get("more") and short in backlog["queues"])
+    long = {"queue": "a-long-queue", "counts": {"queued": 1000}}
+    assert until(lambda: short in (queues := get(server, "overview")["backlog"]["queues"]) and long in queues)
     assert get(server, "counts", task=worker.name, status="failed") == {"counts": {"failed": 1}, "more": []}
     assert server.request("GET", "/v1/counts?status=broken").problem == (400, "invalid_input", "status")
 

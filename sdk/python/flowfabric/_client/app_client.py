@@ -170,8 +170,8 @@ class AppClient:
     ) -> RunCounts:
         """Count the runs that match all the filters, by status. The filters are those of `runs`.
 
-        The server examines about 1,000 runs, and `RunCounts.more` names the counts that are incomplete. To measure a
-        larger backlog, use the metric `ff_queue_runs`.
+        A backlog is counted in full if you filter only by status, task or queue. Otherwise, the server examines about
+        1,000 runs, and `RunCounts.more` names the counts that are incomplete.
         """
         pages = RunPages(text_filters(task, parent, queue, key), status, tags, None, dismissed)
         return self.connect().perform(pages.count())

@@ -131,7 +131,7 @@ export class Client {
     }
   }
 
-  /** Counts the matching runs by status. For a backlog of more than 1,000 runs, use the metric `ff_queue_runs`. */
+  /** Counts the matching runs by status. A backlog is counted in full if you filter by status, task or queue. */
   async countRuns(filter: Omit<RunFilter, "limit"> = {}): Promise<RunCounts> {
     checkOptions(filter, FILTERS);
     const path = `/v1/counts${queryString(filterQuery(filter))}`;
