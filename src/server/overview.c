@@ -1,6 +1,7 @@
 /*
  * GET /v1/overview and /v1/changes. One thread refreshes the data for all waiting requests, at most every LOOK_MS.
- * With no request waiting, it wakes once a minute to advance the curves, and doesn't read the store.
+ * With no request waiting, it wakes once a minute to advance the curves. It then reads the store only during a
+ * backlog, so that the trend is known when the console is opened.
  *
  * A connection waits as it does for an engine call. Its exchange is returned when there is something to send.
  */
@@ -188,11 +189,14 @@ static int64_t sleep_ms(const struct overview *o, int64_t now) {
 
 static void *run(void *user) {
   struct overview *o = user;
+  int64_t follow_at = now_ms() + MINUTE_MS;
   pthread_mutex_lock(&o->lock);
   while (!o->stopping) {
     int64_t now = now_ms();
     const struct waiter *first = next_due(o);
     struct view *wanted = first && due_ms(first) <= now ? first->view : NULL;
+    if (!wanted && now >= follow_at && lanes_have_backlog()) wanted = view_of(o, NULL);
+    if (wanted && !wanted->parts.caller) follow_at = now + MINUTE_MS / 2;
     bool with_failed = false;
     for (size_t i = 0; i < o->waiting; i++)
       with_failed |= o->waiters[i].view == wanted && o->waiters[i].wants_failed;

@@ -1,16 +1,18 @@
 /*
  * The data of /v1/overview and /v1/changes (doc/reference/http.md). One thread reads the store for all clients, at
- * most once a second, and only while a client is waiting.
+ * most once a second while a client is waiting, and once a minute during a backlog.
  *
  *   overview.c            the thread, its waiters and the responses
  *   overview_read.c       store reads: runs that need attention, and the newest runs
  *   overview_lanes.c      lanes, with finished attempts and waiting times for each minute of the last hour
  *   overview_incidents.c  runs that need attention, by cause, and the backlog
+ *   overview_trends.c     the recent sizes of each backlog, and its time to drain
  */
 #ifndef SERVER_OVERVIEW_H
 #define SERVER_OVERVIEW_H
 
 #include "base/metrics.h"
+#include "flowfabric/operate.h"
 #include "server/impl.h"
 
 /* ---- overview_lanes.c ---- */
@@ -31,6 +33,19 @@ struct overview_parts;
  * oldest run's waiting time, which changes on every refresh. */
 void lanes_write(const struct lane_curves *, const struct overview_parts *, bool ages,
                  struct buffer *lanes, struct buffer *without);
+/* Whether the gauges showed enough waiting runs at their last refresh to follow their trend. */
+bool lanes_have_backlog(void);
+
+/* ---- overview_trends.c ---- */
+
+struct backlog_trends;
+/* Records a count of the unfinished runs. Allocates *trends on the first call. */
+void trends_add(struct backlog_trends **trends, struct ff_run_groups, int64_t now_ms);
+void trends_free(struct backlog_trends *);
+/* Appends an item to `incidents` for each backlog that keeps growing. */
+void trends_write_incidents(const struct backlog_trends *, struct buffer *);
+/* Appends the field `trends`. Without `ages`, it omits what changes with time alone. */
+void trends_write(const struct backlog_trends *, bool ages, struct buffer *);
 
 /* ---- overview_read.c ---- */
 
@@ -45,6 +60,7 @@ struct overview_parts {
   struct skipped_schedule *skipped;
   size_t skipped_count;
   struct incident_sources *incidents; /* NULL until they were read */
+  struct backlog_trends *trends;      /* the same */
   int64_t incidents_at;               /* when they are read again */
   int64_t rare_at;   /* when to reread data that rarely changes */
   int64_t failed_at; /* when to reread the failures */

@@ -1,6 +1,6 @@
 /*
  * The overview's `incidents` and `backlog`: runs that need attention, grouped by cause, and unfinished runs by task and
- * queue. They come from count_runs and count_stuck_runs, which read a bounded number of runs.
+ * queue. They come from count_runs and count_stuck_runs, which share one count of a large backlog.
  */
 #include "flowfabric/flowfabric.h"
 #include "server/overview.h"
@@ -12,7 +12,7 @@ enum {
   GROUPS_MAX = 100, /* of each cause */
   PAGE = 1000,
   FAILED_COUNTED = 500,
-  UNFINISHED_COUNTED = 250, /* of each status */
+  UNFINISHED_COUNTED = 250, /* loaded of each status */
   SPAN_MS = 3600000,
   REST_FACTOR = 50,  /* reading takes at most a fiftieth of the time, */
   REST_MAX_MS = 5000 /* unless the figures would get older than this */
@@ -73,11 +73,15 @@ bool incidents_read(struct overview_parts *p, int64_t now_ms) {
   if (!fine) return false;
   int64_t rest_ms = (clock_monotonic_us() - began_us) * REST_FACTOR / 1000;
   p->incidents = s;
+  trends_add(&p->trends, s->unfinished.groups, s->now_ms);
   p->incidents_at = now_ms + (rest_ms < REST_MAX_MS ? rest_ms : REST_MAX_MS);
   return true;
 }
 
-void incidents_fini(struct overview_parts *p) { clear_sources(p->incidents); }
+void incidents_fini(struct overview_parts *p) {
+  clear_sources(p->incidents);
+  trends_free(p->trends);
+}
 
 /* ---- merging groups ---- */
 
@@ -190,8 +194,11 @@ static void write_stuck(const struct incident_sources *s, bool ages, struct buff
   memcpy(sorted, s->stuck.groups.items, count * sizeof *sorted);
   qsort(sorted, count, sizeof *sorted, by_stuck_count);
   for (const struct ff_stuck_group *g = sorted; g < sorted + count; g++) {
-    struct ff_run_group runs = {
-        .task = g->task, .queue = g->queue, .count = g->count, .more = s->stuck.more};
+    struct ff_run_group runs = {.task = g->task, .queue = g->queue, .count = g->count};
+    struct ff_run_group queued =
+        sum_of(s->unfinished.groups, FF_run_status_queued, &runs, BY_TASK | BY_QUEUE);
+    bool has_all_queued = queued.count && !queued.more && g->count >= queued.count;
+    runs.more = s->stuck.more && !has_all_queued;
     begin_incident(out, g->cause, &runs, BY_TASK | BY_QUEUE);
     write_text(out, "needs", g->needs);
     write_text(out, "message", g->message);
@@ -227,10 +234,11 @@ static void write_backlog(struct buffer *out, struct ff_run_groups groups, unsig
 }
 
 /* Unlike `lanes`, this counts a run that names no queue under its task's queue. */
-static void write_waits(const struct incident_sources *s, struct buffer *out) {
+static void write_waits(const struct incident_sources *s, uint8_t status, const char *name,
+                        struct buffer *out) {
   struct ff_run_group queues[GROUPS_MAX];
-  size_t count = merge(s->unfinished.groups, FF_run_status_queued, BY_QUEUE, queues);
-  write_open(out, "waits", '[');
+  size_t count = merge(s->unfinished.groups, status, BY_QUEUE, queues);
+  write_open(out, name, '[');
   for (const struct ff_run_group *g = queues; g < queues + count; g++) {
     write_item(out);
     buffer_append_char(out, '{');
@@ -238,6 +246,17 @@ static void write_waits(const struct incident_sources *s, struct buffer *out) {
     if (s->now_ms > g->oldest_at)
       write_number(out, "oldest_ms", (uint64_t)(s->now_ms - g->oldest_at));
     buffer_append_char(out, '}');
+  }
+  buffer_append_char(out, ']');
+}
+
+static void write_lower_bounds(struct ff_strs statuses, struct buffer *out) {
+  if (!statuses.count) return;
+  write_flag(out, "more", true);
+  write_open(out, "lower_bounds", '[');
+  for (size_t i = 0; i < statuses.count; i++) {
+    write_item(out);
+    json_write_text(out, statuses.items[i]);
   }
   buffer_append_char(out, ']');
 }
@@ -259,11 +278,14 @@ void incidents_write(const struct overview_parts *p, bool ages, struct buffer *o
       write_paused(out, s, lane->lane_id, BY_QUEUE);
   }
   write_stuck(s, ages, out);
+  trends_write_incidents(p->trends, out);
   buffer_append_char(out, ']');
   write_open(out, "backlog", '{');
   write_backlog(out, s->unfinished.groups, BY_TASK);
   write_backlog(out, s->unfinished.groups, BY_QUEUE);
-  if (ages) write_waits(s, out);
-  write_flag(out, "more", s->unfinished.more.count > 0);
+  if (ages) write_waits(s, FF_run_status_queued, "waits", out);
+  if (ages) write_waits(s, FF_run_status_throttled, "throttled_waits", out);
+  trends_write(p->trends, ages, out);
+  write_lower_bounds(s->unfinished.more, out);
   buffer_append_char(out, '}');
 }

@@ -5,6 +5,7 @@
 #include "server/overview.h"
 
 #define MINUTE_MS 60000
+#define FOLLOWED_RUNS_MIN 100
 
 /* ---- curves ---- */
 
@@ -77,6 +78,14 @@ static struct lane_look read_lane(unsigned lane, struct ff_str name) {
                         .running = metric_get(METRIC_executions, lane, METRIC_state_active)};
   if (l.waiting) l.oldest_ms = metric_get(METRIC_oldest_waiting, lane, 0);
   return l;
+}
+
+bool lanes_have_backlog(void) {
+  uint64_t runs = 0;
+  for (unsigned lane = 0; lane < METRIC_NAMES; lane++)
+    runs += metric_get(METRIC_executions, lane, METRIC_state_waiting) +
+            metric_get(METRIC_executions, lane, METRIC_state_rate_limited);
+  return runs >= FOLLOWED_RUNS_MIN;
 }
 
 static void write_lane(const struct lane_curves *c, unsigned lane, const struct lane_look *l,

@@ -10,6 +10,7 @@ import './cases/runs.mjs';
 import './cases/run.mjs';
 import './cases/control.mjs';
 import './cases/operations.mjs';
+import './cases/backlog.mjs';
 import './cases/dialogs.mjs';
 import './cases/safety.mjs';
 import './cases/events.mjs';

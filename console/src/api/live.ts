@@ -1,7 +1,6 @@
 // Keeps pages current. A visible tab follows /v1/changes, and a hidden tab sends no requests.
 import { effect, signal } from '@preact/signals';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { withFullBacklog } from '../lib/backlog';
 import { setServerTime } from '../lib/clock';
 import { connectionLost, readLines } from './http';
 import { needsLogin, signInProblem } from './session';
@@ -40,7 +39,7 @@ async function readChanges(abort: AbortSignal) {
         error?: { code: string; detail?: string };
       };
       setServerTime(message.at);
-      if (message.overview) overview.value = withFullBacklog(message.overview);
+      if (message.overview) overview.value = message.overview;
       if (storeProblem.peek() && !message.error) refresh();
       storeProblem.value = message.error ? (message.error.detail ?? message.error.code) : '';
       changes.value++;

@@ -193,7 +193,7 @@ export interface Stats {
 }
 
 export interface Incident {
-  /** A status, or the reason why the runs are stuck. */
+  /** A status, `backlog_growing`, or the reason why the runs are stuck. */
   cause: string;
   /** The run that has been stuck longest. Other incidents have none. */
   run?: string;
@@ -207,6 +207,18 @@ export interface Incident {
   children?: boolean;
   at?: number;
   oldest_ms?: number;
+  per_minute?: number;
+}
+
+export interface Trend {
+  queue: string;
+  size?: number;
+  more?: boolean;
+  direction: 'empty' | 'paused' | 'unknown' | 'steady' | 'growing' | 'draining';
+  per_minute?: number;
+  drain_ms?: number;
+  /** The oldest first. */
+  samples: [ageMs: number, size: number][];
 }
 
 export interface Overview {
@@ -215,7 +227,10 @@ export interface Overview {
     tasks?: { task: string; counts: Counts }[];
     queues?: { queue: string; counts: Counts }[];
     waits?: { queue: string; oldest_ms?: number }[];
+    throttled_waits?: { queue: string; oldest_ms?: number }[];
+    trends?: Trend[];
     more?: boolean;
+    lower_bounds?: string[];
   };
   attention: {
     approvals: { question: string; since: number }[];
@@ -234,7 +249,6 @@ export interface Overview {
     }[];
     schedules: { name: string; namespace?: string; reason: string; at: number }[];
   };
-  lanes: { lane: string; waiting: number; oldest_ms: number }[];
   newest: unknown[];
 }
 

@@ -157,6 +157,15 @@ const noWorkerRow = (incident: Incident): Row => ({
   remedy: <LinkButton href={link('workers')}>View workers</LinkButton>,
 });
 
+const growingRow = (incident: Incident): Row => ({
+  status: 'warning',
+  label: 'Backlog',
+  title: `The backlog of queue ${incident.queue} keeps growing`,
+  href: runsLink({ status: 'queued,throttled', queue: incident.queue }),
+  detail: `${runCount(incident)}, and ${count(incident.per_minute ?? 0)} more each minute`,
+  remedy: <LinkButton href={link('queues')}>View queues</LinkButton>,
+});
+
 function stuckRow(incident: Incident): Row {
   const { task, queue, run = '' } = incident;
   const href = runLink(run);
@@ -192,6 +201,7 @@ function groupRows({ incidents = [], attention }: Overview, parents: Map<Inciden
     causedBy('retrying').map((incident) => errorRow(incident)),
     incidents.filter(({ cause, run }) => run && cause !== 'no_worker').map(stuckRow),
     causedBy('no_worker').map(noWorkerRow),
+    causedBy('backlog_growing').map(growingRow),
     causedBy('throttled').map((incident) => throttledRow(incident, full)),
     full
       .filter(({ kind }) => kind !== 'limit')

@@ -1,7 +1,7 @@
 // A table whose rows become cards on a narrow screen.
 import { Fragment, type ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { count } from '../lib/format';
+import { atLeast } from '../lib/format';
 
 export interface Column<T> {
   name: string;
@@ -102,5 +102,5 @@ export function Table<T>({ label, rowKey, after, limit, sorting, ...props }: Tab
 }
 
 /** A count that links to the runs it counts. */
-export const CountLink = ({ value, href }: { value: number | undefined; href: string }) =>
-  value ? <a href={href}>{count(value)}</a> : <span class="muted">0</span>;
+export const CountLink = ({ value = 0, more, href }: { value: number | undefined; more?: boolean; href: string }) =>
+  value ? <a href={href}>{atLeast(value, more)}</a> : <span class="muted">{atLeast(0, more)}</span>;

@@ -163,8 +163,6 @@ test('the overview reports an exhausted quota and missing workers, and a long er
   await ui.visit('queues');
   await ui.shows('Full', ui.row(quota_policy_id));
   await ui.shows(/^[\d.]+ (s|min)/, ui.row('abandoned'));
-  // Statistics are stored by task, so a chart of a queue would start empty after each restart.
-  assert.equal(await ui.card('Queues').getByRole('img').count(), 0);
 });
 
 test('a schedule is run, edited, paused and resumed, and shows its last outcome', async ({ ui, server }) => {

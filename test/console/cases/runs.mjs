@@ -113,28 +113,14 @@ test('completed runs are found behind a backlog, and the backlog is counted in f
   const sendUrgent = await server.claim('burst-urgent');
   await sendUrgent(complete());
   await server.request('runs/batch', { runs: Array(299).fill({ task: 'burst', queue: 'burst' }) });
-  // The engine counts queues in the background, so the test supplies that count instead of waiting for it.
-  const overview = {
-    ...(await server.request('overview')),
-    backlog: { more: true, queues: [{ queue: 'burst', counts: { queued: 250 } }] },
-    lanes: [{ lane: 'burst', waiting: 300, oldest_ms: 90_000 }],
-  };
-  await page.route('**/v1/changes*', (route) =>
-    route.fulfill({ body: `${JSON.stringify({ at: Date.now(), overview })}\n` }),
-  );
-  try {
-    await ui.open('queues');
-    await ui.link('300', ui.row('burst')).waitFor();
-    await ui.shows(/^1 min/, ui.row('burst'));
-    await ui.visit('runs?task=burst&status=completed');
-    await lists(ui, ['burst-before']);
-    await ui.click(ui.link('Search the newer runs too'));
-    await lists(ui, ['burst-urgent', 'burst-before']);
-    assert.equal(await page.getByText('The newest runs are all queued').count(), 0);
-  } finally {
-    await page.unrouteAll({ behavior: 'ignoreErrors' });
-    await server.send((await server.claimMany('burst', 300)).map(({ lease }) => ({ ...complete(), lease })));
-  }
+  await ui.open('queues');
+  await ui.link('300', ui.row('burst')).first().waitFor();
+  await ui.visit('runs?task=burst&status=completed');
+  await lists(ui, ['burst-before']);
+  await ui.click(ui.link('Search the newer runs too'));
+  await lists(ui, ['burst-urgent', 'burst-before']);
+  assert.equal(await page.getByText('The newest runs are all queued').count(), 0);
+  await server.send((await server.claimMany('burst', 300)).map(({ lease }) => ({ ...complete(), lease })));
 });
 
 test('a menu selects a range of dates', async ({ ui, page, server }) => {

@@ -7,19 +7,21 @@ import { duration } from '../../lib/format';
 import { runsLink } from '../../lib/route';
 import { statusLabel, type Status } from '../../lib/status';
 import { ActionButton, Dialog, DialogButton } from '../../ui/actions';
+import { BACKLOG, isLowerBound } from '../../ui/backlog';
 import { Card, Empty, Loaded, Note, Page } from '../../ui/layout';
 import { StatusBadge } from '../../ui/status';
 import { CountLink, Table, type Column } from '../../ui/table';
 import { None } from '../../ui/time';
 import { Budgets, Quotas } from './budgets';
 import { Limits } from './limits';
+import { TimeToDrain, TrendChart } from './trend';
 
 interface Queue {
   lane_id: string;
   state: string;
 }
 
-const COUNTED: Status[] = ['running', 'queued', 'retrying', 'throttled', 'paused'];
+const COUNTED: Status[] = [...BACKLOG, 'running', 'retrying'];
 
 const DrainDialog = ({ queue }: { queue: string }) => (
   <Dialog
@@ -58,22 +60,28 @@ function QueueButtons({ lane_id: queue, state }: Queue) {
 }
 
 function queueColumns(): Column<Queue>[] {
-  const { backlog, lanes } = overview.value ?? {};
-  const countColumn = (status: Status): Column<Queue> => ({
-    name: statusLabel(status),
-    cell: ({ lane_id: queue }) => (
-      <CountLink
-        value={backlog?.queues?.find((entry) => entry.queue === queue)?.counts[status]}
-        href={runsLink({ queue, status })}
-      />
-    ),
+  const { backlog } = overview.value ?? {};
+  const trendOf = ({ lane_id }: Queue) => backlog?.trends?.find(({ queue }) => queue === lane_id);
+  const countColumn = (name: string, statuses: Status[]): Column<Queue> => ({
+    name,
+    cell: ({ lane_id: queue }) => {
+      const counts = backlog?.queues?.find((entry) => entry.queue === queue)?.counts;
+      return (
+        <CountLink
+          value={statuses.reduce((sum, status) => sum + (counts?.[status] ?? 0), 0)}
+          more={isLowerBound(statuses)}
+          href={runsLink({ queue, status: statuses.join() })}
+        />
+      );
+    },
     class: 'number',
   });
   const longestWait = ({ lane_id }: Queue) => {
-    const counted = backlog?.waits?.find((entry) => entry.queue === lane_id);
-    // `lanes` covers a backlog of any size, but its `default` also has the runs of other queues.
-    const lane = lanes?.find((entry) => entry.lane === lane_id && entry.waiting && lane_id !== 'default');
-    return counted || lane ? duration(Math.max(counted?.oldest_ms ?? 0, lane?.oldest_ms ?? 0)) : <None />;
+    const waits = [...(backlog?.waits ?? []), ...(backlog?.throttled_waits ?? [])]
+      .filter(({ queue }) => queue === lane_id)
+      .map(({ oldest_ms = 0 }) => oldest_ms);
+    if (!waits.length) return <None />;
+    return duration(Math.max(...waits)) + (isLowerBound(['queued', 'throttled']) ? '+' : '');
   };
   return [
     {
@@ -90,13 +98,24 @@ function queueColumns(): Column<Queue>[] {
       cell: ({ state }) => <StatusBadge status={state === 'active' ? 'ok' : 'paused'} label={statusLabel(state)} />,
       class: 'status',
     },
-    ...COUNTED.map(countColumn),
+    { ...countColumn('Backlog', BACKLOG), hint: 'The runs that are queued, throttled or paused.' },
+    {
+      name: 'Trend',
+      hint: 'The size of the backlog over the last 15 minutes at most.',
+      cell: (queue) => <TrendChart trend={trendOf(queue)} />,
+    },
+    {
+      name: 'Time to drain',
+      hint: 'Estimated from the last two minutes, without paused runs.',
+      cell: (queue) => <TimeToDrain trend={trendOf(queue)} />,
+    },
     {
       name: 'Longest wait',
-      hint: 'The age of the oldest run that is waiting now.',
+      hint: 'How long the oldest queued or throttled run has waited.',
       cell: longestWait,
       class: 'number',
     },
+    ...COUNTED.map((status) => countColumn(statusLabel(status), [status])),
     { name: 'Actions', cell: (queue) => <QueueButtons {...queue} />, class: 'actions' },
   ];
 }
@@ -120,9 +139,7 @@ export function QueuesPage() {
             )
           }
         </Loaded>
-        {overview.value?.backlog?.more && (
-          <Note>The backlog is too large to count, so its figures are lower bounds.</Note>
-        )}
+        {isLowerBound(COUNTED) && <Note>A + marks a lower bound, because there are too many such runs to count.</Note>}
       </Card>
       {isUnlimited() && (
         <>

@@ -10,6 +10,7 @@ import { Empty, Loaded, Note, Page } from '../../ui/layout';
 import { currentPeriod, failuresIn, finishedIn, percentile, PeriodTabs, useStats } from '../../ui/stats';
 import { CountLink, Table, type Column } from '../../ui/table';
 import { None } from '../../ui/time';
+import { isLowerBound } from '../../ui/backlog';
 import { TaskButtons, TaskStatus, workerCount } from './controls';
 
 /** Runs that could be running now, or will be once their backoff ends. */
@@ -94,7 +95,11 @@ const COLUMNS: Column<Row>[] = [
     name: 'Backlog',
     sortBy: ({ counts }) => total(counts, BACKLOG),
     cell: ({ name, counts }) => (
-      <CountLink value={total(counts, BACKLOG)} href={runsLink({ task: name, status: BACKLOG.join() })} />
+      <CountLink
+        value={total(counts, BACKLOG)}
+        more={isLowerBound(BACKLOG)}
+        href={runsLink({ task: name, status: BACKLOG.join() })}
+      />
     ),
     class: 'number',
   },
@@ -137,9 +142,7 @@ export function TasksPage() {
             Showing {ROWS_SHOWN} of {count(rows.length)} tasks. Use the filter to find the others.
           </Note>
         )}
-        {overview.value?.backlog?.more && (
-          <Note>The backlog is too large to count, so its figures are lower bounds.</Note>
-        )}
+        {isLowerBound(BACKLOG) && <Note>A + marks a lower bound, because there are too many such runs to count.</Note>}
       </>
     );
   };
