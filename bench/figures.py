@@ -64,7 +64,7 @@ def backlog_tables(rows: Rows) -> str:
         delete_cpu="Delete, µs",
         ff_mb="`ff`, MB",
     )
-    return f"{table_of(**backlog, usual='Usual p95, ms', **phases)(rows)}\n{costs(rows)}"
+    return f"{table_of(**backlog, counted_usual='Usual p95, ms', **phases)(rows)}\n{costs(rows)}"
 
 
 # The part of a name before the first dot is the section that supplies the rows.

@@ -7,7 +7,7 @@ import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -128,20 +128,31 @@ def measure_counting(backlog: Backlog, window_s: float) -> Row:
     return {"count_error": 100 * error, "count_cpu": 100 * cpu_ms / elapsed_ms}
 
 
-def measure_idle_latency(backlog: Backlog, settings: Settings, other_tasks: Sequence[str] = ()) -> float:
-    return p95(measure_latencies(backlog.port, lambda: time.sleep(settings.window_s / 3), other_tasks))
+def compare_latency(
+    phase: str, backlog: Backlog, control: Backlog, action: Callable[[], object], other_tasks: Sequence[str] = ()
+) -> Row:
+    """The control gets the same jobs at the same time, so that the machine's load affects both figures."""
+    affected: list[float] = []
+
+    def measure_affected() -> None:
+        affected.extend(measure_latencies(backlog.port, action, other_tasks))
+
+    usual = measure_latencies(control.port, measure_affected)
+    return {phase: p95(affected) / p95(usual), f"{phase}_usual": p95(usual)}
 
 
-def measure_waiting(backlog: Backlog, runs: int, shape: str, settings: Settings) -> Row:
+def measure_waiting(backlog: Backlog, control: Backlog, runs: int, shape: str, settings: Settings) -> Row:
     """Floods the queue, and leaves its task paused."""
+
+    def wait() -> None:
+        time.sleep(settings.window_s / 3)
+
     with open_console(backlog.port, FLOOD):
-        usual = measure_idle_latency(backlog, settings)
         backlog.flood(divide_runs(runs, settings), shape == "limited")
-        row = measure_counting(backlog, settings.window_s)
-        row |= {"usual": usual, "counted": measure_idle_latency(backlog, settings) / usual}
+        row = measure_counting(backlog, settings.window_s) | compare_latency("counted", backlog, control, wait)
         for phase, command, other_tasks in ("paused", "pause", [FLOOD]), ("resumed", "resume", []):
             backlog.ff("tasks", command, FLOOD)
-            row[phase] = measure_idle_latency(backlog, settings, other_tasks) / usual
+            row |= compare_latency(phase, backlog, control, wait, other_tasks)
     backlog.ff("tasks", "pause", FLOOD)
     return row
 
@@ -155,26 +166,27 @@ def compare_cancellations(backlogs: Sequence[Backlog]) -> list[float]:
     return [statistics.median(costs[index] / costs[0] for costs in rounds) for index in range(len(backlogs))]
 
 
-def measure_removal(backlog: Backlog, usual: float) -> Row:
-    row: Row = {}
+def measure_removal(backlog: Backlog, control: Backlog) -> Row:
+    costs: Row = {}
     with open_console(backlog.port, FLOOD):
-        cancelled = measure_latencies(backlog.port, lambda: row.update(backlog.cancel(UNWANTED)))
-        deleted = measure_latencies(backlog.port, lambda: row.update(backlog.delete(UNWANTED)))
-    return row | {"cancelled": p95(cancelled) / usual, "deleted": p95(deleted) / usual}
+        cancelled = compare_latency("cancelled", backlog, control, lambda: costs.update(backlog.cancel(UNWANTED)))
+        deleted = compare_latency("deleted", backlog, control, lambda: costs.update(backlog.delete(UNWANTED)))
+    return costs | cancelled | deleted
 
 
 def measure_backlogs(name: str, shape: str, settings: Settings) -> Rows:
     """Each size has a store of its own. A row takes minutes, so it is also printed as soon as it is complete."""
     with contextlib.ExitStack() as stack:
+        control = stack.enter_context(empty_backlog(name, settings.programs))
         backlogs: list[Backlog] = []
         rows: Rows = []
         for runs in settings.sizes:
             backlogs.append(stack.enter_context(empty_backlog(name, settings.programs)))
-            figures = measure_waiting(backlogs[-1], runs, shape, settings)
+            figures = measure_waiting(backlogs[-1], control, runs, shape, settings)
             rows.append({"store": name, "shape": shape, "runs": runs, **figures})
         for row, ratio in zip(rows[1:], compare_cancellations(backlogs)[1:], strict=True):
             row["cancel_ratio"] = ratio
         for row, backlog in zip(rows, backlogs, strict=True):
-            row |= measure_removal(backlog, row["usual"])
+            row |= measure_removal(backlog, control)
             print(json.dumps(row), file=sys.stderr)
     return rows

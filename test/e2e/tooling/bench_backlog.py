@@ -4,7 +4,7 @@ import json
 import subprocess
 import sys
 
-FIGURES = "usual", "counted", "paused", "resumed", "cancelled", "deleted", "count_cpu", "cancel_cpu", "delete_cpu"
+FIGURES = "counted", "paused", "resumed", "cancelled", "deleted", "count_cpu", "cancel_cpu", "delete_cpu"
 
 
 def bench(*arguments: str) -> subprocess.CompletedProcess[str]:
