@@ -184,8 +184,9 @@ def measure_backlogs(name: str, shape: str, settings: Settings) -> Rows:
             backlogs.append(stack.enter_context(empty_backlog(name, settings.programs)))
             figures = measure_waiting(backlogs[-1], control, runs, shape, settings)
             rows.append({"store": name, "shape": shape, "runs": runs, **figures})
-        for row, ratio in zip(rows[1:], compare_cancellations(backlogs)[1:], strict=True):
-            row["cancel_ratio"] = ratio
+        if len(backlogs) > 1:
+            for row, ratio in zip(rows[1:], compare_cancellations(backlogs)[1:], strict=True):
+                row["cancel_ratio"] = ratio
         for row, backlog in zip(rows, backlogs, strict=True):
             row |= measure_removal(backlog, control)
             print(json.dumps(row), file=sys.stderr)
