@@ -58,6 +58,9 @@ class Proxy:
         """Returns the number of statements since the last call."""
         return int(self._call("take_statement_count"))
 
+    def count_response_bytes(self) -> int:
+        return int(self._call("count_response_bytes"))
+
     def measure_statement_rate(self, seconds: float) -> float:
         started = time.monotonic()
         self.take_statement_count()
@@ -93,7 +96,7 @@ class Relay:
         self._uncounted = uncounted
         self._parser = PARSERS[protocol] if protocol else None
         self._one_way_s = 0.0
-        self._statements = 0
+        self._statements = self._response_bytes = 0
         self._links: dict[Link, asyncio.Future[Any]] = {}
 
     def set_delay(self, round_trip_ms: float) -> None:
@@ -116,6 +119,9 @@ class Relay:
     def take_statement_count(self) -> int:
         count, self._statements = self._statements, 0
         return count
+
+    def count_response_bytes(self) -> int:
+        return self._response_bytes
 
     async def accept(self, requests: asyncio.StreamReader, client: asyncio.StreamWriter) -> None:
         with contextlib.closing(client), contextlib.suppress(OSError):
@@ -143,6 +149,8 @@ class Relay:
             loop.call_at(due, link.deliver, receiver, data)
             if not data:
                 return await asyncio.sleep(due - loop.time())
+            if receiver is link.client:
+                self._response_bytes += len(data)
             if self._parser and receiver is link.database:
                 count, incomplete = count_statements(self._parser, incomplete + data)
                 if not self._uncounted or self._uncounted not in data:

@@ -81,6 +81,7 @@ struct slot *overlay_slot_of_row(struct overlay *o, enum record_kind kind, const
 }
 
 void overlay_want(struct overlay *o, struct slot *s) {
+  s->only_for_deletion = false;
   if (s->loaded || s->wanted) return;
   s->wanted = true;
   VEC_PUSH(o->arena, o->wanted, s);
@@ -98,8 +99,10 @@ static void wants_gets(struct overlay *o) {
     s->wanted = false;
     if (s->loaded) continue; /* a scan brought it meanwhile */
     o->get_slots[o->get_count] = s;
-    o->gets[o->get_count++] = (struct record_get){
-        .kind = s->kind, .key = s->key_record, .likely_absent = s->likely_absent};
+    o->gets[o->get_count++] = (struct record_get){.kind = s->kind,
+                                                  .key = s->key_record,
+                                                  .likely_absent = s->likely_absent,
+                                                  .only_for_deletion = s->only_for_deletion};
   }
   o->wanted.count = 0;
 }
@@ -176,7 +179,8 @@ void overlay_loaded(struct overlay *o, const struct overlay_time *time) {
   if (o->time.now == 0) o->time = *time;
   for (uint32_t i = 0; i < o->get_count; i++) {
     struct slot *s = o->get_slots[i];
-    if (!s->loaded) overlay_slot_load(o, s, o->gets[i].record, o->gets[i].unreadable);
+    if (o->gets[i].only_for_deletion && o->gets[i].record) s->outline = o->gets[i].record;
+    else if (!s->loaded) overlay_slot_load(o, s, o->gets[i].record, o->gets[i].unreadable);
   }
   for (uint32_t i = 0; i < o->scan_count && o->scan_ranges[i]; i++)
     range_load(o, o->scan_ranges[i], &o->scans[i]);

@@ -16,11 +16,13 @@ struct slot {
   const void *key_record; /* for the store: KEY fields set */
   const void *stored;     /* as the store gave it; NULL = absent or not loaded */
   const void *current;    /* after the operations so far; NULL = absent */
+  const void *outline;    /* the key and version of a row that isn't loaded; see tx_get_for_deletion */
   void *staged;           /* by the run under way */
   const struct ff_error *unreadable; /* why the stored row counts for nothing here */
   uint8_t how;            /* enum staged_how of `staged` */
   uint8_t holder;         /* of a run: enum run_holder */
   bool loaded, wanted, dirty, likely_absent;
+  bool only_for_deletion; /* no operation has wanted the whole row */
   bool unread;   /* inserted without a look at the store (tx_insert_new) */
   bool collides; /* the staged record is such an insert, but the batch has loaded a row with its key */
   bool replaced; /* deleted in this batch after it was stored: a later insert is a new row */

@@ -110,6 +110,19 @@ void tx_expect_absent(struct tx *tx, enum record_kind kind, const void *key) {
   overlay_slot(tx->overlay, kind, key)->likely_absent = true;
 }
 
+enum ff_rc tx_get_for_deletion(struct tx *tx, enum record_kind kind, const void *key,
+                               const void **out) {
+  struct slot *s = overlay_slot(tx->overlay, kind, key);
+  bool is_wanted_whole = s->wanted && !s->only_for_deletion;
+  if (!s->loaded && s->outline && s->how == STAGED_NONE) {
+    *out = s->outline;
+    return FF_OK;
+  }
+  enum ff_rc rc = tx_get(tx, kind, key, out);
+  s->only_for_deletion = rc == FF_MISS && !is_wanted_whole;
+  return rc;
+}
+
 /* A list with a row missing would be a wrong answer. */
 static enum ff_rc range_check(struct tx *tx, const struct range *r) {
   if (!r->unreadable || index_is_queue(r->index)) return FF_OK;
@@ -269,7 +282,7 @@ void *tx_insert_new(struct tx *tx, enum record_kind kind, const void *key) {
 
 void tx_delete(struct tx *tx, enum record_kind kind, const void *read) {
   struct slot *s = overlay_slot(tx->overlay, kind, read);
-  INVARIANT(s->loaded);
+  INVARIANT(s->loaded || s->outline);
   stage(tx, s, STAGED_DELETE, NULL);
 }
 
@@ -310,6 +323,7 @@ static void take_slot(struct tx *tx, struct slot *s) {
     s->stored = s->current = NULL;
     s->unread = s->replaced = false;
   }
+  if (!s->loaded && s->outline && s->how == STAGED_DELETE) overlay_slot_load(o, s, s->outline, NULL);
   const void *before = s->current;
   void *after = s->how == STAGED_DELETE ? NULL : s->staged;
   if (after) {

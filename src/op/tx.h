@@ -129,6 +129,9 @@ uint64_t tx_random(struct tx *);
  * What *out points to never changes: after tx_edit it is still the record as it was before this operation. An
  * earlier edit of this operation is what a later tx_get sees. */
 enum ff_rc tx_get(struct tx *, enum record_kind, const void *key, const void **out) MUST_USE;
+/* The same for a large row that the caller will only pass to tx_delete. Its data may be missing. */
+enum ff_rc tx_get_for_deletion(struct tx *, enum record_kind, const void *key,
+                               const void **out) MUST_USE;
 
 /* ---- writing: staged, taken over when the operation succeeds, dropped when it refuses ---- */
 /* Like declare_get_absent, for a key that depends on a loaded record. Call it before tx_get. */

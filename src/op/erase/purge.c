@@ -132,8 +132,7 @@ static enum ff_rc is_needed_by_retry(struct tx *tx, const struct execution *x, i
 }
 
 struct attachments {
-  const struct payload *payload;
-  const struct result *result;
+  const void *payload, *result; /* without their data */
   const struct policy *policy;
   const struct grant *grant;
   const struct restart *restart;
@@ -146,9 +145,11 @@ static enum ff_rc load_attachments(struct tx *tx, const struct execution *x,
   struct exec_id id = execution_id_of(x);
   enum ff_rc worst = FF_OK;
   if (execution_has_payload_record(x))
-    tx_note(tx_get_payload(tx, EXECUTION_KEY(payload, id), &at->payload), &worst);
+    tx_note(tx_get_for_deletion(tx, RECORD_KIND_payload, EXECUTION_KEY(payload, id), &at->payload),
+            &worst);
   if (x->result_external)
-    tx_note(tx_get_result(tx, EXECUTION_KEY(result, id), &at->result), &worst);
+    tx_note(tx_get_for_deletion(tx, RECORD_KIND_result, EXECUTION_KEY(result, id), &at->result),
+            &worst);
   if (x->has_policy && !x->shared_policy)
     tx_note(tx_get_policy(tx, EXECUTION_KEY(policy, id), &at->policy), &worst);
   if (x->grant_expires_at) tx_note(tx_get_grant(tx, EXECUTION_KEY(grant, id), &at->grant), &worst);

@@ -75,7 +75,7 @@ static void add_gets(struct fetch *f, enum record_kind kind) {
   const struct record_info *info = &record_infos[kind];
   uint32_t first = f->kind_first[kind], count = f->kind_first[kind + 1] - first;
   struct postgres_param params[ARRAY_LEN(c->out)];
-  INVARIANT(info->key_count <= ARRAY_LEN(params));
+  INVARIANT(info->key_count < ARRAY_LEN(params));
   for (unsigned k = 0; k < info->key_count; k++) {
     struct buffer *b = &c->out[k];
     buffer_clear(b);
@@ -88,8 +88,11 @@ static void add_gets(struct fetch *f, enum record_kind kind) {
   enum postgres_kind_statement which = free   ? POSTGRES_GET_FREE
                                        : lock ? POSTGRES_GET_LOCK
                                               : POSTGRES_GET;
-  f->kind_entry[kind] =
-      postgres_pipe_add(c, POSTGRES_ST_KIND(kind, which), params, info->key_count);
+  uint8_t omits_data = true;
+  for (uint32_t i = 0; i < count; i++) omits_data &= f->gets[f->order[first + i]].only_for_deletion;
+  params[info->key_count] = (struct postgres_param){&omits_data, sizeof omits_data};
+  f->kind_entry[kind] = postgres_pipe_add(c, POSTGRES_ST_KIND(kind, which), params,
+                                          info->key_count + postgres_can_omit_data(kind));
   f->kind_count[kind] = UINT32_MAX;
   if (free)
     f->kind_count[kind] =

@@ -53,7 +53,10 @@ static void aside_join(struct buffer *out) {
 static void get_sql(const char *schema, enum record_kind kind, const char *lock,
                     struct buffer *out) {
   buffer_append_c(out, "SELECT k.ord,");
-  postgres_columns(out, kind, "t");
+  if (postgres_can_omit_data(kind))
+    buffer_append_c(out, "t.\"version\",t.\"partition\",t.execution_id,"
+                         "CASE WHEN $3::bool THEN '' ELSE t.data END");
+  else postgres_columns(out, kind, "t");
   buffer_append_c(out, " FROM ");
   unnest_keys(out, kind, false);
   buffer_append_c(out, " WITH ORDINALITY AS k(");

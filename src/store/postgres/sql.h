@@ -64,6 +64,10 @@ enum postgres_kind_statement {
   POSTGRES_WRITE_LAST = POSTGRES_WRITE + POSTGRES_TYPES - 1,
   POSTGRES_KIND_STATEMENTS
 };
+/* The three GET statements of these kinds take a further parameter, which leaves the data empty. */
+static inline bool postgres_can_omit_data(enum record_kind kind) {
+  return kind == RECORD_KIND_payload || kind == RECORD_KIND_result;
+}
 enum postgres_scan_statement { /* bits */
   POSTGRES_SCAN_AFTER = 1,
   POSTGRES_SCAN_LOCK = 2,

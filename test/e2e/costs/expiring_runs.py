@@ -1,8 +1,11 @@
 """Retention deletes expired runs together, and its rest delays no other work. Large inputs use LZ4 on PostgreSQL."""
 
+import contextlib
 import time
+import uuid
 
 from distance.client import LEASE_MS, Client
+from distance.proxy import Proxy
 from servers import Postgres, dev_server, ff_output, run_cases, running, serving, until
 from servers.counting import LOG_STATEMENTS, StatementLog, serving_without_scanners
 
@@ -21,8 +24,12 @@ class App(Client):
         return self.request(f"/v1/worker/{route}", {"worker": "w", **fields})
 
     def start(self, task):
-        run_id = self.request("/v1/runs", {"task": task})["id"]
-        (run,) = self.call("claim", request_id=run_id, max=1, lease_ms=LEASE_MS, queues=[task], tasks=[task])["runs"]
+        self.request("/v1/runs", {"task": task})
+        return self.claim(task)
+
+    def claim(self, task):
+        fields = {"request_id": uuid.uuid4().hex, "max": 1, "lease_ms": LEASE_MS}
+        (run,) = self.call("claim", queues=[task], tasks=[task], **fields)["runs"]
         return run
 
     def command(self, run, command, **fields):
@@ -101,6 +108,23 @@ def timers_and_requested_scans_ignore_a_rest(work):
         assert not app.status(expired)
 
 
+def deletion_does_not_load_large_values(work):
+    text = "x" * 2_000_000
+    with (
+        running(Postgres(work)) as database,
+        contextlib.closing(Proxy(database.port)) as proxy,
+        serving_without_scanners(f"postgres://app@127.0.0.1:{proxy.port}/postgres", work) as server,
+    ):
+        app = App(server)
+        app.request("/v1/runs", {"task": "job", "input": text})
+        app.command(app.claim("job"), "finish", value=text)
+        rows = "SELECT (SELECT count(*) FROM flowfabric.payload), (SELECT count(*) FROM flowfabric.result)"
+        assert database.sql(rows) == "1|1"
+        before = proxy.count_response_bytes()
+        until(lambda: server.call("run_scanner", name="retention_trimmer") and database.sql(rows) == "0|0")
+        assert proxy.count_response_bytes() - before < len(text) / 2
+
+
 def large_inputs_use_lz4_unless_configured(work):
     def compression_of_new_input():
         with serving(database.url, work) as server:
@@ -121,6 +145,7 @@ if __name__ == "__main__":
             expired_runs_share_commits,
             children_are_cancelled_during_a_rest,
             timers_and_requested_scans_ignore_a_rest,
+            deletion_does_not_load_large_values,
             large_inputs_use_lz4_unless_configured,
         ]
     )
