@@ -108,7 +108,6 @@ struct store_use {
   char eviction[32];    /* the policy by which the server may delete our records, or "" */
   const char *risk;     /* what it may lose as it is set up, or NULL */
   char slowdown[256];   /* what is making it slower, or "" */
-  int64_t snapshot_age_ms; /* of a snapshot that keeps dead rows from being removed; else 0 */
   char node[272];       /* in a cluster: the address of its primary; else "" */
   uint32_t slot;        /* in a cluster: its hash slot */
   uint32_t primaries;   /* in a cluster: how many there are */
@@ -224,6 +223,7 @@ struct store {
   struct store_time time;
   /* An old snapshot makes the store keep many dead index entries, so scans should start as late as they can. */
   _Atomic bool keeps_dead_rows;
+  _Atomic int64_t snapshot_age_ms; /* of an old snapshot, even before there are many; else 0 */
   bool postpones_raise; /* migrate doesn't raise the format of a store that could be home to shards */
 };
 

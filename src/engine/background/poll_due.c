@@ -98,6 +98,8 @@ void poll_due_times(struct engine *e, int64_t now) {
     else schedule_scan(e, sources[i], failed ? 0 : probes[i].value, now);
   }
   if (from && is_idle) scan_note_idle_poll(e, from, now);
+  if (e->store->traits.backend == FF_backend_postgres) /* its probes check for an old snapshot */
+    metric_set(METRIC_store_snapshot_age, 0, 0, (uint64_t)e->store->snapshot_age_ms);
   for (int i = 0; i < SCANNER_COUNT && !failed; i++)
     if (scanners & SCANNER_BIT(i)) count_cycle(e, (enum scanner_id)i, now, began_us);
 }

@@ -153,8 +153,6 @@ static enum ff_rc read_room(struct engine *e, struct sample *s, struct arena *ar
   s->no_room = !use.used;
   if (s->no_room) return FF_OK;
   metric_set(METRIC_store_size, 0, 0, use.used);
-  if (e->store->traits.backend == FF_backend_postgres)
-    metric_set(METRIC_store_snapshot_age, 0, 0, (uint64_t)use.snapshot_age_ms);
   if (use.peak) metric_set(METRIC_store_peak, 0, 0, use.peak);
   if (!use.disk && !use.limit) return FF_OK;
   metric_set(METRIC_store_free, 0, 0, use.disk ? use.disk_free : left);

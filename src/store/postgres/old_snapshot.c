@@ -8,21 +8,22 @@
 #include "store/postgres/transaction.h"
 
 enum { CHECK_EVERY_US = 5000000, CHECK_EVERY_UPDATES = 4000, MANY_UPDATES = 8000 };
-enum { COLUMN_XMAX, COLUMN_OLDEST, COLUMN_UPDATES };
+enum { COLUMN_XMAX, COLUMN_OLDEST, COLUMN_AGE_MS, COLUMN_UPDATES };
 
-/* Every role may read these columns. Our own backend's xmin covers the transactions of other databases. */
+/* Our own backend's xmin covers the transactions of other databases. xact_start can be hidden from our role. */
 static void append_check(const char *schema, struct buffer *out) {
+  buffer_append_c(out,
+                  "SELECT pg_snapshot_xmax(pg_current_snapshot())::text::int8,id::text::int8,"
+                  "(date_part('epoch',now()-xact_start)*1000)::int8,"
+                  "pg_stat_get_tuples_updated(t)-pg_stat_get_tuples_hot_updated(t) FROM (SELECT ");
+  postgres_sequence(schema, "execution", out);
   buffer_append_c(
       out,
-      "SELECT pg_snapshot_xmax(pg_current_snapshot())::text::int8,(SELECT id::text::int8 FROM ("
-      "SELECT backend_xmin FROM pg_stat_activity WHERE (datid IS NULL OR "
-      "datname=current_database()) AND pid NOT IN (SELECT pid FROM pg_stat_progress_vacuum) "
-      "UNION ALL SELECT xmin FROM pg_replication_slots) s(id) WHERE id IS NOT NULL "
-      "ORDER BY age(id) DESC LIMIT "
-      "1),pg_stat_get_tuples_updated(t)-pg_stat_get_tuples_hot_updated(t)"
-      " FROM (SELECT ");
-  postgres_sequence(schema, "execution", out);
-  buffer_append_c(out, ") r(t)");
+      ") r(t),(SELECT unnest(ARRAY[backend_xmin,backend_xid]),xact_start FROM pg_stat_activity "
+      "WHERE (datid IS NULL OR datname=current_database()) AND "
+      "pid NOT IN (SELECT pid FROM pg_stat_progress_vacuum) "
+      "UNION ALL SELECT xmin,NULL FROM pg_replication_slots) s(id) "
+      "ORDER BY age(id) DESC NULLS LAST,xact_start LIMIT 1");
 }
 
 static int64_t read_number(const PGresult *row, int column) {
@@ -39,7 +40,10 @@ static void record_check(struct postgres_store *store, const PGresult *row) {
     old->all_updates_before = all_updates;
     old->own_updates_before = own_updates;
   }
-  if (!is_old || oldest != old->oldest) old->held_since_us = is_old ? clock_monotonic_us() : 0;
+  if (!is_old || oldest != old->oldest) old->held_since_us = old->checked_us;
+  int64_t seen_ms = (old->checked_us - old->held_since_us) / 1000;
+  int64_t open_ms = is_old ? read_number(row, COLUMN_AGE_MS) : 0;
+  store->base.snapshot_age_ms = open_ms > seen_ms ? open_ms : seen_ms;
   old->oldest = oldest;
   old->xmax = read_number(row, COLUMN_XMAX);
   store->base.keeps_dead_rows = all_updates - old->all_updates_before >= MANY_UPDATES ||
@@ -67,7 +71,8 @@ void postgres_check_old_snapshot(struct postgres_session *c) {
   append_check(c->store->target.schema, &sql);
   postgres_pipe_begin(c);
   uint32_t entry = postgres_pipe_add_text(c, sql.ptr, NULL, 0);
-  if (postgres_pipe_run(c)) record_check(c->store, postgres_pipe_result(c, entry));
+  if (postgres_pipe_run(c) && PQntuples(postgres_pipe_result(c, entry)))
+    record_check(c->store, postgres_pipe_result(c, entry));
   else c->store->base.keeps_dead_rows = false;
   c->reconnected = reconnected;
   if (c->pipe.lost) postgres_session_drop(c);

@@ -80,12 +80,10 @@ enum ff_rc postgres_check_server(struct postgres_store *s, PGconn *conn, struct 
 
 /* Scans read past every row that vacuum may not remove yet. The start of a transaction is hidden from other roles, and
  * a slot has none, so those are measured by the number of transactions since. */
-static void find_vacuum_blocker(const struct postgres_store *s, PGconn *conn,
-                                struct store_use *out) {
+static void find_vacuum_blocker(PGconn *conn, struct store_use *out) {
   PGresult *r = postgres_exec(
       conn,
-      "SELECT what||coalesce(', open for '||extract(epoch FROM now()-since)::int8||' s,',''),"
-      "(extract(epoch FROM now()-since)*1000)::int8 FROM ("
+      "SELECT what||coalesce(', open for '||extract(epoch FROM now()-since)::int8||' s,','') FROM ("
       "SELECT format('the transaction of process %s (%s)',pid,usename),xact_start,"
       "greatest(age(backend_xmin),age(backend_xid)),"
       "CASE WHEN datid IS NULL THEN 100000 ELSE 10000 END FROM pg_stat_activity "
@@ -97,15 +95,11 @@ static void find_vacuum_blocker(const struct postgres_store *s, PGconn *conn,
       ") t(what,since,behind,allowed) WHERE behind>0 AND "
       "coalesce(since<now()-interval '30 s',behind>allowed) ORDER BY behind DESC LIMIT 1",
       NULL, POSTGRES_BRIEF_MS);
-  int64_t held_since_us = s->old_snapshot.held_since_us;
-  if (held_since_us) out->snapshot_age_ms = (clock_monotonic_us() - held_since_us) / 1000;
-  if (PQntuples(r)) {
+  if (PQntuples(r))
     snprintf(out->slowdown, sizeof out->slowdown,
              "%.160s keeps vacuum from removing old rows; tables grow and some queries get slower "
              "until it ends",
              PQgetvalue(r, 0, 0));
-    if (!PQgetisnull(r, 0, 1)) out->snapshot_age_ms = strtoll(PQgetvalue(r, 0, 1), NULL, 10);
-  }
   PQclear(r);
 }
 
@@ -151,7 +145,7 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
         "full_page_writes has been turned off; set all three to on";
   if (!rc && !parse_u64(ff_text(PQgetvalue(r, 0, 3)), &out->used)) out->used = 0;
   if (!rc) PQclear(r);
-  if (!rc) find_vacuum_blocker(s, conn, out);
+  if (!rc) find_vacuum_blocker(conn, out);
   if (!rc) rc = check_keys_and_indexes(s, conn, out, e);
   PQfinish(conn);
   return rc;

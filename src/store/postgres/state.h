@@ -35,7 +35,7 @@ struct postgres_old_snapshot {
   atomic_bool is_checking;
   _Atomic int64_t own_updates; /* of runs, since the store was opened */
   _Atomic int64_t checked_us, checked_updates; /* the monotonic time and own_updates at the last check */
-  _Atomic int64_t held_since_us;               /* since when `oldest` has been old; else 0 */
+  int64_t held_since_us;                       /* monotonic: when a check first found `oldest` */
   int64_t xmax;                                /* of the last check */
   uint32_t oldest;                             /* the oldest transaction that a snapshot needed then */
   int64_t own_updates_before, all_updates_before; /* at the last check that found no old snapshot */
