@@ -21,7 +21,34 @@ interface Queue {
   state: string;
 }
 
-const COUNTED: Status[] = [...BACKLOG, 'running', 'retrying'];
+const countOf = (queue: string, statuses: Status[]) => {
+  const counts = overview.value?.backlog?.queues?.find((entry) => entry.queue === queue)?.counts;
+  return statuses.reduce((sum, status) => sum + (counts?.[status] ?? 0), 0);
+};
+
+const QueueCount = ({ queue, statuses }: { queue: string; statuses: Status[] }) => (
+  <CountLink
+    value={countOf(queue, statuses)}
+    more={isLowerBound(statuses)}
+    href={runsLink({ queue, status: statuses.join() })}
+  />
+);
+
+/** The size, and below it the runs that a limit or a pause holds back. */
+function BacklogCell({ lane_id: queue }: Queue) {
+  const total = countOf(queue, BACKLOG);
+  const held = (['throttled', 'paused'] as const).filter((status) => countOf(queue, [status]));
+  return (
+    <span class="stacked backlog-size">
+      <QueueCount queue={queue} statuses={BACKLOG} />
+      {held.map((status) => (
+        <small class="muted">
+          {countOf(queue, [status]) === total ? 'all' : <QueueCount queue={queue} statuses={[status]} />} {status}
+        </small>
+      ))}
+    </span>
+  );
+}
 
 const DrainDialog = ({ queue }: { queue: string }) => (
   <Dialog
@@ -62,20 +89,6 @@ function QueueButtons({ lane_id: queue, state }: Queue) {
 function queueColumns(): Column<Queue>[] {
   const { backlog } = overview.value ?? {};
   const trendOf = ({ lane_id }: Queue) => backlog?.trends?.find(({ queue }) => queue === lane_id);
-  const countColumn = (name: string, statuses: Status[]): Column<Queue> => ({
-    name,
-    cell: ({ lane_id: queue }) => {
-      const counts = backlog?.queues?.find((entry) => entry.queue === queue)?.counts;
-      return (
-        <CountLink
-          value={statuses.reduce((sum, status) => sum + (counts?.[status] ?? 0), 0)}
-          more={isLowerBound(statuses)}
-          href={runsLink({ queue, status: statuses.join() })}
-        />
-      );
-    },
-    class: 'number',
-  });
   const longestWait = ({ lane_id }: Queue) => {
     const waits = [...(backlog?.waits ?? []), ...(backlog?.throttled_waits ?? [])]
       .filter(({ queue }) => queue === lane_id)
@@ -98,7 +111,7 @@ function queueColumns(): Column<Queue>[] {
       cell: ({ state }) => <StatusBadge status={state === 'active' ? 'ok' : 'paused'} label={statusLabel(state)} />,
       class: 'status',
     },
-    { ...countColumn('Backlog', BACKLOG), hint: 'The runs that are queued, throttled or paused.' },
+    { name: 'Backlog', hint: 'The runs that are queued, throttled or paused.', cell: BacklogCell, class: 'number' },
     {
       name: 'Trend',
       hint: 'The size of the backlog over the last 15 minutes at most.',
@@ -115,7 +128,12 @@ function queueColumns(): Column<Queue>[] {
       cell: longestWait,
       class: 'number',
     },
-    ...COUNTED.map((status) => countColumn(statusLabel(status), [status])),
+    { name: 'Running', cell: ({ lane_id }) => <QueueCount queue={lane_id} statuses={['running']} />, class: 'number' },
+    {
+      name: 'Retrying',
+      cell: ({ lane_id }) => <QueueCount queue={lane_id} statuses={['retrying']} />,
+      class: 'number optional',
+    },
     { name: 'Actions', cell: (queue) => <QueueButtons {...queue} />, class: 'actions' },
   ];
 }
@@ -139,7 +157,9 @@ export function QueuesPage() {
             )
           }
         </Loaded>
-        {isLowerBound(COUNTED) && <Note>A + marks a lower bound, because there are too many such runs to count.</Note>}
+        {isLowerBound([...BACKLOG, 'running', 'retrying']) && (
+          <Note>A + marks a lower bound, because there are too many such runs to count.</Note>
+        )}
       </Card>
       {isUnlimited() && (
         <>

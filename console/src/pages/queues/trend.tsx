@@ -3,7 +3,7 @@ import type { Trend } from '../../api/types';
 import { count, duration } from '../../lib/format';
 import { None } from '../../ui/time';
 
-const [WIDTH, HEIGHT] = [96, 26];
+const [WIDTH, HEIGHT] = [80, 26];
 /** A shorter history fills only the right part of the chart. */
 const SPAN_MIN_MS = 60_000;
 

@@ -3,6 +3,7 @@ import { overview } from '../../api/live';
 import { listRuns } from '../../api/runs';
 
 const NEWEST_EXAMINED = 200;
+const BACKLOG_MIN = 250;
 
 /**
  * Returns the time at which the backlog starts, if the newest runs that match the other filters are all queued. An
@@ -11,8 +12,9 @@ const NEWEST_EXAMINED = 200;
 export async function findBacklogStart(parameters: URLSearchParams, abort: AbortSignal): Promise<number | undefined> {
   const isAffected = parameters.get('status') === 'completed' && !parameters.has('order');
   const isNarrow = ['q', 'key', 'created_to'].some((name) => parameters.has(name));
-  const current = overview.peek();
-  if (!isAffected || isNarrow || (current && !current.backlog?.more)) return undefined;
+  const backlog = overview.peek()?.backlog;
+  const queued = backlog?.queues?.reduce((sum, { counts }) => sum + (counts.queued ?? 0), 0) ?? 0;
+  if (!isAffected || isNarrow || (backlog && !backlog.more && queued <= BACKLOG_MIN)) return undefined;
   const query = new URLSearchParams(parameters);
   query.delete('status');
   const newest = await listRuns(query, NEWEST_EXAMINED, abort);
