@@ -12,7 +12,7 @@
 
 enum {
   PAGE = 256,
-  SHORT_PAGE = 32,     /* after a long stretch, because the next is probably long too */
+  SHORT_PAGE = 64,     /* if a long stretch is likely, because the store counts that */
   LINES_PER_PAGE = 32, /* finding more costs as much as loading a page */
   SAMPLES_MAX = 16,
   STEP_US = 3000,
@@ -39,7 +39,7 @@ struct progress {
   int64_t began_at;
   int64_t idle_us;          /* of this step, spent waiting for SQLite to write its tables */
   struct run_ranges ranges; /* a stack, whose top is being read */
-  bool is_large, has_parked_ranges, cannot_count;
+  bool is_large, has_long_stretch, has_parked_ranges, cannot_count;
   uint32_t page_size;
   struct line_count finder;
   struct run_ranges lines;
@@ -58,6 +58,7 @@ struct queue_sample {
   struct gauge_sweep sweep;
   struct arena arena, position; /* both exist while the sweep is in progress */
   struct progress *progress;
+  uint32_t first_page_size; /* of each range */
 };
 
 /* ---- totals ---- */
@@ -169,6 +170,7 @@ static void find_next_line(struct engine *e, struct queue_sample *s) {
     p->ranges.count--;
     p->counter.awaited = e->viewed_home ? 0 : p->finder.awaited;
     for (uint32_t i = 0; i < p->lines.count; i++) VEC_PUSH(&s->arena, p->ranges, p->lines.items[i]);
+    p->page_size = s->first_page_size;
     clear_totals(s); /* the ready runs are the first range of a sweep */
   } else if (p->finder.at.lane_id.len && p->finder.at.lane_id.ptr != before) {
     if (!is_known_line(p))
@@ -222,6 +224,7 @@ static enum ff_rc add_stretch(struct engine *e, struct queue_sample *s, struct a
                    (struct run_range){c->index, c->start, .after = true, .in_stretch = true},
                    &s->arena);
   if (c->runs >= PAGE) p->page_size = SHORT_PAGE;
+  p->has_long_stretch |= c->runs >= PAGE;
   skip_stretch(s);
   return FF_OK;
 }
@@ -288,6 +291,7 @@ static enum ff_rc load_page(struct engine *e, struct queue_sample *s, struct are
     return FF_OK;
   }
   p->loads_stretch = false;
+  p->page_size = s->first_page_size;
   p->ranges.count--;
   return p->ranges.count || p->has_parked_ranges ? FF_OK : push_parked_ranges(e, s, arena);
 }
@@ -303,7 +307,7 @@ static void begin_sweep(struct queue_sample *s, int64_t now) {
   s->sweep.busy_us = 0;
   s->progress = ARENA_NEW(&s->arena, struct progress);
   s->progress->began_at = now;
-  s->progress->page_size = PAGE;
+  s->progress->page_size = s->first_page_size;
   clear_totals(s);
   push_range(s, INDEX_execution_due,
              (struct execution){.lifecycle_phase = FF_lifecycle_phase_active}, true);
@@ -327,6 +331,7 @@ static int64_t pause_after_us(int64_t busy_us) {
 static void end_sweep(struct engine *e, struct queue_sample *s, bool has_failed, int64_t now) {
   struct totals *t = &s->progress->totals;
   int64_t pause_us = pause_after_us(s->sweep.busy_us);
+  s->first_page_size = s->progress->has_long_stretch ? SHORT_PAGE : PAGE;
   t->groups.is_incomplete |= has_failed;
   struct shared_backlog backlog = backlog_groups_view(&t->groups);
   if (!has_failed) {
@@ -397,6 +402,7 @@ static void init_sample(void *state) {
   module_init_lock(s);
   arena_init(&s->latest_arena);
   s->sweep.next_page = INT64_MAX;
+  s->first_page_size = PAGE;
 }
 
 static void free_sample(void *state) {

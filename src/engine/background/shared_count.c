@@ -47,6 +47,7 @@ static struct backlog_count recent_count(const struct engine *e, struct arena *a
 static bool advance_sweep(struct engine *e, uint64_t number) {
   struct gauge_sweep *sweep = queue_sample_sweep(e);
   if (atomic_exchange(&sweep->taken, true)) return false;
+  sweep->asked_until_us = 0; /* a scrape that finds the sweep taken doesn't come back for it */
   if (queue_sample_latest(e, NULL).number < number) queue_sample_step(e);
   bool has_more = sweep->under_way;
   atomic_store(&sweep->taken, false);
