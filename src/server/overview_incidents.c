@@ -210,6 +210,18 @@ static void write_stuck(const struct incident_sources *s, bool ages, struct buff
   free(sorted);
 }
 
+/* The snapshot concerns the whole database, so a limited token doesn't see it. */
+static void write_old_snapshot(const struct overview_parts *p, bool ages, struct buffer *out) {
+  enum { INCIDENT_AGE_MS = 30000 };
+  uint64_t age_ms = metric_get(METRIC_store_snapshot_age, 0, 0);
+  if (p->caller || age_ms < INCIDENT_AGE_MS) return;
+  write_item(out);
+  buffer_append_char(out, '{');
+  write_text(out, "cause", TEXT_LIT("old_snapshot"));
+  if (ages) write_number(out, "oldest_ms", age_ms);
+  buffer_append_char(out, '}');
+}
+
 /* ---- backlog ---- */
 
 static void write_backlog(struct buffer *out, struct ff_run_groups groups, unsigned by) {
@@ -279,6 +291,7 @@ void incidents_write(const struct overview_parts *p, bool ages, struct buffer *o
   }
   write_stuck(s, ages, out);
   trends_write_incidents(p->trends, out);
+  write_old_snapshot(p, ages, out);
   buffer_append_char(out, ']');
   write_open(out, "backlog", '{');
   write_backlog(out, s->unfinished.groups, BY_TASK);

@@ -193,7 +193,7 @@ export interface Stats {
 }
 
 export interface Incident {
-  /** A status, `backlog_growing`, or the reason why the runs are stuck. */
+  /** A status, `backlog_growing`, `old_snapshot`, or the reason why the runs are stuck. */
   cause: string;
   /** The run that has been stuck longest. Other incidents have none. */
   run?: string;

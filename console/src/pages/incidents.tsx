@@ -166,6 +166,15 @@ const growingRow = (incident: Incident): Row => ({
   remedy: <LinkButton href={link('queues')}>View queues</LinkButton>,
 });
 
+const oldSnapshotRow = (incident: Incident): Row => ({
+  status: 'warning',
+  label: 'Database',
+  title: `PostgreSQL has held a snapshot for ${duration(incident.oldest_ms ?? 0)}`,
+  href: link('system'),
+  detail: "Vacuum can't remove old rows until the transaction ends.",
+  remedy: <LinkButton href={link('system')}>Find the transaction</LinkButton>,
+});
+
 function stuckRow(incident: Incident): Row {
   const { task, queue, run = '' } = incident;
   const href = runLink(run);
@@ -202,6 +211,7 @@ function groupRows({ incidents = [], attention }: Overview, parents: Map<Inciden
     incidents.filter(({ cause, run }) => run && cause !== 'no_worker').map(stuckRow),
     causedBy('no_worker').map(noWorkerRow),
     causedBy('backlog_growing').map(growingRow),
+    causedBy('old_snapshot').map(oldSnapshotRow),
     causedBy('throttled').map((incident) => throttledRow(incident, full)),
     full
       .filter(({ kind }) => kind !== 'limit')

@@ -289,6 +289,9 @@ def cost_is_flat_and_a_search_finds_missed_runs(work):
             with contextlib.closing(Client(server.port)) as client:
                 age = r"^ff_store_snapshot_age_seconds (\S+)"
                 until(lambda: any(float(s) > 30 for s in re.findall(age, client.request("/metrics"), re.MULTILINE)))
+                (incident,) = (i for i in client.request("/v1/overview")["incidents"] if i["cause"] == "old_snapshot")
+                assert incident["oldest_ms"] > 30_000
+        until(lambda: all(i["cause"] != "old_snapshot" for i in server.ask("GET", "/v1/overview")[1]["incidents"]))
 
 
 if __name__ == "__main__":
