@@ -54,7 +54,7 @@ def submit(server: FfServer, count: int, **run: object) -> None:
 
 
 def check_places(server: FfServer) -> None:
-    """Runs behind a limit, parked by a drain, and of an unregistered task."""
+    """Runs behind a limit, behind a pause, and of an unregistered task."""
     tasks = [{"name": name, "lane_id": name} for name in ("charge", "export")]
     server.call("register_tasks", worker_instance_id="x", liveness_ttl_ms=3_600_000, tasks=tasks)
     server.call("set_limit", limit="bank", running=1)
@@ -88,6 +88,28 @@ def check_places(server: FfServer) -> None:
     assert {"queue": "export", "counts": {"paused": 1300}} in queues, queues
 
 
+def check_parked(server: FfServer) -> None:
+    """A low-level claim parks paused runs, as older releases do, if their lane has too many lines to skip them."""
+    server.call("register_tasks", worker_instance_id="y", liveness_ttl_ms=3_600_000, tasks=[{"name": "mail"}])
+    submit(server, 1100, task="mail", queue="outbox")
+    policy = {"routing_requirements": {"required_capabilities": ["gpu"]}}
+    others = [  # the keys give each shard more than 256 lines
+        {"execution_kind": f"kind{n}", "lane_id": "outbox", "policy": policy, "idempotency_key": str(n)}
+        for n in range(700)
+    ]
+    server.call("create_executions", items=others)
+    post(server, "tasks/mail/pause")
+    worker = {"worker_id": "y", "worker_instance_id": "y", "lease_ttl_ms": 3_600_000}
+
+    def has_parked_all() -> bool:
+        server.call("claim_task", lane_ids=["outbox"], **worker)
+        return has_metrics(server, {waiting("outbox"): len(others)})
+
+    until(has_parked_all)
+    until(lambda: counts(server, "task=mail") == {"paused": 1100})
+    until(lambda: has_metrics(server, {'ff_executions{lane="outbox",state="waiting"}': 1100 + len(others)}))
+
+
 def check_namespaces(server: FfServer) -> None:
     """The index has no namespace, and these two share a line."""
     for namespace in ("a", "b", "a"):
@@ -116,6 +138,7 @@ def check_one_count(server: FfServer) -> None:
     check_places(server)
     check_namespaces(server)
     check_oldest_wait(server)
+    check_parked(server)  # last, because its tasks use up the labels of ff_work_executions
 
 
 def case_postgres(work: pathlib.Path) -> None:
