@@ -79,6 +79,7 @@ BLOCKS: dict[str, Callable[[Rows], str]] = {
     "distant": ratios.table,
     "engine": table_of(work="Workload", store="Store", per_s="Lifecycles/s", p50_ms="p50, ms", p99_ms="p99, ms"),
     "footprint": table_of(store="Store", run="Run", stored="Stored, bytes", log="Log, bytes", trips="Round trips"),
+    "in-use": report.in_use,
     "isolated": report.isolated,
     "large-backlog": backlog_tables,
     "large-burst": table_of(store="Store", runs="Runs", idle="Idle, MB", one="1 client, MB", many="32 clients, MB"),

@@ -9,14 +9,17 @@ import argparse
 import json
 import math
 import sys
+import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import result_file
 
 from . import ratios, report
 from .engines import COMPARISONS, ENGINES, Engine, compared_store
+from .in_use import measure_in_use
 from .install import install
 from .measure import FAILURES, Figures, measure
 from .python.workload import TASKS
@@ -32,7 +35,9 @@ def parse_options() -> tuple[argparse.Namespace, list[Engine]]:
     parser.add_argument("--resume", action="store_true", help="keep the rounds in --output, and measure the others")
     parser.add_argument("--partial", action="store_true", help="let --record omit and name the unfinished engines")
     parser.add_argument("--scale", type=float, default=1, help="multiplies the size of every workload (default: 1)")
-    parser.add_argument("--timeout", type=float, default=120, help="seconds for one measurement (default: 120)")
+    parser.add_argument("--timeout", type=float, help="seconds for one measurement (default: 120; --in-use: 1800)")
+    parser.add_argument("--parallel", type=int, default=1, help="with --in-use, concurrent measurements (default: 1)")
+    parser.add_argument("--note", default="", help="a sentence that --record publishes with the figures")
     parser.add_argument("--output", type=Path, default=INSTALLED / "results", help="default: build/peers/results")
     parser.add_argument("--install", action="store_true", help="install the engines without measuring them")
     comparisons = parser.add_mutually_exclusive_group()
@@ -40,7 +45,11 @@ def parse_options() -> tuple[argparse.Namespace, list[Engine]]:
         comparisons.add_argument(f"--{name}", dest="comparison", action="store_const", const=name, help=about)
     result_file.add_record_option(parser)
     options = parser.parse_args()
-    for name in ("rounds", "scale", "timeout"):
+    if options.timeout is None:
+        options.timeout = 1800 if options.comparison == "in-use" else 120
+    if options.parallel > 1 and options.comparison != "in-use":
+        parser.error(f"--parallel {options.parallel} needs --in-use, because the other workloads use all the cores")
+    for name in ("rounds", "scale", "timeout", "parallel"):
         if not getattr(options, name) > 0:
             parser.error(f"--{name} must be greater than 0, got {getattr(options, name)}")
 
@@ -79,7 +88,8 @@ def load_rounds(engine: Engine, options: argparse.Namespace) -> list[Figures]:
 
 def measure_and_save(engine: Engine, options: argparse.Namespace) -> Figures:
     began = time.monotonic()
-    figures = {name: round(value, 3) for name, value in measure(engine, options.scale, options.timeout).items()}
+    measured = (measure_in_use if options.comparison == "in-use" else measure)(engine, options.scale, options.timeout)
+    figures = {name: round(value, 3) for name, value in measured.items()}
     line = describe_workload(engine, options) | {"seconds": round(time.monotonic() - began, 1), "figures": figures}
     print(json.dumps(line), file=sys.stderr)
     with (options.output / "rounds.jsonl").open("a") as file:
@@ -89,6 +99,9 @@ def measure_and_save(engine: Engine, options: argparse.Namespace) -> Figures:
 
 def write_report(results: report.Results, options: argparse.Namespace, machine: str) -> None:
     rows = report.medians(results)
+    if options.comparison == "in-use":
+        (options.output / "peers.md").write_text(f"{machine}.\n\n{report.in_use(rows)}")
+        return
     tables = report.isolated(rows) if options.comparison == "isolated" else report.tables(rows)
     if options.comparison == "celery":
         tables = ratios.celery(rows)
@@ -115,12 +128,14 @@ def record(results: report.Results, options: argparse.Namespace) -> None:
     arguments = [f"--{options.comparison}"] if options.comparison else []
     arguments += options.filters
     arguments += ["--scale", f"{options.scale:g}"] if options.scale != 1 else []
+    arguments += ["--parallel", str(options.parallel)] if options.parallel != 1 else []
     note = f"Rounds: {options.rounds}. Tasks in each app: {TASKS}." + (f" Not measured: {missing}." if missing else "")
     section, rows = options.comparison or "peers", report.medians(published)
     rows += earlier_rows(section, {compared_store(engine.store) for engine in results})
     for source in dict.fromkeys(row["source"] for row in rows if "source" in row):
         stores = sorted({compared_store(row["store"]) for row in rows if row.get("source") == source})
         note += f" The figures for {' and '.join(stores)} are from an earlier measurement: {source}."
+    note = f"{note} {options.note}".strip()
     result_file.record(section, rows, program="./dev bench peers", arguments=arguments, note=note)
 
 
@@ -135,15 +150,22 @@ def main() -> None:
     machine, deadline = report.describe_machine(), time.monotonic() + options.minutes * 60
     failures: dict[Engine, str] = {}
     write_report(results, options, machine)
-    for engine, number in turns(engines, options.rounds):
-        if len(results[engine]) >= number or engine in failures or time.monotonic() >= deadline:
-            continue
+    resumed, reporting = {engine: len(rounds) for engine, rounds in results.items()}, threading.Lock()
+
+    def take_turn(turn: tuple[Engine, int]) -> None:
+        engine, number = turn
+        if resumed[engine] >= number or engine in failures or time.monotonic() >= deadline:
+            return
         try:
             results[engine].append(measure_and_save(engine, options))
         except FAILURES as error:
             failures[engine] = f"{engine.name} failed in round {number}: {error}"
             print(failures[engine], file=sys.stderr)
-        write_report(results, options, machine)
+        with reporting:
+            write_report(results, options, machine)
+
+    with ThreadPoolExecutor(options.parallel) as pool:  # a single measurement stays in this thread, which gets Ctrl-C
+        list((pool.map if options.parallel > 1 else map)(take_turn, turns(engines, options.rounds)))
     print((options.output / "peers.md").read_text())
     print(f"The tables, the chart and each round's figures are in {options.output}.", file=sys.stderr)
     if options.record:

@@ -29,7 +29,7 @@ class Engine:
     workflows: int = 0
     package: str = ""  # the pinned package whose version the table shows
     history: bool = True  # the option of FlowFabric's job
-    variant: str = ""  # a key of CELERY_VARIANTS
+    variant: str = ""  # a key of CELERY_VARIANTS or SITUATIONS
 
     @property
     def name(self) -> str:
@@ -38,7 +38,7 @@ class Engine:
     @property
     def group(self) -> tuple[str, str]:
         """The engines of a group are compared with each other."""
-        return self.language, compared_store(self.store)
+        return self.variant if self.variant in SITUATIONS else self.language, compared_store(self.store)
 
     @property
     def is_ours(self) -> bool:
@@ -101,10 +101,20 @@ NO_HISTORY = [
     if engine.store == "PostgreSQL" and engine.adapter in ("flowfabric", "pgqueuer", "graphile-worker", "river")
 ]
 
+# The job queues on PostgreSQL, in each situation of in_use.py. That comparison of the database's work spans languages.
+SITUATIONS = {"new": "New store", "expiring": "While old jobs are deleted", "snapshot": "Under a snapshot"}
+IN_USE = [
+    replace(engine, variant=situation)
+    for situation in SITUATIONS
+    for engine in ENGINES
+    if engine.serve is postgres and engine.adapter not in ("dbos", "openworkflow")
+]
+
 # Each key is an option of the command and a section of bench/results.json.
 COMPARISONS = {
     "celery": (CELERY, "compare the Celery adapter with Celery itself"),
     "isolated": (ISOLATED, "compare isolated tasks with Celery's prefork pool"),
     "distant": (DISTANT, "compare the engines on PostgreSQL, with the database 2 ms away"),
+    "in-use": (IN_USE, "compare the queues on PostgreSQL while they delete old jobs, and under a held snapshot"),
     "no-history": (NO_HISTORY, "compare history=False with the engines that store no results"),
 }

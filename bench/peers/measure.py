@@ -6,9 +6,11 @@ import os
 import signal
 import subprocess
 import sys
+from collections.abc import Iterator, Mapping
+from pathlib import Path
 
-from .engines import Engine
-from .servers import FF_SERVER, INSTALLED, ROOT, scratch_folder
+from .engines import SITUATIONS, Engine
+from .servers import FF_SERVER, INSTALLED, ROOT, Store, scratch_folder
 
 Figures = dict[str, float]
 # A measurement that raises one of these is reported, and the others continue.
@@ -21,7 +23,34 @@ def driver_command(engine: Engine) -> list[str]:
     if engine.language == "go":
         return [str(INSTALLED / "go/driver")]
     python = INSTALLED / "python/bin/python"
-    return [str(python) if python.exists() else sys.executable, "-m", "peers.python.driver"]
+    module = f"{engine.adapter}_in_use" if engine.variant in SITUATIONS else "driver"
+    return [str(python) if python.exists() else sys.executable, "-m", f"peers.python.{module}"]
+
+
+@contextlib.contextmanager
+def running_driver(
+    engine: Engine, folder: Path, store: Store, plan: Mapping[str, object], settings: dict[str, str]
+) -> Iterator[subprocess.Popen[str]]:
+    environment = {
+        "PEER_URL": store.url,
+        "PEER_HISTORY": json.dumps(engine.history),
+        "PEER_VARIANT": engine.variant,
+        "PEER_PLAN": json.dumps(plan),
+        "PEER_SDK": str(ROOT / "sdk/typescript/dist/cjs/index.js"),
+        "PYTHONPATH": f"{ROOT / 'bench'}{os.pathsep}{ROOT / 'sdk/python'}",
+        "FLOWFABRIC_SERVER": str(FF_SERVER),
+        "PYTHONDONTWRITEBYTECODE": "",  # otherwise a lazy import would be compiled while it is timed
+    }
+    environment = os.environ | store.environment | environment | settings
+    command, pipe = driver_command(engine), subprocess.PIPE if plan.get("in_use") else None
+    with subprocess.Popen(
+        command, cwd=folder, env=environment, stdin=pipe, stdout=pipe or sys.stderr, text=True, process_group=0
+    ) as driver:
+        try:
+            yield driver
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(driver.pid, signal.SIGKILL)  # includes its worker
 
 
 def measure(engine: Engine, scale: float, timeout_s: float) -> Figures:
@@ -42,27 +71,11 @@ def measure(engine: Engine, scale: float, timeout_s: float) -> Figures:
             "server_pids": store.pids,
             "output": str(folder / "figures.json"),
         }
-        environment = {
-            "PEER_URL": store.url,
-            "PEER_HISTORY": json.dumps(engine.history),
-            "PEER_VARIANT": engine.variant,
-            "PEER_PLAN": json.dumps(plan),
-            "PEER_SDK": str(ROOT / "sdk/typescript/dist/cjs/index.js"),
-            "PYTHONPATH": f"{ROOT / 'bench'}{os.pathsep}{ROOT / 'sdk/python'}",
-            "FLOWFABRIC_SERVER": str(FF_SERVER),
-            "PYTHONDONTWRITEBYTECODE": "",  # otherwise a lazy import would be compiled while it is timed
-        }
-        environment = os.environ | store.environment | environment
-        command = driver_command(engine)
-        driver = subprocess.Popen(command, cwd=folder, env=environment, stdout=sys.stderr, process_group=0)
-        try:
-            if status := driver.wait(timeout_s):
-                raise RuntimeError(f"the driver exited with status {status}")
-        except subprocess.TimeoutExpired:
-            raise RuntimeError(f"the driver did not finish within {timeout_s:g} s; raise --timeout") from None
-        finally:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(driver.pid, signal.SIGKILL)  # includes its worker
-            driver.wait()
+        with running_driver(engine, folder, store, plan, {}) as driver:
+            try:
+                if status := driver.wait(timeout_s):
+                    raise RuntimeError(f"the driver exited with status {status}")
+            except subprocess.TimeoutExpired:
+                raise RuntimeError(f"the driver did not finish within {timeout_s:g} s; raise --timeout") from None
         figures: Figures = json.loads((folder / "figures.json").read_text())
         return figures

@@ -11,7 +11,7 @@ from typing import Any
 
 from servers import find_program
 
-from .engines import Engine
+from .engines import SITUATIONS, Engine
 from .install import pinned_version
 from .measure import Figures
 from .servers import VALKEY
@@ -148,6 +148,23 @@ def isolated(rows: Rows) -> str:
         name = f"**{OURS}**, isolated" if row["engine"] == OURS else f"{row['engine']} {row['version']}, prefork"
         lines.append([name, *(format_figure(row, figure) for figure in columns)])
     return format_table(["Engine", *columns.values()], lines)
+
+
+def in_use(rows: Rows) -> str:
+    """Returns a table of PostgreSQL's CPU time, and one of the latencies, with a column for each situation."""
+    engines: dict[tuple[str, str], dict[str, Row]] = {}
+    for row in sorted(rows, key=lambda row: row["engine"] != OURS):
+        name = f"**{OURS}**" if row["engine"] == OURS else f"{row['engine']} {row['version']}"
+        engines.setdefault((name, LANGUAGES[row["language"]]), {})[row["variant"]] = row
+
+    def table(title: str, figure: str) -> str:
+        lines = [
+            [*names, *(format_figure(found[each], figure) if each in found else "" for each in SITUATIONS)]
+            for names, found in engines.items()
+        ]
+        return format_table([title, "SDK", *SITUATIONS.values()], lines)
+
+    return f"{table('Database CPU, ms/job', 'database_cpu')}\n{table('Submit to handler, p50, ms', 'latency_p50')}"
 
 
 def chart(rows: Rows) -> str:

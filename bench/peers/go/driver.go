@@ -21,6 +21,8 @@ type driver struct {
 		Single, Bulk, Workflows, Children int
 		SampleSeconds                     float64 `json:"sample_seconds"`
 		FanOutSeconds                     float64 `json:"fan_out_seconds"`
+		IntervalMs                        float64 `json:"interval_ms"`
+		InUse                             bool    `json:"in_use"`
 	}
 	figures   map[string]float64
 	submitted int
@@ -32,6 +34,10 @@ func main() {
 	adapters := map[string]func(url string) engine{"flowfabric": openFlowFabric, "river": openRiver, "dbos": openDBOS}
 	started = make(chan jobStart, 2*(d.plan.Single+d.plan.Bulk)+d.plan.Children+10)
 	d.engine = adapters[d.plan.Adapter](os.Getenv("PEER_URL"))
+	if d.plan.InUse {
+		d.executeCommands()
+		return
+	}
 	d.measureJobs(d.plan.Single/10+1, d.plan.Bulk/10+1) // warms up
 	d.measureJobs(d.plan.Single, d.plan.Bulk)
 	d.verifyJobs()

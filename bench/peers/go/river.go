@@ -1,7 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"os"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -31,6 +34,9 @@ func openRiver(url string) engine {
 	client := must(river.NewClient(driver, &river.Config{
 		Logger: logger, Workers: workers, FetchCooldown: river.FetchCooldownMin,
 		Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: concurrency}},
+
+		// Zero selects River's default. Its cleaner runs every 30 seconds.
+		CompletedJobRetentionPeriod: must(time.ParseDuration(cmp.Or(os.Getenv("PEER_RETENTION_S"), "0") + "s")),
 	}))
 	return engine{
 		submit: func(in input) { must(client.Insert(ctx, in, nil)) },

@@ -2,7 +2,7 @@
 
 import { createPostgresBackend, Queue, runMigrations, Worker } from "bullmq";
 import pg from "pg";
-import { CONCURRENCY, countEvents, handle, idleTasks, url } from "./workload.js";
+import { CONCURRENCY, countEvents, handle, idleTasks, retentionSeconds, url } from "./workload.js";
 
 let connection = { host: "127.0.0.1", port: Number(new URL(url).port), maxRetriesPerRequest: null };
 let backend;
@@ -15,8 +15,9 @@ if (url.startsWith("postgres")) {
 }
 const queue = new Queue("jobs", { connection }, backend);
 const tasks = Object.fromEntries(["job", ...idleTasks(1)].map((name) => [name, handle]));
-const startWorker = () =>
-  new Worker("jobs", async (job) => tasks[job.name](job.data), { connection, concurrency: CONCURRENCY }, backend);
+const options = { connection, concurrency: CONCURRENCY };
+if (retentionSeconds) options.removeOnComplete = { age: retentionSeconds };
+const startWorker = () => new Worker("jobs", async (job) => tasks[job.name](job.data), options, backend);
 
 export default {
   submit: (input) => queue.add("job", input),

@@ -3,6 +3,7 @@
 import { deepStrictEqual } from "node:assert";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { createInterface } from "node:readline";
 import { setTimeout } from "node:timers/promises";
 import { inFlight, inputOf, jobs, range, STEPS, sum } from "./workload.js";
 
@@ -63,6 +64,10 @@ async function sampleLatency(name, call) {
     const began = performance.now();
     times.push((await call(times.length)) - began);
   }
+  return percentiles(name, times);
+}
+
+function percentiles(name, times) {
   const percentile = (share) => ascending(times)[Math.floor(times.length * share)];
   return { [`${name}_p50`]: percentile(0.5), [`${name}_p95`]: percentile(0.95) };
 }
@@ -98,6 +103,38 @@ async function measureWorkflows() {
   };
 }
 
+async function passBacklog(count) {
+  const started = new Set();
+  const record = (number) => started.add(number);
+  jobs.on("started", record);
+  await measureQueue(0, count);
+  jobs.off("started", record);
+  deepStrictEqual(ascending([...started]), range(submitted));
+}
+
+async function submitSteadily(count) {
+  const times = [];
+  const first = performance.now();
+  for (const number of range(count, 1)) {
+    await setTimeout(Math.max(0, first + number * plan.interval_ms - performance.now()));
+    const began = performance.now();
+    times.push((await timeUntilHandler()) - began);
+  }
+  return percentiles("latency", times);
+}
+
+/** Executes the commands of peers/in_use.py. */
+async function executeCommands() {
+  const commands = { backlog: passBacklog, listen: async () => void (await engine.listen()), steady: submitSteadily };
+  console.log("{}");
+  for await (const line of createInterface({ input: process.stdin })) {
+    const [command, count] = line.split(" ");
+    console.log(JSON.stringify((await commands[command](Number(count))) ?? {}));
+  }
+  process.exit();
+}
+
+if (plan.in_use) await executeCommands();
 const figures = await measureJobs();
 await engine.listen?.();
 Object.assign(figures, await sampleLatency("latency", timeUntilHandler));

@@ -2,11 +2,14 @@
 // NOTIFY serializes commits, so the measured queue uses it only for the latency.
 
 import { PgBoss } from "pg-boss";
-import { BATCH, countEvents, handle, idleTasks, jobs, url } from "./workload.js";
+import { BATCH, countEvents, handle, idleTasks, jobs, retentionSeconds, url } from "./workload.js";
 
-const boss = new PgBoss({ connectionString: url, max: 20, useListenNotify: true, openTelemetry: { enabled: false } });
+const options = { connectionString: url, max: 20, useListenNotify: true, openTelemetry: { enabled: false } };
+// pg-boss deletes old jobs once a day by default. With this setting, each pass of its supervisor does so.
+if (retentionSeconds) options.maintenanceIntervalSeconds = 30;
+const boss = new PgBoss(options);
 await boss.on("error", console.error).on("warning", console.error).start();
-await boss.createQueue("jobs");
+await boss.createQueue("jobs", retentionSeconds ? { deleteAfterSeconds: retentionSeconds } : {});
 for (const name of idleTasks(1)) {
   await boss.createQueue(name, { notify: true }); // its worker then polls only every 30 s
   await boss.work(name, async () => {});

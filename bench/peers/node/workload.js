@@ -17,6 +17,7 @@ export const CALLERS = 64;
 export const CONCURRENCY = 256;
 export const BATCH = 500; // jobs in each fetch, for the engines that fetch and complete jobs in batches
 export const url = process.env.PEER_URL;
+export const retentionSeconds = Number(process.env.PEER_RETENTION_S ?? 0); // 0 selects the engine's default
 export const jobs = new EventEmitter();
 
 export const range = (count, first = 0) => Array.from({ length: count }, (_, index) => first + index);
