@@ -3,6 +3,7 @@
 A plain run has a 100-byte input and a small result. A typical run also has a key, two tags, a trace context and three
 steps that return 100 bytes each. Stored bytes are the growth of the live data after compaction. Log bytes are measured
 with 64 runs in flight. Round trips are those of a run that is alone, from its submission until it has finished.
+CPU time is measured under a steady load, while retention deletes one run and its history entries for each new run.
 """
 
 import argparse
@@ -28,7 +29,7 @@ from urllib.parse import urlsplit
 
 import result_file
 from figures import BLOCKS, RUN_COSTS
-from flowfabric import App, AsyncTask, FlowFabricError, Run
+from flowfabric import App, AsyncTask, FlowFabricError, Run, RunNotFound
 from peers import report, servers
 
 STEPS = ("reserve", "charge", "ship")
@@ -42,6 +43,8 @@ CHECKED_RUNS = 384
 IN_FLIGHT = 64
 SAMPLES = 15
 QUIET_S = 0.06
+RETENTION_MS = 10_000
+MEASURED_S = 60  # history entries are deleted once a minute, and autovacuum runs as often
 NUMBERS = itertools.count()
 USED_TABLES = "SELECT string_agg(relid::regclass::text, ',') FROM pg_stat_user_tables WHERE pg_relation_size(relid) > 0"
 
@@ -111,8 +114,8 @@ class Workload:
 
         await asyncio.gather(*(execute_one() for _ in range(runs)))
 
-    async def execute_unverified(self, runs: int, in_flight: int) -> list[tuple[Run[int], int]]:
-        """Reads only the last results, so that reading them doesn't count as a cost of the runs."""
+    async def execute_unverified(self, runs: int, in_flight: int) -> Run[int]:
+        """Returns the last run. Verifies only its result, so that reading results doesn't count as a cost of runs."""
         slots = asyncio.Semaphore(in_flight)
         self._on_return = slots.release
 
@@ -121,8 +124,10 @@ class Workload:
             return await self._submit()
 
         submitted = await asyncio.gather(*(submit_one() for _ in range(runs)))
-        await asyncio.gather(*(run.aresult() for run, _ in submitted[-in_flight:]))
-        return submitted
+        for _ in range(in_flight):  # waits until every handler has returned
+            await slots.acquire()
+        await self.verify(*submitted[-1])
+        return submitted[-1][0]
 
     async def count_round_trips(self, total: Callable[[], int]) -> int:
         returned = asyncio.Event()
@@ -216,12 +221,22 @@ def measure_store(store: str, runs: int, shapes: tuple[str, ...]) -> Iterator[re
             yield asyncio.run(measure(store, url, folder, shape, runs))
 
 
-async def measure_cpu(store: str, runs: int, in_flight: int) -> report.Row:
+async def is_stored(run: Run[int]) -> bool:
+    try:
+        await run.astatus()
+    except RunNotFound:
+        return False
+    return True
+
+
+async def measure_cpu(store: str, seconds: float, in_flight: int) -> report.Row:
     """Uses the default lease, because renewals are part of the cost."""
+    retention = dict.fromkeys(("FF_RETENTION_MS", "FF_OUTBOX_RETENTION_MS"), str(RETENTION_MS))
+    runs, batch = 0, 100 if in_flight == 1 else 20 * in_flight
     with (
         servers.scratch_folder() as folder,
         SERVERS[store](folder) as database,
-        servers.flowfabric_server(folder, database.url) as server,
+        servers.flowfabric_server(folder, database.url, **retention) as server,
     ):
 
         def cpu_seconds() -> dict[str, float]:
@@ -233,21 +248,23 @@ async def measure_cpu(store: str, runs: int, in_flight: int) -> report.Row:
 
         workload = Workload(server.url, "typical")
         with workload.app.worker(concurrency=in_flight + 100, loop=asyncio.get_running_loop()):
-            await workload.execute_unverified(max(2, runs // 10), in_flight)  # warms up
-            before = cpu_seconds()
-            submitted = await workload.execute_unverified(runs, in_flight)
+            oldest = await workload.execute_unverified(1, in_flight)
+            while await is_stored(oldest):
+                await workload.execute_unverified(batch, in_flight)
+            before, deadline = cpu_seconds(), time.monotonic() + seconds
+            while not runs or time.monotonic() < deadline:
+                await workload.execute_unverified(batch, in_flight)
+                runs += batch
             after = cpu_seconds()
-            for run, number in submitted:
-                await workload.verify(run, number)
     costs = {name: (after[name] - before[name]) * 1e6 / runs for name in RUN_COSTS}
     return {"store": store, "in_flight": in_flight, **costs}
 
 
 def report_cpu(scale: float) -> report.Rows:
     rows = [
-        asyncio.run(measure_cpu(store, max(10, round(runs * scale)), in_flight))
+        asyncio.run(measure_cpu(store, MEASURED_S * scale, in_flight))
         for store in SERVERS
-        for in_flight, runs in ((1, 300), (IN_FLIGHT, 3000))
+        for in_flight in (1, IN_FLIGHT)
     ]
     print(f"{report.describe_machine()}.\n\n### Measured cost of one run\n\n{BLOCKS['capacity.cost'](rows)}")
     print(f"### Estimated hardware\n\n{BLOCKS['capacity.estimate'](rows)}")
@@ -268,7 +285,7 @@ def main() -> None:
     size.add_argument("--runs", type=int, default=1600, help="runs for each row (default: 1600)")
     size.add_argument("--check", action="store_true", help="use few runs, and fail if a budget is exceeded by 10%%")
     size.add_argument("--cpu", action="store_true", help="measure CPU time, as `./dev bench capacity` does")
-    parser.add_argument("--scale", type=float, default=1, help="with --cpu, multiplies the number of runs (default: 1)")
+    parser.add_argument("--scale", type=float, default=1, help="with --cpu, multiplies the duration (default: 1)")
     result_file.add_record_option(parser)
     options = parser.parse_args()
     if options.runs < 1:

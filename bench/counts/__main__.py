@@ -2,6 +2,8 @@
 
 Each release uses its own SDKs. The instructions are those of ff-server, without its timers. Unrelated work adds to some
 samples, so each figure is the second lowest, which also ignores one unusually cheap sample.
+
+A lone job is also counted while old runs expire. That count includes the timers, and runs without Valgrind.
 """
 
 import argparse
@@ -10,6 +12,7 @@ import os
 import shutil
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -40,6 +43,11 @@ WORKLOADS = {
 TOLERANCES = {"instructions": 0.03, "statements": math.inf, "round trips": math.inf, "logged bytes": 0.03}
 # Timing decides how many jobs share a commit.
 BULK_TOLERANCES = {"instructions": 0.05, "statements": 0.5, "round trips": 0.5, "logged bytes": 0.03}
+# A sample may include one more or one fewer deletion, each of five seconds' runs.
+EXPIRING_TOLERANCES = {"statements": 0.1, "round trips": 0.1, "logged bytes": 0.1}
+EXPIRING = "lone job, runs expiring"
+EXPIRING_JOBS = 150
+EXPIRING_INTERVAL_S = 0.1
 LOG_POSITION = "SELECT pg_current_wal_insert_lsn() - '0/0'"
 
 
@@ -59,11 +67,33 @@ def take_sample(session: Session, callgrind: Callgrind, workload: Workload) -> d
     return sample
 
 
+def count_while_runs_expire(program: Path, driver: list[str]) -> Figures:
+    """Averages a steady load, in which retention deletes one run for each new run."""
+    with scratch_folder() as folder, open_session(folder, program, driver, FF_RETENTION_MS="2000") as session:
+
+        def run_jobs(count: int) -> None:
+            for _ in range(count):
+                due = time.monotonic() + EXPIRING_INTERVAL_S
+                session.perform("start")
+                session.perform("finish")
+                time.sleep(max(0, due - time.monotonic()))
+
+        session.perform("work", 100)
+        run_jobs(EXPIRING_JOBS // 3)
+        first, logged = len(session.trips), int(session.postgres.sql(LOG_POSITION))
+        run_jobs(EXPIRING_JOBS)
+        trips, logged = session.trips[first:], int(session.postgres.sql(LOG_POSITION)) - logged
+        if (stored := int(session.postgres.sql("SELECT count(*) FROM flowfabric.execution"))) >= EXPIRING_JOBS:
+            raise RuntimeError(f"retention has fallen behind, and {stored} runs are still stored")
+    totals = {"statements": sum(map(len, trips)), "round trips": len(trips), "logged bytes": logged}
+    return {(EXPIRING, count): total / EXPIRING_JOBS for count, total in totals.items()}
+
+
 def measure(sdk: str, checkout: Path, program: Path) -> Figures:
     figures: Figures = {}
     with scratch_folder() as folder:
-        callgrind = Callgrind(folder)
-        with open_session(folder, program, build_driver(sdk, checkout, folder), callgrind.wrapper) as session:
+        callgrind, driver = Callgrind(folder), build_driver(sdk, checkout, folder)
+        with open_session(folder, program, driver, callgrind.wrapper) as session:
             session.perform("work", 100)
             callgrind.start()
             for name, workload in WORKLOADS.items():
@@ -72,13 +102,14 @@ def measure(sdk: str, checkout: Path, program: Path) -> Figures:
                     values = sorted(sample[count] for sample in samples)
                     figures[name, count] = values[1] / workload.size
                     print(f"{checkout.name}, {sdk}, {name}, {count}:", *values, file=sys.stderr)
-    return figures
+        return figures | count_while_runs_expire(program, driver)
 
 
 def compare(sdk: str, old: Figures, new: Figures) -> Iterator[list[str]]:
     """The last cell of a row is empty unless the count has grown by more than its tolerance."""
     for (name, count), before in old.items():
-        after, tolerance = new[name, count], (BULK_TOLERANCES if name == "bulk job" else TOLERANCES)[count]
+        tolerances = {"bulk job": BULK_TOLERANCES, EXPIRING: EXPIRING_TOLERANCES}.get(name, TOLERANCES)
+        after, tolerance = new[name, count], tolerances[count]
         drift = f"over {tolerance:.0%}" if after > before * (1 + tolerance) else ""
         yield [sdk, name, count, format_number(before), format_number(after), f"{after / before - 1:+.1%}", drift]
 

@@ -65,13 +65,16 @@ class Session:
 
 
 @contextlib.contextmanager
-def open_session(folder: Path, program: Path, driver: Sequence[str], wrapper: Sequence[str] = ()) -> Iterator[Session]:
-    """`program` is the ff-server, and `wrapper` is a command that runs it."""
+def open_session(
+    folder: Path, program: Path, driver: Sequence[str], wrapper: Sequence[str] = (), **settings: str
+) -> Iterator[Session]:
+    """`program` is the ff-server, `wrapper` is a command that runs it, and `settings` are its variables."""
     postgres = Postgres(folder, "--autovacuum=off", "--checkpoint_timeout=1d")
     trips: list[RoundTrip] = []
     with disposable(postgres), recording(postgres.port, trips) as port:
         server = FfServer(postgres.url.replace(f":{postgres.port}", f":{port}"), folder / "server.log", program=program)
         server.command[:0] = wrapper
+        server.environment |= settings
         pipe, command = subprocess.PIPE, [*driver, server.origin]
         with disposable(server), subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, process_group=0) as app:
             try:

@@ -100,7 +100,8 @@ def measure_and_save(engine: Engine, options: argparse.Namespace) -> Figures:
 def write_report(results: report.Results, options: argparse.Namespace, machine: str) -> None:
     rows = report.medians(results)
     if options.comparison == "in-use":
-        (options.output / "peers.md").write_text(f"{machine}.\n\n{report.in_use(rows)}")
+        latencies = report.in_use(rows, "latency_p50", "Submit to handler, p50, ms")
+        (options.output / "peers.md").write_text(f"{machine}.\n\n{report.in_use(rows)}\n{latencies}")
         return
     tables = report.isolated(rows) if options.comparison == "isolated" else report.tables(rows)
     if options.comparison == "celery":

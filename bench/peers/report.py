@@ -150,21 +150,17 @@ def isolated(rows: Rows) -> str:
     return format_table(["Engine", *columns.values()], lines)
 
 
-def in_use(rows: Rows) -> str:
-    """Returns a table of PostgreSQL's CPU time, and one of the latencies, with a column for each situation."""
+def in_use(rows: Rows, figure: str = "database_cpu", title: str = "Database CPU, ms/job") -> str:
+    """Shows one figure, with a column for each situation."""
     engines: dict[tuple[str, str], dict[str, Row]] = {}
-    for row in sorted(rows, key=lambda row: row["engine"] != OURS):
+    for row in sorted(rows, key=lambda row: (row["engine"] != OURS, row["engine"].lower())):
         name = f"**{OURS}**" if row["engine"] == OURS else f"{row['engine']} {row['version']}"
         engines.setdefault((name, LANGUAGES[row["language"]]), {})[row["variant"]] = row
-
-    def table(title: str, figure: str) -> str:
-        lines = [
-            [*names, *(format_figure(found[each], figure) if each in found else "" for each in SITUATIONS)]
-            for names, found in engines.items()
-        ]
-        return format_table([title, "SDK", *SITUATIONS.values()], lines)
-
-    return f"{table('Database CPU, ms/job', 'database_cpu')}\n{table('Submit to handler, p50, ms', 'latency_p50')}"
+    lines = [
+        [*names, *(format_figure(found[each], figure) if each in found else "" for each in SITUATIONS)]
+        for names, found in engines.items()
+    ]
+    return format_table([title, "SDK", *SITUATIONS.values()], lines)
 
 
 def chart(rows: Rows) -> str:

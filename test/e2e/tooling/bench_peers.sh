@@ -32,6 +32,10 @@ has err 'record needs all'
 unset TMPDIR # PostgreSQL runs as another user, which cannot enter this folder
 peers --distant python/flowfabric --rounds 1 --scale 0.005 --timeout 400 || fail "--distant failed: $(cat err)"
 has results/rounds.jsonl ten_steps_p50
+! peers --parallel 2 || fail 'throughput was measured concurrently'
+has err 'needs --in-use'
+peers --in-use go/flowfabric --rounds 1 --scale 0.01 --parallel 3 || fail "--in-use failed: $(cat err)"
+equal "$(grep -c '^| \*\*FlowFabric\*\* | Go\( | [0-9][0-9.,]*\)\{3\} |$' out)" 2 'complete rows for a store in use'
 python3 -B -m retention --minutes 0.01 --finished 10 >out 2>err || fail "the retention benchmark failed: $(cat err)"
 has out 'With 100 finished runs instead of 10'
 
