@@ -6,19 +6,24 @@
  */
 #include "store/sqlite/transaction.h"
 
-#define LOOSE                                                          \
-  "SELECT freelist_count>1024 AND freelist_count>page_count/4 " \
-  "FROM pragma_freelist_count,pragma_page_count"
+enum { MAX_IGNORED_PAGES = 1024, AUTO_VACUUM_INCREMENTAL = 2 };
 
-static bool is_true(sqlite3 *db, const char *sql) {
+/* Returns 0 after an error. */
+static int64_t read_pragma(sqlite3 *db, const char *sql) {
   sqlite3_stmt *st;
-  if (sqlite3_prepare_v2(db, sql, -1, &st, NULL)) return false;
-  bool yes = sqlite3_step(st) == SQLITE_ROW && sqlite3_column_int(st, 0);
+  if (sqlite3_prepare_v2(db, sql, -1, &st, NULL)) return 0;
+  int64_t value = sqlite3_step(st) == SQLITE_ROW ? sqlite3_column_int64(st, 0) : 0;
   sqlite3_finalize(st);
-  return yes;
+  return value;
 }
 
-bool sqlite_is_loose(sqlite3 *db) { return is_true(db, LOOSE); }
+/* This runs after most flushes. A plain pragma compiles ten times as fast as a query of the pragma tables. */
+bool sqlite_is_loose(sqlite3 *db) {
+  int64_t free_pages = read_pragma(db, "PRAGMA freelist_count");
+  if (free_pages <= MAX_IGNORED_PAGES) return false;
+  int64_t pages = read_pragma(db, "PRAGMA page_count");
+  return pages && free_pages > pages / 4;
+}
 
 /* Releases 1 MiB, which takes a few milliseconds. */
 static int release_pages(sqlite3 *db) {
@@ -28,7 +33,8 @@ static int release_pages(sqlite3 *db) {
 /* Errors are ignored, because the next write hits them too. */
 bool sqlite_shrink(struct sqlite_session *c) {
   if (c->store->target.memory || atomic_load(&c->store->failed)) return false;
-  if (!is_true(c->db, LOOSE ",pragma_auto_vacuum WHERE auto_vacuum=2")) {
+  if (!sqlite_is_loose(c->db) ||
+      read_pragma(c->db, "PRAGMA auto_vacuum") != AUTO_VACUUM_INCREMENTAL) {
     if (c->shrunk) sqlite_checkpoint(c); /* which truncates the file */
     return c->shrunk = false;
   }
