@@ -5,7 +5,7 @@ import { PgBoss } from "pg-boss";
 import { BATCH, countEvents, handle, idleTasks, jobs, retentionSeconds, url } from "./workload.js";
 
 const options = { connectionString: url, max: 20, useListenNotify: true, openTelemetry: { enabled: false } };
-// pg-boss deletes old jobs once a day by default. With this setting, each pass of its supervisor does so.
+// pg-boss deletes old jobs once a day by default. With this setting, its supervisor does so every minute.
 if (retentionSeconds) options.maintenanceIntervalSeconds = 30;
 const boss = new PgBoss(options);
 await boss.on("error", console.error).on("warning", console.error).start();
