@@ -50,21 +50,19 @@ def summarize_retention(samples: Rows) -> str:
     )
 
 
-def backlog_tables(rows: Rows) -> str:
-    """Returns a table of the latencies, and one of the costs."""
-    backlog = {"store": "Store", "shape": "Backlog", "runs": "Runs"}
-    phases = {phase: phase.title() for phase in ("counted", "paused", "resumed", "cancelled", "deleted")}
-    costs = table_of(
-        **backlog,
-        count_error="Worst count, % off",
-        count_cpu="Counting, % of a core",
-        removed="Removed",
-        cancel_cpu="Cancel, µs",
-        cancel_ratio="Growth",
-        delete_cpu="Delete, µs",
-        ff_mb="`ff`, MB",
-    )
-    return f"{table_of(**backlog, counted_usual='Usual p95, ms', **phases)(rows)}\n{costs(rows)}"
+BACKLOG = {"store": "Store", "shape": "Backlog", "runs": "Runs"}
+BACKLOG_PHASES = {phase: phase.title() for phase in ("counted", "paused", "resumed", "cancelled", "deleted")}
+backlog_latencies = table_of(**BACKLOG, counted_usual="Usual p95, ms", **BACKLOG_PHASES)
+backlog_costs = table_of(
+    **BACKLOG,
+    count_error="Worst count, % off",
+    count_cpu="Counting, % of a core",
+    removed="Removed",
+    cancel_cpu="Cancel, µs",
+    cancel_ratio="Growth",
+    delete_cpu="Delete, µs",
+    ff_mb="`ff`, MB",
+)
 
 
 # The part of a name before the first dot is the section that supplies the rows.
@@ -81,7 +79,8 @@ BLOCKS: dict[str, Callable[[Rows], str]] = {
     "footprint": table_of(store="Store", run="Run", stored="Stored, bytes", log="Log, bytes", trips="Round trips"),
     "in-use": report.in_use,
     "isolated": report.isolated,
-    "large-backlog": backlog_tables,
+    "large-backlog": lambda rows: f"{backlog_latencies(rows)}\n{backlog_costs(rows)}",
+    "large-backlog.costs": backlog_costs,
     "large-burst": table_of(store="Store", runs="Runs", idle="Idle, MB", one="1 client, MB", many="32 clients, MB"),
     "large-family": table_of(
         store="Store",
