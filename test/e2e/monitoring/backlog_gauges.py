@@ -77,7 +77,9 @@ def check_places(server: FfServer) -> None:
     post(server, "tasks/export/pause")
     assert counts(server, "queue=export").keys() <= {"paused"}, "a pause shows at once"
     until(lambda: counts(server, "queue=export") == {"paused": 1300} and oldest_wait(server, "export") == 0)
-    assert has_metrics(server, {work_gauge("", "export", "default"): 1300, 'ff_queue_paused_runs{queue="export"}': 1300})
+    assert has_metrics(
+        server, {work_gauge("", "export", "default"): 1300, 'ff_queue_paused_runs{queue="export"}': 1300}
+    )
 
     def stuck() -> dict[str, int]:
         return {group.get("task"): group["count"] for group in server.call("count_stuck_runs")["groups"]}
@@ -115,7 +117,11 @@ def check_namespaces(server: FfServer) -> None:
     for namespace in ("a", "b", "a"):
         item = {"namespace": namespace, "execution_kind": "sync", "lane_id": "tenants"}
         server.call("create_executions", items=[item] * 400)
-    gauges = {work_gauge("a", "sync", "tenants"): 800, work_gauge("b", "sync", "tenants"): 400, waiting("tenants"): 1200}
+    gauges = {
+        work_gauge("a", "sync", "tenants"): 800,
+        work_gauge("b", "sync", "tenants"): 400,
+        waiting("tenants"): 1200,
+    }
     until(lambda: has_metrics(server, gauges))
 
 
