@@ -323,7 +323,8 @@ static void take_slot(struct tx *tx, struct slot *s) {
     s->stored = s->current = NULL;
     s->unread = s->replaced = false;
   }
-  if (!s->loaded && s->outline && s->how == STAGED_DELETE) overlay_slot_load(o, s, s->outline, NULL);
+  if (!s->loaded && s->outline && s->how == STAGED_DELETE)
+    overlay_slot_load(o, s, s->outline, NULL);
   const void *before = s->current;
   void *after = s->how == STAGED_DELETE ? NULL : s->staged;
   if (after) {
