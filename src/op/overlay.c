@@ -179,7 +179,8 @@ void overlay_loaded(struct overlay *o, const struct overlay_time *time) {
   if (o->time.now == 0) o->time = *time;
   for (uint32_t i = 0; i < o->get_count; i++) {
     struct slot *s = o->get_slots[i];
-    if (o->gets[i].only_for_deletion && o->gets[i].record) s->outline = o->gets[i].record;
+    s->omitted_bytes = o->gets[i].omitted_bytes;
+    if (s->omitted_bytes) s->outline = o->gets[i].record;
     else if (!s->loaded) overlay_slot_load(o, s, o->gets[i].record, o->gets[i].unreadable);
   }
   for (uint32_t i = 0; i < o->scan_count && o->scan_ranges[i]; i++)

@@ -17,6 +17,7 @@ struct slot {
   const void *stored;     /* as the store gave it; NULL = absent or not loaded */
   const void *current;    /* after the operations so far; NULL = absent */
   const void *outline;    /* the key and version of a row that isn't loaded; see tx_get_for_deletion */
+  uint64_t omitted_bytes; /* of the outline's data */
   void *staged;           /* by the run under way */
   const struct ff_error *unreadable; /* why the stored row counts for nothing here */
   uint8_t how;            /* enum staged_how of `staged` */

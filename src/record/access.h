@@ -16,6 +16,7 @@ struct record_get {
   const struct ff_error *unreadable; /* out: why the row can't be read; NULL = readable or absent */
   bool likely_absent; /* a store that recalls may assume so, and check it in the commit */
   bool only_for_deletion; /* a store may leave the `data` of an input or a result empty */
+  uint64_t omitted_bytes; /* out: the size of that data, if it was left empty */
 };
 
 /* One range of an index, ascending in index order, at most `limit` records. `from` is a record

@@ -117,6 +117,8 @@ static void read_gets(struct fetch *f, enum record_kind kind) {
     struct ff_error why;
     if (postgres_row_load(r, row, 1, kind, false, f->arena, &g->record, &why))
       g->unreadable = store_error_keep(&why, f->arena);
+    else if (postgres_can_omit_data(kind) && !PQgetisnull(r, row, PQnfields(r) - 1))
+      g->omitted_bytes = (uint64_t)postgres_get_i64(PQgetvalue(r, row, PQnfields(r) - 1));
   }
 }
 
@@ -248,6 +250,7 @@ static enum progress run_once(struct fetch *f, int64_t *now, struct ff_error *e)
     if (f->known[i]) continue;
     f->gets[i].record = NULL;
     f->gets[i].unreadable = NULL;
+    f->gets[i].omitted_bytes = 0;
   }
   f->changes_before = atomic_load(&f->c->store->changes);
   do {

@@ -55,7 +55,8 @@ static void get_sql(const char *schema, enum record_kind kind, const char *lock,
   buffer_append_c(out, "SELECT k.ord,");
   if (postgres_can_omit_data(kind))
     buffer_append_c(out, "t.\"version\",t.\"partition\",t.execution_id,"
-                         "CASE WHEN $3::bool THEN '' ELSE t.data END");
+                         "CASE WHEN $3::bool THEN '' ELSE t.data END,"
+                         "CASE WHEN $3::bool THEN octet_length(t.data) ELSE 0 END::int8");
   else postgres_columns(out, kind, "t");
   buffer_append_c(out, " FROM ");
   unnest_keys(out, kind, false);

@@ -64,7 +64,8 @@ enum postgres_kind_statement {
   POSTGRES_WRITE_LAST = POSTGRES_WRITE + POSTGRES_TYPES - 1,
   POSTGRES_KIND_STATEMENTS
 };
-/* The three GET statements of these kinds take a further parameter, which leaves the data empty. */
+/* The three GET statements of these kinds take a further parameter, which leaves the data empty. Their last column
+ * is the number of omitted bytes. */
 static inline bool postgres_can_omit_data(enum record_kind kind) {
   return kind == RECORD_KIND_payload || kind == RECORD_KIND_result;
 }
