@@ -12,6 +12,11 @@
 #define BY_STATUS "\"counts\":{\"type\":\"object\",\"additionalProperties\":" COUNT "}"
 #define LIST(members) \
   "{\"type\":\"array\",\"items\":{\"type\":\"object\",\"properties\":{" members "}}}"
+#define WAITS LIST("\"queue\":" TEXT ",\"oldest_ms\":" COUNT)
+#define TRENDS                                                                         \
+  LIST("\"queue\":" TEXT ",\"size\":" COUNT ",\"more\":" YES ",\"direction\":" TEXT \
+       ",\"per_minute\":" COUNT ",\"drain_ms\":" COUNT                                 \
+       ",\"samples\":{\"type\":\"array\",\"items\":" COUNTS "}")
 
 static void put_path(const char *path, const char *id, const char *summary, const char *response,
                      const char *content, struct buffer *out) {
@@ -64,11 +69,13 @@ void openapi_overview_schemas(struct wanted *w, struct buffer *out) {
                            "\"cause\":" TEXT ",\"task\":" TEXT ",\"queue\":" TEXT ",\"limit\":" TEXT
                            ",\"error_type\":" TEXT ",\"message\":" TEXT ",\"at\":" COUNT
                            ",\"children\":" YES ",\"count\":" COUNT ",\"more\":" YES
-                           ",\"needs\":" TEXT ",\"run\":" TEXT ",\"oldest_ms\":" COUNT)
+                           ",\"needs\":" TEXT ",\"run\":" TEXT ",\"oldest_ms\":" COUNT
+                           ",\"per_minute\":" COUNT)
                        ",\"backlog\":{\"type\":\"object\",\"properties\":{\"tasks\":"
                        LIST("\"task\":" TEXT "," BY_STATUS) ",\"queues\":"
-                       LIST("\"queue\":" TEXT "," BY_STATUS) ",\"waits\":"
-                       LIST("\"queue\":" TEXT ",\"oldest_ms\":" COUNT) ",\"more\":" YES "}}");
+                       LIST("\"queue\":" TEXT "," BY_STATUS) ",\"waits\":" WAITS
+                       ",\"throttled_waits\":" WAITS ",\"trends\":" TRENDS ",\"more\":" YES
+                       ",\"lower_bounds\":{\"type\":\"array\",\"items\":" TEXT "}}}");
   buffer_append_c(out,
                   "},\"required\":[\"attention\",\"lanes\",\"newest\"]}"
                   ",\"change\":{\"type\":\"object\",\"properties\":{\"at\":" COUNT

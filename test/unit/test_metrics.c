@@ -500,7 +500,9 @@ static void a_sweep_lets_others_go_first(void **state) {
   all_asked = true;
   unsigned name = metric_name(METRIC_LABEL_lane, lane);
   for (int i = 0; i < 20000; i++) {
-    if (metric_get(METRIC_executions, name, METRIC_state_waiting) == LIVE) break;
+    if (metric_get(METRIC_executions, name, METRIC_state_waiting) == LIVE &&
+        metric_get(METRIC_workers_alive, 0, 0) == WORKERS)
+      break;
     nanosleep(&pause, NULL);
   }
   assert_int_equal(metric_get(METRIC_executions, name, METRIC_state_waiting), LIVE);
