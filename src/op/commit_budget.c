@@ -21,7 +21,8 @@ struct commit_cost tx_cost(struct tx *tx) {
   for (; tx->cost.rows < tx->staged.count; tx->cost.rows++) {
     const struct slot *slot = tx->staged.items[tx->cost.rows];
     tx->cost.bytes += value_bytes(slot->kind, slot->staged ? slot->staged : slot->current);
-    tx->cost.bytes += slot->omitted_bytes; /* deleting a value takes as long whether or not it was loaded */
+    tx->cost.bytes +=
+        slot->omitted_bytes; /* deleting a value takes as long whether or not it was loaded */
   }
   struct commit_cost cost = tx->cost;
   cost.rows += tx->events.count;

@@ -237,6 +237,47 @@ static void claims_match_plain_scans(void **state) {
   print_message("cases: %d tried, 0 failed\n", steps);
 }
 
+/* Lists the lane beside a submission, which lets the store assume that it is empty. Returns the commit's outcome. */
+static enum store_outcome submit_if_empty(struct engine *engine, struct ff_str lane,
+                                          uint32_t number) {
+  struct ready_listing listing = {.lanes = {&lane, 1}};
+  struct record_scan scan = {
+      .index = INDEX_execution_ready, .from = numbered(0), .limit = 1, .listing = &listing};
+  struct record_get get = {
+      .kind = RECORD_KIND_execution, .key = leased(number, 1), .likely_absent = true};
+  enum store_outcome outcome;
+  int64_t now;
+  assert_fine(store_fetch(engine->place.writer, &arena, &get, 1, &scan, 1, &now, &error));
+  if (listing
+          .count) { /* it was loaded, which the store also does if its estimate of the time is too old */
+    roll_back(engine);
+    return STORE_CONFLICT;
+  }
+  assert_fine(write_one(engine->place.writer, RECORD_INSERT, get.key, 0, &outcome));
+  return outcome;
+}
+
+static void commits_verify_assumptions_by_stamps(void **state) {
+  enum { LATE = 7000 };
+  (void)state;
+  struct engine *late = &engines[0], *assuming = &engines[1];
+  struct ff_str lane = TEXT_LIT("assumed");
+  struct execution *run = numbered(LATE);
+  run->lane_id = lane;
+  run->eligibility_state = FF_eligibility_state_not_applicable;
+  apply(late, &(struct record_write){RECORD_INSERT, RECORD_KIND_execution, run}, 1);
+  const void *locked;
+  assert_fine(load(late->place.writer, run, &locked));
+  for (uint32_t i = 1; i <= 3; i++) { /* the windows' snapshot moves past the open transaction */
+    compare_listing(assuming, assuming->place.reader, lane);
+    assert_int_equal(submit_if_empty(assuming, lane, LATE + i), STORE_APPLIED);
+  }
+  run->eligibility_state = FF_eligibility_state_eligible_now;
+  run->head.version++;
+  apply(late, &(struct record_write){RECORD_UPDATE, RECORD_KIND_execution, run, 1}, 1);
+  assert_int_not_equal(submit_if_empty(assuming, lane, LATE + 4), STORE_APPLIED);
+}
+
 /* More than 256 windows are joined, which must lose no run. */
 static void distant_runs_share_windows(void **state) {
   enum { COUNT = 400, FIRST = 5000 };
@@ -264,7 +305,8 @@ static void too_many_priorities_end_windows(void **state) {
 int main(int argc, char **argv) {
   if (argc > 1) cmocka_set_test_filter(argv[1]);
   if (!server_installed(SERVER_POSTGRES)) return server_missing(SERVER_POSTGRES);
-  const struct CMUnitTest tests[] = {cmocka_unit_test(claims_match_plain_scans),
+  const struct CMUnitTest tests[] = {cmocka_unit_test(commits_verify_assumptions_by_stamps),
+                                     cmocka_unit_test(claims_match_plain_scans),
                                      cmocka_unit_test(distant_runs_share_windows),
                                      cmocka_unit_test(too_many_priorities_end_windows)};
   return cmocka_run_group_tests(tests, open_engines, close_engines);

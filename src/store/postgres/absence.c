@@ -140,7 +140,29 @@ static void add_row_checks(struct postgres_session *c, const struct record_chang
   }
 }
 
-static void add_lines_check(struct postgres_session *c, struct postgres_guard *guard) {
+static bool has_windows(unsigned index) {
+  return index == INDEX_execution_eligible || index == INDEX_execution_ready;
+}
+
+static void add_lane_of(const void *run, struct buffer *lanes) {
+  buffer_append(lanes, &((const struct execution *)run)->lane_id, sizeof(struct ff_str));
+}
+
+/* A whole lane is checked in place of a range. `lanes` has those of the listings, and is unchanged afterwards. */
+static bool add_windows_check(struct postgres_session *c, struct postgres_guard *guard,
+                              struct buffer *lanes) {
+  const struct record_scan *scans = (const void *)c->empty_ranges.ptr;
+  size_t listed_bytes = lanes->len;
+  if (c->guessed_range) add_lane_of(c->guessed_range, lanes);
+  for (size_t i = 0; i < c->empty_ranges.len / sizeof *scans; i++)
+    if (!scans[i].listing && has_windows(scans[i].index)) add_lane_of(scans[i].from, lanes);
+  struct ff_strs all = {(const void *)lanes->ptr, lanes->len / sizeof(struct ff_str)};
+  lanes->len = listed_bytes;
+  return all.count && postgres_windows_add_check(c, guard, all, listed_bytes / sizeof *all.items);
+}
+
+/* Returns whether the check also covers the ranges of ready runs, which it does under an old snapshot. */
+static bool add_lines_check(struct postgres_session *c, struct postgres_guard *guard) {
   const struct record_scan *scans = (const void *)c->empty_ranges.ptr;
   struct buffer *lanes = &c->out[1];
   unsigned listings = 0;
@@ -151,18 +173,22 @@ static void add_lines_check(struct postgres_session *c, struct postgres_guard *g
     buffer_append(lanes, listing->lanes.items, listing->lanes.count * sizeof(struct ff_str));
     listings++;
   }
-  if (!listings) return;
+  if (postgres_uses_windows(c->store) && add_windows_check(c, guard, lanes)) return true;
+  if (!listings) return false;
   struct ff_strs all = {(const void *)lanes->ptr, lanes->len / sizeof(struct ff_str)};
   if (listings > 1) qsort(lanes->ptr, all.count, sizeof *all.items, text_compare_items);
   postgres_lines_add_check(c, guard, all);
+  return false;
 }
 
-static void add_range_checks(struct postgres_session *c, struct postgres_guard *guard) {
+static void add_range_checks(struct postgres_session *c, struct postgres_guard *guard,
+                             bool omits_ready_runs) {
   const struct record_scan *scans = (const void *)c->empty_ranges.ptr;
   size_t total = c->empty_ranges.len / sizeof *scans;
   for (unsigned index = 0; index < INDEX_COUNT && (total || c->guessed_range); index++) {
     const void *prefixes[RANGES_MAX + 1];
     uint32_t count = 0;
+    if (omits_ready_runs && has_windows(index)) continue;
     if (index == INDEX_execution_eligible && c->guessed_range) prefixes[count++] = c->guessed_range;
     for (size_t i = 0; i < total; i++)
       if (scans[i].index == index && !scans[i].listing) prefixes[count++] = scans[i].from;
@@ -174,8 +200,8 @@ static void add_range_checks(struct postgres_session *c, struct postgres_guard *
 
 void postgres_absence_add_checks(struct postgres_session *c, const struct record_changes *changes,
                                  struct postgres_guard *guard) {
-  add_lines_check(c, guard);
-  add_range_checks(c, guard);
+  bool covers_ready_runs = add_lines_check(c, guard);
+  add_range_checks(c, guard, covers_ready_runs);
   add_row_checks(c, changes, guard);
 }
 

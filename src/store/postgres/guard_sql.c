@@ -22,7 +22,7 @@ static enum index_id index_of(unsigned check) {
 unsigned postgres_check_param_count(unsigned check) {
   if (is_about_rows(check)) return record_infos[kind_of(check)].key_count;
   if (check < POSTGRES_ST_FIXED0) return index_infos[index_of(check)].prefix_count;
-  return check == POSTGRES_ST_FIXED(POSTGRES_PROVE_CACHE) ? 4 : 1;
+  return postgres_reads_lines(check) ? 1 : 4;
 }
 
 const struct field *postgres_check_field(unsigned check, unsigned param) {
@@ -79,6 +79,9 @@ void postgres_guard_sql(const char *schema, const uint16_t *checks, unsigned cou
     buffer_append_c(out, " WHEN ");
     if (checks[i] == POSTGRES_ST_FIXED(POSTGRES_PROVE_CACHE)) {
       append_stale_cache(schema, first, out);
+    } else if (checks[i] == POSTGRES_ST_FIXED(POSTGRES_PROVE_NO_NEW_RUNS)) {
+      INVARIANT(first == 1);
+      postgres_new_runs_sql(schema, out);
     } else if (postgres_reads_lines(checks[i])) {
       INVARIANT(first == 1);
       buffer_append_c(out, "EXISTS(");

@@ -87,8 +87,6 @@ bool postgres_guess(struct postgres_session *c, struct arena *arena, struct reco
                                              : guess_global(c, arena, &gets[i]));
   /* A claim beside a submission has usually been waiting. Most other claims have a reason to look. */
   bool expects_no_runs = submits || (scan_count > 1 && postgres_follows_handover(c));
-  /* The commit would verify an empty line by reading all of its dead entries. */
-  if (scan_count && postgres_uses_windows(c->store)) all = false;
   for (uint32_t i = 0; i < scan_count && all; i++)
     all = expects_no_runs ? postgres_assume_empty(c, &scans[i]) : guess_range(c, &scans[i]);
   /* Only a load notices a new schema, so a batch must load after a failed proof. */

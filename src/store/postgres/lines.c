@@ -14,7 +14,7 @@ static struct postgres_param lanes_as_array(struct postgres_session *c, struct f
 }
 
 /* PostgreSQL parses every element of an array, even if the statement never reads it. */
-static struct postgres_param lanes_as_text(struct postgres_session *c, struct ff_strs lanes) {
+struct postgres_param postgres_lanes_as_text(struct postgres_session *c, struct ff_strs lanes) {
   struct buffer *b = &c->out[0];
   buffer_clear(b);
   for (size_t i = 0; i < lanes.count; i++) {
@@ -30,7 +30,8 @@ uint32_t postgres_lines_ask(struct postgres_session *c, const struct ready_listi
   if (!store_has_feature(&c->store->base, FEATURE_line_keys)) which = POSTGRES_LIST_FORMAT9_LINES;
   if (c->windows) which = POSTGRES_LIST_ROOTS;
   struct postgres_param lanes =
-      (which == POSTGRES_LIST_IDLE_LINES ? lanes_as_text : lanes_as_array)(c, listing->lanes);
+      (which == POSTGRES_LIST_IDLE_LINES ? postgres_lanes_as_text : lanes_as_array)(c,
+                                                                                    listing->lanes);
   return postgres_pipe_add(c, POSTGRES_ST_FIXED(which), &lanes, 1);
 }
 
@@ -38,7 +39,7 @@ void postgres_lines_add_check(struct postgres_session *c, struct postgres_guard 
                               struct ff_strs lanes) {
   bool has_keys = store_has_feature(&c->store->base, FEATURE_line_keys);
   unsigned which = has_keys ? POSTGRES_PROVE_NO_LINES : POSTGRES_PROVE_NO_FORMAT9_LINES;
-  struct postgres_param param = (has_keys ? lanes_as_text : lanes_as_array)(c, lanes);
+  struct postgres_param param = (has_keys ? postgres_lanes_as_text : lanes_as_array)(c, lanes);
   *postgres_guard_add(c, guard, POSTGRES_ST_FIXED(which)) = param;
 }
 

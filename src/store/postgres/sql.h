@@ -92,6 +92,7 @@ enum postgres_fixed_statement {
   POSTGRES_CLOCK_CHECK, /* reads the clock and the schema's identity */
   POSTGRES_VALID_UNTIL,
   POSTGRES_PROVE_CACHE, /* guard_sql.c */
+  POSTGRES_PROVE_NO_NEW_RUNS, /* windows_sql.c */
   POSTGRES_FIND_WINDOWS, /* these four: windows_sql.c */
   POSTGRES_UPDATE_WINDOWS,
   POSTGRES_SCAN_LINE_WINDOWS,
@@ -198,5 +199,7 @@ enum window_row {
   WINDOW_ROW_XMAX
 };
 void postgres_windows_sql(const char *schema, enum postgres_fixed_statement, struct buffer *out);
+/* The condition under which POSTGRES_PROVE_NO_NEW_RUNS fails. */
+void postgres_new_runs_sql(const char *schema, struct buffer *out);
 
 #endif

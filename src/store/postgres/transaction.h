@@ -64,7 +64,8 @@ void postgres_tree_read_version(struct postgres_session *);
 void postgres_tree_end_batch(struct postgres_session *, const struct record_changes *applied);
 
 /* ---- lines.c ---- */
-/* Encodes a sorted list of lanes, in the session's scratch arena. */
+/* Encodes a list of lanes, in the session's scratch arena. */
+struct postgres_param postgres_lanes_as_text(struct postgres_session *, struct ff_strs lanes);
 /* Queues a listing, and returns its entry. `expects_none` affects only its cost. */
 uint32_t postgres_lines_ask(struct postgres_session *, const struct ready_listing *,
                             bool expects_none);
@@ -82,6 +83,10 @@ void postgres_check_old_snapshot(struct postgres_session *);
 bool postgres_uses_windows(const struct postgres_store *);
 /* Runs a pipeline, and returns false if it failed. Sets the session's `windows`, unless they can't be used. */
 bool postgres_update_windows(struct postgres_session *);
+/* Adds the check that these lanes have no ready runs, and that the first listed_count have no nodes either. It reads
+ * only stamps, so it returns false and adds nothing if the lanes have windows. */
+bool postgres_windows_add_check(struct postgres_session *, struct postgres_guard *,
+                                struct ff_strs lanes, size_t listed_count);
 /* Encodes the priorities and the first and last creation times as three arrays. */
 void postgres_encode_windows(struct postgres_session *, const struct window_set *,
                              struct postgres_param params[3]);

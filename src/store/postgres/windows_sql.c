@@ -56,20 +56,39 @@ static void append_search(const char *schema, struct buffer *out) {
                 WINDOW_ROW_WINDOW, WINDOWS_MAX + 1);
 }
 
-/* $1 is the old snapshot's xmax, and $2 has its open transactions. A restored run can have any stamp, so the last range
- * ends at the present. Runs that were created in the same second share a window. */
+/* What follows FROM. $1 is the old snapshot's xmax, and $2 has its open transactions. A restored run can have any stamp,
+ * so the first range ends at the present. */
+static void append_new_runs(const char *schema, struct buffer *out) {
+  buffer_append_c(out, "(SELECT $1::int8::text::xid8," XMAX
+                       " UNION ALL SELECT id::text::xid8,id::text::xid8 FROM unnest($2::int8[]) id"
+                       ") unseen(low,high),LATERAL (SELECT priority,created_at," LINE_COLUMNS);
+  append_ready_runs(schema, out);
+  buffer_append_c(out, POSTGRES_HAS_STAMP " AND " POSTGRES_STAMP
+                                          " BETWEEN low AND high ORDER BY " POSTGRES_STAMP
+                                          " OFFSET 0) r");
+}
+
+/* Runs that were created in the same second share a window. */
 static void append_new_windows(const char *schema, struct buffer *out) {
   buffer_printf(out,
                 "SELECT " LINE_RESULT
-                ",min(created_at),max(created_at),%d::int8,0::int8,NULL::bytea FROM ("
-                "SELECT $1::int8::text::xid8," XMAX
-                " UNION ALL SELECT id::text::xid8,id::text::xid8 FROM unnest($2::int8[]) id"
-                ") unseen(low,high),LATERAL (SELECT priority,created_at," LINE_COLUMNS,
+                ",min(created_at),max(created_at),%d::int8,0::int8,NULL::bytea FROM ",
                 WINDOW_ROW_WINDOW);
-  append_ready_runs(schema, out);
-  buffer_append_c(out, POSTGRES_HAS_STAMP
-                  " AND " POSTGRES_STAMP " BETWEEN low AND high ORDER BY " POSTGRES_STAMP
-                  " OFFSET 0) r GROUP BY " LINE_COLUMNS ",priority,created_at/1000");
+  append_new_runs(schema, out);
+  buffer_append_c(out, " GROUP BY " LINE_COLUMNS ",priority,created_at/1000");
+}
+
+/* The lanes of $3 must have no new run, and those of $4 no node. Both have one lane on each line. */
+void postgres_new_runs_sql(const char *schema, struct buffer *out) {
+  buffer_append_c(out, "EXISTS(SELECT FROM ");
+  append_new_runs(schema, out);
+  buffer_append_c(out,
+                  " WHERE lane_id=ANY(string_to_array($3::text,chr(10)))) OR "
+                  "EXISTS(SELECT FROM ");
+  postgres_table(out, schema, "queue", "");
+  buffer_append_c(out, " WHERE lane_id>'') AND EXISTS(SELECT FROM ");
+  postgres_table(out, schema, "queue", "");
+  buffer_append_c(out, " WHERE lane_id=ANY(string_to_array($4::text,chr(10))))");
 }
 
 /* $3 to $7 are the lines. $8 and $9 have each line's first and last subscript in $10 to $12, the old windows. */

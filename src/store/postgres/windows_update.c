@@ -119,6 +119,31 @@ static uint32_t queue_statement(const struct update *update) {
   return postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_UPDATE_WINDOWS), params, UPDATE_PARAMS);
 }
 
+static bool has_window_in(const struct window_set *set, struct ff_strs lanes) {
+  for (uint32_t i = 0; i < set->count; i++)
+    for (size_t k = 0; k < lanes.count; k++)
+      if (text_equal(set->items[i].line.lane_id, lanes.items[k])) return true;
+  return false;
+}
+
+bool postgres_windows_add_check(struct postgres_session *c, struct postgres_guard *guard,
+                                struct ff_strs lanes, size_t listed_count) {
+  struct postgres_windows *shared = &c->store->windows;
+  pthread_mutex_lock(&shared->lock);
+  const struct window_set *set = &shared->set;
+  bool can_check = set->xmax && is_from_same_server(shared, c) && !has_window_in(set, lanes);
+  if (can_check) {
+    struct postgres_param *params =
+        postgres_guard_add(c, guard, POSTGRES_ST_FIXED(POSTGRES_PROVE_NO_NEW_RUNS));
+    params[0] = postgres_param_i64(c, set->xmax);
+    params[1] = encode_numbers(c, set->open_transactions, set->open_count);
+    params[2] = postgres_lanes_as_text(c, lanes);
+    params[3] = postgres_lanes_as_text(c, (struct ff_strs){lanes.items, listed_count});
+  }
+  pthread_mutex_unlock(&shared->lock);
+  return can_check;
+}
+
 /* ---- reading ---- */
 
 static int64_t read_number(const PGresult *rows, int row, int column) {
