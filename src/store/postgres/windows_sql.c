@@ -56,8 +56,8 @@ static void append_search(const char *schema, struct buffer *out) {
                 WINDOW_ROW_WINDOW, WINDOWS_MAX + 1);
 }
 
-/* What follows FROM. $1 is the old snapshot's xmax, and $2 has its open transactions. A restored run can have any stamp,
- * so the first range ends at the present. */
+/* What follows FROM. $1 is the old snapshot's xmax, and $2 has its open transactions. A restored run can have any
+ * stamp, so the first range ends at the present. */
 static void append_new_runs(const char *schema, struct buffer *out) {
   buffer_append_c(out, "(SELECT $1::int8::text::xid8," XMAX
                        " UNION ALL SELECT id::text::xid8,id::text::xid8 FROM unnest($2::int8[]) id"

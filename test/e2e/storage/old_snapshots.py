@@ -21,7 +21,7 @@ SETTINGS = "--shared_preload_libraries=pg_stat_statements", "--wal_level=logical
 ROLES = "first", "second", "late"  # one for each engine
 SET_UP = "CREATE EXTENSION pg_stat_statements;" + "".join(f"CREATE ROLE {role} SUPERUSER LOGIN;" for role in ROLES)
 READY = "FROM flowfabric.execution WHERE execution_kind = 'mail' AND eligibility_state = 1"
-PLAIN_CLAIM = f"SELECT id {READY} ORDER BY priority DESC, created_at, partition, id LIMIT {{}}"
+PLAIN_CLAIM = f"SELECT id, priority, created_at {READY} ORDER BY priority DESC, created_at, id"
 # Holds the commits of the engine `late` while another session has lock 1, and fails them while it has lock 2.
 GATE = """
 CREATE OR REPLACE FUNCTION public.gate() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN
@@ -164,10 +164,11 @@ class History:
         until(lambda: self.database.sql("SELECT count(*) FROM flowfabric.submission") == ["0"])
 
     def claim(self, server=None, count=0):
+        """Compares ranks, because the engine sorts the SQL submissions of one millisecond by their own times."""
         count = count or self.random.randint(1, 4)
-        expected = self.database.sql(PLAIN_CLAIM.format(count))
+        ranks = dict(row.split("|", 1) for row in self.database.sql(PLAIN_CLAIM))
         claimed = [run[-36:] for run in claim_mail(server or self.random.choice(self.servers), count)]
-        assert claimed == expected, (SEED, claimed, expected)
+        assert [ranks[run] for run in claimed] == list(ranks.values())[:count], (SEED, claimed, ranks)
         self.claimed += len(claimed)
 
     def commit_late(self):
@@ -242,7 +243,7 @@ def move_to_logical_replica(stack, work, deployment):
     target.sql(f"CREATE SUBSCRIPTION everything CONNECTION '{source.url}' PUBLICATION everything")
     until(lambda: target.sql("SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel") == "t", timeout_s=600)
     submit_mail(deployment.servers[0], priority=9)
-    until(lambda: target.sql(PLAIN_CLAIM.format("ALL")) == source.sql(PLAIN_CLAIM.format("ALL")))
+    until(lambda: target.sql(PLAIN_CLAIM) == source.sql(PLAIN_CLAIM))
     target.sql("DROP SUBSCRIPTION everything")
     deployment.switch_to(target)
 
