@@ -7,6 +7,7 @@
 #include "engine/doctor/doctor.h"
 
 #include "engine/background/scan.h"
+#include "engine/background/shared_count.h"
 #include "engine/background/time.h"
 #include "engine/boot.h"
 #include "engine/common/clock.h"
@@ -344,8 +345,7 @@ static enum ff_rc check_lanes(struct doctor *d, struct ff_error *error) {
 }
 
 static enum ff_rc read_stuck_runs(struct doctor *d, struct ff_error *error) {
-  struct ff_count_stuck_runs_args args = {sizeof args};
-  if (!d->has_stuck) TRY(read_step(d->e, OP_count_stuck_runs, &args, &d->stuck, d->arena, error));
+  if (!d->has_stuck) TRY(shared_count_stuck_runs(d->e, &d->stuck, d->arena, error));
   d->has_stuck = true;
   return FF_OK;
 }
@@ -364,7 +364,7 @@ static enum ff_rc check_workers(struct doctor *d, struct ff_error *error) {
 static enum ff_rc check_stuck(struct doctor *d, struct ff_error *error) {
   TRY(read_stuck_runs(d, error));
   SAY(d, ok, "no run has been stuck for a minute");
-  stuck_check_runs(d->stuck.groups, d->overdue.now - LATE_MS, d->arena, d->check);
+  stuck_check_runs(&d->stuck, d->overdue.now - LATE_MS, d->arena, d->check);
   return FF_OK;
 }
 

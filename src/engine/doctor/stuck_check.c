@@ -22,12 +22,13 @@ void stuck_check_workers(struct ff_stuck_groups groups, int64_t stuck_by, struct
                                queues, TEXT_ARG(first));
 }
 
-void stuck_check_runs(struct ff_stuck_groups groups, int64_t stuck_by, struct arena *arena,
-                      struct ff_check *check) {
+void stuck_check_runs(const struct ff_count_stuck_runs_result *stuck, int64_t stuck_by,
+                      struct arena *arena, struct ff_check *check) {
   struct ff_str text = TEXT_LIT(""), cause = {0};
+  const char *bound = stuck->more ? "at least " : "";
   uint32_t others = 0;
-  for (size_t i = 0; i < groups.count; i++) {
-    const struct ff_stuck_group *g = &groups.items[i];
+  for (size_t i = 0; i < stuck->groups.count; i++) {
+    const struct ff_stuck_group *g = &stuck->groups.items[i];
     struct ff_str name = g->task.len ? g->task : g->queue;
     if (g->oldest_at > stuck_by) continue;
     if (text_equal(g->cause, cause)) { /* one example of each cause */
@@ -35,14 +36,15 @@ void stuck_check_runs(struct ff_stuck_groups groups, int64_t stuck_by, struct ar
       continue;
     }
     cause = g->cause;
-    text = arena_printf(arena, TEXT_FMT "%s%u run%s %s " TEXT_FMT " (" TEXT_FMT ")", TEXT_ARG(text),
-                        text.len ? ", " : "", g->count, g->count == 1 ? "" : "s",
-                        g->task.len ? "of task" : "in queue", TEXT_ARG(name), TEXT_ARG(g->message));
+    text =
+        arena_printf(arena, TEXT_FMT "%s%s%u run%s %s " TEXT_FMT " (" TEXT_FMT ")", TEXT_ARG(text),
+                     text.len ? ", " : "", bound, g->count, g->count == 1 ? "" : "s",
+                     g->task.len ? "of task" : "in queue", TEXT_ARG(name), TEXT_ARG(g->message));
   }
   if (!text.len) return;
   if (others)
-    text = arena_printf(arena, TEXT_FMT ", and %u more; see `ff call count_stuck_runs`",
-                        TEXT_ARG(text), others);
+    text = arena_printf(arena, TEXT_FMT ", and %s%u more; see `ff call count_stuck_runs`",
+                        TEXT_ARG(text), bound, others);
   check->status = FF_check_status_warn;
   check->detail = text;
 }

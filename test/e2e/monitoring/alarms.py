@@ -227,6 +227,18 @@ def every_wait_is_expected_or_raises_an_alarm(work):
         assert f'ff_oldest_waiting_seconds{{lane="{queue}"}} {WAIT_MS // 1000}.000' in metrics
 
 
+def the_doctor_counts_a_backlog_or_marks_a_lower_bound(work):
+    with serve(work) as server:
+
+        def stuck_detail():
+            return next(check["detail"] for check in server.call("doctor")["checks"] if check["name"] == "stuck")
+
+        server.call("create_executions", items=[{"lane_id": "unserved", "execution_kind": "ghost"}] * 400)
+        server.call("advance_clock", by_ms=WAIT_MS, wait_ms=0)
+        assert re.match(r"at least \d+ runs of task ghost", stuck_detail()), stuck_detail()
+        until(lambda: server.call("count_stuck_runs") and "400 runs of task ghost" in stuck_detail())
+
+
 def people_read_words_and_pipes_get_codes(work):
     codes = set(re.findall(r'REASON\("(.*?)"', (SOURCE / "src/cli/output/reasons.def").read_text()))
     for enumeration in ("blocking_reason", "ownership_state", "sibling_cancel_reason", "signal_effect", "lease_event"):
@@ -270,6 +282,7 @@ def a_backfill_of_fired_times_is_logged(work):
 run_cases(
     [
         every_wait_is_expected_or_raises_an_alarm,
+        the_doctor_counts_a_backlog_or_marks_a_lower_bound,
         people_read_words_and_pipes_get_codes,
         a_backfill_of_fired_times_is_logged,
     ]
