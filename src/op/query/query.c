@@ -7,8 +7,10 @@
 #include "op/query/query.h"
 
 #include "op/execution/status.h"
+#include "op/overlay_impl.h"
 
 enum { QUERY_PAGE_DEFAULT = 50, QUERY_PAGE_MAX = 1000 };
+enum { LONG_WALK_ROUNDS_MAX = 50 }; /* leaves enough of READ_ROUNDS_MAX for a short walk */
 
 /* ---- arguments ---- */
 
@@ -103,10 +105,12 @@ static enum ff_rc query_prepare(const struct op_config *config, const void *args
 
 static enum ff_rc query_run(struct tx *tx, const void *args, const void *prep, void *result,
                             struct ff_error *e) {
-  const struct query_prep *p = prep;
+  struct query_prep *p = arena_copy(tx_arena(tx), prep, sizeof *p);
   struct ff_query_executions_result *r = result;
   const struct execution *last = NULL;
   struct read_page page;
+  /* Return a short page with a cursor before the read runs out of round trips. */
+  if (tx->overlay->round > LONG_WALK_ROUNDS_MAX) p->rows_max = QUERY_ROWS_SHORT;
   TRY(query_walk(tx, args, p, &page, &last, e));
   if (last) r->next_cursor = cursor_text(last, tx_arena(tx));
   enum ff_rc worst = read_page_view(tx, &page, &r->executions, e);

@@ -10,6 +10,7 @@
 #include "op/query/run_filter.h"
 
 enum { QUERY_ROWS_MAX = 10000 }; /* looked at per call */
+enum { QUERY_ROWS_SHORT = 256 }; /* a walk of this length needs only a few rounds of loads */
 
 struct query_prep {
   uint32_t limit, rows_max;

@@ -15,8 +15,8 @@
 #include <stdlib.h>
 
 enum {
-  CHUNK = 256, /* loaded at first when rows are filtered */
-  FEW = 1000   /* so many members of a flow are looked at before any other way is tried */
+  CHUNK = QUERY_ROWS_SHORT, /* loaded at first when rows are filtered */
+  FEW = 1000 /* so many members of a flow are looked at before any other way is tried */
 };
 
 /* ---- judging rows ---- */
@@ -42,7 +42,7 @@ struct walk {
   uint32_t range_count;
   struct rows listed; /* beside them, in the same order */
   struct read_page page;
-  uint32_t rows; /* looked at */
+  uint32_t rows, sure_rows; /* looked at: in all, and before the first guess */
   const struct execution *looked_at;
   bool over, more; /* more: behind looked_at */
   enum ff_rc guessed; /* FF_MISS: the status of a row is not known yet */
@@ -59,20 +59,20 @@ static bool tag_matches(const struct ff_query_executions_args *a, const struct f
 static enum ff_rc state_matches(struct tx *tx, uint32_t states, const struct execution *x,
                                 bool *match) {
   uint8_t state = (uint8_t)execution_public_state(x);
-  uint32_t either = UINT32_C(1) << FF_public_state_waiting | UINT32_C(1)
-                                                                 << FF_public_state_rate_limited;
+  uint32_t either = 1U << FF_public_state_waiting | 1U << FF_public_state_rate_limited;
+  enum ff_rc rc = FF_OK;
   if (execution_uses_tree(x) && (states & either) && (states & either) != either)
-    TRY(queue_shown_state(tx, x, &state));
+    rc = queue_shown_state(tx, x, &state);
   *match = states >> state & 1;
-  return FF_OK;
+  return rc;
 }
 
 static enum ff_rc row_matches(struct tx *tx, const struct ff_query_executions_args *a,
                               const struct query_prep *p, const struct execution *x, bool *match,
-                              struct ff_error *e) {
+                              enum ff_rc *guessed, struct ff_error *e) {
   bool ended = a->ended_from || a->ended_to;
   *match = access_sees_run(tx, x);
-  if (*match) TRY(state_matches(tx, p->states, x, match));
+  if (*match) tx_note(state_matches(tx, p->states, x, match), guessed);
   if (!*match) return FF_OK;
   *match = false;
   if (text_present(a->namespace_) && !text_equal(a->namespace_, x->namespace_)) return FF_OK;
@@ -97,8 +97,10 @@ static bool is_created_within(const struct ff_query_executions_args *a, const st
 enum ff_rc query_matches(struct tx *tx, const struct ff_query_executions_args *a,
                          const struct query_prep *p, const struct execution *x, bool *match,
                          struct ff_error *e) {
+  enum ff_rc guessed = FF_OK;
   *match = is_created_within(a, x);
-  if (*match) TRY(row_matches(tx, a, p, x, match, e));
+  if (*match) TRY(row_matches(tx, a, p, x, match, &guessed, e));
+  TRY(guessed);
   return *match ? run_filter_matches(tx, a, &p->filter, x, match) : FF_OK;
 }
 
@@ -114,8 +116,11 @@ static enum ff_rc look_at(struct walk *w, const struct execution *x, struct ff_e
     w->over = w->more = true;
     return FF_OK;
   }
-  TRY(row_matches(w->tx, a, p, x, &match, e));
+  TRY(row_matches(w->tx, a, p, x, &match, &w->guessed, e));
   if (match) tx_note(run_filter_matches(w->tx, a, &p->filter, x, &match), &w->guessed);
+  if (w->guessed == FF_OK) w->sure_rows++;
+  /* Guesses may be wrong, so they fill the page only after the walk has doubled in length. */
+  else if (w->page.count + 1 == w->page.limit && w->rows < 2 * w->sure_rows) match = false;
   if (match) w->page.rows[w->page.count++] = x;
   w->looked_at = x;
   w->rows++;
@@ -637,7 +642,7 @@ enum ff_rc query_flow_has(struct tx *tx, struct flow_id flow, uint32_t states, b
   *p = (struct query_prep){.limit = 1, .states = states, .by_flow = true, .flow = flow};
   TRY(walk_states(tx, &all, p, &walk, known, e));
   *has = walk.page.count > 0;
-  return FF_OK;
+  return walk.guessed;
 }
 
 struct members {
@@ -742,7 +747,7 @@ static enum ff_rc walk_widening(struct tx *tx, const struct ff_query_executions_
                                 const struct query_prep *p, bool wants_ready, struct walk *out,
                                 struct ff_error *e) {
   bool by_tasks = a->queue.len && !text_equal_c(a->queue, "default");
-  if (!wants_ready && !by_tasks) return walk_ranges(tx, a, p, out, e);
+  if (!(wants_ready || by_tasks) || p->rows_max <= CHUNK) return walk_ranges(tx, a, p, out, e);
   struct query_prep *own = arena_copy(tx_arena(tx), p, sizeof *p);
   own->rows_max = p->limit > CHUNK ? p->limit : CHUNK;
   TRY(walk_ranges(tx, a, own, out, e));
