@@ -1,12 +1,13 @@
 /*
  * Seeded histories in which overloaded workers must still give all runnable work its turn.
  *
- * Runs arrive faster than two engines hand them out, and some fail on every attempt. They may name their queue or a
- * limit. Each queue may also have an older backlog of a task that the worker hasn't registered. A ledger outside the
- * engines checks that the oldest new run and the oldest due retry of each queue are overtaken only a few times.
+ * Runs arrive faster than two engines hand them out, and some fail on every attempt of the run or of a step. They may
+ * name their queue or a limit. Each queue may also have an older backlog of a task that the worker hasn't registered. A
+ * ledger outside the engines checks that each queue's oldest new run and oldest due retry are rarely overtaken.
  *
  * In the histories with loops, other runs poll or snooze forever. New runs and retries must then keep one claim in
- * eight, and the runs that return from a wait must get most of the others.
+ * eight, and the runs that return from a wait must get most of the others. Old loops must not starve younger runs that
+ * have started.
  */
 #include "engine/engine.h"
 #include "op/values.h"
@@ -23,16 +24,16 @@ enum { OVERTAKEN_BY_LOOPS_MAX = 7 * ENGINES, LOOP_CLAIMS = 230, SHARES = 2 };
 /* Tied shares keep that ratio only on average. */
 enum { OVERTAKEN_IN_SHARE_MAX = 2 * OVERTAKEN_BY_LOOPS_MAX };
 
-enum behavior { COMPLETES, FAILS, POLLS, SNOOZES };
+enum behavior { COMPLETES, FAILS, FAILS_STEP, POLLS, SNOOZES };
 
 static const char *const queue_names[QUEUES] = {"bulk", "default", "urgent"};
 static const char *const task_names[TASKS] = {"a", "b", "c", "d", "e", "f"};
 
 struct ledger_run {
-  uint32_t queue, share;
+  uint32_t queue, share, invocations;
   enum behavior behavior;
   bool has_started, is_finished;
-  int64_t due_at;
+  int64_t due_at, created_at, queued_at;
 };
 
 struct world {
@@ -41,10 +42,10 @@ struct world {
   struct arena arena;
   struct engine *engines[ENGINES];
   struct ledger_run runs[RUNS_MAX];
-  uint32_t run_count, retries;
+  uint32_t run_count, retries, claims;
   uint32_t overtaken[QUEUES][2]; /* for new runs and for retries */
   enum behavior last_behavior;   /* runs have this behavior or an earlier one */
-  bool has_shares;
+  bool has_shares, checks_turns;
   uint32_t overtaken_in_share[QUEUES][SHARES][2];
   uint32_t waits, waits_due, waits_served;
 };
@@ -100,23 +101,34 @@ static void submit(struct world *w, const char *task, uint32_t queue, uint32_t n
   values_free(result.memory);
 }
 
+/* The retry of a step can hide resumed runs, so the histories that count their claims have none. */
+static enum behavior draw_behavior(struct world *w) {
+  if (w->last_behavior != POLLS) return draw(w, w->last_behavior + 1);
+  return (enum behavior[]){COMPLETES, FAILS, POLLS}[draw(w, 3)];
+}
+
 static void submit_work(struct world *w, uint32_t count) {
   while (count--) {
     uint32_t task = draw(w, 2) ? 0 : draw(w, TASKS);
     w->runs[w->run_count] =
-        (struct ledger_run){.queue = task % QUEUES, .behavior = draw(w, w->last_behavior + 1)};
+        (struct ledger_run){.queue = task % QUEUES, .behavior = draw_behavior(w)};
     if (w->has_shares) w->runs[w->run_count].share = draw(w, SHARES);
+    w->runs[w->run_count].created_at = w->runs[w->run_count].queued_at = w->now + 1;
     submit(w, task_names[task], task % QUEUES, w->run_count++);
   }
 }
 
 static void check_turn(struct world *w, const struct ledger_run *claimed) {
-  bool has_oldest[QUEUES][2] = {{false}};
+  const struct ledger_run *oldest[QUEUES][2] = {{NULL}};
   for (const struct ledger_run *run = w->runs; run < w->runs + w->run_count; run++) {
-    uint32_t *overtaken = &w->overtaken[run->queue][run->has_started];
-    if (run->is_finished || run->due_at > w->now || has_oldest[run->queue][run->has_started])
-      continue;
-    has_oldest[run->queue][run->has_started] = true;
+    const struct ledger_run **known = &oldest[run->queue][run->has_started];
+    if (run->is_finished || run->due_at > w->now) continue;
+    if (!*known || run->queued_at < (*known)->queued_at) *known = run;
+  }
+  for (uint32_t i = 0; i < 2 * QUEUES; i++) {
+    const struct ledger_run *run = oldest[i / 2][i % 2];
+    uint32_t *overtaken = &w->overtaken[i / 2][i % 2];
+    if (!run) continue;
     *overtaken = run == claimed ? 0 : *overtaken + 1;
     require(w, *overtaken <= OVERTAKEN_MAX,
             run->has_started ? "a retry is starving" : "a new run is starving");
@@ -158,6 +170,14 @@ static uint32_t end_invocation(struct world *w, struct ledger_run *run, struct f
   if (run->behavior == FAILS) {
     out->failed = out->has_retry_after_ms = true;
     out->retry_after_ms = delay_ms = 1 + draw(w, 6000);
+  } else if (run->behavior == FAILS_STEP) {
+    out[1] = (struct ff_command){.type = FF_command_type_suspend, .handle = out->handle};
+    out->type = FF_command_type_fail_step;
+    out->name = TEXT_LIT("call");
+    out->error.message = TEXT_LIT("down");
+    out->attempt = run->invocations;
+    out->has_retry_after_ms = true;
+    out->retry_after_ms = delay_ms = 1 + draw(w, 6000);
   } else if (run->behavior == SNOOZES) {
     out->type = FF_command_type_snooze;
     out->delay_ms = delay_ms = draw(w, 3) * 1000;
@@ -169,11 +189,15 @@ static uint32_t end_invocation(struct world *w, struct ledger_run *run, struct f
     out->has_duration_ms = true;
     out->duration_ms = delay_ms = draw(w, 3) * 1000;
   }
+  w->now++; /* requeued runs get distinct times */
   w->retries += run->has_started;
   run->has_started = true;
+  run->invocations++;
+  bool is_requeued = run->behavior == FAILS_STEP ? run->invocations > 1 : run->invocations % 8 == 0;
+  run->queued_at = is_requeued ? w->now : run->created_at;
   run->is_finished = run->behavior == COMPLETES;
   run->due_at = w->now + delay_ms + !delay_ms; /* later than the other runs of this claim */
-  return run->behavior == POLLS ? 2 : 1;
+  return run->behavior == POLLS || run->behavior == FAILS_STEP ? 2 : 1;
 }
 
 static void execute(struct world *w, const struct ff_task *task) {
@@ -185,8 +209,7 @@ static void execute(struct world *w, const struct ff_task *task) {
   uint32_t number;
   memcpy(&number, task->input_payload.ptr, sizeof number);
   struct ledger_run *run = number < RUNS_MAX ? &w->runs[number] : NULL;
-  if (w->last_behavior >= POLLS) check_turn_among_loops(w, run);
-  else check_turn(w, run);
+  if (w->checks_turns) (w->last_behavior >= POLLS ? check_turn_among_loops : check_turn)(w, run);
   if (run) commands->delay_ms = 0;
   args.commands = (struct ff_commands){commands, run ? end_invocation(w, run, commands) : 1};
   call(w, OP_apply_commands, &args, &result);
@@ -205,6 +228,7 @@ static void claim(struct world *w, uint32_t first_queue) {
   args.lane_ids = (struct ff_strs){queues, QUEUES};
   args.kinds = (struct ff_strs){tasks, TASKS};
   args.worker_id = args.worker_instance_id = TEXT_LIT("w");
+  args.request_id = arena_printf(&w->arena, "claim-%u", w->claims++);
   args.lease_ttl_ms = 60000;
   args.max = 1 + draw(w, SLOTS);
   call(w, OP_apply_commands, &args, &result);
@@ -213,44 +237,79 @@ static void claim(struct world *w, uint32_t first_queue) {
   values_free(result.memory);
 }
 
-static void run_history(uint64_t seed, enum behavior last_behavior) {
-  struct world w = {
+static void open_world(struct world *w, uint64_t seed, enum behavior last_behavior) {
+  *w = (struct world){
       .seed = seed, .random = seed, .now = INT64_C(1700000000000), .last_behavior = last_behavior};
   struct engine_options options = {.manual = true, .open = FF_OPEN_OPTIONS_INIT};
   struct ff_error error;
-  w.has_shares = last_behavior >= POLLS && seed % 4 == 3;
-  arena_init(&w.arena);
+  w->has_shares = last_behavior >= POLLS && seed % 4 == 3;
+  w->checks_turns = true;
+  arena_init(&w->arena);
   options.open.clock_ms = read_clock;
-  options.open.clock_user = &w;
+  options.open.clock_user = w;
   options.open.dev_mode = true;
   for (uint32_t i = 0; i < ENGINES; i++) {
     options.open.seed = ENGINES * seed + i + 1;
-    enum ff_rc rc = engine_open(TEXT_LIT("memory:fairness"), &options, &w.engines[i], &error);
-    require(&w, rc == FF_OK, error.detail);
+    enum ff_rc rc = engine_open(TEXT_LIT("memory:fairness"), &options, &w->engines[i], &error);
+    require(w, rc == FF_OK, error.detail);
   }
-  register_worker(&w);
+  register_worker(w);
+}
+
+static void close_world(struct world *w) {
+  for (uint32_t i = 0; i < ENGINES; i++) engine_close(w->engines[i]);
+  arena_fini(&w->arena);
+}
+
+static void advance(struct world *w, int64_t ms) {
+  w->now += ms;
+  for (uint32_t i = 0; i < ENGINES; i++)
+    while (engine_step(w->engines[i], w->now)) continue;
+}
+
+static void run_history(uint64_t seed, enum behavior last_behavior) {
+  struct world w;
+  open_world(&w, seed, last_behavior);
   for (uint32_t i = 0; i < 30 && seed % 2 == 0; i++) submit(&w, "unknown", i % QUEUES, RUNS_MAX);
   submit_work(&w, 40);
   for (uint32_t i = 0; i < (last_behavior >= POLLS ? LOOP_CLAIMS : CLAIMS); i++) {
     submit_work(&w, SLOTS);
-    w.now += 2000;
-    for (uint32_t k = 0; k < ENGINES; k++)
-      while (engine_step(w.engines[k], w.now)) continue;
+    advance(&w, 2000);
     claim(&w, i);
   }
   require(&w, w.retries > 0, "the history had no retries");
   /* A snoozed run can hide the younger runs of its line. */
   if (last_behavior == POLLS)
     require(&w, 3 * w.waits_served > 2 * w.waits_due, "resumed runs don't go first");
-  for (uint32_t i = 0; i < ENGINES; i++) engine_close(w.engines[i]);
-  arena_fini(&w.arena);
+  close_world(&w);
+}
+
+/* Older runs with this behavior are always due and fill the worker. Younger runs must still resume after each wait. */
+static void run_behind_loops(uint64_t seed, enum behavior behavior) {
+  enum { OLDER = 4, RUNS = OLDER + 2, INVOCATIONS = 4, CLAIMS_MAX = 8 * RUNS * INVOCATIONS };
+  struct world w;
+  open_world(&w, seed, behavior);
+  w.checks_turns = false;
+  for (; w.run_count < RUNS; w.run_count++) {
+    w.runs[w.run_count].behavior = w.run_count < OLDER ? behavior : POLLS;
+    submit(&w, task_names[0], 0, w.run_count);
+  }
+  for (uint32_t i = OLDER; i < RUNS; i++)
+    while (w.runs[i].invocations < INVOCATIONS) {
+      require(&w, w.claims < CLAIMS_MAX, "older loops are starving a started run");
+      advance(&w, 10000);
+      claim(&w, 0);
+    }
+  close_world(&w);
 }
 
 int main(void) {
   uint64_t count = getenv("FF_SOAK") ? 600 : 12;
   for (uint64_t i = 0; i < count; i++)
-    for (enum behavior last = FAILS; last <= SNOOZES; last++)
+    for (enum behavior last = FAILS; last <= SNOOZES; last++) {
       run_history(test_first_seed() + i, last);
-  printf("cases: %llu tried, 0 failed\n", 3 * (unsigned long long)count);
+      run_behind_loops(test_first_seed() + i, last);
+    }
+  printf("cases: %llu tried, 0 failed\n", 2 * SNOOZES * (unsigned long long)count);
   return 0;
 }

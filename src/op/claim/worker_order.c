@@ -249,8 +249,15 @@ static void find_lane_leaders(struct worker_walk *w, uint32_t from, uint32_t end
   lanes[!take_lane_turns(w, queue_key(w, lanes[0]), oldest)] = NULL;
 }
 
+/* A step's retry has the mark only if a rate limit counts it. The others are known by their cause, which every delay
+ * resets. A run that has continued as new since then has another suspension ID. */
+static bool returns_from_step_backoff(const struct execution *x) {
+  return execution_retries_a_step(x) ||
+         (x->cause_step.len && text_equal_c(x->attempt_suspension_id, "worker_delay"));
+}
+
 static enum queue_stage stage_of(const struct source *s) {
-  bool retries_step = s->stage == QUEUE_RESUMED && s->run && execution_retries_a_step(s->run);
+  bool retries_step = s->stage == QUEUE_RESUMED && s->run && returns_from_step_backoff(s->run);
   return retries_step ? QUEUE_RETRY : s->stage;
 }
 

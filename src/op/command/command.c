@@ -4,6 +4,7 @@
 #include "op/command/command.h"
 
 #include "base/json/json_scan.h"
+#include "op/command/requeue.h"
 #include "op/invocation/history.h"
 #include "op/step/phase.h"
 #include "op/value_types.h"
@@ -199,6 +200,11 @@ static void declare(struct declare *d, const void *args, const void *prep) {
   command_declare_received(d, extras_of(args)->received, p->handle.execution);
 }
 
+static bool can_start_delay(const struct ff_command *a) {
+  return a->type == FF_command_type_suspend || a->type == FF_command_type_snooze ||
+         a->type == FF_command_type_finish;
+}
+
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
                       struct ff_error *e) {
   const struct apply_command_args *a = args;
@@ -212,8 +218,11 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   const struct execution *x = NULL;
   tx_expect_heartbeats(tx);
   if (c.extras->received.count) TRY(command_verify_received(&c));
+  if (can_start_delay(c.args)) TRY(execution_load(tx, c.prep->handle.execution, &x, e));
+  bool may_requeue = x && command_may_requeue(&c, x);
   TRY(codes[c.args->type]->run(&c));
   TRY(execution_load(tx, c.prep->handle.execution, &x, e));
+  if (may_requeue) command_requeue_if_due(&c, x);
   c.result->public_state = (uint8_t)execution_public_state(x);
   c.result->cancel_requested = x->cancel_asked;
   c.result->paused = x->paused_at != 0;

@@ -34,6 +34,7 @@ void execution_delay(struct tx *tx, struct execution *x, int64_t until) {
   attempt_pause(tx, x, TEXT_LIT("worker_delay"));
   lease_release(tx, x, TEXT_LIT("worker_delay"), FF_revoked_by_backend);
   x->delay_until = until;
+  x->cause_step = (struct ff_str){NULL, 0}; /* a step's backoff sets it again */
   execution_move(tx, x, delayed,
                  arena_printf(tx_arena(tx), "delayed until %lld", (long long)tx_clock(tx, until)));
   receipt_store(x, FF_receipt_op_delay, until, -1);

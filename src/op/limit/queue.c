@@ -351,7 +351,7 @@ static bool regains_its_age(const struct execution *before, const struct executi
   if (after->lifecycle_phase == FF_lifecycle_phase_terminal) return true;
   return before->lifecycle_phase == FF_lifecycle_phase_active &&
          after->lifecycle_phase != FF_lifecycle_phase_active &&
-         after->generation == before->generation;
+         after->generation == before->generation && after->requeued_at == before->requeued_at;
 }
 
 enum ff_rc queue_follow(struct tx *tx, const struct execution *before, struct execution *after) {
