@@ -338,7 +338,9 @@ def counts(server: Server) -> None:
     assert get(server, "counts", task=worker.name) == {"counts": rare, "more": []}
     advance(server, 10)
     server.ok("POST", "/v1/runs/batch", {"runs": [{"task": worker.name, "queue": "a-long-queue"}] * 1000})
-    assert get(server, "counts", task=worker.name) == {"counts": {**rare, "queued": 1000}, "more": []}
+    # The shared count can predate the runs. Until it is refreshed, the result is a lower bound.
+    counted = until(lambda: "queued" not in (found := get(server, "counts", task=worker.name))["more"] and found)
+    assert counted == {"counts": {**rare, "queued": 1000}, "more": []}
     assert "queued" in get(server, "counts", task=worker.name, parent="none")["more"]
     server.submit("last", queue="z-short-queue")
     short = {"queue": "z-short-queue", "counts": {"queued": 1}}
