@@ -776,7 +776,9 @@ class Model:
         retention = min(VERSIONS[version].retention_hours for version in run.definitions) * HOUR
         retention = NO_HISTORY_RETENTION if run.is_discarded else retention
         require(run.outcome and self.now >= run.finished_at + retention, "not-lost", f"{run} does not exist")
-        is_needed = run.parent and run.parent.id in self.listing and run in run.parent.saved.values()
+        # A later SQL submission with the same key gets the ID of a deleted parent.
+        has_parent = run.parent and not run.parent.is_deleted and run.parent.id in self.listing
+        is_needed = has_parent and run in run.parent.saved.values()
         require(not is_needed, "not-lost", f"{run} was deleted before its parent")
         require(not run.handler or run.handler.id not in self.listing, "handler", f"{run} was deleted too early")
         run.is_deleted = True
