@@ -65,6 +65,11 @@ backlog_costs = table_of(
 )
 
 
+def backlog_tables(rows: Rows) -> str:
+    """Formats the latencies of the rows that have them, and the costs of all rows."""
+    return f"{backlog_latencies([row for row in rows if 'counted' in row])}\n{backlog_costs(rows)}"
+
+
 # The part of a name before the first dot is the section that supplies the rows.
 BLOCKS: dict[str, Callable[[Rows], str]] = {
     "access": table_of(feature="Feature", workload="Workload", cost="Cost"),
@@ -79,8 +84,7 @@ BLOCKS: dict[str, Callable[[Rows], str]] = {
     "footprint": table_of(store="Store", run="Run", stored="Stored, bytes", log="Log, bytes", trips="Round trips"),
     "in-use": report.in_use,
     "isolated": report.isolated,
-    "large-backlog": lambda rows: f"{backlog_latencies(rows)}\n{backlog_costs(rows)}",
-    "large-backlog.costs": backlog_costs,
+    "large-backlog": backlog_tables,
     "large-burst": table_of(store="Store", runs="Runs", idle="Idle, MB", one="1 client, MB", many="32 clients, MB"),
     "large-family": table_of(
         store="Store",
