@@ -60,6 +60,13 @@ until_true() {
   done
 }
 
+# stop_process PID: on a busy machine, some threads keep running for a while after SIGSTOP.
+stop_process() {
+  kill -STOP "$1"
+  until_true 60 has_stopped "$1" || fail "process $1 did not stop"
+}
+has_stopped() { ! grep -hs '^State:' /proc/"$1"/task/*/status | grep -qv stopped; }
+
 # start_server ARGS…: its $port, its log in ./log.
 start_server() {
   : >log # the last server's lines are not this one's

@@ -281,7 +281,7 @@ has answer '200 '
 TOKEN=$canary ask GET /v1/time
 has answer '200 '
 # --timeout is for an answer that does not come, too
-kill -STOP "$server"
+stop_process "$server"
 FF_API_TOKEN=$canary expect 5 --url "$url" --timeout 1s list
 kill -CONT "$server"
 has err 'no response within 1000 ms'

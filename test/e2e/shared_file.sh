@@ -48,7 +48,7 @@ echo 'touch up; sleep 60' >more.txt
 owner=$!
 ids=$owner
 until_true 60 there up || fail 'the second run did not start'
-kill -STOP $owner
+stop_process $owner
 expect 5 --url $url submit kind
 has err store_busy
 has err 'is not responding'
