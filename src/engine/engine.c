@@ -175,6 +175,9 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
     return error_field(error, FF_CODE_config, "cascade_steps", "must be from 16 to 4096, got %u",
                        o->cascade_steps);
   e->config.cascade_steps = o->cascade_steps;
+  int64_t resumes_first = 0;
+  TRY(environment_number("FF_RESUME_FIRST", 0, 1, &resumes_first, error));
+  e->config.resumes_first = resumes_first;
   TRY(gate_configure(e, error));
   TRY(audit_configure(&e->config, error));
   TRY(intervals_read(e, error));
