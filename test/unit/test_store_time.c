@@ -386,6 +386,42 @@ static void a_server_waits_for_its_load_balancer(void **state) {
   engine_close(e);
 }
 
+static struct ff_handle claim_with_timeout(struct engine *e) {
+  struct ff_submit_args args = FF_ARGS(submit);
+  struct ff_submit_result result;
+  struct ff_handle handle;
+  args.lane_id = TEXT_LIT("l");
+  args.policy = TEXT_LIT("{\"timeout_policy\":{\"attempt_timeout_ms\":5000}}");
+  call(e, OP_submit, &args, &result);
+  assert_true(claim_for(e, 30000, &handle));
+  return handle;
+}
+
+static bool completes_after(struct engine *e, int64_t ms, const struct ff_handle *handle) {
+  struct ff_complete_args args = FF_ARGS(complete);
+  struct ff_complete_result result;
+  struct ff_error error;
+  args.handle = *handle;
+  pass(ms);
+  settle(e);
+  if (engine_call(e, OP_complete, &args, &result, &error) != FF_OK) return false;
+  ff_clear(&result);
+  return true;
+}
+
+static void a_timeout_waits_for_results_after_an_outage(void **state) {
+  struct engine *e = open_engine();
+  struct ff_handle finished = claim_with_timeout(e), hanging = claim_with_timeout(e);
+  (void)state;
+  pass(12000);
+  atomic_store(&engine_store(e)->time.unreachable, true);
+  struct ff_handle after_outage = claim_with_timeout(e);
+  assert_false(completes_after(e, 8000, &after_outage));
+  assert_true(completes_after(e, 1000, &finished));
+  assert_false(completes_after(e, 4000, &hanging)); /* its lease is still valid */
+  engine_close(e);
+}
+
 /* Allows for several pages of the scan that adjusts dates, and for a second scan that covers writers that had not
  * seen the jump. */
 static void settle_dates(struct engine *e) {
@@ -441,6 +477,7 @@ int main(void) {
       TEST(an_outage_of_the_store_is_a_standstill),
       TEST(a_retry_comes_when_the_clock_was_set_back),
       cmocka_unit_test_setup(an_opened_store_knows_what_came_before, setup),
+      cmocka_unit_test_setup(a_timeout_waits_for_results_after_an_outage, setup),
       cmocka_unit_test_setup(a_short_standstill_does_not_end_the_grace_of_a_long_one, setup),
       cmocka_unit_test_setup(a_server_waits_for_its_load_balancer, setup),
       cmocka_unit_test_setup(dates_keep_to_a_clock_that_is_set, setup),

@@ -4,6 +4,7 @@
  * Applied by the due loop; each re-checks that it is due and is harmless when called for anything
  * at any time.
  */
+#include "op/execution/attempt_timeout.h"
 #include "op/execution/execution.h"
 #include "op/execution/expiry.h"
 #include "op/execution/read.h"
@@ -74,7 +75,7 @@ static bool is_due(const struct tx *tx, const struct execution *x, uint8_t phase
     return expiry_has_passed(tx, x) ||
            (x->execution_deadline_at && tx_now(tx) >= x->execution_deadline_at);
   return x->lifecycle_phase == FF_lifecycle_phase_active && x->attempt_timeout_at &&
-         tx_now(tx) >= x->attempt_timeout_at;
+         tx_now(tx) >= attempt_times_out_at(tx, x);
 }
 
 /* The stream says so too, unless the lost lease has closed it (ST-70). */

@@ -10,6 +10,7 @@
 #include "op/commit_budget.h"
 #include "op/due/walk.h"
 #include "op/erase/deleted_parent.h"
+#include "op/execution/attempt_timeout.h"
 #include "op/execution/erasing.h"
 #include "op/execution/generation.h"
 #include "op/flow/flow.h"
@@ -431,8 +432,11 @@ static enum ff_rc due_run(struct tx *tx, const void *args, const void *prep, voi
       kind = DUE_STALE;
       see_next_due(r, due_at);
     }
-    bool waits = kind == DUE_LEASE_EXPIRY && !lease_is_over(tx, x);
-    if (waits) see_next_due(r, lease_over_at(tx, x));
+    int64_t grace_ends_at = kind == DUE_LEASE_EXPIRY      ? lease_over_at(tx, x)
+                            : kind == DUE_ATTEMPT_TIMEOUT ? attempt_times_out_at(tx, x)
+                                                          : 0;
+    bool waits = grace_ends_at > r->now;
+    if (waits) see_next_due(r, grace_ends_at);
     r->expired += kind == DUE_PURGE && execution_only_awaits_expiry(x);
     if (is_postponed && !others) see_next_due(r, a->purge_from);
     if (r->from == INT64_MAX && !(others && due_at == INT64_MAX)) r->from = x->next_due_at;
