@@ -32,6 +32,7 @@ def durable(
     stream: bool = False,
     approval_timeout: Duration | None = None,
     on_interrupt: InterruptHandler | None = None,
+    keep_stopped_turns: bool = False,
 ) -> "DurableGraph":
     """Wrap an agent or a compiled graph for use in async tasks. Outside a task, it works as before.
 
@@ -42,21 +43,31 @@ def durable(
         approval_timeout: How long to wait for an approval before the tool call is rejected. Defaults to no limit.
         on_interrupt: An async function that answers all interrupts. It receives a unique name for a wait and the
             interrupt's value, and returns the value to resume with.
+        keep_stopped_turns: Whether a turn that doesn't finish leaves its question and its started tool calls in the
+            thread. By default, it leaves only complete rounds of tool calls.
     """
     if not isinstance(graph, Pregel):
         raise TypeError(f"durable() got a {type(graph).__name__}. Pass an agent or a compiled graph.")
     name = name or (graph.name if graph.name and graph.name != "LangGraph" else "agent")
-    return DurableGraph(graph, name, stream, InterruptPolicy(on_interrupt, approval_timeout))
+    return DurableGraph(graph, name, stream, InterruptPolicy(on_interrupt, approval_timeout), keep_stopped_turns)
 
 
 class DurableGraph(Runnable[Any, Any]):
     """The result of `durable`. In a task, use `ainvoke`, `astream`, `aget_state` and `aupdate_state`."""
 
-    def __init__(self, graph: Pregel[Any, Any, Any, Any], name: str, stream: bool, policy: InterruptPolicy) -> None:
+    def __init__(
+        self,
+        graph: Pregel[Any, Any, Any, Any],
+        name: str,
+        stream: bool,
+        policy: InterruptPolicy,
+        keep_stopped_turns: bool = False,
+    ) -> None:
         self.name = name
         self._graph: Any = graph
         self._emits_text = stream
         self._policy = policy
+        self._keeps_stopped_turns = keep_stopped_turns
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
@@ -131,7 +142,8 @@ class DurableGraph(Runnable[Any, Any]):
         elif "thread_id" not in config["configurable"]:
             raise run.fail('The graph has a checkpointer. Pass the config {"configurable": {"thread_id": …}}.')
         config["configurable"]["thread_id"] = str(config["configurable"]["thread_id"])
-        checkpointer = BufferedCheckpointer(run, target, is_fork=bool(config["configurable"].get("checkpoint_id")))
+        is_fork = bool(config["configurable"].get("checkpoint_id"))
+        checkpointer = BufferedCheckpointer(run, target, is_fork=is_fork, keeps_stopped_turns=self._keeps_stopped_turns)
         run.save_progress = lambda is_tool: checkpointer.save_progress(config, is_tool=is_tool)
         # A cache would skip different nodes in each invocation.
         graph = self._graph.copy({"checkpointer": checkpointer, "config": None, "cache": None})
