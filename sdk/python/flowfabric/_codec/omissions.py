@@ -5,12 +5,13 @@ from typing import Any
 MARKER = "$flowfabric.unsaved"
 GO_MARKER = "$flowfabric.unstorable"
 MARKER_PREFIX = "$flowfabric.uns"  # of both
+LISTED = "$flowfabric.listed"  # never stored; in a marker that stands for an entry of TypeScript's types
 
 
 def omission_reason(part: object) -> str | None:
     """Returns None unless the part is a marker."""
     match part:
-        case dict() if part.keys() == {MARKER}:
+        case dict() if part.keys() == {MARKER} or part.keys() == {MARKER, LISTED}:
             return str(part[MARKER])
         case [0, dict() as inner] if inner.keys() == {GO_MARKER}:
             return str(inner[GO_MARKER])
@@ -52,7 +53,7 @@ def mark_listed_omissions(value: Any, types: object) -> Any:
 def mark_path(value: Any, path: list[Any], reason: str) -> Any:
     """Changes the value in place. In a path, None stands for every index."""
     if not path:
-        return {MARKER: reason} if value is None else value
+        return {MARKER: reason, LISTED: True} if value is None else value
     name, rest = path[0], path[1:]
     if isinstance(value, dict) and isinstance(name, str) and (name in value or not rest):
         value[name] = mark_path(value.get(name), rest, reason)

@@ -13,10 +13,10 @@ from collections.abc import Coroutine, Mapping
 from typing import Any, NoReturn
 
 from ..errors import BadValue, StepFailed, WouldChange
-from .decode import from_json, unknown_fields
+from .decode import from_json
 from .encode import Json, to_json
-from .omissions import MARKER, omission_reason, replace_markers
-from .renamed import is_same
+from .omissions import LISTED, MARKER, omission_reason, replace_markers
+from .partial import ignores_omitted_parts, insert_placeholders
 from .values import dump_json, dump_step, json_text
 
 MAX_DEPTH = 8  # a part that is nested more deeply is replaced together with its container
@@ -148,12 +148,18 @@ def warn_of_omission(path: str, problem: str) -> None:
 
 
 def load_partly(written: Json, annotation: Any, where: str, kind: type[Unsaved] = Unsaved) -> Any:
-    """If the annotation describes a part that is missing, the whole result is unusable."""
+    """If the annotation describes a part that is missing, the whole result is unusable.
+
+    The exception is a part that TypeScript left null or absent, if the annotation accepts the result in that form.
+    """
     missing: list[Unsaved] = []
+    listed: dict[int, Unsaved] = {}  # by the ID of the marker
 
     def restore(part: Json, path: str) -> Any:
         if (reason := omission_reason(part)) is not None:
             missing.append(kind(path, reason))
+            if isinstance(part, dict) and LISTED in part:
+                listed[id(part)] = missing[-1]
             return missing[-1]
         if isinstance(part, dict):
             return {key: restore(item, f"{path}[{key!r}]") for key, item in part.items()}
@@ -169,13 +175,6 @@ def load_partly(written: Json, annotation: Any, where: str, kind: type[Unsaved] 
         rest = from_json(replace_markers(written, None), annotation, where)
         if ignores_omitted_parts(written, annotation, rest):
             return rest
+        if len(listed) == len(missing):
+            return insert_placeholders(rest, written, listed)
     return missing[0]
-
-
-def ignores_omitted_parts(written: Json, annotation: Any, rest: Any) -> bool:
-    """A model can have aliases and validators, so this decodes again with a value that no typed field accepts."""
-    token = unknown_fields.set("ignore")
-    try:
-        return is_same(rest, from_json(replace_markers(written, [0, {MARKER: ""}]), annotation, ""))
-    finally:
-        unknown_fields.reset(token)
