@@ -111,6 +111,13 @@ static void take_message(struct task_call *call, const struct task_message *aske
   }
 }
 
+static void note_cut_step(struct task_call *call) {
+  if (!call->task || !call->task->child->ending) return;
+  pthread_mutex_lock(&call->server->lock);
+  call->task->cut_step = true;
+  pthread_mutex_unlock(&call->server->lock);
+}
+
 static void *serve(void *user) {
   struct task_call *call = user;
   struct task_server *server = call->server;
@@ -120,10 +127,12 @@ static void *serve(void *user) {
     if (more) {
       take_message(call, &asked, &answered);
       more = task_message_send(call->fd, &answered);
+      if (!more || strcmp(task_message_text(&answered, "state"), "gone") == 0) note_cut_step(call);
     }
     task_message_fini(&asked);
     task_message_fini(&answered);
   }
+  if (call->runs) note_cut_step(call); /* only this thread changes `runs` */
   pthread_mutex_lock(&server->lock);
   struct task_call **at = &server->calls;
   while (*at != call) at = &(*at)->next;

@@ -44,7 +44,7 @@ struct task {
   struct task_step *steps;
   uint64_t saved;   /* the highest `saved` among the finished steps */
   bool failed[256]; /* exit codes of permanently failed steps */
-  bool has_steps;   /* the command has reached a step or a wait */
+  bool cut_step;    /* after the command was asked to stop, a step or wait ended without an outcome */
   bool lost_step;   /* the process of a step ended before its result was saved */
   bool ended;       /* the command has exited */
   bool waits;       /* the engine is deciding whether to suspend the task */

@@ -118,7 +118,6 @@ static bool note_step(struct task_call *call, const char *name, const char *key)
   if (!other) {
     step->next = task->steps;
     task->steps = step;
-    task->has_steps = true;
     call->behind = task->saved;
   }
   pthread_mutex_unlock(&task->server->lock);

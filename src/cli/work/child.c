@@ -201,8 +201,8 @@ static void say_end(struct command *c, int status) {
   char category[32], last[512] = "";
   bool signalled = WIFSIGNALED(status);
   int number = signalled ? WTERMSIG(status) : WEXITSTATUS(status);
-  /* A script that traps the signal can exit with 0 although steps remain. */
-  bool is_cut_short = c->task.has_steps && c->child.ending && atomic_load(&c->work->runner.ending);
+  /* A script that traps the signal can exit with 0 although a step was interrupted. */
+  bool is_cut_short = c->task.cut_step && atomic_load(&c->work->runner.ending);
   bool succeeded = !signalled && number == 0 && !is_cut_short;
   if (succeeded && c->out.len <= RESULT_MAX) {
     ff_job_result(c->job, (struct ff_bytes){c->out.text ? c->out.text : "", c->out.len});
