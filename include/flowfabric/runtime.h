@@ -183,12 +183,16 @@ struct ff_step_run {
 FF_API bool ff_job_step(struct ff_job *job, const char *name, const char *key,
                         struct ff_step_run **step);
 
-/* Saves a copy of the result, also while the worker is stopping. */
+/* Saves a copy of the result, also while the worker is stopping. A saved step is never repeated, so don't save a
+ * partial result. If the step stops early because ff_job_cancelled is true, call ff_step_fail instead. */
 FF_API void ff_step_save(struct ff_step_run *step, struct ff_bytes result);
 
 /* Records a failed attempt. The run's policy decides about a retry, and the category `permanent` prevents one. A task
  * suspends for the backoff. A handler from ff_runtime_on waits in this call for a backoff of up to 10 seconds, which is
- * skipped under the test clock, and suspends for a longer one. */
+ * skipped under the test clock, and suspends for a longer one.
+ *
+ * Once ff_job_cancelled is true, this call records nothing and ends the step's loop. After a shutdown, the run returns
+ * to its queue without using a retry, and the step runs again. */
 FF_API void ff_step_fail(struct ff_step_run *step, const char *category, const char *format, ...)
     FF_PRINTF(3, 4);
 

@@ -190,7 +190,10 @@ bool run_may_start(struct run *run) {
 
 bool ff_job_step(struct ff_job *job, const char *name, const char *key, struct ff_step_run **step) {
   struct run *run = run_select(job, ff_text(name), ff_text(key), FF_step_kind_step, step);
-  run->is_in_loop = run_may_start(run) && (!job->invocation || task_begin_attempt(run));
+  /* An ending in the loop's body skips no step, so a later ff_job_result can still replace it. */
+  bool has_ended_in_loop = run->is_in_loop && job->end != JOB_RETURNED;
+  run->is_in_loop =
+      !has_ended_in_loop && run_may_start(run) && (!job->invocation || task_begin_attempt(run));
   return run->is_in_loop;
 }
 
@@ -221,7 +224,7 @@ static void save_step(struct run *run, struct ff_bytes result) {
 void ff_step_save(struct ff_step_run *step, struct ff_bytes result) {
   struct run *run = (struct run *)(void *)step;
   struct ff_job *job = run->job;
-  if (run->ended || (job->end != JOB_RETURNED && !job_may_continue(job))) return;
+  if (run->ended || job->end != JOB_RETURNED) return;
   if (job->invocation) task_save_step(run, result);
   else if (!atomic_load(&job->lost)) save_step(run, result);
 }
@@ -257,7 +260,7 @@ void ff_step_fail(struct ff_step_run *step, const char *category, const char *fo
   struct ff_fail_step_result failed;
   struct ff_error error;
   char reason[4200];
-  if (run->ended || !job_may_continue(run->job)) return;
+  if (run->ended || run->job->end != JOB_RETURNED || !job_may_continue(run->job)) return;
   va_list values;
   va_start(values, format);
   vsnprintf(reason, sizeof reason, format, values);

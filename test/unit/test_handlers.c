@@ -180,6 +180,28 @@ static void a_stop_saves_the_step_and_the_run_resumes_as_a_task(void **state) {
   }
 }
 
+static int abandons_its_step(struct ff_job *job, void *user) {
+  struct ff_step_run *step = NULL;
+  (void)user;
+  while (ff_job_step(job, "export", NULL, &step)) {
+    if (!invocations++) ff_runtime_stop(runtime, 0);
+    while (invocations == 1 && !ff_job_cancelled(job)) usleep(500);
+    append(effects, ff_job_cancelled(job) ? "partial " : "whole");
+    if (ff_job_cancelled(job)) ff_step_fail(step, NULL, "stopped");
+    else ff_step_save(step, bytes("whole"));
+  }
+  return !step->done;
+}
+
+static void a_step_that_fails_after_the_drain_repeats_without_a_retry(void **state) {
+  (void)state;
+  submit("{\"retry_policy\":{\"max_retries\":0}}");
+  start_worker(abandons_its_step);
+  join_worker();
+  start_worker(abandons_its_step);
+  expect_end(FF_run_status_completed, "partial whole");
+}
+
 static int returns_when_stopped(struct ff_job *job, void *user) {
   (void)user;
   outlast_drain(job);
@@ -254,6 +276,26 @@ static void the_last_ending_of_the_handler_counts(void **state) {
                              &result, &error));
   assert_true(bytes_equal(result.payload, bytes("2")) && ff_text_is(result.encoding, "text"));
   ff_clear(&result);
+}
+
+static int falls_back_after_a_step(struct ff_job *job, void *user) {
+  struct ff_step_run *step = NULL;
+  (void)user;
+  while (ff_job_step(job, "fetch", NULL, &step)) {
+    append(effects, "fetch");
+    ff_job_fail(job, FF_failure_class_permanent, NULL, "not found");
+    if (stage == 1) ff_step_fail(step, NULL, "not found");
+  }
+  if (stage == 2) do_step(job, "skipped");
+  if (!step->done) ff_job_result(job, bytes("cached"));
+  return 0;
+}
+
+static void a_result_replaces_a_failure_in_a_step_unless_a_step_was_skipped(void **state) {
+  (void)state;
+  for (stage = 0; stage < 3; stage++)
+    expect_run(falls_back_after_a_step, stage < 2 ? FF_run_status_completed : FF_run_status_failed,
+               "fetch");
 }
 
 static int returns_too_much(struct ff_job *job, void *user) {
@@ -556,6 +598,8 @@ static int close_engine(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       AS_BOTH(a_stop_saves_the_step_and_the_run_resumes_as_a_task),
+      AS_BOTH(a_step_that_fails_after_the_drain_repeats_without_a_retry),
+      AS_BOTH(a_result_replaces_a_failure_in_a_step_unless_a_step_was_skipped),
       AS_BOTH(a_run_with_a_skipped_step_never_completes),
       AS_BOTH(the_last_ending_of_the_handler_counts),
       AS_BOTH(an_oversized_result_fails_the_run),
