@@ -35,7 +35,7 @@ enum ff_rc roster_definition_of(struct tx *, struct ff_str instance, struct ff_s
                                 struct ff_str *definition) MUST_USE;
 
 static inline bool worker_uses_sdk(const struct worker *worker) {
-  static const char *const prefixes[] = {"python/", "typescript/", "go/", "c/"};
+  static const char *const prefixes[] = {"python/", "typescript/", "go/", "flowfabric-c/"};
   for (size_t i = 0; worker && i < ARRAY_LEN(prefixes); i++)
     if (text_starts_with(worker->sdk, prefixes[i])) return true;
   return false;

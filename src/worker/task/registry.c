@@ -155,7 +155,7 @@ enum ff_rc task_register(struct ff_runtime *r, struct ff_error *error) {
   }
   args.worker_instance_id = r->options.worker_instance_id;
   args.liveness_ttl_ms = runtime_liveness_ms(r);
-  args.sdk = TEXT_LIT("c/" PROGRAM_VERSION);
+  args.sdk = TEXT_LIT("flowfabric-c/" PROGRAM_VERSION);
   args.pid = (uint32_t)getpid();
   args.slots = r->options.max_concurrent;
   args.lanes = r->options.lane_ids;
