@@ -47,6 +47,12 @@ func (w *Worker) shutDown() {
 	go w.findSuccessors()
 	runs := w.heldRuns()
 	pollUntil(w.grace, w.config.Grace, func() bool { return len(w.heldRuns()) == 0 && w.sparedCalls.Load() == 0 })
+	for _, inv := range w.heldRuns() {
+		if inv.hasRunningCode() {
+			inv.logger().Warn("the grace period ended while the run was executing, so the unfinished work will run again; " +
+				"set Grace above the longest job or step")
+		}
+	}
 	releaseAll := func() bool {
 		for _, inv := range w.heldRuns() {
 			inv.update(func() { inv.releaseNow(0) })

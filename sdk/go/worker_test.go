@@ -222,12 +222,13 @@ func TestStopWaitsForCancelledFunctions(t *testing.T) {
 		j.add("end")
 		return ctx.Err()
 	})
-	env := flowfabrictest.New(t)
+	env, log := newLoggedEnv(t)
 	worker := env.StartWorker(ff.WorkerConfig{Tasks: []ff.AnyTask{task}, Grace: time.Millisecond})
 	must(task.Submit(t.Context(), env.Client, none{}, nil))
 	j.await(t, "start")
 	check(worker.Stop(t.Context()))
 	equal(t, j.String(), "start, end")
+	equal(t, strings.Count(log.String(), "the grace period ended"), 1)
 }
 
 func TestTransactionsInTheTestEnvironment(t *testing.T) {

@@ -191,7 +191,14 @@ class Worker:
         if active and grace_s > QUIET_STOP_S:
             message = "waiting up to %g s for %s to finish. Press Ctrl-C to release the runs now."
             log.warning(message, grace_s - QUIET_STOP_S, ", ".join(dict.fromkeys(active)))
-            self._dispatcher.wait_until_idle(grace_s - QUIET_STOP_S)
+            active = self._dispatcher.wait_until_idle(grace_s - QUIET_STOP_S)
+        if active and grace_s:
+            log.warning(
+                "the grace period of %g s ended while %s was running, so the unfinished work will run again; "
+                "set grace above the longest job or step",
+                grace_s,
+                ", ".join(dict.fromkeys(active)),
+            )
 
     def _terminate(self, _number: int, _frame: types.FrameType | None) -> None:
         self._is_terminated = True

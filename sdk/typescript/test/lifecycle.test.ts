@@ -1,9 +1,10 @@
 // Steps that are running when their invocation finishes, and the handler that follows a failed run.
 
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { App, type FailedRun, type Step, StepFailed, TestApp, type TestAppOptions } from "flowfabric";
-import { collect, gate, reaches, stepReaches, stepStatuses, until } from "./helpers.js";
+import { collect, gate, reaches, stepReaches, stepStatuses, temporaryFolder, until } from "./helpers.js";
 
 async function setUp(context: TestContext, options: TestAppOptions = {}) {
   const warnings: string[] = [];
@@ -34,6 +35,20 @@ test("if a handler throws, running steps are saved and nothing starts; if it cat
     assert.deepEqual(effects.splice(0), catches ? ["charge", "ship"] : ["charge"]);
     assert.equal((await stepStatuses(run)).charge, "completed");
   }
+});
+
+test("a stopping worker warns about the tasks that outlast its grace period", async (context) => {
+  const warnings: string[] = [];
+  context.after(() => app.close()); // before the folder is removed
+  const store = join(temporaryFolder(context), "app.db");
+  const app = new App(store, { logger: { warn: (message) => warnings.push(message) } });
+  const started = gate();
+  const report = app.task("report", () => (started.open(), gate().opened));
+  const worker = await app.worker();
+  await report.submit();
+  await started.opened;
+  await worker.stop({ grace: "10ms" });
+  assert.match(warnings.join("\n"), /the grace period of 0.01 s ended while report was running/);
 });
 
 test("a step that outlasts the grace period is interrupted, and its late result counts", async (context) => {

@@ -112,6 +112,7 @@ export class Dispatcher implements Host {
     const hasHandler = (run: Invocation) => run.definition?.fields.after_failure;
     await until(() => this.held.size === 0 && ![...this.#unsettled].some(hasHandler), graceMs);
     drained.abort();
+    if (graceMs > 0) this.#warnAboutInterruptedRuns(graceMs);
     for (const run of this.held.values()) run.release();
     const isSending = () => [this.sender, this.#secondSender].some((one) => one.isBusy || one.retries.isBusy);
     const isIdle = () => this.held.size + this.#reserved.size + this.hooks.active === 0 && !isSending();
@@ -120,6 +121,15 @@ export class Dispatcher implements Host {
     await this.processes?.stop(RELEASE_WAIT_MS);
     clearInterval(this.#ticker);
     this.watcher.request?.abort();
+  }
+
+  #warnAboutInterruptedRuns(graceMs: number): void {
+    const tasks = [...new Set(this.running().map(({ claim }) => claim.task))];
+    if (tasks.length === 0) return;
+    this.hooks.warn(
+      `the grace period of ${graceMs / 1000} s ended while ${tasks.join(", ")} was running, so the unfinished work ` +
+        "will run again; set grace above the longest job or step",
+    );
   }
 
   /** The heartbeat thread has given up all runs while the event loop was blocked. */
