@@ -295,8 +295,11 @@ static void other_routes(void **state) {
   assert_ask("PUT /v1/lanes/o/state", JSON, "{\"state\":\"paused\"}", 200,
              "{\"Set\":{\"lane_id\":\"o\",\"state\":\"paused\",\"previous_state\":\"active\"}}");
   assert_ask("GET /v1/lanes", "", NULL, 200, "\"next_cursor\":null}");
-  assert_ask("GET /v1/capabilities", "", NULL, 200,
-             "\r\n\r\n{\"identity\":{\"family\":\"memory\",\"version\":{\"major\":0,\"minor\":5,");
+  char identity[100];
+  snprintf(identity, sizeof identity,
+           "\r\n\r\n{\"identity\":{\"family\":\"memory\",\"version\":{\"major\":%ld,\"minor\":%ld,",
+           strtol(PROGRAM_VERSION, NULL, 10), strtol(strchr(PROGRAM_VERSION, '.') + 1, NULL, 10));
+  assert_ask("GET /v1/capabilities", "", NULL, 200, identity);
   assert_non_null(strstr(reply.body, "\"cancel_execution\":true"));
   assert_ask("GET /v1/time", "", NULL, 200, "\r\n\r\n{\"now_ms\":1");
   assert_ask("POST /v1/executions/query", JSON, "{\"lane_id\":\"o\"}", 200, "{\"executions\":[{");
