@@ -561,24 +561,15 @@ static bool step_options(struct script *s, char *rest) {
     if (!value) return fail(s, "options NAME=VALUE …");
     *value++ = '\0';
     long long n = strtoll(value, NULL, 10);
-    if (strcmp(word, "flow_partitions") == 0)
-      o->flow_partitions = (uint32_t)n;
-    else if (strcmp(word, "retention_ms") == 0)
-      o->retention_ms = n;
-    else if (strcmp(word, "auto_reclaim_delay_ms") == 0)
-      o->auto_reclaim_delay_ms = n;
-    else if (strcmp(word, "max_payload_bytes") == 0)
-      o->max_payload_bytes = (uint64_t)n;
-    else if (strcmp(word, "event_retention_ms") == 0)
-      o->event_retention_ms = n;
-    else if (strcmp(word, "cascade_steps") == 0)
-      o->cascade_steps = (uint32_t)n;
-    else if (strcmp(word, "max_stream_ops") == 0)
-      o->max_stream_ops = (uint32_t)n;
-    else if (strcmp(word, "resume_first") == 0)
-      setenv("FF_RESUME_FIRST", value, 1);
-    else
-      return fail(s, "no option %s", word);
+    if (strcmp(word, "flow_partitions") == 0) o->flow_partitions = (uint32_t)n;
+    else if (strcmp(word, "retention_ms") == 0) o->retention_ms = n;
+    else if (strcmp(word, "auto_reclaim_delay_ms") == 0) o->auto_reclaim_delay_ms = n;
+    else if (strcmp(word, "max_payload_bytes") == 0) o->max_payload_bytes = (uint64_t)n;
+    else if (strcmp(word, "event_retention_ms") == 0) o->event_retention_ms = n;
+    else if (strcmp(word, "cascade_steps") == 0) o->cascade_steps = (uint32_t)n;
+    else if (strcmp(word, "max_stream_ops") == 0) o->max_stream_ops = (uint32_t)n;
+    else if (strcmp(word, "resume_first") == 0) setenv("FF_RESUME_FIRST", value, 1);
+    else return fail(s, "no option %s", word);
   }
   engine_close(s->engine);
   return open_engine(s) ? true : fail(s, "cannot open");

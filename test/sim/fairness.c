@@ -6,8 +6,8 @@
  * ledger outside the engines checks that each queue's oldest new run and oldest due retry are rarely overtaken.
  *
  * In the histories with loops, other runs poll or snooze forever. New runs must then keep every other claim. With
- * FF_RESUME_FIRST, new runs and retries must keep one claim in eight, and the runs that return from a wait must get most
- * of the others. Old loops must not starve younger runs that have started.
+ * FF_RESUME_FIRST, new runs and retries must keep one claim in eight, and the runs that return from a wait must get
+ * most of the others. Old loops that are requeued must not starve younger runs that have started.
  */
 #include "engine/engine.h"
 #include "op/values.h"
@@ -196,6 +196,7 @@ static uint32_t end_invocation(struct world *w, struct ledger_run *run, struct f
   run->has_started = true;
   run->invocations++;
   bool is_requeued = run->behavior == FAILS_STEP ? run->invocations > 1 : run->invocations % 8 == 0;
+  is_requeued &= w->resumes_first || run->behavior == SNOOZES;
   run->queued_at = is_requeued ? w->now : run->created_at;
   run->is_finished = run->behavior == COMPLETES;
   run->due_at = w->now + delay_ms + !delay_ms; /* later than the other runs of this claim */
@@ -310,12 +311,15 @@ static void run_behind_loops(uint64_t seed, enum behavior behavior, bool resumes
 
 int main(void) {
   uint64_t count = getenv("FF_SOAK") ? 300 : 12;
+  unsigned long long cases = 0;
   for (uint64_t i = 0; i < count; i++)
     for (enum behavior last = FAILS; last <= SNOOZES; last++)
       for (int resumes_first = 0; resumes_first <= 1; resumes_first++) {
         run_history(test_first_seed() + i, last, resumes_first);
-        run_behind_loops(test_first_seed() + i, last, resumes_first);
+        bool requeues = resumes_first || last == SNOOZES;
+        if (requeues) run_behind_loops(test_first_seed() + i, last, resumes_first);
+        cases += 1 + requeues;
       }
-  printf("cases: %llu tried, 0 failed\n", 4 * SNOOZES * (unsigned long long)count);
+  printf("cases: %llu tried, 0 failed\n", cases);
   return 0;
 }

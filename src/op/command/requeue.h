@@ -4,6 +4,8 @@
  * Started runs are claimed by age, so old runs that fill the workers would otherwise starve all younger ones. A
  * requeued run counts as created at that moment, until its next invocation ends. It waits in the admission tree, which
  * costs extra writes, so most invocations keep the run's position.
+ *
+ * Programs can rely on the order by age after waits and retries, so those requeue a run only with FF_RESUME_FIRST.
  */
 #ifndef OP_COMMAND_REQUEUE_H
 #define OP_COMMAND_REQUEUE_H
