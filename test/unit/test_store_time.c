@@ -422,6 +422,17 @@ static void a_timeout_waits_for_results_after_an_outage(void **state) {
   engine_close(e);
 }
 
+static void an_earlier_outage_does_not_postpone_a_timeout(void **state) {
+  struct engine *e = open_engine();
+  struct ff_handle slow = claim_with_timeout(e);
+  (void)state;
+  pass(2900);
+  atomic_store(&engine_store(e)->time.unreachable, true);
+  (void)claim_with_timeout(e);
+  assert_false(completes_after(e, 2200, &slow));
+  engine_close(e);
+}
+
 /* Allows for several pages of the scan that adjusts dates, and for a second scan that covers writers that had not
  * seen the jump. */
 static void settle_dates(struct engine *e) {
@@ -478,6 +489,7 @@ int main(void) {
       TEST(a_retry_comes_when_the_clock_was_set_back),
       cmocka_unit_test_setup(an_opened_store_knows_what_came_before, setup),
       cmocka_unit_test_setup(a_timeout_waits_for_results_after_an_outage, setup),
+      cmocka_unit_test_setup(an_earlier_outage_does_not_postpone_a_timeout, setup),
       cmocka_unit_test_setup(a_short_standstill_does_not_end_the_grace_of_a_long_one, setup),
       cmocka_unit_test_setup(a_server_waits_for_its_load_balancer, setup),
       cmocka_unit_test_setup(dates_keep_to_a_clock_that_is_set, setup),
