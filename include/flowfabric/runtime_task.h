@@ -31,7 +31,7 @@ struct ff_task_spec {
   uint64_t timeout_ms;  /* for one attempt; 0 = none */
   uint64_t deadline_ms; /* for the whole run; 0 = none */
   const char *const *limits; /* up to 4 names of limits (set_limit), followed by NULL; NULL = none */
-  const char *cron;          /* starts a run with the input {} on this schedule, in UTC; NULL = none */
+  const char *cron;          /* starts a run with the input {} on this schedule; NULL = none */
 };
 #ifdef __cplusplus
 #define FF_TASK_SPEC_INIT (ff_sized<struct ff_task_spec>(sizeof(struct ff_task_spec)))
@@ -64,6 +64,12 @@ FF_API FF_MUST_USE enum ff_rc ff_runtime_task(struct ff_runtime *runtime,
  */
 FF_API bool ff_job_approval(struct ff_job *job, const char *name, const char *question,
                             uint64_t timeout_ms, bool *approved);
+
+/*
+ * In an after_failure handler, returns true if the failed run was cancelled or timed out before any worker claimed it.
+ * Such a run has had no effects, so check this before you undo anything.
+ */
+FF_API bool ff_job_never_started(const struct ff_job *job);
 
 /*
  * In an after_failure handler, reads the saved result of a step or child of the failed run. The result is valid until

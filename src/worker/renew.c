@@ -68,7 +68,9 @@ static void settle(struct asked asked, const struct ff_renew_slot *slot, struct 
     job_hear_cancel(job, cancel_asked);
     return;
   }
-  if ((slot && !job_error_passes(&slot->error)) || clock_boot_us() >= job->good_until_us) {
+  /* The store gives workers time to renew after an outage, so a task keeps its run until a renewal is rejected. */
+  bool has_expired = !job->runtime->tasks.count && clock_boot_us() >= job->good_until_us;
+  if ((slot && !job_error_passes(&slot->error)) || has_expired) {
     const char *outcome = slot ? ff_error_context_get(&slot->error, "terminal_outcome") : NULL;
     job->cancelled = outcome && strcmp(outcome, "cancelled") == 0;
     atomic_store(&job->lost, true);

@@ -171,6 +171,8 @@ struct run *run_select(struct ff_job *job, struct ff_str name, struct ff_str key
   if (!name.ptr) name = TEXT_LIT("");
   if (!key.ptr) key = TEXT_LIT("");
   if (!run || !continues_step(run, name, key, kind)) run = begin(job, name, key, kind);
+  else if (job->invocation && job->commands.running == run) /* the loop would otherwise spin */
+    ff_step_fail(&run->shown, NULL, "the step's loop called neither ff_step_save nor ff_step_fail");
   if (step) {
     *step = &run->shown;
   } else if (kind == FF_step_kind_step) {

@@ -42,6 +42,39 @@ until_true 60 grep -q 'refunding receipt-1' said || fail 'no refund'
 FF_URL=http://127.0.0.1:1 hello/worker >out 2>err && fail 'it works without a server'
 has err transport
 
+# ---- the guide's other examples, in a copy of that worker ----
+awk '/^```c$/ { on = ++blocks > 1; next } /^```/ { on = 0 } on' "$SOURCE_DIR/doc/guides/embedding-in-c.md" >examples.c
+cat >>examples.c <<'C'
+static int pack(struct ff_job *job, void *user) {
+  (void)user;
+  ff_job_result(job, ff_job_task(job)->input_payload);
+  return 0;
+}
+static int buy(struct ff_job *job, void *user) {
+  struct ff_error error;
+  (void)user;
+  return place_order(ff_job_engine(job), "order-1", &error);
+}
+C
+tasks=$(printf 'ff_runtime_task(runtime, FF_TASK(.name = "%s", .run = %s), \\&error) || ' pack_all pack_all pack pack buy buy)
+cp -r hello more
+{
+  sed '/^int main/,$d' guide.c
+  cat examples.c
+  sed -n '/^int main/,$p' guide.c | sed "s/ff_runtime_task(/$tasks&/"
+} >more/worker.c
+PKG_CONFIG_PATH=$work make -B -C more CC="$(cached CMAKE_C_COMPILER)" CFLAGS="-Wall -Wextra -Werror $flags" >out 2>err ||
+  fail 'the examples do not build'
+more/worker >more.log 2>&1 &
+ids="$ids $!"
+until_true 60 sh -c '"$0" tasks | grep -q pack_all' "$FF" || fail 'the tasks were not registered'
+expect 0 submit pack_all --key parcel-1
+expect 0 wait parcel-1 --timeout 120s
+expect 0 list --task pack --status completed -o jsonl
+equal "$(wc -l <out)" 3 'completed children'
+expect 0 submit buy
+until_true 120 grep -q 'paid with receipt-1' more.log || fail "the key from C did not find the order of 'ff submit'"
+
 # ---- a second worker waits for the owner of a SQLite file ----
 FF_URL=sqlite:b.db hello/worker >first 2>&1 &
 owner=$!

@@ -550,6 +550,94 @@ static void an_undo_of_every_key_gives_the_retry_new_idempotency_keys(void **sta
   assert_string_not_equal(booking_keys[1], first);
 }
 
+static int undoes_if_started(struct ff_job *job, void *user) {
+  (void)user;
+  ff_job_on_end(job, count_ending, NULL);
+  append(effects, ff_job_never_started(job) ? "skipped " : "undone ");
+  return 0;
+}
+
+static void a_failure_handler_knows_whether_the_run_started(void **state) {
+  const struct ff_task_spec task = {.run = fails_before_a_step, .after_failure = undoes_if_started};
+  (void)state;
+  OK(ff_submit(engine,
+               FF_WITH(submit, .execution_kind = ff_text("job"),
+                       .input_payload = bytes("{\"never_started\":true}")),
+               NULL, &error));
+  start_task(task);
+  await_stage(1);
+  ff_runtime_stop(runtime, UINT32_MAX);
+  join_worker();
+  submit(NULL);
+  OK(ff_cancel_execution(engine, FF_WITH(cancel_execution, .execution_id = ff_text(run_id.text)),
+                         NULL, &error));
+  start_task(task);
+  await_stage(2);
+  expect_end(FF_run_status_cancelled, "undone skipped ");
+}
+
+static int forgets_to_end_its_step(struct ff_job *job, void *user) {
+  struct ff_step_run *step = NULL;
+  (void)user;
+  for (int i = 0; i < 10 && ff_job_step(job, "a", NULL, &step); i++) append(effects, "a");
+  return !step->done;
+}
+
+static void an_attempt_without_an_outcome_counts_as_failed(void **state) {
+  (void)state;
+  submit(NULL);
+  start_task((struct ff_task_spec){.run = forgets_to_end_its_step,
+                                   .retries = 2,
+                                   .backoff = "{\"type\":\"fixed\",\"delay_ms\":5}"});
+  expect_end(FF_run_status_failed, "aaa");
+}
+
+/* ---- outages ---- */
+
+enum { SHORT_LEASE_MS = 1000 };
+static atomic_bool is_store_down;
+static atomic_int rejected_renewals;
+
+static bool reject_during_outage(void *user, struct ff_layer_call *call, struct ff_error *unused) {
+  (void)user, (void)unused;
+  if (!is_store_down) return true;
+  rejected_renewals += strcmp(call->operation->name, "renew_many") == 0;
+  return false;
+}
+
+static int outlasts_its_lease(struct ff_job *job, void *user) {
+  (void)user;
+  is_store_down = true;
+  usleep(SHORT_LEASE_MS * 1000);
+  for (int seen = rejected_renewals; rejected_renewals < seen + 2 && !ff_job_cancelled(job);)
+    usleep(1000);
+  append(effects, ff_job_cancelled(job) ? "lost" : "held");
+  is_store_down = false;
+  stage = 1;
+  return 0;
+}
+
+/* The store's test clock stands still, as if the store had extended the lease after the outage. */
+static void a_task_keeps_its_run_through_an_outage(void **state) {
+  struct ff_runtime_options options = FF_RUNTIME_OPTIONS_INIT;
+  struct ff_engine *unreliable = NULL;
+  (void)state;
+  options.lease_ttl_ms = SHORT_LEASE_MS;
+  options.log = capture_log;
+  OK(ff_engine_with_layers(engine, &(struct ff_layer){.before = reject_during_outage}, 1,
+                           &unreliable, &error));
+  OK(ff_runtime_new(unreliable, &options, &runtime, &error));
+  OK(ff_runtime_task(runtime, FF_TASK(.name = "job", .run = outlasts_its_lease), &error));
+  submit(NULL);
+  assert_int_equal(pthread_create(&worker, NULL, run_worker, NULL), 0);
+  await_stage(1);
+  ff_runtime_stop(runtime, UINT32_MAX);
+  join_worker();
+  ff_close(unreliable);
+  assert_string_equal(effects, "held");
+  assert_int_equal(status_of_run(), FF_run_status_completed);
+}
+
 static void expect_rejection(enum ff_rc rc, const char *field) {
   assert_int_equal(rc, FF_VALIDATION);
   assert_string_equal(error.field, field);
@@ -613,6 +701,9 @@ int main(void) {
       AS_TASK(a_retry_waits_for_the_late_result_of_a_step),
       AS_TASK(a_request_cancels_a_sleeping_task_and_a_retry_resumes_it),
       AS_TASK(an_undo_of_every_key_gives_the_retry_new_idempotency_keys),
+      AS_TASK(a_failure_handler_knows_whether_the_run_started),
+      AS_TASK(an_attempt_without_an_outcome_counts_as_failed),
+      AS_TASK(a_task_keeps_its_run_through_an_outage),
       AS_TASK(invalid_definitions_name_their_field),
   };
   setenv("FF_DEV_MODE", "1", 1);

@@ -48,6 +48,7 @@ static const char worker_c[] =
     "  struct ff_step_run *step = NULL;\n"
     "  struct ff_bytes receipt;\n"
     "  (void)user;\n"
+    "  if (ff_job_never_started(job)) return 0;\n"
     "  if (!ff_job_failed_step(job, \"charge\", NULL, &receipt)) return 0;\n"
     "  while (ff_job_undo(job, \"refund\", NULL, undoes, &step)) {\n"
     "    if (receipt.ptr) printf(\"refunding %.*s\\n\", FF_SHOW(receipt));\n"

@@ -78,10 +78,12 @@ static enum ff_rc read_result(struct ff_job *job, const struct ff_apply_commands
 /* A lost lease is no reason to stop yet. The store accepts a late result, and a lost response may hold the next run. */
 static bool may_repeat(const struct ff_job *job, int64_t failing_since_us) {
   const struct ff_runtime *r = job->runtime;
+  int64_t failing_us = clock_monotonic_us() - failing_since_us;
   if (atomic_load(&r->given_up)) return false;
-  if (!atomic_load(&job->lost)) return true;
+  bool is_lost = atomic_load(&job->lost);
+  if (!is_lost && failing_us < (int64_t)r->options.lease_ttl_ms * 1000) return true;
   return !runtime_is_out_of_patience(r, failing_since_us) &&
-         clock_monotonic_us() - failing_since_us < LOST_HANDLER_WAIT_US;
+         (!is_lost || failing_us < LOST_HANDLER_WAIT_US);
 }
 
 /* The public function checks every pointer and size of the command. In the two most frequent commands, only the value

@@ -3,6 +3,8 @@
  */
 #include "worker/task/task.h"
 
+#include "base/json/json_scan.h"
+
 /* ---- the state of a step ---- */
 
 static bool covers_all_keys(struct ff_str entry, struct ff_str name) {
@@ -143,6 +145,14 @@ static bool require_task(struct ff_job *job, const char *function) {
   (void)error_set(&error, FF_CODE_invalid_input,
                   "%s works only in the after_failure handler of ff_runtime_task", function);
   job_reject_step(job, &error);
+  return false;
+}
+
+bool ff_job_never_started(const struct ff_job *job) {
+  struct ff_bytes input = job->task->input_payload;
+  struct json_cursor cursor = {.text = {input.ptr, input.len}};
+  for (struct ff_str key, value; json_next_field(&cursor, &key, &value);)
+    if (text_equal_c(key, "\"never_started\"")) return text_equal_c(value, "true");
   return false;
 }
 
