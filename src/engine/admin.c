@@ -125,12 +125,12 @@ enum ff_rc prepare_run(struct engine *e, const void *args, void *result, struct 
 
 /* A question costs a connection to the store; many may ask. */
 static enum ff_rc look_at_commits(struct engine *e, struct ff_error *error) {
-  struct store_use use;
+  const char *reason;
   int64_t now = engine_now(e);
   if (now < atomic_load(&e->due->next_commit_check)) return FF_OK;
-  if (store_room(e->store, &use, NULL) != FF_OK) return FF_OK; /* it has just answered */
-  if (use.waits) {
-    enum ff_rc rc = error_set(error, FF_CODE_unavailable, "%s", use.waits);
+  if (store_commit_wait(e->store, &reason, NULL) != FF_OK) return FF_OK; /* it has just answered */
+  if (reason) {
+    enum ff_rc rc = error_set(error, FF_CODE_unavailable, "%s", reason);
     error_context(error, "waits_for", "standby");
     return rc;
   }

@@ -158,6 +158,12 @@ MUST_USE static inline enum ff_rc store_room(struct store *s, struct store_use *
   return s->vtable->room(s, out, e);
 }
 
+MUST_USE static inline enum ff_rc store_commit_wait(struct store *s, const char **reason,
+                                                    struct ff_error *e) {
+  *reason = NULL;
+  return s->vtable->commit_wait ? s->vtable->commit_wait(s, reason, e) : FF_OK;
+}
+
 static inline enum store_failure store_classify(const struct store *s, const struct ff_error *e) {
   return s->vtable->classify(e);
 }

@@ -197,6 +197,9 @@ struct store_vtable {
   /* How full it is now. Any thread. */
   enum ff_rc (*room)(struct store *, struct store_use *out, struct ff_error *);
 
+  /* Only store_use.waits, which is cheap enough for readiness probes. Any thread. NULL if commits never wait. */
+  enum ff_rc (*commit_wait)(struct store *, const char **reason, struct ff_error *);
+
   /* The engines that are connected, whatever their version; `stays` is left to the caller. */
   enum ff_rc (*programs)(struct store *, void (*each)(void *user, const struct ff_program *),
                          void *user, struct ff_error *);

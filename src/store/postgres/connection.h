@@ -86,6 +86,7 @@ enum ff_rc postgres_skip_stored_event_ids(struct postgres_session *c, struct ff_
 /* Checks the server's version, encoding and durability, and fills in the traits. */
 enum ff_rc postgres_check_server(struct postgres_store *s, PGconn *conn,
                                  struct ff_error *e) MUST_USE;
+enum ff_rc postgres_commit_wait(struct store *store, const char **reason, struct ff_error *e);
 enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_error *e);
 
 /* ---- presence.c: which engines are connected ---- */

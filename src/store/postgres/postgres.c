@@ -116,6 +116,7 @@ static const struct store_vtable vtable = {
     .restore_log = postgres_restore_log,
     .others = postgres_others,
     .room = postgres_room,
+    .commit_wait = postgres_commit_wait,
     .programs = postgres_programs,
     .classify = postgres_classify,
     .idle = idle,

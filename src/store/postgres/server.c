@@ -84,7 +84,8 @@ static void find_vacuum_blocker(PGconn *conn, struct store_use *out) {
   PGresult *r = postgres_exec(
       conn,
       "SELECT what||coalesce(', open for '||extract(epoch FROM now()-since)::int8||' s,','') FROM ("
-      "SELECT format('the transaction of process %s (%s)',pid,usename),xact_start,"
+      "SELECT format('the transaction of process %s (%s)',pid,"
+      "concat_ws(', ',usename,nullif(application_name,''))),xact_start,"
       "greatest(age(backend_xmin),age(backend_xid)),"
       "CASE WHEN datid IS NULL THEN 100000 ELSE 10000 END FROM pg_stat_activity "
       "WHERE (datname=current_database() OR datid IS NULL OR backend_xid IS NOT NULL) AND "
@@ -114,31 +115,53 @@ static enum ff_rc check_keys_and_indexes(struct postgres_store *s, PGconn *conn,
   return FF_OK;
 }
 
-/* Reports whether the server would accept writes, regardless of our own mode=ro. A role outside pg_read_all_stats can
- * see that a standby exists, but not its sync state. */
+/* A role outside pg_read_all_stats can see that a standby exists, but not its sync state. */
+#define AWAITS_STANDBY                                                                \
+  "EXISTS(SELECT 1 FROM pg_stat_activity WHERE wait_event='SyncRep' AND "             \
+  "state_change<clock_timestamp()-interval '2 s') OR "                                \
+  "current_setting('synchronous_standby_names')<>'' AND "                             \
+  "current_setting('synchronous_commit') NOT IN ('off','local') AND NOT EXISTS(SELECT " \
+  "1 FROM pg_stat_replication WHERE coalesce(sync_state,'sync') IN ('sync','quorum'))"
+
+static const char awaits_standby[] =
+    "commits are waiting for a synchronous standby (compare pg_stat_replication with "
+    "synchronous_standby_names)";
+
+/* Omits pg_database_size, which reads the size of every file of every table in the database. */
+enum ff_rc postgres_commit_wait(struct store *store, const char **reason, struct ff_error *e) {
+  struct postgres_store *s = postgres_store_of(store);
+  PGconn *conn;
+  PGresult *r;
+  TRY(postgres_connect(s, &conn, e));
+  enum ff_rc rc = postgres_query(
+      s, conn,
+      "SELECT NOT pg_is_in_recovery() AND (SELECT reset_val<>'on' FROM pg_settings WHERE "
+      "name='default_transaction_read_only') AND (" AWAITS_STANDBY ")",
+      NULL, "query the server's status", &r, e);
+  if (!rc && PQgetvalue(r, 0, 0)[0] == 't') *reason = awaits_standby;
+  if (!rc) PQclear(r);
+  PQfinish(conn);
+  return rc;
+}
+
+/* Reports whether the server would accept writes, regardless of our own mode=ro. */
 enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_error *e) {
   struct postgres_store *s = postgres_store_of(store);
   PGconn *conn;
   PGresult *r;
   *out = (struct store_use){0};
   TRY(postgres_connect(s, &conn, e));
-  enum ff_rc rc = postgres_query(
-      s, conn,
-      "SELECT pg_is_in_recovery(),(SELECT reset_val FROM pg_settings WHERE "
-      "name='default_transaction_read_only'),EXISTS(SELECT 1 FROM pg_stat_activity WHERE "
-      "wait_event='SyncRep' AND state_change<clock_timestamp()-interval '2 s') OR "
-      "current_setting('synchronous_standby_names')<>'' AND "
-      "current_setting('synchronous_commit') NOT IN ('off','local') AND NOT EXISTS(SELECT 1 FROM "
-      "pg_stat_replication WHERE coalesce(sync_state,'sync') IN ('sync','quorum')),"
-      "pg_database_size(current_database())," UNSAFE_SETTING,
-      NULL, "query the server's status", &r, e);
+  enum ff_rc rc =
+      postgres_query(s, conn,
+                     "SELECT pg_is_in_recovery(),(SELECT reset_val FROM pg_settings WHERE "
+                     "name='default_transaction_read_only')," AWAITS_STANDBY
+                     ","
+                     "pg_database_size(current_database())," UNSAFE_SETTING,
+                     NULL, "query the server's status", &r, e);
   if (!rc && PQgetvalue(r, 0, 0)[0] == 't') out->refuses = "the server is a replica";
   else if (!rc && strcmp(PQgetvalue(r, 0, 1), "on") == 0)
     out->refuses = "default_transaction_read_only is on";
-  else if (!rc && PQgetvalue(r, 0, 2)[0] == 't')
-    out->waits =
-        "commits are waiting for a synchronous standby (compare pg_stat_replication with "
-        "synchronous_standby_names)";
+  else if (!rc && PQgetvalue(r, 0, 2)[0] == 't') out->waits = awaits_standby;
   if (!rc && store->traits.durable && read_unsafe_setting(s, r, 4))
     out->risk =
         "a crash can now lose acknowledged work: fsync, synchronous_commit or "

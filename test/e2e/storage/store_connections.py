@@ -255,7 +255,7 @@ def doctor_reports_what_blocks_vacuum(work):
             with open_transaction(postgres, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ") as pid:
                 assert store_finding(server).startswith("ok")
                 postgres.sql("DO 'BEGIN FOR i IN 0..10000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END'")
-                assert f"process {pid} (app) keeps vacuum" in store_finding(server)
+                assert f"process {pid} (app, psql) keeps vacuum" in store_finding(server)
             until(lambda: store_finding(server).startswith("ok"))
 
 
