@@ -11,17 +11,33 @@ static bool is_record_table(const char *table) {
   return false;
 }
 
-static bool is_empty(sqlite3 *db, const char *table) {
-  sqlite3_stmt *st = NULL;
-  char *sql = sqlite3_mprintf("SELECT 1 FROM \"%w\"", table);
-  bool empty = !sqlite3_prepare_v2(db, sql, -1, &st, NULL) && sqlite3_step(st) == SQLITE_DONE;
-  sqlite3_finalize(st);
-  sqlite3_free(sql);
-  return empty;
+static bool have_same_row(sqlite3_stmt *a, sqlite3_stmt *b) {
+  bool is_same = sqlite3_column_count(a) == sqlite3_column_count(b);
+  for (int i = 0; is_same && i < sqlite3_column_count(a); i++) {
+    int type = sqlite3_column_type(a, i);
+    if (type != sqlite3_column_type(b, i)) return false;
+    if (type == SQLITE_FLOAT && sqlite3_column_double(a, i) != sqlite3_column_double(b, i))
+      return false;
+    const void *left = sqlite3_column_blob(a, i), *right = sqlite3_column_blob(b, i);
+    is_same = bytes_equal((struct ff_bytes){left, (size_t)sqlite3_column_bytes(a, i)},
+                          (struct ff_bytes){right, (size_t)sqlite3_column_bytes(b, i)});
+  }
+  return is_same;
 }
 
-static bool has_table(sqlite3 *db, const char *table) {
-  return !sqlite3_table_column_metadata(db, NULL, table, NULL, NULL, NULL, NULL, NULL, NULL);
+/* Whether the replacement has the table, and starts with the same rows. */
+static bool is_preserved(sqlite3 *db, sqlite3 *replacement, const char *table) {
+  sqlite3_stmt *own = NULL, *other = NULL;
+  char *sql = sqlite3_mprintf("SELECT * FROM \"%w\"", table);
+  bool matches = !sqlite3_prepare_v2(db, sql, -1, &own, NULL) &&
+                 !sqlite3_prepare_v2(replacement, sql, -1, &other, NULL);
+  int code = SQLITE_ERROR;
+  while (matches && (code = sqlite3_step(own)) == SQLITE_ROW)
+    matches = sqlite3_step(other) == SQLITE_ROW && have_same_row(own, other);
+  sqlite3_finalize(own);
+  sqlite3_finalize(other);
+  sqlite3_free(sql);
+  return code == SQLITE_DONE;
 }
 
 /* SQLite and Litestream recreate their own tables. */
@@ -34,7 +50,7 @@ static int find_lost_table(sqlite3 *db, sqlite3 *replacement, char name[APP_TABL
   if (code) return code;
   while (!name[0] && sqlite3_step(st) == SQLITE_ROW) {
     const char *table = (const char *)sqlite3_column_text(st, 0);
-    if (is_record_table(table) || (is_empty(db, table) && has_table(replacement, table))) continue;
+    if (is_record_table(table) || is_preserved(db, replacement, table)) continue;
     snprintf(name, APP_TABLE_NAME_MAX, "\"%.60s\"", table);
   }
   return sqlite3_finalize(st);

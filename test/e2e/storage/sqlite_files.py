@@ -97,6 +97,10 @@ def restore_with_app_tables(work: Path) -> None:
     found = [(count_runs(file), sql(file, "SELECT * FROM orders")) for file in (with_rows, without_rows, conflicting)]
     assert found == [(1, [("b",)]), (1, [("a",)]), (0, [("d",)])]
 
+    sql(conflicting, "UPDATE orders SET name = 'a'")  # as when both files have run the same migrations
+    ff_on(conflicting, "restore", work / "with-orders")
+    assert (count_runs(conflicting), sql(conflicting, "SELECT * FROM orders")) == (1, [("a",)])
+
 
 def copies_from_other_tools(work: Path) -> None:
     file, copy, original = work / "app.db", work / "copy.db", work / "original.db"
