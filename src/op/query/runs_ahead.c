@@ -9,6 +9,7 @@
 #include "op/access/access.h"
 #include "op/claim/candidates.h"
 #include "op/claim/sets.h"
+#include "op/limit/run_status.h"
 #include "op/query/run_filter.h"
 #include "op/vec.h"
 #include "record/access.h"
@@ -101,13 +102,17 @@ static enum ff_rc count_keys(struct key_count *c) {
   return worst;
 }
 
+static enum ff_rc open_lane(struct tx *tx, struct ff_str lane, bool has_pause,
+                            struct candidates *walk) {
+  return (has_pause ? candidates_open_unpaused : candidates_open_all)(tx, lane, FIRST_PAGE, walk);
+}
+
 static enum ff_rc count_rows(struct tx *tx, const struct execution *run, bool has_pause,
                              uint32_t *count, bool *has_more) {
   struct candidates walk;
   const struct execution *next = NULL;
   *count = 0;
-  if (has_pause) TRY(candidates_open_unpaused(tx, run->lane_id, FIRST_PAGE, &walk));
-  else TRY(candidates_open_all(tx, run->lane_id, FIRST_PAGE, &walk));
+  TRY(open_lane(tx, run->lane_id, has_pause, &walk));
   for (uint32_t seen = 0;; seen++) {
     TRY(candidates_next(&walk, &next));
     *has_more = next && candidate_runs_before(next, run);
@@ -116,8 +121,8 @@ static enum ff_rc count_rows(struct tx *tx, const struct execution *run, bool ha
   }
 }
 
-enum ff_rc count_runs_ahead(struct tx *tx, const struct execution *run, uint32_t *count,
-                            bool *has_more) {
+static enum ff_rc count_in_own_lane(struct tx *tx, const struct execution *run, uint32_t *count,
+                                    bool *has_more) {
   struct key_count keys = {.tx = tx, .run = run, .needs_rows = caller_is_limited(tx_caller(tx))};
   bool has_pause = false;
   if (!keys.needs_rows) TRY(count_keys(&keys));
@@ -126,4 +131,32 @@ enum ff_rc count_runs_ahead(struct tx *tx, const struct execution *run, uint32_t
   *has_more = keys.total > AHEAD_MAX;
   *count = *has_more ? AHEAD_MAX : keys.total;
   return FF_OK;
+}
+
+/* Failure handlers and runs that named no queue are stored in `default`, but wait in the queue of their task. */
+static enum ff_rc add_runs_in_default(struct tx *tx, const struct execution *run, uint32_t *count,
+                                      bool *has_more) {
+  struct candidates walk;
+  const struct execution *next = NULL;
+  bool has_pause = false;
+  uint32_t own = *count;
+  TRY(store_may_have_pause(tx, &has_pause));
+  TRY(open_lane(tx, TEXT_LIT("default"), has_pause, &walk));
+  for (uint32_t seen = 0;; seen++) {
+    struct ff_str queue;
+    TRY(candidates_next(&walk, &next));
+    if (!next || !candidate_runs_before(next, run)) return FF_OK;
+    if (seen == AHEAD_MAX || *count == AHEAD_MAX) break;
+    TRY(run_queue(tx, next, &queue));
+    *count += text_equal(queue, run->lane_id) && access_sees_run(tx, next);
+  }
+  *has_more = *count > own;
+  return FF_OK;
+}
+
+enum ff_rc count_runs_ahead(struct tx *tx, const struct execution *run, uint32_t *count,
+                            bool *has_more) {
+  TRY(count_in_own_lane(tx, run, count, has_more));
+  if (*has_more || text_equal_c(run->lane_id, "default")) return FF_OK;
+  return add_runs_in_default(tx, run, count, has_more);
 }
