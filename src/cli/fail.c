@@ -213,6 +213,9 @@ int cli_fail_about(const struct cli *cli, const char *subject, const struct ff_e
   fflush(stdout);
   fprintf(stderr, "ff: %s", ff_code_name(error->code));
   const char *message = error->detail[0] ? error->detail : default_message(cli, error);
+  bool is_unknown_key = subject && strcmp(error->field, "execution_id") == 0 &&
+                        text_starts_with(ff_text(error->detail), "MissingTag");
+  if (is_unknown_key) message = "no run has this key, and it is not a run ID";
   if (message && strncmp(message, "TooLong(", strlen("TooLong(")) == 0) {
     fputs(": ", stderr);
     print_clean(error->field);

@@ -114,6 +114,8 @@ expect 3 ops no_such_operation
 expect 3 lanes resume no-such-lane
 expect 1 get nonsense
 has err "invalid_input: no run has the key 'nonsense'"
+"$FF" cancel nonsense 2>err && fail 'an unknown key was cancelled'
+has err 'no run has this key, and it is not a run ID (nonsense)'
 has err 'execution_id'
 expect 1 submit kind --lane "$(printf 'tab\there')"
 has err lane_id
