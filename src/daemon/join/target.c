@@ -37,7 +37,13 @@ static int compare_strings(const void *a, const void *b) {
   return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* The URL and the variables that change its meaning, separated by NUL. */
+/* A server reads the claim order only when it starts, and a rolling deploy never stops it. */
+static bool selects_server(struct ff_str variable) {
+  return text_starts_with(variable, "PG") || text_starts_with(variable, "SSL_CERT_") ||
+         text_starts_with(variable, "FF_RESUME_FIRST=");
+}
+
+/* The URL and the variables that select the server, separated by NUL. */
 static void append_identity(struct arena *arena, const char *url, struct buffer *out) {
   size_t count = 0;
   while (environ[count]) count++;
@@ -45,7 +51,7 @@ static void append_identity(struct arena *arena, const char *url, struct buffer 
   qsort(sorted, count, sizeof *sorted, compare_strings);
   buffer_append_c(out, url);
   for (size_t i = 0; i < count; i++) {
-    if (strncmp(sorted[i], "PG", 2) != 0 && strncmp(sorted[i], "SSL_CERT_", 9) != 0) continue;
+    if (!selects_server(ff_text(sorted[i]))) continue;
     buffer_append_char(out, '\0');
     buffer_append_c(out, sorted[i]);
   }

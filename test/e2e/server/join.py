@@ -257,6 +257,7 @@ def test_python_shares_the_server_of_a_database(
 ) -> None:
     monkeypatch.setenv("PGAPPNAME", "é")  # these are part of the socket's name
     monkeypatch.setenv("PGAPPNAME2", "sorted by name and value")
+    monkeypatch.setenv("FF_RESUME_FIRST", "1")
     valkey = Valkey(tmp_path)
     with running(valkey):
         url = f"redis://127.0.0.1:{valkey.port}?db=1&socket_timeout=5"

@@ -19,6 +19,7 @@ from .open_errors import StartFailed
 
 SALT_BYTES = 32
 MAX_FOLDERS = 100
+SELECTING_VARIABLES = b"PG", b"SSL_CERT_", b"FF_RESUME_FIRST="
 SCHEMA_WARNING = "creating the store in schema .*"  # as in `ff-server --join`
 
 
@@ -31,7 +32,8 @@ class Database(Embedded):
         """The name appears in the server's command line, so it is salted against guessing the password from it."""
         try:
             folder = private_folder()
-            settings = (b"=".join(item) for item in os.environb.items() if item[0].startswith((b"PG", b"SSL_CERT_")))
+            variables = (b"=".join(item) for item in os.environb.items())
+            settings = (variable for variable in variables if variable.startswith(SELECTING_VARIABLES))
             identity = b"\0".join([os.fsencode(self._url.secret), *sorted(settings)])  # as in `ff-server --join`
             digest = hmac.new(read_salt(folder), identity, "sha256")
         except OSError as problem:
