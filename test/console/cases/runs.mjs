@@ -228,6 +228,21 @@ test('a bulk action changes only the selected runs, or all that match', async ({
   assert.equal(await server.status(other), 'queued');
 });
 
+test('a bulk action skips a run that stops matching while the dialog is open', async ({ ui, page, server }) => {
+  const runs = Array.from({ length: 51 }, () => ({ task: 'restock', queue: 'restock' }));
+  await server.request('runs/batch', { runs });
+  await ui.open('runs?task=restock&status=queued');
+  await ui.click(page.getByLabel('Select all on this page'));
+  await ui.press('Select all 51 matching');
+  await ui.press('Cancel…');
+  await ui.shows('Cancel 51 runs?', ui.dialog);
+  const started = await server.claim('restock');
+  await ui.confirm('Cancel 51 runs');
+  assert.equal(await server.status(started.id), 'running');
+  assert.equal((await server.request('runs?task=restock&status=cancelled&limit=100')).runs.length, 50);
+  await started(complete());
+});
+
 testChangingBrowser('a large bulk action can be stopped and repeated, and ends', async ({ ui, page, server }) => {
   const [task, tags] = ['flood', { batch: 'flood' }];
   const startChild = { type: 'start_child', name: 'part', task: 'flood-part', queue: 'flood-part', tags };

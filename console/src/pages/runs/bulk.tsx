@@ -218,10 +218,31 @@ async function planRetries(batch: Batch, options: RetryOptions, abort: AbortSign
   };
 }
 
+/** The dialog can stay open for minutes, during which a queued run may start. */
+async function skipChangedRuns(preview: Batch, filter: Filter, abort: AbortSignal): Promise<Batch> {
+  const changed = new Set(preview.runs.map((run) => run.id));
+  const parameters = filterToParameters(filter);
+  const newest = Math.max(...preview.runs.map((run) => run.created_at));
+  const oldest = Math.min(...preview.runs.map((run) => run.created_at));
+  parameters.set('created_from', String(oldest)); // an age in the filter has moved since the preview
+  parameters.set('created_to', String(newest + 1));
+  for await (const page of readPages(parameters, abort)) for (const run of page) changed.delete(run.id);
+  return {
+    runs: preview.runs.filter((run) => !changed.has(run.id)),
+    resumedByParent: preview.resumedByParent,
+    skipped: [...(preview.skipped ?? []), ...Array.from(changed, () => 'no longer matching the filter')],
+  };
+}
+
 /** Yields the runs to change. Unless the preview has all of them, it reads and plans one page at a time. */
-async function* readBatches(preview: Batch, target: Target, abort: AbortSignal): AsyncGenerator<Batch> {
+async function* readBatches(
+  preview: Batch,
+  target: Target,
+  action: BulkAction,
+  abort: AbortSignal,
+): AsyncGenerator<Batch> {
   if (!preview.large) {
-    yield preview;
+    yield target.filter ? await skipChangedRuns(preview, narrowFilter(target.filter, action), abort) : preview;
     return;
   }
   const families = noFamilies();
@@ -381,7 +402,7 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
 
   async function apply(field: (name: string) => string): Promise<string> {
     const change = action.prepare(field, target);
-    const batches = readBatches(batch!, target, abort.signal);
+    const batches = readBatches(batch!, target, action, abort.signal);
     setProgress(0);
     const summary = await changeRuns(batches, change, action, abort.signal, setProgress).finally(() =>
       setProgress(undefined),
