@@ -116,6 +116,15 @@ def test_a_chord_whose_members_finish_one_by_one(deploy: Deploy) -> None:
     assert len(shop.store.find(result.parent.id).steps()) < 80
 
 
+def test_a_member_can_be_retried_while_its_chord_is_open(deploy: Deploy) -> None:
+    shop = deploy()
+    shop.start_worker()
+    result = chord([shop.s("crash", "retried", 1), shop.s("block", "sibling")])(shop.s("note", "repaired"))
+    shop.retry_failed_run(result.parent[0].id)
+    shop.ledger.add("sibling.released")
+    assert get(result) == [get(member) for member in result.parent]
+
+
 def test_a_failed_chord_stays_failed(deploy: Deploy) -> None:
     shop = deploy()
     shop.start_worker()

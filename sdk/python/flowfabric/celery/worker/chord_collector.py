@@ -77,6 +77,9 @@ class ChordCollector:
         backend = self._app.backend
         if task_id in members:
             meta = backend.meta_from_decoded(unpack(expand(self._store, members[task_id]["outcome"]), backend.accept))
+            if meta["status"] in states.PROPAGATE_STATES:  # a manual retry doesn't signal again
+                current = backend.get_task_meta(task_id, cache=False)
+                meta = current if current["status"] == states.SUCCESS else meta
         else:
             meta = backend.wait_for(task_id, self._app.conf.result_chord_join_timeout)
         if meta["status"] in states.PROPAGATE_STATES:
