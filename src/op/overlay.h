@@ -38,6 +38,7 @@ struct overlay_time {
   int64_t ahead_ms; /* of `now` is the store's clock */
   struct standstill latest, longest;
   struct standstill downtime; /* before a standalone server started */
+  int64_t opened_at;          /* when this engine opened the store, or 0 */
 };
 void overlay_loaded(struct overlay *, const struct overlay_time *);
 /* What could not be read since this was last asked, for the log. */

@@ -39,6 +39,7 @@ struct store_time {
   _Atomic int64_t long_still_ms, long_awake_from;
   /* When a standalone server started, or 0. It is separate so that it hides no later standstill. */
   _Atomic int64_t serving_from;
+  _Atomic int64_t opened_at; /* when this engine opened the store; 0 under an injected clock */
   atomic_bool unreachable; /* a call has failed to reach the store since the last reading */
   _Atomic int64_t step_ms, step_time; /* the last step of the clock, and when; 0 = there was none */
 };

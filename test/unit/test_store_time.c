@@ -433,6 +433,18 @@ static void an_earlier_outage_does_not_postpone_a_timeout(void **state) {
   engine_close(e);
 }
 
+static void an_engine_that_starts_after_an_outage_waits_for_results(void **state) {
+  struct engine *e = open_engine();
+  struct ff_handle finished = claim_with_timeout(e), hanging = claim_with_timeout(e);
+  (void)state;
+  engine_close(e);
+  pass(12000);
+  e = open_engine();
+  assert_true(completes_after(e, 9000, &finished));
+  assert_false(completes_after(e, 2000, &hanging));
+  engine_close(e);
+}
+
 /* Allows for several pages of the scan that adjusts dates, and for a second scan that covers writers that had not
  * seen the jump. */
 static void settle_dates(struct engine *e) {
@@ -490,6 +502,7 @@ int main(void) {
       cmocka_unit_test_setup(an_opened_store_knows_what_came_before, setup),
       cmocka_unit_test_setup(a_timeout_waits_for_results_after_an_outage, setup),
       cmocka_unit_test_setup(an_earlier_outage_does_not_postpone_a_timeout, setup),
+      cmocka_unit_test_setup(an_engine_that_starts_after_an_outage_waits_for_results, setup),
       cmocka_unit_test_setup(a_short_standstill_does_not_end_the_grace_of_a_long_one, setup),
       cmocka_unit_test_setup(a_server_waits_for_its_load_balancer, setup),
       cmocka_unit_test_setup(dates_keep_to_a_clock_that_is_set, setup),

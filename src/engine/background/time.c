@@ -80,6 +80,7 @@ enum ff_rc time_open(struct engine *e, struct ff_error *error) {
   if (rc != FF_OK) return rc;
   *time_saved(e) = found.kept;
   store_time_begin(&e->store->time, found.kept.ahead_ms, found.latest, store_boot_ms(e->store));
+  atomic_store(&e->store->time.opened_at, store_now(e));
   if (e->options.is_standalone_server) atomic_store(&e->store->time.serving_from, store_now(e));
   return FF_OK;
 }

@@ -135,7 +135,8 @@ void overlay_fetched(struct engine *e, struct overlay *o, int64_t now) {
       .ahead_ms = store_clock_ahead(e),
       .latest = {atomic_load(&t->still_ms), atomic_load(&t->awake_from)},
       .longest = {atomic_load(&t->long_still_ms), atomic_load(&t->long_awake_from)},
-      .downtime = {TIME_OUTAGE_MAX_MS, atomic_load(&t->serving_from)}};
+      .downtime = {TIME_OUTAGE_MAX_MS, atomic_load(&t->serving_from)},
+      .opened_at = atomic_load(&t->opened_at)};
   overlay_loaded(o, &time);
   unreadable_report(e, o);
 }
