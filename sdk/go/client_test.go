@@ -7,6 +7,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"log/slog"
 	"math"
 	"net/http"
 	"net/http/httptest"
@@ -38,9 +39,14 @@ func (f transport) RoundTrip(req *http.Request) (*http.Response, error) { return
 
 // openThrough passes every request to a new server through intercept.
 func openThrough(t *testing.T, intercept func(*http.Request, transport) (*http.Response, error)) *ff.Client {
+	return openLoggedThrough(t, nil, intercept)
+}
+
+func openLoggedThrough(t *testing.T, logger *slog.Logger, intercept func(*http.Request, transport) (*http.Response, error)) *ff.Client {
 	server := must(embedded.New("memory:", []string{"FF_DEV_MODE=1", "FF_TEST_CLOCK=1"}, ff.Logger(t.Context())))
 	t.Cleanup(server.Close)
 	client := must(ff.Open("http://127.0.0.1", &ff.Config{
+		Logger:    logger,
 		Transport: transport(func(req *http.Request) (*http.Response, error) { return intercept(req, server.RoundTrip) }),
 	}))
 	t.Cleanup(func() { client.Close() })
@@ -224,6 +230,28 @@ func TestProxySizeLimitFailsOnlyTheLargeRun(t *testing.T) {
 	for _, run := range runs[1:] {
 		must(run.Result(t.Context()))
 	}
+}
+
+func TestStopDuringAnOutageReportsTheUnsentOutcome(t *testing.T) {
+	var j, log journal
+	var isDown atomic.Bool
+	logger := slog.New(slog.NewTextHandler(&log, nil))
+	client := openLoggedThrough(t, logger, func(req *http.Request, send transport) (*http.Response, error) {
+		if isDown.Load() {
+			return respond(http.StatusServiceUnavailable, "")
+		}
+		return send(req)
+	})
+	mail := job("mail", nil, func(context.Context) error {
+		isDown.Store(true)
+		j.add("sent")
+		return nil
+	})
+	worker := must(client.StartWorker(t.Context(), ff.WorkerConfig{Tasks: []ff.AnyTask{mail}, Grace: time.Millisecond}))
+	must(mail.Submit(t.Context(), client, none{}, nil))
+	j.await(t, "sent")
+	check(worker.Stop(t.Context()))
+	equal(t, strings.Count(log.String(), "before the server has received the run's outcome"), 1)
 }
 
 func TestTLSTokensAndOldServers(t *testing.T) {

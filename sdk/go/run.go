@@ -191,6 +191,9 @@ func (r *Run[Out]) Cancel(ctx context.Context, reason string) error {
 
 // RequestCancel asks the run to clean up and stop. Its running steps finish first. Its waits and further steps then
 // return [ErrCancelRequested], unless they use [Cleanup].
+//
+// A run that is in a backoff starts its next attempt at once. A job without steps then runs to its end, so use
+// [Run.Cancel] for it.
 func (r *Run[Out]) RequestCancel(ctx context.Context, reason string) error {
 	return r.cancel(ctx, reason, true)
 }

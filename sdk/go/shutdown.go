@@ -62,6 +62,10 @@ func (w *Worker) shutDown() {
 	releaseAll()
 	pollUntil(w.grace, returnPatience, func() bool { return !slices.ContainsFunc(runs, (*invocation).hasRunningCode) })
 	pollUntil(w.alive, shutdownPatience, releaseAll)
+	for _, inv := range w.heldRuns() {
+		inv.logger().Warn("the worker is stopping before the server has received the run's outcome, so the run resumes " +
+			"when its lease expires")
+	}
 	for inv := range w.unsettled.Range {
 		inv.(*invocation).logger().Warn("the worker is stopping without the result of a step, so a retry can repeat the step; " +
 			"use the step's idempotency key")

@@ -117,6 +117,7 @@ export class Dispatcher implements Host {
     const isSending = () => [this.sender, this.#secondSender].some((one) => one.isBusy || one.retries.isBusy);
     const isIdle = () => this.held.size + this.#reserved.size + this.hooks.active === 0 && !isSending();
     await until(isIdle, RELEASE_WAIT_MS);
+    if (isSending()) this.hooks.warn("cannot reach the server, so this worker's runs resume when their leases expire");
     for (const run of this.#unsettled) warnAboutUnsavedSteps(run);
     await this.processes?.stop(RELEASE_WAIT_MS);
     clearInterval(this.#ticker);
