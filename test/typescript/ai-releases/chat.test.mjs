@@ -180,6 +180,17 @@ test("a chat continues after answers that no reply has acted on", async (context
   const chat = await ask(open());
   await (await latestRun()).cancel();
   await answer(chat, { approved: true }, { approved: false });
+  assert.equal(chat.error?.message, "The reply did not complete (cancelled).");
+  await ask(chat);
+  assert.ifError(chat.error);
+  assert.match(shown(chat).join(), /unknown whether this tool call was executed/);
+});
+
+test("DELETE denies the open approvals", async (context) => {
+  const { open, route } = await start(context, fakeModel([[calls("refund", 1), calls("refund", 2)], [says("$")]]));
+  const chat = await ask(open());
+  await route(api, { method: "DELETE" });
+  await answer(chat, { approved: true }, { approved: false });
   assert.deepEqual([chat.error, shown(chat)], [undefined, ["output-denied", "output-denied"]]);
   await ai.validateUIMessages({ messages: chat.messages });
   await ask(chat);
