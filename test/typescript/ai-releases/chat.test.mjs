@@ -253,9 +253,9 @@ test("after DELETE, the next turn knows the finished tool and the running one", 
   await stop(); // the reply has completed
 });
 
-test("every later turn has the tool calls that followed stop(), unless the reply was edited", async (context) => {
+test("every later turn has the tool calls but not the text after stop(), unless the reply was edited", async (context) => {
   const gate = Promise.withResolvers();
-  const replies = [[says("Sure."), calls("read", 1)], [says("Done.")], [says("$")], [says("$")]];
+  const replies = [[says("Sure."), calls("read", 1)], [says("$")], [says("$")], [says("$")]];
   const model = fakeModel(replies, () => gate.promise);
   const { open, latestRun } = await start(context, model);
   let history;
@@ -268,7 +268,7 @@ test("every later turn has the tool calls that followed stop(), unless the reply
   await (await latestRun()).result();
   for (let turn = 0; turn < 2; turn++) {
     assert.deepEqual(shown(await ask(chat)), ["😀"]);
-    assert.deepEqual(shown({ lastMessage: history[1] }), ["Sure.", "output-available", "Done."]);
+    assert.deepEqual(shown({ lastMessage: history[1] }), ["Sure.", "output-available"]);
   }
   chat.messages[1].parts = history[1].parts.slice(0, 3).with(1, says("Edited."));
   await ask(chat);

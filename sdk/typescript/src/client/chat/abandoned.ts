@@ -14,7 +14,7 @@ const answerOf = (part: Part) => readAnswers({ role: "assistant", parts: [part] 
 const isOpen = (part: Part) => part?.state === "input-available" || Boolean(answerOf(part));
 
 /**
- * Adds the parts of a reply that the browser missed, and removes the calls of subagents, which the chat's model didn't
+ * Adds the tool calls that the browser missed, and removes the calls of subagents, which the chat's model didn't
  * make. The browser sends its partial copy again with every later message.
  */
 export async function completeReply(
@@ -30,26 +30,30 @@ export async function completeReply(
   const id = readAnswers(message)[0]?.run ?? String(message.id);
   const run = RUN_ID.test(id) && (await findReply(id));
   const streamed = run ? (await readParts(run)).filter(isOwn) : [];
-  const parts = addMissedParts(sent, streamed).map((part) => (isOpen(part) ? closeCall(part, streamed) : part));
+  const parts = addMissedCalls(sent, streamed).map((part) => (isOpen(part) ? closeCall(part, streamed) : part));
   return { ...message, parts };
 }
 
 /** A copy that isn't the beginning of the streamed reply has been edited, and stays as it is. */
-function addMissedParts(sent: Part[], streamed: Part[]): Part[] {
+function addMissedCalls(sent: Part[], streamed: Part[]): Part[] {
   const parts: Part[] = [];
   let position = 0;
   for (const part of sent) {
-    if (isData(part)) {
+    const original = streamed[position];
+    if (isData(part) || part?.state === "streaming") {
+      if (part.type === original?.type) position++;
       parts.push(part);
-    } else if (part?.state !== "streaming") {
-      const original = streamed[position++];
+    } else {
       if (!original || (["type", "text", "toolCallId"] as const).some((key) => part?.[key] !== original[key]))
         return sent;
-      parts.push(part.state === "approval-requested" && original.approval ? original : part);
+      position++;
+      parts.push(part.state === "approval-requested" && original.approval ? { ...part, ...original } : part);
     }
   }
-  const missed = streamed.slice(position).filter(({ state }) => state !== "approval-requested");
-  return missed.length > 0 || parts.length === sent.length ? [...parts, ...missed] : sent;
+  // The user never saw the remaining text, so only the calls and the starts of their steps are added.
+  const isCall = (part?: Part) => Boolean(part?.toolCallId) && part?.state !== "approval-requested";
+  const missed = streamed.slice(position).filter((part) => isCall(part) || part.type === "step-start");
+  return [...parts, ...missed.filter((part, at) => isCall(part) || isCall(missed[at + 1]))];
 }
 
 /** Without an outcome, the AI SDK would reject the prompt or hide the call from the model. */

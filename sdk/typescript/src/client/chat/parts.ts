@@ -30,7 +30,7 @@ export class MessageParts {
     ];
   }
 
-  #addToBlock(type: string, phase: string, { id, delta, providerMetadata }: Chunk): void {
+  #addToBlock(type: string, phase: string, { id, delta }: Chunk): void {
     const name = `${type}/${String(id)}`;
     if (phase === "start") {
       const part = { type, text: "", state: "done" };
@@ -39,7 +39,6 @@ export class MessageParts {
     }
     const part = this.#blocks.get(name)?.part;
     if (!part) return;
-    if (providerMetadata) Object.assign(part, { providerMetadata });
     if (phase === "delta") part.text += String(delta);
     if (phase === "end") this.#blocks.delete(name);
   }
@@ -49,9 +48,10 @@ export class MessageParts {
     const update = (fields: object, matches = (part: Part) => part.toolCallId === toolCallId) =>
       Object.assign(this.parts.filter(matches).at(-1) ?? {}, fields);
     if (type === "tool-input-available") {
-      const { toolName, input, providerExecuted, providerMetadata: callProviderMetadata } = chunk;
+      // With the item ID in a call's metadata, a provider would also require the reasoning before the call.
+      const { toolName, input, providerExecuted } = chunk;
       const tool = chunk.dynamic ? { type: "dynamic-tool", toolName } : { type: `tool-${String(toolName)}` };
-      const call = { ...tool, state: "input-available", toolCallId, input, providerExecuted, callProviderMetadata };
+      const call = { ...tool, state: "input-available", toolCallId, input, providerExecuted };
       this.parts.push(call as Part);
     } else if (type === "tool-approval-request") {
       update({ state: "approval-requested", approval: { id } });
