@@ -2,9 +2,11 @@ package flowfabric
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -12,7 +14,7 @@ const pythonMarkerField = "$flowfabric.unsaved"
 
 // markOmissions gives the parts that Python or TypeScript omitted from a run's result the marker of this SDK.
 // TypeScript leaves such parts null or absent, and lists their paths in the types beside the value. The data is unchanged
-// unless the target has a typed place for such a part.
+// unless the target would show such a part as a zero or as data.
 func (c codec) markOmissions(data, storedTypes json.RawMessage, target any) (json.RawMessage, error) {
 	switch target.(type) {
 	case *struct{}, *json.RawMessage:
@@ -31,13 +33,12 @@ func (c codec) markOmissions(data, storedTypes json.RawMessage, target any) (jso
 	var entries [][3]any
 	_ = json.Unmarshal(types, &entries) // Any client can store types, so ignore what doesn't fit.
 	for _, entry := range entries {
-		if path, ok := entry[0].([]any); ok && entry[1] == "omitted" {
-			if len(path) == 0 {
-				value = nil
-			} else if reason, _ := entry[2].(string); strings.HasPrefix(reason, "a function ") {
-				continue // A function is not data, so it stays absent, as in a result of this SDK.
-			}
-			value = markPath(value, path, omissionMarker(entry[2]))
+		path, isPath := entry[0].([]any)
+		reason, _ := entry[2].(string)
+		// A function is not data, so it stays absent, as in a result of this SDK.
+		isMethod := len(path) > 0 && strings.HasPrefix(reason, "a function ")
+		if isPath && entry[1] == "omitted" && !isMethod && !canBeAbsent(reflect.TypeOf(target).Elem(), path) {
+			value = markPath(value, path, omissionMarker(reason))
 		}
 	}
 	marked, err := encodeJSON(replacePythonMarkers(value))
@@ -46,6 +47,38 @@ func (c codec) markOmissions(data, storedTypes json.RawMessage, target any) (jso
 		return data, nil
 	}
 	return marked, err
+}
+
+// canBeAbsent reports whether the place of an omitted part stays nil, or is a missing entry of a map.
+func canBeAbsent(t reflect.Type, path []any) bool {
+	if len(path) == 0 {
+		return t.Kind() == reflect.Pointer // An empty slice or map would pass for the whole result.
+	}
+	for i, part := range path {
+		for t.Kind() == reflect.Pointer {
+			t = t.Elem()
+		}
+		switch t.Kind() {
+		case reflect.Map, reflect.Slice, reflect.Array:
+			if t.Kind() == reflect.Map && i == len(path)-1 {
+				return true
+			}
+			t = t.Elem()
+		case reflect.Struct:
+			fields := reflect.VisibleFields(t)
+			at := slices.IndexFunc(fields, func(field reflect.StructField) bool {
+				name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+				return field.IsExported() && strings.EqualFold(cmp.Or(name, field.Name), fmt.Sprint(part))
+			})
+			if at < 0 {
+				return false
+			}
+			t = fields[at].Type
+		default:
+			return t.Kind() == reflect.Interface
+		}
+	}
+	return slices.Contains([]reflect.Kind{reflect.Pointer, reflect.Map, reflect.Slice, reflect.Interface}, t.Kind())
 }
 
 func omissionMarker(reason any) any {

@@ -2,14 +2,14 @@
 
 import copy
 import dataclasses
-from collections.abc import Callable
+import json
 from typing import Any
 
 import pytest
-from flowfabric import BadValue
+from flowfabric import BadValue, StepFailed
 from flowfabric._codec.omissions import mark_listed_omissions
-from flowfabric._codec.unsaved import load_partly
-from pydantic import AliasPath, BaseModel, Field
+from flowfabric._codec.unsaved import UnsavedOfChild, load_partly
+from pydantic import BaseModel, Field
 
 
 @dataclasses.dataclass(frozen=True)
@@ -23,42 +23,45 @@ class Model(BaseModel):
     share: float = Field(0, alias="ratio")
 
 
-class Report(BaseModel):
-    scores: list[Model]
-
-
 def load(value: Any, annotation: Any, *paths: list[Any]) -> Any:
     types = [[path, "omitted", "NaN cannot be stored as JSON"] for path in paths]
     return load_partly(mark_listed_omissions(copy.deepcopy(value), types), annotation, "result")
 
 
 @pytest.mark.parametrize(
-    ("value", "annotation", "path", "parts"),
+    ("value", "annotation", "path", "expected"),
     [
-        ({"id": 7}, Score, ["ratio"], lambda r: (r.id, r.ratio)),
-        ({"id": 7}, Model, ["ratio"], lambda r: (r.id, r.share)),
-        ({"id": 7}, dict[str, float | None], ["ratio"], lambda r: (r["id"], r["ratio"])),
-        ({"1": 7}, dict[int, float], ["2"], lambda r: (r[1], r[2])),
-        ([7, None], tuple[int, float | None], [1], lambda r: r),
-        ({"scores": [{"id": 7}]}, Report, ["scores", None, "ratio"], lambda r: (r.scores[0].id, r.scores[0].share)),
+        ({"id": 7}, Score, ["ratio"], Score(7)),
+        ([{"id": 7}], list[Model], [None, "ratio"], [Model(id=7, ratio=0)]),
+        ({"id": 7}, Model, ["unknown"], Model(id=7, ratio=0)),
+        ({"id": 7}, dict[str, float], ["ratio"], {"id": 7}),
+        ([7, None], Any, [1], [7, None]),
+        (None, float | None, [], None),
+        ([{"id": 7}], Any, [], [{"id": 7}]),  # the omitted parts were too many to list
     ],
 )
-def test_only_the_omitted_part_is_unusable(
-    value: Any, annotation: Any, path: list[Any], parts: Callable[[Any], Any]
-) -> None:
-    present, omitted = parts(load(value, annotation, path))
-    assert present == 7
+def test_the_result_is_read_as_it_is_stored(value: Any, annotation: Any, path: list[Any], expected: Any) -> None:
+    assert load(value, annotation, path) == expected
+
+
+def test_a_required_part_has_no_substitute() -> None:
+    with pytest.raises(BadValue):
+        load({}, Score, ["id"])
     with pytest.raises(BadValue, match="was not saved"):
-        bool(omitted)
+        bool(load(None, Any, []))
 
 
-def test_an_omitted_field_that_the_model_lacks_is_ignored() -> None:
-    assert load({"id": 7}, Model, ["ratio"], ["unknown"]).id == 7
-
-
-def test_a_default_never_stands_for_a_part_that_cannot_be_located() -> None:
-    class Flattened(BaseModel):
-        ratio: float = Field(0, validation_alias=AliasPath("stats", "ratio"))
-
-    with pytest.raises(BadValue, match="was not saved"):
-        float(load({"stats": {}}, Flattened, ["stats", "ratio"]).ratio)
+@pytest.mark.parametrize(
+    "written",
+    [
+        mark_listed_omissions([{"id": 7}], [[[None, "ratio"], "omitted", "NaN"]]),
+        [{"id": 7, "ratio": [0, {"$flowfabric.unstorable": "NaN"}]}],
+    ],
+    ids=["typescript", "go"],
+)
+def test_only_looking_up_an_omitted_key_fails(written: Any) -> None:
+    [result] = load_partly(written, Any, "result", UnsavedOfChild)
+    assert (json.dumps(result), Score(**result), result.get("ratio")) == ('{"id": 7}', Score(7), None)
+    for kind in KeyError, BadValue, StepFailed:
+        with pytest.raises(kind, match=r"^result.*was not saved"):
+            result["ratio"]

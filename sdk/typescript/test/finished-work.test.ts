@@ -31,6 +31,17 @@ test("only reading an omitted part of a run's result fails", async () => {
   assert.throws(() => whole.status, { name: "BadValue" });
 });
 
+test("a result with a part that Python omitted can be copied and forwarded", async () => {
+  const marker = { "$flowfabric.unsaved": "socket is not JSON serializable" };
+  const stored = { count: 3, response: marker, items: [1, marker] };
+  const python = app.task("python", () => stored);
+  const result = await app.task("forward", (task) => task.run("python", python, undefined)).run();
+  const { response, ...rest } = result;
+  assert.deepEqual(Object.keys(rest), ["count", "items"]);
+  assert.equal(JSON.stringify(result), JSON.stringify(stored));
+  assert.throws(() => Number(response), { name: "BadValue" });
+});
+
 test("unfinished work and a missing part of a schema still fail the run", async () => {
   const forgetful = app.task("forgetful", () => ({ sent: [Promise.resolve()] }));
   await assert.rejects(forgetful.run(), { name: "RunFailed", message: /result\.sent\[0\]: .*Await/ });

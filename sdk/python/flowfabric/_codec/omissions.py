@@ -39,6 +39,10 @@ def replace_markers(value: Any, substitute: Any) -> Any:
     return [replace_markers(item, substitute) for item in value] if isinstance(value, list) else value
 
 
+def is_listed(part: object) -> bool:
+    return isinstance(part, dict) and part.keys() == {MARKER, LISTED}
+
+
 def mark_listed_omissions(value: Any, types: object) -> Any:
     """TypeScript leaves such parts null or absent, and lists their paths in the types beside the value."""
     for entry in types if isinstance(types, list) else ():
@@ -46,7 +50,7 @@ def mark_listed_omissions(value: Any, types: object) -> Any:
             case [[*_, str()], "omitted", str() as reason] if reason.startswith("a function "):
                 pass  # a method is not data, so it stays absent
             case [list() as path, "omitted", reason]:
-                value = mark_path(value, path, reason) if path else {MARKER: reason}
+                value = mark_path(value, path, reason)
     return value
 
 

@@ -8,15 +8,16 @@ import dataclasses
 import functools
 import inspect
 import logging
+import sys
 import types
 from collections.abc import Coroutine, Mapping
 from typing import Any, NoReturn
 
 from ..errors import BadValue, StepFailed, WouldChange
-from .decode import from_json
+from .decode import from_json, unknown_fields
 from .encode import Json, to_json
-from .omissions import LISTED, MARKER, omission_reason, replace_markers
-from .partial import ignores_omitted_parts, insert_placeholders
+from .omissions import MARKER, is_listed, omission_reason, replace_markers
+from .renamed import is_same
 from .values import dump_json, dump_step, json_text
 
 MAX_DEPTH = 8  # a part that is nested more deeply is replaced together with its container
@@ -60,7 +61,34 @@ class BadChildValue(BadValue, StepFailed):
         self.args = problem.args
 
 
-BadChildValue.__name__ = "BadValue"  # the type under which a failure is stored
+class OmittedKey(BadValue, KeyError):
+    __str__ = BaseException.__str__  # KeyError would quote the message
+
+
+class OmittedKeyOfChild(OmittedKey, BadChildValue):
+    pass
+
+
+for error_class in BadChildValue, OmittedKey, OmittedKeyOfChild:
+    error_class.__name__ = "BadValue"  # the type under which a failure is stored
+
+
+class IncompleteDict(dict[str, Any]):
+    """Lacks the keys that another SDK omitted. Looking one up raises a `KeyError` that is also a `BadValue`."""
+
+    omitted: Mapping[str, Unsaved] = {}
+
+    def __missing__(self, key: str) -> NoReturn:
+        if key not in self.omitted:
+            raise KeyError(key)
+        problem = error_of_use(self.omitted[key])
+        kind = OmittedKeyOfChild if isinstance(problem, StepFailed) else OmittedKey
+        error = kind.__new__(kind, *problem.args)
+        vars(error).update(vars(problem))
+        raise error
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return dict, (dict(self),)
 
 
 def error_of_use(unsaved: Unsaved) -> BadValue:
@@ -148,33 +176,68 @@ def warn_of_omission(path: str, problem: str) -> None:
 
 
 def load_partly(written: Json, annotation: Any, where: str, kind: type[Unsaved] = Unsaved) -> Any:
-    """If the annotation describes a part that is missing, the whole result is unusable.
+    """If the annotation describes a part that has a marker, the whole result is unusable.
 
-    The exception is a part that TypeScript left null or absent, if the annotation accepts the result in that form.
+    A part that TypeScript left null or absent is decoded in that form, so an optional field gets `None` or its default.
     """
     missing: list[Unsaved] = []
-    listed: dict[int, Unsaved] = {}  # by the ID of the marker
+    listed: list[Unsaved] = []
 
     def restore(part: Json, path: str) -> Any:
         if (reason := omission_reason(part)) is not None:
-            missing.append(kind(path, reason))
-            if isinstance(part, dict) and LISTED in part:
-                listed[id(part)] = missing[-1]
-            return missing[-1]
+            (listed if is_listed(part) else missing).append(kind(path, reason))
+            return None if is_listed(part) else missing[-1]
         if isinstance(part, dict):
-            return {key: restore(item, f"{path}[{key!r}]") for key, item in part.items()}
+            fields = {key: restore(item, f"{path}[{key!r}]") for key, item in part.items()}
+            return {key: item for key, item in fields.items() if not is_listed(part[key])}
         return [restore(item, f"{path}[{i}]") for i, item in enumerate(part)] if isinstance(part, list) else part
 
     value = restore(written, where)
     try:
-        return from_json(value, annotation, where)
+        read = from_json(value, annotation, where)
     except Exception:
-        if not missing:
+        if not missing and not (listed and kind is UnsavedOfChild):
             raise
-    with contextlib.suppress(Exception):
-        rest = from_json(replace_markers(written, None), annotation, where)
-        if ignores_omitted_parts(written, annotation, rest):
-            return rest
-        if len(listed) == len(missing):
-            return insert_placeholders(rest, written, listed)
-    return missing[0]
+        with contextlib.suppress(Exception):
+            rest = from_json(replace_markers(written, None), annotation, where)
+            if ignores_omitted_parts(written, annotation, rest):
+                return rest
+        return [*missing, *listed][0]
+    if is_listed(written) and (read is not None or annotation in (Any, object)):
+        return listed[0]  # the annotation doesn't ask for None
+    if listed:
+        warn_of_absence(listed[0]._where, listed[0]._problem)
+    return guard_omitted_keys(read, written, where, kind)
+
+
+@functools.lru_cache(maxsize=1024)
+def warn_of_absence(path: str, problem: str) -> None:
+    log.warning("%s was not saved, so it is absent, None or its field's default (%s)", path, problem)
+
+
+def ignores_omitted_parts(written: Json, annotation: Any, rest: Any) -> bool:
+    """A model can have aliases and validators, so this decodes again with a value that no typed field accepts."""
+    token = unknown_fields.set("ignore")
+    try:
+        return is_same(rest, from_json(replace_markers(written, [0, {MARKER: ""}]), annotation, ""))
+    finally:
+        unknown_fields.reset(token)
+
+
+def guard_omitted_keys(read: Any, written: Json, path: str, kind: type[Unsaved]) -> Any:
+    """Replaces each dict in which TypeScript or Go omitted a key with an `IncompleteDict`."""
+    if type(read) is list and isinstance(written, list) and len(read) == len(written):
+        return [guard_omitted_keys(item, written[i], f"{path}[{i}]", kind) for i, item in enumerate(read)]
+    if type(read) is not dict or not isinstance(written, dict):
+        return read
+    reasons = {key: omission_reason(part) for key, part in written.items() if is_listed(part) or type(part) is list}
+    omitted = {key: kind(f"{path}[{key!r}]", reason) for key, reason in reasons.items() if reason is not None}
+    present = (key for key in read if key not in omitted)
+    rest = {key: guard_omitted_keys(read[key], written.get(key), f"{path}[{key!r}]", kind) for key in present}
+    if not omitted:
+        return rest
+    if dumper := getattr(sys.modules.get("yaml"), "SafeDumper", None):  # it rejects unknown subclasses
+        dumper.add_representer(IncompleteDict, dumper.represent_dict)
+    incomplete = IncompleteDict(rest)
+    incomplete.omitted = omitted
+    return incomplete

@@ -89,11 +89,28 @@ export function unpackResult(value: unknown, types: unknown, field: string, isOf
       const part = parent[name];
       if (!part || typeof part !== "object") continue;
       const [reason, place] = [omissionReason(part), path + pathPart(name)];
-      if (reason) makeUnreadable(parent, name, () => notStored(place, reason, isOfChild));
+      if (reason) hideMarker(parent, name, () => notStored(place, reason, isOfChild));
       else containers.push([part as Fields, place]);
     }
   }
   return value;
+}
+
+const hiddenMarkers = new WeakMap<object, unknown>(); // by the placeholder that replaces the marker
+
+/** Only using the part throws, so destructuring can drop it. JSON has the marker for the next reader. */
+function hideMarker(parent: Fields, name: string | number, reject: () => never): void {
+  const value = unreadable(reject);
+  hiddenMarkers.set(value, parent[name]);
+  Object.defineProperty(parent, name, { value, enumerable: false });
+  if (!Object.hasOwn(parent, "toJSON")) Object.defineProperty(parent, "toJSON", { value: withMarkers });
+}
+
+function withMarkers(this: Fields): unknown {
+  const stored = (part: unknown) => hiddenMarkers.get(part as object) ?? part;
+  if (Array.isArray(this)) return this.map(stored);
+  const names = Object.getOwnPropertyNames(this).filter((name) => name !== "toJSON");
+  return Object.fromEntries(names.map((name) => [name, stored(this[name])]));
 }
 
 function omissionReason(part: unknown): string | undefined {
@@ -239,7 +256,7 @@ function notStored(place: string, reason = "this part of the result could not be
   throw isOfChild ? markAsStepFailure(error) : error;
 }
 
-/** Takes the place of a whole result. A promise can be resolved with it, and every other use throws. */
+/** Takes the place of a result or a part. A promise can be resolved with it, and every other use throws. */
 function unreadable(reject: () => never): object {
   return new Proxy({}, { get: (_, name) => (name === "then" ? undefined : reject()), has: reject, ownKeys: reject });
 }

@@ -9,7 +9,7 @@ const SHAPES: Record<string, unknown> = { valid: invoices(2), part: invoices(NaN
 
 function growthOf(result: unknown): unknown {
   try {
-    return (result as { growth: number }[])[0]!.growth;
+    return Number((result as { growth: unknown }[])[0]!.growth);
   } catch (error) {
     if (error instanceof StepFailed) return "StepFailed";
     return error instanceof BadValue ? "BadValue" : String(error);
