@@ -39,4 +39,5 @@ async def reply(task, question: str) -> None:
     stopped = await task.step("stopped turns", load_stopped_turns(app), "ada", task.id)
     unsaved = await task.step("recover", recover_stopped_turns, session, stopped)
     agent = Agent("chat", model=Model([]), tools=[send_mail, search])
-    await DurableRunner().run(agent, [*unsaved, {"role": "user", "content": question}], session=session)
+    runner = DurableRunner(keep_stopped_turns=True)
+    await runner.run(agent, [*unsaved, {"role": "user", "content": question}], session=session)

@@ -1,14 +1,17 @@
 """A turn that the user stops."""
 
+import asyncio
 import os
 import subprocess
 import sys
+import threading
 from pathlib import Path
 
 import pytest
 from agents import Agent, SQLiteSession, ToolGuardrailFunctionOutput, function_tool, tool_output_guardrail
 from agents.testing import ScriptedModel, assistant_message, function_call
 from flowfabric import App, TestApp
+from flowfabric._agents.steps import UNKNOWN_OUTCOME
 from flowfabric.openai_agents import DurableRunner, recover_stopped_turns
 from openai.types.responses import ResponseTextDeltaEvent
 from stopping import MOMENTS, NEXT_QUESTION, QUESTION, TIMEOUT_S, Chat, check_prompt, wait_until
@@ -42,9 +45,47 @@ def test_stop(moment, stream, tmp_path):
         agent, session = Agent("chat", model=Model([]), tools=tools), SQLiteSession("chat", tmp_path / "chats.db")
         unsaved = await task.step("recover", recover_stopped_turns, session, stopped)
         messages = [*unsaved, {"role": "user", "content": question}]
-        await DurableRunner(stream=stream).run(agent, messages, session=session)
+        await DurableRunner(stream=stream, keep_stopped_turns=True).run(agent, messages, session=session)
 
     chat.check_stop(tmp_path, turn, lambda: "send_mail" in chat.started)
+
+
+@pytest.mark.parametrize("stream", [False, True])
+@pytest.mark.parametrize(("keeps", "has_later_turn"), [(False, False), (True, False), (True, True)])
+def test_a_retry_stores_a_stopped_call_once(keeps, has_later_turn, stream, tmp_path):
+    app, session = App(str(tmp_path / "runs.db"), strict=1), SQLiteSession("chat", tmp_path / "chats.db")
+    has_started, has_unwound = threading.Event(), threading.Event()
+
+    @function_tool
+    async def refund() -> str:
+        has_started.set()
+        return "refunded" if has_unwound.is_set() else await asyncio.Future()
+
+    @app.task
+    async def reply(task) -> None:
+        agent = Agent("chat", model=scripted_response("Done." if has_unwound.is_set() else ["refund"]), tools=[refund])
+        try:
+            await DurableRunner(stream=stream, keep_stopped_turns=keeps).run(agent, QUESTION, session=session)
+        finally:
+            has_unwound.set()
+
+    def stored():
+        items = asyncio.run(session.get_items())
+        return [item.get("role") or item.get("name") or item["output"] for item in items]
+
+    with app.worker(lease="6s"):
+        run = reply.submit()
+        assert has_started.wait(TIMEOUT_S)
+        run.cancel()
+        assert has_unwound.wait(TIMEOUT_S)
+        stopped = ["user", "refund", UNKNOWN_OUTCOME] if keeps else ["user"]
+        assert stored() == stopped
+        if has_later_turn:
+            reply.submit().result(TIMEOUT_S)
+        run.retry(force=True)
+        run.result(TIMEOUT_S)
+    earlier = [*stopped, "user", "assistant"] if has_later_turn else ["user", "refund", "refunded"]
+    assert stored() == [*earlier, "assistant"]
 
 
 @pytest.mark.parametrize("situation", ["crashed", "isolated"])

@@ -30,6 +30,7 @@ class Settings:
     approval_timeout: Duration | None
     plain_tools: Collection[str]
     handoff_targets: Mapping[str, Agent[Any]]
+    keeps_stopped_turns: bool
 
 
 class AgentRun:
@@ -39,7 +40,7 @@ class AgentRun:
         self.invocation = self.task._calls.session.invocation
         self.agent = agent  # changes with a handoff
         self.turn = 0
-        self.session: Session | None = None
+        self.session: Session | None = None  # only with `keep_stopped_turns`
         self.round: dict[str, tuple[ToolContext[Any], Any]] = {}  # the turn's started calls and their outputs, by ID
         self.error: FlowFabricError | None = None  # the latest one, which the library may wrap in a UserError
         self.delayed_cancellation: CancelRequested | None = None  # the next step raises it

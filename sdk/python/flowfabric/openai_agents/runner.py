@@ -55,6 +55,8 @@ class DurableRunner:
         approval_timeout: How long to wait for an approval before the tool call is rejected. Defaults to no limit.
         plain_tools: The names of async tools that aren't steps, and can therefore contain steps and waits.
         handoff_targets: The agents that you pass to `agents.handoff`.
+        keep_stopped_turns: Whether a cancelled run adds its started tool calls to the session. By default, the session
+            gets only complete rounds of tool calls.
     """
 
     def __init__(
@@ -66,6 +68,7 @@ class DurableRunner:
         approval_timeout: Duration | None = None,
         plain_tools: Collection[str] = (),
         handoff_targets: Collection[Agent[Any]] = (),
+        keep_stopped_turns: bool = False,
     ) -> None:
         if approval_timeout is not None:  # fails now, not in the first run that needs an approval
             milliseconds(approval_timeout, "approval_timeout")
@@ -82,6 +85,7 @@ class DurableRunner:
             approval_timeout,
             frozenset(plain_tools),
             targets,
+            keep_stopped_turns,
         )
 
     async def run(
@@ -144,9 +148,9 @@ class DurableResult:
                 config.tool_execution = dataclasses.replace(execution, max_function_tool_concurrency=1)
         self._input: Any = input
         self._options: dict[str, Any] = {**options, "run_config": config}
-        run.session = options.get("session")
-        if run.session is not None:
-            self._options["session"] = DurableSession(run, run.session)
+        if options.get("session") is not None:
+            self._options["session"] = DurableSession(run, options["session"])
+            run.session = options["session"] if run.settings.keeps_stopped_turns else None
 
     def __getattr__(self, name: str) -> Any:
         value = getattr(self._latest, name)

@@ -8,6 +8,7 @@ from agents import Session, SQLiteSession
 
 from .. import CancelRequested, current_step
 from .agent_run import AgentRun, Saved, usage_error
+from .stopped_turns import replace_stopped_calls
 
 METHODS = ("get_items", "add_items", "pop_item", "clear_session", "run_compaction")
 
@@ -24,6 +25,8 @@ class SessionSteps:
             self._has_executed |= method != "get_items" or not self._run.turn
             if method == "add_items" and may_be_repeated and await self._ends_with(*args, **kwargs):
                 return {"result": None}  # the worker died between the write and the saving of its step
+            if method == "add_items" and may_be_repeated and await replace_stopped_calls(self._run, *args, **kwargs):
+                return {"result": None}
             return {"result": await getattr(self._session, method)(*args, **kwargs)}
 
         name, position = f"{self._run.agent}.session.{method}", self._run.position()

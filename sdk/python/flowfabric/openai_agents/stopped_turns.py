@@ -57,6 +57,30 @@ async def add_missing_calls(session: Any, calls: list[tuple[ResponseFunctionTool
     items += [ItemHelpers.tool_call_output_item(call, output) for call, output in calls]
     async with write_locks.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
         # The library writes a part of the round before an approval.
-        stored = {(item.get("type"), item.get("call_id")) for item in await session.get_items(**options)}
-        if missing := [item for item in items if (item["type"], item["call_id"]) not in stored]:
+        stored = {identify(item) for item in await session.get_items(**options)}
+        if missing := [item for item in items if identify(item) not in stored]:
             await session.add_items(missing, **options)
+
+
+async def replace_stopped_calls(run: AgentRun, items: list[Any], **options: Any) -> bool:
+    """Writes a round that a retry has finished. Returns False if the session has none of the round's calls."""
+    if run.session is None or not run.invocation.claim.get("retried"):
+        return False
+    calls = {identify(item): item for item in items if item.get("type") in ("function_call", "function_call_output")}
+    async with write_locks.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
+        stored = [identify(item) for item in await run.session.get_items(**options)] if calls else []
+        if calls.keys().isdisjoint(stored):
+            return False
+        while stored and stored[-1] in calls:
+            await run.session.pop_item(**options)
+            stored.pop()
+        if not calls.keys().isdisjoint(stored):  # a later turn follows, and a session can remove only its last item
+            missing = [item for identity, item in calls.items() if identity not in stored]
+            items = [{name: value for name, value in item.items() if name != "id"} for item in missing]
+        if items:
+            await run.session.add_items(items, **options)
+    return True
+
+
+def identify(item: Any) -> tuple[str | None, str | None]:
+    return item.get("type"), item.get("call_id")
