@@ -1,7 +1,6 @@
 """The argument of an `after_failure` handler."""
 
 import dataclasses
-import sys
 from collections.abc import Callable, Mapping
 from typing import Any, Literal, Protocol, TypeVar, overload
 
@@ -28,7 +27,7 @@ class FailedRun:
         key: The key that the run was submitted with, or `None`.
         status: `"failed"`, `"timed_out"` or `"cancelled"`.
         input: The run's input as plain JSON. For a Python task, it is a dict of the arguments by name.
-            `input[name]` returns the default of an argument that the caller omitted, but `get` and `in` ignore it.
+            It lacks the arguments that the caller omitted, so read an argument with a default through `argument`.
         error_type: The class name of the original exception, or `None`.
         message: The exception's message without the traceback, or the reason for the cancellation or timeout.
         interrupted: The names of the steps that were running at the end. Their effects may have happened.
@@ -36,7 +35,7 @@ class FailedRun:
         tags: The run's tags. The handler's own run doesn't have them.
     """
 
-    __slots__ = ("__dict__", "__weakref__", "_steps")  # keeps the steps out of `vars(failure)`
+    __slots__ = ("__dict__", "__weakref__", "_defaults", "_steps")  # keeps both out of `vars(failure)`
 
     run_id: str
     key: str | None
@@ -45,11 +44,27 @@ class FailedRun:
     error_type: str | None
     message: str
     interrupted: list[str]
-    never_started: bool = dataclasses.field(default=False, compare=False)
-    tags: dict[str, str] = dataclasses.field(default_factory=dict[str, str], compare=False)
+    never_started: bool = dataclasses.field(default=False, compare=False, kw_only=True)
+    tags: dict[str, str] = dataclasses.field(default_factory=dict[str, str], compare=False, kw_only=True)
 
     def __getstate__(self) -> dict[str, Any]:
         return vars(self)
+
+    def argument(self, name: str) -> Any:
+        """Return an argument of the failed run as plain JSON, or the task's default if the caller omitted it.
+
+        A default that JSON can't hold is returned unchanged. Only the object that the handler receives has defaults.
+
+        Raises:
+            KeyError: The input has no such argument, and the task has no default for it.
+        """
+        if isinstance(self.input, dict) and name in self.input:
+            return self.input[name]
+        default = getattr(self, "_defaults", {})[name]
+        try:
+            return to_json(default, name)
+        except BadValue:
+            return default
 
     @overload
     def step_result(self, name: str, /, *, key: str | int = "") -> Any: ...
@@ -98,21 +113,6 @@ def steps_of(failure: FailedRun, name: object) -> StepSource:
     return steps
 
 
-class InputWithDefaults(dict[str, Any]):
-    """The stored arguments. Looking up an omitted one returns its default, as the task function received it."""
-
-    defaults: Mapping[str, Any] = {}
-
-    def __missing__(self, name: str) -> Any:
-        try:
-            return to_json(self.defaults[name], name)
-        except BadValue:
-            return self.defaults[name]
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return dict, (dict(self),)  # a default may be impossible to pickle
-
-
 class FailedRunSignature(Signature):
     """The run's whole input is the function's one argument."""
 
@@ -137,9 +137,6 @@ class FailedRunSignature(Signature):
         if not isinstance(packed, dict) or not packed.keys() >= set(names):
             raise BadValue(self.name, "the run's input does not describe a failed run", f"include {', '.join(names)}")
         fields: dict[str, Any] = {name: packed[name] for name in (*names, *OPTIONAL_FIELDS) if name in packed}
-        if isinstance(fields["input"], dict) and self._defaults.keys() - fields["input"].keys():
-            arguments = fields["input"] = InputWithDefaults(fields["input"])
-            arguments.defaults = self._defaults
-            if dumper := getattr(sys.modules.get("yaml"), "SafeDumper", None):  # it rejects unknown subclasses
-                dumper.add_representer(InputWithDefaults, dumper.represent_dict)
-        return (FailedRun(**fields),), {}
+        failure = FailedRun(**fields)
+        object.__setattr__(failure, "_defaults", self._defaults)
+        return (failure,), {}

@@ -6,7 +6,7 @@ from decimal import Decimal
 from typing import Generic, TypeVar
 
 import pytest
-from flowfabric import App, BadValue, NonRetryable, StepFailed
+from flowfabric import App, BadValue, FailedRun, NonRetryable, StepFailed
 from flowfabric._codec.omissions import mark_listed_omissions
 
 T = TypeVar("T")
@@ -57,13 +57,20 @@ def test_a_failure_handler_reads_default_arguments(app, flowfabric_app):
     @order.after_failure
     def refund(task, failure):
         with pytest.raises(KeyError):
-            failure.input["unknown"]
-        stored = task.step("copy", lambda: failure.input)
-        seen.append((failure.input["price"], "price" in failure.input, stored, dataclasses.asdict(failure)["input"]))
+            failure.input["price"]
+        seen.append((failure.argument("item"), failure.argument("price")))
 
     order.submit("tea")
     flowfabric_app.advance("1m")
-    assert seen == [("4.20", False, {"item": "tea"}, {"item": "tea"})]
+    assert seen == [("tea", "4.20")]
+
+
+def test_a_subclass_of_failed_run_can_add_a_required_field():
+    @dataclasses.dataclass(frozen=True)
+    class Incident(FailedRun):
+        team: str
+
+    assert Incident("1", None, "failed", {}, None, "sold out", [], "shop").team == "shop"
 
 
 @pytest.mark.parametrize("is_handled", [False, True])
