@@ -229,17 +229,17 @@ test('a bulk action changes only the selected runs, or all that match', async ({
 });
 
 test('a bulk action skips a run that stops matching while the dialog is open', async ({ ui, page, server }) => {
-  const runs = Array.from({ length: 51 }, () => ({ task: 'restock', queue: 'restock' }));
+  const runs = Array.from({ length: 51 }, () => ({ task: 'relabel', queue: 'relabel' }));
   await server.request('runs/batch', { runs });
-  await ui.open('runs?task=restock&status=queued');
+  await ui.open('runs?task=relabel&status=queued');
   await ui.click(page.getByLabel('Select all on this page'));
   await ui.press('Select all 51 matching');
   await ui.press('Cancel…');
   await ui.shows('Cancel 51 runs?', ui.dialog);
-  const started = await server.claim('restock');
+  const started = await server.claim('relabel');
   await ui.confirm('Cancel 51 runs');
   assert.equal(await server.status(started.id), 'running');
-  assert.equal((await server.request('runs?task=restock&status=cancelled&limit=100')).runs.length, 50);
+  assert.equal((await server.request('runs?task=relabel&status=cancelled&limit=100')).runs.length, 50);
   await started(complete());
 });
 
