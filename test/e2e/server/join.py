@@ -38,6 +38,7 @@ class Joiner:
         return self
 
     def connect(self) -> contextlib.closing[Connection]:
+        assert "socket" in self.line, self.line
         opened = socket.socket(socket.AF_UNIX)
         opened.connect(self.line["socket"])
         return contextlib.closing(Connection(opened, "localhost"))
@@ -60,9 +61,10 @@ def peer_pid(connection: Connection) -> int:
 
 
 def wait_for_exit(pid: int) -> None:
+    """A process loses its command line before it closes its sockets and locks, so this waits for a zombie."""
     deadline = time.monotonic() + DEADLINE_S
     with contextlib.suppress(OSError):
-        while Path(f"/proc/{pid}/cmdline").read_bytes() or len(os.listdir(f"/proc/{pid}/task")) > 1:
+        while "\nState:\tZ" not in Path(f"/proc/{pid}/status").read_text() or len(os.listdir(f"/proc/{pid}/task")) > 1:
             assert time.monotonic() < deadline, "the server is still running"
             time.sleep(0.01)
 
