@@ -140,18 +140,19 @@ static enum ff_rc add_runs_in_default(struct tx *tx, const struct execution *run
   const struct execution *next = NULL;
   bool has_pause = false;
   uint32_t own = *count;
+  enum ff_rc worst = FF_OK;
   TRY(store_may_have_pause(tx, &has_pause));
   TRY(open_lane(tx, TEXT_LIT("default"), has_pause, &walk));
   for (uint32_t seen = 0;; seen++) {
     struct ff_str queue;
     TRY(candidates_next(&walk, &next));
-    if (!next || !candidate_runs_before(next, run)) return FF_OK;
+    if (!next || !candidate_runs_before(next, run)) return worst;
     if (seen == AHEAD_MAX || *count == AHEAD_MAX) break;
-    TRY(run_queue(tx, next, &queue));
+    tx_note(run_queue(tx, next, &queue), &worst);
     *count += text_equal(queue, run->lane_id) && access_sees_run(tx, next);
   }
   *has_more = *count > own;
-  return FF_OK;
+  return worst;
 }
 
 enum ff_rc count_runs_ahead(struct tx *tx, const struct execution *run, uint32_t *count,
