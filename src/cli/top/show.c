@@ -160,12 +160,13 @@ static void show_heading(const struct top *top, bool once) {
     printf(", %zu paused", all.statuses[FF_run_status_paused]);
   if (has_rates(top)) printf(", %.1f done/s", rate_of(top, ended));
   putchar('\n');
+  const char *subject = top->has_indexed_counts ? "other statuses: " : "";
   if (!top->counted_at && once)
-    printf("counted only the oldest %zu unfinished runs; use --timeout 10s to count more\n",
-           top->sweep.seen);
+    printf("%scounted only the oldest %zu unfinished runs; use --timeout 10s to count more\n",
+           subject, top->sweep.seen);
   else if (!top->counted_at)
-    printf("still counting: showing the oldest %zu unfinished runs\n", top->sweep.seen);
-  else if (age > OLD_MS) printf("counted %s ago\n", cli_span_text(age, span));
+    printf("%sstill counting: showing the oldest %zu unfinished runs\n", subject, top->sweep.seen);
+  else if (age > OLD_MS) printf("%scounted %s ago\n", subject, cli_span_text(age, span));
   putchar('\n');
 }
 

@@ -145,5 +145,7 @@ bool top_sweep(struct top *top, int64_t most_ms) {
   while (top->sweep.cursor && cli_monotonic_ms() < until);
   if (!top->sweep.cursor) end(top);
   if (!top->sweep.cursor || !top->counted_at) show_counts(top); /* the first time as they come */
+  top->has_indexed_counts = false;
+  if (top->sweep.cursor) top_count_from_indexes(top);
   return true;
 }

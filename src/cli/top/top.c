@@ -120,8 +120,9 @@ const struct cli_verb cli_verb_top = {
     .examples = "ff top                                 press q to quit\n"
                 "ff top --url http://127.0.0.1:9090\n"
                 "ff top --once -o json | jq '.lanes[] | select(.waiting > 100)'",
-    .notes = "The display refreshes every second. Counting a very large store takes several\n"
-             "refreshes, and a line at the top then shows the age of the counts.\n"
+    .notes = "The display refreshes every second. In a very large store, counting runs that are\n"
+             "not running, queued, throttled or paused takes several refreshes. A line at the\n"
+             "top then shows the age of those counts.\n"
              "\n"
              "WAITING counts the other unfinished runs by status, such as retrying. A pipe\n"
              "gets low-level states instead: WAITING for a worker, DELAYED, and BLOCKED, which\n"
@@ -130,9 +131,9 @@ const struct cli_verb cli_verb_top = {
              "DONE/S counts runs that finish with any outcome. Above 50 per second, its split\n"
              "by queue is estimated from a sample.\n"
              "\n"
-             "--once prints immediately and omits rates. In a very large store it counts only\n"
-             "the oldest runs, unless you allow more time with --timeout. -o json takes a second\n"
-             "and includes rates. Its `counted_all` field is false if the count is incomplete.",
+             "--once omits rates. In a very large store, those other counts cover only the\n"
+             "oldest runs, unless you allow more time with --timeout. -o json takes a second\n"
+             "and includes rates. Its `counted_all` field is false if a count is incomplete.",
     .options = options,
     .run = run_top,
 };

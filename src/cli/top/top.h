@@ -64,6 +64,7 @@ struct top {
   struct top_failures failures;
   int64_t counted_at; /* monotonic ms, when the last sweep ended; 0 = none has yet */
   struct top_sweep sweep;
+  bool has_indexed_counts; /* the running runs and the backlog are current, although the sweep is under way */
 
   unsigned char *cursor; /* behind the last event of the last look */
   size_t cursor_size;
@@ -78,6 +79,8 @@ struct top_worker *top_worker(struct top *top, struct ff_str instance);
 bool top_look(struct top *top);       /* lanes, workers, what has ended since the last look */
 bool top_sweep(struct top *top, int64_t most_ms); /* goes on counting, for about so long */
 void top_fini(struct top *top);
+/* A count that the indexes can't give in full, as on an older server, keeps the sweep's value. */
+void top_count_from_indexes(struct top *top);
 
 /* On standard output. rows: of the terminal, 0 = show everything. */
 void top_show(struct top *top, size_t rows);
