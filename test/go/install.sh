@@ -27,6 +27,10 @@ printf '%s\n' 'charging 4200 cents to visa' 'shipping' 'receipt-1' | diff - firs
 [ "$(FLOWFABRIC_SERVER='' PATH=${FFSERVER%/*} ./shop)" = receipt-1 ]
 if FLOWFABRIC_SERVER='' PATH=$work ./shop 2>error; then exit 1; fi
 grep -q 'cannot find ff-server.*dev build.*FLOWFABRIC_SERVER' error
+printf '#!/bin/sh\necho "ff: not found" >&2\nexit 127\n' >broken-server
+chmod +x broken-server
+if FLOWFABRIC_SERVER=$PWD/broken-server ./shop 2>error; then exit 1; fi
+grep -q 'broken-server did not join the store: ff: not found; unpack' error
 
 "$FF" init go "$work/starter"
 cd "$work/starter"

@@ -127,7 +127,8 @@ func (s *Server) member(ctx context.Context) (*membership, error) {
 
 func (s *Server) join(ctx context.Context) (*membership, error) {
 	cmd := exec.Command(s.program, "--join")
-	cmd.Dir, cmd.Env = s.dir, s.env
+	var stderr strings.Builder
+	cmd.Dir, cmd.Env, cmd.Stderr, cmd.WaitDelay = s.dir, s.env, &stderr, time.Second
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -144,12 +145,19 @@ func (s *Server) join(ctx context.Context) (*membership, error) {
 	stop := context.AfterFunc(ctx, func() { stdout.Close() })
 	err = json.NewDecoder(stdout).Decode(m)
 	stop()
-	go cmd.Wait()
+	message := s.program + " did not join the store"
+	if errors.Is(err, io.EOF) { // The program has exited without an answer.
+		stdin.Close()
+		cmd.Wait()
+		message = strings.TrimSuffix(message+": "+strings.TrimSpace(stderr.String()), ": ")
+	} else {
+		go cmd.Wait()
+	}
 	if m.Warning != "" {
 		s.logger.Warn(m.Warning)
 	}
 	if err != nil {
-		m.Error = &JoinError{"config", s.program + " did not join the store", installAdvice, ctx.Err() != nil}
+		m.Error = &JoinError{"config", message, installAdvice, ctx.Err() != nil}
 	}
 	if m.Error != nil {
 		m.leave()
