@@ -271,6 +271,18 @@ def test_python_shares_the_server_of_a_database(
         wait_for_exit(pid)
 
 
+def test_the_claim_order_selects_the_server_of_a_database(join: Callable[..., Joiner], tmp_path: Path) -> None:
+    valkey = Valkey(tmp_path)
+    with running(valkey):
+        url = f"redis://127.0.0.1:{valkey.port}"
+        joiners = [join(url, **settings).read() for settings in ({}, {}, {"FF_RESUME_FIRST": "1"})]
+        first, second, resuming = (joiner.server_pid() for joiner in joiners)
+        assert first == second != resuming
+        for pid in first, resuming:
+            os.kill(pid, signal.SIGKILL)
+            wait_for_exit(pid)
+
+
 def random_urls(count: int) -> Iterator[str]:
     generator = random.Random(45)
     pieces = [*"@:/?&=+, é1a", "%41", "%", "db", "[::1]", ":6543", ".supabase.co", "-pooler.x.neon.tech"]
