@@ -87,6 +87,15 @@ def disturb(shop: Shop, parent: str, case: str) -> None:
         shop.await_status(parent, "cancelled")
 
 
+def bounded_fan_out_is_retried(shop: Shop) -> None:
+    parent = shop.ff("submit", "c_window")
+    shop.await_status(parent, "failed")
+    (shop.folder / "fixed").touch()
+    shop.retry(parent)
+    shop.await_status(parent, "completed")
+    assert sorted(item for _, item in shop.events("window")) == ["b", "bad", "bad", "c", "d"]
+
+
 def every_option_is_registered(shop: Shop) -> None:
     environment = {**os.environ, "FF_API_TOKEN": "work", "CRON": "0 0 29 2 *"}
     command = [os.environ["FF_C_SHOP"], shop.url, "0"]
@@ -110,6 +119,7 @@ def main() -> None:
                 for case in ("kill", "fail", "cancel", "ask"):
                     check(shop, app, case)
                     print(f"ok {check.__name__} {case}", flush=True)
+        bounded_fan_out_is_retried(shop)
         every_option_is_registered(shop)
 
 

@@ -9,6 +9,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #define PREFIX "order-"
@@ -103,6 +104,30 @@ static int c_parent(struct ff_job *job, void *user) {
   return !step->done;
 }
 
+/* Its first step is a child with an encoding, and at most two children are unfinished. */
+static int c_window(struct ff_job *job, void *user) {
+  const char *items[] = {"bad", "b", "c", "d"};
+  struct ff_step_run *steps[4] = {NULL};
+  (void)user;
+  for (int i = 0; i < 4; i++) {
+    struct ff_start_child_args child = FF_ARGS(start_child);
+    child.name = child.execution_kind = ff_text("c_item");
+    child.key = ff_text(items[i]);
+    child.input_payload = (struct ff_bytes){child.key.ptr, child.key.len};
+    child.payload_encoding = ff_text("text/plain");
+    if (!ff_job_join(job, 1) || !ff_job_start(job, &child, &steps[i])) return 0;
+  }
+  if (!ff_job_join(job, 0)) return 0;
+  return !steps[0]->done;
+}
+
+static int c_item(struct ff_job *job, void *user) {
+  struct ff_bytes input = ff_job_task(job)->input_payload;
+  (void)user;
+  dprintf(STDOUT_FILENO, "window item %.*s\n", FF_SHOW(input));
+  return input.len == strlen("bad") && access("fixed", F_OK) != 0;
+}
+
 static void stop_worker(int number) {
   (void)number;
   ff_runtime_stop(runtime, drain_ms);
@@ -128,7 +153,9 @@ int main(int argc, char **argv) {
   bool failed = ff_open(argv[1], &store, &engine, &error) ||
                 ff_runtime_new(engine, &worker, &runtime, &error) ||
                 ff_runtime_task(runtime, order_task, &error) ||
-                ff_runtime_task(runtime, parent_task, &error);
+                ff_runtime_task(runtime, parent_task, &error) ||
+                ff_runtime_task(runtime, FF_TASK(.name = "c_window", .run = c_window), &error) ||
+                ff_runtime_task(runtime, FF_TASK(.name = "c_item", .run = c_item), &error);
   if (!failed) {
     sigaction(SIGTERM, &(struct sigaction){.sa_handler = stop_worker}, NULL);
     dprintf(STDOUT_FILENO, "worker opened %d\n", (int)getpid());

@@ -35,12 +35,23 @@ bool task_await_step(struct run *run, const struct ff_await_step_args *wait) {
   return run->ended;
 }
 
+/* The engine rejects commands if a low-level operation has created the run's first step, so send an empty one first. */
+static bool enable_commands(struct ff_job *job) {
+  struct ff_error error;
+  struct task_call call = {.command = {.type = FF_command_type_confirm_failures}};
+  if (job->steps->saved || job->steps->task.open_children) return true;
+  bool is_sent = task_send(job, &call, &error) == FF_OK;
+  if (!is_sent) task_abort(job, &error);
+  ff_clear(&call.result);
+  return is_sent;
+}
+
 static bool send_child(struct run *run, const struct ff_start_child_args *child) {
   run->behind = run->job->steps->task.children_after;
   if (!is_json_encoding(child->payload_encoding)) { /* a command can't carry another encoding */
     struct ff_start_child_args args = *child;
     args.inherit = true;
-    return run_start_child(run, &args);
+    return enable_commands(run->job) && run_start_child(run, &args);
   }
   struct task_call call = {.command = {.type = FF_command_type_start_child,
                                        .execution_kind = child->execution_kind,
@@ -66,7 +77,8 @@ bool task_start_child(struct run *run, const struct ff_start_child_args *child) 
 
 bool task_join(struct ff_job *job, uint32_t open) {
   struct job_steps *s = job_steps_of(job);
-  s->task.children_after = s->saved;
+  /* A partial join only limits concurrency. A retry must not treat later children as dependent on a failed one. */
+  if (!open) s->task.children_after = s->saved;
   if (s->task.open_children <= open) return true;
   if (task_may_wait(job, NULL)) task_suspend_run(job, s->task.open_children - open);
   return false;
