@@ -373,7 +373,7 @@ static const struct cli_option retry_options[] = {
     REPLAY_ROWS,
     {"failed-steps", 0, NULL, "repeat only failed, interrupted and undone steps"},
     {"force", 0, NULL, "override the retry limit, a dismissal and strict mode"},
-    {"skip-expired", 0, NULL, "leave out runs that expired before they started"},
+    {"skip-expired", 0, NULL, "leave out runs that expired unstarted, and their parents"},
     {"keep-start", 0, NULL, "keep a start time that is still in the future"},
     {"now", 0, NULL, "end the backoff of runs that are retrying"},
     {NULL, 0, NULL, NULL},

@@ -94,13 +94,15 @@ static enum ff_rc check_dismissal(struct planner *p) {
   return FF_OK;
 }
 
-static void check_expiry(struct planner *p) {
+/* `run` is the retried run, or a descendant that the retry would start. */
+static void check_expiry(struct planner *p, const struct execution *run) {
   struct ff_error error = {0};
-  if (!p->args->skip_expired || p->x->terminal_outcome != FF_terminal_outcome_expired ||
-      !text_equal_c(p->x->failure_reason, EXPIRY_REASON))
+  if (!p->args->skip_expired || run->terminal_outcome != FF_terminal_outcome_expired ||
+      !text_equal_c(run->failure_reason, EXPIRY_REASON))
     return;
   (void)error_set(&error, FF_CODE_replay_not_allowed,
-                  "the run " EXPIRY_REASON ", so the retry skips it");
+                  "%s " EXPIRY_REASON ", so the retry skips %s",
+                  run == p->x ? "the run" : "a child run", run == p->x ? "it" : "its parent");
   set_outcome(p, RETRY_SKIPPED, "expired", &error);
 }
 
@@ -262,11 +264,13 @@ static void check_strict_undos(struct planner *p, const struct planned_run *run)
 
 static enum ff_rc plan_family(struct planner *p, struct ff_error *e) {
   if (p->x->lifecycle_phase == FF_lifecycle_phase_terminal) TRY(check_dismissal(p));
-  check_expiry(p);
+  check_expiry(p, p->x);
   if (p->out->outcome != RETRY_SKIPPED) TRY(check_obstacles(p, e));
   if (p->out->outcome != RETRY_SKIPPED) TRY(plan_root(p, e));
   if (p->out->outcome == RETRY_SKIPPED) return FF_OK;
   TRY(plan_descendants(p));
+  for (const struct planned_run *run = p->out->root.next; run; run = run->next)
+    check_expiry(p, run->x);
   add_root_warnings(p);
   check_blocked_child(p);
   check_child_handlers(p);
