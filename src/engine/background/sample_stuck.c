@@ -21,7 +21,7 @@ static void update_gauge(struct engine *e) {
   struct ff_error error;
   struct arena arena;
   arena_init(&arena);
-  if (shared_count_stuck_runs(e, &found, &arena, &error) == FF_OK) {
+  if (shared_count_stuck_runs(e, 0, &found, &arena, &error) == FF_OK) {
     /* The last series stays empty, so that a query can distinguish no stuck runs from no count. */
     struct metric_stuck *series = ARENA_ARRAY(&arena, struct metric_stuck, found.groups.count + 1);
     for (size_t i = 0; i < found.groups.count; i++) {

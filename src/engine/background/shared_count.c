@@ -121,9 +121,9 @@ enum ff_rc count_runs_run(struct engine *e, const void *args, void *result,
 }
 
 static enum ff_rc read_stuck_runs(struct engine *e, const struct backlog_count *count,
-                                  struct count_stuck_runs_shared_result *found, struct arena *arena,
-                                  struct ff_error *error) {
-  struct count_stuck_runs_shared_args args = {{sizeof args}, count->backlog};
+                                  int64_t min_wait_ms, struct count_stuck_runs_shared_result *found,
+                                  struct arena *arena, struct ff_error *error) {
+  struct count_stuck_runs_shared_args args = {{sizeof args}, count->backlog, min_wait_ms};
   return read_step(e, OP_count_stuck_runs_shared, &args, found, arena, error);
 }
 
@@ -135,7 +135,7 @@ enum ff_rc count_stuck_runs_run(struct engine *e, const void *args, void *result
   struct arena arena;
   arena_init(&arena);
   struct backlog_count count = recent_count(e, &arena);
-  enum ff_rc rc = read_stuck_runs(e, &count, &found, &arena, error);
+  enum ff_rc rc = read_stuck_runs(e, &count, 0, &found, &arena, error);
   if (rc == FF_OK && found.needs_backlog && request_sweep(e, &count, began_us)) rc = FF_MISS;
   if (rc == FF_OK)
     values_deep_copy(op_infos[OP_count_stuck_runs].result, &found.counts, result,
@@ -144,11 +144,12 @@ enum ff_rc count_stuck_runs_run(struct engine *e, const void *args, void *result
   return rc;
 }
 
-enum ff_rc shared_count_stuck_runs(struct engine *e, struct ff_count_stuck_runs_result *result,
-                                   struct arena *arena, struct ff_error *error) {
+enum ff_rc shared_count_stuck_runs(struct engine *e, int64_t min_wait_ms,
+                                   struct ff_count_stuck_runs_result *result, struct arena *arena,
+                                   struct ff_error *error) {
   struct count_stuck_runs_shared_result found = {0};
   struct backlog_count count = recent_count(e, arena);
-  TRY(read_stuck_runs(e, &count, &found, arena, error));
+  TRY(read_stuck_runs(e, &count, min_wait_ms, &found, arena, error));
   *result = found.counts;
   return FF_OK;
 }

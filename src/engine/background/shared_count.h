@@ -14,7 +14,8 @@ bool count_runs_ahead_of_call(struct engine *, const void *args);
 bool count_stuck_runs_ahead_of_call(struct engine *, const void *args);
 
 /* count_stuck_runs with the latest sweep, if that is recent. Never waits for one. The result lives in the arena. */
-enum ff_rc shared_count_stuck_runs(struct engine *, struct ff_count_stuck_runs_result *,
-                                   struct arena *, struct ff_error *) MUST_USE;
+enum ff_rc shared_count_stuck_runs(struct engine *, int64_t min_wait_ms,
+                                   struct ff_count_stuck_runs_result *, struct arena *,
+                                   struct ff_error *) MUST_USE;
 
 #endif

@@ -64,7 +64,8 @@ static const char *or_more(uint32_t count) { return count == PAGE ? " or more" :
 
 #define TRIM_ADVICE                                                                    \
   "delete finished runs, including failed runs of non-strict tasks, with `ff call " \
-  "trim_retention retention_ms=3600000 batch_size=1000`"
+  "trim_retention retention_ms=3600000 batch_size=1000`; runs that have their own " \
+  "retention or a failure handler need `ff erase`"
 
 /* A full store still reads: nothing else here would tell. */
 static enum ff_rc check_store(struct doctor *d, struct ff_error *error) {
@@ -345,7 +346,7 @@ static enum ff_rc check_lanes(struct doctor *d, struct ff_error *error) {
 }
 
 static enum ff_rc read_stuck_runs(struct doctor *d, struct ff_error *error) {
-  if (!d->has_stuck) TRY(shared_count_stuck_runs(d->e, &d->stuck, d->arena, error));
+  if (!d->has_stuck) TRY(shared_count_stuck_runs(d->e, LATE_MS, &d->stuck, d->arena, error));
   d->has_stuck = true;
   return FF_OK;
 }
@@ -357,14 +358,14 @@ static enum ff_rc check_workers(struct doctor *d, struct ff_error *error) {
   d->workers = found.details;
   TRY(read_stuck_runs(d, error));
   SAY(d, ok, "%zu registered; no queue has waited a minute for one", found.workers.count);
-  stuck_check_workers(d->stuck.groups, d->overdue.now - LATE_MS, d->arena, d->check);
+  stuck_check_workers(d->stuck.groups, d->arena, d->check);
   return FF_OK;
 }
 
 static enum ff_rc check_stuck(struct doctor *d, struct ff_error *error) {
   TRY(read_stuck_runs(d, error));
   SAY(d, ok, "no run has been stuck for a minute");
-  stuck_check_runs(&d->stuck, d->overdue.now - LATE_MS, d->arena, d->check);
+  stuck_check_runs(&d->stuck, d->arena, d->check);
   return FF_OK;
 }
 

@@ -3,34 +3,32 @@
  */
 #include "engine/doctor/stuck_check.h"
 
-void stuck_check_workers(struct ff_stuck_groups groups, int64_t stuck_by, struct arena *arena,
+void stuck_check_workers(struct ff_stuck_groups groups, struct arena *arena,
                          struct ff_check *check) {
   struct ff_str first = {0}, last = {0};
   uint32_t queues = 0;
   for (size_t i = 0; i < groups.count; i++) {
     const struct ff_stuck_group *g = &groups.items[i];
     bool lacks_worker = text_equal_c(g->cause, "no_worker");
-    if (!lacks_worker || g->oldest_at > stuck_by || text_equal(g->queue, last)) continue;
+    if (!lacks_worker || text_equal(g->queue, last)) continue;
     last = g->queue;
     if (!queues++) first = last;
   }
   if (!queues) return;
   check->status = FF_check_status_warn;
-  check->detail = arena_printf(arena,
-                               "queues whose runs have waited more than a minute without a worker: "
-                               "%u, for example " TEXT_FMT,
-                               queues, TEXT_ARG(first));
+  check->detail = arena_printf(
+      arena, "queues whose runs are waiting without a worker: %u, for example " TEXT_FMT, queues,
+      TEXT_ARG(first));
 }
 
-void stuck_check_runs(const struct ff_count_stuck_runs_result *stuck, int64_t stuck_by,
-                      struct arena *arena, struct ff_check *check) {
+void stuck_check_runs(const struct ff_count_stuck_runs_result *stuck, struct arena *arena,
+                      struct ff_check *check) {
   struct ff_str text = TEXT_LIT(""), cause = {0};
   const char *bound = stuck->more ? "at least " : "";
   uint32_t others = 0;
   for (size_t i = 0; i < stuck->groups.count; i++) {
     const struct ff_stuck_group *g = &stuck->groups.items[i];
     struct ff_str name = g->task.len ? g->task : g->queue;
-    if (g->oldest_at > stuck_by) continue;
     if (text_equal(g->cause, cause)) { /* one example of each cause */
       others += g->count;
       continue;

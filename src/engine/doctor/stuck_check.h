@@ -8,10 +8,10 @@
 #include "base/base.h"
 #include "flowfabric/flowfabric.h"
 
-/* Both ignore groups that became stuck after `stuck_by`, and change the check only to warn. */
-void stuck_check_workers(struct ff_stuck_groups groups, int64_t stuck_by, struct arena *arena,
+/* Both change the check only to warn. */
+void stuck_check_workers(struct ff_stuck_groups groups, struct arena *arena,
                          struct ff_check *check);
-void stuck_check_runs(const struct ff_count_stuck_runs_result *stuck, int64_t stuck_by,
-                      struct arena *arena, struct ff_check *check);
+void stuck_check_runs(const struct ff_count_stuck_runs_result *stuck, struct arena *arena,
+                      struct ff_check *check);
 
 #endif

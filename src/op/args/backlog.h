@@ -79,6 +79,7 @@ struct count_runs_shared_result {
 struct count_stuck_runs_shared_args {
   struct ff_count_stuck_runs_args call;
   struct shared_backlog backlog;
+  int64_t min_wait_ms; /* delays the causes that are usually reported sooner */
 };
 struct count_stuck_runs_shared_result {
   struct ff_count_stuck_runs_result counts;

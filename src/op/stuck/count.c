@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-enum { GROUPS_OF_EACH_CAUSE = 100 };
+enum { GROUPS_OF_EACH_CAUSE = 100, EXPIRING_WAIT_MIN_MS = 5000 };
 
 struct stuck_run {
   const struct execution *run;
@@ -48,7 +48,18 @@ static struct ff_stuck_group describe_group(struct arena *arena, const struct st
   return group;
 }
 
-static void group_runs(struct tx *tx, struct stuck_run *runs, uint32_t count,
+/* A run that expires sooner than the usual wait is reported after half of its time. Otherwise, a task's runs could keep
+ * expiring without an alarm. */
+static int64_t reported_after_ms(const struct stuck_run *s, int64_t min_wait_ms) {
+  const struct stuck_finding *f = &s->finding;
+  int64_t usual_ms = f->cause->after_ms > min_wait_ms ? f->cause->after_ms : min_wait_ms;
+  if (!s->run->start_by || !f->status) return usual_ms;
+  int64_t half_ms = (s->run->start_by - f->since) / 2;
+  if (half_ms < EXPIRING_WAIT_MIN_MS) half_ms = EXPIRING_WAIT_MIN_MS;
+  return half_ms < usual_ms ? half_ms : usual_ms;
+}
+
+static void group_runs(struct tx *tx, struct stuck_run *runs, uint32_t count, int64_t min_wait_ms,
                        struct ff_count_stuck_runs_result *out) {
   VEC(struct ff_stuck_group) groups = {0};
   uint32_t of_cause = 0;
@@ -58,7 +69,7 @@ static void group_runs(struct tx *tx, struct stuck_run *runs, uint32_t count,
     uint32_t total = 0;
     while (end < count && !compare_groups(&runs[first], &runs[end])) total += runs[end++].count;
     if (first && runs[first - 1].finding.cause != oldest->cause) of_cause = 0;
-    if (oldest->since > tx_now(tx) - oldest->cause->after_ms) continue;
+    if (oldest->since > tx_now(tx) - reported_after_ms(&runs[first], min_wait_ms)) continue;
     if (of_cause++ >= GROUPS_OF_EACH_CAUSE) out->more = true;
     else VEC_PUSH(tx_arena(tx), groups, describe_group(tx_arena(tx), &runs[first], total));
   }
@@ -117,7 +128,7 @@ static enum ff_rc count_shared(struct tx *tx, const void *args, const void *prep
     if (seen.items[i].finding.cause) seen.items[stuck++] = seen.items[i];
   if (!stuck) return FF_OK;
   out->counts.more = sample.omits_waiting;
-  group_runs(tx, seen.items, stuck, &out->counts);
+  group_runs(tx, seen.items, stuck, a->min_wait_ms, &out->counts);
   return FF_OK;
 }
 
