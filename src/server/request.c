@@ -479,7 +479,8 @@ static void run_ready(struct connection *c) {
 /* The engine looks at what it does not count; its answer is not needed. */
 static void run_metrics(struct connection *c) {
   static const struct ff_engine_stats_args args = {.size = sizeof args};
-  if (!c->loop->server->metrics) answer_refuse(c, 404, "metrics are disabled (FF_METRICS=0)", "");
+  const char *disabled = "metrics are disabled by FF_METRICS=0, or because this server is embedded";
+  if (!c->loop->server->metrics) answer_refuse(c, 404, disabled, "");
   else if (c->loop->server->late_scrapes) answer_metrics(c);
   else call_with_timeout(c, &args, SCRAPE_MS);
 }

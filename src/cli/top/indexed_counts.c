@@ -1,5 +1,5 @@
 /*
- * The counts that `ff top` takes from the store's indexes while its sweep is still under way. The sweep reads runs in
+ * The counts that `ff top` takes from the store's indexes while its sweep is still in progress. The sweep reads runs in
  * the order of their creation, so one flooded queue would otherwise hide the running and queued runs of the others.
  */
 #include "cli/args.h"

@@ -64,7 +64,7 @@ struct top {
   struct top_failures failures;
   int64_t counted_at; /* monotonic ms, when the last sweep ended; 0 = none has yet */
   struct top_sweep sweep;
-  bool has_indexed_counts; /* the running runs and the backlog are current, although the sweep is under way */
+  bool has_indexed_counts; /* the running runs and the backlog are current, although the sweep is not */
 
   unsigned char *cursor; /* behind the last event of the last look */
   size_t cursor_size;
