@@ -100,8 +100,7 @@ static void check_expiry(struct planner *p, const struct execution *run) {
   if (!p->args->skip_expired || run->terminal_outcome != FF_terminal_outcome_expired ||
       !text_equal_c(run->failure_reason, EXPIRY_REASON))
     return;
-  (void)error_set(&error, FF_CODE_replay_not_allowed,
-                  "%s " EXPIRY_REASON ", so the retry skips %s",
+  (void)error_set(&error, FF_CODE_replay_not_allowed, "%s " EXPIRY_REASON ", so the retry skips %s",
                   run == p->x ? "the run" : "a child run", run == p->x ? "it" : "its parent");
   set_outcome(p, RETRY_SKIPPED, "expired", &error);
 }
