@@ -370,7 +370,8 @@ static void say_how_many(const struct change *change) {
     cli_note(change->cli, "ff: note: %zu skipped because %s", change->passed, change->why);
   if (change->moved)
     cli_note(change->cli,
-             "ff: note: %zu skipped because they changed or were deleted after they were selected",
+             "ff: note: %zu skipped because their state changed after they were selected, or "
+             "because they were deleted",
              change->moved);
 }
 
