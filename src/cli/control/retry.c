@@ -32,7 +32,7 @@ static const struct {
     {"undeclared_undo", "their strict tasks have after_failure handlers without `undoes`"},
     {"undo_key_mismatch", "their strict tasks have undos whose keys match no step"},
     {"key_taken", "other unfinished runs have their keys"},
-    {"expired", "they or their child runs expired before starting"},
+    {"expired", "they expired before they started, or their child runs did"},
     {"", "use `ff retry RUN --dry-run` to see why"},
 };
 
