@@ -1,5 +1,5 @@
 /*
- * Lookups by key that follow a transaction's commit: see key_lookup.h.
+ * Lookups by key or ID that follow a transaction's commit: see key_lookup.h.
  */
 #include "engine/background/key_lookup.h"
 
@@ -15,6 +15,8 @@ bool key_lookup_has_missed(const struct engine *e, enum op_id op, const void *ar
   /* An SDK tries the ID first. The key could still find the run that has just released it. */
   if (op == OP_describe_run)
     return ((const struct ff_describe_run_result *)result)->outcome == FF_outcome_none;
+  if (op == OP_describe_execution)
+    return ((const struct ff_describe_execution_result *)result)->outcome == FF_outcome_none;
   if (op == OP_find_executions)
     return !((const struct ff_find_executions_result *)result)->execution_ids.count;
   return op == OP_query_executions &&

@@ -1,6 +1,6 @@
 /*
  * A run that a transaction has submitted is only a row until the scanner creates it. A lookup by key
- * that finds no run therefore creates the waiting runs, and then reads again.
+ * or ID that finds no run therefore creates the waiting runs, and then reads again.
  */
 #ifndef ENGINE_BACKGROUND_KEY_LOOKUP_H
 #define ENGINE_BACKGROUND_KEY_LOOKUP_H

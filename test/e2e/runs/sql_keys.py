@@ -8,7 +8,9 @@ import os
 import pathlib
 import subprocess
 import sys
+import urllib.parse
 from typing import TYPE_CHECKING
+from unittest import mock
 
 sys.path.insert(0, os.path.join(os.environ["SOURCE_DIR"], "sdk", "python"))
 
@@ -357,6 +359,27 @@ def unique_until(work: pathlib.Path) -> None:
             assert "unique_" in json.loads(postgres.sql(text))["error"], text
 
 
+def holder_finishes_before_commit(work: pathlib.Path) -> None:
+    """An SDK that doesn't find the new run by its ID falls back to the key, which still names the finished run."""
+    postgres = Postgres(work)
+    slow_scanner = mock.patch.dict(os.environ, FF_SUBMISSIONS_INTERVAL_S="3600")
+    with running(postgres), slow_scanner, serving(postgres.url, work) as server:
+        lookups: dict[str, Callable[[str], bool]] = {
+            "get": lambda run_id: server.ask("GET", f"/v1/runs/{urllib.parse.quote(run_id)}")[0] == 200,
+            "describe": lambda run_id: "public_state" in server.call("describe_execution", execution_id=run_id),
+        }
+        policy = json.dumps({"submit_options": {"unique_until": "finished"}})
+        hold = "UPDATE flowfabric.submission SET due_at = due_at + 3600000;"
+        for key, is_found in lookups.items():
+            submit = f"SELECT flowfabric.submit('charge', key => '{key}', policy => '{policy}');"
+            holder = postgres.sql(submit)
+            count_runs(postgres)
+            successor = postgres.sql(f"BEGIN; {submit} {hold} COMMIT;")
+            server.call("cancel_execution", execution_id=holder)
+            postgres.sql("UPDATE flowfabric.submission SET due_at = submitted_at")  # this doesn't wake the scanner
+            assert is_found(successor), key
+
+
 def reused_id(work: pathlib.Path) -> None:
     """A run with the ID of a deleted run shares no step idempotency key with it, however short the retention is."""
     postgres = Postgres(work)
@@ -406,5 +429,5 @@ def erased_id(work: pathlib.Path) -> None:
         assert (len(ids), len(set(keys))) == (1, 300), (ids, len(set(keys)))
 
 
-KEY_CASES = [both_orders, superseding, start_order, released_keys, unique_until]
+KEY_CASES = [both_orders, superseding, start_order, released_keys, unique_until, holder_finishes_before_commit]
 run_cases([*KEY_CASES, reused_id, erased_id, waiting_row, races, released_store])
