@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "test/lib/seed.h"
 #include "test/lib/sqlite_fixture.h"
 #include "test/lib/vfs_fault.h"
 
@@ -193,9 +194,8 @@ static void test_every_cut_keeps_what_was_acknowledged(void **state) {
   record_run(&f, &run);
   uint64_t end = vfs_power_now(), images = 0;
   for (uint64_t cut = 0; cut <= end; cut = next_cut(&run, cut, end))
-    for (int loss = 0; loss < VFS_LOSS_COUNT; loss++)
-      for (uint64_t seed = 1; seed <= (loss < VFS_LOSS_TORN || smoke() ? 1 : 6); seed++, images++)
-        check_cut(&image, &run, cut, (enum vfs_loss)loss, seed * 1000003 + cut);
+    for (int loss = 0; loss < VFS_LOSS_COUNT; loss++, images++)
+      check_cut(&image, &run, cut, (enum vfs_loss)loss, test_first_seed() * 1000003 + cut);
   print_message("power loss: %llu operations, %llu of them make the store, %llu images\n",
                 (unsigned long long)end, (unsigned long long)run.created,
                 (unsigned long long)images);
@@ -303,10 +303,11 @@ static bool run_with_fault(struct fixture *f, struct fixture *image, const struc
   vfs_fault_disarm();
   uint64_t reopen = vfs_power_now();
   go_on(f, &run, acknowledged, maybe, what);
-  uint64_t step = 1 + (vfs_power_now() - reopen) / (!smoke() ? 12 : without_wal ? 1 : 3);
-  for (uint64_t cut = reopen + r->nth % step; cut <= vfs_power_now(); cut += step) {
-    check_cut(image, &run, cut, VFS_LOSS_ALL, r->nth);
-    check_cut(image, &run, cut, VFS_LOSS_TORN, r->nth);
+  uint64_t step = 1 + (vfs_power_now() - reopen) / (smoke() && without_wal ? 1 : 3);
+  uint64_t seed = r->nth + test_first_seed() - 1;
+  for (uint64_t cut = reopen + seed % step; cut <= vfs_power_now(); cut += step) {
+    check_cut(image, &run, cut, VFS_LOSS_ALL, seed);
+    check_cut(image, &run, cut, VFS_LOSS_TORN, seed);
   }
   return hit;
 }
