@@ -150,6 +150,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev release", description=__doc__)
     parser.add_argument("--minutes", type=minutes, default=math.inf, metavar="N", help="start no stage after N minutes")
     parser.add_argument("--state", type=Path, metavar="DIR", help="save the results in DIR/COMMIT, not in the cache")
+    parser.add_argument("stages", nargs="*", metavar="STAGE", help="run only these stages, in this order")
     options = parser.parse_args()
     deadline = time.monotonic() + options.minutes * 60
     state = Path(options.state or output_of("tool/cache-path", "release"), clean_commit()).resolve()
@@ -160,12 +161,15 @@ def main() -> int:
         del os.environ[name]
     os.environ.update(CI="true", FF_CLIPPY_TESTS="1")
     stages = plan_stages(state)
+    for name in options.stages:
+        if name not in stages:
+            parser.error(f"there is no stage '{name}'. The stages are {', '.join(stages)}.")
     if options.minutes:
         try:
             fcntl.flock(os.open(state, os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             sys.exit("release: this commit is already being verified. To see the progress, pass --minutes 0.")
-        run_stages(state, stages, deadline)
+        run_stages(state, {name: stages[name] for name in options.stages or stages}, deadline)
     return summarize(state, [state / name for name in stages])
 
 

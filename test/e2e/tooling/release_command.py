@@ -119,6 +119,16 @@ def a_killed_release_resumes(work):
     assert "but got 'nan'" in project.dev("release --minutes nan", 2)
 
 
+def named_stages_run_first_and_count(work):
+    project = Project(work)
+    assert "there is no stage 'typo'" in project.dev("release demo typo", 2)
+    assert not project.steps()
+    assert "is not verified yet" in project.dev("release counts demo", 75)
+    assert project.steps() == ["bench", "demo"]
+    assert "is clean" in project.dev("release", 0)
+    assert not {"bench", "demo"} & set(project.steps())
+
+
 def a_failure_is_never_forgotten(work):
     project = Project(work)
     (work / "fail-unit").touch()
@@ -159,4 +169,11 @@ def the_soak_continues_after_a_failure(work):
 
 
 if __name__ == "__main__":
-    run_cases([a_killed_release_resumes, a_failure_is_never_forgotten, the_soak_continues_after_a_failure])
+    run_cases(
+        [
+            a_killed_release_resumes,
+            named_stages_run_first_and_count,
+            a_failure_is_never_forgotten,
+            the_soak_continues_after_a_failure,
+        ]
+    )
