@@ -6,7 +6,7 @@ from release import FOLDER, MACHINE, SOURCE, VERSION, Project, run
 
 
 def readme_program(page: str, language: str, store: str) -> str:
-    source = re.findall(rf"```{language}\n(.*?)```", (SOURCE / page).read_text(), re.DOTALL)[0]
+    [source] = re.findall(rf"```{language}\n(\S+ shop\.\w+\n.*?)```", (SOURCE / page).read_text(), re.DOTALL)
     return source.replace('"shop.db"', f'"{store}"')
 
 

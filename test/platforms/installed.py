@@ -159,9 +159,9 @@ def self_test(folder: Path) -> None:
 
 
 def python_readme(folder: Path) -> None:
-    [program, *_] = re.findall(r"(?ms)^```python\n(.*?)^```", (ROOT / "README.md").read_text(encoding="utf-8"))
+    [program] = re.findall(r"(?ms)^```python\n(# shop\.py\n.*?)^```", (ROOT / "README.md").read_text(encoding="utf-8"))
     (folder / "shop.py").write_text(program, encoding="utf-8")
-    assert run(folder, PYTHON, "shop.py") == CHARGED + SHIPPED
+    assert (output := run(folder, PYTHON, "shop.py")) == CHARGED + SHIPPED, output
     until(lambda: not (folder / "shop.db.sock").exists())  # the server stops after its last user
     assert "completed" in run(folder, FF, "list", "--url", f"sqlite:{folder / 'shop.db'}")
 
