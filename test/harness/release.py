@@ -5,6 +5,7 @@ It exits with 0 if all stages passed, 1 if a stage failed in any attempt, and 75
 """
 
 import argparse
+import contextlib
 import fcntl
 import math
 import os
@@ -14,6 +15,7 @@ import shlex
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 from catalog import PRESET_OF_LABEL, list_tests
@@ -45,7 +47,7 @@ def plan_stages(state: Path) -> dict[str, str]:
         stages[f"cross-{target}"] = f"tool/install-packages tools node package && tool/cross {target}"
     files = shlex.quote(str(state / "dist-files"))  # build/dist may be from another commit when the run resumes
     stages["dist"] = f"rm -rf {files} && ./dev dist --repository {TEST_REPOSITORY} && mv build/dist {files}"
-    stages["dist-install"] = f"ls {files} && FF_DIST={files} ./dev test-tier full -R '^dist/install$'"
+    stages["dist-install"] = f"FF_DIST={files} ./dev test-tier full -R '^dist/install$'"
     host = platform.freedesktop_os_release().get("VERSION_CODENAME")
     stages |= {f"fresh-{release}": f"./dev fresh {release}" for release in ("bookworm", "trixie") if release != host}
     return stages
@@ -81,20 +83,46 @@ def status_of(stage: Path) -> str:
     return "remains" if not attempt else "FAILED" if failures_of(attempt) else "passed"
 
 
+@contextlib.contextmanager
+def try_lock(folder: Path) -> Iterator[bool]:
+    """Yields False if another process holds the folder's lock."""
+    folder.mkdir(parents=True, exist_ok=True)
+    descriptor = os.open(folder, os.O_RDONLY)
+    is_locked = False
+    with contextlib.suppress(BlockingIOError):
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        is_locked = True
+    try:
+        yield is_locked
+    finally:
+        os.close(descriptor)
+
+
+def run_attempt(stage: Path, command: str) -> None:
+    attempt = stage / str(len(attempts_of(stage)) + 1)
+    print(f"release: running {stage.name}; its log is {attempt / 'log'}", flush=True)
+    # If a stage has outlived a killed run, the lock makes this one wait instead of sharing its build folders.
+    outcome = run_stage(attempt, ["flock", "--close", str(ROOT / "build/release-stage.lock"), "sh", "-c", command])
+    if clean_commit() != stage.parent.name:
+        sys.exit(f"release: HEAD changed during {stage.name}, so its result doesn't count. Run the command again.")
+    outcome.command = command
+    outcome.save(attempt)
+    print(f"release: {stage.name} {status_of(stage)} after {outcome.wall_s / 60:.1f} minutes", flush=True)
+
+
 def run_stages(state: Path, stages: dict[str, str], deadline: float) -> None:
     # Failed stages come last, so that they can't use up every run that has a time limit.
-    for name in [name for status in ("remains", "FAILED") for name in stages if status_of(state / name) == status]:
+    due = [(name, status) for status in ("remains", "FAILED") for name in stages if status_of(state / name) == status]
+    for name, status in due:
         if time.monotonic() >= deadline:
             return
-        attempt = state / name / str(len(attempts_of(state / name)) + 1)
-        print(f"release: running {name}; its log is {attempt / 'log'}", flush=True)
-        # If a stage has outlived a killed run, the lock makes this one wait instead of sharing its build folders.
-        outcome = run_stage(attempt, ["flock", "--close", str(state / "stage.lock"), "sh", "-c", stages[name]])
-        if clean_commit() != state.name:
-            sys.exit(f"release: HEAD changed during {name}, so its result doesn't count. Run the command again.")
-        outcome.command = stages[name]
-        outcome.save(attempt)
-        print(f"release: {name} {status_of(state / name)} after {outcome.wall_s / 60:.1f} minutes", flush=True)
+        with try_lock(state / name) as is_locked:
+            if not is_locked or status_of(state / name) != status:
+                print(f"release: skipping {name}, because another checkout has taken it", flush=True)
+            elif name == "dist-install" and status_of(state / "dist") != "passed":
+                print("release: skipping dist-install, because dist hasn't passed yet", flush=True)
+            else:
+                run_attempt(state / name, stages[name])
 
 
 def tests_without_result(results: list[Test]) -> list[Test]:
@@ -165,11 +193,10 @@ def main() -> int:
         if name not in stages:
             parser.error(f"there is no stage '{name}'. The stages are {', '.join(stages)}.")
     if options.minutes:
-        try:
-            fcntl.flock(os.open(state, os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            sys.exit("release: this commit is already being verified. To see the progress, pass --minutes 0.")
-        run_stages(state, {name: stages[name] for name in options.stages or stages}, deadline)
+        with try_lock(ROOT / "build") as is_locked:
+            if not is_locked:
+                sys.exit("release: this checkout is already being verified. To see the progress, pass --minutes 0.")
+            run_stages(state, {name: stages[name] for name in options.stages or stages}, deadline)
     return summarize(state, [state / name for name in stages])
 
 

@@ -123,10 +123,27 @@ def named_stages_run_first_and_count(work):
     project = Project(work)
     assert "there is no stage 'typo'" in project.dev("release demo typo", 2)
     assert not project.steps()
-    assert "is not verified yet" in project.dev("release counts demo", 75)
+    assert "is not verified yet" in project.dev("release counts dist-install demo", 75)
     assert project.steps() == ["bench", "demo"]
     assert "is clean" in project.dev("release", 0)
     assert not {"bench", "demo"} & set(project.steps())
+
+
+def two_checkouts_share_the_stages(work):
+    project = Project(work)
+    project.git(f"clone . {work}/second")
+    (work / "ledger").write_text("")
+    (work / "hang-dist").touch()
+    with subprocess.Popen(["./dev", "release", "dist"], cwd=work / "second", start_new_session=True) as process:
+        try:
+            until(lambda: "dist" in project.steps())
+            assert "is not verified yet; 2 of" in project.dev("release", 75)
+            assert not {"dist", "dist/install"} & set(project.steps())
+        finally:
+            os.killpg(process.pid, signal.SIGKILL)
+    (work / "hang-dist").unlink()
+    assert "is clean" in project.dev("release", 0)
+    assert project.steps() == ["dist", "dist/install"]
 
 
 def a_failure_is_never_forgotten(work):
@@ -173,6 +190,7 @@ if __name__ == "__main__":
         [
             a_killed_release_resumes,
             named_stages_run_first_and_count,
+            two_checkouts_share_the_stages,
             a_failure_is_never_forgotten,
             the_soak_continues_after_a_failure,
         ]
