@@ -218,4 +218,6 @@ RELEASE = sys.argv.pop(1)
 PREVIOUS, CURRENT = previous_release(RELEASE), current_release(uses_pooler=False)
 HAS_GO_AND_SHARDS = LISTS_RUNNING_STEPS = RELEASE != "fbc84f8a"
 SDKS = ("python", "node", *(["go"] if HAS_GO_AND_SHARDS else []))
+# Each case gets a new HOME, in which Go would compile its standard library again.
+os.environ["GOCACHE"] = subprocess.check_output([HERE.parent / "go.sh", "env", "GOCACHE"], text=True).strip()
 run_cases([sqlite, postgres, valkey, *([shards] if HAS_GO_AND_SHARDS else [])])
