@@ -4,7 +4,7 @@ import json
 import subprocess
 import sys
 
-FIGURES = "counted", "paused", "resumed", "cancelled", "deleted", "count_cpu", "cancel_cpu", "delete_cpu"
+FIGURES = "counted", "paused", "resumed", "cancelled", "deleted", "cancel_cpu", "delete_cpu"
 
 
 def bench(*arguments: str) -> subprocess.CompletedProcess[str]:
@@ -17,6 +17,8 @@ def measure(*arguments: str) -> list[dict[str, float]]:
     assert result.returncode == 0, result.stderr
     rows = [json.loads(line) for line in result.stderr.splitlines() if line.startswith("{")]
     assert all(row[name] > 0 for row in rows for name in FIGURES), rows
+    # The window is shorter than the console's polling interval, so the server may be idle for all of it.
+    assert all(row["count_cpu"] >= 0 for row in rows), rows
     assert result.stdout.count("| SQLite") + result.stdout.count("| Shards") == 2 * len(rows), result.stdout
     return rows
 
