@@ -1,7 +1,6 @@
 """Counts the work of a bulk job, a lone job and a step on PostgreSQL, and fails if it has grown since the last release.
 
-Each release uses its own SDKs. The instructions are those of ff-server, without its timers. Unrelated work adds to some
-samples, so each figure is the second lowest, which also ignores one unusually cheap sample.
+Each release uses its own SDKs. The instructions are those of ff-server, without its timers.
 
 A lone job is also counted while old runs expire. That count includes the timers, and runs without Valgrind.
 """
@@ -10,10 +9,11 @@ import argparse
 import math
 import os
 import shutil
+import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -27,17 +27,26 @@ from .session import Session, open_session
 Figures = dict[tuple[str, str], float]  # by workload and count
 
 
+def second_lowest(values: list[int]) -> float:
+    """Unrelated work adds to some samples. This also ignores one unusually cheap sample."""
+    return sorted(values)[1]
+
+
 class Workload(NamedTuple):
     actions: list[tuple[str, int]]
     size: int  # jobs or steps in a sample
     samples: int
-    needs_run: bool = False
+    before: tuple[str, ...] = ()  # commands around each sample, which are not counted
+    after: tuple[str, ...] = ()
+    summarize: Callable[[list[int]], float] = second_lowest
 
 
 WORKLOADS = {
     "lone job": Workload([("start", 0), ("finish", 0)], 1, 16),
-    "step": Workload([("steps", 10)], 10, 8, needs_run=True),
-    "bulk job": Workload([("bulk", 500)], 500, 4),
+    "step": Workload([("steps", 10)], 10, 16, before=("start",), after=("finish",)),
+    # A submit starts as many jobs as the worker's waiting claim asks for, and those jobs cost less. After a batch, that
+    # number depends on timing, so a lone job resets it. Timing still moves a sample either way, hence the median.
+    "bulk job": Workload([("bulk", 500)], 500, 8, before=("start", "finish"), summarize=statistics.median),
 }
 # Valgrind is slow enough for timers to add statements, so exact.py checks those instead.
 TOLERANCES = {"instructions": 0.03, "statements": math.inf, "round trips": math.inf, "logged bytes": 0.03}
@@ -52,8 +61,8 @@ LOG_POSITION = "SELECT pg_current_wal_insert_lsn() - '0/0'"
 
 
 def take_sample(session: Session, callgrind: Callgrind, workload: Workload) -> dict[str, int]:
-    if workload.needs_run:
-        session.perform("start")
+    for command in workload.before:
+        session.perform(command)
     logged, instructions = int(session.postgres.sql(LOG_POSITION)), callgrind.read_total()
     trips = [trip for action in workload.actions for trip in session.perform(*action)]
     sample = {
@@ -62,8 +71,8 @@ def take_sample(session: Session, callgrind: Callgrind, workload: Workload) -> d
         "round trips": len(trips),
         "logged bytes": int(session.postgres.sql(LOG_POSITION)) - logged,
     }
-    if workload.needs_run:
-        session.perform("finish")
+    for command in workload.after:
+        session.perform(command)
     return sample
 
 
@@ -100,7 +109,7 @@ def measure(sdk: str, checkout: Path, program: Path) -> Figures:
                 _warm_up, *samples = (take_sample(session, callgrind, workload) for _ in range(1 + workload.samples))
                 for count in TOLERANCES:
                     values = sorted(sample[count] for sample in samples)
-                    figures[name, count] = values[1] / workload.size
+                    figures[name, count] = workload.summarize(values) / workload.size
                     print(f"{checkout.name}, {sdk}, {name}, {count}:", *values, file=sys.stderr)
         return figures | count_while_runs_expire(program, driver)
 
