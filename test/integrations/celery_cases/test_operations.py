@@ -1,7 +1,9 @@
 """Killed workers, outages, the move from another broker, and settings that apply to a whole deployment."""
 
+import ctypes
 import os
 import signal
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -20,6 +22,19 @@ def is_running(pid: int) -> bool:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
     except OSError:
         return False
+
+
+def test_a_stalled_worker_exits_after_sigterm(deploy: Deploy) -> None:
+    """The signal interrupts a wait of the main thread, and is handled only after that wait's deadline."""
+    shop = deploy()
+    worker = shop.start_worker()
+    assert get(shop.send("add", 1, 2)) == 3
+    worker.send_signal(signal.SIGSTOP)
+    os.waitpid(worker.pid, os.WUNTRACED)
+    assert ctypes.CDLL(None).tgkill(worker.pid, worker.pid, signal.SIGTERM) == 0
+    time.sleep(0.5)
+    worker.send_signal(signal.SIGCONT)
+    assert worker.wait(PATIENCE_S) == 0
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGQUIT])
