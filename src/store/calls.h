@@ -80,13 +80,11 @@ MUST_USE static inline enum ff_rc store_fetch(struct store_session *session, str
 
 /* The time from which on a group is too late, as the store's clock will show it. One that has come is over, whatever
  * it shows: it may have been set since it was read. */
-static inline void store_bound(const struct store *s, struct store_group *groups, uint32_t count,
+static inline void store_bound(struct store *s, struct store_group *groups, uint32_t count,
                                int64_t boot_ms) {
-  int64_t now = atomic_load(&s->time.told), at = store_time_at(&s->time, boot_ms);
-  if (!s->time.given && at > now) now = at;
   for (uint32_t i = 0; i < count; i++) {
     if (groups[i].changes.valid_until == INT64_MAX) continue;
-    bool over = groups[i].changes.valid_until <= now;
+    bool over = store_time_has_reached(&s->time, groups[i].changes.valid_until, boot_ms);
     groups[i].changes.valid_until =
         over ? 0 : groups[i].changes.valid_until + store_time_ahead(&s->time);
   }
@@ -96,7 +94,7 @@ MUST_USE static inline enum ff_rc store_apply(struct store_session *session,
                                               struct store_group *groups, uint32_t group_count,
                                               struct ff_error *e) {
   if (STORE_CHECKED) store_check_groups(groups, group_count);
-  const struct store *s = store_of(session);
+  struct store *s = store_of(session);
   int64_t began_us = clock_boot_us();
   store_bound(s, groups, group_count, s->time.boot_ms ? store_boot_ms(s) : began_us / 1000);
   enum ff_rc rc = s->vtable->apply(session, groups, group_count, e);

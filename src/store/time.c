@@ -104,6 +104,11 @@ int64_t store_time_at(const struct store_time *t, int64_t boot_ms) {
   return boot_ms + atomic_load(&t->time_base);
 }
 
+bool store_time_has_reached(struct store_time *t, int64_t time, int64_t boot_ms) {
+  if (!t->given && time <= store_time_at(t, boot_ms)) (void)time_at(t, time);
+  return time <= atomic_load(&t->told);
+}
+
 int64_t store_time_ahead(const struct store_time *t) {
   return atomic_load(&t->clock_base) - atomic_load(&t->time_base);
 }

@@ -49,6 +49,9 @@ int64_t store_time_read(struct store_time *, int64_t clock_ms, int64_t asked_ms,
                         int64_t answered_ms);
 /* Estimates the store's time without reading its clock. */
 int64_t store_time_at(const struct store_time *, int64_t boot_ms);
+/* Whether the store's time has reached `time`, by a reading or by the estimate. If it has, no later reading is earlier.
+ * Otherwise, while the estimate is ahead of the clock, every retry of a late call would read an earlier time. */
+bool store_time_has_reached(struct store_time *, int64_t time, int64_t boot_ms);
 /* How far the clock is ahead of the store's time. Add this to times that are shown to users. */
 int64_t store_time_ahead(const struct store_time *);
 

@@ -486,6 +486,22 @@ static void dates_keep_to_a_clock_that_is_set(void **state) {
   engine_close(e);
 }
 
+/* The clock and the time since boot don't tick together, so the estimate can reach the expiry before the clock does. */
+static void a_completion_in_the_last_millisecond_finds_the_lease_expired(void **state) {
+  struct engine *e = open_engine();
+  struct ff_complete_args args = FF_ARGS(complete);
+  struct ff_complete_result result;
+  struct ff_error error;
+  (void)state;
+  (void)submit(e, 0, 0);
+  assert_true(claim_for(e, 400, &args.handle));
+  pass(399);
+  world.boot++;
+  assert_int_not_equal(engine_call(e, OP_complete, &args, &result, &error), FF_OK);
+  assert_string_equal(ff_code_name(error.code), "lease_expired");
+  engine_close(e);
+}
+
 #define TEST(name) cmocka_unit_test(name)
 int main(void) {
   const struct CMUnitTest tests[] = {
@@ -506,6 +522,7 @@ int main(void) {
       cmocka_unit_test_setup(a_short_standstill_does_not_end_the_grace_of_a_long_one, setup),
       cmocka_unit_test_setup(a_server_waits_for_its_load_balancer, setup),
       cmocka_unit_test_setup(dates_keep_to_a_clock_that_is_set, setup),
+      cmocka_unit_test_setup(a_completion_in_the_last_millisecond_finds_the_lease_expired, setup),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
