@@ -238,6 +238,28 @@ static void a_port_is_free_again(void **state) {
   waitpid(child, NULL, 0);
 }
 
+/*
+ * For tests that only need a second process. Forking before the engine starts its threads keeps the child from
+ * inheriting a locked allocator. The child continues when the parent has opened the file.
+ */
+static pid_t fork_then_share(struct ff_engine **engine) {
+  int ready[2];
+  char byte = 0;
+  assert_int_equal(pipe(ready), 0);
+  pid_t child = fork();
+  assert_true(child >= 0);
+  if (child == 0) {
+    close(ready[1]);
+    if (read(ready[0], &byte, 1) != 1) _exit(9);
+  } else {
+    *engine = opened(FILE_URL, true);
+    assert_int_equal(write(ready[1], &byte, 1), 1);
+    close(ready[1]);
+  }
+  close(ready[0]);
+  return child;
+}
+
 /* ---- closing ---- */
 
 struct waiter {
@@ -269,8 +291,8 @@ static bool somebody_waits(struct client *c) {
 
 static void close_ends_a_wait(void **state) {
   (void)state;
-  struct ff_engine *engine = opened(FILE_URL, true);
-  pid_t child = fork();
+  struct ff_engine *engine = NULL;
+  pid_t child = fork_then_share(&engine);
   if (child == 0) {
     struct waiter w = {.engine = opened(FILE_URL, false)};
     pthread_t thread;
@@ -298,8 +320,8 @@ static int low_descriptors_of_ours(void) {
 
 static void a_program_without_output(void **state) {
   (void)state;
-  struct ff_engine *engine = opened(FILE_URL, true);
-  pid_t child = fork();
+  struct ff_engine *engine = NULL;
+  pid_t child = fork_then_share(&engine);
   if (child == 0) {
     struct ff_metrics_server *server;
     struct ff_engine *remote, *file;
