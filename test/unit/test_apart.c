@@ -46,7 +46,7 @@ static void sleep_ms(int ms) {
 
 static bool all_ended(void) {
   for (int i = 0; i < jobs; i++)
-    if (i != poison && !seen->ended[i]) return false;
+    if (i == poison ? seen->begun[i] < 2 : !seen->ended[i]) return false;
   return true;
 }
 
@@ -151,7 +151,8 @@ static void check_states(void) {
 static void live_with_a_poison(int count, int ms) {
   submit(count, count / 2, ms);
   for (int deaths = 0; deaths < 2; deaths++) assert_int_equal(status_of(start_worker()), POISONED);
-  assert_int_equal(status_of(start_worker()), 0);
+  /* If the poison was retried last, nothing is left for a third worker. */
+  if (!all_ended()) assert_int_equal(status_of(start_worker()), 0);
   assert_int_equal(seen->begun[poison], 2);
   for (int i = 0; i < jobs; i++)
     if (i != poison) assert_int_equal(seen->begun[i], 2);
