@@ -24,7 +24,7 @@ from e2e.recovery.compensation import (
 from e2e.support.http_api import run_cases, serving
 from e2e.support.stores import empty_store
 from e2e.workers.worker_protocol import FEATURES, HOUR_MS
-from servers import dev_server, running
+from servers import dev_server, running, until
 
 DAY_MS = 24 * HOUR_MS
 FAILS = fail("ship"), raised("ship")
@@ -78,6 +78,7 @@ def every_child_stops_first_and_is_replaced(server):
     run = shop.begin(*group)
     earlier = [parts.resume(DONE)["run"], parts.resume()["run"]]
     shop.do(*FAILS)
+    until(lambda: get(server, parts.run)["status"] == "cancelled")  # only a lost lease can be settled
     shop.handle()
     assert not shop.do(undo_all("chunk")).get("started")
     parts.do(SETTLED)
