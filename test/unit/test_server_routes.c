@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -467,6 +468,9 @@ static void scopes_of_named_routes(void **state) {
   assert_ask("POST " AT "/signal", JSON, "{}", 401, NULL);
 }
 
+/* A replaced key is valid through the last millisecond of its grace period, even if that period is 0. */
+static void wait_for_zero_grace_to_end(void) { usleep(5000); }
+
 /* RT-27, RT-46; K-12 */
 static void rotating(void **state) {
   (void)state;
@@ -486,6 +490,7 @@ static void rotating(void **state) {
   setenv("FF_WAITPOINT_HMAC_GRACE_MS", "0", 1);
   assert_ask(route, JSON, "{\"new_kid\":\"k4\",\"new_secret_hex\":\"a1b4\"}", 200, NULL);
   unsetenv("FF_WAITPOINT_HMAC_GRACE_MS");
+  wait_for_zero_grace_to_end();
   assert_ask("GET /v1/admin/waitpoint-kids", "", NULL, 200, "\"kid\":\"k2\"");
   assert_null(strstr(reply.body, "\"kid\":\"k3\""));
 }
@@ -500,6 +505,7 @@ static void rotating_by_operation(void **state) {
   assert_ask("GET /v1/admin/waitpoint-kids", "", NULL, 200, "\"kid\":\"k1\"");
   assert_ask(route, JSON,
              "{\"new_kid\":\"k3\",\"new_secret_hex\":\"5eedc0ffee03\",\"grace_ms\":0}", 200, NULL);
+  wait_for_zero_grace_to_end();
   assert_ask(route, JSON, "{\"new_kid\":\"k1\",\"new_secret_hex\":\"5eedc0ffee04\"}", 200, NULL);
   assert_ask("GET /v1/admin/waitpoint-kids", "", NULL, 200, "\"kid\":\"k1\"");
   assert_null(strstr(reply.body, "\"kid\":\"k2\""));
