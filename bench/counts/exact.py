@@ -5,11 +5,13 @@ Heartbeats and cold caches can add to a sample, so each action is repeated until
 
 import os
 import sys
+import time
 from pathlib import Path
 
 from servers import temporary_folder
 from servers.counting import stopped_scanners
 
+from .recorder import RoundTrip
 from .session import Session, open_session
 
 # For each action, the number of statements in each round trip. Lower them after a saving.
@@ -21,12 +23,21 @@ LONE_JOB: Expected = {("start", 0): [3, 1], ("finish", 0): [4]}
 BULK_SUBMIT: Expected = {("enqueue", 100): [2]}
 MATCHES = 3
 MAX_SAMPLES = 100
+# A finish within HANDOVER_US of the submit (src/store/postgres/absence.c) saves a round trip. The finish is delayed
+# beyond that, so that its count doesn't depend on the machine's speed.
+FINISH_DELAY_SECONDS = 0.06
+
+
+def sample(session: Session, command: str, count: int) -> list[RoundTrip]:
+    if command == "finish":
+        time.sleep(FINISH_DELAY_SECONDS)
+    return session.perform(command, count)
 
 
 def check(session: Session, expected: Expected) -> None:
     matches = dict.fromkeys(expected, 0)
     for _ in range(MAX_SAMPLES):
-        samples = {action: session.perform(*action) for action in expected}
+        samples = {action: sample(session, *action) for action in expected}
         for action, trips in samples.items():
             counts = [len(trip) for trip in trips]
             matches[action] += counts == expected[action]
