@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 import pytest
-from celery import chord, exceptions
+from celery import VERSION, chord, exceptions
 from deployment import Deployment, eventually, get
 
 
@@ -33,12 +33,16 @@ def test_steps_survive_a_retry_and_a_wait(shop: Deployment) -> None:
     assert not shop.await_status(result.parent.id, "completed").describe().warnings
 
 
-def test_a_step_has_only_its_own_retries(shop: Deployment) -> None:
+def test_a_step_has_only_its_own_retries(shop: Deployment, system: str) -> None:
     result = shop.send("order", "declined", True)
+    shop.await_status(result.id, "failed")
     assert "declined" in str(get(result, propagate=False))
     assert len(shop.ledger.read("declined.charges")) == 1
     shop.retry_failed_run(result.id)
-    assert get(shop.app.AsyncResult(result.id)) == 2
+    retried = shop.app.AsyncResult(result.id)
+    # Celery 5.6.0's Redis backend buffers the failure that `get` read above, and returns it to the next `get`.
+    buffers_results = system == "adapter+redis" and VERSION < (5, 7)
+    assert (retried.result if buffers_results else get(retried)) == 2
 
 
 def test_code_that_would_repeat_is_rejected(shop: Deployment) -> None:
