@@ -26,7 +26,7 @@ from servers import FfServer, Postgres, Valkey, isolate_home, program, running, 
 HERE = pathlib.Path(__file__).resolve().parent
 FF = os.environ["FF"]
 NEED_SCHEMA_UPGRADE = {"cd0cba5"}  # their servers don't announce themselves, so no store is upgraded unasked
-CAN_SHARE_STORE = {"fbc84f8a", "de5a5557", "7a71456e", "a407178e"}  # their servers work beside this version
+CAN_SHARE_STORE = {"fbc84f8a", "de5a5557", "7a71456e", "a407178e", "24dc9d22"}  # their servers work beside this version
 SHARDS = "?shards=3"
 problems = []
 
