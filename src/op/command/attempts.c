@@ -82,7 +82,6 @@ static enum ff_rc start_undo(struct command_call *c) {
   const struct ff_command *a = c->args;
   const struct execution *failed = NULL;
   bool is_ready = true;
-  TRY(undo_require_features(c->tx, c->extras->undoes, c->e));
   TRY(command_begin_step(c, a->name, FF_step_kind_step));
   if (c->step.stored && c->step.stored->saved) return command_report_step(c, a->name);
   /* A step that undoes nothing can still be called after the run has been retried or deleted. */
@@ -103,7 +102,6 @@ static enum ff_rc start_undo(struct command_call *c) {
 static enum ff_rc start_run(struct command_call *c) {
   const struct ff_command *a = c->args;
   if (c->extras->undoes.count) return start_undo(c);
-  TRY(tx_require_feature(c->tx, FEATURE_step_lifecycle, "a step that runs at most once", c->e));
   TRY(command_begin_step(c, a->name, FF_step_kind_step));
   step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
   struct step *s = c->step.step;

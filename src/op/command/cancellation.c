@@ -271,7 +271,6 @@ static enum ff_rc run(struct command_call *c) {
   struct arena *arena = tx_arena(c->tx);
   struct delivery d = {.call = c, .count = open.count};
   size_t receivers = 0, steps = 1;
-  TRY(tx_require_feature(c->tx, FEATURE_step_lifecycle, "the command deliver_cancel", c->e));
   TRY(command_begin(c));
   if (!text_nonempty(c->x->cancel_asked))
     return error_field(c->e, FF_CODE_invalid_input, "type",

@@ -19,8 +19,7 @@ static enum ff_rc expose_check(struct command_check *k) {
   if (a->position >= INT64_MAX)
     return error_field(k->e, FF_CODE_invalid_input, "position", "must be below 2^63-1, got %llu",
                        (unsigned long long)a->position);
-  TRY(command_value_encoding(k, "value_types", &k->prep->encoding));
-  return config_require_feature(k->config, FEATURE_exposed_values, "an exposed value", k->e);
+  return command_value_encoding(k, "value_types", &k->prep->encoding);
 }
 
 /* ---- writes outside steps ---- */

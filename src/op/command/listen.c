@@ -14,7 +14,7 @@ static enum ff_rc check(struct command_check *k) {
   if (a->signal.len || a->question.len || a->until)
     return error_field(k->e, FF_CODE_invalid_input, "event",
                        "cannot be combined with signal, question or until");
-  return config_require_feature(k->config, FEATURE_events, "listening for an event", k->e);
+  return FF_OK;
 }
 
 static enum ff_rc open_wait(struct command_call *c) {

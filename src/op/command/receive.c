@@ -39,7 +39,7 @@ static enum ff_rc check(struct command_check *k) {
       text_present(k->options->subject))
     return error_field(k->e, FF_CODE_invalid_input, signals_of(a).count ? "signals" : "requests",
                        "cannot be combined with signal, question, event, subject or until");
-  return config_require_feature(k->config, FEATURE_inbox, "a wait for several messages", k->e);
+  return FF_OK;
 }
 
 static enum ff_rc open_wait(struct command_call *c) {

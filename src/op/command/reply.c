@@ -9,8 +9,7 @@
 
 static enum ff_rc take_check(struct command_check *k) {
   TRY(step_check_name(k->args->name, k->args->key, k->e));
-  TRY(message_check_name(k->args->signal, "request", k->e));
-  return config_require_feature(k->config, FEATURE_requests, "a wait for a request", k->e);
+  return message_check_name(k->args->signal, "request", k->e);
 }
 
 static enum ff_rc open_wait(struct command_call *c) {

@@ -9,7 +9,7 @@ enum { INVOCATIONS_PER_TURN = 8, STEP_FAILURES_BEFORE_REQUEUE = 2 };
 bool command_may_requeue(const struct command_call *c, const struct execution *x) {
   bool is_enabled = tx_config(c->tx)->resumes_first || c->args->type == FF_command_type_snooze;
   return is_enabled && x->lifecycle_phase == FF_lifecycle_phase_active &&
-         (x->place.len || x->claim_request_id.len) && tx_has_feature(c->tx, FEATURE_requeueing);
+         (x->place.len || x->claim_request_id.len);
 }
 
 /* A step's retry hides the resumed runs behind it in its line, so it leaves the line sooner. */

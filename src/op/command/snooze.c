@@ -16,7 +16,7 @@ static void postpone_run(struct tx *tx, struct execution *x, uint64_t delay_ms) 
   x->wait_status = FF_run_status_sleeping;
   x->batch_size *= 2; /* a claim halves it if the run has used a retry */
   /* The task function can take another path next time, so its stream items are compared as after a retry. */
-  if (tx_has_feature(tx, FEATURE_unconfirmed_items)) x->emits_unconfirmed = (uint32_t)x->emitted;
+  x->emits_unconfirmed = (uint32_t)x->emitted;
   if (!delay_ms) execution_wake(tx, x);
 }
 

@@ -134,8 +134,7 @@ static enum ff_rc run(struct command_call *c) {
   enum ff_rc worst = check_finished(c, &p);
   tx_note(check_open(c, &p), &worst);
   TRY(worst);
-  if (tx_has_feature(c->tx, FEATURE_claim_details))
-    x->replays_before = has_lost_steps(c) ? 0 : c->args->after + 1;
+  x->replays_before = has_lost_steps(c) ? 0 : c->args->after + 1;
   if (has_lost_steps(c)) {
     command_invalidate_history(x);
     p.has_news = true;

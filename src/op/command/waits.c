@@ -185,9 +185,7 @@ static enum ff_rc withdraw_open(struct command_call *c, struct step *s) {
   const struct execution *child = NULL;
   struct children children = {&child, 0};
   /* The task function is unwinding from a graceful cancellation, so the child gets to clean up too. */
-  if (child_is_open(s) && text_nonempty(c->x->cancel_asked) &&
-      tx_has_feature(c->tx, FEATURE_child_cleanup))
-    return child_ask(c->tx, c->x, s);
+  if (child_is_open(s) && text_nonempty(c->x->cancel_asked)) return child_ask(c->tx, c->x, s);
   TRY(children_add(c->tx, s, &children));
   TRY(command_withdraw_step(c, s));
   return children_cancel(c->tx, children, TEXT_LIT("the parent run stopped waiting for it"));

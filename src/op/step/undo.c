@@ -209,15 +209,6 @@ enum ff_rc undo_check_names(struct ff_strs names, struct ff_error *e) {
   return FF_OK;
 }
 
-enum ff_rc undo_require_features(struct tx *tx, struct ff_strs names, struct ff_error *e) {
-  const char *option =
-      undo_names_nothing(names) ? "an empty list for undoes" : "the step option undoes_all";
-  for (size_t i = 0; i < names.count; i++)
-    if (undo_target_of(names.items[i]).has_all_keys)
-      return tx_require_feature(tx, FEATURE_undoes_all, option, e);
-  return tx_require_feature(tx, FEATURE_compensation, "the step option undoes", e);
-}
-
 /* Each line of undo_waits has a digest of the named children, a tab, and an ID that remains of their search. */
 static enum ff_rc check_children_are_idle(struct tx *tx, struct execution *handler,
                                           struct ff_str ids, bool *are_idle) {

@@ -22,8 +22,6 @@ struct undone_steps {
 };
 
 enum ff_rc undo_check_names(struct ff_strs names, struct ff_error *) MUST_USE;
-/* Rejects names that the store's format doesn't support. */
-enum ff_rc undo_require_features(struct tx *, struct ff_strs names, struct ff_error *) MUST_USE;
 static inline bool undo_names_nothing(struct ff_strs names) {
   return names.count == 1 && text_equal_c(names.items[0], FF_ALL_KEYS);
 }

@@ -8,8 +8,8 @@
 #include "op/tx.h"
 
 struct ff_strs offered_features_list(struct tx *tx);
-/* Identifies that list in worker.knows_features. It is 0 for an empty list, 1 if the newest feature
- * has format 8, 2 for format 9, and so on. */
+/* Identifies that list in worker.knows_features. The level is the format of the newest feature
+ * minus 7, so the features that every store has are level 3. */
 uint8_t offered_features_level(const struct tx *tx);
 
 #endif

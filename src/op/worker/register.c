@@ -159,9 +159,9 @@ static struct ff_str absent_if_empty(struct ff_str text) {
   return text.len ? text : (struct ff_str){0};
 }
 
-static bool implements(const struct registration *r, enum format_feature feature) {
-  for (size_t i = 0; i < r->args->features.count && tx_has_feature(r->tx, feature); i++)
-    if (text_equal_c(r->args->features.items[i], feature_info(feature)->name)) return true;
+static bool implements(const struct registration *r, const char *feature) {
+  for (size_t i = 0; i < r->args->features.count; i++)
+    if (text_equal_c(r->args->features.items[i], feature)) return true;
   return false;
 }
 
@@ -184,11 +184,9 @@ static const struct worker *store_worker(struct registration *r, const struct wo
   w->tasks = r->prep->tasks;
   w->stopping = 0;
   w->knows_features = offered_features_level(r->tx);
-  w->compensates = implements(r, FEATURE_compensation);
-  w->confirms_failures = implements(r, FEATURE_child_reopening);
-  w->undoes_all = 0;
-  for (size_t i = 0; i < a->features.count && tx_has_feature(r->tx, FEATURE_undoes_all); i++)
-    w->undoes_all |= text_equal_c(a->features.items[i], feature_info(FEATURE_undoes_all)->name);
+  w->compensates = implements(r, "compensation");
+  w->confirms_failures = implements(r, "child_reopening");
+  w->undoes_all = implements(r, "undoes_all");
   w->limits = a->keep_limits ? (struct ff_str){0} : task_limits_encode(tx_arena(r->tx), a->limits);
   worker_announce(r->tx, w, was_live);
   r->result->outcome = was_live ? FF_outcome_refreshed : FF_outcome_registered;
@@ -358,24 +356,6 @@ static struct ff_neighbors list_neighbors(struct tx *tx, const struct roster *ot
   return (struct ff_neighbors){items, count};
 }
 
-static enum ff_rc offer_features(struct registration *r, struct ff_error *e) {
-  for (size_t i = 0; i < r->args->tasks.count; i++) {
-    const struct task_definition *d = &r->prep->definitions[i];
-    if (d->after_failure) TRY(tx_require_feature(r->tx, FEATURE_after_failure, "after_failure", e));
-    if (d->immediate_after_failure)
-      TRY(tx_require_feature(r->tx, FEATURE_handler_routing, "an immediate failure handler", e));
-    if (d->limit_by.len) TRY(tx_require_feature(r->tx, FEATURE_limit_by, "limit_by", e));
-    if (d->expires_ms || d->failure_retention_ms || d->inherit_tags.len)
-      TRY(tx_require_feature(r->tx, FEATURE_run_settings,
-                             "a task with expires, failure_retention or inherit_tags", e));
-    if (d->strict_level) TRY(tx_require_feature(r->tx, FEATURE_strict_mode, "strict mode", e));
-    if (d->subscriptions.len)
-      TRY(tx_require_feature(r->tx, FEATURE_events, "subscribing to an event", e));
-  }
-  r->result->features = offered_features_list(r->tx);
-  return FF_OK;
-}
-
 static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep, void *result,
                                struct ff_error *e) {
   const struct store_tasks_args *step = args;
@@ -390,7 +370,7 @@ static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep
   const struct schedule **schedules;
   size_t schedule_count = 0;
   r.result->warnings.items = r.warnings;
-  TRY(offer_features(&r, e));
+  r.result->features = offered_features_list(tx);
   enum ff_rc worst = tx_get_worker(tx, &key, &d.before);
   tx_note(roster_load(tx, a->worker_instance_id, &d.roster), &worst);
   tx_note(list_task_schedules(tx, &schedules, &schedule_count), &worst);

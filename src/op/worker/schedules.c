@@ -104,7 +104,7 @@ static bool withdraw_schedule(struct tx *tx, const struct schedule *stored, bool
                               struct schedule_changes *changes) {
   int64_t now = tx_clock(tx, tx_now(tx));
   if (stored->withdrawn_at) return schedule_can_return(stored, now);
-  if (!is_fallback || !tx_has_feature(tx, FEATURE_ending_subscriptions)) return false;
+  if (!is_fallback) return false;
   struct schedule *s = tx_edit_schedule(tx, stored);
   s->withdrawn_at = now;
   schedule_settle(s, false, now);
