@@ -5,7 +5,7 @@
  */
 #include "api/api.h"
 #include "op/describe.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 #include <stdlib.h>
 

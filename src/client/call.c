@@ -8,7 +8,7 @@
 
 #include "flowfabric/trace.h"
 #include "op/create/submit.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 
 #include "base/net/url.h"
 #include "client/probe.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
 
 #include "base/os/socket.h"
 #include "base/net/url.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -17,7 +17,7 @@
 #include "flowfabric/schedule.h"
 #include "open/open.h"
 #include "server/access/file.h"
-#include "wire/compat/named_route.h"
+#include "wire/rest/named_route.h"
 
 #include <errno.h>
 #include <getopt.h>

@@ -6,7 +6,7 @@
 #include "engine/background/sample.h"
 #include "engine/background/shared_count.h"
 #include "engine/boot.h"
-#include "engine/compat/repair.h"
+#include "engine/trait/repair.h"
 #include "engine/composite/cancel_flow.h"
 #include "engine/composite/commands.h"
 #include "engine/composite/composite.h"

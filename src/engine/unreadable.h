@@ -7,7 +7,7 @@
 #define ENGINE_UNREADABLE_H
 
 #include "engine/common/base.h"
-#include "op/overlay.h"
+#include "op/tx/overlay.h"
 
 /* Reports the rows that the latest load could not read. */
 void unreadable_report(struct engine *, struct overlay *);

@@ -11,7 +11,7 @@
 #ifndef OP_HOOKS_H
 #define OP_HOOKS_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 /* ---- any operation runs (hooks/change.c) ---- */
 

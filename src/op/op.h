@@ -16,10 +16,10 @@
 #include "op/args/publish.h"
 #include "op/args/shard.h"
 #include "op/args/stats.h"
-#include "op/key_name.h"
+#include "op/tx/key_name.h"
 #include "op/next.h"
 #include "op/steps.def"
-#include "op/tx.h"
+#include "op/tx/tx.h"
 #include "op_table.h" /* generated: OP_TABLE, op_args_<name>, op_result_<name>, op_struct_<name> */
 
 /*

@@ -1,8 +1,8 @@
 /*
  * The format of execution.packed_steps, which holds a run's steps while they are few, small and completed.
  *
- * A run has either all of its steps in that field, or all of them as rows. op/packed_steps.h hides the difference from
- * operations. The field is a JSON array, so that SQL views can expand it. Each item is an array in the order of
+ * A run has either all of its steps in that field, or all of them as rows. op/tx/packed_steps.h hides the difference
+ * from operations. The field is a JSON array, so that SQL views can expand it. Each item is an array in the order of
  * enum step_pack_position. The newest step comes first, because PostgreSQL doesn't log the unchanged end of a row.
  */
 #ifndef RECORD_STEP_PACK_H

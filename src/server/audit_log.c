@@ -6,7 +6,7 @@
 #include "base/caller.h"
 #include "op/audit/audit.h"
 #include "op/describe.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
  * Everything here runs on the thread of its loop. Sockets are non-blocking and edge-triggered: what
  * is readable is read until there is no more.
  */
-#include "op/values.h"
+#include "op/values/values.h"
 #include "base/os/memory.h"
 #include "base/os/poller.h"
 #include "server/audit_log.h"

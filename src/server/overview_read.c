@@ -5,7 +5,7 @@
  */
 #include "base/park.h"
 #include "flowfabric/flowfabric.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "server/overview.h"
 #include "wire/json_writer.h"
 #include "wire/runs.h"

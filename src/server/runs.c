@@ -12,7 +12,7 @@
 #include "base/ids/ids.h"
 #include "flowfabric/flowfabric.h"
 #include "op/create/submit.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "server/impl.h"
 #include "wire/json_writer.h"
 #include "wire/runs.h"

@@ -2,7 +2,7 @@
  * The scopes of tokens, and what each operation needs of them.
  */
 #include "op/op.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "op_access.h"
 #include "server/server.h"
 #include "wire/http.h"

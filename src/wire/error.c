@@ -1,7 +1,7 @@
 /*
  * Where errors meet HTTP: the one table of statuses, kinds and texts, both ways.
  */
-#include "op/values.h"
+#include "op/values/values.h"
 #include "wire/wire.h"
 
 #define SELF "" /* the code is the kind */

@@ -4,7 +4,7 @@
 #include "wire/meant.h"
 
 #include "flowfabric/lifecycle.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 enum { NAME_MAX = EDIT_DISTANCE_MAX_LEN, PATH_MAX_BYTES = 160, HEADER_MAX = 160 };
 

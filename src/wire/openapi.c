@@ -8,7 +8,7 @@
 #include "base/json/json.h"
 #include "op/op.h"
 #include "op_shapes.h"
-#include "wire/compat/named_route.h"
+#include "wire/rest/named_route.h"
 #include "wire/openapi_impl.h"
 #include "wire/runs.h"
 

@@ -2,7 +2,7 @@
  * The OpenAPI description of /v1/overview and /v1/changes. The field names must match src/server/overview*.c, which
  * writes the responses.
  */
-#include "op/values.h"
+#include "op/values/values.h"
 #include "wire/openapi_impl.h"
 
 #define TEXT "{\"type\":\"string\"}"

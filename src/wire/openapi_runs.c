@@ -2,7 +2,7 @@
  * /v1/runs in the OpenAPI document, by the table of runs.def.
  */
 #include "base/json/json.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "wire/openapi_impl.h"
 #include "wire/runs.h"
 

@@ -3,7 +3,7 @@
  */
 #include "wire/published.h"
 
-#include "op/value_types.h"
+#include "op/values/value_types.h"
 #include "wire/json_writer.h"
 #include "wire/runs.h"
 

@@ -3,7 +3,7 @@
  */
 #include "wire/route.h"
 
-#include "op/values.h"
+#include "op/values/values.h"
 
 size_t route_limit_bytes(enum route_limit limit) {
   static const size_t bytes[] = {[ROUTE_LIMIT_C] = 65536,

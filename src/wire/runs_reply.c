@@ -6,8 +6,8 @@
 #include "op/child/original_error.h"
 #include "op/execution/no_history.h"
 #include "op/publish/wait_name.h"
-#include "op/value_types.h"
-#include "op/values.h"
+#include "op/values/value_types.h"
+#include "op/values/values.h"
 #include "wire/json_writer.h"
 #include "wire/runs.h"
 

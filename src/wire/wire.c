@@ -3,7 +3,7 @@
  */
 #include "wire/wire.h"
 
-#include "op/values.h"
+#include "op/values/values.h"
 #include "wire/meant.h"
 
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 #include "base/json/json_scan.h"
 #include "op/command/outcome_digest.h"
 #include "op/publish/wait_name.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "op/step/undo_target.h"
 #include "wire/json_writer.h"
 #include "wire/lease_text.h"

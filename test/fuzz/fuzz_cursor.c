@@ -9,7 +9,7 @@
 #include "fuzz.h"
 
 #include "engine/engine.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "store/calls.h"
 
 #define EXECUTIONS 9

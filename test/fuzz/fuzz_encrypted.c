@@ -3,7 +3,7 @@
  */
 #include "fuzz.h"
 
-#include "op/encrypted.h"
+#include "op/values/encrypted.h"
 
 const struct ff_str fuzz_seeds[] = {
     SEED("{\"$jwe\":\"eyJkaWdlc3RzIjpbImEiLDEsImIiXSwibGltaXRfa2V5cyI6eyIvdCI6ImFjbWU_Pz4ifX0..a.b."

@@ -8,7 +8,7 @@
 #include "fuzz.h"
 
 #include "engine/engine.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 #define FRAMES 9
 #define START INT64_C(1700000000000)

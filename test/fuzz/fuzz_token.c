@@ -4,8 +4,8 @@
  */
 #include "fuzz.h"
 
-#include "op/token.h"
-#include "op/values.h"
+#include "op/values/token.h"
+#include "op/values/values.h"
 
 #define DIGEST "ee7bf628bca973744df300db378b963935d383307cba6b485042fb360fa984ce"
 

@@ -9,7 +9,7 @@
 #include "fuzz.h"
 
 #include "engine/engine.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "test/lib/script.h"
 
 #define START INT64_C(1700000000000)

@@ -4,7 +4,7 @@
 #ifndef TEST_LIB_HISTORY_IMPL_H
 #define TEST_LIB_HISTORY_IMPL_H
 
-#include "op/values.h"
+#include "op/values/values.h"
 #include "test/lib/history.h"
 
 #define EXECUTIONS 8

@@ -3,7 +3,7 @@
  */
 #include "test/lib/script.h"
 
-#include "op/values.h"
+#include "op/values/values.h"
 #include "test/lib/script_http.h"
 #include "test/lib/stores.h"
 

@@ -5,7 +5,7 @@
 #include "engine/executor/state.h"
 #include "test/lib/schema_check.h"
 #include "test/lib/server_world.h"
-#include "wire/compat/named_route.h"
+#include "wire/rest/named_route.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

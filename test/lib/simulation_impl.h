@@ -5,7 +5,7 @@
 #define TEST_LIB_SIMULATION_IMPL_H
 
 #include "engine/engine.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "test/lib/history.h"
 #include "test/lib/oracle.h"
 #include "test/lib/simulation.h"

@@ -6,7 +6,7 @@
  * Two manual engines on one store, as two processes would be.
  */
 #include "engine/engine.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "test/lib/script.h"
 
 #include <stdio.h>

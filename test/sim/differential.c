@@ -14,7 +14,7 @@
  * simulator's.
  */
 #include "engine/common/due.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "test/lib/history.h"
 #include "test/lib/key_workload.h"
 #include "test/lib/script.h"

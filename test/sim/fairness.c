@@ -10,7 +10,7 @@
  * most of the others. Old loops that are requeued must not starve younger runs that have started.
  */
 #include "engine/engine.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "test/lib/seed.h"
 
 #include <stdio.h>

@@ -8,7 +8,7 @@
  * of them in the optimized build, too, and so does ./dev soak.
  */
 #include "engine/engine.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "store/calls.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
  * Arguments are written as JSON with single quotes. A client repeats a call until it has a definite result.
  */
 #include "base/json/json.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "test/sim/shard_world.h"
 
 #include <stdarg.h>

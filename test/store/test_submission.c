@@ -11,7 +11,7 @@
 
 #include "engine/engine.h"
 #include "flowfabric/flowfabric.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "store/calls.h"
 #include "test/lib/stores.h"
 

@@ -23,7 +23,7 @@
 #include "engine/engine.h"
 #include "engine/transfer/transfer.h"
 #include "flowfabric/flowfabric.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "store/calls.h"
 #include "store/dump.h"
 #include "test/lib/history.h"

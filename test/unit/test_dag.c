@@ -15,7 +15,7 @@
 
 #include "engine/engine.h"
 #include "op/op.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "test/lib/seed.h"
 #include "test/lib/stores.h"
 

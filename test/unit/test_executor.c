@@ -12,7 +12,7 @@
 #include "engine/engine.h"
 #include "flowfabric/flowfabric.h"
 #include "op/op.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "store/store.h"
 
 #define URL "memory:test_executor"

@@ -14,7 +14,7 @@
 
 #include "base/base.h"
 #include "op/op.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 static size_t type_size(const struct ff_field *f) {
   switch (f->type) {

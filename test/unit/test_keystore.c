@@ -11,7 +11,7 @@
 
 #include "engine/engine.h"
 #include "op/signal/keystore.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "store/calls.h"
 #include "test/lib/script.h"
 

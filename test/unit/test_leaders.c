@@ -12,7 +12,7 @@
 
 #include "base/park.h"
 #include "engine/engine.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

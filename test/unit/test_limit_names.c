@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "op/limit/window.h"
-#include "op/place.h"
+#include "op/values/place.h"
 
 static struct arena arena;
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "op/overlay.h"
+#include "op/tx/overlay.h"
 
 static const struct mail stored = {.head.version = 1, .name = {"message", 7}, .seq = 2};
 

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "op/execution/execution.h"
-#include "op/overlay.h"
+#include "op/tx/overlay.h"
 
 static int setup(void **state) {
   struct arena *arena = heap_zalloc(sizeof *arena);

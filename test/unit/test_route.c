@@ -11,7 +11,7 @@
 #include "base/ids/ids.h"
 #include "flowfabric/flowfabric.h"
 #include "op/op.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "test/lib/route_path.h"
 
 static struct arena arena;

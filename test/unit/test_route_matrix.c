@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "op/values.h"
+#include "op/values/values.h"
 #include "test/lib/route_path.h"
 #include "test/lib/server_world.h"
 #include "wire/openapi.h"

@@ -12,7 +12,7 @@
 #include "engine/engine.h"
 #include "engine/executor/executor.h"
 #include "engine/executor/state.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 #include <dlfcn.h>
 #include <errno.h>

@@ -11,7 +11,7 @@
 #include "engine/engine.h"
 #include "engine/executor/internal.h"
 #include "op/stats/stats.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "store/calls.h"
 
 enum { TASKS = 100, MINUTES = 1000 };

@@ -12,7 +12,7 @@
 
 #include "engine/engine.h"
 #include "flowfabric/flowfabric.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "store/time.h"
 
 #define HOUR 3600000

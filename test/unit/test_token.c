@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "op/token.h"
-#include "op/values.h"
+#include "op/values/token.h"
+#include "op/values/values.h"
 
 #define UUID_A "0190a5c2-3f4e-4a6b-9c1d-2e3f40516273"
 #define UUID_B "7c9e6679-7425-40de-944b-e07fc1f90ae7"

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "op/values.h"
+#include "op/values/values.h"
 #include "test/lib/script.h"
 
 #define NOW INT64_C(1700000000000)

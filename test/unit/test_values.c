@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "op/op.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 #define T(literal) TEXT_LIT(literal)
 

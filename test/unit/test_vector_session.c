@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "op/values.h"
+#include "op/values/values.h"
 #include "test/lib/schema_check.h"
 #include "test/lib/server_world.h"
 #include "test/lib/vectors.h"

@@ -10,10 +10,10 @@
 
 #include "op/execution/execution.h"
 #include "op/stream/stream.h"
-#include "op/token.h"
-#include "op/values.h"
+#include "op/values/token.h"
+#include "op/values/values.h"
 #include "test/lib/vectors.h"
-#include "wire/compat/named_route.h"
+#include "wire/rest/named_route.h"
 
 static struct arena arena;
 static struct ff_error error;

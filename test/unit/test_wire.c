@@ -12,7 +12,7 @@
 #include <cmocka.h>
 
 #include "op/op.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "wire/wire.h"
 
 #define T(literal) TEXT_LIT(literal)

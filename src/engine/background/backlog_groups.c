@@ -3,7 +3,7 @@
  */
 #include "engine/background/backlog_groups.h"
 
-#include "op/place.h"
+#include "op/values/place.h"
 
 enum { GROUPS_MAX = 2000, GROUPS_WITH_KEYS_MAX = 500 };
 

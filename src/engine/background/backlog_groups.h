@@ -5,7 +5,7 @@
 #define ENGINE_BACKGROUND_BACKLOG_GROUPS_H
 
 #include "op/op.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 
 /* Zero-initialize it, and pass the same arena to every call. */
 struct backlog_groups {

@@ -23,7 +23,7 @@
 #include "engine/executor/read.h"
 #include "engine/executor/state.h"
 #include "engine/executor/stats.h"
-#include "engine/lanes.h"
+#include "engine/executor/lanes.h"
 
 #define SWEEP_AGAIN_MS 10 /* after a sweep that filled its batch, to keep up with new events */
 #define QUIET_MS 3        /* without commits, less up to 1 ms of rounding, before the store does housekeeping */

@@ -9,7 +9,7 @@
 
 #include "base/metrics.h"
 #include "op/op.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 
 struct run_tally {
   uint64_t runs[METRIC_NAMES][METRIC_state_WORDS];

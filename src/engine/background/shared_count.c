@@ -8,7 +8,7 @@
 #include "engine/executor/read.h"
 #include "engine/executor/state.h"
 #include "op/query/query.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 enum {
   PAUSE_MIN_US = 250000,

@@ -10,7 +10,7 @@
 
 #include "engine/common/handle.h"
 #include "op/execution/execution.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -12,7 +12,7 @@
 #include "engine/executor/read.h"
 #include "engine/executor/service_calls.h"
 #include "engine/executor/state.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 #define WAIT_MAX_MS 3600000
 #define INDEFINITE_MS 300000 /* FX-19 */

@@ -6,7 +6,7 @@
 
 #include "engine/common/clock.h"
 #include "engine/executor/state.h"
-#include "engine/lanes.h"
+#include "engine/executor/lanes.h"
 
 #define VALUE_BYTES_MAX (8u << 20)
 #define WAIT_MAX_MS 30000

@@ -11,7 +11,7 @@
 #include "engine/composite/schedule_times.h"
 #include "engine/executor/internal.h"
 #include "engine/executor/state.h"
-#include "engine/lanes.h"
+#include "engine/executor/lanes.h"
 #include "op/create/create.h"
 #include "op/create/order.h"
 #include "op/limit/admission.h"

@@ -22,7 +22,7 @@
 #include "engine/executor/state.h"
 #include "engine/search/search.h"
 #include "op/execution/erasing.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 #include "store/calls.h"
 #include "store/sqlite/backlog.h"
 

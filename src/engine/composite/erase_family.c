@@ -14,7 +14,7 @@
 #include "engine/executor/internal.h"
 #include "op/execution/erasing.h"
 #include "op/execution/status.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 
 #include <stdlib.h>
 

@@ -9,7 +9,7 @@
 #include "op/erase/deleted_parent.h"
 #include "op/execution/erasing.h"
 #include "op/execution/read.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 
 #include <stdlib.h>
 

@@ -24,7 +24,7 @@
 #include "flowfabric/signal.h"
 #include "flowfabric/worker.h"
 #include "op/claim/candidates.h"
-#include "op/place.h"
+#include "op/values/place.h"
 #include "store/calls.h"
 #include "store/format.h"
 #include "store/shard_layout.h"

@@ -5,7 +5,7 @@
  * without a bound. Who leads batches is told in slots.h.
  */
 #include "engine/common/clock.h"
-#include "engine/count.h"
+#include "engine/executor/count.h"
 #include "engine/executor/claim_deferral.h"
 #include "engine/executor/claim_history.h"
 #include "engine/executor/event_loop.h"

@@ -18,8 +18,8 @@
 
 #include "base/park.h"
 #include "engine/common/base.h"
-#include "op/overlay.h"
-#include "op/values.h"
+#include "op/tx/overlay.h"
+#include "op/values/values.h"
 
 #include <stdatomic.h>
 

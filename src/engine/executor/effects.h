@@ -10,7 +10,7 @@
 #ifndef ENGINE_EXECUTOR_EFFECTS_H
 #define ENGINE_EXECUTOR_EFFECTS_H
 
-#include "op/overlay.h"
+#include "op/tx/overlay.h"
 #include "store/store.h"
 
 struct batch;

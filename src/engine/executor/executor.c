@@ -8,7 +8,7 @@
 #include "engine/executor/executor.h"
 
 #include "engine/common/clock.h"
-#include "engine/count.h"
+#include "engine/executor/count.h"
 #include "engine/executor/event_loop.h"
 #include "engine/executor/internal.h"
 #include "engine/executor/state.h"

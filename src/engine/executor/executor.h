@@ -12,7 +12,7 @@
 enum ff_rc executor_submit(struct engine *, struct call *, struct ff_error *) MUST_USE;
 /* Queues it, and then leads or sleeps until it has finished. */
 enum ff_rc executor_run(struct engine *, struct call *, struct ff_error *) MUST_USE;
-/* For internal_run, which divides a call among as many commits as op/commit_budget.h requires. */
+/* For internal_run, which divides a call among as many commits as op/tx/commit_budget.h requires. */
 enum ff_rc executor_run_internal(struct engine *, struct call *, struct ff_error *) MUST_USE;
 /* Gives `job` exclusive use of a writer session, when it is its turn in the queue. */
 void executor_run_job(struct engine *, session_job_fn *job, void *user);

@@ -1,5 +1,5 @@
 /*
- * Runs the engine's own calls in commits of bounded size (op/commit_budget.h).
+ * Runs the engine's own calls in commits of bounded size (op/tx/commit_budget.h).
  *
  * The executor gets a window of the call's requests, and shortens the window if the commit fills up.
  * The next window is sized from the last one, so that a network store loads few rows in vain.

@@ -7,7 +7,7 @@
 #ifndef ENGINE_EXECUTOR_READ_BATCH_H
 #define ENGINE_EXECUTOR_READ_BATCH_H
 
-#include "op/overlay.h"
+#include "op/tx/overlay.h"
 
 struct engine;
 

@@ -19,7 +19,7 @@
 
 #include "engine/executor/batch.h"
 #include "engine/executor/linger.h"
-#include "op/contention.h"
+#include "op/tx/contention.h"
 
 #include <pthread.h>
 

@@ -10,9 +10,9 @@
 #include "engine/executor/internal.h"
 #include "engine/executor/read.h"
 #include "engine/executor/state.h"
-#include "engine/lanes.h"
+#include "engine/executor/lanes.h"
 #include "op/stats/stats.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 #include <stdlib.h>
 

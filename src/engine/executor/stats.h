@@ -6,7 +6,7 @@
 #ifndef ENGINE_EXECUTOR_STATS_H
 #define ENGINE_EXECUTOR_STATS_H
 
-#include "op/overlay.h"
+#include "op/tx/overlay.h"
 
 struct engine;
 

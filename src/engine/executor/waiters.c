@@ -29,7 +29,7 @@
 #include "engine/executor/test_clock.h"
 #include "engine/executor/wait.h"
 #include "op/claim/names.h"
-#include "op/place.h"
+#include "op/values/place.h"
 #include "op/query/feed.h"
 
 /* ---- claims ---- */

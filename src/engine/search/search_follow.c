@@ -9,7 +9,7 @@
 #include "engine/common/counts.h"
 #include "engine/executor/read.h"
 #include "engine/search/search.h"
-#include "op/encrypted.h"
+#include "op/values/encrypted.h"
 #include "op/step/cause.h"
 #include "store/calls.h"
 #include "store/log_cursor.h"

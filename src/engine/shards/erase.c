@@ -3,7 +3,7 @@
  */
 #include "engine/shards/shards.h"
 #include "op/publish/event.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 
 enum ff_rc route_erase_subject(struct routed_call *call) {
   struct ff_str subject = ((const struct ff_erase_subject_args *)call->args)->subject;

@@ -8,7 +8,7 @@
 
 #include "base/error.h"
 #include "base/ids/ids.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "record/step_pack.h"
 #include "store/calls.h"
 #include "store/save_file.h"

@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "base/json/json.h"
 #include "engine/shards/residence.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "store/calls.h"
 #include "store/format.h"
 #include "store/mark.h"

@@ -5,7 +5,7 @@
 #include "op/access/access.h"
 #include "op/execution/inherited.h"
 #include "op/execution/task_and_queue.h"
-#include "op/overlay_impl.h"
+#include "op/tx/overlay_impl.h"
 
 enum {
   SCANNED_MAX = 200000,  /* rows for one page */

@@ -6,7 +6,7 @@
 #ifndef OP_ARGS_PERMIT_H
 #define OP_ARGS_PERMIT_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 /* One kind for each bound of a limit. A *set* of kinds has the bit 1 << kind for each of them. A waiting run needs all
  * kinds of a set at once, and a list of *needs* has the bit 1 << set for each such set. */

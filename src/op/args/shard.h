@@ -4,7 +4,7 @@
 #ifndef OP_ARGS_SHARD_H
 #define OP_ARGS_SHARD_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 struct definition_change {
   const struct definition_kind *type;

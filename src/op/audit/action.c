@@ -5,7 +5,7 @@
  * argument therefore cannot put a value, a key, a comment or a secret into the audit log.
  */
 #include "op/audit/audit.h"
-#include "op/values.h"
+#include "op/values/values.h"
 #include "op_access.h"
 
 #include <inttypes.h>

@@ -4,7 +4,7 @@
 #include "op/access/access.h"
 #include "op/audit/audit.h"
 #include "op/execution/execution.h"
-#include "op/overlay_impl.h"
+#include "op/tx/overlay_impl.h"
 
 /* The entry must not add a partition to a commit that has one. */
 static uint16_t partition_of_change(const struct tx *tx) {

@@ -7,7 +7,7 @@
 #include "op/create/submit.h"
 #include "op/execution/task_and_queue.h"
 #include "op/hooks.h"
-#include "op/overlay_impl.h"
+#include "op/tx/overlay_impl.h"
 #include "op/task/roster.h"
 #include "op/task/task.h"
 #include "op/worker/definition.h"

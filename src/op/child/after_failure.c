@@ -17,7 +17,7 @@
 #include "op/task/inherit.h"
 #include "op/task/roster.h"
 #include "op/task/task.h"
-#include "op/value_types.h"
+#include "op/values/value_types.h"
 
 /* NULL for an outcome that has no handler. */
 static const char *status_of(enum ff_terminal_outcome outcome) {

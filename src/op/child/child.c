@@ -8,7 +8,7 @@
 #include "op/child/child.h"
 #include "op/child/child_cancel.h"
 #include "op/step/descendants.h"
-#include "op/commit_budget.h"
+#include "op/tx/commit_budget.h"
 #include "op/execution/read.h"
 #include "op/step/open_steps.h"
 

@@ -4,7 +4,7 @@
 #include "op/child/child_cancel.h"
 
 #include "op/child/child.h"
-#include "op/commit_budget.h"
+#include "op/tx/commit_budget.h"
 #include "op/execution/task_and_queue.h"
 #include "op/step/open_steps.h"
 #include "op/task/task.h"

@@ -10,7 +10,7 @@
 #ifndef OP_CHILD_REOPEN_CHILD_H
 #define OP_CHILD_REOPEN_CHILD_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 static inline bool child_failure_is_unconfirmed(const struct execution *parent,
                                                 const struct step *step) {

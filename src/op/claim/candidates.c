@@ -16,7 +16,7 @@
 #include "op/claim/sets.h"
 #include "op/claim/trial.h"
 #include "op/claim/worker_walk.h"
-#include "op/compat/offered_index.h"
+#include "op/trait/offered_index.h"
 #include "op/execution/expiry.h"
 #include "op/flow/cancel.h"
 #include "op/limit/queue_budget.h"

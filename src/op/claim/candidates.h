@@ -12,7 +12,7 @@
 #include "op/claim/reserve.h"
 #include "op/limit/admission.h"
 #include "op/task/claim.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 
 struct candidates {
   struct tx *tx;

@@ -7,7 +7,7 @@
 #ifndef OP_CLAIM_HISTORY_H
 #define OP_CLAIM_HISTORY_H
 
-#include "op/vec.h"
+#include "op/tx/vec.h"
 #include "record/ready.h"
 
 enum source_type {

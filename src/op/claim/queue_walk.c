@@ -26,12 +26,12 @@
 #include "op/budget/budget.h"
 #include "op/claim/candidate_head.h"
 #include "op/claim/name_table.h"
-#include "op/contention.h"
+#include "op/tx/contention.h"
 #include "op/limit/capacity.h"
 #include "op/limit/queue_budget.h"
 #include "op/limit/share.h"
 #include "op/limit/turns.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 
 enum {
   INSIDE_EXPECTED = 4,

@@ -8,7 +8,7 @@
 #define OP_CLAIM_RESERVE_H
 
 #include "op/claim/queue_walk.h"
-#include "op/contention.h"
+#include "op/tx/contention.h"
 
 /* One pass of a claim over its candidates. */
 struct claim_pass {

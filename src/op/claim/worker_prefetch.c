@@ -5,7 +5,7 @@
  * right, the claim needs no second round. Nothing here affects which runs it takes.
  */
 #include "op/claim/worker_walk.h"
-#include "op/contention.h"
+#include "op/tx/contention.h"
 #include "op/execution/task_and_queue.h"
 #include "op/task/task.h"
 

@@ -4,7 +4,7 @@
 #include "base/lines.h"
 #include "op/access/access.h"
 #include "op/claim/worker_walk.h"
-#include "op/contention.h"
+#include "op/tx/contention.h"
 #include "op/execution/task_and_queue.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"

@@ -10,7 +10,7 @@
 #include "op/claim/candidates.h"
 #include "op/claim/history.h"
 #include "op/claim/names.h"
-#include "op/listing.h"
+#include "op/tx/listing.h"
 
 /* What a claim keeps from one round of its batch to the next. */
 struct claim_scope {

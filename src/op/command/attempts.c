@@ -7,7 +7,7 @@
 #include "op/command/command.h"
 #include "op/hooks.h"
 #include "op/limit/step_slots.h"
-#include "op/place.h"
+#include "op/values/place.h"
 #include "op/step/running.h"
 #include "op/step/step_log.h"
 #include "op/stream/run_stream.h"

@@ -8,7 +8,7 @@
 #include "op/child/child_cancel.h"
 #include "op/command/command.h"
 #include "op/command/mailbox.h"
-#include "op/digest.h"
+#include "op/values/digest.h"
 #include "op/execution/task_and_queue.h"
 #include "op/invocation/history.h"
 #include "op/task/task.h"

@@ -7,7 +7,7 @@
 #include "op/command/requeue.h"
 #include "op/invocation/history.h"
 #include "op/step/phase.h"
-#include "op/value_types.h"
+#include "op/values/value_types.h"
 
 enum { ERROR_TYPE_MAX_BYTES = 256, ERROR_MESSAGE_MAX_BYTES = 65536 };
 

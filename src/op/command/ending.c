@@ -15,7 +15,7 @@
 #include "op/stream/run_stream.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
-#include "op/value_types.h"
+#include "op/values/value_types.h"
 
 enum { MESSAGE_MAX_BYTES = 65536, KEY_ID_MAX_BYTES = 32, UNREGISTERED_DELAY_MS = 10000 };
 enum { CLEANUP_BACKOFF_MAX_MS = 60000 };

@@ -7,7 +7,7 @@
  * replayed, and the position only detects a command that was sent twice.
  */
 #include "op/command/command.h"
-#include "op/encrypted.h"
+#include "op/values/encrypted.h"
 #include "op/message/message.h"
 
 enum { DIGESTS_MAX = 32, DIGEST_BYTES = 8 };

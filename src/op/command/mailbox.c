@@ -9,7 +9,7 @@
 #include "op/message/send_signal.h"
 #include "op/step/approvers.h"
 #include "op/step/race_warnings.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 enum { SIGNALS_EXPECTED = 64, TAKEN_BYTES_MAX = 4 << 20 };
 

@@ -9,7 +9,7 @@
 #include "op/execution/status.h"
 #include "op/hooks.h"
 #include "op/limit/step_slots.h"
-#include "op/place.h"
+#include "op/values/place.h"
 #include "op/retry/child_resume.h"
 #include "op/stream/run_stream.h"
 #include "op/task/hold.h"

@@ -18,9 +18,9 @@
 #include "op/execution/tag_rows.h"
 #include "op/execution/task_and_queue.h"
 #include "op/flow/flow.h"
-#include "op/place.h"
+#include "op/values/place.h"
 #include "op/task/task.h"
-#include "op/value_types.h"
+#include "op/values/value_types.h"
 
 enum { PRIORITY_MAX = 9000 }; /* PO-9 */
 

@@ -6,7 +6,7 @@
 #include "base/json/json.h"
 #include "base/lines.h"
 #include "op/execution/policy_record.h"
-#include "op/place.h"
+#include "op/values/place.h"
 #include "op/task/limit_by.h"
 
 enum {

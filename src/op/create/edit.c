@@ -5,7 +5,7 @@
  * its changes.
  */
 #include "flowfabric/control.h"
-#include "op/encrypted.h"
+#include "op/values/encrypted.h"
 #include "op/execution/expiry.h"
 #include "op/execution/pause.h"
 #include "op/execution/rewrite.h"
@@ -15,7 +15,7 @@
 #include "op/task/inherit.h"
 #include "op/task/limit_by.h"
 #include "op/task/run_settings.h"
-#include "op/value_types.h"
+#include "op/values/value_types.h"
 
 static bool has_delay(const struct ff_edit_run_args *a) { return a->has_delay_ms || a->delay_ms; }
 

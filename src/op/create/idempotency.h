@@ -5,8 +5,8 @@
 #ifndef OP_CREATE_IDEMPOTENCY_H
 #define OP_CREATE_IDEMPOTENCY_H
 
-#include "op/key_name.h"
-#include "op/tx.h"
+#include "op/tx/key_name.h"
+#include "op/tx/tx.h"
 
 struct key_entry {
   const void *record; /* NULL = there is none */

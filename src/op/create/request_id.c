@@ -5,7 +5,7 @@
  * return an existing run needs one of the forms of enum request_memory as well.
  */
 #include "op/create/submit.h"
-#include "op/digest.h"
+#include "op/values/digest.h"
 
 enum { RECENT_REQUESTS_MAX = 16 };
 #define REQUEST_RECORD_MS INT64_C(86400000)

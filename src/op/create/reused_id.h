@@ -8,7 +8,7 @@
 #define OP_CREATE_REUSED_ID_H
 
 #include "op/execution/execution.h"
-#include "op/key_name.h"
+#include "op/tx/key_name.h"
 
 /* The name of that key, for key_declare. */
 struct key_name reused_id_reservation(struct arena *, struct exec_id);

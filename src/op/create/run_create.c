@@ -5,7 +5,7 @@
 
 #include "op/execution/task_and_queue.h"
 #include "op/flow/flow.h"
-#include "op/place.h"
+#include "op/values/place.h"
 #include "op/publish/event.h"
 #include "op/task/hold.h"
 #include "op/task/inherit.h"

@@ -16,7 +16,7 @@
 #include "op/publish/subject.h"
 #include "op/step/phase.h"
 #include "op/step/unread.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 #include <stdlib.h>
 

@@ -15,8 +15,8 @@
 #include "op/create/sql_order.h"
 #include "op/publish/cancel_on.h"
 #include "op/task/task.h"
-#include "op/value_types.h"
-#include "op/values.h"
+#include "op/values/value_types.h"
+#include "op/values/values.h"
 
 #define KEY_PREFIX "key:" /* of the argument execution_id, which carries the key */
 #define KEY_NAMES_MAX 4

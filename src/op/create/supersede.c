@@ -4,7 +4,7 @@
 #include "op/create/supersede.h"
 
 #include "op/access/access.h"
-#include "op/encrypted.h"
+#include "op/values/encrypted.h"
 #include "op/step/dismissal.h"
 #include "op/task/strict.h"
 

@@ -4,7 +4,7 @@
  * Steps of the engine's own. Whoever acts on an item looks at it once more.
  */
 #include "op/op.h"
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 DUE_HEAD(head)
 

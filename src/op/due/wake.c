@@ -5,7 +5,7 @@
  * commit. Unreadable runs are left to promote_delayed, which reports them. This operation requires a store on which one
  * operation may write to all partitions.
  */
-#include "op/commit_budget.h"
+#include "op/tx/commit_budget.h"
 #include "op/step/open_steps.h"
 
 struct due_list {

@@ -4,7 +4,7 @@
 #include "op/erase/deleted_parent.h"
 
 #include "base/lines.h"
-#include "op/digest.h"
+#include "op/values/digest.h"
 #include "op/execution/status.h"
 #include "op/op.h"
 

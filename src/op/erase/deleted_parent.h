@@ -6,7 +6,7 @@
 #ifndef OP_ERASE_DELETED_PARENT_H
 #define OP_ERASE_DELETED_PARENT_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 /* Retention is about to delete this run. */
 enum ff_rc deleted_parent_record(struct tx *, const struct execution *) MUST_USE;

@@ -6,7 +6,7 @@
  * and repeats the call.
  */
 #include "op/child/child.h"
-#include "op/commit_budget.h"
+#include "op/tx/commit_budget.h"
 #include "op/erase/names.h"
 #include "op/execution/erasing.h"
 #include "op/execution/read.h"

@@ -4,7 +4,7 @@
 #ifndef OP_ERASE_NAMES_H
 #define OP_ERASE_NAMES_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 /* Leaves the key alone if another run has taken it. */
 enum ff_rc erased_run_free_key(struct tx *, const struct execution *) MUST_USE;

@@ -7,7 +7,7 @@
 #include "op/erase/purge.h"
 #include "op/child/after_failure.h"
 #include "op/child/child.h"
-#include "op/commit_budget.h"
+#include "op/tx/commit_budget.h"
 #include "op/due/walk.h"
 #include "op/erase/deleted_parent.h"
 #include "op/execution/attempt_timeout.h"

@@ -3,8 +3,8 @@
  */
 #include "op/execution/attempt_timeout.h"
 
-#include "op/overlay_impl.h"
-#include "op/routing_grace.h"
+#include "op/tx/overlay_impl.h"
+#include "op/tx/routing_grace.h"
 
 enum {
   TIMEOUT_OUTAGE_MIN_MS = 2000, /* shorter stalls are common on a busy machine */

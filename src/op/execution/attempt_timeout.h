@@ -4,7 +4,7 @@
 #ifndef OP_EXECUTION_ATTEMPT_TIMEOUT_H
 #define OP_EXECUTION_ATTEMPT_TIMEOUT_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 /* A worker that finished in time can't report that during an outage. It gets as long as for renewing its lease.
  * The execution must be active, and have a timeout. */

@@ -4,7 +4,7 @@
  * One hot row and one event; a result too large to ride in the row is a record of its own.
  */
 #include "op/execution/execution.h"
-#include "op/value_types.h"
+#include "op/values/value_types.h"
 
 #include "flowfabric/lifecycle.h"
 

@@ -6,7 +6,7 @@
  * counts, and each change once.
  */
 #include "op/execution/execution.h"
-#include "op/overlay_impl.h"
+#include "op/tx/overlay_impl.h"
 
 static uint64_t us_between(int64_t from_ms, int64_t to_ms) {
   return from_ms && to_ms > from_ms ? (uint64_t)(to_ms - from_ms) * 1000 : 0;

@@ -9,7 +9,7 @@
 #include "op/execution/execution.h"
 #include "op/execution/settle.h"
 #include "op/hooks.h"
-#include "op/routing_grace.h"
+#include "op/tx/routing_grace.h"
 
 static const struct ff_str absent;
 

@@ -4,7 +4,7 @@
 #include "op/execution/no_history.h"
 
 #include "op/execution/execution.h"
-#include "op/overlay_impl.h"
+#include "op/tx/overlay_impl.h"
 
 /* Callers or other runs may look for such a run after it has completed. */
 static bool uses_durable_features(const struct execution *x) {

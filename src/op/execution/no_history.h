@@ -10,7 +10,7 @@
 #ifndef OP_EXECUTION_NO_HISTORY_H
 #define OP_EXECUTION_NO_HISTORY_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 #define NO_HISTORY_RETENTION_MS INT64_C(300000) /* well beyond the SDKs' retries of a submission */
 #define DISCARDED_RESULT_ENCODING "discarded"

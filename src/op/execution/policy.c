@@ -7,7 +7,7 @@
 #include "op/execution/execution.h"
 
 #include "base/json/json.h"
-#include "op/place.h"
+#include "op/values/place.h"
 
 /* PO-1. Debug builds check that nothing else is read. */
 static const char *const members[] = {

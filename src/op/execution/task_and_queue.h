@@ -4,7 +4,7 @@
 #ifndef OP_EXECUTION_TASK_AND_QUEUE_H
 #define OP_EXECUTION_TASK_AND_QUEUE_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 #define AFTER_FAILURE_SUFFIX ".after_failure"
 

@@ -10,7 +10,7 @@
 #include "op/limit/queue.h"
 #include "op/limit/quota_permits.h"
 #include "op/limit/step_slots.h"
-#include "op/overlay_impl.h"
+#include "op/tx/overlay_impl.h"
 #include "op/permit/notices.h"
 #include "op/publish/listener.h"
 #include "op/publish/subject.h"

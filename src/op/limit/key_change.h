@@ -5,7 +5,7 @@
 #ifndef OP_LIMIT_KEY_CHANGE_H
 #define OP_LIMIT_KEY_CHANGE_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 /* If the new key is full, marks the run so that it is admitted like a new run. */
 enum ff_rc key_change_readmit(struct tx *, const struct execution *before,

@@ -3,7 +3,7 @@
  */
 #include "op/limit/limit.h"
 
-#include "op/contention.h"
+#include "op/tx/contention.h"
 #include "op/limit/capacity.h"
 #include "op/limit/permit.h"
 #include "op/limit/queue.h"

@@ -7,8 +7,8 @@
 #define OP_LIMIT_LIMIT_H
 
 #include "op/op.h"
-#include "op/place.h"
-#include "op/tx.h"
+#include "op/values/place.h"
+#include "op/tx/tx.h"
 
 /* A claim needs a `running` slot of each limit, and possibly more. */
 struct limit_want {

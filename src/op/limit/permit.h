@@ -8,7 +8,7 @@
 #define OP_LIMIT_PERMIT_H
 
 #include "op/args/permit.h"
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 /* A number of sharers that leaves each of them a share of zero. */
 #define PERMIT_SHARERS_OVERDRAWN INT64_C(4294967296)

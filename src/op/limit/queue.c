@@ -1,9 +1,10 @@
 /*
  * Maintains the admission tree (queue.h) as runs change state. Claims search the tree in op/claim/queue_walk.c.
  *
- * A node is a `struct queue`. Its path (`place`, see op/place.h) lists the task, limits, share and budgets that its
- * runs have in common, and its parent has the same path without the last part. The main entry point is queue_follow,
- * which compares a run before and after an operation, updates the slot counts of its limits, and assigns its node.
+ * A node is a `struct queue`. Its path (`place`, see op/values/place.h) lists the task, limits, share and budgets that
+ * its runs have in common, and its parent has the same path without the last part. The main entry point is
+ * queue_follow, which compares a run before and after an operation, updates the slot counts of its limits, and
+ * assigns its node.
  *
  * Rules:
  * - A node's ID is a hash of its lane, requirement set, stage and path. Concurrent transactions therefore create the
@@ -22,7 +23,7 @@
 #include "op/limit/queue.h"
 
 #include "base/hash/hmac.h"
-#include "op/contention.h"
+#include "op/tx/contention.h"
 #include "op/execution/inherited.h"
 #include "op/limit/capacity.h"
 #include "op/limit/key_change.h"

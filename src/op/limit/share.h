@@ -10,7 +10,7 @@
 #ifndef OP_LIMIT_SHARE_H
 #define OP_LIMIT_SHARE_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 enum { SHARE_WEIGHT_MAX = 1000, SHARE_TURN = 1 << 20 /* the step for weight 1 */ };
 

@@ -12,7 +12,7 @@
 #include "op/step/open_steps.h"
 #include "op/task/hold.h"
 #include "op/task/inherit.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 
 enum {
   INVITATION_MS = 10000, /* how long capacity is reserved for a step whose worker may never come */

@@ -7,7 +7,7 @@
 #ifndef OP_LIMIT_TASK_NODES_H
 #define OP_LIMIT_TASK_NODES_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 /* Whether the run's path omits its task. Also counts a new name in the lane's record. */
 enum ff_rc task_nodes_are_shared(struct tx *, const struct execution *, bool *is_shared) MUST_USE;

@@ -4,7 +4,7 @@
 #ifndef OP_LIMIT_WAITING_RUNS_H
 #define OP_LIMIT_WAITING_RUNS_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 /* If the tree is too large to search, only a limit without a key counts as awaited, because keys can be many. */
 enum ff_rc limit_has_waiting_run(struct tx *, struct ff_str name, bool *has) MUST_USE;

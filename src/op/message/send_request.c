@@ -4,7 +4,7 @@
 #include "op/access/access.h"
 #include "op/message/requests.h"
 #include "op/publish/cancel_on.h"
-#include "op/value_types.h"
+#include "op/values/value_types.h"
 
 enum { KEY_MAX_BYTES = 256, SENDER_MAX_BYTES = 256 };
 

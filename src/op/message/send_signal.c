@@ -12,7 +12,7 @@
 #include "op/step/approvers.h"
 #include "op/step/open_steps.h"
 #include "op/step/race_warnings.h"
-#include "op/value_types.h"
+#include "op/values/value_types.h"
 
 enum { PAYLOAD_MAX_BYTES = 65536, WORD_MAX_BYTES = 256, MAIL_MAX = 10000 };
 enum { COMMENT_MAX_BYTES = 1024, OPEN_WAITS_EXPECTED = 4 };

@@ -4,7 +4,7 @@
 #ifndef OP_PERMIT_BOUNDS_H
 #define OP_PERMIT_BOUNDS_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 bool limit_has_bounds(const struct op_config *, const void *row);
 bool limit_bounds_equal(const void *a, const void *b);

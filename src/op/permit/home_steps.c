@@ -5,7 +5,7 @@
  * reports all its limits, and home lends nothing. Then home asks for a report on each loan, which removes the loans
  * that no shard remembers.
  */
-#include "op/contention.h"
+#include "op/tx/contention.h"
 #include "op/limit/permit.h"
 #include "op/op.h"
 #include "op/permit/loans.h"

@@ -3,7 +3,7 @@
  */
 #include "op/publish/event.h"
 
-#include "op/digest.h"
+#include "op/values/digest.h"
 
 enum { EVENT_NAME_MAX_BYTES = 128, SUBJECT_MAX_BYTES = 256, RECEIPT_MARGIN_MS = 60000 };
 

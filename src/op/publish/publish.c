@@ -4,10 +4,10 @@
  */
 #include "base/lines.h"
 #include "op/access/access.h"
-#include "op/digest.h"
+#include "op/values/digest.h"
 #include "op/publish/relay.h"
 #include "op/publish/subscriptions.h"
-#include "op/value_types.h"
+#include "op/values/value_types.h"
 
 enum { VALUE_MAX_BYTES = 65536, TRAIL_NAMES_MAX = 16 };
 

@@ -4,7 +4,7 @@
 #ifndef OP_QUERY_APPROVAL_CURSOR_H
 #define OP_QUERY_APPROVAL_CURSOR_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 /* The last question and the last run at a waitpoint that were listed. A time of 0 means none. */
 struct approval_cursor {

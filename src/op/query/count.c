@@ -12,7 +12,7 @@
 #include "op/step/cause.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
  * list_approvals: the questions that steps have asked and the approvals at waitpoints, pending or answered.
  */
 #include "op/access/access.h"
-#include "op/encrypted.h"
+#include "op/values/encrypted.h"
 #include "op/query/approval_cursor.h"
 #include "op/step/approvers.h"
 

@@ -7,7 +7,7 @@
 #include "op/query/query.h"
 
 #include "op/execution/status.h"
-#include "op/overlay_impl.h"
+#include "op/tx/overlay_impl.h"
 
 enum { QUERY_PAGE_DEFAULT = 50, QUERY_PAGE_MAX = 1000 };
 enum { LONG_WALK_ROUNDS_MAX = 50 }; /* leaves enough of READ_ROUNDS_MAX for a short walk */

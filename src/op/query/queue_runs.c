@@ -9,7 +9,7 @@
 #include "op/query/query.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 
 enum { TASKS_EXPECTED = 64 };
 

@@ -11,7 +11,7 @@
 #include "op/claim/sets.h"
 #include "op/limit/run_status.h"
 #include "op/query/run_filter.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 #include "record/access.h"
 
 enum { AHEAD_MAX = 1000, FIRST_PAGE = 50 };

@@ -6,7 +6,7 @@
 #include "op/limit/queue.h"
 #include "op/limit/run_status.h"
 #include "op/limit/turns.h"
-#include "op/place.h"
+#include "op/values/place.h"
 
 enum { LONG_WAIT_MS = 60000 };
 

@@ -6,7 +6,7 @@
  */
 #include "op/access/access.h"
 #include "op/claim/candidates.h"
-#include "op/encrypted.h"
+#include "op/values/encrypted.h"
 #include "op/execution/read.h"
 #include "op/execution/status.h"
 #include "op/execution/task_and_queue.h"

@@ -4,7 +4,7 @@
 #ifndef OP_QUERY_WHY_HANDLER_H
 #define OP_QUERY_WHY_HANDLER_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 #include "flowfabric/why.h"
 

@@ -4,7 +4,7 @@
 #ifndef OP_RETRY_ERASURE_FENCE_H
 #define OP_RETRY_ERASURE_FENCE_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 /* Fails with execution_not_found if an ancestor is being erased. Otherwise writes the finished
  * ancestors, so that an erasure which has already checked this run checks it again. A deeply nested

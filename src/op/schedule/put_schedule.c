@@ -5,7 +5,7 @@
  * changes nothing, even if the calls are concurrent.
  */
 #include "base/lines.h"
-#include "op/encrypted.h"
+#include "op/values/encrypted.h"
 #include "op/execution/task_and_queue.h"
 #include "op/schedule/schedule.h"
 #include "op/task/limit_by.h"

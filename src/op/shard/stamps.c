@@ -2,7 +2,7 @@
  * Stamps the changes of definitions at home, and applies them in a shard: see definitions.h.
  */
 #include "base/lines.h"
-#include "op/overlay_impl.h"
+#include "op/tx/overlay_impl.h"
 #include "op/shard/definitions.h"
 
 static const struct setting stamps_key = {

@@ -6,7 +6,7 @@
  */
 #include "op/signal/condition.h"
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 #define PATH_MAX_BYTES 512
 

@@ -5,7 +5,7 @@
  */
 #include "op/signal/keystore.h"
 
-#include "op/token.h"
+#include "op/values/token.h"
 
 #define KEYS_EXPECTED 8
 

@@ -8,7 +8,7 @@
 #include "op/signal/keystore.h"
 
 #include "flowfabric/signal.h"
-#include "op/token.h"
+#include "op/values/token.h"
 
 enum {
   SEED_HEX_LEN = 64,

@@ -7,7 +7,7 @@
 #include "op/signal/suspend.h"
 
 #include "base/json/json.h"
-#include "op/values.h"
+#include "op/values/values.h"
 
 #define PAST_TOLERANCE_MS 600000 /* V-10 */
 #define REPLAY_MARGIN_MS 60000   /* SP-25 */

@@ -3,7 +3,7 @@
  * retries or finishes a run is counted, and counted once.
  */
 #include "op/execution/execution.h"
-#include "op/overlay_impl.h"
+#include "op/tx/overlay_impl.h"
 #include "op/stats/stats.h"
 
 static void add_sample(struct tx *tx, const struct execution *x, enum stats_event event,

@@ -8,7 +8,7 @@
 #ifndef OP_STATS_STATS_H
 #define OP_STATS_STATS_H
 
-#include "op/sample.h"
+#include "op/tx/sample.h"
 #include "op/stats/histogram.h"
 #include "record/record.h"
 

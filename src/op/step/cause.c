@@ -3,7 +3,7 @@
  */
 #include "op/step/cause.h"
 
-#include "op/encrypted.h"
+#include "op/values/encrypted.h"
 #include "op/hooks.h"
 #include "op/step/open_steps.h"
 

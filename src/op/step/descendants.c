@@ -6,7 +6,7 @@
 #include "base/lines.h"
 #include "op/execution/settle.h"
 #include "op/step/phase.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 
 /* The limits of one transaction. Each level takes two rounds of loading. */
 enum { LEVELS_MAX = 8, RUNS_PER_LEVEL = 1000, STEPS_PER_LEVEL = 2000 };

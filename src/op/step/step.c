@@ -25,7 +25,7 @@
 #include "op/step/race_warnings.h"
 #include "op/step/step_log.h"
 #include "op/step/undo.h"
-#include "op/value_types.h"
+#include "op/values/value_types.h"
 
 #define REASON_MAX_BYTES 65536
 #define WORD_MAX_BYTES 256

@@ -3,7 +3,7 @@
  */
 #include "op/step/step_log.h"
 
-#include "op/encrypted.h"
+#include "op/values/encrypted.h"
 #include "op/execution/read.h"
 #include "op/step/cause.h"
 #include "op/step/open_steps.h"

@@ -6,9 +6,9 @@
 #include "base/lines.h"
 #include "op/step/descendants.h"
 #include "op/step/incomplete_undo.h"
-#include "op/digest.h"
+#include "op/values/digest.h"
 #include "op/execution/settle.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 
 #include <stdlib.h>
 

@@ -8,7 +8,7 @@
 #include "op/limit/run_status.h"
 #include "op/signal/keystore.h"
 #include "op/stream/run_stream.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 
 #define LIMIT_DEFAULT 1000
 #define LIMIT_MAX 10000

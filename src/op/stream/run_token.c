@@ -8,7 +8,7 @@
  */
 #include "op/signal/keystore.h"
 #include "op/stream/run_stream.h"
-#include "op/token.h"
+#include "op/values/token.h"
 
 #define TTL_DEFAULT_MS 3600000
 #define TTL_MAX_MS (30 * INT64_C(86400000))

@@ -3,8 +3,8 @@
  */
 #include "op/stream/unconfirmed.h"
 
-#include "op/encrypted.h"
-#include "op/vec.h"
+#include "op/values/encrypted.h"
+#include "op/tx/vec.h"
 
 /* These bound the work of one transaction. */
 enum { SEARCH_MAX_EVENTS = 20000, SEARCH_MAX_BYTES = 8 << 20, FIRST_FRAMES = 64 };

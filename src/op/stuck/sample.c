@@ -6,7 +6,7 @@
 #include "base/lines.h"
 #include "op/execution/task_and_queue.h"
 #include "op/limit/queue.h"
-#include "op/listing.h"
+#include "op/tx/listing.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
 #include "op/worker/worker.h"

@@ -7,7 +7,7 @@
 
 #include "op/args/backlog.h"
 #include "op/task/roster.h"
-#include "op/vec.h"
+#include "op/tx/vec.h"
 
 struct stuck_sample {
   struct tx *tx;

@@ -8,7 +8,7 @@
 #include "op/execution/policy_record.h"
 #include "op/execution/rewrite.h"
 #include "op/execution/task_and_queue.h"
-#include "op/place.h"
+#include "op/values/place.h"
 #include "op/task/limit_by.h"
 #include "op/task/roster.h"
 #include "op/task/task.h"

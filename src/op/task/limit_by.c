@@ -5,9 +5,9 @@
 
 #include "base/json/json_scan.h"
 #include "base/lines.h"
-#include "op/digest.h"
-#include "op/encrypted.h"
-#include "op/place.h"
+#include "op/values/digest.h"
+#include "op/values/encrypted.h"
+#include "op/values/place.h"
 
 enum { POINTER_MAX_BYTES = 256, HASH_DIGITS = 32 };
 

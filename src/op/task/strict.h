@@ -7,7 +7,7 @@
 #ifndef OP_TASK_STRICT_H
 #define OP_TASK_STRICT_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 enum { STRICT_LEVEL_MAX = 1 };
 

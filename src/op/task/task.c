@@ -7,7 +7,7 @@
 #include "base/lines.h"
 #include "op/execution/no_history.h"
 #include "op/execution/task_and_queue.h"
-#include "op/place.h"
+#include "op/values/place.h"
 #include "op/task/hold.h"
 #include "op/task/inherit.h"
 #include "op/task/limit_by.h"

@@ -6,7 +6,7 @@
 #include "base/lines.h"
 #include "op/execution/execution.h"
 #include "op/limit/limit.h"
-#include "op/place.h"
+#include "op/values/place.h"
 
 enum { RUNS_EXAMINED_MAX = 100 };
 

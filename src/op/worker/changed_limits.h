@@ -4,7 +4,7 @@
 #ifndef OP_WORKER_CHANGED_LIMITS_H
 #define OP_WORKER_CHANGED_LIMITS_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 /* *warning is empty unless `next` adds a limit, and the task may have unfinished runs. */
 enum ff_rc added_limit_warning(struct tx *, const struct registered_task *current,

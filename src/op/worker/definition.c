@@ -6,7 +6,7 @@
 #include "base/json/json.h"
 #include "base/lines.h"
 #include "op/execution/task_and_queue.h"
-#include "op/place.h"
+#include "op/values/place.h"
 #include "op/publish/subscriptions.h"
 #include "op/task/limit_by.h"
 #include "op/task/strict.h"

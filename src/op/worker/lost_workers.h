@@ -6,7 +6,7 @@
 #define OP_WORKER_LOST_WORKERS_H
 
 #include "flowfabric/worker.h"
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 /* Does nothing unless the worker has registered tasks and `reason` is one of ff_lost_worker's. */
 enum ff_rc lost_workers_add(struct tx *, const struct worker *, struct ff_str reason) MUST_USE;

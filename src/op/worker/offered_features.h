@@ -5,7 +5,7 @@
 #ifndef OP_WORKER_OFFERED_FEATURES_H
 #define OP_WORKER_OFFERED_FEATURES_H
 
-#include "op/tx.h"
+#include "op/tx/tx.h"
 
 struct ff_strs offered_features_list(struct tx *tx);
 /* Identifies that list in worker.knows_features. The level is the format of the newest feature

@@ -238,7 +238,7 @@ def list_checks(server: Server) -> Iterator[tuple[str, Callable[[], None]]]:
     routes |= {f"GET {path}" for path in fixed}
     for source in (SOURCE / "server").rglob("*.c"):
         routes |= {" ".join(found) for found in re.findall(r'\{"([A-Z]+)", "(/[^"]+)",', source.read_text())}
-    table = (SOURCE / "wire/compat/routes.def").read_text()
+    table = (SOURCE / "wire/rest/routes.def").read_text()
     row_pattern = r'^ROUTE\("(\w+)", "([^"]+)", \w, (\w+),\s+(NULL|"[^"]*"),((?:\s+(?:\w+|"[^"]*"(?:\s+"[^"]*")*),){2})'
     named = re.findall(row_pattern, table, re.M)
     assert len(named) == table.count("\nROUTE(")
