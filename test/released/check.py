@@ -5,6 +5,7 @@ usage: check.py RELEASE KIND     RELEASE: a folder beside this file, named after
   offers     every operation with its arguments and results, command, option and route is there
   file, backup, portable, postgres, valkey, sharded
              the store that it wrote returns the same responses, and its runs continue
+  export     the same for its runs, after their exports have been imported into a new store
   crashed    the same for a SQLite store that was killed with all its work still in the redo log
 FF and FFSERVER name the programs. New fields, commands and options are allowed. Exits with 77 if a server is missing.
 """
@@ -21,12 +22,12 @@ import tarfile
 import time
 import urllib.request
 
+from released.stored_format import SHARED_FORMAT, oldest_format
 from servers import FfServer, Postgres, Valkey, isolate_home, program, running, temporary_folder
 
 HERE = pathlib.Path(__file__).resolve().parent
 FF = os.environ["FF"]
 NEED_SCHEMA_UPGRADE = {"cd0cba5"}  # their servers don't announce themselves, so no store is upgraded unasked
-CAN_SHARE_STORE = {"fbc84f8a", "de5a5557", "7a71456e", "a407178e", "24dc9d22"}  # their servers work beside this version
 SHARDS = "?shards=3"
 problems = []
 
@@ -151,26 +152,39 @@ OTHER_OUTPUT = {
 }
 
 
-def compare(was, url, env):
+def compare(was, url, env, has_other_runs=False, is_import=False):
+    """With `has_other_runs`, ignores the runs and queues that the recorded responses don't have.
+
+    An import has no budgets, quotas or queues. It also lacks the store's secret, which the flow's approval needs.
+    """
+
     def ask(*args):
         return ff("--url", url, *args, env=env)
 
     def by_id(text):
         return sorted(documents(text), key=lambda row: row["execution_id"])
 
-    within(by_id((was / "list.jsonl").read_text()), by_id(ask("list", "--all", "-o", "jsonl")), "list")
+    def within_rows(old, new, where):
+        if has_other_runs and isinstance(old, list):
+            key = next(iter(old[0]))
+            new = [row for row in new if any(row[key] == recorded[key] for recorded in old)]
+        within(old, new, where)
+
+    within_rows(by_id((was / "list.jsonl").read_text()), by_id(ask("list", "--all", "-o", "jsonl")), "list")
     each = []
     for execution in (was / "ids").read_text().split():
         for verb in ("get", "attempts", "events"):
             each += documents(ask(verb, execution, "-o", "json"))
     within(documents((was / "each.json").read_text()), each, "each")
-    for file, command in OTHER_OUTPUT.items():
-        within(documents((was / f"{file}.json").read_text()), documents(ask(*command.split(), "-o", "json")), file)
+    for name in ("suspended", "flows") if is_import else OTHER_OUTPUT:
+        output = ask(*OTHER_OUTPUT[name].split(), "-o", "json")
+        within_rows(json.loads((was / f"{name}.json").read_text()), json.loads(output or "null"), name)
     leased = json.loads((was / "leased.json").read_text())
     ask("call", "complete", json.dumps({"handle": leased["handle"], "result_payload": "b2s="}))
     if ask("result", leased["execution_id"]) != "ok":
         problems.append("the result of an attempt that had been leased is not there")
-    ask("approve", (was / "suspended.id").read_text().strip(), "--by", "ann")
+    if not is_import:
+        ask("approve", (was / "suspended.id").read_text().strip(), "--by", "ann")
     # Runs that the release tagged are found by tag along with new runs, whether or not their tags changed since.
     tagged = [row["execution_id"] for row in documents((was / "list.jsonl").read_text()) if "customer" in row["tags"]]
     ask("tags", tagged[3], "app.seen=1")
@@ -180,42 +194,53 @@ def compare(was, url, env):
         problems.append(f"list --tag: {found}, expected {sorted(tagged)}")
 
 
+def shifted_clock(work, offset_s):
+    """The environment of programs whose clock is ahead by that offset."""
+    shim = ["cc", "-shared", "-fPIC", "-O1", str(HERE / "clock.c"), "-o", str(work / "clock.so"), "-ldl"]
+    subprocess.run(shim, check=True)
+    asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
+    env = dict(os.environ, LD_PRELOAD=str(work / "clock.so"), CLOCK_OFFSET=str(offset_s), ASAN_OPTIONS=asan)
+    env["FF_DEV_MODE"] = "1"  # these servers need not survive a crash
+    return env
+
+
 def unpack(archive, work):
     """The folder of a store, and the environment in which a few minutes have gone by since it was written."""
     with tarfile.open(archive) as packed:
         packed.extractall(work)
     was = work / "compat"
-    shim = ["cc", "-shared", "-fPIC", "-O1", str(HERE / "clock.c"), "-o", str(work / "clock.so"), "-ldl"]
-    subprocess.run(shim, check=True)
-    offset = int(max(path.stat().st_mtime for path in was.iterdir()) + 300 - time.time())
-    asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
-    env = dict(os.environ, LD_PRELOAD=str(work / "clock.so"), CLOCK_OFFSET=str(offset), ASAN_OPTIONS=asan)
-    env["FF_DEV_MODE"] = "1"  # these servers need not survive a crash
-    return was, env
+    return was, shifted_clock(work, int(max(path.stat().st_mtime for path in was.iterdir()) + 300 - time.time()))
+
+
+def expect_format(url, expected, when):
+    if (found := oldest_format(url)) != expected:
+        problems.append(f"{when}, the store accepts engines from format {found}, expected {expected}")
+
+
+def read_before_migration(url, env):
+    """A command that only reads names the command to run, and leaves the store as it is."""
+    before = oldest_format(url)
+    look = subprocess.run([FF, "--url", url, "list"], capture_output=True, text=True, env=env, timeout=120)
+    if before < SHARED_FORMAT and (look.returncode != 5 or "ff schema" not in look.stderr):
+        problems.append(f"ff list of a store that waits for its migration: exit {look.returncode}: {look.stderr}")
+    expect_format(url, before, "after ff list")
 
 
 def compare_upgraded(was, url, env):
-    """The release can't work with a later format, so the store is upgraded only on request."""
-    look = subprocess.run([FF, "--url", url, "list"], capture_output=True, text=True, env=env, timeout=120)
-    if look.returncode != 5 or "ff schema upgrade" not in look.stderr:
-        problems.append(f"ff list of a store that waits for its upgrade: exit {look.returncode}: {look.stderr}")
+    """The store is upgraded only on request."""
+    before = oldest_format(url)
+    read_before_migration(url, env)
+    ff("--url", url, "limit", "delete", "nothing", env=env, ok=False)
+    expect_format(url, before, "after a write")
     ff("--url", url, "schema", "upgrade", env=env)
     compare(was, url, env)
 
 
 def compare_after_first_write(was, url, env):
-    """No older server is connected, so the first new writer upgrades the store. A reader never does."""
-    look = subprocess.run([FF, "--url", url, "list"], capture_output=True, text=True, env=env, timeout=120)
-    if look.returncode != 5 or "ff schema upgrade" not in look.stderr:
-        problems.append(f"ff list of a store that waits for its upgrade: exit {look.returncode}: {look.stderr}")
+    """No older server is connected, so the first writer migrates the store, as far as the last release can follow."""
+    read_before_migration(url, env)
     ff("--url", url, "limit", "delete", "nothing", env=env)
-    compare(was, url, env)
-
-
-def compare_unraised(was, url, env):
-    """Everything works after the additive changes, without `ff schema upgrade`."""
-    if json.loads(ff("--url", url, "schema", "-o", "json", env=env))["config"]["schema_raised"] != "no":
-        problems.append("the format was raised without `ff schema upgrade`")
+    expect_format(url, SHARED_FORMAT, "after a write")
     compare(was, url, env)
 
 
@@ -236,6 +261,24 @@ def restored(release, work, dump):
     url = f"sqlite:{work}/restored.db"
     ff("--url", url, "restore", str(was / dump), env=env)
     compare(was, url, env)
+
+
+def imported(release, work):
+    """The exports are those of the recorded SQLite store."""
+    was, env = unpack(release / "store.tar.gz", work)
+    with tarfile.open(release / "export.tar.gz") as packed:
+        packed.extractall(work / "exports")
+    url = f"sqlite:{work}/imported.db"
+    for export in sorted(work.glob("exports/compat/*.jsonl")):
+        ff("--url", url, "import", str(export), env=env)
+
+    def without_event_id(fields):
+        """An imported event gets the next ID of the store."""
+        return {name: value for name, value in fields.items() if name != "event_id"}
+
+    each = json.dumps(documents((was / "each.json").read_text()))
+    (was / "each.json").write_text("\n".join(map(json.dumps, json.loads(each, object_hook=without_event_id))))
+    compare(was, url, env, is_import=True)
 
 
 @contextlib.contextmanager
@@ -291,13 +334,14 @@ def sharded_store(release, work, archive="sharded.tar.gz"):
         yield url + SHARDS, was, env
 
 
+STORE_SERVERS = {"postgres": postgres_server, "valkey": valkey_server, "sharded": sharded_store}
+
+
 def served(server):
     def run(release, work):
         with server(release, work) as (url, was, env):
             if release.name in NEED_SCHEMA_UPGRADE:
                 compare_upgraded(was, url, env)
-            elif release.name in CAN_SHARE_STORE:
-                compare_unraised(was, url, env)
             else:
                 compare_after_first_write(was, url, env)
 
@@ -310,9 +354,8 @@ KINDS = {
     "crashed": crashed,
     "backup": lambda release, work: restored(release, work, "store.ffdump"),
     "portable": lambda release, work: restored(release, work, "portable.ffdump"),
-    "postgres": served(postgres_server),
-    "valkey": served(valkey_server),
-    "sharded": served(sharded_store),
+    "export": imported,
+    **{store: served(server) for store, server in STORE_SERVERS.items()},
 }
 
 

@@ -7,6 +7,9 @@ usage: check_python.py RELEASE KIND
   old_sdk      the released SDK passes its examples and conformance scenarios against the current server
   in_flight_sqlite, in_flight_postgres, in_flight_valkey, in_flight_sharded
                the current server and SDK finish the runs that the release left unfinished (in_flight.py)
+  unraised_FORMAT_STORE
+               the same for an earlier release's store that this release served without raising its format. The
+               server migrates the store, and the earlier release's runs are intact too.
 """
 
 import compileall
@@ -17,11 +20,14 @@ import pathlib
 import subprocess
 import sys
 import tarfile
+import urllib.request
 
 import check
+from released.stored_format import SHARED_FORMAT
 from servers import isolate_home, temporary_folder
 
 CURRENT_SDK = check.HERE.parent.parent / "sdk/python"
+SHARDED_SCENARIOS = "^(steps|lost|signals|cancelled)"
 
 
 def released_sdk(release, work):
@@ -82,8 +88,10 @@ def old_sdk(release, work):
     sdk = released_sdk(release, work)
     run_examples(sdk, sdk, work)
     suite = work / "sdk/conformance"
-    (work / "test").symlink_to(check.HERE.parent)  # since 0.4.0, the suite imports test/servers
-    python(sdk, suite / "run.py", sys.executable, suite / "driver.py", cwd=work)
+    (work / "test").symlink_to(check.HERE.parent)  # the suite imports test/servers
+    runner, driver = suite / "run.py", [sys.executable, suite / "driver.py"]
+    python(sdk, runner, *driver, cwd=work)
+    python(sdk, runner, "--name", SHARDED_SCENARIOS, *driver, cwd=work, env=dict(os.environ, CONFORMANCE_SHARDS="3"))
     # The released SDK waits for a server that is shutting down only if the error has these words.
     if b"the engine is closing" not in pathlib.Path(os.environ["FFSERVER"]).read_bytes():
         check.problems.append('the server lacks the message "the engine is closing"')
@@ -95,36 +103,51 @@ def sqlite_store(release, work, archive):
     yield f"sqlite:{was}/store.db", was, env
 
 
-def in_flight(store, open_store):
-    def run(release, work):
-        with (
-            open_store(release, work, f"in_flight_{store}.tar.gz") as (store_url, was, env),
-            check.ff_server(store_url, env) as (url, _),
-        ):
-            failed = check.documents(check.ff("--url", url, "list", "--state", "failed", "-o", "jsonl", env=env))
-            [parent] = [run["execution_id"] for run in failed if run["execution_kind"] == "parent"]
-            check.ff("--url", url, "replay", parent, env=env)
-            python(CURRENT_SDK, check.HERE / "in_flight.py", "finish", url, cwd=was, env=env)
+def check_lists_by_status(url):
+    """Earlier releases didn't store the status of a waiting run. No timer changes the status of these tasks' runs."""
 
-    return run
+    def list_runs(query):
+        with urllib.request.urlopen(f"{url}/v1/runs?{query}") as response:
+            return {run["id"]: run["status"] for run in json.load(response)["runs"]}
+
+    statuses = list_runs("task=print_job") | list_runs("task=parent")
+    assert len(statuses) == 4, statuses
+    for run, status in statuses.items():
+        if run not in list_runs(f"status={status}"):
+            check.problems.append(f"{run} is {status}, but isn't listed under that status")
 
 
-KINDS = {
-    "api": api,
-    "examples": examples,
-    "old_sdk": old_sdk,
-    "in_flight_sqlite": in_flight("sqlite", sqlite_store),
-    "in_flight_postgres": in_flight("postgres", check.postgres_server),
-    "in_flight_valkey": in_flight("valkey", check.valkey_server),
-    "in_flight_sharded": in_flight("sharded", check.sharded_store),
-}
+def finish_runs_in_flight(url, was, env):
+    failed = check.documents(check.ff("--url", url, "list", "--state", "failed", "-o", "jsonl", env=env))
+    [parent] = [run["execution_id"] for run in failed if run["execution_kind"] == "parent"]
+    check.ff("--url", url, "replay", parent, env=env)
+    python(CURRENT_SDK, check.HERE / "in_flight.py", "finish", url, cwd=was, env=env)
+
+
+def in_flight(release, work, kind):
+    open_store = (check.STORE_SERVERS | {"sqlite": sqlite_store})[kind.rpartition("_")[2]]
+    with open_store(release, work, f"{kind}.tar.gz") as (store_url, was, env):
+        if kind.startswith("unraised"):
+            check.read_before_migration(store_url, env)
+        with check.ff_server(store_url, env) as (url, _):
+            if kind.startswith("unraised"):
+                check.expect_format(store_url, SHARED_FORMAT, "once the server is ready")
+                check.compare(was, store_url, env, has_other_runs=True)
+            check_lists_by_status(url)
+            finish_runs_in_flight(url, was, env)
+
+
+PROGRAM_CHECKS = {"api": api, "examples": examples, "old_sdk": old_sdk}
 
 
 def main():
     _, release, kind = sys.argv
     with temporary_folder() as work:
         isolate_home(work)
-        KINDS[kind](check.HERE / release, work)
+        if kind in PROGRAM_CHECKS:
+            PROGRAM_CHECKS[kind](check.HERE / release, work)
+        else:
+            in_flight(check.HERE / release, work, kind)
     print("\n".join(check.problems))
     return bool(check.problems)
 

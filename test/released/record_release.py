@@ -3,7 +3,8 @@
 
 usage: FF=… FFSERVER=… record_release.py COMMIT [PART …]
 FF and FFSERVER are programs built from that commit.
-Without a PART, records all of them.
+Without a PART, records all of them except unraised_FORMAT_STORE. Such a part is the recorded store of an earlier
+release, in which this release has left more runs unfinished without raising the format.
 """
 
 import contextlib
@@ -21,10 +22,12 @@ import time
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 
 import check
+from released.stored_format import oldest_format
 from servers import isolate_home, program, until
 
 ROOT = check.HERE.parent.parent
 BUDGET, QUOTA = "11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"
+EARLIER_RELEASES = {7: "fbc84f8a", 8: "de5a5557", 9: "7a71456e", 10: "a407178e"}  # by format
 FLOW = """steps:
   a: {run: echo 1}
   b: {needs: a, run: cat "$FF_RESULTS/a"}
@@ -116,12 +119,12 @@ def populate(url, was):
         (was / f"{name}.json").write_text(ask(*command.split(), "-o", "json"))
 
 
-def save(release, name, was):
+def save(release, name, was, clock_offset_s=0):
     with tarfile.open(release / f"{name}.tar.gz", "w:gz") as archive:
         for path in sorted(was.iterdir()):
             if path.is_file():
                 # check.unpack() sets the clock from these times, so they must come from the store's clock.
-                os.utime(path, (time.time(), time.time()))
+                os.utime(path, (time.time() + clock_offset_s,) * 2)
                 archive.add(path, f"compat/{path.name}")
 
 
@@ -158,6 +161,15 @@ def store(release, was):
     save(release, "store", was)
 
 
+def export(release, was):
+    """Exports each flow of the recorded SQLite store, and each run outside a flow."""
+    recorded, env = check.unpack(release / "store.tar.gz", was.parent / "store")
+    runs = check.documents((recorded / "list.jsonl").read_text())
+    for number, name in enumerate(sorted({run["flow_id"] or run["execution_id"] for run in runs})):
+        check.ff("--url", f"sqlite:{recorded}/store.db", "export", name, str(was / f"{number}.jsonl"), env=env)
+    save(release, "export", was)
+
+
 def crashed(release, was):
     """Holds SQLite's write lock while the server works, so that everything stays in the redo log."""
     with check.ff_server(f"sqlite:{was}/store.db", None) as (url, server):
@@ -182,17 +194,34 @@ def on_server(name, open_store):
     return record
 
 
+def leave_runs_in_flight(release, was, store_url, env):
+    with tarfile.open(release / "python.tar.gz") as archive:
+        archive.extractall(was.parent)
+    with check.ff_server(store_url, env) as (url, server):
+        check.ff("--url", url, "limit", "set", "printer", "--open", "1")
+        worker_env = dict(env, PYTHONPATH=str(was.parent / "sdk/python"))
+        worker = subprocess.run([sys.executable, check.HERE / "in_flight.py", "start", url], cwd=was, env=worker_env)
+        assert worker.returncode == -9
+        server.kill()
+
+
 def in_flight(name, open_store):
     def record(release, was):
-        with tarfile.open(release / "python.tar.gz") as archive:
-            archive.extractall(was.parent)
-        env = dict(os.environ, PYTHONPATH=str(was.parent / "sdk/python"))
-        with open_store(was) as store_url, check.ff_server(store_url, None) as (url, server):
-            check.ff("--url", url, "limit", "set", "printer", "--open", "1")
-            worker = subprocess.run([sys.executable, check.HERE / "in_flight.py", "start", url], cwd=was, env=env)
-            assert worker.returncode == -9
-            server.kill()
+        with open_store(was) as store_url:
+            leave_runs_in_flight(release, was, store_url, dict(os.environ))
         save(release, f"in_flight_{name}", was)
+
+    return record
+
+
+def unraised(store_format, name):
+    def record(release, was):
+        with check.STORE_SERVERS[name](check.HERE / EARLIER_RELEASES[store_format], was.parent) as (url, _, env):
+            leave_runs_in_flight(release, was, url, env)
+            assert oldest_format(url) == store_format
+            if name == "postgres":
+                subprocess.run([program("pg_dump"), "-f", str(was / "store.sql"), url], check=True)
+        save(release, f"unraised_{store_format}_{name}", was, int(env["CLOCK_OFFSET"]))
 
     return record
 
@@ -203,6 +232,7 @@ PARTS = {
     "python": python,
     "go": go,
     "store": store,
+    "export": export,
     "crashed": crashed,
     "postgres": on_server("postgres", postgres_store),
     "valkey": on_server("valkey", valkey_store),
@@ -211,6 +241,11 @@ PARTS = {
     "in_flight_postgres": in_flight("postgres", postgres_store),
     "in_flight_valkey": in_flight("valkey", valkey_store),
     "in_flight_sharded": in_flight("sharded", sharded_store),
+}
+UNRAISED_PARTS = {
+    f"unraised_{store_format}_{name}": unraised(store_format, name)
+    for store_format in EARLIER_RELEASES
+    for name in check.STORE_SERVERS
 }
 
 
@@ -224,7 +259,7 @@ def main():
             was.mkdir()
             was.parent.chmod(0o755)  # for PostgreSQL's user
             isolate_home(folder)
-            PARTS[part](release, was)
+            (PARTS | UNRAISED_PARTS)[part](release, was)
     print("\n".join(check.problems))
     return bool(check.problems)
 
