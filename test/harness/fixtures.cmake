@@ -1,6 +1,7 @@
 # Builds that tests share. CTest finishes a fixture first, so its time doesn't count toward a test's timeout.
-file(GLOB recorded_releases CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/released released/*/operations.txt)
-list(TRANSFORM recorded_releases REPLACE "/.*" "")
+file(GLOB recorded_archives CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/released released/*/*.tar.gz)
+list(TRANSFORM recorded_archives REPLACE "/.*" "" OUTPUT_VARIABLE recorded_releases)
+list(REMOVE_DUPLICATES recorded_releases)
 set(fixture_names typescript go console previous ${recorded_releases})
 
 # ff_fixture(NAME COMMAND…)

@@ -1,7 +1,7 @@
 """Checks that a run reads its signals and requests once and in order, across names. See doc/internals/how-we-test.md.
 
 Each seeded history acts as the callers and the worker of one run key. The model is a single list of unread messages.
-With --upgrade, the histories start on the previous release and continue after the store's format is raised.
+With --upgrade, the histories start on version 0.4.0 and continue after the store has been migrated.
 """
 
 import argparse
@@ -16,7 +16,7 @@ import subprocess
 from dataclasses import dataclass, field
 from typing import Any
 
-from servers import FfServer, Postgres, Valkey, dev_server, ff, isolate_home, running, temporary_folder, until
+from servers import FfServer, Postgres, Valkey, dev_server, isolate_home, running, temporary_folder
 
 SIGNALS, REQUESTS = ("add", "remove", "close"), ("total", "pay")
 NAMES = SIGNALS + REQUESTS
@@ -37,7 +37,7 @@ class Message:
     is_from_old_engine: bool
 
     def must_follow(self, other: "Message") -> bool:
-        # guides/waiting.md: "Servers of version 0.4.0 and earlier order signals and requests separately"
+        # Version 0.4.0 numbered signals and requests separately.
         is_ordered = not self.is_from_old_engine or (self.name in SIGNALS) == (other.name in SIGNALS)
         return is_ordered and other.number < self.number
 
@@ -52,7 +52,7 @@ class Wait:
 @dataclass
 class Fleet:
     servers: list[FfServer] = field(default_factory=list)
-    old: FfServer | None = None  # until the format is raised
+    old: FfServer | None = None  # until the store is migrated
 
 
 def post(server: FfServer, path: str, body: object) -> Any:
@@ -253,43 +253,16 @@ class History:
             self.open_wait(len(NAMES))
             self.consume()
 
-    def check_gates(self) -> None:
-        self.server = self.fleet.servers[-1]
-        assert self.try_command("wait", name="early", signals=SIGNALS)["error"]["code"] == "schema_upgrade_required"
-        body = json.dumps(self.submission | {"request": {"name": "total", "key": "early"}})
-        assert self.server.ask("POST", "/v1/runs", body)[1]["code"] == "schema_upgrade_required"
-
 
 def play_phase(histories: list[History]) -> None:
     for history in histories:
         history.play(history.random.choices(list(ACTIONS), list(ACTIONS.values()), k=ACTIONS_PER_PHASE))
 
 
-def check_import_gate(url: str, work: pathlib.Path) -> None:
-    source, file = f"sqlite:{work}/source.db", str(work / "run.jsonl")
-    with running(dev_server(source, work / "source.log")) as server:
-        history = History(-1, Fleet([server]))
-        history.play(["drain"])
-    assert ff("--url", source, "export", history.run, file).returncode == 0
-    imported = ff("--url", url, "import", file)
-    assert "uses `receive`" in imported.stderr, imported
-    assert ff("--url", url, "why", history.run).returncode != 0
-
-
 def upgrade(fleet: Fleet, new: FfServer, histories: list[History], started: contextlib.ExitStack) -> None:
     [old] = fleet.servers
-    if new.store_url.startswith("sqlite:"):  # one server owns the file, and upgrades it
-        old.stop()
-        started.enter_context(running(new))
-    else:
-        fleet.servers.append(started.enter_context(running(new)))
-        histories[0].play(["check_gates"])
-        play_phase(histories)
-        old.stop()
-        until(lambda: ff("--url", new.store_url, "schema", "upgrade").returncode == 0)
-    registration = {"worker": "probe", "protocol": 1, "lease_ms": HOUR_MS}
-    until(lambda: "inbox" in post(new, "worker/register", registration)["features"])
-    fleet.servers, fleet.old = [new], None
+    old.stop()
+    fleet.servers, fleet.old = [started.enter_context(running(new))], None
     play_phase(histories)
 
 
@@ -304,10 +277,6 @@ def explore(store: str, seeds: range, previous: pathlib.Path | None) -> None:
         new = dev_server(url, work / "new.log")
         old = dev_server(url, work / "old.log", previous) if previous else None
         fleet = Fleet([started.enter_context(running(old or new))], old)
-        if old and store == "postgres":
-            old.stop()  # an import needs an idle store
-            check_import_gate(url, work)
-            old.start()
         histories = [History(seed, fleet) for seed in seeds]
         play_phase(histories)
         if old:
@@ -321,11 +290,10 @@ def explore(store: str, seeds: range, previous: pathlib.Path | None) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--upgrade", action="store_true", help="start on the previous release")
+    parser.add_argument("--upgrade", action="store_true", help="start on version 0.4.0")
     parser.add_argument("--count", type=int, default=40 if os.environ.get("FF_SOAK") else 4, help="for each store")
     parser.add_argument("--seed", type=int, default=int(os.environ.get("FF_SEED", "0")), help="the first seed")
     options, previous = parser.parse_args(), None
-    os.environ["FF_DEV_MODE"] = "1"  # for ff, because the databases are not durable
     if options.upgrade:
         tool = pathlib.Path(__file__).resolve().parents[2] / "tool/previous-release"
         previous = pathlib.Path(subprocess.check_output([tool, "7a71456e"], text=True).strip(), "build/release")

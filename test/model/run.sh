@@ -1,16 +1,10 @@
 #!/bin/sh
 # Builds the TypeScript SDK, installs psycopg, and runs explore.py on the programs of a build.
 # usage: run.sh BUILD STORE=HISTORIES… [OPTIONS]
-#        run.sh BUILD --find-bugs    runs test/released/model_find_bugs.py instead
 set -eu
 source=$(cd "$(dirname "$0")/../.." && pwd)
 build=$(cd "${1:?usage: run.sh BUILD STORE=HISTORIES... [OPTIONS]}" && pwd)
 shift
-program=model/explore.py
-if [ "${1-}" = --find-bugs ]; then
-  program=released/model_find_bugs.py
-  shift
-fi
 PATH=$("$source/tool/node-path"):$PATH
 export FF="$build/ff" FFSERVER="$build/ff-server" FF_MODULE_DIR="$build"
 "$source/test/typescript/run.sh" "$build/typescript" build
@@ -28,5 +22,5 @@ psycopg=$(grep '^psycopg\[' "$source/sdk/python/tests/libraries.txt")
 # The servers' logs go to the current folder. CTest gives each test its own.
 case $PWD in "$build"/test/work/*) ;; *) mkdir -p "$build/test/work/model"; cd "$build/test/work/model" ;; esac
 export PYTHONPATH="$source/sdk/python:$source/test:$source/test/model"
-exec "$venv/bin/python" -B "$source/test/$program" --server "$build/test/model_server" \
+exec "$venv/bin/python" -B "$source/test/model/explore.py" --server "$build/test/model_server" \
   --typescript-sdk "$build/typescript" "$@"

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Upgrades a live store with a large backlog from versions 0.3.0 and 0.4.0, and interrupts the index build.
+"""Migrates a store of 0.3.0 or 0.4.0 with a large backlog while 0.6.0 serves it, and interrupts the index build.
 
 usage: backlog_upgrade.py [CASE]...     FF_BACKLOG sets the number of runs (100,000)
 
@@ -20,11 +20,12 @@ import threading
 import urllib.parse
 import uuid
 
+from released.stored_format import SHARED_FORMAT, oldest_format
 from servers import Postgres, Valkey, dev_server, ff_output, program, run_cases, running, until
 
 BACKLOG = int(os.environ.get("FF_BACKLOG", "100000"))
 TOOL = pathlib.Path(__file__).resolve().parents[2] / "tool/previous-release"
-VERSION_0_3, VERSION_0_4 = "de5a5557", "7a71456e"
+VERSION_0_3, VERSION_0_4, VERSION_0_6 = "de5a5557", "7a71456e", "24dc9d22"
 CURRENT = pathlib.Path(os.environ["FF"]).parent
 WORKER = {"worker": "w", "lease_ms": 3_600_000}
 TASKS = [{"name": "mail"}, {"name": "report"}, {"name": "sync", "limits": ["api"]}]
@@ -32,11 +33,14 @@ NAMES = [task["name"] for task in TASKS]
 SUBMISSIONS = [{"task": "mail"}] * 5 + [{"task": "report", "queue": "report"}] * 4 + [{"task": "sync"}]
 
 
+def build_of(release: str) -> pathlib.Path:
+    return pathlib.Path(subprocess.check_output([TOOL, release], text=True).strip(), "build/release")
+
+
 class Deployment:
     def __init__(self, url, work, release):
-        previous = pathlib.Path(subprocess.check_output([TOOL, release], text=True).strip(), "build/release")
         self.url = url
-        self.servers = [dev_server(url, work / f"server-{number}.log", previous) for number in range(2)]
+        self.servers = [dev_server(url, work / f"server-{number}.log", build_of(release)) for number in range(2)]
         self.rotation = itertools.cycle(self.servers)
         self.submitted = set()
         self.claims = collections.Counter()
@@ -72,14 +76,20 @@ class Deployment:
         before = len(self.claims)
         until(lambda: len(self.claims) >= before + 6)
 
+    def roll_out(self, build: pathlib.Path) -> None:
+        for server in self.servers:
+            server.stop()
+            server.use_build(build)
+            server.start()
+            self.expect_progress()
+
     def is_raised(self):
-        status = json.loads(ff_output("--url", self.url, "schema", "status", "-o", "json"))
-        return status["config"]["schema_raised"] == "yes"
+        return oldest_format(self.url) == SHARED_FORMAT
 
     @contextlib.contextmanager
     def upgrading(self):
-        """Runs `ff schema upgrade`, and kills it at the end of the block."""
-        command = [os.environ["FF"], "--url", self.url, "schema", "upgrade"]
+        """Runs `ff schema`, and kills it at the end of the block."""
+        command = [os.environ["FF"], "--url", self.url, "schema"]
         with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as process:
             try:
                 yield process
@@ -167,7 +177,7 @@ class History:
 
 @contextlib.contextmanager
 def rolled_out(url, work, history=None):
-    """Replaces both servers, which start on 0.4.0 if there is a history to compare. The block must raise the format."""
+    """The servers start on 0.4.0 if there is a history to compare. The block must migrate the store beside 0.6.0."""
     deployment = Deployment(url, work, VERSION_0_4 if history else VERSION_0_3)
     with running(deployment.servers[0]), running(deployment.servers[1]):
         limits = [{"name": "api", "running": 1000}]
@@ -180,16 +190,13 @@ def rolled_out(url, work, history=None):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             worker = pool.submit(deployment.work_slowly)
             try:
-                for server in deployment.servers:
-                    server.stop()
-                    server.use_build(CURRENT)
-                    server.start()
-                    deployment.expect_progress()
+                deployment.roll_out(build_of(VERSION_0_6))
                 if history:
                     history.check_unchanged()
                 yield deployment
                 assert deployment.is_raised()
                 deployment.expect_progress()
+                deployment.roll_out(CURRENT)
             finally:
                 deployment.stopping.set()
                 worker.result()
@@ -271,7 +278,7 @@ def shards(work):
 
 def shards_0_4(work):
     with running(Valkey(work)) as database, rolled_out(f"{database.url}?shards=3", work, History()) as deployment:
-        ff_output("--url", deployment.url, "schema", "upgrade")
+        ff_output("--url", deployment.url, "schema")
 
 
 run_cases([postgres, valkey, shards, postgres_0_4, shards_0_4])

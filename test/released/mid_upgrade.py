@@ -1,4 +1,4 @@
-"""Raising the format respects the cancellations of 0.3.0, and a rollback that begins during the index build.
+"""A migration respects the cancellations of 0.3.0, and a server of 0.3.0 that starts during the index build.
 
 usage: mid_upgrade.py [CASE...]
 """
@@ -9,6 +9,7 @@ import pathlib
 import subprocess
 from typing import Any
 
+from released.stored_format import SHARED_FORMAT, oldest_format
 from servers import FfServer, Postgres, Valkey, dev_server, ff, ff_output, program, run_cases, running, serving, until
 
 TOOL = pathlib.Path(__file__).resolve().parents[2] / "tool/previous-release"
@@ -52,13 +53,12 @@ def cancelled_signals(work: pathlib.Path) -> None:
 
 def rollback_during_build(work: pathlib.Path) -> None:
     with running(Postgres(work)) as postgres, running(dev_server(postgres.url, work / "old.log", OLD)) as old:
-        command = [os.environ["FF"], "--url", postgres.url, "schema", "upgrade"]
+        command = [os.environ["FF"], "--url", postgres.url, "schema"]
 
         def stop_old_server() -> None:
             old.stop()
-            until(lambda: '"stays":false' not in ff_output("--url", postgres.url, "schema", "status", "-o", "json"))
+            until(lambda: not postgres.sql("SELECT 1 FROM pg_stat_activity WHERE application_name = 'flowfabric'"))
 
-        ff_output("--url", postgres.url, "schema")
         stop_old_server()
         with subprocess.Popen([program("psql"), "-XAtq", postgres.url], stdin=subprocess.PIPE, text=True) as psql:
             print("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1;", file=psql.stdin, flush=True)
@@ -67,12 +67,14 @@ def rollback_during_build(work: pathlib.Path) -> None:
             until(lambda: postgres.sql("SELECT 1 FROM pg_stat_progress_create_index"))
             old.start()
         assert upgrade.wait(120) == 5
+        assert oldest_format(postgres.url) == 8
         send(old, "still accepted")
 
         stop_old_server()
-        postgres.sql("SET search_path = flowfabric; DROP INDEX execution_line, step_questions, queue_by_lane")
+        postgres.sql("SET search_path = flowfabric; DROP INDEX IF EXISTS execution_line, step_questions, queue_by_lane")
         upgrades = [subprocess.Popen(command) for _ in range(3)]
         assert [upgrade.wait(120) for upgrade in upgrades] == [0, 0, 0]
+        assert oldest_format(postgres.url) == SHARED_FORMAT
 
 
 def import_before_upgrade(work: pathlib.Path) -> None:
@@ -87,9 +89,8 @@ def import_before_upgrade(work: pathlib.Path) -> None:
     with running(Valkey(work)) as valkey:
         with running(dev_server(valkey.url, work / "old.log", OLD)) as old:
             send(old, "hello")
-        until(lambda: "ff schema upgrade" in ff("--url", valkey.url, "import", file).stderr)
-        ff_output("--url", valkey.url, "schema", "upgrade")
         until(lambda: ff("--url", valkey.url, "import", file).returncode == 0)
+        assert oldest_format(valkey.url) == SHARED_FORMAT  # version 0.3.0 would misread the requeued run
 
 
 run_cases([cancelled_signals, rollback_during_build, import_before_upgrade])

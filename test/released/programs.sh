@@ -16,6 +16,8 @@ run_worker() {
 }
 
 tar xzf "$SOURCE_DIR/test/released/$1/programs.tar.gz" || exit 1
+# The macro `call` of 0.6.0's examples doesn't state the size of the result, which the library requires.
+sed -i 's/\.size = sizeof(struct operation##_args)/& | sizeof(struct operation##_result) << 16/' examples/example.h
 flags=
 [ -z "$(cached FF_SANITIZE)" ] || flags=-fsanitize=$(cached FF_SANITIZE)
 [ "$(cached FF_COVERAGE)" != ON ] || flags="$flags --coverage"

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Shows that saga recovery (sdk/conformance) finds four planted bugs, and three known bugs of releases."""
+"""Shows that saga recovery (sdk/conformance) finds four planted bugs."""
 
 import os
 import pathlib
@@ -9,12 +9,9 @@ import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SUITE = ROOT / "sdk/conformance"
-sys.path[:0] = [str(SUITE), str(ROOT / "test"), str(ROOT / "bench")]
+sys.path[:0] = [str(SUITE), str(ROOT / "test")]
 
-from recovery_episodes import BULK  # noqa: E402
-from recovery_generator import Generator, random_program  # noqa: E402
 from recovery_programs import Suite, programs_of  # noqa: E402
-from staging.releases import run_tool  # noqa: E402
 
 DRIVER = [sys.executable, str(SUITE / "saga_driver.py")]
 SEEDS = 80  # in a batch
@@ -47,24 +44,15 @@ PLANTED_BUGS = {
         "True",
     ),
 }
-RELEASED_BUGS = {
-    "the retry of a failed refund ships the cancelled order": "request forgotten",
-    "an error outside steps drops the refund": "not compensated",
-}
-BULK_RETRY_BUGS = {"a bulk retry charges again although a child is blocked": "redone before an undo was repaired"}
 
 
-def find_bugs(bugs, generate):
-    missing = dict(bugs)
+def find_violation(bug: str, kind: str) -> None:
     for first in range(1, SEEDS * MAX_BATCHES, SEEDS):
-        failures = Suite([DRIVER]).run(generate(range(first, first + SEEDS)))
-        for bug, kind in list(missing.items()):
-            if examples := [failed for failed in failures if any(each.kind == kind for each in failed.violations)]:
-                print(f"{bug}: {len(examples)} programs\n{examples[0].explain()}\n", flush=True)
-                del missing[bug]
-        if not missing:
+        failures = Suite([DRIVER]).run(programs_of(range(first, first + SEEDS)))
+        if examples := [failed for failed in failures if any(each.kind == kind for each in failed.violations)]:
+            print(f"{bug}: {len(examples)} programs\n{examples[0].explain()}\n", flush=True)
             return
-    raise AssertionError(f"no program shows these bugs: {list(missing)}")
+    raise AssertionError(f"no program shows this bug: {bug}")
 
 
 def find_planted_bug(bug, kind, file, correct, faulty):
@@ -74,22 +62,12 @@ def find_planted_bug(bug, kind, file, correct, faulty):
         assert source.count(correct) == 1, f"update the planted bug, because {file} has changed: {correct}"
         path.write_text(source.replace(correct, faulty))
         os.environ.update(PYTHONPATH=folder, FLOWFABRIC_SERVER=os.environ["FFSERVER"])
-        find_bugs({bug: kind}, programs_of)
-
-
-def use_release(commit):
-    release = run_tool("previous-release", commit)
-    os.environ.update(PYTHONPATH=f"{release}/sdk/python", FLOWFABRIC_SERVER=f"{release}/build/release/ff-server")
+        find_violation(bug, kind)
 
 
 def main():
     for bug, details in PLANTED_BUGS.items():
         find_planted_bug(bug, *details)
-    use_release("de5a5557")
-    find_bugs(RELEASED_BUGS, lambda seeds: [random_program(seed, has_undoes=False) for seed in seeds])
-    use_release("7a71456e")
-    del BULK["skip_abandoned"]  # which this release would reject
-    find_bugs(BULK_RETRY_BUGS, lambda seeds: [Generator(seed, has_undoes=True).delegating_program() for seed in seeds])
 
 
 if __name__ == "__main__":

@@ -3,7 +3,6 @@
 
 usage: rolling.py STORE NEXT     STORE: postgres or valkey; NEXT: a build with -DFF_TEST_NEXT=ON, which has a format of
                                  its own: fields, a table and an operation more (src/record/records.def)
-       rolling.py STORE RELEASE  only upgrades from RELEASE, an earlier release that can share a store with this one
 
 It upgrades from the previous release (tool/previous-release) to FF and FFSERVER, and from those to NEXT. Each upgrade
 is rolled back once before the format is raised. FF_SOAK repeats that ten times. Then the planned upgrade of what
@@ -304,19 +303,17 @@ def main() -> int:
     """Runs all checks on one kind of store."""
     kind, new = sys.argv[1], pathlib.Path(sys.argv[2])
     current = pathlib.Path(check.FF).parent
-    release = sys.argv[2] if sys.argv[2] in check.CAN_SHARE_STORE else ""
-    source = subprocess.check_output([check.HERE.parent.parent / "tool/previous-release", release], text=True).strip()
+    source = subprocess.check_output([check.HERE.parent.parent / "tool/previous-release"], text=True).strip()
     previous = pathlib.Path(source, "build/release")
     with temporary_folder() as work:
         isolate_home(work)
         with stores(kind, work) as (url, another, was, env):
             for n in range(ROUNDS):
                 from_previous(Rollout(f"{url}{another}p{n}", work, previous, current))
-            if not release:
-                for n in range(ROUNDS):
-                    to_next(Rollout(f"{url}{another}n{n}", work, current, new))
-                forced(Rollout(f"{url}{another}forced", work, current, new))
-                planned(url, was, env, work, current)
+            for n in range(ROUNDS):
+                to_next(Rollout(f"{url}{another}n{n}", work, current, new))
+            forced(Rollout(f"{url}{another}forced", work, current, new))
+            planned(url, was, env, work, current)
         if check.problems:
             for log in sorted(work.glob("*.log")):
                 print(f"--- {log.name}", log.read_text()[-3000:], sep="\n")

@@ -1,9 +1,10 @@
-"""Notices that are pending in a sharded store of 0.3.0 are delivered by either release, and after an upgrade.
+"""Notices that are pending in a sharded store of 0.3.0 are delivered after its migration.
 
 usage: shard_notices.py [CASE...]
 """
 
 import contextlib
+import os
 import pathlib
 import subprocess
 import uuid
@@ -12,6 +13,7 @@ from servers import Valkey, dev_server, ff_output, run_cases, running, until
 
 TOOL = pathlib.Path(__file__).resolve().parents[2] / "tool/previous-release"
 OLD = pathlib.Path(subprocess.check_output([TOOL, "de5a5557"], text=True).strip(), "build/release")
+PREVIOUS = pathlib.Path(subprocess.check_output([TOOL, "24dc9d22"], text=True).strip(), "build/release")
 BUDGET, FLOW = str(uuid.UUID(int=1, version=4)), str(uuid.UUID(int=2, version=4))
 SHARDS = 2
 
@@ -29,9 +31,9 @@ class Store:
         limits = self.database.call("KEYS", f"*named_limit*{BUDGET}*")
         return len(limits), len(self.database.call("KEYS", f"*shard_notice*{BUDGET}*"))
 
-    def expect_delivery(self, server, notices):
+    def expect_delivery(self, server):
         until(lambda: server.call("describe_flow", flow_id=FLOW)["public_flow_state"] == "cancelled")
-        until(lambda: self.count_notices() == notices, "each member to keep only the exhausted budget's notice")
+        until(lambda: self.count_notices() == (0, SHARDS + 1), "each member to keep only the exhausted budget's notice")
         claim = {"lane_id": "blocked", "worker_id": "w", "worker_instance_id": "w", "lease_ttl_ms": 3_600_000}
         server.call("reset_budget", budget_id=BUDGET)
         until(lambda: "handle" in server.call("claim", **claim))
@@ -62,17 +64,30 @@ def across_an_upgrade(work):
     with pending_notices(work, OLD) as store:
         ff_output("--url", store.url, "schema", "upgrade")
         with store.serving() as server:
-            store.expect_delivery(server, (0, SHARDS + 1))
+            store.expect_delivery(server)
 
 
 def from_old_to_new(work):
     with pending_notices(work, OLD) as store, store.serving() as server:
-        store.expect_delivery(server, (SHARDS + 1, 0))
+        store.expect_delivery(server)
 
 
-def from_new_to_old(work):
-    with pending_notices(work, None) as store, store.serving(OLD) as server:
-        store.expect_delivery(server, (SHARDS + 1, 0))
+def after_a_rollback(work):
+    """The last release wrote the notices in the old form, and reads the converted ones."""
+    with pending_notices(work, PREVIOUS) as store:
+        ff_output("--url", store.url, "schema")
+        with store.serving(PREVIOUS) as server:
+            store.expect_delivery(server)
 
 
-run_cases([across_an_upgrade, from_old_to_new, from_new_to_old])
+def raised_by_the_last_release(work):
+    """Its `ff schema upgrade` leaves the notices in the old form."""
+    with pending_notices(work, OLD) as store:
+        upgrade = [PREVIOUS / "ff", "--url", store.url, "schema", "upgrade"]
+        subprocess.run(upgrade, env=os.environ | {"FF_MODULE_DIR": str(PREVIOUS)}, check=True)
+        assert store.count_notices()[0] > 0
+        with store.serving() as server:
+            store.expect_delivery(server)
+
+
+run_cases([across_an_upgrade, from_old_to_new, after_a_rollback, raised_by_the_last_release])

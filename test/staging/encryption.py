@@ -1,6 +1,6 @@
 """Turns encryption on and rotates its key while customers arrive, as doc/guides/customer-data.md describes.
 
-The current release is deployed with FIRST_KEYS, which only decrypt, because the previous release's SDKs cannot.
+The current release is deployed with FIRST_KEYS, which only decrypt, because the previous release runs without keys.
 """
 
 import base64

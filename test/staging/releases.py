@@ -35,10 +35,10 @@ class Release:
             "PYTHONDONTWRITEBYTECODE": "1",
         }
 
-    def build_typescript_driver(self, name, folder):
-        """Returns the command that runs one of today's conformance drivers with this release's SDK."""
+    def build_typescript_driver(self, name, folder, tree=ROOT):
+        """Returns the command that runs a conformance driver of the source `tree` with this release's SDK."""
         shutil.copytree(self.environment["NODE_PATH"], folder / "node_modules")
-        driver, source = folder / f"{name}.mjs", ROOT / f"sdk/typescript/test/drivers/{name}.ts"
+        driver, source = folder / f"{name}.mjs", tree / f"sdk/typescript/test/drivers/{name}.ts"
         driver.write_bytes(subprocess.check_output([self.node, "-e", TRANSPILE, source], cwd=CACHE))
         return [str(self.node), str(driver)]
 
@@ -48,9 +48,9 @@ def current_release(uses_pooler):
 
 
 def previous_release(commit=""):
-    """By default, the last release with an older store format."""
+    """By default, the last release."""
     source = run_tool("previous-release", commit)
-    return Release(source, source / "build/release", uses_pooler=False)  # 0.2.0 rejects a pooler in transaction mode
+    return Release(source, source / "build/release", uses_pooler=False)
 
 
 def compile_typescript_sdk(source, node):

@@ -177,9 +177,7 @@ def valkey_of_previous_release(work: pathlib.Path) -> None:
         with previous_release(), serving(work, database.url) as server:
             run = cancelled_run(server, input="private")
         with serving(work, database.url) as server:
-            assert server.request("DELETE", f"/v1/runs/{run}").problem[:2] == (409, "schema_upgrade_required")
-            ff_output("--url", database.url, "schema", "upgrade", "--yes")
-            until(lambda: server.request("DELETE", f"/v1/runs/{run}").status == 200)
+            assert server.request("DELETE", f"/v1/runs/{run}").status == 200
             assert not find_markers(dump_valkey(database), ["private"])
 
 

@@ -1,17 +1,14 @@
 """The shortcuts of a lightly loaded server must not delay other connections or other engines."""
 
 import concurrent.futures
-import os
-import subprocess
 import time
 from pathlib import Path
 
 from distance.client import Client, Worker
 from e2e.storage.store_connections import open_transaction
-from servers import FfServer, Postgres, dev_server, ff_output, paused, run_cases, running, serving, until
+from servers import FfServer, Postgres, dev_server, paused, run_cases, running, serving, until
 
-# How the payloads of notifications end in PostgreSQL's log.
-HINT, ROLL_CALL, ANNOUNCEMENT = " 0'\n", "?'\n", "!'\n"
+HINT = " 0'\n"  # how the payload of a hint ends in PostgreSQL's log
 
 
 def a_stalled_commit_delays_no_other_connection(work: Path) -> None:
@@ -59,26 +56,5 @@ def hints_resume_for_a_listener(work: Path) -> None:
             until(lambda: hints_for_ten_commits(postgres, worker) >= 8, "hints after a late reply")
 
 
-def hints_continue_until_the_format_is_raised(work: Path) -> None:
-    tool = Path(os.environ["SOURCE_DIR"], "tool/previous-release")
-    build = Path(subprocess.check_output([tool, "7a71456e"], text=True).strip(), "build/release")
-    postgres = Postgres(work, "--log_statement=all")
-    with running(postgres), running(dev_server(postgres.url, work / "previous.log", build)) as previous:
-        ff_output("--url", postgres.url, "schema", "upgrade")
-        with serving(postgres.url, work) as server:
-            worker = Worker(server.port)
-            until(lambda: ANNOUNCEMENT in postgres.output())
-            for _ in range(5):
-                until(lambda: hints_for_ten_commits(postgres, worker) >= 8)
-            assert ROLL_CALL not in postgres.output()
-            assert Worker(previous.port).claim()
-
-
 if __name__ == "__main__":
-    run_cases(
-        [
-            a_stalled_commit_delays_no_other_connection,
-            hints_resume_for_a_listener,
-            hints_continue_until_the_format_is_raised,
-        ]
-    )
+    run_cases([a_stalled_commit_delays_no_other_connection, hints_resume_for_a_listener])

@@ -1,10 +1,6 @@
 """Undos of every key, incomplete undos, and when and where a failure handler starts."""
 
-import os
-import pathlib
-import subprocess
 import tempfile
-from unittest import mock
 
 from e2e.recovery.compensation import (
     DONE,
@@ -23,8 +19,8 @@ from e2e.recovery.compensation import (
 )
 from e2e.support.http_api import run_cases, serving
 from e2e.support.stores import empty_store
-from e2e.workers.worker_protocol import FEATURES, HOUR_MS
-from servers import dev_server, running, until
+from e2e.workers.worker_protocol import HOUR_MS
+from servers import until
 
 DAY_MS = 24 * HOUR_MS
 FAILS = fail("ship"), raised("ship")
@@ -263,25 +259,6 @@ def ff_erases_the_children_of_a_deleted_run(server):
         assert exists(server, parts.run) == remains
 
 
-def check_beside_previous_release(url, folder):
-    tool = pathlib.Path(os.environ["SOURCE_DIR"], "tool/previous-release")
-    previous = pathlib.Path(subprocess.check_output([tool, "7a71456e"], text=True).strip(), "build/release")
-    log = pathlib.Path(folder, "previous.log")
-    with running(dev_server(url, log, previous)) as old, serving(url, FF_DEV_MODE="1") as new:
-        # those of format 9
-        with mock.patch("e2e.workers.worker_protocol.FEATURES", FEATURES[: FEATURES.index("fan_out") + 1]):
-            shop = NewShop(new)
-        shop.begin(*FAILS)
-        shop.handle(undo("charge"))
-        for result in shop.apply(shop.lease, undo_all("charge"), undo_all()):
-            assert result["error"]["code"] == "schema_upgrade_required"
-        shop.do(DONE)
-        assert not has_alarm(shop)
-        immediate = {**shop.registration, "worker": "w", "tasks": [{"name": "t", "immediate_after_failure": True}]}
-        assert new.request("POST", "/v1/worker/register", immediate).json["code"] == "schema_upgrade_required"
-        assert new.ff("erase", "--url", old.origin, "--tag", "a=b").returncode == 0
-
-
 ON_EVERY_STORE = [
     the_latest_undo_of_a_key_decides_its_prefix,
     every_child_stops_first_and_is_replaced,
@@ -312,5 +289,3 @@ if __name__ == "__main__":
         print(f"On {kind}:")
         with empty_store(kind) as (store, _), serving(store, FF_DEV_MODE="1") as started:
             run_cases(started, ON_EVERY_STORE)
-    with empty_store("valkey") as (store, _), tempfile.TemporaryDirectory() as work:
-        check_beside_previous_release(store, work)

@@ -1,4 +1,4 @@
-"""Packed steps, shared policies and short keys: SQL views, exports, and stores shared with the previous release."""
+"""Packed steps, shared policies and short keys: SQL views, exports, and stores that version 0.2.0 wrote."""
 
 import contextlib
 import itertools
@@ -169,12 +169,13 @@ def sqlite_files_backups_and_exports(work):
         with serving(f"sqlite:{work}/{name}.db", work) as server:
             resume(server, "new")
 
-    # An export has the ordinary form, so even the previous release finds the steps and the policy.
+    # An export has the ordinary form.
     ff_output("--url", url, "export", run_id, f"{work}/export")
-    imported = previous_ff("--url", f"sqlite:{work}/imported.db", "import", f"{work}/export")
-    assert imported.returncode == 0, imported.stderr
-    with serving_previous(f"sqlite:{work}/imported.db", work) as old:
-        resume(old, "new")
+    kinds = [json.loads(line).get("kind") for line in (work / "export").read_text().splitlines()]
+    assert (kinds.count("step"), kinds.count("policy")) == (len(VALUES), 1), kinds
+    ff_output("--url", f"sqlite:{work}/imported.db", "import", f"{work}/export")
+    with serving(f"sqlite:{work}/imported.db", work) as server:
+        resume(server, "new")
 
     # A step that can't be read is an error. Treating it as absent would repeat it.
     query("UPDATE execution SET packed_steps = json_remove(packed_steps, '$[0]')")
@@ -182,22 +183,14 @@ def sqlite_files_backups_and_exports(work):
         assert not post(server, "worker/claim", worker="w", queues=["new"], request_id="bad", lease_ms=1000)["runs"]
         assert "packed_steps" in ff("--url", f"http://127.0.0.1:{server.port}", "steps", run_id).stderr
         assert discards_result(server)
-        [discarded] = server.ask("GET", "/v1/runs?task=m")[1]["runs"]
-    ff_output("--url", url, "export", discarded["id"], f"{work}/discarded")
-    assert_too_new(previous_ff("--url", f"sqlite:{work}/imported.db", "import", f"{work}/discarded"))
 
 
-def share_with_previous_release(url, work):
-    assert previous_ff("--url", url, "schema").returncode == 0
-    ff_output("--url", f"sqlite:{work}/source.db", "submit", "job")
-    assert "schema_upgrade_required" in ff("--url", url, "restore", f"{work}/source.db").stderr
+def continue_runs_of_previous_release(url, work):
+    with serving_previous(url, work) as old:
+        start(old, "finished")
+        resume(old, "finished")
+        start(old, "old")
     with serving(url, work) as server:
-        with serving_previous(url, work) as old:
-            start(server, "shared")
-            resume(old, "shared")
-            start(old, "old")
-            assert not discards_result(server)
-        ff_output("--url", url, "schema", "upgrade", "--force")
         resume(server, "old")
         start(server, "raised")
         resume(server, "raised")
@@ -214,7 +207,7 @@ def postgres_upgrade(work):
         query("CREATE VIEW own AS SELECT name, s.result, json, step_count FROM v_step s, v_policy, v_execution")
         query("CREATE VIEW own_events AS SELECT * FROM v_event")
         query("CREATE ROLE engine; GRANT USAGE ON ALL SEQUENCES IN SCHEMA flowfabric TO engine")
-        share_with_previous_release(postgres.url, work)
+        continue_runs_of_previous_release(postgres.url, work)
         assert query("SELECT has_sequence_privilege('engine', 'queue_version', 'USAGE')") == "t"
         check_views(postgres.url, work, query)
         assert query("SELECT count(*), count(DISTINCT json), (SELECT count(*) FROM policy) FROM v_policy") == "4|1|2"
@@ -232,7 +225,7 @@ def postgres_upgrade(work):
 
 def valkey_upgrade(work):
     with running(valkey := Valkey(work)):
-        share_with_previous_release(valkey.url, work)
+        continue_runs_of_previous_release(valkey.url, work)
 
 
 run_cases([sqlite_files_backups_and_exports, postgres_upgrade, valkey_upgrade, ordinary_rows])

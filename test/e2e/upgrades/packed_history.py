@@ -1,4 +1,4 @@
-"""Packed history entries on PostgreSQL read like ordinary rows, and format 10's compact forms wait for the raise."""
+"""Packed history entries on PostgreSQL read like ordinary rows, and packed steps stay readable across releases."""
 
 import json
 import os
@@ -7,10 +7,11 @@ import subprocess
 import uuid
 from typing import Any
 
-from servers import FfServer, Postgres, Valkey, dev_server, ff_output, run_cases, running, serving, until
+from servers import FfServer, Postgres, Valkey, dev_server, ff_output, run_cases, running, serving
 
 TOOL = pathlib.Path(os.environ["SOURCE_DIR"], "tool/previous-release")
-PREVIOUS = pathlib.Path(subprocess.check_output([TOOL, "7a71456e"], text=True).strip(), "build/release")
+VERSION_0_4 = pathlib.Path(subprocess.check_output([TOOL, "7a71456e"], text=True).strip(), "build/release")
+VERSION_0_6 = pathlib.Path(subprocess.check_output([TOOL, "24dc9d22"], text=True).strip(), "build/release")
 BATCH = 20
 
 
@@ -55,13 +56,10 @@ def count_packs(postgres: Postgres, schema: str = "flowfabric") -> int:
     return int(postgres.sql(f"SELECT count(*) FROM {schema}.event_pack"))
 
 
-def write_history_across_raise(postgres: Postgres, work: pathlib.Path) -> list[str]:
-    with running(old := dev_server(postgres.url, work / "previous.log", PREVIOUS)):
+def write_history_across_migration(postgres: Postgres, work: pathlib.Path) -> list[str]:
+    with running(old := dev_server(postgres.url, work / "previous.log", VERSION_0_4)):
         postgres.sql("CREATE VIEW flowfabric.own AS SELECT * FROM flowfabric.v_event")
-        with serving(postgres.url, work) as server:
-            run_ids = run_batch(server, ["early"] * BATCH)
-            assert len(old.call("subscribe_completion", from_start=True, limit=100)["events"]) == BATCH
-    ff_output("--url", postgres.url, "schema", "upgrade", "--force")
+        run_ids = run_batch(old, ["early"] * BATCH)
     with serving(f"{postgres.url}?compact=0", work) as server:
         run_batch(server, ["ordinary"] * BATCH)
     assert count_packs(postgres) == 0
@@ -81,7 +79,7 @@ def packs_equal_rows(work: pathlib.Path) -> None:
         assert postgres.sql(query.format("flowfabric.own")) == postgres.sql(query.format("copy.v_event"))
 
     with running(postgres := Postgres(work)):
-        run_ids = write_history_across_raise(postgres, work)
+        run_ids = write_history_across_migration(postgres, work)
         horizon = postgres.sql("SELECT flowfabric.event_horizon()")
         assert horizon == postgres.sql("SELECT max(event_id) FROM flowfabric.v_event")
         copy_url = f"{postgres.url}?schema=copy"
@@ -108,37 +106,29 @@ def packs_equal_rows(work: pathlib.Path) -> None:
             assert 0 < count_packs(postgres) < pack_count
 
 
-def valkey_steps_survive_the_raise(work: pathlib.Path) -> None:
+def valkey_steps_survive_the_migration(work: pathlib.Path) -> None:
     """The input is large enough for each step to patch the run's row."""
 
-    def save_steps(*names: str) -> None:
+    def save_steps(server: FfServer, *names: str) -> None:
         for name in names:
             send(server, runs, "save_step", name=name, value=[name])
 
-    def read_steps(reader: FfServer) -> list[str]:
-        return sorted(step["name"] for step in reader.call("list_steps", execution_id=runs[0]["run"])["steps"])
-
-    with (
-        running(valkey := Valkey(work)),
-        running(old := dev_server(valkey.url, work / "previous.log", PREVIOUS)),
-        serving(valkey.url, work) as server,
-    ):
-        post(server, "runs", task="job", queue="job", input="x" * 200)
-        runs = claim(server, 1)
-        save_steps("a", "b")
-        assert read_steps(old) == ["a", "b"]
-        ff_output("--url", valkey.url, "schema", "upgrade", "--force")
-        registration = {"worker": "w", "protocol": 1, "lease_ms": 3_600_000, "tasks": [{"name": "job"}]}
-        until(lambda: "inbox" in post(server, "worker/register", **registration)["features"])
-        save_steps("c", "d", "e")
-        assert read_steps(server) == list("abcde")
+    with running(valkey := Valkey(work)):
+        with running(old := dev_server(valkey.url, work / "previous.log", VERSION_0_4)):
+            post(old, "runs", task="job", queue="job", input="x" * 200)
+            runs = claim(old, 1)
+            save_steps(old, "a", "b")
+        with serving(valkey.url, work) as server:
+            save_steps(server, "c", "d", "e")
+            steps = server.call("list_steps", execution_id=runs[0]["run"])["steps"]
+            assert sorted(step["name"] for step in steps) == list("abcde")
 
 
 def aligned_steps_read_as_before(work: pathlib.Path) -> None:
     """Without the alignment, each step would also log the earlier ones."""
     with (
         running(postgres := Postgres(work)),
-        running(old := dev_server(postgres.url, work / "previous.log", PREVIOUS)),
+        running(old := dev_server(postgres.url, work / "previous.log", VERSION_0_6)),
         serving(postgres.url, work) as server,
     ):
         post(server, "runs", task="job", queue="job")
@@ -151,4 +141,4 @@ def aligned_steps_read_as_before(work: pathlib.Path) -> None:
             assert len(old.call("list_steps", execution_id=runs[0]["run"])["steps"]) == size
 
 
-run_cases([packs_equal_rows, aligned_steps_read_as_before, valkey_steps_survive_the_raise])
+run_cases([packs_equal_rows, aligned_steps_read_as_before, valkey_steps_survive_the_migration])

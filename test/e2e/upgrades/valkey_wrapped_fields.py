@@ -1,4 +1,4 @@
-"""On Valkey, the fields of a run from number 223 on are wrapped, so that version 0.4.0 can share the store."""
+"""On Valkey, the fields of a run from number 223 on are wrapped. Their numbers and values survive every upgrade."""
 
 import json
 import os
@@ -10,7 +10,8 @@ from typing import Any
 from servers import FfServer, Valkey, dev_server, ff_output, run_cases, running, serving
 
 TOOL = Path(os.environ["SOURCE_DIR"], "tool/previous-release")
-PREVIOUS = Path(subprocess.check_output([TOOL, "7a71456e"], text=True).strip(), "build/release")
+VERSION_0_4 = Path(subprocess.check_output([TOOL, "7a71456e"], text=True).strip(), "build/release")
+PREVIOUS = Path(subprocess.check_output([TOOL, "24dc9d22"], text=True).strip(), "build/release")
 WRAPPER = 223
 INPUT = "x" * 500  # engines update a row of this size in place
 
@@ -46,15 +47,14 @@ def wrap(store: Valkey, field: bytes, value: bytes) -> bytes:
 def rollback_and_second_upgrade(work: Path) -> None:
     with running(Valkey(work)) as store:
         upgrade = ["--url", store.url, "schema", "upgrade"]
-        with running(dev_server(store.url, work / "previous.log", PREVIOUS)) as old:
-            post(old, "runs", task="job", key="mine", input=INPUT)
-            ff_output(*upgrade)
-            with serving(store.url, work) as new:
-                command(new, claim(new), "release", crashed=True)  # sets has_own_process
+        with running(dev_server(store.url, work / "oldest.log", VERSION_0_4)) as oldest:
+            post(oldest, "runs", task="job", key="mine", input=INPUT)
+        with serving(store.url, work) as new:
+            command(new, claim(new), "release", crashed=True)  # sets has_own_process
         schema, fields = store.call("GET", "{ff}/schema"), read_fields(store)
         (key,) = store.call("KEYS", "{ff}:execution:*")
         values = [wrap(store, b"has_own_process:n", b"\x01"), wrap(store, b"dismiss_reason:o", b"\x05later")]
-        store.call("APPEND", key, values[1])  # no call stores a wrapped string before the format is raised
+        store.call("APPEND", key, values[1])  # no call stores this field in an unfinished run
 
         def rewrite_row(server: FfServer, lease: str) -> None:
             for _ in range(3):

@@ -194,8 +194,8 @@ async def wait_until_settled(stage, players):
             return statuses
 
 
-async def play(folder, driver, sagas, linger_s):
-    """Returns a log for each saga. After a cancellation request, running steps take at least `linger_s` to return."""
+async def play(folder, driver, sagas):
+    """Returns a log for each saga."""
     async with Stage(folder, [driver], SLOTS) as stage:
         players, ticks = [Player(stage, saga) for saga in sagas], 0
         await stage.start_driver(through_proxy=False)
@@ -205,8 +205,6 @@ async def play(folder, driver, sagas, linger_s):
             await asyncio.gather(*(player.end_round(statuses) for player in players))
             if active := [player for player in players if not player.is_idle]:
                 await asyncio.gather(*(player.cause_event() for player in active))
-                if any(player.blocked and player.log[-1:] == [CANCEL] for player in active):
-                    await asyncio.sleep(linger_s)
             elif statuses and ticks < MAX_TICKS:
                 ticks += 1
                 await stage.advance(TICK_MS)

@@ -18,7 +18,6 @@ class Place(NamedTuple):
     node: dict
     run: str  # a path, such as top/run3/children5.0
     is_handler: bool  # in a `catch` or `finally` block
-    is_swallowed: bool  # a `catch` block of the same run discards its errors
     group: tuple  # the steps or waits that start together
 
 
@@ -37,16 +36,16 @@ class Saga:
         return "\n".join([f"task: {self.task}", *map(json.dumps, self.body)])
 
 
-def locate(block, run, is_handler=False, is_swallowed=False, group=()):
+def locate(block, run, is_handler=False, group=()):
     for node in block:
         if node["op"] == "try":
-            yield from locate(node["body"], run, is_handler, is_swallowed or node.get("catch") == [])
-            yield from locate(node.get("catch", []) + node.get("finally", []), run, True, is_swallowed)
+            yield from locate(node["body"], run, is_handler)
+            yield from locate(node.get("catch", []) + node.get("finally", []), run, True)
         elif node["op"] == "all":
             leaves = [leaf for [leaf] in node["branches"]]
-            yield from locate(leaves, run, is_handler, is_swallowed, tuple(leaf["id"] for leaf in leaves))
+            yield from locate(leaves, run, is_handler, tuple(leaf["id"] for leaf in leaves))
         else:
-            yield Place(node, run, is_handler, is_swallowed, group or (node["id"],))
+            yield Place(node, run, is_handler, group or (node["id"],))
             yield from locate(node.get("body", []), f"{run}/{node['id']}")
             for index, body in enumerate(node.get("branches", [])):
                 yield from locate(body, f"{run}/{node['id']}.{index}")

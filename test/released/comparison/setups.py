@@ -17,8 +17,7 @@ from random_programs import Suite
 from sagas import Saga
 from staging.releases import ROOT, current_release, previous_release
 
-CURRENT = "current"
-LINGER_S = 3  # a worker hears of a request within two seconds; on a busy machine the comparison is only weaker
+CURRENT, PREVIOUS = "current", "previous"
 drivers = tempfile.TemporaryDirectory(prefix="comparison-")
 
 
@@ -36,17 +35,16 @@ class Options(NamedTuple):
 
     has_marks: bool = False
     cancellation: str = ""
-    has_short_grace: bool = False
 
     def __str__(self):
         rule = self.cancellation and f"cancellation={self.cancellation}"
-        names = ["cleanup" * self.has_marks, rule, "a short grace" * self.has_short_grace]
+        names = ["cleanup" * self.has_marks, rule]
         return f"sagas with {' and '.join(filter(None, names)) or 'no options'}"
 
 
 @functools.cache
 def find_release(name):
-    return current_release(uses_pooler=False) if name == CURRENT else previous_release(name)
+    return current_release(uses_pooler=False) if name == CURRENT else previous_release()
 
 
 @functools.cache
@@ -68,21 +66,17 @@ def using(setup, **variables):
     return mock.patch.dict(os.environ, find_release(setup.server).environment | variables)
 
 
-@functools.lru_cache(maxsize=8)  # the current release is compared with several others
+@functools.lru_cache(maxsize=8)  # the previous release is compared with two setups
 def run_sagas(setup, options, seeds):
     """Returns each saga with its log."""
     sagas = [Saga(seed, options.has_marks) for seed in seeds]
     driver = build_driver(setup.language, setup.sdk)
-    grace, linger_s = ("20ms", LINGER_S) if options.has_short_grace else ("1h", 0)
-    with using(setup, GRACE=grace, CANCELLATION=options.cancellation), tempfile.TemporaryDirectory() as folder:
-        return list(zip(sagas, asyncio.run(lockstep.play(Path(folder), driver, sagas, linger_s)), strict=True))
+    with using(setup, CANCELLATION=options.cancellation), tempfile.TemporaryDirectory() as folder:
+        return list(zip(sagas, asyncio.run(lockstep.play(Path(folder), driver, sagas)), strict=True))
 
 
 def run_programs(setup, seeds):
-    """Returns the random programs that deviate from their plan, which fixes every effect and outcome.
-
-    They are not cancelled, because a plan has no room for the known differences. The sagas cover cancellation.
-    """
+    """Returns the random programs that deviate from their plan, which fixes every effect and outcome."""
     suite = Suite([build_driver(setup.language, setup.sdk)], "suspended")
     with using(setup):
         return [each for each in suite.run([random_plan(seed, cancels=False) for seed in seeds]) if each.failure]
