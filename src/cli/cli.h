@@ -211,7 +211,7 @@ int cli_open_of(struct cli *cli, enum cli_access how, const char *id);
  * (find.c). */
 int cli_open_execution(struct cli *cli, enum cli_access how, const char **id);
 int cli_take_key(struct cli *cli, const char **id);
-/* Up to 20 runs whose ID starts with the text. A server that predates this filter yields none. */
+/* Up to 20 runs whose ID starts with the text. */
 enum ff_rc cli_find_by_prefix(struct ff_engine *engine, const char *namespace_, const char *text,
                               struct ff_query_executions_result *found);
 bool cli_is_id(const char *word);

@@ -105,19 +105,6 @@ static int unknown_verb(const struct cli *cli, const char *name) {
   return cli_usage(cli, "unknown command '%s'", name);
 }
 
-/* `ff execution get EID` is `ff get EID`, `ff queue list` is `ff queues`. */
-static void take_noun(int *argc, char ***argv) {
-  static char queues[] = "queues", workers[] = "workers";
-  char **words = *argv;
-  bool is_queue = strcmp(words[0], "queue") == 0 || strcmp(words[0], "lane") == 0;
-  char *listing = is_queue ? queues : strcmp(words[0], "worker") == 0 ? workers : NULL;
-  bool shift = listing ? *argc > 1 && strcmp(words[1], "list") == 0
-                       : *argc > 1 && strcmp(words[0], "execution") == 0;
-  *argc -= shift;
-  *argv += shift;
-  if (listing) (*argv)[0] = listing;
-}
-
 /* Looks once, or again and again until it fails or is interrupted. On a terminal a look replaces the one before. A
  * server that was there once is asked on: it is back soon (cli_outlast). */
 static int look(struct cli *cli, int argc, char **argv) {
@@ -139,7 +126,6 @@ static int look(struct cli *cli, int argc, char **argv) {
 }
 
 static int run_verb(struct cli *cli, int argc, char **argv) {
-  take_noun(&argc, &argv);
   cli->verb = cli_verb_find(argv[0]);
   if (!cli->verb) return unknown_verb(cli, argv[0]);
   if (cli->watch && !cli->verb->watches)

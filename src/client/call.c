@@ -117,10 +117,9 @@ static bool keeps_leases(enum op_id op) {
   return op == OP_renew || op == OP_renew_many || op == OP_renew_worker || op == OP_register_worker;
 }
 
-/* Older servers ignore the request id of these operations, so an ordinary call must not rely on it. */
+/* A plain submission gets none, because a request ID would select its shard on Valkey. */
 static bool needs_request_id(const struct op_info *info, const void *args) {
-  if (info == &op_infos[OP_submit]) return submit_has_key_options(args);
-  return info != &op_infos[OP_replay_execution];
+  return info != &op_infos[OP_submit] || submit_has_key_options(args);
 }
 
 /* A copy of the arguments with a request id, where the caller gave none (OP-8). */

@@ -60,19 +60,6 @@ steer() {
   expect 0 resume --lane held --yes
   has err 'no matching runs'
 
-  # nouns
-  expect 0 execution get "$id" -o json
-  is_json out
-  expect 0 execution list --lane held -o jsonl
-  equal "$(lines out)" 1
-  expect 0 lane list
-  has out held
-  expect 0 lane pause held
-  expect 0 lane resume held
-  expect 0 worker list
-  expect 2 execution
-  expect 2 execution nonsense
-
   # --watch: a look each second, until it is interrupted
   "$FF" list --lane held --watch -o jsonl >looks 2>err &
   watcher=$!

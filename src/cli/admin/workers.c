@@ -108,9 +108,8 @@ static int list_pages(struct listing *listing, struct ff_str namespace_) {
       code = cli_fail(listing->cli, &error);
       break;
     }
-    static const struct ff_worker_detail none; /* an older server reports no details */
-    for (size_t i = 0; i < page.workers.count; i++)
-      add(listing, &page.workers.items[i], i < page.details.count ? &page.details.items[i] : &none);
+    for (size_t i = 0; i < page.workers.count && i < page.details.count; i++)
+      add(listing, &page.workers.items[i], &page.details.items[i]);
     free(after);
     after = page.cursor.len ? cli_copy(page.cursor.ptr, page.cursor.len) : NULL;
     call.after = ff_text(after);

@@ -36,22 +36,6 @@ static int find_flow_of(struct cli *cli, const char *execution_id, struct ff_id 
 
 /* ---- add ---- */
 
-/* The revision of the graph is what the refusal of another one says; servers of earlier versions are asked. */
-static int take_revision(struct cli *cli, const char *flow_id, const struct ff_error *error,
-                         uint64_t *revision) {
-  const char *current = ff_error_context_get(error, "graph_revision");
-  struct ff_describe_flow_result flow;
-  if (current) {
-    *revision = strtoull(current, NULL, 10);
-    return CLI_OK;
-  }
-  int code = cli_flow_find(cli, flow_id, &flow);
-  if (code != CLI_OK) return code;
-  *revision = flow.flow.graph_revision;
-  ff_clear(&flow);
-  return CLI_OK;
-}
-
 /* Others may change the graph between a refusal and the next try. An edge that is there already, perhaps because we
  * were killed before it was applied, is as good as a new one. */
 static int stage(struct cli *cli, struct ff_apply_dependency_to_child_args *edge,
@@ -69,9 +53,9 @@ static int stage(struct cli *cli, struct ff_apply_dependency_to_child_args *edge
       ff_clear(&staged);
       return CLI_OK;
     }
-    if (error.code != FF_CODE_stale_graph_revision) break;
-    int code = take_revision(cli, edge->flow_id.ptr, &error, &call.expected_graph_revision);
-    if (code != CLI_OK) return code;
+    const char *revision = ff_error_context_get(&error, "graph_revision");
+    if (error.code != FF_CODE_stale_graph_revision || !revision) break;
+    call.expected_graph_revision = strtoull(revision, NULL, 10);
   }
   const char *existing = ff_error_context_get(&error, "edge_id");
   if (error.code != FF_CODE_dependency_already_exists || !existing) return cli_fail(cli, &error);

@@ -61,13 +61,8 @@ static int add_orphans(struct cli *cli, const struct ff_query_executions_args *f
                                             filter->tag_value, filter->namespace_};
   struct ff_find_orphaned_runs_result found;
   struct ff_error error = {0};
-  if (ff_find_orphaned_runs(cli->engine, &args, &found, &error) != FF_OK) {
-    if (!strstr(error.detail, "no such route")) return cli_fail(cli, &error);
-    cli_note(cli,
-             "ff: note: this server is too old to find the untagged children of runs that "
-             "retention has deleted");
-    return CLI_OK;
-  }
+  if (ff_find_orphaned_runs(cli->engine, &args, &found, &error) != FF_OK)
+    return cli_fail(cli, &error);
   size_t tagged = ids->count;
   for (size_t i = 0; i < found.execution_ids.count; i++) {
     struct ff_str id = found.execution_ids.items[i];

@@ -108,8 +108,7 @@ int cli_list_waits(struct cli *cli, cli_wait_fn show, void *user) {
   struct ff_list_waits_result page;
   struct ff_error error;
   call.limit = 1000;
-  if (ff_list_waits(cli->engine, &call, &page, &error) != FF_OK)
-    return error.code == FF_CODE_unavailable ? CLI_OK : cli_fail(cli, &error); /* an older server */
+  if (ff_list_waits(cli->engine, &call, &page, &error) != FF_OK) return cli_fail(cli, &error);
   for (size_t i = 0; i < page.waits.count; i++) {
     const struct ff_wait *w = &page.waits.items[i];
     struct ff_suspended_entry entry = {

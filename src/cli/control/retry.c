@@ -110,12 +110,10 @@ static void count_skipped(struct retry *retry, size_t index, struct ff_str reaso
   retry->awaiting_handlers++;
 }
 
-/* NULL if the error is not a skip. Servers up to 0.4.0 send no reason. */
+/* NULL if the error is not a skip. */
 static const char *skip_reason_of(const struct ff_error *error) {
-  const char *reason = ff_error_context_get(error, "reason");
   if (error->code == FF_CODE_duplicate_run) return "key_taken";
-  if (error->code != FF_CODE_replay_not_allowed) return NULL;
-  return reason ? reason : ff_error_context_get(error, "handler") ? "handler" : "superseded";
+  return error->code == FF_CODE_replay_not_allowed ? ff_error_context_get(error, "reason") : NULL;
 }
 
 /* Appends a list such as "2 failed, 1 cancelled", and returns the number of its items. */

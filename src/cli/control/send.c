@@ -59,7 +59,6 @@ static int send_with_start(struct cli *cli, struct ff_submit_args *start, const 
     request_id = cli_grow(NULL, id_size);
     snprintf(request_id, id_size, FF_SIGNAL_KEY_PREFIX "%s", signal_key);
     start->request_id = ff_text(request_id);
-    code = cli_require_server_support(cli, "--signal-key");
   }
   start->signal_name = signal->name;
   start->signal_payload = signal->payload;

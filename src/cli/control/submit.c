@@ -183,17 +183,11 @@ static int apply_expires(struct cli *cli, struct submission *s) {
   return CLI_OK;
 }
 
-/* A request ID lets the client repeat the call during a failover. Servers from before store format 8 may ignore the ID.
- * On Valkey it would select the shard, whereas a run without one avoids unhealthy shards. */
+/* A request ID lets the client repeat the call during a failover. On Valkey it would select the shard, whereas a run
+ * without one avoids unhealthy shards. */
 static bool can_repeat_submission(struct cli *cli) {
-  struct ff_capabilities_args args = FF_ARGS(capabilities);
-  struct ff_capabilities_result server;
   if (!cli->url || strncmp(cli->url, "http", 4) != 0) return false;
-  if (strcmp(ff_backend_label(cli->engine), "postgres") != 0) return false;
-  if (ff_capabilities(cli->engine, &args, &server, NULL) != FF_OK) return false;
-  bool can_repeat = server.store_format != 0;
-  ff_clear(&server);
-  return can_repeat;
+  return strcmp(ff_backend_label(cli->engine), "postgres") == 0;
 }
 
 /* submit mints an id, create_execution takes one: the same answer either way. */
@@ -246,7 +240,6 @@ static int submit(struct cli *cli, struct submission *s) {
   struct ff_error error = {0};
   struct ff_submit_result result = {0};
   int code = s->flow ? cli_open_of(cli, CLI_WRITE, s->flow) : cli_open(cli, CLI_WRITE);
-  if (code == CLI_OK && s->expires) code = cli_require_server_support(cli, "--expires");
   if (code != CLI_OK) return code;
   s->args.tags = (struct ff_pairs){s->tags.items, s->tags.count};
   if (store(cli, s, &result, &error) != FF_OK) return cli_fail(cli, &error);

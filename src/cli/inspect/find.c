@@ -39,10 +39,7 @@ enum ff_rc cli_find_by_prefix(struct ff_engine *engine, const char *namespace_, 
   if (!*text || text[strspn(text, "0123456789abcdefABCDEF-.{p:}")]) return FF_VALIDATION;
   args.id_prefix = ff_text(text);
   args.namespace_ = ff_text(namespace_);
-  args.with_details = true; /* a server that ignores the prefix ignores this too */
-  enum ff_rc rc = ff_query_executions(engine, &args, found, NULL);
-  if (rc == FF_OK) found->executions.count = found->details.count;
-  return rc;
+  return ff_query_executions(engine, &args, found, NULL);
 }
 
 /* The copy lives until the process exits, because commands use IDs after closing the store. */

@@ -358,10 +358,10 @@ static int list_lanes(struct cli *cli) {
   struct cli_list list;
   call.limit = 10000;
   if (ff_list_lanes(cli->engine, &call, &found, &error) != FF_OK) return cli_fail(cli, &error);
-  if (cli_for_people() && found.lanes.count && !found.next_cursor.len &&
-      cli_show_queues(cli, found.lanes)) {
+  if (cli_for_people() && found.lanes.count && !found.next_cursor.len) {
+    int code = cli_show_queues(cli, found.lanes);
     ff_clear(&found);
-    return CLI_OK;
+    return code;
   }
   if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
   else cli_list_begin(&list, cli);

@@ -87,7 +87,7 @@ static void show_execution(const struct cli *cli, const struct ff_execution *e,
                            const struct ff_run_details *details) {
   cli_show(stdout, "run", e->execution_id.text);
   cli_show(stdout, "state", ff_word(FF_WORD_public_state, e->public_state));
-  if (details->status) cli_show(stdout, "status", ff_word(FF_WORD_run_status, details->status));
+  cli_show(stdout, "status", ff_word(FF_WORD_run_status, details->status));
   if (e->blocking_reason != FF_blocking_reason_none)
     cli_show(stdout, "why", ff_word(FF_WORD_blocking_reason, e->blocking_reason));
   char detail[2048];
@@ -138,7 +138,7 @@ static int run_get(struct cli *cli, int argc, char **argv) {
     return cli_fail_about(cli, id, &error);
   if (found.outcome == FF_outcome_none) {
     code = cli_missing(cli, id);
-  } else if (cli_for_people() && found.details.status) {
+  } else if (cli_for_people()) {
     cli_show_run(cli, &found);
   } else if (cli->format == CLI_TABLE) {
     show_execution(cli, &found.execution, &found.details);
@@ -199,22 +199,26 @@ static void show_blocker(struct cli *cli, const struct ff_blocker *b) {
   cli_show(stdout, cli_line(b->kind, kind, sizeof(kind)), line + (line[0] == ' '));
 }
 
-static void show_why(struct cli *cli, const char *id, const struct ff_why_result *found) {
+static int show_why(struct cli *cli, const char *id, const struct ff_why_result *found) {
   char sentence[4096];
   bool failed = found->public_state == FF_public_state_failed;
   if (failed && cli_for_people() && cli_show_failed_step(cli, id)) {
     for (size_t i = 0; i < found->blockers.count; i++) show_blocker(cli, &found->blockers.items[i]);
-    return;
+    return CLI_OK;
   }
   cli_line(found->sentence, sentence, sizeof(sentence));
   if (cli_for_people()) cli_reword_sentence(sentence, sizeof sentence);
   puts(cli_for_people() ? cli_plain_ids(sentence) : sentence);
-  if (!cli_for_people() || !cli_show_status(cli, id)) {
+  if (cli_for_people()) {
+    int code = cli_show_status(cli, id);
+    if (code != CLI_OK) return code;
+  } else {
     cli_show(stdout, "state", ff_word(FF_WORD_public_state, found->public_state));
     cli_show(stdout, "reason", ff_word(FF_WORD_why_reason, found->reason));
   }
   cli_show_time("until", found->until);
   for (size_t i = 0; i < found->blockers.count; i++) show_blocker(cli, &found->blockers.items[i]);
+  return CLI_OK;
 }
 
 static int run_why(struct cli *cli, int argc, char **argv) {
@@ -230,8 +234,8 @@ static int run_why(struct cli *cli, int argc, char **argv) {
   if (found.outcome == FF_outcome_none) {
     code = cli_missing(cli, id);
   } else if (cli->format == CLI_TABLE) {
-    show_why(cli, id, &found);
-    cli_show_steps(cli, id);
+    code = show_why(cli, id, &found);
+    if (code == CLI_OK) cli_show_steps(cli, id);
   } else {
     cli_print_json("why", &found);
   }

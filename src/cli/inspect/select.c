@@ -240,18 +240,6 @@ static int walk_pages(struct walk *walk) {
     walk->args->limit = walk->left < 1000 ? (uint32_t)walk->left : 1000;
     if (ff_query_executions(walk->cli->engine, walk->args, &page, &error) != FF_OK)
       return cli_fail(walk->cli, &error);
-    if (page.details.count < page.executions.count && cli_select_needs_details(walk->args)) {
-      ff_clear(&page);
-      return cli_error(CLI_REFUSED, "the server does not support --status, --parent and --key, or "
-                                    "--error-type, --throttled-by and --search; upgrade the "
-                                    "server");
-    }
-    if (page.details.count < page.executions.count && walk->args->queue.len) {
-      walk->args->lane_id = walk->args->queue; /* servers before 0.2.0 ignore `queue` */
-      walk->args->queue = (struct ff_str){0};
-      ff_clear(&page);
-      continue;
-    }
     if (page.executions.count) walk->until_found = walk->until;
     for (size_t i = 0; i < page.executions.count && more; i++, walk->left--) {
       *walk->details = i < page.details.count ? &page.details.items[i] : NULL;

@@ -62,7 +62,7 @@ struct cli_selection {
 int cli_select_option(struct cli *cli, struct cli_selection *selection, int option,
                       const char *value);
 void cli_select_fini(struct cli_selection *selection);
-/* Whether it has a filter that is about statuses, keys or families, which released servers ignore. */
+/* Whether it has a filter that is about statuses, keys or families. */
 bool cli_select_needs_details(const struct ff_query_executions_args *);
 /* Whether --status or --state lists `cancelled`. */
 bool cli_select_names_cancelled(const struct cli_selection *selection);

@@ -80,16 +80,17 @@ static void show_oldest_run(struct cli *cli, struct ff_query_executions_args fil
 }
 
 /* The queue delay covers only runs that have started, so it looks healthy while a queue is stuck. */
-static void show_backlog(struct cli *cli, struct ff_str task) {
+static int show_backlog(struct cli *cli, struct ff_str task) {
   static const uint8_t statuses[] = {FF_run_status_queued, FF_run_status_throttled,
                                      FF_run_status_paused};
   struct ff_count_runs_args call = FF_ARGS(count_runs);
   struct ff_count_runs_result counted;
+  struct ff_error error = {0};
   char line[128];
   size_t used = 0;
   call.filter = *FF_WITH(query_executions, .status = ff_text("queued,throttled,paused"),
                          .execution_kind = task);
-  if (ff_count_runs(cli->engine, &call, &counted, NULL) != FF_OK) return; /* an older server */
+  if (ff_count_runs(cli->engine, &call, &counted, &error) != FF_OK) return cli_fail(cli, &error);
   for (size_t i = 0; i < CLI_COUNT(statuses); i++) {
     const char *status = ff_word(FF_WORD_run_status, statuses[i]);
     uint64_t runs = 0;
@@ -106,6 +107,7 @@ static void show_backlog(struct cli *cli, struct ff_str task) {
   cli_show(stdout, "backlog", line);
   if (counted.groups.count) show_oldest_run(cli, call.filter);
   ff_clear(&counted);
+  return CLI_OK;
 }
 
 static int show_stats(struct cli *cli, const struct ff_read_stats_args *call) {
@@ -121,9 +123,8 @@ static int show_stats(struct cli *cli, const struct ff_read_stats_args *call) {
   } else {
     print_table(&stats, call->task.ptr != NULL);
   }
-  if (cli_for_people()) show_backlog(cli, call->task);
   ff_clear(&stats);
-  return CLI_OK;
+  return cli_for_people() ? show_backlog(cli, call->task) : CLI_OK;
 }
 
 static int run_stats(struct cli *cli, int argc, char **argv) {

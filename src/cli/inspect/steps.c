@@ -185,11 +185,16 @@ static int list_steps(struct cli *cli, const char *id) {
 void cli_show_steps(const struct cli *cli, const char *id) {
   struct ff_list_steps_args call = FF_ARGS(list_steps);
   struct ff_list_steps_result page;
+  struct ff_error error = {0};
   size_t done = 0, len = 0;
   char text[1000], name[160], key[100], what[200];
   call.execution_id = ff_text(id);
   call.limit = 1000;
-  if (ff_list_steps(cli->engine, &call, &page, NULL) != FF_OK) return; /* an older server */
+  if (ff_list_steps(cli->engine, &call, &page, &error) != FF_OK) {
+    ff_error_format(&error, text, sizeof text);
+    cli_partial(cli, false, "ff: warning: cannot list the run's steps: %s", text);
+    return;
+  }
   for (size_t i = 0; i < page.steps.count; i++) done += page.steps.items[i].saved != 0;
   len = (size_t)snprintf(text, sizeof text, "%zu%s saved", done, page.more ? " or more" : "");
   for (size_t i = 0; i < page.steps.count && len < SHOWN_BYTES; i++) {

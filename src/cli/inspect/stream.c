@@ -21,7 +21,7 @@ struct reader {
   const char *execution_id;
   uint64_t after;
   char digest[32]; /* of that event, or empty */
-  bool follow, verify;
+  bool follow;
   int64_t until; /* monotonic ms */
   size_t printed;
 };
@@ -55,15 +55,11 @@ static int print_events(struct reader *r) {
     int64_t left_ms = r->until - cli_monotonic_ms();
     args.execution_id = ff_text(r->execution_id);
     args.after = r->after;
-    args.verify = r->verify;
-    if (r->verify && r->digest[0]) args.digest = ff_text(r->digest);
+    args.verify = r->follow;
+    if (r->follow && r->digest[0]) args.digest = ff_text(r->digest);
     if (r->follow && left_ms > 0)
       args.max_wait_ms = left_ms < SLICE_MS ? (uint64_t)left_ms : SLICE_MS;
     if (ff_read_run_stream(r->cli->engine, &args, &page, &error) != FF_OK) {
-      if (r->verify && error.code == FF_CODE_invalid_input) { /* from an older server */
-        r->verify = false;
-        continue;
-      }
       if (r->follow && cli_outlast(r->cli, r->until, &error)) continue;
       return cli_fail_about(r->cli, r->execution_id, &error);
     }
@@ -91,7 +87,7 @@ static int run_stream(struct cli *cli, int argc, char **argv) {
   int64_t after = 0;
   cli_args_init(&args, cli, argc, argv);
   while ((option = cli_args_next(&args)) >= 0) {
-    if (option == FOLLOW) r.follow = r.verify = true;
+    if (option == FOLLOW) r.follow = true;
     if (option == AFTER && !cli_parse_number(args.value, 0, INT64_MAX, &after))
       return cli_usage(cli, "--after expects an event ID such as 12, got '%s'", args.value);
   }

@@ -104,11 +104,7 @@ static int update(const struct cli_request *r) {
   struct ff_set_limit_result result;
   struct ff_error error = {0};
   if (ff_set_limit(cli->engine, &call, &result, &error) != FF_OK)
-    return strcmp(error.field, "body") == 0 /* an older server rejects keep_bounds as unknown */
-               ? cli_error(CLI_REFUSED,
-                           "the server is too old for `ff limit update`; "
-                           "upgrade it, or use `ff limit set`")
-               : cli_fail_about(cli, name, &error);
+    return cli_fail_about(cli, name, &error);
   cli->wide = true; /* a pipe gets the comparison too */
   bool unchanged = result.outcome == reply.if_outcome;
   cli_print_outcome(cli, "set_limit", &result, name,

@@ -37,9 +37,8 @@ static enum ff_rc find_by_prefix(struct mcp_call *call, struct ff_str prefix, si
   args.execution_kind = mcp_string(call, "task");
   args.namespace_ = call->server->namespace_;
   args.limit = 2;
-  args.with_details = true; /* an older server ignores the prefix, and returns no details */
   TRY(ff_query_executions(call->engine, &args, &found, &call->error));
-  *matches = found.details.count;
+  *matches = found.executions.count;
   if (*matches)
     call->run_id = arena_text(call->arena, ff_text(found.executions.items[0].execution_id.text));
   ff_clear(&found);

@@ -6,7 +6,7 @@
 
 #include "flowfabric/step.h"
 
-/* Empty if the list has no such item, as with an older server. */
+/* The list is empty if no step of the page has an actor or approvers. */
 struct ff_wait_access cli_access_at(struct ff_wait_access_list, size_t index);
 /* Such as `token:bot as "ada"`. The actor `local` is omitted. The result may be empty. */
 const char *cli_sender(struct ff_str claimed, struct ff_str actor, char *out, size_t size);

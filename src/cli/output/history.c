@@ -246,14 +246,15 @@ static void note_waits(struct cli *cli, struct history *h, const struct ff_step 
   }
 }
 
-/* A server that predates steps has none to add. */
-static void add_waits(struct cli *cli, struct history *h) {
+static enum ff_rc add_waits(struct cli *cli, struct history *h, struct ff_error *error) {
   struct ff_list_steps_args args = FF_ARGS(list_steps);
   struct ff_list_steps_result page;
   char name[300], key[300];
   args.execution_id = ff_text(h->run->execution_id.text);
   args.limit = PAGE;
-  for (bool more = true; more && ff_list_steps(cli->engine, &args, &page, NULL) == FF_OK;) {
+  for (bool more = true; more; ff_clear(&page)) {
+    enum ff_rc rc = ff_list_steps(cli->engine, &args, &page, error);
+    if (rc != FF_OK) return rc;
     for (size_t i = 0; i < page.steps.count; i++) {
       const struct ff_step *s = &page.steps.items[i];
       uint8_t state = page.details.count ? page.details.items[i].state : 0;
@@ -266,8 +267,8 @@ static void add_waits(struct cli *cli, struct history *h) {
       args.after_key = ff_text(cli_str(s->key, key, sizeof key));
     }
     more = page.more;
-    ff_clear(&page);
   }
+  return FF_OK;
 }
 
 /* ---- queued, running and waiting time ---- */
@@ -344,8 +345,8 @@ int cli_show_history(struct cli *cli, const char *id) {
   if (code == CLI_OK) {
     snprintf(add(&h, run.execution.created_at, "Created")->by, TEXT_BYTES, "%s",
              run.details.parent.text);
-    add_waits(cli, &h);
-    if (add_events(cli, &h, &error) != FF_OK) code = cli_fail_about(cli, id, &error);
+    if (add_waits(cli, &h, &error) != FF_OK || add_events(cli, &h, &error) != FF_OK)
+      code = cli_fail_about(cli, id, &error);
     qsort(h.entries, h.count, sizeof *h.entries, compare);
   }
   if (code == CLI_OK) print_history(&h);

@@ -28,17 +28,9 @@ const struct ff_struct *cli_run_description(void) {
 enum ff_rc cli_describe_run(struct cli *cli, const char *id, bool whole,
                             struct ff_describe_run_result *run, struct ff_error *error) {
   struct ff_describe_run_args args = FF_ARGS(describe_run);
-  struct ff_describe_execution_args older = FF_ARGS(describe_execution);
-  struct ff_describe_execution_result found;
-  args.execution_id = older.execution_id = ff_text(id);
+  args.execution_id = ff_text(id);
   args.with_input = args.with_result = args.with_ancestors = whole;
-  enum ff_rc rc = ff_describe_run(cli->engine, &args, run, error);
-  if (rc == FF_OK || rc == FF_TRANSPORT || rc == FF_TIMEOUT) return rc;
-  rc = ff_describe_execution(cli->engine, &older, &found, error);
-  if (rc != FF_OK) return rc;
-  *run = (struct ff_describe_run_result){
-      .memory = found.memory, .outcome = found.outcome, .execution = found.execution};
-  return FF_OK;
+  return ff_describe_run(cli->engine, &args, run, error);
 }
 
 /* Errors name the option that the user typed. */
@@ -52,35 +44,10 @@ static void name_option(struct ff_error *error) {
       snprintf(error->field, sizeof error->field, "%s", names[i][1]);
 }
 
-int cli_require_server_support(struct cli *cli, const char *option) {
-  struct ff_capabilities_args args = FF_ARGS(capabilities);
-  struct ff_capabilities_result server;
-  struct ff_error error = {0};
-  if (ff_capabilities(cli->engine, &args, &server, &error) != FF_OK) return cli_fail(cli, &error);
-  bool is_supported = server.store_format != 0;
-  ff_clear(&server);
-  if (is_supported) return CLI_OK;
-  error = (struct ff_error){.rc = FF_VALIDATION, .code = FF_CODE_invalid_input};
-  snprintf(error.detail, sizeof error.detail, "the server is too old for %s; upgrade it", option);
-  return cli_fail(cli, &error);
-}
-
 enum ff_rc cli_submit_with_options(struct cli *cli, struct ff_submit_args *args,
                                    struct ff_submit_result *result, struct ff_error *error) {
   args->with_status = true;
   enum ff_rc rc = ff_submit(cli->engine, args, result, error);
   if (rc != FF_OK) name_option(error);
-  if (rc != FF_OK || result->status) return rc;
-  size_t prefix_len = strlen(FF_SIGNAL_KEY_PREFIX);
-  bool has_signal_key = args->request_id.len > prefix_len &&
-                        memcmp(args->request_id.ptr, FF_SIGNAL_KEY_PREFIX, prefix_len) == 0;
-  bool changes_holder =
-      args->debounce_ms || (args->signal_name.ptr && !has_signal_key) || args->on_conflict;
-  if (result->outcome == FF_outcome_duplicate && !changes_holder) return FF_OK; /* a deleted run */
-  *error = (struct ff_error){.rc = FF_VALIDATION, .code = FF_CODE_invalid_input};
-  snprintf(error->detail, sizeof error->detail,
-           "the server submitted run %s but ignored the options for its key; upgrade the server",
-           result->execution_id.text);
-  ff_clear(result);
-  return error->rc;
+  return rc;
 }

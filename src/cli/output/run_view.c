@@ -308,14 +308,14 @@ bool cli_show_failed_step(struct cli *cli, const char *id) {
   return failed;
 }
 
-bool cli_show_status(struct cli *cli, const char *id) {
-  struct ff_describe_run_args args = FF_ARGS(describe_run);
+int cli_show_status(struct cli *cli, const char *id) {
   struct ff_describe_run_result run;
-  args.execution_id = ff_text(id);
-  if (ff_describe_run(cli->engine, &args, &run, NULL) != FF_OK) return false;
+  struct ff_error error = {0};
+  if (cli_describe_run(cli, id, false, &run, &error) != FF_OK)
+    return cli_fail_about(cli, id, &error);
   cli_show(stdout, "status", cli_status_word(&run.execution, &run.details));
   ff_clear(&run);
-  return true;
+  return CLI_OK;
 }
 
 void cli_show_dismissal(const struct ff_describe_run_result *run) {
@@ -429,21 +429,22 @@ static void add_queue(struct cli_table *table, const struct ff_lane *lane,
   cli_table_add(table, cells);
 }
 
-bool cli_show_queues(struct cli *cli, struct ff_lanes lanes) {
+int cli_show_queues(struct cli *cli, struct ff_lanes lanes) {
   static const char *const headings[] = {"QUEUE",    "STATE",     "QUEUED", "RUNNING",
                                          "RETRYING", "THROTTLED", "PAUSED", "WAITING"};
   struct ff_count_runs_args args = FF_ARGS(count_runs);
   struct ff_count_runs_result counted;
+  struct ff_error error = {0};
   struct cli_table table;
   args.filter.status = ff_text(
       "scheduled,queued,throttled,paused,running,sleeping,retrying,"
       "awaiting_signal,awaiting_approval,awaiting_children");
   args.filter.namespace_ = ff_text(cli->namespace_);
   args.filter.limit = 1000;
-  if (ff_count_runs(cli->engine, &args, &counted, NULL) != FF_OK) return false;
+  if (ff_count_runs(cli->engine, &args, &counted, &error) != FF_OK) return cli_fail(cli, &error);
   cli_table_init(&table, headings, CLI_COUNT(headings));
   for (size_t i = 0; i < lanes.count; i++) add_queue(&table, &lanes.items[i], &counted);
   cli_table_print(&table, stdout);
   ff_clear(&counted);
-  return true;
+  return CLI_OK;
 }

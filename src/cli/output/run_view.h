@@ -12,15 +12,15 @@ void cli_run_table_add(const struct cli *, struct cli_table *, const struct ff_e
 void cli_show_run(struct cli *, const struct ff_describe_run_result *);
 /* Prints the status and cause of a run that failed because of a step. False for any other run. */
 bool cli_show_failed_step(struct cli *, const char *id);
-/* Prints the `status` line. False if the server predates statuses. */
-bool cli_show_status(struct cli *, const char *id);
+/* Prints the `status` line, and returns an exit code. */
+int cli_show_status(struct cli *, const char *id);
 const char *cli_attempt_status(const struct ff_attempt *);
 /* Prints nothing unless the run is dismissed. */
 void cli_show_dismissal(const struct ff_describe_run_result *);
 /* The plan of `ff retry --dry-run`. */
 void cli_show_retry_plan(struct cli *, const struct ff_preview_retry_result *);
-/* The `queues` table with the number of runs in each. False if the server cannot count them. */
-bool cli_show_queues(struct cli *, struct ff_lanes);
+/* The `queues` table with the number of runs in each. Returns an exit code. */
+int cli_show_queues(struct cli *, struct ff_lanes);
 
 /* A page of the console, if the store is behind a server whose address is known. Free it. `run` may be NULL. */
 char *cli_console_link(const struct cli *, const char *run);

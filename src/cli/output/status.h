@@ -6,7 +6,7 @@
 
 #include "cli/cli.h"
 
-/* The word for people. `details` is NULL or zero if the server predates statuses. */
+/* The word for people. `details` is NULL or zero if the caller has not read them. */
 const char *cli_status_word(const struct ff_execution *, const struct ff_run_details *details);
 /* Whether runs in this state can have different statuses. */
 bool cli_state_is_ambiguous(uint8_t public_state);

@@ -91,9 +91,8 @@ static int run_sleep(struct cli *cli, int argc, char **argv) {
 static int wait_for_signal(const struct cli *cli, const struct line *line, const char *asks) {
   struct task_message question = begin(line);
   if (asks) task_message_add(&question, "question", asks);
-  /* Without a signal, a runner or server that predates approvers rejects the question. */
   if (line->approvers) task_message_add(&question, "approvers", line->approvers);
-  else task_message_add_number(&question, "signal", 1);
+  task_message_add_number(&question, "signal", 1);
   if (cli->timeout_ms > 0) task_message_add_number(&question, "wait_ms", cli->timeout_ms);
   return wait_in_task(cli, line, &question);
 }

@@ -19,7 +19,7 @@ enum { PAGE = 1000, FAILURES_READ = 100, LATE_MS = 10000, WHOLE_EACH_MS = 30000,
 #define STATES \
   "waiting,delayed,rate_limited,waiting_children,active,suspended,resumable,failed,expired"
 
-/* Details are read only for people, and an older server has none. */
+/* Details are read only for people. */
 static const struct ff_run_details *details_at(const struct ff_query_executions_result *page,
                                                size_t i) {
   static const struct ff_run_details none;

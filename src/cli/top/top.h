@@ -79,7 +79,7 @@ struct top_worker *top_worker(struct top *top, struct ff_str instance);
 bool top_look(struct top *top);       /* lanes, workers, what has ended since the last look */
 bool top_sweep(struct top *top, int64_t most_ms); /* goes on counting, for about so long */
 void top_fini(struct top *top);
-/* A count that the indexes can't give in full, as on an older server, keeps the sweep's value. */
+/* A count that the indexes can't give in full keeps the sweep's value. */
 void top_count_from_indexes(struct top *top);
 
 /* On standard output. rows: of the terminal, 0 = show everything. */

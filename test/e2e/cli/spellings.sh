@@ -20,15 +20,12 @@ expect 0 schedule put nightly '0 3 * * *' report --queue reports
 expect 0 schedule get nightly -o json
 has out '"lane_id":"reports"'
 
-expect 0 queue pause images
+expect 0 queues pause images
 expect 0 queues -o json
 has out paused
 mv out queues.json
-for command in lanes 'lane list' 'queue list'; do
-  # shellcheck disable=SC2086
-  expect 0 $command -o json
-  cmp -s out queues.json || fail "ff $command differs from ff queues"
-done
+expect 0 lanes -o json
+cmp -s out queues.json || fail 'ff lanes differs from ff queues'
 
 # Help and completion offer the documented spelling first, then the alias.
 expect 0 help list
