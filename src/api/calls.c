@@ -152,14 +152,6 @@ static uint32_t room_of(enum op_id op, const void *args) {
   return said ? said : released ? released : op_infos[op].result_size;
 }
 
-/* These fields lie in the final padding of an earlier release's struct, which a caller need not initialize. */
-static void clear_released_padding(enum op_id op, void *args, uint32_t size) {
-  if (op == OP_retire_worker && size <= offsetof(struct ff_retire_worker_args, overdue))
-    ((struct ff_retire_worker_args *)args)->frozen = false;
-  if (op == OP_claim_tasks && size <= offsetof(struct ff_claim_tasks_args, kinds))
-    ((struct ff_claim_tasks_args *)args)->apart = false;
-}
-
 /* Arguments of this library's own size are used where they lie; any others are brought to it first. */
 static enum ff_rc call_sized(struct ff_engine *engine, enum op_id op, const void *args,
                              void *result, engine_done_fn *done, void *user,
@@ -171,7 +163,6 @@ static enum ff_rc call_sized(struct ff_engine *engine, enum op_id op, const void
   if (size != info->args_size) {
     full = heap_zalloc(info->args_size);
     rc = api_sized_copy(full, info->args_size, args, size, "args", error);
-    clear_released_padding(op, full, size);
     args = full;
   }
   if (rc == FF_OK) rc = check_spans(info->args, args, error);

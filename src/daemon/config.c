@@ -111,7 +111,6 @@ static void valkey_url(struct config *c, bool tls, long long port) {
 static void read_store(struct config *c) {
   const char *url = given("FF_STORE_URL"), *postgres = given("FF_POSTGRES_URL");
   int backend = word(c, "FF_BACKEND", backends, -1);
-  (void)flag(c, "FF_FORCE_LUA_RELOAD"); /* every opening sees to it that the server has its functions */
   if (url) {
     int scheme = scheme_of(url);
     if (scheme < 0 || strlen(url) >= sizeof c->url)
@@ -126,7 +125,6 @@ static void read_store(struct config *c) {
   /* A Kubernetes Service named ff sets FF_PORT=tcp://… in every pod. */
   int64_t port = backend == 0 ? number(c, "FF_PORT", 1, 65535, 6379) : 0;
   bool tls = flag(c, "FF_TLS");
-  (void)flag(c, "FF_CLUSTER"); /* the store sees for itself whether it is one */
   switch (backend) {
     case 0: valkey_url(c, tls, (long long)port); break;
     case 1:
@@ -521,8 +519,7 @@ void config_fini(struct config *c) {
 
 /* Those read here, by the engine and by other programs of ours. */
 #define X(id, name, interval_ms, variable) variable,
-#define V(variable) variable,
-static const char *const known[] = {SCANNERS(X) SCANNERS_GONE(V)
+static const char *const known[] = {SCANNERS(X)
     "FF_BACKEND", "FF_STORE_URL", "FF_HOST", "FF_PORT", "FF_POSTGRES_URL", "FF_SQLITE_PATH",
     "FF_SQLITE_POOL_SIZE", "FF_SQLITE_SYNCHRONOUS", "FF_DATA_DIR", "FF_DEV_MODE", "FF_LISTEN_ADDR",
     "FF_LANES", "FF_FLOW_PARTITIONS", "FF_WAITPOINT_HMAC_SECRET", "FF_API_TOKEN",
@@ -531,40 +528,12 @@ static const char *const known[] = {SCANNERS(X) SCANNERS_GONE(V)
     "FF_WORKER_THREADS", "FF_SHUTDOWN_GRACE_MS", "FF_LOG", "FF_LOG_FORMAT", "FF_MODULE_DIR",
     "FF_METRICS", "FF_CONSOLE", "FF_BASE_PATH", "FF_AUDIT", "FF_AUDIT_RETENTION_MS",
     "FF_MAX_CONCURRENT_STREAM_OPS", "FF_MAX_CONCURRENT_TAIL", "FF_WAITPOINT_HMAC_GRACE_MS",
-    "FF_TLS", "FF_CLUSTER", "FF_TLS_CERT", "FF_TLS_KEY", "FF_TLS_CA",
+    "FF_TLS", "FF_TLS_CERT", "FF_TLS_KEY", "FF_TLS_CA",
     "FF_OUTBOX_RETENTION_MS", "FF_RETENTION_MS", "FF_AUTO_RECLAIM_DELAY_MS", "FF_URL",
     "FF_BUDGET_PARTITIONS", "FF_QUOTA_PARTITIONS", "FF_LEASE_RENEWED_EVENTS", "FF_PROFILE",
     "FF_RECREATE_SHARDS", "FF_RESUME_FIRST",
-    "FF_TEST_CLOCK", "FF_SEARCH",
-    "FF_FORCE_LUA_RELOAD", "FF_SENTRY_ENVIRONMENT", "FF_SENTRY_RELEASE"};
+    "FF_TEST_CLOCK", "FF_SEARCH"};
 #undef X
-#undef V
-
-/* Those that do nothing here, with what does instead. */
-static const struct replaced {
-  const char *variable;
-  const char *usual; /* a value that asks for what is so anyway */
-  const char *instead;
-} replaced[] = {
-    {"FF_POSTGRES_POOL_SIZE", "",
-     "set writers=N in the store URL to choose the number of write connections"},
-    {"FF_SCHEDULER_MODE", "global", "runs are always claimed in one order across all partitions"},
-    {"FF_EXEC_PARTITIONS", "", "FF_FLOW_PARTITIONS"},
-    {"FF_SENTRY_DSN", "", "set OTEL_EXPORTER_OTLP_ENDPOINT to export errors in traces"}};
-
-/* Says so where somebody relies on it. */
-static bool is_replaced(const struct config *c, struct ff_str name) {
-  for (size_t i = 0; i < ARRAY_LEN(replaced); i++) {
-    const struct replaced *r = &replaced[i];
-    if (!text_equal_c(name, r->variable)) continue;
-    const char *value = given(r->variable);
-    struct log_field fields[] = {{"variable", name}, {"instead", ff_text(r->instead)}};
-    if (value && strcmp(value, r->usual) != 0)
-      log_write(&c->log, FF_LOG_WARN, "server", "environment variable has no effect", fields, 2);
-    return true;
-  }
-  return false;
-}
 
 void config_warn_of_values(const struct config *c) {
   char line[600];
@@ -582,8 +551,7 @@ void config_warn(const struct config *c, char **environment) {
     bool ours = strncmp(*e, "FF_", 3) != 0;
     for (size_t i = 0; !ours && i < ARRAY_LEN(known); i++)
       ours = strlen(known[i]) == len && memcmp(known[i], *e, len) == 0;
-    if (!ours && !is_replaced(c, text_of(*e, len)))
-      buffer_printf(&names, "%s%.*s", names.len ? "," : "", (int)len, *e);
+    if (!ours) buffer_printf(&names, "%s%.*s", names.len ? "," : "", (int)len, *e);
   }
   struct log_field field = {"variables", buffer_text(&names)};
   if (names.len)

@@ -150,18 +150,6 @@ static void write_errors(const struct metrics *m, struct buffer *out) {
   }
 }
 
-/* Dashboards of former versions ask for these; nothing here can make them grow (M-16). */
-static void write_former(const char *backend, struct buffer *out) {
-  buffer_printf(out,
-                "# HELP ff_pending_waitpoint_legacy_token_served_total Always 0.\n"
-                "# TYPE ff_pending_waitpoint_legacy_token_served_total counter\n"
-                "ff_pending_waitpoint_legacy_token_served_total 0\n"
-                "# HELP ff_backend_unready_boot_total Always 0.\n"
-                "# TYPE ff_backend_unready_boot_total counter\n"
-                "ff_backend_unready_boot_total{backend=\"%s\",stage=\"\"} 0\n",
-                backend);
-}
-
 void metrics_write(const struct server *s, struct buffer *out) {
   const char *commit = s->options.commit && s->options.commit[0] ? s->options.commit : NULL;
   buffer_printf(out,
@@ -180,6 +168,5 @@ void metrics_write(const struct server *s, struct buffer *out) {
   write_durations(s->metrics, out);
   write_operations(s->metrics, out);
   write_errors(s->metrics, out);
-  write_former(s->options.label, out);
   metrics_render(out);
 }

@@ -49,7 +49,7 @@ config 1 FF_STORE_URL=ftp://x
 config 1 FF_STORE_URL=sqlitex
 config 0 FF_STORE_URL=redis://h:1
 config 0 FF_STORE_URL=rediss://h
-config 1 FF_FORCE_LUA_RELOAD=maybe # CF-4
+config 1 FF_TLS=maybe # CF-4
 config 1 FF_CORS_ORIGINS=
 for setting in FF_RETENTION_MS=7d FF_WAITPOINT_HMAC_SECRET=xyz FF_LEASE_RENEWED_EVENTS=maybe; do
   config 1 $setting
@@ -118,12 +118,9 @@ hasnt err FF_LEASE_RENEWED_EVENTS
 diff routes "$SOURCE_DIR/test/e2e/named_routes.txt" || fail 'test/e2e/named_routes.txt lists other routes'
 
 # ---- a server on a file ----
-FF_BOGUS=1 FF_POSTGRES_POOL_SIZE=10 FF_SCHEDULER_MODE=global FF_FORCE_LUA_RELOAD=1 FF_RETENTION_MS=604800000 \
-  start_server --store-url "sqlite:$work/a.db"
+FF_BOGUS=1 FF_RETENTION_MS=604800000 start_server --store-url "sqlite:$work/a.db"
 has log FF_BOGUS
-has log 'variable=FF_POSTGRES_POOL_SIZE instead="set writers=N'
-hasnt log FF_SCHEDULER_MODE
-hasnt log FF_FORCE_LUA_RELOAD
+hasnt log FF_RETENTION_MS
 has log 'partitions=256'
 has log 'no token is set'
 ask GET /readyz

@@ -396,7 +396,6 @@ static void bad_environment(void **state) {
              {"FF_UNBLOCK_INTERVAL_S", "1."},
              {"FF_UNBLOCK_INTERVAL_S", "-0.5"},
              {"FF_UNBLOCK_INTERVAL_S", "99999999999999"},
-             {"FF_INDEX_RECONCILER_INTERVAL_S", "5s"}, /* BG-90: of a scanner that is gone */
              {"FF_LANES", "a,b\tc"},
              {"FF_LANES", "l\xc3\xa4ne"}};
   for (size_t i = 0; i < ARRAY_LEN(bad); i++) {

@@ -539,7 +539,7 @@ static void queue_runs_ignore_sleeping_runs(void **state) {
   ff_clear(&text);
 }
 
-/* M-3, M-24, M-25, M-15, M-16, M-8 */
+/* M-3, M-24, M-25, M-15, M-8 */
 static void the_machine(void **state) {
   (void)state;
   (void)submit("machine", NULL);
@@ -565,8 +565,6 @@ static void the_machine(void **state) {
   assert_told("ff_store_conflicts_total", 0);
   assert_told("ff_shutdown_timeout_total", 0);
   assert_told("ff_worker_at_capacity_total", 0);
-  assert_told("ff_pending_waitpoint_legacy_token_served_total", 0);
-  assert_told("ff_backend_unready_boot_total{backend=\"memory\",stage=\"\"}", 0);
 }
 
 /* ---- other processes than the server ---- */

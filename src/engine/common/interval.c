@@ -51,11 +51,6 @@ static enum ff_rc read_interval(const char *variable, int64_t *ms, struct ff_err
 }
 
 enum ff_rc intervals_read(struct engine *e, struct ff_error *error) {
-#define X(variable) variable,
-  static const char *const gone[] = {SCANNERS_GONE(X)};
-#undef X
-  int64_t ignored;
-  for (size_t i = 0; i < ARRAY_LEN(gone); i++) TRY(read_interval(gone[i], &ignored, error));
   for (int i = 0; i < SCANNER_COUNT; i++) {
     int64_t ms = scanner_infos[i].interval_ms;
     TRY(read_interval(scanner_infos[i].variable, &ms, error));
