@@ -22,13 +22,12 @@ static inline void check(enum ff_rc rc) {
   exit(1);
 }
 
-/* The same for an operation, with its arguments: call(ff_submit, &result, .lane_id = lane). */
+/* The same for an operation, with its arguments: call(ff_submit, &result, .lane_id = lane).
+ * Like FF_WITH, it passes the sizes of both the arguments and the result. */
 #define call(...) call_(__VA_ARGS__, )
-#define call_(operation, result, ...)                                                         \
-  check(operation(                                                                            \
-      engine,                                                                                 \
-      &(const struct operation##_args){.size = sizeof(struct operation##_args), __VA_ARGS__}, \
-      result, &error))
+#define call_(op, result, ...) \
+  check(op(engine, &(const struct op##_args){.size = sizes_(op), __VA_ARGS__}, result, &error))
+#define sizes_(op) ((uint32_t)(sizeof(struct op##_args) | sizeof(struct op##_result) << 16))
 
 /* One step of the program: it holds and is told, or the program ends. */
 FF_PRINTF(2, 3) static inline void step(bool holds, const char *format, ...) {

@@ -205,8 +205,9 @@ FF_API void ff_clear(void *result);
                    const struct ff_error *error),                                        \
       void *user, struct ff_error *error)
 
-/* The member `size` of arguments says how large the caller's structs are, the arguments in the low half, the
- * result in the high one. So both may grow at their end, and programs built before go on. */
+/* The field `size` of the arguments holds the sizes of the caller's structs: the arguments in its low half, and the
+ * result in its high half. Both structs can therefore grow at their end without breaking existing programs. FF_ARGS
+ * and FF_WITH set the field. If you pass a result but not its size, the blocking form fails with invalid_input. */
 #define FF_SIZES(op) \
   ((uint32_t)(sizeof(struct ff_##op##_args) | sizeof(struct ff_##op##_result) << 16))
 

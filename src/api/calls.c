@@ -117,22 +117,6 @@ enum ff_rc api_dispatch(struct ff_engine *e, enum op_id op, const void *args, vo
   return rc;
 }
 
-/* Results that have grown since a release, with their first size, for callers whose arguments don't state it. */
-static const uint32_t released_result_size[OP_COUNT] = {
-    [OP_claim_task] = 920,      [OP_claim_tasks] = 32,
-    [OP_claim_execution] = 744, [OP_claim_resumed_execution] = 744,
-    [OP_renew] = 32,            [OP_complete_and_claim] = 920,
-    [OP_renew_many] = 24,       [OP_observe_signals] = 24,
-    [OP_list_quota_policies] = 40, [OP_capabilities] = 72, [OP_fail_step] = 336,
-    [OP_describe_run] = 1192,   [OP_wait_execution] = 776,
-    [OP_get_schedule] = 408,    [OP_list_approvals] = 32,
-    [OP_list_workers] = 40,     [OP_list_schedules] = 40,
-    [OP_query_executions] = 40, [OP_list_steps] = 48,
-    [OP_read_run_stream] = 32,  [OP_apply_commands] = 48,
-    [OP_doctor] = 24,           [OP_renew_worker] = 32,
-    [OP_preview_retry] = 72,    [OP_replay_execution] = 16,
-    [OP_register_tasks] = 56,   [OP_read_reply] = 64};
-
 #define X(op, ...) \
   _Static_assert(FF_SIZES(op) >> 16 == sizeof(struct ff_##op##_result), "too large");
 OP_TABLE(X)
@@ -146,10 +130,16 @@ static uint32_t sizes_of(const void *args) {
 
 static uint32_t args_size_of(const void *args) { return sizes_of(args) & 0xffff; }
 
-/* So much of its result the caller has room for. */
-static uint32_t room_of(enum op_id op, const void *args) {
-  uint32_t said = sizes_of(args) >> 16, released = released_result_size[op];
-  return said ? said : released ? released : op_infos[op].result_size;
+/* The size of the caller's result, or 0 if the arguments don't state it. */
+static uint32_t result_size_of(const void *args) { return sizes_of(args) >> 16; }
+
+/* Only the pointer that every result starts with is known to exist. It is cleared, so that ff_clear is safe. */
+static enum ff_rc reject_unsized_result(enum op_id op, void *result, struct ff_error *error) {
+  *(struct ff_memory **)result = NULL;
+  return error_field(error, FF_CODE_invalid_input, "size",
+                     "does not include the size of the result; initialize the arguments of %s "
+                     "with FF_ARGS or FF_WITH",
+                     op_infos[op].name);
 }
 
 /* Arguments of this library's own size are used where they lie; any others are brought to it first. */
@@ -179,9 +169,10 @@ static enum ff_rc call_sized(struct ff_engine *engine, enum op_id op, const void
 /* A result of another size than this library's is made beside it; what fits is handed over. */
 static enum ff_rc call_blocking(struct ff_engine *engine, enum op_id op, const void *args,
                                 void *result, struct ff_error *error) {
-  uint32_t size = op_infos[op].result_size, room = room_of(op, args);
+  uint32_t size = op_infos[op].result_size, room = result_size_of(args);
   if (!result || room == size)
     return call_sized(engine, op, args, result, NULL, NULL, error);
+  if (!room) return reject_unsized_result(op, result, error);
   void *full = heap_zalloc(size);
   enum ff_rc rc = call_sized(engine, op, args, full, NULL, NULL, error);
   memset(result, 0, room);

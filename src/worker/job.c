@@ -332,7 +332,7 @@ enum ff_rc ff_job_suspend(struct ff_job *job, const struct ff_suspend_args *args
   struct ff_suspend_result answer;
   if (result) memset(result, 0, sizeof *result);
   TRY(api_sized_copy(&own, sizeof own, args, (uint16_t)args->size, "args", error));
-  own.size = sizeof own;
+  own.size = FF_SIZES(suspend);
   own.handle = job->task->handle;
   struct arena arena;
   arena_init(&arena);

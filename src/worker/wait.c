@@ -23,7 +23,7 @@ bool ff_job_wait(struct ff_job *job, const struct ff_await_step_args *wait,
   if (!run_may_start(run)) return job_may_continue(job);
   if (job->invocation) return task_await_step(run, &args);
   if (sleeps && !args.wait_ms && !args.until) args.until = 1; /* a time that has passed */
-  args.size = sizeof args;
+  args.size = FF_SIZES(await_step);
   args.handle = job->task->handle;
   args.behind = run->behind;
   if (try_await_step(job, &args, &answer, &error) != FF_OK) {
@@ -63,7 +63,7 @@ bool ff_job_approval(struct ff_job *job, const char *name, const char *question,
 bool run_start_child(struct run *run, struct ff_start_child_args *args) {
   struct ff_start_child_result answer;
   struct ff_error error;
-  args->size = sizeof *args;
+  args->size = FF_SIZES(start_child);
   args->handle = run->job->task->handle;
   args->behind = run->behind;
   if (try_start_child(run->job, args, &answer, &error) != FF_OK) {

@@ -33,19 +33,21 @@ struct caller {
 
 static enum ff_rc advance_run(struct caller *c, struct run *run, enum stage stage) {
   if (stage == SUBMITTED) {
-    struct ff_submit_args args = {sizeof args, .input_payload = {run->input, strlen(run->input)}};
+    struct ff_submit_args args = {FF_SIZES(submit),
+                                  .input_payload = {run->input, strlen(run->input)}};
     struct ff_submit_result result;
     TRY(ff_submit(c->engine, &args, &result, &c->error));
     run->id = result.execution_id;
     ff_clear(&result);
   } else if (stage == CANCELLED) {
-    struct ff_cancel_execution_args args = {sizeof args, .execution_id = ff_text(run->id.text),
+    struct ff_cancel_execution_args args = {FF_SIZES(cancel_execution),
+                                            .execution_id = ff_text(run->id.text),
                                             .reason = TEXT_LIT("test")};
     struct ff_cancel_execution_result result;
     TRY(ff_cancel_execution(c->engine, &args, &result, &c->error));
     ff_clear(&result);
   } else {
-    struct ff_erase_run_args args = {sizeof args, .execution_id = ff_text(run->id.text)};
+    struct ff_erase_run_args args = {FF_SIZES(erase_run), .execution_id = ff_text(run->id.text)};
     struct ff_erase_run_result result;
     TRY(ff_erase_run(c->engine, &args, &result, &c->error));
     ff_clear(&result);

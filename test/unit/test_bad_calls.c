@@ -144,6 +144,24 @@ static void results_of_other_sizes(void **state) {
   bad_dump(world.engine, &before);
 }
 
+/* The library can't know how much of such a result it may write. */
+static void result_without_size_is_rejected(void **state) {
+  (void)state;
+  struct ff_submit_args args = {.size = sizeof args, .lane_id = ff_text("sizes")};
+  struct ff_submit_result submitted;
+  memset(&submitted, 0xee, sizeof submitted);
+  assert_int_equal(ff_submit(world.engine, &args, &submitted, &error), FF_VALIDATION);
+  assert_int_equal(error.code, FF_CODE_invalid_input);
+  assert_string_equal(error.field, "size");
+  assert_non_null(strstr(error.detail, "FF_ARGS or FF_WITH"));
+  assert_null(submitted.memory);
+  for (size_t i = sizeof submitted.memory; i < sizeof submitted; i++)
+    assert_int_equal(((uint8_t *)&submitted)[i], 0xee);
+  assert_unchanged("submit");
+  assert_int_equal(ff_submit(world.engine, &args, NULL, &error), FF_OK);
+  bad_dump(world.engine, &before);
+}
+
 static void old_options_mean_defaults(void **state) {
   (void)state;
   struct ff_open_options options = {.size = 8, .flow_partitions = 0, .dev_mode = true};
@@ -510,6 +528,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {TEST(structs_from_the_future),
                                      TEST(structs_from_the_past),
                                      TEST(results_of_other_sizes),
+                                     TEST(result_without_size_is_rejected),
                                      TEST(old_options_mean_defaults),
                                      TEST(texts_without_bytes),
                                      TEST(texts_without_bytes_in_lists),

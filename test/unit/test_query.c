@@ -443,7 +443,7 @@ static void whatever_is_rare_is_found_at_once(void **state) {
   for (size_t i = 0; i < 2 * sizeof found / sizeof *found; i++) {
     struct ff_query_executions_args q = queries[i / 2];
     struct ff_query_executions_result page;
-    q.size = sizeof q;
+    q.size = FF_SIZES(query_executions);
     q.newest_first = i % 2;
     CALL(query_executions, &q, &page);
     assert_int_equal(page.executions.count, found[i / 2]);

@@ -100,7 +100,7 @@ static enum ff_rc apply_edit(struct change *change, size_t index, struct ff_erro
 }
 
 static int run_edit(struct cli *cli, int argc, char **argv) {
-  struct edit edit = {.args.size = sizeof edit.args};
+  struct edit edit = {.args = FF_ARGS(edit_run)};
   struct change change = {.cli = cli,
                           .apply = apply_edit,
                           .done = "edited",

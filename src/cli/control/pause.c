@@ -13,7 +13,7 @@ static const struct cli_option pause_options[] = {
 static const struct cli_option unpause_options[] = {CHANGE_ROWS, {NULL, 0, NULL, NULL}};
 
 static enum ff_rc apply_pause(struct change *change, size_t index, struct ff_error *error) {
-  struct ff_pause_run_args args = {sizeof args, ff_text(cli_change_id(change, index)),
+  struct ff_pause_run_args args = {FF_SIZES(pause_run), ff_text(cli_change_id(change, index)),
                                    ff_text(change->reason)};
   struct ff_pause_run_result result;
   enum ff_rc rc = ff_pause_run(change->cli->engine, &args, &result, error);
@@ -48,7 +48,7 @@ const struct cli_verb cli_verb_pause = {
 };
 
 static enum ff_rc apply_unpause(struct change *change, size_t index, struct ff_error *error) {
-  struct ff_unpause_run_args args = {sizeof args, ff_text(cli_change_id(change, index))};
+  struct ff_unpause_run_args args = {FF_SIZES(unpause_run), ff_text(cli_change_id(change, index))};
   struct ff_unpause_run_result result;
   enum ff_rc rc = ff_unpause_run(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;

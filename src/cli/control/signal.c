@@ -316,7 +316,7 @@ static int signal_step(struct cli *cli, const char *id, const char *name, const 
 
 static bool is_for_step(struct cli *cli, const char *id, const char *name,
                         const struct sending *s) {
-  struct ff_read_execution_state_args args = {sizeof args, ff_text(id)};
+  struct ff_read_execution_state_args args = {FF_SIZES(read_execution_state), ff_text(id)};
   struct ff_read_execution_state_result found;
   if (s->waitpoint || s->token_file || s->correlation) return false;
   if (ff_read_execution_state(cli->engine, &args, &found, NULL) != FF_OK) return false;

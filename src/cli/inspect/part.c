@@ -45,7 +45,7 @@ static const struct cli_option input_options[] = {CLI_RAW_OPTION, {NULL, 0, NULL
 
 /* read_execution_context has one error code for a missing run and for a malformed ID. */
 static bool is_missing(struct cli *cli, const char *id) {
-  struct ff_read_execution_state_args call = {sizeof call, ff_text(id)};
+  struct ff_read_execution_state_args call = {FF_SIZES(read_execution_state), ff_text(id)};
   struct ff_read_execution_state_result found;
   if (ff_read_execution_state(cli->engine, &call, &found, NULL) != FF_OK) return false;
   bool missing = found.outcome == FF_outcome_none;

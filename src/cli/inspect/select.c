@@ -161,7 +161,7 @@ bool cli_select_names_cancelled(const struct cli_selection *selection) {
 
 enum ff_rc cli_select_lost_status(struct cli *cli, const struct cli_selection *selection,
                                   const char *id, bool *lost, struct ff_error *error) {
-  struct ff_describe_run_args args = {.size = sizeof args, .execution_id = ff_text(id)};
+  struct ff_describe_run_args args = {.size = FF_SIZES(describe_run), .execution_id = ff_text(id)};
   struct ff_describe_run_result run;
   if (!selection->args.status.ptr) return FF_OK;
   enum ff_rc rc = ff_describe_run(cli->engine, &args, &run, error);

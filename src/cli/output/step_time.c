@@ -28,8 +28,8 @@ static int64_t last_claim_at(const struct ff_list_events_result *history, int64_
 
 void cli_step_time_text(struct cli_step_times *times, const struct ff_step *step, char *out,
                         size_t out_size) {
-  struct ff_list_step_attempts_args args = {sizeof args, ff_text(times->run_id), step->name,
-                                            step->key};
+  struct ff_list_step_attempts_args args = {FF_SIZES(list_step_attempts), ff_text(times->run_id),
+                                            step->name, step->key};
   struct ff_list_step_attempts_result log;
   int64_t running_ms = 0, failed_at = 0;
   uint32_t timed = 0;
