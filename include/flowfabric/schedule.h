@@ -267,8 +267,8 @@ struct ff_capabilities_result {
 FF_OPERATION(capabilities, .summary = "Returns the engine's identity and supported features",
              .class = "admin", .runs_in = "engine", .scopes = "any", .route = "home");
 
-/* Brings the schema up to date (CP-7); ff_open has done it already. Also repairs runs with a limit or a share that
- * 0.2.0 left queued and unclaimable. outcome: applied, none. */
+/* Migrates the store (CP-7), which ff_open has done already. Also raises the store's format, if no older engine has
+ * connected for seven days. outcome: applied, none. */
 struct ff_prepare_args {
   uint32_t size;
 };

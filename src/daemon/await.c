@@ -1,7 +1,7 @@
 /*
  * Waiting for a store that cannot be reached yet.
  *
- * One that needs `ff schema upgrade` is waited for without an end; a server without a store answers meanwhile, so
+ * One that this server may not migrate is waited for without an end; a server without a store answers meanwhile, so
  * that /readyz says why.
  *
  * Opening may block for long, in a connection nobody answers or in the migration of a large store. A thread
@@ -70,7 +70,7 @@ static enum ff_rc await_word(const struct config *c, const struct ff_open_option
                              struct ff_engine **out, struct ff_error *e) {
   struct ff_error why = *e;
   struct timespec pause = {1, 0};
-  say_waiting(c, "waiting for `ff schema upgrade`", e);
+  say_waiting(c, "waiting for a schema upgrade", e);
   struct server *server = answer_meanwhile(c, &why);
   enum ff_rc rc;
   do {

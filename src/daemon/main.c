@@ -115,21 +115,6 @@ static void engine_log(void *user, enum ff_log_level level, const char *message)
   log_write(user, level, "engine", message, NULL, 0);
 }
 
-static void warn_of_old_format(const struct config *c, struct ff_engine *engine) {
-  enum { OLDEST_RECOMMENDED_FORMAT = 9 };
-  struct ff_capabilities_args args = FF_ARGS(capabilities);
-  struct ff_capabilities_result found;
-  char text[160];
-  if (ff_capabilities(engine, &args, &found, NULL) != FF_OK) return;
-  snprintf(text, sizeof text,
-           "the store still has format %u, so newer features are off; stop all older engines, "
-           "then run `ff schema upgrade`",
-           found.store_format);
-  if (found.store_format && found.store_format < OLDEST_RECOMMENDED_FORMAT)
-    log_write(&c->log, FF_LOG_WARN, "server", text, NULL, 0);
-  ff_clear(&found);
-}
-
 /* B-9. Valkey says by itself what it may lose. */
 static void banners(const struct config *c, const struct ff_engine *engine) {
   struct log_field durability = {"durability", ff_text(ff_durability(engine))};
@@ -345,7 +330,6 @@ static int serve(struct config *c, const char *users) {
   }
   if (!users) restart_set_handler(stop_after_store_failure);
   banners(c, engine);
-  warn_of_old_format(c, engine);
   c->server.backend = backend_of_engine(engine);
   c->server.label = ff_backend_label(engine);
   c->server.commit = program_commit;

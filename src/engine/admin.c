@@ -15,7 +15,8 @@
 #include "engine/composite/cancel_flow.h"
 #include "engine/composite/erase.h"
 #include "engine/composite/event_delivery.h"
-#include "engine/composite/stranded.h"
+#include "engine/migrate/migrate.h"
+#include "engine/migrate/raise.h"
 #include "engine/executor/owner.h"
 #include "engine/executor/read.h"
 #include "engine/shards/health.h"
@@ -114,8 +115,10 @@ enum ff_rc prepare_run(struct engine *e, const void *args, void *result, struct 
   bool applied = false;
   (void)args;
   TRY(engine_check_writable(e, error));
-  TRY(e->store->vtable->migrate(e->store, &applied, error));
-  TRY(stranded_runs_repair(e, error));
+  TRY(migrate_add_parts(e, &applied, error));
+  TRY(migrate_raise_to_oldest(e, &applied, error));
+  TRY(migrate_convert_rows(e, error));
+  if (!config_is_shard(&e->config)) TRY(raise_if_due(e, &applied, error));
   struct arena arena;
   arena_init(&arena);
   struct ff_prepare_result view = {.outcome = applied ? FF_outcome_applied : FF_outcome_none};

@@ -13,15 +13,12 @@
 struct engine *engine_new(const struct engine_options *, const struct composite *composites);
 /* Also reads the configuration from the options and the environment. */
 enum ff_rc engine_open_store(struct engine *, struct ff_str url, struct ff_error *) MUST_USE;
-enum ff_rc engine_migrate(struct engine *, struct ff_error *) MUST_USE;
 /* Afterwards, the engine can run its own reads and writes. */
 enum ff_rc engine_open_sessions(struct engine *, struct ff_str url, struct ff_error *) MUST_USE;
 /* Saves the partition counts in a new store, and compares them in any other. */
 enum ff_rc engine_check_deployment(struct engine *, struct ff_error *) MUST_USE;
 /* Saves the first secret and the queues of FF_LANES. A shard copies both from home instead. */
 enum ff_rc engine_seed(struct engine *, struct ff_error *) MUST_USE;
-/* Home's format is raised after its shards', because it stands for the whole store. */
-enum ff_rc engine_finish_upgrade(struct engine *, struct ff_error *) MUST_USE;
 enum ff_rc engine_start(struct engine *, struct ff_error *) MUST_USE;
 
 /* Starts the scanners after the open, even if they are marked as started. Any thread. */

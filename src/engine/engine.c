@@ -23,10 +23,10 @@
 #include "engine/executor/stats.h"
 #include "engine/executor/test_clock.h"
 #include "engine/executor/lanes.h"
+#include "engine/migrate/raise.h"
 #include "engine/search/search.h"
 #include "engine/executor/secret.h"
 #include "store/calls.h"
-#include "store/format.h"
 #include "store/mark.h"
 
 #include <errno.h>
@@ -334,13 +334,7 @@ enum ff_rc engine_open_store(struct engine *e, struct ff_str url, struct ff_erro
   TRY(config_make(e, error));
   e->config.has_test_clock = e->clock != NULL;
   if (!e->store->traits.remote || e->clock) e->config.newest_event = &executor->newest_event;
-  e->store->postpones_raise = !executor->shard; /* until engine_finish_upgrade */
   return FF_OK;
-}
-
-enum ff_rc engine_migrate(struct engine *e, struct ff_error *error) {
-  bool applied;
-  return e->store->vtable->migrate(e->store, &applied, error);
 }
 
 enum ff_rc engine_open_sessions(struct engine *e, struct ff_str url, struct ff_error *error) {
@@ -362,12 +356,6 @@ enum ff_rc engine_seed(struct engine *e, struct ff_error *error) {
   if (!e->is_writable) return FF_OK;
   TRY(secret_seed(e, error));
   return lanes_seed(e, error);
-}
-
-enum ff_rc engine_finish_upgrade(struct engine *e, struct ff_error *error) {
-  e->store->postpones_raise = false;
-  if (!e->options.open.upgrade || store_is_raised(e->store)) return FF_OK;
-  return engine_migrate(e, error);
 }
 
 /* The first cycle finds the work that became due while no scanner ran. Any thread. */
@@ -453,6 +441,7 @@ static void drop_calls(struct call_list *list) {
 
 static void close_engine(struct engine *e) {
   struct executor *executor = executor_of(e);
+  raise_stop(e);
   if (executor->service.started) (void)engine_quiesce(e, INT64_MAX / 4096);
   service_stop(e);
   if (!e->options.manual) stats_write_at_close(e);

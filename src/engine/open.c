@@ -17,6 +17,8 @@
 #include "engine/doctor/doctor.h"
 #include "engine/engine.h"
 #include "engine/executor/stats.h"
+#include "engine/migrate/migrate.h"
+#include "engine/migrate/raise.h"
 #include "engine/search/search.h"
 #include "engine/shards/front.h"
 #include "engine/shards/membership.h"
@@ -80,7 +82,7 @@ static const struct composite composites[OP_COUNT] = {
 /* If the store has a layout of shards, the engine becomes its home. */
 static enum ff_rc boot_engine(struct engine *e, struct ff_str url, struct ff_error *error) {
   TRY(engine_open_store(e, url, error));
-  enum ff_rc migrated = engine_migrate(e, error);
+  enum ff_rc migrated = migrate_add_parts(e, &(bool){false}, error);
   if (migrated == FF_OK || engine_url_says(url, "mode=ro"))
     TRY(shards_reject_emptied_home(e, url, error));
   TRY(migrated);
@@ -91,13 +93,21 @@ static enum ff_rc boot_engine(struct engine *e, struct ff_str url, struct ff_err
   return engine_seed(e, error);
 }
 
+static enum ff_rc migrate_and_start(struct engine *e, struct ff_error *error) {
+  bool is_migrating;
+  TRY(migrate_is_pending(e, &is_migrating, error));
+  TRY(migrate_finish(e, is_migrating, error));
+  TRY(engine_start(e, error));
+  raise_start(e);
+  return FF_OK;
+}
+
 enum ff_rc engine_open(struct ff_str url, const struct engine_options *options, struct engine **out,
                        struct ff_error *error) {
   struct engine *e = engine_new(options, composites);
   enum ff_rc rc = boot_engine(e, url, error);
   if (rc == FF_OK && config_is_home(&e->config)) return shards_open(e, url, out, error);
-  if (rc == FF_OK) rc = engine_finish_upgrade(e, error);
-  if (rc == FF_OK) rc = engine_start(e, error);
+  if (rc == FF_OK) rc = migrate_and_start(e, error);
   *out = rc == FF_OK ? e : NULL;
   if (rc != FF_OK) engine_close(e);
   return rc;

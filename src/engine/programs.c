@@ -5,7 +5,6 @@
 #include "engine/transfer/transfer.h"
 
 #include "store/calls.h"
-#include "store/format.h"
 
 #include <stdlib.h>
 
@@ -17,9 +16,7 @@ struct listing {
 static void report_program(void *user, const struct ff_program *found) {
   const struct listing *l = user;
   struct ff_program program = *found;
-  const struct store_format next = {RECORD_FORMAT, RECORD_FORMAT};
-  enum store_fit fit = store_fit((struct store_format){program.format, 0}, next, true);
-  program.stays = program.format && fit == STORE_FITS;
+  program.stays = program.format >= RECORD_FORMAT;
   l->each(l->user, &program);
 }
 

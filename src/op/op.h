@@ -12,6 +12,7 @@
 #include "op/args/audit.h"
 #include "op/args/backlog.h"
 #include "op/args/erase.h"
+#include "op/args/migrate.h"
 #include "op/args/permit.h"
 #include "op/args/publish.h"
 #include "op/args/shard.h"
@@ -662,24 +663,6 @@ struct settle_task_backlog_args {
   struct ff_str name;
 };
 struct settle_task_backlog_result {
-  struct ff_memory *memory;
-};
-
-struct list_stranded_runs_args {
-  uint32_t size;
-  const struct execution *after; /* NULL = from the start */
-};
-struct list_stranded_runs_result {
-  struct ff_memory *memory;
-  struct exec_id *items; /* tx arena */
-  uint32_t count;
-  struct execution *next; /* NULL = there are no more */
-};
-struct requeue_stranded_run_args {
-  uint32_t size;
-  struct exec_id execution;
-};
-struct requeue_stranded_run_result {
   struct ff_memory *memory;
 };
 

@@ -18,7 +18,7 @@ enum format_feature {
 struct feature_info {
   const char *name;
   int format;
-  enum { FEATURE_KIND_OFFERED, FEATURE_KIND_COMPACT, FEATURE_KIND_INTERNAL } kind;
+  enum { FEATURE_KIND_OFFERED, FEATURE_KIND_INTERNAL } kind;
 };
 
 static inline const struct feature_info *feature_info(enum format_feature feature) {
@@ -26,17 +26,14 @@ static inline const struct feature_info *feature_info(enum format_feature featur
 #define FEATURE(name, format, kind) {#name, format, FEATURE_KIND_##kind},
 #include "record/features.def"
 #undef FEATURE
+      {NULL, 0, FEATURE_KIND_INTERNAL}, /* the list may be empty */
   };
   return &infos[feature];
 }
 
-/* The last two arguments are the store's traits. SQLite and memory stores have the raised format 0,
- * because no older engine can share them. */
-static inline bool feature_is_enabled(enum format_feature feature, int raised_format,
-                                      bool ordinary_rows) {
-  const struct feature_info *info = feature_info(feature);
-  if (ordinary_rows && info->kind == FEATURE_KIND_COMPACT) return false;
-  return !raised_format || raised_format >= info->format;
+/* SQLite and memory stores have the raised format 0, because no older engine can share them. */
+static inline bool feature_is_enabled(enum format_feature feature, int raised_format) {
+  return !raised_format || raised_format >= feature_info(feature)->format;
 }
 
 #endif

@@ -143,6 +143,17 @@ static inline bool index_is_kept(enum index_id index) {
   return index_infos[index].when != INDEX_PRIMARY && !index_infos[index].like;
 }
 
+/* The format to which a shared store must be raised before the index is complete. */
+static inline int index_complete_at(enum index_id index) {
+  switch (index) {
+#define X(name, kind, when, prefix_count, ...) case INDEX_##name:
+    RECORD_NEW_INDEXES(X)
+#undef X
+    case INDEX_COUNT: return RECORD_FORMAT;
+    default: return RECORD_OLDEST;
+  }
+}
+
 /* The format that brought the newest field of a kind. */
 unsigned record_since(enum record_kind kind);
 /* Is this a value of that ENUM field? Of one that is OPEN, anything that a newer program may have written. */

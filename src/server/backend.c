@@ -21,8 +21,3 @@ struct engine *backend_loop_engine(const struct backend *backend) {
   if (!handle || !handle->engine || handle->layers) return NULL;
   return engine_supports_loops(handle->engine) ? handle->engine : NULL;
 }
-
-const struct op_config *backend_config(const struct backend *backend) {
-  const struct ff_engine *handle = backend->call == call_engine ? backend->user : NULL;
-  return handle && handle->engine ? engine_config(handle->engine) : NULL;
-}

@@ -597,10 +597,8 @@ void runs_begin(struct connection *c, struct ff_str body) {
   int status;
   arena_init(&run->arena);
   buffer_init(&run->body);
-  const struct op_config *config = backend_config(&c->loop->server->options.backend);
-  bool is_valid =
-      run_request_read(config, c->request.run, path, query, arena_text(&run->arena, body),
-                       &run->arena, &run->request, &status, &e);
+  bool is_valid = run_request_read(c->request.run, path, query, arena_text(&run->arena, body),
+                                   &run->arena, &run->request, &status, &e);
   /* Only the body tells a retry from its preview. */
   unsigned asks = run->request.dry_run ? SCOPE_READ : access_of(c->request.op).asks;
   const char *lacks = request_require(c, asks, text, sizeof text);

@@ -108,8 +108,6 @@ struct backend {
   bool (*end_wait)(void *user, const void *done_user);
 };
 struct backend backend_of_engine(struct ff_engine *);
-/* NULL unless the backend is an engine in this process. */
-const struct op_config *backend_config(const struct backend *);
 /* NULL unless the backend is an engine to which event loops can attach (engine_attach_loop). */
 struct engine *backend_loop_engine(const struct backend *);
 

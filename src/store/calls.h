@@ -46,6 +46,11 @@ MUST_USE static inline enum ff_rc store_migrate(struct store *s, bool *applied,
   return s->vtable->migrate(s, applied, e);
 }
 
+MUST_USE static inline enum ff_rc store_raise(struct store *s, int format, bool *applied,
+                                              struct ff_error *e) {
+  return s->vtable->raise ? s->vtable->raise(s, format, applied, e) : FF_OK;
+}
+
 MUST_USE static inline enum ff_rc store_session_open(struct store *s, enum store_session_kind kind,
                                                      struct store_session **out,
                                                      struct ff_error *e) {

@@ -301,6 +301,20 @@ enum ff_rc copy_remove(struct store_session *reader, struct store_session *write
   return rc;
 }
 
+enum ff_rc copy_remove_setting(struct store_session *writer, struct ff_str name,
+                               struct ff_error *e) {
+  struct setting key = {.name = name};
+  struct record_get get = {.kind = RECORD_KIND_setting, .key = &key};
+  struct arena arena;
+  int64_t now;
+  arena_init(&arena);
+  enum ff_rc rc = store_fetch(writer, &arena, &get, 1, NULL, 0, &now, e);
+  if (!rc && get.record) rc = write_all(writer, RECORD_DELETE, get.kind, &get.record, 1, e);
+  else if (!rc) rc = store_apply(writer, NULL, 0, e);
+  arena_fini(&arena);
+  return rc;
+}
+
 enum ff_rc copy_log_end(struct store_session *reader, uint64_t *end, struct ff_error *e) {
   const struct event **events;
   struct ff_bytes none = {NULL, 0}, next;

@@ -63,6 +63,9 @@ enum ff_rc copy_any(struct store_session *reader, copy_passes_fn *passes, unsign
 /* Deletes every record of the kind. */
 enum ff_rc copy_remove(struct store_session *reader, struct store_session *writer,
                        enum record_kind kind, struct ff_error *) MUST_USE;
+/* Deletes one setting, if it exists. */
+enum ff_rc copy_remove_setting(struct store_session *writer, struct ff_str name,
+                               struct ff_error *) MUST_USE;
 /* The highest event id ever given. */
 enum ff_rc copy_log_end(struct store_session *reader, uint64_t *end, struct ff_error *) MUST_USE;
 

@@ -16,11 +16,15 @@ static inline bool store_is_own_view(const char *name) {
   return false;
 }
 
-/* When you remove an index from indexes.def, add its name here so that upgrades drop it. */
+/* When you remove an index from indexes.def, add its name here so that migrations drop it. */
+static const char *const store_retired_indexes[] = {"execution_lease_expired", "execution_offered"};
+
 static inline bool store_is_own_index(const char *name) {
   for (unsigned index = 0; index < INDEX_COUNT; index++)
     if (strcmp(name, index_infos[index].name) == 0) return true;
-  return strcmp(name, "execution_lease_expired") == 0;
+  for (size_t i = 0; i < ARRAY_LEN(store_retired_indexes); i++)
+    if (strcmp(name, store_retired_indexes[i]) == 0) return true;
+  return false;
 }
 
 #endif

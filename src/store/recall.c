@@ -350,8 +350,7 @@ uint32_t recall_tree_read_ahead(struct recall *r, const struct record_scan *s) {
 
 /* ---- the other ranges of a claim: an entry means that the range is empty ---- */
 
-static const enum index_id claim_ranges[] = {INDEX_execution_offered, INDEX_execution_ready,
-                                             INDEX_execution_claim_request};
+static const enum index_id claim_ranges[] = {INDEX_execution_ready, INDEX_execution_claim_request};
 
 static bool is_claim_range(const struct record_scan *s) {
   for (size_t i = 0; i < ARRAY_LEN(claim_ranges); i++)

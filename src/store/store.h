@@ -5,7 +5,7 @@
  * A store knows records, indexes and logs (src/record); it knows nothing of leases, lanes or any
  * operation. It never retries, never sleeps on a caller's behalf except for the medium itself, and
  * knows no time but its clock's; the store's time is made of it in calls.h. Every entry of the vtable
- * but `probe` and `clear_scratch` is mandatory.
+ * is mandatory, unless its comment allows NULL.
  * test/store states this contract as tests; every store passes all of them.
  */
 #ifndef STORE_STORE_H
@@ -42,7 +42,7 @@ struct store_traits {
   bool near;           /* a load is no trip */
   bool remote;         /* every call is a round trip over a network */
   bool recalls;        /* has sessions of the kind STORE_RECALLER */
-  _Atomic bool merges; /* those sessions take the requests of record/admission.h: see store_merges */
+  _Atomic bool merges; /* those sessions take the requests of record/admission.h */
   bool durable;        /* apply returned = survives power loss (as far as the store states) */
   char durability[64]; /* in words, for doctor and bench: "fsync", "none (memory)" … */
   const char *remedy;  /* what an operator does to make it durable when it is not; NULL = nothing helps */
@@ -124,9 +124,13 @@ enum store_failure {
 struct store_vtable {
   void (*close)(struct store *);
 
-  /* Brings the schema up to date as far as it may (format.h): *applied false when nothing was to do. Who reads
-   * only looks whether it can. */
+  /* Adds the tables and fields that the store lacks (format.h). *applied is false if there were none. A read-only
+   * store only checks that it can be read. */
   enum ff_rc (*migrate)(struct store *, bool *applied, struct ff_error *);
+
+  /* Builds the indexes of `format`, locks out the engines of earlier formats and drops the indexes that only they used.
+   * It resumes an interrupted call, and sets *applied if it changes anything. Any thread. NULL unless it is shared. */
+  enum ff_rc (*raise)(struct store *, int format, bool *applied, struct ff_error *);
 
   enum ff_rc (*session_open)(struct store *, enum store_session_kind, struct store_session **,
                              struct ff_error *);
@@ -227,16 +231,14 @@ struct store {
   /* An old snapshot makes the store keep many dead index entries, so scans should start as late as they can. */
   _Atomic bool keeps_dead_rows;
   _Atomic int64_t snapshot_age_ms; /* of an old snapshot, even before there are many; else 0 */
-  bool postpones_raise; /* migrate doesn't raise the format of a store that could be home to shards */
 };
 
 static inline bool store_has_feature(const struct store *s, enum format_feature feature) {
-  return feature_is_enabled(feature, s->traits.raised_format, s->traits.ordinary_rows);
+  return feature_is_enabled(feature, s->traits.raised_format);
 }
 
-static inline bool store_merges(const struct store *s) {
-  return s->traits.merges && store_has_feature(s, FEATURE_admission_merge);
-}
+/* Whether it may write rows in the forms that only save space or time. */
+static inline bool store_is_compact(const struct store *s) { return !s->traits.ordinary_rows; }
 
 /* The faults a memory store can inject, for simulation and conformance tests. Each hook may be
  * NULL. With them, and be there none, it is loaded in rounds as a server is. */
@@ -266,7 +268,7 @@ struct store_options {
   const struct store_faults *faults; /* memory only; copied */
   bool dev_mode;    /* consent to configurations that can lose acknowledged work (CP-8) */
   uint32_t readers; /* reader sessions, 0 = 4 */
-  bool upgrades;    /* the schema may change so that older programs have to stop */
+  bool upgrades;    /* a migration may lock out the engines that are connected */
   bool keeps_schema; /* a file whose schema would have to change does not open for writing */
   uint32_t shard_count, shard_index; /* opens that shard (shard_layout.h), unless the count is 0 */
   bool visitor;     /* no engine: copies the store and goes; others() does not count it */

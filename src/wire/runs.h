@@ -80,11 +80,10 @@ struct run_request {
   uint32_t given; /* a bit for each TEXT member of the route that has a value */
 };
 /* Parses a request into the arena. The result also points into the given strings. On failure, sets the error and a
- * status of 400, 409 or 422. The config is NULL if the engine is in another process. */
-struct op_config;
-bool run_request_read(const struct op_config *, const struct run_route *, struct ff_str path,
-                      struct ff_str query, struct ff_str body, struct arena *, struct run_request *,
-                      int *status, struct ff_error *) MUST_USE;
+ * status of 400, 409 or 422. */
+bool run_request_read(const struct run_route *, struct ff_str path, struct ff_str query,
+                      struct ff_str body, struct arena *, struct run_request *, int *status,
+                      struct ff_error *) MUST_USE;
 /* Checks `start_at`, and adds it to the arguments of an edit. */
 enum ff_rc run_request_apply_edit(const struct run_request *, struct ff_error *) MUST_USE;
 /* Checks `start_at` and `end_at`, and adds them to the arguments of a schedule. */

@@ -26,7 +26,6 @@ struct reading {
   const struct ff_struct *args;
   struct arena *arena;
   struct ff_error *error;
-  const struct op_config *config;
 };
 
 /* A value from the body or the query string. */
@@ -549,7 +548,7 @@ static bool choose_kind(const struct reading *r) {
   if (run_request_apply_start(r->out, r->arena, r->error) != FF_OK) return false;
   if (run_request_apply_debounce(r->out, r->arena, r->error) != FF_OK) return false;
   if (r->out->subject.len) {
-    if (subject_check_option(r->config, r->out->subject, r->error) != FF_OK) return false;
+    if (event_check_subject(r->out->subject, r->error) != FF_OK) return false;
     if (!text_equal(subject_of_tags(submit->tags), r->out->subject)) /* the SDKs send both */
       append_tag(r, &submit->tags, TEXT_LIT(FF_SUBJECT_TAG), r->out->subject);
   }
@@ -590,8 +589,7 @@ static bool set_batch(const struct reading *r, const struct run_member *m, struc
   for (size_t i = 0; i < count; i++) {
     struct run_request item = {.route = &run_routes[RUN_submit], .args = &items[valid]};
     items[valid] = (struct ff_submit_args){.size = sizeof *items};
-    if (take_item(&(struct reading){&item, args, r->arena, r->error, r->config}, bodies[i]))
-      valid++;
+    if (take_item(&(struct reading){&item, args, r->arena, r->error}, bodies[i])) valid++;
     else r->out->rejected[i] = arena_copy(r->arena, r->error, sizeof *r->error);
   }
   *(struct ff_submit_list *)argument_at(r, m->argument) = (struct ff_submit_list){items, valid};
@@ -624,12 +622,11 @@ static void complete_histories(struct ff_query_executions_args *list, struct are
       "awaiting_signal,awaiting_approval,awaiting_children");
 }
 
-bool run_request_read(const struct op_config *config, const struct run_route *route,
-                      struct ff_str path, struct ff_str query, struct ff_str body,
-                      struct arena *arena, struct run_request *out, int *status,
+bool run_request_read(const struct run_route *route, struct ff_str path, struct ff_str query,
+                      struct ff_str body, struct arena *arena, struct run_request *out, int *status,
                       struct ff_error *e) {
   const struct ff_struct *args = ff_operation_find(ff_text(route->op))->args;
-  struct reading r = {out, args, arena, e, config};
+  struct reading r = {out, args, arena, e};
   *out = (struct run_request){.route = route, .args = arena_zalloc(arena, args->size)};
   memcpy(out->args, &args->size, sizeof args->size);
   *status = 400;

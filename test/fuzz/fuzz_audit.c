@@ -14,10 +14,9 @@ const struct ff_str fuzz_seeds[] = {
     {NULL, 0}};
 
 static void check_approver(struct ff_str text, struct arena *arena) {
-  const struct op_config config = {0};
   struct ff_await_step_args wait = {.question = TEXT_LIT("?"), .approvers = {&text, 1}};
   struct ff_error e;
-  if (approvers_check(&config, &wait, &e) != FF_OK) return;
+  if (approvers_check(&wait, &e) != FF_OK) return;
   struct step step = {.approvers = approvers_encode(arena, wait.approvers)};
   struct ff_strs stored = step_view_access(arena, &step).approvers;
   INVARIANT(stored.count == 1 && text_equal(stored.items[0], text));

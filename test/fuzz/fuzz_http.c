@@ -96,8 +96,8 @@ static void typed(struct ff_str text) {
     struct arena arena;
     int status = 0;
     arena_init(&arena);
-    bool fine = run_request_read(NULL, route, ff_text(route->path), query, body, &arena, &request,
-                                 &status, &e);
+    bool fine =
+        run_request_read(route, ff_text(route->path), query, body, &arena, &request, &status, &e);
     INVARIANT(fine || (e.code == FF_CODE_invalid_input && (status == 400 || status == 422)));
     arena_fini(&arena);
   }

@@ -6,7 +6,6 @@
  * hand besides.
  */
 #include "test/store/conformance.h"
-#include "store/retired_index.h"
 
 #include <stdlib.h>
 
@@ -206,8 +205,7 @@ static uint32_t insert_varied(struct world *w, enum record_kind kind, const void
 static void check_kind(struct world *w, enum record_kind kind, const void *const *records,
                        uint32_t count) {
   for (unsigned i = 0; i < INDEX_COUNT; i++)
-    if (index_infos[i].kind == kind && !index_is_retired(i))
-      check_index(w, (enum index_id)i, records, count);
+    if (index_infos[i].kind == kind) check_index(w, (enum index_id)i, records, count);
 }
 
 /* Changes a third of the records and deletes some; the indexes follow (membership is a function of
@@ -389,8 +387,7 @@ static void membership_follows_the_record(struct world *w) {
   }
   assert_int_equal(erase(w, RECORD_KIND_execution, x, x->head.version), STORE_APPLIED);
   for (unsigned i = 0; i < INDEX_COUNT; i++)
-    if (index_infos[i].kind == RECORD_KIND_execution && !index_is_retired(i))
-      assert_member(w, (enum index_id)i, x, false);
+    if (index_infos[i].kind == RECORD_KIND_execution) assert_member(w, (enum index_id)i, x, false);
 }
 
 /* An empty text is set, an absent one is not. */

@@ -9,7 +9,6 @@
 #include <cmocka.h>
 
 #include "test/lib/sqlite_fixture.h"
-#include "store/retired_index.h"
 
 #include <stdlib.h>
 
@@ -96,7 +95,6 @@ static void check_scan_plans(sqlite3 *db, enum index_id index, bool backwards) {
 
 static void check_all_plans(sqlite3 *db) {
   for (unsigned index = 0; index < INDEX_COUNT; index++) {
-    if (index_is_retired(index)) continue;
     check_scan_plans(db, (enum index_id)index, false);
     if (index_infos[index].kind != RECORD_KIND_event)
       check_scan_plans(db, (enum index_id)index, true);

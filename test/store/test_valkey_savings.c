@@ -125,7 +125,7 @@ static void claims_by_task_do_not_read_ahead(void **state) {
   for (uint32_t n = 0; n < 40; n++) insert_one(&t->other, n);
   struct record_scan scans[] = {
       {.index = INDEX_execution_eligible, .from = numbered(0), .limit = 1},
-      {.index = INDEX_execution_offered, .from = &task, .limit = 1}};
+      {.index = INDEX_execution_ready, .from = &task, .limit = 1}};
   for (int i = 0; i < 6; i++) {
     int64_t now;
     assert_fine(store_fetch(t->session, &arena, NULL, 0, scans, 2, &now, &error));

@@ -12,23 +12,23 @@
 
 static void a_feature_waits_for_its_own_format(void **state) {
   (void)state;
-  assert_false(feature_is_enabled(FEATURE_events, 7, false));
-  assert_true(feature_is_enabled(FEATURE_events, 8, false));
-  assert_false(feature_is_enabled(FEATURE_next, 8, false));
-  assert_true(feature_is_enabled(FEATURE_next, RECORD_FORMAT, false));
-  assert_true(feature_is_enabled(FEATURE_next, 0, false)); /* SQLite */
+  assert_false(feature_is_enabled(FEATURE_next, RECORD_FORMAT - 1));
+  assert_true(feature_is_enabled(FEATURE_next, RECORD_FORMAT));
+  assert_true(feature_is_enabled(FEATURE_next, 0)); /* SQLite */
 }
 
-static void no_feature_needs_a_format_that_does_not_exist(void **state) {
+static void every_feature_has_a_format_that_a_store_can_lack(void **state) {
   (void)state;
-  for (enum format_feature feature = 0; feature < FEATURE_next; feature++)
-    assert_true(feature_is_enabled(feature, RECORD_FORMAT - RECORD_NEXT, false));
+  for (enum format_feature feature = 0; feature < FORMAT_FEATURE_COUNT; feature++) {
+    assert_false(feature_is_enabled(feature, RECORD_OLDEST));
+    assert_true(feature_is_enabled(feature, RECORD_FORMAT - (feature != FEATURE_next)));
+  }
 }
 
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_feature_waits_for_its_own_format),
-      cmocka_unit_test(no_feature_needs_a_format_that_does_not_exist),
+      cmocka_unit_test(every_feature_has_a_format_that_a_store_can_lack),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,41 +13,46 @@
 #include "store/format.h"
 #include "store/store.h"
 
-static void who_may_work(void **state) {
+static void a_program_stops_only_after_a_raise_beyond_its_format(void **state) {
   (void)state;
   static const struct {
-    struct store_format own, stored;
+    struct store_format stored;
     bool same;
     enum store_fit fit;
   } cases[] = {
-      {{4, 4}, {0, 0}, false, STORE_ADDS}, /* an empty store */
-      {{4, 4}, {4, 4}, true, STORE_FITS},
-      {{4, 4}, {4, 4}, false, STORE_ADDS},  /* only derived data differs */
-      {{4, 4}, {2, 2}, true, STORE_FITS},   /* older, and nothing to change yet */
-      {{4, 4}, {2, 2}, false, STORE_WAITS}, /* its programs support no other format */
-      {{5, 4}, {4, 4}, false, STORE_ADDS},
-      {{5, 4}, {3, 3}, false, STORE_WAITS},
-      {{4, 4}, {5, 4}, false, STORE_FITS}, /* the older program continues */
-      {{4, 4}, {6, 4}, false, STORE_FITS},
-      {{4, 4}, {6, 5}, false, STORE_BEYOND},
-      {{4, 4}, {6, 5}, true, STORE_BEYOND},
+      {{0, 0}, false, STORE_ADDS},                                /* an empty store */
+      {{4, 4}, true, STORE_FITS},    {{4, 4}, false, STORE_ADDS}, /* only derived data differs */
+      {{2, 2}, true, STORE_FITS}, /* older, and nothing to change yet */
+      {{3, 3}, false, STORE_ADDS},   {{6, 4}, false, STORE_FITS}, /* the older program continues */
+      {{6, 5}, false, STORE_BEYOND}, {{6, 5}, true, STORE_BEYOND},
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-    assert_int_equal(store_fit(cases[i].own, cases[i].stored, cases[i].same), cases[i].fit);
+    assert_int_equal(store_fit(4, cases[i].stored, cases[i].same), cases[i].fit);
+}
+
+static void adding_parts_never_locks_out_the_last_release(void **state) {
+  (void)state;
+  assert_int_equal(store_format_after((struct store_format){0, 0}).oldest, RECORD_FORMAT);
+  for (int64_t format = 2; format <= RECORD_OLDEST; format++) {
+    struct store_format after = store_format_after((struct store_format){format, format});
+    assert_int_equal(after.format, RECORD_FORMAT);
+    /* A store that needs an online index build must not look as if it had its indexes. */
+    assert_int_equal(after.oldest, format < FIRST_ONLINE_FORMAT ? RECORD_OLDEST : format);
+  }
 }
 
 static void says_what_to_do(void **state) {
   (void)state;
   struct ff_error e;
-  struct store_format own = {5, 5}, older = {4, 4}, newer = {6, 6}, none = {0, 0};
-  (void)store_fit_error(STORE_WAITS, "db", own, older, &e);
+  struct store_format newer = {RECORD_FORMAT + 1, RECORD_FORMAT + 1};
+  (void)store_fit_error(STORE_ADDS, "db", (struct store_format){4, 4}, &e);
   assert_int_equal(e.code, FF_CODE_unavailable);
   assert_string_equal(ff_error_context_get(&e, "waits_for"), "schema");
   assert_non_null(strstr(e.detail, "ff schema upgrade"));
-  (void)store_fit_error(STORE_BEYOND, "db", own, newer, &e);
+  (void)store_fit_error(STORE_BEYOND, "db", newer, &e);
   assert_int_equal(e.code, FF_CODE_schema_too_new);
   assert_null(ff_error_context_get(&e, "waits_for"));
-  (void)store_fit_error(STORE_ADDS, "db", own, none, &e);
+  (void)store_fit_error(STORE_ADDS, "db", (struct store_format){0, 0}, &e);
   assert_non_null(strstr(e.detail, "has not been created yet"));
 }
 
@@ -59,19 +64,56 @@ static enum ff_rc list_programs(struct store *store,
                                 struct ff_error *e) {
   (void)store;
   if (connected_format < 0) return error_set(e, FF_CODE_unavailable, NULL);
-  each(user, &(struct ff_program){.format = 6});
-  each(user, &(struct ff_program){.format = (uint32_t)connected_format});
+  each(user, &(struct ff_program){.format = RECORD_FORMAT, .version = "", .address = ""});
+  each(user, &(struct ff_program){.format = (uint32_t)connected_format,
+                                  .version = "0.5.0",
+                                  .address = "2001:db8:aaaa:bbbb:cccc:dddd:eeee:ffff"});
   return FF_OK;
 }
 
-static void upgrades_unasked_only_without_older_engines(void **state) {
+static const struct store_vtable vtable = {.programs = list_programs};
+
+static void migrates_unasked_only_without_older_engines(void **state) {
   (void)state;
-  static const struct store_vtable vtable = {.programs = list_programs};
   struct store store = {.vtable = &vtable};
-  struct store_format own = {6, 6}, stored = {5, 5};
-  for (connected_format = -1; connected_format <= 7; connected_format++)
-    assert_int_equal(store_can_upgrade_unasked(&store, own, stored), connected_format >= 6);
-  assert_false(store_can_upgrade_unasked(&store, own, (struct store_format){4, 4}));
+  struct store_format unraised = {RECORD_OLDEST, 9}, raised = {RECORD_OLDEST, RECORD_OLDEST};
+  struct ff_error e;
+  char long_name[200] = "";
+  memset(long_name, 'x', sizeof long_name - 1);
+  for (connected_format = -1; connected_format <= RECORD_FORMAT; connected_format++) {
+    assert_int_equal(store_check_may_migrate(&store, "db", raised, false, &e), FF_OK);
+    enum ff_rc rc = store_check_may_migrate(&store, long_name, unraised, false, &e);
+    assert_int_equal(rc == FF_OK, connected_format >= RECORD_OLDEST);
+    if (rc == FF_OK) continue;
+    assert_string_equal(ff_error_context_get(&e, "waits_for"), "schema");
+    assert_non_null(
+        strstr(e.detail, connected_format < 0 ? "with this version" : "0.5.0 at 2001:"));
+    assert_non_null(strstr(e.detail, connected_format < 0 ? "can't be listed" : "run `ff schema`"));
+  }
+  assert_int_equal(store_check_may_migrate(&store, "db", (struct store_format){5, 5}, false, &e),
+                   FF_OK);
+  assert_int_not_equal(store_check_may_migrate(&store, "db", (struct store_format){5, 5}, true, &e),
+                       FF_OK);
+  assert_int_not_equal(
+      store_check_may_migrate(&store, "db", (struct store_format){4, 4}, false, &e), FF_OK);
+}
+
+static void an_engine_stops_if_its_migration_is_undone(void **state) {
+  (void)state;
+  struct store store = {.vtable = &vtable, .traits.raised_format = RECORD_OLDEST};
+  assert_int_equal(store_check_still_migrated(&store, "db", 9, NULL), FF_OK); /* not read yet */
+  store.traits.schema_generation = RECORD_FORMAT;
+  assert_int_equal(store_check_still_migrated(&store, "db", RECORD_OLDEST, NULL), FF_OK);
+  assert_int_equal(store_check_still_migrated(&store, "db", 9, NULL), FF_UNAVAILABLE);
+}
+
+/* Engines of RECORD_OLDEST don't maintain an index that is added to RECORD_OLDEST_INDEXES by mistake. */
+static void new_indexes_wait_for_the_raise(void **state) {
+  (void)state;
+  unsigned count = 0;
+  for (enum index_id i = 0; i < INDEX_COUNT; i++)
+    count += index_is_kept(i) && index_complete_at(i) == RECORD_OLDEST;
+  assert_int_equal(count, 84);
 }
 
 /* ---- the tables ---- */
@@ -102,7 +144,7 @@ static unsigned index_since(const struct index_info *info) {
 
 static void changes_have_a_format(void **state) {
   (void)state;
-  uint64_t hash = RECORD_OLDEST;
+  uint64_t hash = FIRST_ONLINE_FORMAT;
   for (unsigned kind = 0; kind < RECORD_KIND_COUNT; kind++)
     for (unsigned i = 0; i < record_infos[kind].field_count; i++) {
       const struct field *f = &record_infos[kind].fields[i];
@@ -124,9 +166,12 @@ static void changes_have_a_format(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(who_may_work),
+      cmocka_unit_test(a_program_stops_only_after_a_raise_beyond_its_format),
+      cmocka_unit_test(adding_parts_never_locks_out_the_last_release),
+      cmocka_unit_test(an_engine_stops_if_its_migration_is_undone),
+      cmocka_unit_test(new_indexes_wait_for_the_raise),
       cmocka_unit_test(says_what_to_do),
-      cmocka_unit_test(upgrades_unasked_only_without_older_engines),
+      cmocka_unit_test(migrates_unasked_only_without_older_engines),
       cmocka_unit_test(changes_have_a_format),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,9 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Engines of earlier formats cannot serve beside a later release. An upgrade has always stopped them. */
-enum { FIRST_ROLLING_FORMAT = 7 };
-
 enum { OPTION_CHECK, OPTION_FORCE };
 static const struct cli_option schema_options[] = {
     {"check", 0, NULL, "check compatibility without changing the store"},
@@ -161,7 +158,7 @@ struct connections {
 static void count_connections(void *user, const struct ff_program *p) {
   struct connections *found = user;
   if (p->stays) found->current += p->connections;
-  else if (p->format >= FIRST_ROLLING_FORMAT) found->older += p->connections;
+  else found->older += p->connections;
 }
 
 /* While older engines are connected, this makes only the changes that they can work with. That
@@ -249,13 +246,14 @@ const struct cli_verb cli_verb_schema = {
         "writes. On PostgreSQL and Valkey, they also list the connected programs and\n"
         "show which must stop before an upgrade.\n"
         "\n"
-        "`ff schema` without a subcommand creates the schema in a new store. In an\n"
-        "older store, it applies only the changes that are compatible with the previous\n"
-        "version, as a server does when it starts.\n"
+        "`ff schema` without a subcommand does what a server does when it starts. It\n"
+        "creates the schema in a new store, and migrates an older store so that the\n"
+        "previous release can still use it. If no older engine has connected for seven\n"
+        "days, it also raises the format.\n"
         "\n"
-        "`schema upgrade` builds new indexes and raises the format, which enables the\n"
-        "features that the previous version can't read. schema_raised shows whether\n"
-        "that has happened. Upgraded servers keep running, but you can't roll back\n"
+        "`schema upgrade` raises the format now. That builds new indexes and enables the\n"
+        "features that the previous release can't read. schema_raised shows whether\n"
+        "it has happened. Upgraded servers keep running, but you can't roll back\n"
         "afterwards. While older engines are connected, the command applies only the\n"
         "compatible changes. It then exits with 5 if upgraded engines are connected too,\n"
         "because the rollout is unfinished, and otherwise with 0.\n"

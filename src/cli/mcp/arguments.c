@@ -106,9 +106,9 @@ static enum ff_rc read_request(struct mcp_call *call) {
   }
   if (fields.len) body = arena_printf(call->arena, "{%s}", fields.ptr);
   /* The path keeps its placeholders, because the tools set the run and a signal's name themselves. */
-  bool is_valid = run_request_read(NULL, route, ff_text(route->path),
-                                   arena_text(call->arena, buffer_text(&query)), body, call->arena,
-                                   &call->request, &status, &call->error);
+  bool is_valid =
+      run_request_read(route, ff_text(route->path), arena_text(call->arena, buffer_text(&query)),
+                       body, call->arena, &call->request, &status, &call->error);
   buffer_fini(&query);
   buffer_fini(&fields);
   /* As FF_ARGS does. Without the size of the result, the library returns only the fields of its first release. */

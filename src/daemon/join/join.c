@@ -112,6 +112,23 @@ static void stop_server(struct arena *arena, const char *socket) {
   os_stop_embedded_server(pid);
 }
 
+/* The older server keeps running during the migration, and afterwards if that fails. It owns a SQLite file, which its
+ * replacement migrates instead. */
+static bool migrate_database(struct arena *arena, const struct join_target *t,
+                             struct join_failure *failure) {
+  struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
+  struct ff_engine *engine;
+  struct ff_error error;
+  if (t->kind != JOIN_DATABASE) return true;
+  options.no_scanners = true;
+  if (ff_open(t->url, &options, &engine, &error) != FF_OK) {
+    *failure = join_open_failure(arena, t, &error);
+    return false;
+  }
+  ff_close(engine);
+  return true;
+}
+
 /* The users of an older server notice nothing, because their next calls reach its replacement. */
 static bool ensure_server(struct arena *arena, const struct join_target *t, bool is_subcommand,
                           struct join_failure *failure) {
@@ -122,6 +139,10 @@ static bool ensure_server(struct arena *arena, const struct join_target *t, bool
   }
   bool is_running = is_listening(t->socket);
   if (is_running && is_older_server(arena, t->socket)) {
+    if (!migrate_database(arena, t, failure)) {
+      close(turn);
+      return false;
+    }
     stop_server(arena, t->socket);
     is_running = is_listening(t->socket);
   }

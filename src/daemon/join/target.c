@@ -239,6 +239,13 @@ static struct join_failure database_failure(struct arena *arena, const char *nam
   return config_failure(arena_printf(arena, "cannot open %s: %s", name, reason), "");
 }
 
+struct join_failure join_open_failure(struct arena *arena, const struct join_target *t,
+                                      const struct ff_error *error) {
+  bool is_retryable = error->code == FF_CODE_transport || error->code == FF_CODE_store_busy;
+  struct start_log log = {.message = error->detail, .is_retryable = is_retryable};
+  return database_failure(arena, t->name, &log);
+}
+
 struct join_failure join_start_failure(struct arena *arena, const struct join_target *t) {
   static const struct {
     const char *logged, *problem, *advice;

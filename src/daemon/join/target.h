@@ -5,6 +5,7 @@
 #define DAEMON_JOIN_TARGET_H
 
 #include "base/base.h"
+#include "flowfabric/error.h"
 
 enum join_kind { JOIN_FILE, JOIN_DATABASE, JOIN_MEMORY };
 
@@ -29,6 +30,9 @@ struct join_failure join_lock_failure(struct arena *, const struct join_target *
 bool join_has_open_error(struct arena *, const struct join_target *);
 /* For a server that exited during startup, as its log describes. */
 struct join_failure join_start_failure(struct arena *, const struct join_target *);
+/* For a database that this process could not open. */
+struct join_failure join_open_failure(struct arena *, const struct join_target *,
+                                      const struct ff_error *);
 /* A warning in the log of a running server that the SDK should show, or NULL. */
 const char *join_warning(struct arena *, const struct join_target *);
 

@@ -20,11 +20,16 @@
 
 struct timekeeping {
   struct kept_time saved;
+  int64_t last_write_before_open;
 };
 
 const struct module timekeeping_module = {.state_size = sizeof(struct timekeeping)};
 
 struct kept_time *time_saved(const struct engine *e) { return &modules_of(e)->timekeeping->saved; }
+
+int64_t time_of_last_write_before_open(const struct engine *e) {
+  return modules_of(e)->timekeeping->last_write_before_open;
+}
 
 /* ---- opening ---- */
 
@@ -79,6 +84,7 @@ enum ff_rc time_open(struct engine *e, struct ff_error *error) {
   if (rc != FF_OK && error) *error = problem;
   if (rc != FF_OK) return rc;
   *time_saved(e) = found.kept;
+  modules_of(e)->timekeeping->last_write_before_open = found.latest;
   store_time_begin(&e->store->time, found.kept.ahead_ms, found.latest, store_boot_ms(e->store));
   atomic_store(&e->store->time.opened_at, store_now(e));
   if (e->options.is_standalone_server) atomic_store(&e->store->time.serving_from, store_now(e));

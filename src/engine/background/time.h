@@ -14,5 +14,7 @@ enum ff_rc time_open(struct engine *, struct ff_error *) MUST_USE;
 void time_keep(struct engine *);
 /* The offset as it was last read or saved. */
 struct kept_time *time_saved(const struct engine *);
+/* Approximate, and 0 if it is unknown. */
+int64_t time_of_last_write_before_open(const struct engine *);
 
 #endif

@@ -376,8 +376,7 @@ void erasures_resume(struct engine *e) {
   struct ff_finish_erasures_args args = FF_ARGS(finish_erasures);
   struct erasure_pass pass = {0};
   struct ff_error error;
-  if (modules_of(e)->erasure_calls->running || !config_has_feature(&e->config, FEATURE_erasure))
-    return;
+  if (modules_of(e)->erasure_calls->running) return;
   arena_init(&pass.arena);
   enum ff_rc rc = list_erasures(e, 1, &pass, &error);
   arena_fini(&pass.arena);

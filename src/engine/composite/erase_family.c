@@ -78,7 +78,6 @@ static enum ff_rc load_deleted_relatives(struct engine *e, struct family_search 
                                          struct ff_error *error) {
   struct deleted_parent from = {.partition = s->root.partition};
   memcpy(from.id.b, s->root.uuid.b, FAMILY_PREFIX_BYTES);
-  if (!config_has_feature(&e->config, FEATURE_deleted_parents)) return FF_OK;
   for (uint32_t limit = FIRST_PAGE;; limit = LARGEST_PAGE) {
     struct record_scan scan = {
         .index = INDEX_walk_deleted_parent, .from = &from, .after = true, .limit = limit};

@@ -80,7 +80,7 @@ static enum ff_rc add_if_tagged(struct tag_search *t, const struct deleted_paren
 
 static enum ff_rc search_by_tag(struct engine *e, struct tag_search *t, struct ff_error *error) {
   struct deleted_parent from = {0};
-  for (bool more = config_has_feature(&e->config, FEATURE_deleted_parents); more;) {
+  for (bool more = true; more;) {
     struct record_scan scan = {
         .index = INDEX_walk_deleted_parent, .from = &from, .after = true, .limit = SWEEP_BATCH};
     arena_reset(&t->page);
@@ -154,7 +154,6 @@ uint32_t deleted_parents_sweep(struct engine *e, int64_t now, uint32_t *errors) 
   struct orphan_search search = {.engine = e};
   struct call call = {.op = OP_run_scanner};
   struct ff_error error = {0};
-  if (!config_has_feature(&e->config, FEATURE_deleted_parents)) return 0;
   arena_init(&call.arena);
   enum ff_rc rc = review_due(&search, &call, now, &error);
   arena_fini(&search.arena);

@@ -141,18 +141,14 @@ static enum ff_rc check_bound(const char *field, int64_t at, struct ff_error *er
                      "must be a time from 1970 to 9999, in milliseconds, got %lld", (long long)at);
 }
 
-static enum ff_rc check_calendar(const struct engine *e, const struct calendar *c,
-                                 struct ff_error *error) {
+static enum ff_rc check_calendar(const struct calendar *c, struct ff_error *error) {
   TRY(check_bound("start_at", c->start_at, error));
   TRY(check_bound("end_at", c->end_at, error));
   if (c->end_at && c->end_at < c->start_at)
     return error_field(error, FF_CODE_invalid_input, "end_at",
                        "must not be before start_at, but is %lld ms earlier",
                        (long long)(c->start_at - c->end_at));
-  if (c->cron.days_before_last || c->cron.nth_weekdays)
-    TRY(config_require_feature(&e->config, FEATURE_calendars, "L or # in a schedule", error));
-  if (!c->start_at && !c->end_at) return FF_OK;
-  return config_require_feature(&e->config, FEATURE_calendars, "a schedule's start or end", error);
+  return FF_OK;
 }
 
 enum ff_rc schedule_fill_times(struct engine *e, struct store_schedule_args *store,
@@ -165,7 +161,7 @@ enum ff_rc schedule_fill_times(struct engine *e, struct store_schedule_args *sto
   TRY(cron_split_zone(&a->expression, &a->zone, error)); /* stored apart, as readers expect */
   store->put = a;
   TRY(calendar_read(a->expression, a->zone, arena, &c, error));
-  TRY(check_calendar(e, &c, error));
+  TRY(check_calendar(&c, error));
   a->start_at = c.start_at; /* in clock time, like next_at */
   a->end_at = c.end_at;
   store->shortest_gap_ms = cron_shortest_gap_ms(&c.cron);

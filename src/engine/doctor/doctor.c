@@ -13,6 +13,7 @@
 #include "engine/common/clock.h"
 #include "engine/common/counts.h"
 #include "engine/common/due.h"
+#include "engine/doctor/format_check.h"
 #include "engine/doctor/shard_check.h"
 #include "engine/doctor/stuck_check.h"
 #include "engine/doctor/zone_check.h"
@@ -26,7 +27,6 @@
 #include "op/claim/candidates.h"
 #include "op/values/place.h"
 #include "store/calls.h"
-#include "store/format.h"
 #include "store/shard_layout.h"
 
 #define LATE_MS 60000
@@ -106,24 +106,13 @@ static enum ff_rc check_durability(struct doctor *d, struct ff_error *error) {
   return FF_OK;
 }
 
-static const char *upgrade_advice(struct store *store) {
-  int64_t oldest;
-  struct ff_error ignored;
-  if (store_is_raised(store)) return "";
-  if (store_oldest_engine(store, &oldest, &ignored) != FF_OK)
-    return " (not raised: run `ff schema upgrade` once you have stopped all older engines)";
-  if (oldest < RECORD_FORMAT)
-    return " (not raised: older engines are still connected; see `ff schema status`)";
-  return " (not raised: no older engine is connected, so it is safe to run `ff schema upgrade`)";
-}
-
 static enum ff_rc check_schema(struct doctor *d, struct ff_error *error) {
   const struct op_config *c = &d->e->config;
   TRY(settle_partitions(d->e, true, error));
-  const struct store_traits *t = &d->e->store->traits;
-  SAY(d, ok, "format %d%s; %u flow, %u budget and %u quota partitions, as configured",
-      t->schema_generation, upgrade_advice(d->e->store),
-      c->flow_partitions, c->budget_partitions, c->quota_partitions);
+  TRY(doctor_check_format(d->e, d->arena, d->check, error));
+  d->check->detail = arena_printf(
+      d->arena, TEXT_FMT "; %u flow, %u budget and %u quota partitions, as configured",
+      TEXT_ARG(d->check->detail), c->flow_partitions, c->budget_partitions, c->quota_partitions);
   return FF_OK;
 }
 

@@ -344,7 +344,7 @@ bool batch_begin(struct batch *b) {
   arena_reset(&b->arena);
   e->counts->batches++;
   b->overlay = overlay_new(&b->arena, &e->config);
-  if (store_merges(e->store)) overlay_enable_merges(b->overlay, &executor_of(e)->slots.contention);
+  if (e->store->traits.merges) overlay_enable_merges(b->overlay, &executor_of(e)->slots.contention);
   effects_follow(b);
   b->source = (struct overlay_source){b, load_one};
   if (e->store->traits.near) overlay_load_from(b->overlay, &b->source);

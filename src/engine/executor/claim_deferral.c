@@ -11,7 +11,7 @@ void claim_deferral_begin(struct batch *b) {
   const struct engine *e = b->engine;
   uint32_t claims = 0;
   b->defers_claims = false;
-  if (!executor_of(e)->slots.contention.spares || e->options.manual || !store_merges(e->store))
+  if (!executor_of(e)->slots.contention.spares || e->options.manual || !e->store->traits.merges)
     return;
   for (const struct call *c = b->calls.first; c; c = c->next)
     for (uint32_t i = 0; i < c->request_count; i++) claims += c->requests[i].op == OP_acquire;

@@ -25,6 +25,7 @@
   X(date_walk) \
   X(timekeeping) \
   X(tidying) \
+  X(format_raise) \
   X(sample) \
   X(queue_sample) \
   X(run_gauges) \

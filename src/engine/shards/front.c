@@ -6,6 +6,7 @@
 #include "engine/background/service.h"
 #include "engine/boot.h"
 #include "engine/executor/state.h"
+#include "engine/migrate/raise.h"
 #include "engine/shards/claims.h"
 #include "engine/shards/member.h"
 #include "engine/shards/open.h"
@@ -63,6 +64,7 @@ static bool quiesce_members(struct engine *front, int64_t grace_ms) {
 
 /* The threads of one member call the others, so all of them stop before any member is freed. */
 static void stop_threads(struct shards *shards) {
+  raise_stop(shards->home->engine);
   (void)quiesce_members(&shards->front, INT64_MAX / 4096);
   claim_waits_stop(shards);
   for (uint32_t i = 0; i <= shards->count; i++) shard_stop_duties(&shards->members[i]);

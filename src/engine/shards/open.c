@@ -7,18 +7,18 @@
 #include "engine/boot.h"
 #include "engine/executor/read.h"
 #include "engine/executor/state.h"
+#include "engine/migrate/migrate.h"
+#include "engine/migrate/raise.h"
 #include "engine/shards/member.h"
 #include "engine/shards/membership.h"
 #include "engine/shards/view.h"
 #include "store/calls.h"
-#include "store/format.h"
 
 enum { GRACE_TICK_MS = 10, GRACE_SILENCES = 2, GRACE_SLOWDOWN = 4 };
 
 enum ff_rc shards_create_layout(struct engine *e, struct ff_error *error) {
   uint32_t wanted = e->store->traits.wanted_shards;
-  /* Only a raised format keeps older engines from treating home as the whole store. */
-  if (!wanted || !store_has_feature(e->store, FEATURE_shards)) return FF_OK;
+  if (!wanted) return FF_OK;
   return shard_layout_create(executor_of(e)->slots.batches[0].writer, wanted,
                              e->config.flow_partitions, error);
 }
@@ -77,8 +77,9 @@ static struct engine *boot_shard(struct shard *shard, bool is_starting, struct f
   struct engine *e = new_shard_engine(shard);
   struct ff_str url = buffer_text(&shard->shards->url);
   enum ff_rc rc = engine_open_store(e, url, error);
-  if (rc == FF_OK) rc = engine_migrate(e, error);
+  if (rc == FF_OK) rc = migrate_add_parts(e, &(bool){false}, error);
   if (rc == FF_OK) rc = engine_open_sessions(e, url, error);
+  if (rc == FF_OK) rc = migrate_raise_to_oldest(e, &(bool){false}, error);
   if (rc == FF_OK) rc = engine_check_deployment(e, error);
   if (rc == FF_OK) rc = membership_join(e, is_starting, error);
   /* An injected clock doesn't advance automatically, so a held timer would never fire. */
@@ -140,21 +141,16 @@ enum ff_rc shard_open_late(struct shard *shard, struct ff_error *error) {
   return FF_OK;
 }
 
-/* Home's format stands for the whole store, so an upgrade needs every shard. */
-static bool is_upgrading(const struct engine *home) {
-  return home->options.open.upgrade && !store_is_raised(home->store);
-}
-
-static bool can_start_without_shard(const struct engine *home, const struct ff_error *error) {
-  if (is_upgrading(home)) return false;
+static bool can_start_without_shard(const struct ff_error *error) {
   return error->rc == FF_TRANSPORT || membership_is_lost(error);
 }
 
-static enum ff_rc open_shards(struct shards *shards, struct ff_error *error) {
+/* Home's format stands for the whole store, so a migration needs every shard. */
+static enum ff_rc open_shards(struct shards *shards, bool is_migrating, struct ff_error *error) {
   struct engine *home = shards->home->engine;
   uint32_t failures = 0;
   TRY(membership_load(shards, error));
-  if (home->is_remote && shards->has_membership && !is_upgrading(home)) boot_concurrently(shards);
+  if (home->is_remote && shards->has_membership && !is_migrating) boot_concurrently(shards);
   for (struct shard *shard = shards->members; shard < shards->home; shard++) {
     struct ff_error why;
     if (is_booting(shard)) {
@@ -169,7 +165,7 @@ static enum ff_rc open_shards(struct shards *shards, struct ff_error *error) {
       shard->is_open = true;
       continue;
     }
-    if (++failures == shards->count || !can_start_without_shard(home, &why)) {
+    if (++failures == shards->count || is_migrating || !can_start_without_shard(&why)) {
       if (error) *error = why;
       return why.rc;
     }
@@ -189,14 +185,18 @@ static enum ff_rc copy_first_definitions(struct shard *shard, struct ff_error *e
 }
 
 enum ff_rc shards_start_members(struct shards *shards, struct ff_error *error) {
-  TRY(open_shards(shards, error));
-  TRY(engine_finish_upgrade(shards->home->engine, error));
+  struct engine *home = shards->home->engine;
+  bool is_migrating;
+  TRY(migrate_is_pending(home, &is_migrating, error));
+  TRY(open_shards(shards, is_migrating, error));
+  TRY(migrate_finish(home, is_migrating, error));
   for (uint32_t i = 0; i < shards->count; i++)
     TRY(copy_first_definitions(&shards->members[i], error));
   for (uint32_t i = 0; i <= shards->count; i++)
     if (shards->members[i].is_open) TRY(engine_start(shards->members[i].engine, error));
   TRY(view_open(shards, error));
   for (uint32_t i = 0; i <= shards->count; i++) TRY(shard_start_duties(&shards->members[i], error));
+  raise_start(home);
   return FF_OK;
 }
 

@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/json/json.h"
 #include "engine/shards/residence.h"
+#include "op/args/migrate.h"
 #include "op/values/values.h"
 #include "store/calls.h"
 #include "store/format.h"
@@ -120,28 +121,6 @@ static enum ff_rc choose_shard(struct import *m, enum record_kind kind, const vo
   return FF_OK;
 }
 
-/* Older engines ignore most new fields safely, but not these. */
-static enum ff_rc check_format(const struct import *m, const struct execution *x,
-                               struct ff_error *e) {
-  const struct store *store = m->to->store;
-  bool is_misread = (x->requeued_at && !store_has_feature(store, FEATURE_requeueing)) ||
-                    (x->confirms_since && !store_has_feature(store, FEATURE_child_reopening)) ||
-                    (x->unique_until == FF_unique_until_resolved &&
-                     !store_has_feature(store, FEATURE_resolved_keys)) ||
-                    ((x->dismissal || (x->has_subject_run && x->terminal_outcome)) &&
-                     !store_has_feature(store, FEATURE_dismissal)) ||
-                    (x->failure_retention_ms && !store_has_feature(store, FEATURE_run_settings)) ||
-                    (x->paused_at && !store_has_feature(store, FEATURE_run_control)) ||
-                    (x->undone_by_name && !store_has_feature(store, FEATURE_undoes_all)) ||
-                    (x->undo_alarm && !store_has_feature(store, FEATURE_incomplete_undos)) ||
-                    (x->undone_count && !store_has_feature(store, FEATURE_compensation));
-  if (!is_misread) return FF_OK;
-  return error_set(e, FF_CODE_schema_upgrade_required,
-                   "%s still accepts older engines, which would misread the run in %s; run `ff "
-                   "schema upgrade` on the store first",
-                   m->to->shown, m->path);
-}
-
 /* Its places are taken when all is there: a file that is refused must leave none. */
 static enum ff_rc note_limits(struct import *m, const struct execution *x, struct ff_error *e) {
   if (!x->place.len && !x->step_slots.len && uuid_is_nil(x->queue_id)) return FF_OK;
@@ -171,38 +150,14 @@ static enum ff_rc recheck_parked(struct import *m, const struct execution *x, st
   return take_shared(m, &write, e);
 }
 
-/* Older engines would not maintain a run's unread ranges, which are optional, or deliver these messages. */
-static enum ff_rc adapt_messages(struct import *m, enum record_kind kind,
-                                 struct record_write *write, struct ff_error *e) {
-  const struct execution *x = write->record;
-  const struct step *step = write->record;
-  const struct inbound_request *request = write->record;
-  if (store_has_feature(m->to->store, FEATURE_inbox)) return FF_OK;
-  if (kind == RECORD_KIND_execution && x->unread_ranges.len) {
-    struct execution *copy = arena_copy(&m->arena, x, sizeof *x);
-    copy->unread_ranges = (struct ff_str){0};
-    write->record = copy;
-  }
-  bool is_misread = (kind == RECORD_KIND_step && step->inbox.len) ||
-                    (kind == RECORD_KIND_inbound_request && request->starts_run);
-  if (!is_misread) return FF_OK;
-  return error_set(
-      e, FF_CODE_schema_upgrade_required,
-      "the run in %s uses `receive` or a request with start; run `ff schema upgrade` on "
-      "%s first",
-      m->path, m->to->shown);
-}
-
 static enum ff_rc take_record(struct import *m, enum record_kind kind, const void *record,
                               struct ff_error *e) {
   struct record_write write = {RECORD_INSERT, kind, record, 0, false};
   m->report->records++;
   TRY(choose_shard(m, kind, record, e));
-  if (kind == RECORD_KIND_execution) TRY(check_format(m, record, e));
   if (kind == RECORD_KIND_execution) TRY(note_limits(m, record, e));
   if (kind == RECORD_KIND_execution) TRY(recheck_parked(m, record, e));
   if (kind == RECORD_KIND_step) TRY(import_throttled_step(m->to, &m->arena, record, e));
-  TRY(adapt_messages(m, kind, &write, e));
   if (kind == RECORD_KIND_event) {
     m->report->events++;
     m->events[m->event_count++] = record;
@@ -309,6 +264,16 @@ static enum ff_rc read_file(struct transfer_side *to, FILE *file, const char *pa
   return rc;
 }
 
+/* The export may be of any release. Older engines must not see its run, and the next engine must convert its rows. */
+static enum ff_rc prepare_target(struct transfer_side *to, struct ff_error *e) {
+  for (uint32_t i = 0; i <= to->shards; i++) {
+    struct store *store = transfer_member(to, i)->store;
+    if (store_needs_migration(store)) TRY(store_raise(store, RECORD_OLDEST, &(bool){false}, e));
+  }
+  return copy_remove_setting(transfer_member(to, to->shards)->writer,
+                             TEXT_LIT(ROWS_CONVERTED_SETTING), e);
+}
+
 enum ff_rc engine_import(const char *path, const char *url, const struct ff_transfer_options *o,
                          struct ff_transfer_report *report, struct ff_error *e) {
   struct transfer_side to;
@@ -319,6 +284,7 @@ enum ff_rc engine_import(const char *path, const char *url, const struct ff_tran
     rc = transfer_alone(&to, e);
     if (!rc) rc = mark_check(to.reader, e);
     if (!rc) rc = transfer_check_complete(&to, e);
+    if (!rc) rc = prepare_target(&to, e);
     if (!rc) rc = read_file(&to, file, path, o, report, e);
     transfer_close(&to);
   }

@@ -40,7 +40,7 @@ enum ff_rc after_failure_load(struct tx *tx, const struct execution *x,
                               enum ff_terminal_outcome outcome, struct after_failure *out) {
   const struct registered_task *task = NULL;
   *out = (struct after_failure){.task = {NULL, 0}};
-  if (!status_of(outcome) || !tx_has_feature(tx, FEATURE_after_failure)) return FF_OK;
+  if (!status_of(outcome)) return FF_OK;
   TRY(unless_unreadable(task_find(tx, x->execution_kind, &task)));
   bool may_be_running = x->unsettled.len || x->lease_expires_at;
   if (may_be_running && task && (task->after_failure || !uuid_is_nil(x->parent_id)))
@@ -50,7 +50,7 @@ enum ff_rc after_failure_load(struct tx *tx, const struct execution *x,
   out->outdated_definitions = handler_version_list_outdated(task, x);
   bool keeps_queue;
   enum ff_rc worst = unless_unreadable(task_queue_is_overridden(tx, x, task, &keeps_queue));
-  if (keeps_queue && tx_has_feature(tx, FEATURE_ready_lines)) out->queue = x->lane_id;
+  if (keeps_queue) out->queue = x->lane_id;
   out->task = handler_task(tx_arena(tx), x);
   tx_note(task_find(tx, out->task, &task), &worst);
   tx_note(unless_unreadable(view_payload(tx, x, &out->input)), &worst);

@@ -203,7 +203,7 @@ static enum ff_rc cancel_run(struct tx *tx, const void *args, const void *prep, 
   if (in_grace && read->children_asked) return FF_OK;
   r->outcome = FF_outcome_cancelled;
   struct ff_str reason = TEXT_LIT("the parent run finished");
-  bool spares = read->children_grace_until && tx_has_feature(tx, FEATURE_compensation);
+  bool spares = read->children_grace_until;
   if (in_grace || (spares && !read->children_asked)) return children_ask_next(tx, read);
   if (spares) return children_cancel_overdue(tx, read, reason);
   TRY(children_find(tx, read, CHILDREN_AT_ONCE, &open));

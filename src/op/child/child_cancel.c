@@ -92,8 +92,7 @@ enum ff_rc child_count_down(struct tx *tx, struct execution *parent, const struc
 }
 
 void children_begin_grace(struct tx *tx, struct execution *x) {
-  if (x->open_children && tx_has_feature(tx, FEATURE_child_cleanup))
-    x->children_grace_until = add_saturating(tx_now(tx), GRACE_MS);
+  if (x->open_children) x->children_grace_until = add_saturating(tx_now(tx), GRACE_MS);
 }
 
 enum ff_rc children_ask_next(struct tx *tx, const struct execution *read) {

@@ -11,7 +11,6 @@ enum ff_rc child_allow_reopening(struct tx *tx, struct execution *parent, struct
                                  struct ff_str key) {
   struct step at = step_key_of(parent, name, key);
   const struct step *step = NULL;
-  if (!tx_has_feature(tx, FEATURE_child_reopening)) return FF_OK;
   TRY(tx_get_step(tx, &at, &step));
   tx_edit_step(tx, step)->unconfirmed_epoch = parent->current_lease_epoch;
   if (!parent->confirms_since) parent->confirms_since = parent->current_lease_epoch;

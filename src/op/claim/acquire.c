@@ -97,7 +97,7 @@ static struct execution request_key(const struct acquire_args *a) {
 static void declare_eligible(struct declare *d, const struct acquire_args *a,
                              const struct claim_names *names) {
   declare_claim(d, (uint32_t)a->max);
-  if (a->batches && config_has_feature(declare_config(d), FEATURE_ready_lines)) {
+  if (a->batches) {
     worker_walk_declare(d, a, names);
     return;
   }
@@ -354,8 +354,7 @@ static enum ff_rc choose_once(void *user, struct claim_pass *pass) {
   if (first && is_equivalent(first, c->args)) return FF_MISS;
   *c->chosen = (struct chosen){.items = c->chosen->items, .pass = pass};
   enum ff_rc rc;
-  if (c->args->batches && tx_has_feature(c->tx, FEATURE_ready_lines))
-    rc = choose_for_worker(c->tx, c->args, c->names, c->chosen, c->error);
+  if (c->args->batches) rc = choose_for_worker(c->tx, c->args, c->names, c->chosen, c->error);
   else if (caller_is_limited(tx_caller(c->tx)))
     rc = choose_within_limits(c->tx, c->args, c->chosen, c->error);
   else rc = choose_from_lanes(c->tx, c->args, c->chosen, c->error);
@@ -423,8 +422,7 @@ static enum ff_rc claim_one(struct tx *tx, const struct acquire_args *a,
   else
     lease_claim_fresh(tx, x, &(struct fresh_claim){.lease = lease, .attempt_id = tx_mint_uuid(tx)});
   /* Without a request ID, nothing else shows that the run has an ordinary worker (begin_again.c). */
-  if (x->generation && !lease.request_id.len && tx_has_feature(tx, FEATURE_requeueing))
-    x->inherited |= INHERITS_CLAIM_ORDER;
+  if (x->generation && !lease.request_id.len) x->inherited |= INHERITS_CLAIM_ORDER;
   x->batch_number = batch ? batch->number : 0;
   x->batch_size = batch ? batch->size : 0;
   return view_task(tx, x, a->lease_ttl_ms, task, next_signal, e);

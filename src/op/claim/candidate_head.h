@@ -18,13 +18,6 @@ struct candidate_head {
   uint32_t tied_count;
 };
 
-/* The ranges that together hold a task's runs without a queue. */
-struct task_ranges {
-  enum index_id index;
-  uint8_t count;
-  uint8_t attempt_states[4];
-};
-
 /* The claim order within a lane: priority, age, id (S-2). */
 bool candidate_runs_before(const struct execution *, const struct execution *);
 /* The next run in claim order, or NULL at the end. */

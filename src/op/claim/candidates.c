@@ -16,7 +16,6 @@
 #include "op/claim/sets.h"
 #include "op/claim/trial.h"
 #include "op/claim/worker_walk.h"
-#include "op/trait/offered_index.h"
 #include "op/execution/expiry.h"
 #include "op/flow/cancel.h"
 #include "op/limit/queue_budget.h"
@@ -50,14 +49,10 @@ static struct execution offer_key(struct ff_str kind, struct ff_str required, ui
                             .attempt_state = state};
 }
 
-static const struct task_ranges *task_ranges(bool has_ready_lines) {
-  static const struct task_ranges lines = {
-      INDEX_execution_ready,
-      4,
-      {FF_attempt_state_pending_first_attempt, FF_attempt_state_pending_retry_attempt,
-       FF_attempt_state_pending_replay_attempt, FF_attempt_state_attempt_interrupted}};
-  return has_ready_lines ? &lines : &offered_index_ranges;
-}
+/* A task's runs without a queue are in one range for each of these states. */
+static const uint8_t ready_states[] = {
+    FF_attempt_state_pending_first_attempt, FF_attempt_state_pending_retry_attempt,
+    FF_attempt_state_pending_replay_attempt, FF_attempt_state_attempt_interrupted};
 
 void candidates_declare_tree(struct declare *d, struct ff_str lane_id, struct ff_strs kinds,
                              uint32_t expect) {
@@ -90,12 +85,10 @@ void candidates_declare_kinds(struct declare *d, struct ff_strs kinds,
   struct ff_str lane = TEXT_LIT("default");
   declare_get(d, RECORD_KIND_lane, &(struct lane){.lane_id = lane});
   if (text_nonempty(*capabilities)) sets_declare(d, lane);
-  const struct task_ranges *ranges =
-      task_ranges(config_has_feature(declare_config(d), FEATURE_ready_lines));
   for (size_t i = 0; i < kinds.count; i++)
-    for (size_t k = 0; k < ranges->count; k++) {
-      struct execution from = offer_key(kinds.items[i], TEXT_LIT(""), ranges->attempt_states[k]);
-      declare_scan(d, ranges->index, &from, false, expect);
+    for (size_t k = 0; k < ARRAY_LEN(ready_states); k++) {
+      struct execution from = offer_key(kinds.items[i], TEXT_LIT(""), ready_states[k]);
+      declare_scan(d, INDEX_execution_ready, &from, false, expect);
     }
   candidates_declare_tree(d, lane, kinds, expect);
 }
@@ -130,11 +123,10 @@ static enum ff_rc heads_of_set(struct candidates *c, struct ff_str lane_id, stru
   if (rc == FF_MISS) c->missing = true;
   else TRY(rc);
   if (!kinds) return head_open(c, INDEX_execution_eligible, &from);
-  const struct task_ranges *ranges = task_ranges(tx_has_feature(c->tx, FEATURE_ready_lines));
   for (size_t i = 0; i < kinds->count; i++)
-    for (size_t k = 0; k < ranges->count; k++) {
-      from = offer_key(kinds->items[i], required, ranges->attempt_states[k]);
-      TRY(head_open(c, ranges->index, &from));
+    for (size_t k = 0; k < ARRAY_LEN(ready_states); k++) {
+      from = offer_key(kinds->items[i], required, ready_states[k]);
+      TRY(head_open(c, INDEX_execution_ready, &from));
     }
   return FF_OK;
 }
@@ -226,7 +218,6 @@ static enum ff_rc add_unpaused_lines(struct candidates *c, struct ff_str lane_id
   struct listed_lines lines;
   enum ff_rc worst = FF_OK;
   *added = false;
-  if (!tx_has_feature(c->tx, FEATURE_ready_lines)) return FF_OK;
   TRY(tx_lines(c->tx, lane_id, &lines));
   if (lines.count > LINES_MAX) return FF_OK;
   for (uint32_t i = 0; i < lines.count; i++) {

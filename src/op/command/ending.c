@@ -287,7 +287,7 @@ static enum ff_rc continue_check(struct command_check *k) {
   again->handle = k->args->handle;
   again->input_payload = k->args->value;
   TRY(command_value_encoding(k, "input_types", &k->prep->encoding));
-  TRY(encoding_check(k->config, k->prep->encoding, "input_types", k->e));
+  TRY(encoding_check(k->prep->encoding, "input_types", k->e));
   return command_delegate(k, OP_begin_again, again);
 }
 

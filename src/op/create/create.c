@@ -75,7 +75,7 @@ enum ff_rc create_check(const struct op_config *config, enum run_origin origin,
   TRY(lane_check(p->lane, "lane_id", e));
   TRY(text_check(a->namespace_, "namespace", NAME_MAX_BYTES, e));
   TRY(text_check(a->execution_kind, "execution_kind", NAME_MAX_BYTES, e));
-  TRY(encoding_check(config, a->payload_encoding, "payload_encoding", e));
+  TRY(encoding_check(a->payload_encoding, "payload_encoding", e));
   TRY(text_check(a->creator_identity, "creator_identity", NAME_MAX_BYTES, e));
   TRY(text_check(a->idempotency_key, "idempotency_key", NAME_MAX_BYTES, e));
   TRY(check_tags(a->tags, e));
@@ -91,9 +91,7 @@ enum ff_rc create_check(const struct op_config *config, enum run_origin origin,
     return error_field(e, FF_CODE_invalid_input, "policy", "%zu bytes exceeds the limit of %d",
                        a->policy.len, RUN_POLICY_MAX_BYTES);
   p->policy_bytes = a->policy.len;
-  TRY(policy_parse(a->policy, arena, &p->policy, e));
-  bool expires = p->policy.start_within_ms || p->policy.start_by;
-  return expires ? config_require_feature(config, FEATURE_expiry, "an expiry", e) : FF_OK;
+  return policy_parse(a->policy, arena, &p->policy, e);
 }
 
 static enum ff_rc create_prepare(const struct op_config *config, const void *args, void *prep,
@@ -150,9 +148,7 @@ enum ff_rc submit_prepare(const struct op_config *config, const void *args, void
   TRY(task_options_prepare(&options, &p->create, arena, e));
   TRY(submit_check_options(submit, p, e));
   if (text_present(submit->signal_name))
-    TRY(encoding_check(config, submit->signal_encoding, "signal_encoding", e));
-  if (text_present(submit->signal_name) && submit_request_key(submit).ptr)
-    TRY(config_require_feature(config, FEATURE_inbox, "a request with start", e));
+    TRY(encoding_check(submit->signal_encoding, "signal_encoding", e));
   request_id_prepare(submit, p, arena);
   p->create.delay_lasts = submit->delay_ms || submit->debounce_ms;
   p->create.deadline_lasts = submit->deadline_ms != 0;
@@ -336,7 +332,7 @@ enum ff_rc create_fill(struct tx *tx, struct execution *x, const struct ff_creat
   x->created_at = tx_now(tx);
   x->payload_encoding = a->payload_encoding;
   if (text_nonempty(a->idempotency_key)) x->idempotency_key = a->idempotency_key;
-  if (x->idempotency_key.len && tx_has_feature(tx, FEATURE_key_lookup)) {
+  if (x->idempotency_key.len) {
     x->key_mark = key_mark(x->idempotency_key);
     x->key_from_sql = p->origin == ORIGIN_SQL;
   }

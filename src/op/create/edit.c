@@ -28,7 +28,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   const struct ff_edit_run_args *a = args;
   (void)arena;
   TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e));
-  TRY(encoding_check(config, a->payload_encoding, "payload_encoding", e));
+  TRY(encoding_check(a->payload_encoding, "payload_encoding", e));
   TRY(text_check(a->definition, "definition", DEFINITION_MAX_BYTES, e));
   if (a->input_payload.len > config->max_input_payload_bytes)
     return error_field(e, FF_CODE_payload_too_large, "input_payload",
@@ -183,7 +183,6 @@ static enum ff_rc edit_run(struct tx *tx, const void *args, const void *prep, vo
                            struct ff_error *e) {
   const struct ff_edit_run_args *a = args;
   const struct execution *read = NULL;
-  TRY(tx_require_feature(tx, FEATURE_run_control, "editing a run", e));
   TRY(execution_load(tx, *(const struct exec_id *)prep, &read, e));
   if (!a->input_payload.ptr && !changes_start(a))
     return error_field(e, FF_CODE_invalid_input, "input_payload",

@@ -152,7 +152,6 @@ static enum ff_rc postpone_removal(struct tx *tx, const struct key_name *name,
 static enum ff_rc has_failed_run(struct tx *tx, const struct key_entry *entry, bool *has) {
   struct execution key = {.partition = entry->run_partition, .id = entry->execution_id};
   const struct execution *x = NULL;
-  if (!tx_has_feature(tx, FEATURE_dismissal)) return FF_OK;
   if (tx_get_execution(tx, &key, &x) == FF_MISS) return FF_MISS;
   return x && run_has_failed(x) ? key_check_holder(tx, x, FF_unique_until_resolved, has) : FF_OK;
 }

@@ -2,16 +2,12 @@
  * The task of a moved key's run (engine/shards/moved_keys.h).
  *
  * The key's shard can't read the run, but a submission must know whether the run belongs to its own
- * task. That shard's row therefore has a hash of the task in `task_hash`. Format 8 stored the hash
- * above the 16 bits of `run_partition`. The target of a move has a raised format, so engines of
- * format 8 never read the new form.
+ * task. That shard's row therefore has a hash of the task in `task_hash`.
  */
 #ifndef OP_CREATE_MOVED_KEY_H
 #define OP_CREATE_MOVED_KEY_H
 
 #include "record/record.h"
-
-enum { MOVED_KEY_TASK_SHIFT = 16 };
 
 /* Never 0. */
 static inline uint32_t moved_key_hash_task(struct ff_str task) {
@@ -31,9 +27,7 @@ static inline void moved_key_set_task(struct idempotency *key, uint32_t task_has
 
 /* False if the row has no hash. */
 static inline bool moved_key_has_other_task(const struct idempotency *key, struct ff_str task) {
-  bool is_format8 = key->run_partition > UINT16_MAX;
-  int64_t hash = is_format8 ? key->run_partition >> MOVED_KEY_TASK_SHIFT : key->task_hash;
-  return hash && hash != moved_key_hash_task(task);
+  return key->task_hash && key->task_hash != moved_key_hash_task(task);
 }
 
 #endif

@@ -133,8 +133,7 @@ static enum ff_rc link_to_source(struct tx *tx, const struct new_run *run, struc
   unsigned inherits = origins[run->prep->origin].inherits;
   const struct execution *creator = run->creator;
   if (inherits & EVENT_POSITION) position_after(tx, x, run->event);
-  if (run->submitted_at && tx_has_feature(tx, FEATURE_events))
-    x->event_position = event_position_at(run->submitted_at);
+  if (run->submitted_at) x->event_position = event_position_at(run->submitted_at);
   if (inherits & CAUSING_EVENT) {
     x->last_event_partition = run->event ? run->event->partition : creator->last_event_partition;
     x->last_event = run->event ? run->event->id : creator->last_event;

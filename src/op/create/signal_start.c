@@ -230,7 +230,6 @@ static enum ff_rc decode_submit(struct tx *tx, const struct restart *restart, st
 /* The next run gets the events that followed its first signal. A signal that a wait has returned has only a time. */
 static enum ff_rc position_next_run(struct tx *tx, const struct execution *x,
                                     const struct mail *first, struct execution *next) {
-  if (!tx_has_feature(tx, FEATURE_signal_positions)) return FF_OK;
   next->event_position = later_position(first->event_position, event_position_at(first->sent_at));
   return listeners_inherit(tx, x, next);
 }
@@ -308,7 +307,7 @@ enum ff_rc signal_start_should_hand_over(struct tx *tx, const struct execution *
   if (*should || !has_messages || x->erasing || text_equal_c(x->cancelled_by, "replace"))
     return FF_OK;
   if (run_phase_of(tx, x, &phase) == FF_MISS) return FF_MISS;
-  *should = phase.has_followers && tx_has_feature(tx, FEATURE_compensation);
+  *should = phase.has_followers;
   return FF_OK;
 }
 

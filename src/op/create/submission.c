@@ -60,15 +60,15 @@ static enum ff_rc prepare_options(const struct json *json, struct parsed_submiss
   return task_options_prepare(&options, &out->prep, arena, e);
 }
 
-/* The submitter's transaction has committed, so the run is created without its types if the store can't keep them. */
-static void set_input_types(const struct op_config *config, const struct json *types,
-                            struct ff_create_execution_args *a, struct arena *arena) {
+/* The submitter's transaction has committed, so the run is created without its types if they are invalid. */
+static void set_input_types(const struct json *types, struct ff_create_execution_args *a,
+                            struct arena *arena) {
   struct buffer text;
   struct ff_str encoding;
   buffer_init(&text);
   json_write(&text, types);
   if (value_types_encode(buffer_text(&text), "input_types", arena, &encoding, NULL) == FF_OK &&
-      encoding_check(config, encoding, "input_types", NULL) == FF_OK)
+      encoding_check(encoding, "input_types", NULL) == FF_OK)
     a->payload_encoding = encoding;
   buffer_fini(&text);
 }
@@ -94,7 +94,7 @@ enum ff_rc submission_parse(const struct op_config *config, const struct submiss
   if (a->input_payload.len == 2) out->microsecond = (uint16_t)(micro[0] << 8 | micro[1]);
   a->input_payload = row->payload;
   if (options) options = take_field(options, "input_types", arena, &types);
-  if (types) set_input_types(config, types, a, arena);
+  if (types) set_input_types(types, a, arena);
   TRY(create_check(config, ORIGIN_SQL, a, &out->prep, arena, e));
   return options ? prepare_options(options, out, arena, e) : FF_OK;
 }
@@ -173,9 +173,7 @@ static enum ff_rc insert_run(struct tx *tx, const struct parsed_submission *s,
                               .submitted_at = tx_from_clock(tx, s->submitted_at)};
   TRY(run_create(tx, &submitted, out, e));
   if (has_id_from_key(s)) TRY(reused_id_start_generation(tx, *out));
-  /* The claims of earlier engines would take the mark for the size of the tie. */
-  if (tx_has_feature(tx, FEATURE_ready_lines))
-    (*out)->tied_runs = (uint16_t)(TIED_BY_SQL | s->microsecond);
+  (*out)->tied_runs = (uint16_t)(TIED_BY_SQL | s->microsecond);
   return FF_OK;
 }
 

@@ -287,8 +287,6 @@ static enum ff_rc submit_run(struct tx *tx, const void *args, const void *prep, 
                              struct ff_error *e) {
   const struct submit s = {tx, args, prep, e};
   struct exec_id earlier = {0}, holder = {0}, moved = {0};
-  if (s.prep->unique_until == FF_unique_until_resolved)
-    TRY(tx_require_feature(tx, FEATURE_resolved_keys, "unique_until \"resolved\"", e));
   TRY(request_id_find(&s, &earlier));
   TRY(access_check_duplicate(tx, earlier, e));
   if (!uuid_is_nil(earlier.uuid)) return return_existing(&s, earlier, result);

@@ -29,7 +29,7 @@ enum ff_rc supersede_previous(struct tx *tx, const struct key_entry *previous,
                               const struct execution *next) {
   struct execution key = {.partition = previous->run_partition, .id = previous->execution_id};
   const struct execution *x = NULL;
-  if (!previous->record || !tx_has_feature(tx, FEATURE_dismissal)) return FF_OK;
+  if (!previous->record) return FF_OK;
   if (tx_get_execution(tx, &key, &x) == FF_MISS) return FF_MISS;
   if (!access_sees_run(tx, x) || x == next || x->terminal_outcome == FF_terminal_outcome_success ||
       !text_equal(x->execution_kind, next->execution_kind))

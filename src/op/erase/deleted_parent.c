@@ -46,7 +46,7 @@ static enum ff_rc is_reached_by_tag(struct tx *tx, const struct execution *x, bo
 enum ff_rc deleted_parent_record(struct tx *tx, const struct execution *x) {
   /* A failure handler can have children too, and a retry forgets the handler. */
   bool is_needed = x->child_count || x->replay_count || !uuid_is_nil(x->after_failure_id);
-  if (!is_needed || !tx_has_feature(tx, FEATURE_deleted_parents)) return FF_OK;
+  if (!is_needed) return FF_OK;
   struct deleted_parent key = {.partition = x->partition, .id = x->id, .created_at = x->created_at};
   const struct deleted_parent *stored = NULL;
   TRY(is_reached_by_tag(tx, x, &is_needed));

@@ -141,11 +141,6 @@ static enum ff_rc check_root(struct marking *m, struct ff_error *e) {
   return FF_OK;
 }
 
-/* An older engine would end the root's erasure without hiding the remaining descendants. */
-static bool is_paged(const struct marking *m) {
-  return tx_has_feature(m->tx, FEATURE_paged_deletion);
-}
-
 static enum ff_rc reject_descendant(const struct marking *m, const struct execution *x,
                                     struct ff_error *e) {
   struct ff_id id;
@@ -162,7 +157,7 @@ static enum ff_rc check_page(struct marking *m, struct ff_error *e) {
   const struct descendant *seen = m->args->descendants;
   enum ff_rc worst = FF_OK;
   m->page_size = m->args->count;
-  if (is_paged(m) && m->page_size > MARKS_PER_COMMIT) m->page_size = MARKS_PER_COMMIT;
+  if (m->page_size > MARKS_PER_COMMIT) m->page_size = MARKS_PER_COMMIT;
   m->page = ARENA_ARRAY(tx_arena(m->tx), const struct execution *, m->page_size + 1);
   for (uint32_t i = 0; i < m->page_size; i++) {
     struct execution key = {.partition = m->id.partition, .id = seen[i].id};
@@ -189,7 +184,7 @@ static enum ff_rc mark_page(struct marking *m, bool with_root, struct ff_error *
   struct mark_erased_runs_result *r = m->result;
   const struct erasure *stored = NULL;
   enum ff_rc worst = FF_OK;
-  while (r->handled < m->page_size && !(is_paged(m) && tx_is_full(m->tx)))
+  while (r->handled < m->page_size && !tx_is_full(m->tx))
     tx_note(add_run(m, m->page[r->handled++], e), &worst);
   if (with_root && !m->root) tx_note(mark_missing_run(m->tx, m->id, m->writes, e), &worst);
   tx_note(add_run(m, m->root, e), &worst);
@@ -222,7 +217,6 @@ static enum ff_rc mark_runs(struct tx *tx, const void *args, const void *prep, v
   struct execution key = {.partition = id.partition, .id = id.uuid};
   bool has_begun = a->root_erasure.has_descendants;
   bool has_work = true;
-  TRY(tx_require_feature(tx, FEATURE_erasure, "erasure", e));
   if (!has_begun) TRY(tx_get_execution(tx, &key, &m.root));
   m.result->root_erasure = (struct erasure){.partition = id.partition, .id = id.uuid};
   if (has_begun) m.result->root_erasure.position = a->root_erasure.position;

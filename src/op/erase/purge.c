@@ -160,8 +160,6 @@ static enum ff_rc load_attachments(struct tx *tx, const struct execution *x,
   return worst;
 }
 
-#define PURGE_FRAMES_AT_ONCE 1000
-
 /* The rows of one kind that belong to a run. */
 struct owned_range {
   enum index_id index;
@@ -226,35 +224,6 @@ static enum ff_rc delete_ranges(struct tx *tx, const struct execution *x, bool i
   for (struct owned_range *r = ranges; r < ranges + ARRAY_LEN(ranges); r++)
     if (r->expected) tx_note(delete_range(tx, x, r, is_paged, is_withdrawn), &worst);
   return worst;
-}
-
-/* A run's own stream can have a million frames, so the scanner deletes it a page at a time before the run. */
-static enum ff_rc shorten_run_stream(struct tx *tx, const struct execution *x, bool *shortened) {
-  struct stream key = {
-      .partition = x->partition, .execution_id = x->id, .attempt_index = RUN_STREAM_ATTEMPT};
-  struct frame from = {
-      .partition = x->partition, .execution_id = x->id, .attempt_index = RUN_STREAM_ATTEMPT};
-  const struct stream *stream = NULL;
-  struct tx_scan frames;
-  TRY(tx_get_stream(tx, &key, &stream));
-  *shortened = stream && stream->retained > PURGE_FRAMES_AT_ONCE;
-  if (!*shortened) return FF_OK;
-  TRY(tx_scan_open(tx, INDEX_frame_by_stream, &from, false, PURGE_FRAMES_AT_ONCE, &frames));
-  for (uint32_t i = 0; i < PURGE_FRAMES_AT_ONCE; i++) {
-    const void *frame = NULL;
-    TRY(tx_scan_next(&frames, &frame));
-    if (!frame) break;
-    tx_delete(tx, RECORD_KIND_frame, frame);
-  }
-  tx_edit_stream(tx, stream)->retained -= PURGE_FRAMES_AT_ONCE;
-  tx_edit_execution(tx, x)->purge_held_until = add_saturating(tx_now(tx), 1);
-  return FF_OK;
-}
-
-/* For a store whose older engines don't know HIDDEN_BY_RETENTION. A retry needs none of these rows. */
-static enum ff_rc shorten_visible_run(struct tx *tx, const struct execution *x, bool *shortened) {
-  if (x->has_stream) TRY(shorten_run_stream(tx, x, shortened));
-  return requests_shorten(tx, x, shortened);
 }
 
 /* Whether the run's children inherit a dismissal. A hidden run may have lost the steps or ancestors
@@ -350,15 +319,8 @@ static enum ff_rc purge_run(struct tx *tx, const void *args, const void *prep, v
       tx_edit_execution(tx, x)->purge_held_until = add_saturating(tx_now(tx), hold_ms);
     return FF_OK;
   }
-  bool shortened = false;
-  bool is_paged = a->postpones && tx_has_feature(tx, FEATURE_paged_deletion);
-  if (a->postpones && !is_paged && (x->has_stream || x->request_count)) {
-    TRY(worst);
-    TRY(shorten_visible_run(tx, x, &shortened));
-  }
-  if (shortened) return FF_OK;
   if (!x->erasing) tx_note(deleted_parent_record(tx, x), &worst);
-  tx_note(execution_delete(tx, x, is_paged), &worst); /* the rounds of loading are few */
+  tx_note(execution_delete(tx, x, a->postpones), &worst); /* the rounds of loading are few */
   TRY(worst);
   r->outcome = FF_outcome_purged;
   return FF_OK;

@@ -24,8 +24,7 @@ static enum ff_rc mark_subject(struct tx *tx, const void *args, const void *prep
       event_topic_key(tx_config(tx), event_topic_id(tx_arena(tx), TEXT_LIT(""), subject));
   const struct event_topic *topic = NULL;
   const struct erasure *stored = NULL;
-  (void)prep;
-  TRY(tx_require_feature(tx, FEATURE_erasure, "erasure", e));
+  (void)prep, (void)e;
   TRY(tx_get_event_topic(tx, &topic_key, &topic));
   key->partition = topic_key.partition;
   key->id = topic_key.topic;

@@ -18,7 +18,7 @@ enum ff_rc execution_check_result(const struct op_config *config, struct ff_byte
     error_context(e, "limit_bytes", "%llu", limit);
     return rc;
   }
-  return encoding_check(config, encoding, "result_encoding", e);
+  return encoding_check(encoding, "result_encoding", e);
 }
 
 /* The result record cannot exist yet: a replay deletes the former one (L-157). */

@@ -40,8 +40,7 @@ static void prepend_claim_event(struct tx *tx, const struct execution *x) {
 
 void no_history_follow(struct tx *tx, const struct execution *before, struct execution *after) {
   if (run_completed_without_history(after) ||
-      (tx_has_feature(tx, FEATURE_no_history) && is_in_first_invocation(after) &&
-       !uses_durable_features(after))) {
+      (is_in_first_invocation(after) && !uses_durable_features(after))) {
     drop_lease_events(tx, after);
     return;
   }

@@ -59,7 +59,6 @@ static enum ff_rc pause_run(struct tx *tx, const void *args, const void *prep, v
   const struct ff_pause_run_args *a = args;
   struct ff_pause_run_result *out = result;
   const struct execution *read = NULL;
-  TRY(tx_require_feature(tx, FEATURE_run_control, "pausing a run", e));
   TRY(execution_load(tx, *(const struct exec_id *)prep, &read, e));
   if (read->lifecycle_phase == FF_lifecycle_phase_terminal)
     return error_set(e, FF_CODE_execution_not_eligible,
@@ -85,7 +84,6 @@ static enum ff_rc unpause_run(struct tx *tx, const void *args, const void *prep,
   struct ff_unpause_run_result *out = result;
   const struct execution *x = NULL;
   (void)args;
-  TRY(tx_require_feature(tx, FEATURE_run_control, "unpausing a run", e));
   TRY(execution_load(tx, *(const struct exec_id *)prep, &x, e));
   out->outcome = pause_or_hold_applies(x) ? FF_outcome_released : FF_outcome_noop;
   return out->outcome == FF_outcome_noop ? FF_OK : pause_end(tx, x, e);

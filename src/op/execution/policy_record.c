@@ -28,14 +28,12 @@ static uint32_t summarize_retries(const struct retry_policy *retry) {
 
 enum ff_rc policy_record_create(struct tx *tx, struct execution *x, const struct create_prep *p,
                                 struct ff_str json) {
-  bool may_share = tx_has_feature(tx, FEATURE_shared_policies);
-  struct shared_policy key = {.id = may_share ? shared_id(tx_config(tx), p) : 0};
+  struct shared_policy key = {.id = tx_config(tx)->ordinary_rows ? 0 : shared_id(tx_config(tx), p)};
   const struct shared_policy *shared = NULL;
   if (key.id) TRY(tx_get_shared_policy(tx, &key, &shared));
   if (!key.id || (shared && !text_equal(shared->json, json))) {
     tx_insert_new_policy(tx, EXECUTION_KEY(policy, execution_id_of(x)))->json = json;
-    if (p->kind.len && tx_has_feature(tx, FEATURE_claim_details))
-      x->policy_retries = summarize_retries(&p->policy.retry);
+    if (p->kind.len) x->policy_retries = summarize_retries(&p->policy.retry);
     return FF_OK;
   }
   if (!shared) tx_insert_shared_policy(tx, &key)->json = json;

@@ -80,14 +80,12 @@ enum ff_rc hook_operation_ran(struct tx *tx, enum ff_rc rc, void *result) {
   return stands && follow_executions(tx) == FF_MISS ? FF_MISS : rc;
 }
 
-static void step_seal(const struct tx *tx, struct step *s) {
-  s->is_plain_wait = s->asked_at && !s->question.len && tx_has_feature(tx, FEATURE_question_index);
-}
+static void step_seal(struct step *s) { s->is_plain_wait = s->asked_at && !s->question.len; }
 
 void hook_seal_record(struct tx *tx, enum record_kind kind, const void *before, void *after) {
   if (kind == RECORD_KIND_execution) execution_seal(before, after, tx->overlay->config);
   if (kind == RECORD_KIND_flow) flow_seal(after, tx->overlay->config);
-  if (kind == RECORD_KIND_step) step_seal(tx, after);
+  if (kind == RECORD_KIND_step) step_seal(after);
 }
 
 void hook_record_changed(struct tx *tx, enum record_kind kind, const void *before,

@@ -24,8 +24,7 @@ static bool has_limit(const struct execution *x, struct ff_str name) {
 enum ff_rc key_change_readmit(struct tx *tx, const struct execution *before,
                               struct execution *after) {
   static const struct limit_want want = {.opens = true};
-  if (after->generation == before->generation || !tx_has_feature(tx, FEATURE_open_slot_changes))
-    return FF_OK;
+  if (after->generation == before->generation) return FF_OK;
   for (struct ff_str rest = after->place, part; place_next(&rest, &part);) {
     const struct named_limit *own = NULL, *bounds = NULL;
     if (!part_is_limit(part) || part_is_parents(part)) continue;

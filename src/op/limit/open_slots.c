@@ -61,7 +61,6 @@ static enum ff_rc rejoin_tree(struct tx *tx, const struct execution *x, int dept
 enum ff_rc open_slots_rejoin(struct tx *tx, const struct execution *parent,
                              const struct execution *child) {
   uint32_t left = DESCENDANTS_MAX;
-  if (!tx_has_feature(tx, FEATURE_open_slot_changes)) return FF_OK;
   for (int n = 0; parent && n < ANCESTORS_MAX; n++) {
     if (place_limits(parent->place, tx_arena(tx)).count) return rejoin_tree(tx, child, 1, &left);
     TRY(load_parent(tx, parent, &parent));

@@ -124,10 +124,10 @@ unsigned queue_path_variants(const struct execution *x) {
  * a key. It then closes one node instead of one for each share. Other keys can be too many for that,
  * because each claim outdates the turn in every node above its share. */
 static enum ff_rc choose_variant(struct tx *tx, const struct execution *x, unsigned *variant) {
-  bool is_current = tx_has_feature(tx, FEATURE_ready_lines), is_shared = false;
-  enum ff_rc worst = is_current ? task_nodes_are_shared(tx, x, &is_shared) : FF_OK;
+  bool is_shared = false;
+  enum ff_rc worst = task_nodes_are_shared(tx, x, &is_shared);
   unsigned bit = 1;
-  *variant = is_current && !is_shared ? 0 : format8_variant(x);
+  *variant = is_shared ? format8_variant(x) : 0;
   if (*variant) return worst;
   for (struct ff_str keys = place_after_share(x->place), key; place_next(&keys, &key); bit *= 2) {
     const struct named_limit *limit = NULL;
@@ -340,12 +340,10 @@ static bool waits(const struct execution *x) {
 }
 
 /* A retried child can outlive its ancestors (open_slots.h). */
-static bool may_change_shared_slots(const struct tx *tx, const struct execution *before,
-                                    const struct execution *after) {
+static bool may_change_shared_slots(const struct execution *before, const struct execution *after) {
   if (!before || !after || !after->replay_count || uuid_is_nil(after->parent_id)) return false;
   if (after->lifecycle_phase != FF_lifecycle_phase_runnable) return false;
-  return (!execution_is_open(after) || after->generation != before->generation) &&
-         tx_has_feature(tx, FEATURE_open_slot_changes);
+  return !execution_is_open(after) || after->generation != before->generation;
 }
 
 static bool regains_its_age(const struct execution *before, const struct execution *after) {
@@ -356,7 +354,7 @@ static bool regains_its_age(const struct execution *before, const struct executi
 }
 
 enum ff_rc queue_follow(struct tx *tx, const struct execution *before, struct execution *after) {
-  if (may_change_shared_slots(tx, before, after) && open_slots_update(tx, after) == FF_MISS)
+  if (may_change_shared_slots(before, after) && open_slots_update(tx, after) == FF_MISS)
     return FF_MISS;
   /* A run that continues as new can get other limits. */
   bool moves = after && execution_is_open(before) && !queue_same_limits(before, after);

@@ -58,7 +58,7 @@ static enum ff_rc find_open_slot(struct tx *tx, const struct execution *x, struc
   if (!bounds || bounds->max_open < 0) x = NULL;
   bool is_above_retry = false;
   for (int depth = 0; x; depth++) {
-    if (run_holds(x, name) && open_slots_are_shared(tx, x, is_above_retry)) break;
+    if (run_holds(x, name) && open_slots_are_shared(x, is_above_retry)) break;
     is_above_retry |= x->replay_count > 0;
     struct execution parent = {.partition = x->partition, .id = x->parent_id};
     x = NULL;
@@ -251,7 +251,7 @@ static void invite(struct tx *tx, const struct execution *read, const struct ste
   struct step *s = tx_edit_step(tx, waiting);
   s->invited_at = tx_now(tx);
   step_make_ready(x, s);
-  if (s->wake_at && tx_has_feature(tx, FEATURE_fan_out)) s->wake_at = STEP_INVITED;
+  if (s->wake_at) s->wake_at = STEP_INVITED;
   execution_wake_for_step(tx, x);
 }
 

@@ -73,7 +73,7 @@ static bool expire_holds(struct turns *turns, int64_t time) {
 /* A hold would never expire on a test clock. Only shards end their holds with turns_end_holds. */
 static bool is_enabled(const struct tx *tx) {
   if (config_is_shard(tx_config(tx))) return true;
-  return !tx_config(tx)->has_test_clock && tx_has_feature(tx, FEATURE_limit_turns);
+  return !tx_config(tx)->has_test_clock;
 }
 
 static bool has_line(const struct named_limit *l) {

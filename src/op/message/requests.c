@@ -6,8 +6,6 @@
 #include "op/hooks.h"
 #include "op/step/race_warnings.h"
 
-enum { DELETED_AT_ONCE = 1000 };
-
 #define RETRIED "the run was retried without replying"
 
 /* ---- taking ---- */
@@ -66,7 +64,7 @@ enum ff_rc request_send(struct tx *tx, struct execution *x, struct inbound_reque
   request->starts_run = message->starts_run;
   request->sent_at = message->sent_at;
   request->event_position = message->event_position;
-  unread_reset_if_empty(tx, x);
+  unread_reset_if_empty(x);
   x->open_requests++;
   execution_touch(tx, x);
   TRY(deliver(tx, x, request, is_held ? NULL : wait));
@@ -157,24 +155,4 @@ enum ff_rc requests_close_for_restart(struct tx *tx, struct execution *x) {
 enum ff_rc request_close_for_retry(struct tx *tx, struct execution *x, const struct step *s) {
   struct request_answer closed = {.outcome = FF_outcome_closed, .reason = TEXT_LIT(RETRIED)};
   return x->open_requests ? request_answer(tx, x, s, closed) : FF_OK;
-}
-
-/* ---- deleting ---- */
-
-enum ff_rc requests_shorten(struct tx *tx, const struct execution *read, bool *shortened) {
-  if (read->request_count <= DELETED_AT_ONCE) return FF_OK;
-  struct inbound_request from = {.partition = read->partition, .execution_id = read->id};
-  struct tx_scan scan;
-  TRY(tx_scan_open(tx, INDEX_inbound_request_by_execution, &from, false, DELETED_AT_ONCE, &scan));
-  for (uint32_t i = 0; i < DELETED_AT_ONCE; i++) {
-    const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
-    if (!record) break;
-    tx_delete_inbound_request(tx, record);
-  }
-  struct execution *x = tx_edit_execution(tx, read);
-  x->request_count -= DELETED_AT_ONCE;
-  x->purge_held_until = add_saturating(tx_now(tx), 1);
-  *shortened = true;
-  return FF_OK;
 }

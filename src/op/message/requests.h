@@ -41,7 +41,4 @@ enum ff_rc requests_close_for_restart(struct tx *, struct execution *) MUST_USE;
 /* A retry clears this step. */
 enum ff_rc request_close_for_retry(struct tx *, struct execution *, const struct step *) MUST_USE;
 
-/* If the run has more requests than one commit should delete, deletes some and postpones its purge. */
-enum ff_rc requests_shorten(struct tx *, const struct execution *, bool *shortened) MUST_USE;
-
 #endif

@@ -28,10 +28,9 @@ static enum ff_rc send_prepare(const struct op_config *config, const void *args,
   TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e));
   TRY(message_check_name(a->name, "name", e));
   if (text_present(a->idempotency_key)) TRY(check_key(a->idempotency_key, e));
-  TRY(encoding_check(config, a->payload_encoding, "payload_encoding", e));
+  TRY(encoding_check(a->payload_encoding, "payload_encoding", e));
   TRY(text_check(a->sender, "sender", SENDER_MAX_BYTES, e));
-  TRY(message_check_size(a->payload, "payload", e));
-  return config_require_feature(config, FEATURE_requests, "a request to a run", e);
+  return message_check_size(a->payload, "payload", e);
 }
 
 /* Most runs are in their first generation, so their open waits are loaded together with the run. */

@@ -25,7 +25,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   if (!text_nonempty(a->name))
     return error_field(e, FF_CODE_invalid_input, "name", "must not be empty");
   TRY(text_check(a->name, "name", STEP_NAME_MAX_BYTES, e));
-  TRY(encoding_check(config, a->payload_encoding, "payload_encoding", e));
+  TRY(encoding_check(a->payload_encoding, "payload_encoding", e));
   TRY(text_check(a->sender, "sender", WORD_MAX_BYTES, e));
   TRY(text_check(a->comment, "comment", COMMENT_MAX_BYTES, e));
   TRY(text_check(a->idempotency_key, "idempotency_key", WORD_MAX_BYTES, e));
@@ -58,7 +58,7 @@ void step_buffer_signal(struct tx *tx, struct execution *x, const struct mail *m
   kept->sent_at = m->sent_at;
   kept->event_position = m->event_position;
   kept->starts_run = m->starts_run;
-  unread_reset_if_empty(tx, x);
+  unread_reset_if_empty(x);
   unread_add(tx, x, (struct message_name){m->name, false}, m->seq);
   x->mail_count++;
 }
@@ -128,8 +128,7 @@ enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_si
     if (!origin.moved) TRY(race_mark_outranked_waits(tx, x, wait));
     if (starts_run && !origin.moved && awaited->question.len) TRY(audit_answer(tx, id, a->name));
   } else {
-    if (starts_run && tx_has_feature(tx, FEATURE_signal_positions))
-      TRY(subject_current_position(tx, x, &mail.event_position));
+    if (starts_run) TRY(subject_current_position(tx, x, &mail.event_position));
     step_buffer_signal(tx, x, &mail);
     if (!x->awaits_open_steps) step_wake_any(tx, x);
     execution_touch(tx, x);

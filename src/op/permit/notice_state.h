@@ -1,8 +1,5 @@
 /*
- * The stored state of a notice (notices.h).
- *
- * It is a shard_notice record. Format 8 stored it in a named_limit of the same name, which is still written until the
- * store is raised. After that, the next change of a notice converts it.
+ * The stored state of a notice (notices.h), which is a shard_notice record.
  */
 #ifndef OP_PERMIT_NOTICE_STATE_H
 #define OP_PERMIT_NOTICE_STATE_H
@@ -20,7 +17,6 @@ struct notice_state {
   int64_t acknowledged;            /* on a shard: the sequence number of the last reply */
   int64_t next_due_at;
   const struct shard_notice *row;
-  const struct named_limit *format8_row;
 };
 
 /* A notice that is not stored has a state of zeros. Save or delete a loaded state at most once. */

@@ -41,9 +41,9 @@ static enum ff_rc start_scan(struct tx *tx, enum index_id index, const void *aft
 }
 
 void permit_declare_item(struct declare *d, struct ff_str name) {
-  declare_get(d, RECORD_KIND_named_limit, &(struct named_limit){.name = name});
   if (is_notice_name(name))
     declare_get(d, RECORD_KIND_shard_notice, &(struct shard_notice){.name = name});
+  else declare_get(d, RECORD_KIND_named_limit, &(struct named_limit){.name = name});
 }
 
 static void declare_due(struct declare *d, uint32_t expect) {

@@ -94,7 +94,6 @@ static enum ff_rc list_work(struct tx *tx, const void *args, const void *prep, v
   struct list_event_work_result *r = result;
   (void)prep, (void)e;
   r->next_due_at = INT64_MAX;
-  if (!tx_has_feature(tx, FEATURE_events)) return FF_OK;
   r->deliveries.items = ARENA_ARRAY(tx_arena(tx), const void *, EVENT_WORK_PAGE);
   r->listeners.items = ARENA_ARRAY(tx_arena(tx), const void *, EVENT_WORK_PAGE);
   r->expired.items = ARENA_ARRAY(tx_arena(tx), const void *, EVENT_WORK_PAGE);
@@ -115,7 +114,6 @@ static enum ff_rc find_undelivered(struct tx *tx, const void *args, const void *
   struct tx_scan scan;
   const void *record = NULL;
   (void)args, (void)prep, (void)e;
-  if (!tx_has_feature(tx, FEATURE_events)) return FF_OK;
   TRY(tx_scan_open(tx, INDEX_delivery_by_age, &(struct event_delivery){0}, false, 1, &scan));
   TRY(tx_scan_next(&scan, &record));
   const struct event_delivery *oldest = record;

@@ -160,7 +160,7 @@ enum ff_rc cancel_on_apply_to_successor(struct tx *tx, const struct execution *x
   struct subject_run key = {.partition = x->partition, .execution_id = x->id};
   const struct subject_run *entry = NULL;
   if (x->has_subject_run) TRY(tx_get_subject_run(tx, &key, &entry));
-  if (!entry || !tx_has_feature(tx, FEATURE_compensation)) return FF_OK;
+  if (!entry) return FF_OK;
   bool was_asked = text_nonempty(x->cancel_asked);
   const struct step *declined = NULL;
   if (was_asked && x->terminal_outcome == FF_terminal_outcome_success)

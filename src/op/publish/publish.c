@@ -24,15 +24,13 @@ void publish_set_context(void *prep, const struct publish_context *context) {
   p->run = (struct exec_id){0};
 }
 
-static enum ff_rc check_arguments(const struct op_config *config,
-                                  const struct ff_publish_event_args *a, struct ff_error *e) {
+static enum ff_rc check_arguments(const struct ff_publish_event_args *a, struct ff_error *e) {
   TRY(event_check_name(a->name, "name", e));
   TRY(event_check_subject(a->subject, e));
   TRY(text_check(a->key, "key", NAME_MAX_BYTES, e));
   TRY(text_check(a->request_id, "request_id", REQUEST_ID_MAX_BYTES, e));
   TRY(text_check(a->trace, "trace", TRACE_MAX_BYTES, e));
-  TRY(config_require_feature(config, FEATURE_events, "publishing an event", e));
-  TRY(encoding_check(config, a->value_encoding, "value_encoding", e));
+  TRY(encoding_check(a->value_encoding, "value_encoding", e));
   if (a->value.len <= VALUE_MAX_BYTES) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, "value",
                      "%zu bytes exceeds the limit of %d; store the data elsewhere and publish a "
@@ -44,7 +42,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
                           struct arena *arena, struct ff_error *e) {
   const struct ff_publish_event_args *a = args;
   struct publish_prep *p = prep;
-  TRY(check_arguments(config, a, e));
+  TRY(check_arguments(a, e));
   if (a->run.len) TRY(exec_id_parse(a->run, "run", UINT16_MAX + 1, &p->run, e));
   /* A run of another store can publish too. */
   if (p->run.partition >= config->flow_partitions) p->run = (struct exec_id){0};

@@ -98,7 +98,6 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   struct tx_scan scan;
   enum ff_rc worst = FF_OK;
   (void)e;
-  if (!tx_has_feature(tx, FEATURE_events)) return FF_OK;
   r->events.items = items;
   TRY(tx_scan_open_backwards(tx, index_for(a), &from, a->cursor.len > 0, limit + 1, &scan));
   for (const void *record = NULL;;) {
@@ -186,7 +185,7 @@ static enum ff_rc describe_run(struct tx *tx, const void *args, const void *prep
   struct ff_describe_published_event_result *r = result;
   const struct published_event *event = NULL;
   (void)args;
-  if (tx_has_feature(tx, FEATURE_events)) TRY(event_find(tx, p->id, &event));
+  TRY(event_find(tx, p->id, &event));
   if (!event || !caller_allows_event(tx_caller(tx), event->name))
     return error_field(e, FF_CODE_event_not_found, "event",
                        "no event has this ID; it may have expired or been erased");

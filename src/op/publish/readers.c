@@ -70,7 +70,6 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
                       struct ff_error *e) {
   struct list_event_readers_result *out = result;
   (void)args, (void)prep, (void)e;
-  if (!tx_has_feature(tx, FEATURE_events)) return FF_OK;
   struct readers r = {tx, ARENA_ARRAY(tx_arena(tx), struct ff_event_reader, READERS_MAX), 0};
   enum ff_rc worst =
       add_range(&r, INDEX_walk_event_subscription, SUBSCRIPTIONS_MAX, add_subscribers);

@@ -13,12 +13,6 @@ struct ff_str subject_of_tags(struct ff_pairs tags) {
   return TEXT_LIT("");
 }
 
-enum ff_rc subject_check_option(const struct op_config *config, struct ff_str subject,
-                                struct ff_error *e) {
-  TRY(event_check_subject(subject, e));
-  return config ? config_require_feature(config, FEATURE_events, "a run with a subject", e) : FF_OK;
-}
-
 /* Saves most runs with tags from decoding them. */
 static bool mentions_subject(struct ff_str tags) {
   struct ff_str key = TEXT_LIT(FF_SUBJECT_TAG);
@@ -114,9 +108,8 @@ static bool is_finished(const struct execution *x) {
   return x->lifecycle_phase == FF_lifecycle_phase_terminal;
 }
 
-static bool needs_entry(const struct tx *tx, const struct execution *x) {
-  return !is_finished(x) || (run_has_failed(x) && !x->dismissal && !x->erasing &&
-                             tx_has_feature(tx, FEATURE_dismissal));
+static bool needs_entry(const struct execution *x) {
+  return !is_finished(x) || (run_has_failed(x) && !x->dismissal && !x->erasing);
 }
 
 enum ff_rc subject_forget(struct tx *tx, const struct execution *x) {
@@ -136,12 +129,10 @@ enum ff_rc subject_follow(struct tx *tx, const struct execution *before, struct 
   bool is_submitted = before ? is_submitted_again(before, after) : after->has_restart;
   bool is_unchanged = before && !is_submitted && before->tags.ptr == after->tags.ptr &&
                       is_finished(before) == is_finished(after) &&
-                      needs_entry(tx, before) == needs_entry(tx, after);
+                      needs_entry(before) == needs_entry(after);
   /* A run that got its tag before the format was raised is indexed with its next change. */
   if (is_unchanged && (after->has_subject_run || !mentions_subject(after->tags))) return FF_OK;
-  if (!tx_has_feature(tx, FEATURE_events)) return FF_OK;
-  struct ff_str subject =
-      needs_entry(tx, after) ? subject_of_run(tx_arena(tx), after) : TEXT_LIT("");
+  struct ff_str subject = needs_entry(after) ? subject_of_run(tx_arena(tx), after) : TEXT_LIT("");
   if (subject.len) topic = event_topic_id(tx_arena(tx), TEXT_LIT(""), subject);
   if (!before) TRY(position_new_run(tx, after, topic));
   if (!subject.len && !after->has_subject_run) return FF_OK;

@@ -10,9 +10,6 @@
 
 #include "op/publish/event.h"
 
-/* Checks the option `subject` of a submission. Without a config, the format is not checked. */
-enum ff_rc subject_check_option(const struct op_config *config, struct ff_str subject,
-                                struct ff_error *e) MUST_USE;
 /* Empty if the tag is missing, or if its value can't be a subject and is therefore a plain tag. */
 struct ff_str subject_of_tags(struct ff_pairs tags);
 /* Empty if the run has none. */

@@ -142,7 +142,7 @@ static enum ff_rc unsubscribe(struct tx *tx, struct registered_task *task, struc
   struct ff_pair lost = line_pair(line);
   struct event_subscription *s = NULL;
   TRY(set_subscribed(tx, task->name, line, false));
-  if (!is_fallback || !tx_has_feature(tx, FEATURE_ending_subscriptions)) return FF_OK;
+  if (!is_fallback) return FF_OK;
   TRY(edit_subscription(tx, lost.value, &s));
   s->ending = add_ending(tx, s->ending, lost.key, task->name);
   task->subscriptions = add_ending(tx, task->subscriptions, lost.key, lost.value);

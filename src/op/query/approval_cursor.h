@@ -12,12 +12,6 @@ struct approval_cursor {
   struct execution run;
 };
 
-/* The index of pending questions. It also has the other waits that began before format 9. */
-static inline enum index_id approvals_index(const struct op_config *config) {
-  return config_has_feature(config, FEATURE_question_index) ? INDEX_step_questions
-                                                            : INDEX_step_asked;
-}
-
 /* The result needs no escaping in a URL. */
 struct ff_str approval_cursor_format(const struct approval_cursor *, struct arena *);
 enum ff_rc approval_cursor_parse(const struct op_config *, struct ff_str, struct arena *,

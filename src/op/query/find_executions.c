@@ -43,9 +43,9 @@ static void add_found(struct finding *f, const struct execution *x) {
 /* Such a record remains only so that a later submission can supersede the run. */
 static bool is_expired_key(const struct tx *tx, const struct kind_key *key,
                            const struct execution *x) {
-  return x && run_has_failed(x) && x->key_mark && tx_has_feature(tx, FEATURE_dismissal) &&
-         key->unique_until && key->unique_until != FF_unique_until_resolved &&
-         tx_now(tx) >= key->unique_at && tx_now(tx) - x->created_at >= DEDUP_WINDOW_DEFAULT_MS;
+  return x && run_has_failed(x) && x->key_mark && key->unique_until &&
+         key->unique_until != FF_unique_until_resolved && tx_now(tx) >= key->unique_at &&
+         tx_now(tx) - x->created_at >= DEDUP_WINDOW_DEFAULT_MS;
 }
 
 static enum ff_rc find_by_kind(struct finding *f) {
@@ -143,8 +143,7 @@ enum ff_rc key_find_runs(struct tx *tx, const struct ff_find_executions_args *a,
   TRY(find_by_kind(&f));
   if (!f.count || !text_nonempty(a->execution_kind)) TRY(find_by_lane(&f));
   /* Expired keys come last, so that they never make a live key ambiguous. */
-  if (!f.count && !f.names_deleted_run && tx_has_feature(tx, FEATURE_key_lookup))
-    TRY(find_by_mark(&f));
+  if (!f.count && !f.names_deleted_run) TRY(find_by_mark(&f));
   *out = (struct run_candidates){f.found, f.count, true};
   return FF_OK;
 }

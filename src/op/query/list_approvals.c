@@ -183,8 +183,8 @@ static enum ff_rc add_pending(struct listing *l, struct approval_cursor at, stru
   const struct step *s = NULL;
   const void *waiting = NULL;
   at.run.blocking_reason = FF_blocking_reason_waiting_for_approval;
-  enum ff_rc worst = tx_scan_open(l->tx, approvals_index(tx_config(l->tx)), &at.step,
-                                  at.step.asked_at != 0, l->limit + 1, &steps);
+  enum ff_rc worst = tx_scan_open(l->tx, INDEX_step_questions, &at.step, at.step.asked_at != 0,
+                                  l->limit + 1, &steps);
   TRY(tx_scan_open(l->tx, INDEX_execution_held, &at.run, at.run.created_at != 0, l->limit + 1,
                    &runs));
   TRY(worst);

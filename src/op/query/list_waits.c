@@ -15,7 +15,7 @@ static uint32_t limit_of(const struct ff_list_waits_args *a) {
 static void waits_declare(struct declare *d, const void *args, const void *prep) {
   const struct ff_list_waits_args *a = args;
   (void)prep;
-  enum index_id index = a->questions ? approvals_index(declare_config(d)) : INDEX_step_asked;
+  enum index_id index = a->questions ? INDEX_step_questions : INDEX_step_asked;
   declare_scan(d, index, &(struct step){0}, false, limit_of(a) + 1);
 }
 
@@ -23,7 +23,7 @@ static enum ff_rc find_steps(struct tx *tx, const struct ff_list_waits_args *a,
                              const struct step **found, uint32_t *count, bool *more) {
   struct tx_scan scan;
   uint32_t limit = limit_of(a);
-  enum index_id index = a->questions ? approvals_index(tx_config(tx)) : INDEX_step_asked;
+  enum index_id index = a->questions ? INDEX_step_questions : INDEX_step_asked;
   TRY(tx_scan_open(tx, index, &(struct step){0}, false, limit + 1, &scan));
   for (;;) {
     const void *record = NULL;

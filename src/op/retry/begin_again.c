@@ -24,9 +24,9 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
 
 /* A requeued run waits in the admission tree. That costs extra writes, so most generations keep the
  * run's position. Custom schedulers don't see the tree. */
-static bool should_requeue(const struct tx *tx, const struct execution *x) {
+static bool should_requeue(const struct execution *x) {
   enum { GENERATIONS_PER_TURN = 8 };
-  if (x->generation % GENERATIONS_PER_TURN || !tx_has_feature(tx, FEATURE_requeueing)) return false;
+  if (x->generation % GENERATIONS_PER_TURN) return false;
   bool has_ordinary_worker = x->claim_request_id.len || x->inherited & INHERITS_CLAIM_ORDER;
   return x->place.len || has_ordinary_worker;
 }
@@ -49,7 +49,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   if (!a->keep_input) TRY(child_remember_input(tx, x));
   if (!a->keep_input) TRY(execution_replace_input(tx, x, a->input_payload));
   TRY(task_inherit_current(tx, read, &x, e));
-  x->requeued_at = should_requeue(tx, x) ? tx_now(tx) : 0;
+  x->requeued_at = should_requeue(x) ? tx_now(tx) : 0;
   x->inherited &= (uint8_t)~INHERITS_CLAIM_ORDER;
   attempt_pause(tx, x, TEXT_LIT("begin_again"));
   lease_release(tx, x, TEXT_LIT("begin_again"), FF_revoked_by_backend);

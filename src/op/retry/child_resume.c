@@ -22,7 +22,7 @@ enum { PROBES_PER_LOAD = 2048, ANCESTORS_MAX = 16, BRANCHES_MAX = 8 };
 enum ff_rc child_set_branch(struct tx *tx, struct execution *child,
                             const struct execution *parent) {
   const struct registered_task *task = NULL;
-  if (uuid_is_nil(parent->parent_id) || !tx_has_feature(tx, FEATURE_compensation)) return FF_OK;
+  if (uuid_is_nil(parent->parent_id)) return FF_OK;
   TRY(task_find(tx, parent->execution_kind, &task));
   if (task && task->after_failure) return FF_OK;
   child->branch_id = uuid_is_nil(parent->branch_id) ? parent->id : parent->branch_id;
@@ -46,8 +46,7 @@ static bool has_own_input(const struct execution *child) {
 
 enum ff_rc child_remember_input(struct tx *tx, struct execution *x) {
   struct ff_bytes input = {0};
-  if (uuid_is_nil(x->parent_id) || has_own_input(x) || !tx_has_feature(tx, FEATURE_compensation))
-    return FF_OK;
+  if (uuid_is_nil(x->parent_id) || has_own_input(x)) return FF_OK;
   TRY(view_payload(tx, x, &input));
   x->parent_input = digest_input(tx_arena(tx), input);
   return FF_OK;
@@ -63,10 +62,6 @@ static bool was_started_with(struct arena *arena, const struct execution *child,
   return false;
 }
 
-static void mark_replaced(struct tx *tx, const struct execution *child) {
-  if (tx_has_feature(tx, FEATURE_compensation)) tx_edit_execution(tx, child)->replaced = 1;
-}
-
 enum ff_rc child_mark_cleared(struct tx *tx, const struct step *s, bool is_undone) {
   struct execution key = {.partition = s->partition, .id = s->child_id};
   const struct execution *child = NULL;
@@ -74,7 +69,7 @@ enum ff_rc child_mark_cleared(struct tx *tx, const struct step *s, bool is_undon
   TRY(tx_get_execution(tx, &key, &child));
   if (!child || uuid_is_nil(child->parent_id)) return FF_OK;
   tx_edit_execution(tx, child)->parent_generation |= CHILD_CLEARED;
-  if (is_undone) mark_replaced(tx, child);
+  if (is_undone) tx_edit_execution(tx, child)->replaced = 1;
   return FF_OK;
 }
 
@@ -163,7 +158,7 @@ static enum ff_rc replace_before_restart(struct tx *tx, const struct execution *
                             ? was_started_with(tx_arena(tx), child, a->input_payload)
                             : values_are_equal(tx_arena(tx), text_of(stored.ptr, stored.len),
                                                text_of(a->input_payload.ptr, a->input_payload.len));
-  if (has_same_input) mark_replaced(tx, child);
+  if (has_same_input) tx_edit_execution(tx, child)->replaced = 1;
   return FF_OK;
 }
 
@@ -173,7 +168,7 @@ enum ff_rc child_replace_earlier(struct tx *tx, const struct execution *parent,
   const struct execution *child = NULL;
   if (!parent->replay_count || a->detached) return FF_OK;
   TRY(find_latest(tx, &at, parent, &child));
-  if (child && !child->erasing && !uuid_is_nil(child->parent_id)) mark_replaced(tx, child);
+  if (child && !child->erasing && !uuid_is_nil(child->parent_id)) tx_edit_execution(tx, child)->replaced = 1;
   if (child || !parent->generation) return FF_OK;
   enum ff_rc rc = replace_before_restart(tx, parent, a);
   return rc == FF_UNREADABLE ? FF_OK : rc;
@@ -289,7 +284,6 @@ static enum ff_rc reject_undone_in_family(struct tx *tx, const struct execution 
   struct tx_scan scan;
   const void *record = NULL;
   struct ff_id id;
-  if (!tx_has_feature(tx, FEATURE_compensation)) return FF_OK;
   memcpy(from.execution_id.b, x->id.b, FAMILY_PREFIX_BYTES);
   TRY(tx_scan_open(tx, INDEX_walk_undone_step, &from, true, 1, &scan));
   TRY(tx_scan_next(&scan, &record));

@@ -21,7 +21,6 @@ static enum ff_rc dismiss_run(struct tx *tx, const void *args, const void *prep,
   const struct ff_dismiss_run_args *a = args;
   struct ff_dismiss_run_result *r = result;
   const struct execution *read = NULL;
-  TRY(tx_require_feature(tx, FEATURE_dismissal, "dismissing a run", e));
   TRY(execution_load(tx, *(const struct exec_id *)prep, &read, e));
   if (!run_is_unsuccessful(read) && !(read->terminal_outcome && read->undo_alarm))
     return error_set(e, FF_CODE_execution_not_eligible,

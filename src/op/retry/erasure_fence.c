@@ -36,7 +36,6 @@ static enum ff_rc check_family(struct tx *tx, const struct execution *x, struct 
 }
 
 enum ff_rc erasure_fence_retry(struct tx *tx, const struct execution *x, struct ff_error *e) {
-  if (!tx_has_feature(tx, FEATURE_paged_deletion)) return FF_OK;
   for (int depth = 0; x && !uuid_is_nil(run_parent(x)); depth++) {
     if (depth == ANCESTORS_MAX) return check_family(tx, x, e);
     bool is_erased = false;

@@ -107,7 +107,7 @@ static void check_expiry(struct planner *p, const struct execution *run) {
 
 static enum ff_rc check_obstacles(struct planner *p, struct ff_error *e) {
   const struct flow *flow = NULL;
-  TRY(retry_check_limit(p->tx, p->x, p->args->force, e));
+  TRY(retry_check_limit(p->x, p->args->force, e));
   TRY(skip_in_bulk(p, retry_check_key(p->tx, p->x, e), "key_taken", e));
   if (!p->args->fresh && !p->args->from_step.len)
     TRY(skip_in_bulk(p, child_reject_replaced(p->tx, p->x, e), "ancestor", e));

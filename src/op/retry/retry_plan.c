@@ -141,10 +141,8 @@ static bool has_followers(struct step_list steps, const struct step *failed, boo
 }
 
 /* Whether a retry with this step's key would leave a sibling failed, or repeat a sibling child. */
-static bool needs_retry_by_name(const struct tx *tx, struct step_list steps,
-                                const struct step *failed) {
-  if (!tx_has_feature(tx, FEATURE_compensation) || find_step(steps, failed->name, TEXT_LIT("")))
-    return false;
+static bool needs_retry_by_name(struct step_list steps, const struct step *failed) {
+  if (find_step(steps, failed->name, TEXT_LIT(""))) return false;
   for (uint32_t i = 0; i < steps.count; i++) {
     const struct step *s = steps.items[i];
     if (s == failed || !text_equal(s->name, failed->name)) continue;
@@ -156,16 +154,15 @@ static bool needs_retry_by_name(const struct tx *tx, struct step_list steps,
 }
 
 /* A retry from the step that ended the run repeats nothing if no step followed it, so it is the first choice. */
-static void choose_suggestion(const struct tx *tx, struct retry_plan *p, const struct step *first,
+static void choose_suggestion(struct retry_plan *p, const struct step *first,
                               const struct step *cause) {
   struct ff_step_name of_first = name_of(first);
-  if (find_first_of_name(p->steps, first->name) == first &&
-      needs_retry_by_name(tx, p->steps, first))
+  if (find_first_of_name(p->steps, first->name) == first && needs_retry_by_name(p->steps, first))
     of_first.key = (struct ff_str){0};
   p->suggestion.from = of_first;
   if (!cause || cause->state != FF_step_state_failed) return;
   const struct step *sibling = find_first_of_name(p->steps, cause->name);
-  if (needs_retry_by_name(tx, p->steps, sibling) && !has_followers(p->steps, sibling, true))
+  if (needs_retry_by_name(p->steps, sibling) && !has_followers(p->steps, sibling, true))
     p->suggestion.from = (struct ff_step_name){.name = cause->name};
   else if (!has_followers(p->steps, cause, false)) p->suggestion.from = name_of(cause);
   if (!text_equal(p->suggestion.from.name, of_first.name) ||
@@ -209,7 +206,7 @@ static enum ff_rc plan_after_handled_failure(struct tx *tx, struct retry_plan *p
                                              const struct step *first, const struct step *latest,
                                              const struct step *cause, struct ff_error *e) {
   uint32_t failed_count = count_repeated(p);
-  choose_suggestion(tx, p, first, cause);
+  choose_suggestion(p, first, cause);
   memset(p->fates, STEP_STAYS, p->steps.count);
   TRY(plan_from_step(p, p->suggestion.from, e));
   if (p->request.retries_cause && cause && cause->state == FF_step_state_failed &&
@@ -222,7 +219,6 @@ static enum ff_rc plan_after_handled_failure(struct tx *tx, struct retry_plan *p
                               "\" failed, so the retry needs from_step, fresh or keep",
                               TEXT_ARG(latest->name), TEXT_ARG(first->name));
   rc = suggest(rc, p->suggestion.from, e);
-  if (!tx_has_feature(tx, FEATURE_dismissal)) return rc;
   p->suggestion.prefers_failed_steps = followers_have_other_keys(tx_arena(tx), p->steps, first);
   error_context(e, "repeats", "from_step=%u failed_steps=%u", count_repeated(p), failed_count);
   if (p->suggestion.prefers_failed_steps) error_context(e, "failed_steps", "true");
@@ -324,11 +320,10 @@ static void clear_undone(struct retry_plan *p) {
     if (step_is_cancel_record(p->steps.items[i])) p->fates[i] = STEP_RETRIED;
 }
 
-enum ff_rc retry_check_limit(struct tx *tx, const struct execution *x, bool force,
-                             struct ff_error *e) {
+enum ff_rc retry_check_limit(const struct execution *x, bool force, struct ff_error *e) {
   if (x->lifecycle_phase != FF_lifecycle_phase_terminal)
     return error_set(e, FF_CODE_execution_not_terminal, NULL);
-  if (force) return tx_require_feature(tx, FEATURE_compensation, "a forced retry", e);
+  if (force) return FF_OK;
   int64_t most = x->policy_max_replay_count >= 0 ? x->policy_max_replay_count : REPLAYS_DEFAULT;
   if (x->replay_count < most) return FF_OK;
   return error_set(e, FF_CODE_max_replays_exhausted,
@@ -373,8 +368,7 @@ static uint8_t flags_after_retry(const struct execution *x, const struct retry_p
   return (uint8_t)flags;
 }
 
-static uint8_t mode_after_retry(const struct tx *tx, const struct retry_request *request) {
-  if (!tx_has_feature(tx, FEATURE_dismissal)) return 0;
+static uint8_t mode_after_retry(const struct retry_request *request) {
   return (request->args.failed_steps ? RETRY_MODE_FAILED_STEPS : 0) |
          (request->retries_cause ? RETRY_MODE_CAUSE : 0);
 }
@@ -396,8 +390,7 @@ static enum ff_rc check_child_dismissal(struct tx *tx, const struct execution *x
   return FF_OK;
 }
 
-static enum ff_rc check_options(const struct tx *tx, const struct ff_replay_execution_args *a,
-                                struct ff_error *e) {
+static enum ff_rc check_options(const struct ff_replay_execution_args *a, struct ff_error *e) {
   bool from = text_nonempty(a->from_step);
   if (a->fresh + a->keep + from > 1)
     return error_field(e, FF_CODE_invalid_input, "from_step",
@@ -408,7 +401,7 @@ static enum ff_rc check_options(const struct tx *tx, const struct ff_replay_exec
   if (a->fresh || a->keep || from)
     return error_field(e, FF_CODE_invalid_input, "failed_steps",
                        "cannot be combined with from_step, fresh or keep");
-  return tx_require_feature(tx, FEATURE_dismissal, "the option `failed_steps`", e);
+  return FF_OK;
 }
 
 enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
@@ -419,8 +412,8 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   bool is_retried =
       x->lifecycle_phase == FF_lifecycle_phase_terminal && !(request->by_parent && a->fresh);
   *p = (struct retry_plan){.request = *request};
-  if (is_retried) TRY(retry_check_limit(tx, x, a->force, e));
-  TRY(check_options(tx, a, e));
+  if (is_retried) TRY(retry_check_limit(x, a->force, e));
+  TRY(check_options(a, e));
   enum ff_rc worst = steps_load_all(tx, x, &p->steps);
   bool is_ignored = false;
   if (is_retried && !request->by_parent)
@@ -429,7 +422,7 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   tx_note(task_strict_level(tx, x, &p->strict_level), &worst);
   TRY(worst);
   p->request.retries_cause |= p->strict_level > 0;
-  p->retry_mode = mode_after_retry(tx, &p->request);
+  p->retry_mode = mode_after_retry(&p->request);
   if (is_retried && request->by_parent) TRY(check_child_dismissal(tx, x, p, e));
   if (is_retried) TRY(check_handler(tx, x, p, e));
   p->fates = arena_zalloc(tx_arena(tx), p->steps.count + 1);

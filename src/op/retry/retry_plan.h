@@ -53,8 +53,7 @@ struct retry_plan {
 };
 
 /* Whether the run has finished and has manual retries left. */
-enum ff_rc retry_check_limit(struct tx *, const struct execution *, bool force,
-                             struct ff_error *) MUST_USE;
+enum ff_rc retry_check_limit(const struct execution *, bool force, struct ff_error *) MUST_USE;
 enum ff_rc retry_plan_make(struct tx *, const struct execution *, const struct retry_request *,
                            struct retry_plan *, struct ff_error *) MUST_USE;
 /* The last part of that function (retry_warnings.c). */

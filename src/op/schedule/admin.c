@@ -119,10 +119,8 @@ static enum ff_rc backfill_run(struct tx *tx, const void *args, const void *prep
   struct schedule *s = tx_edit_schedule(tx, read);
   s->backfill_from = tx_clock(tx, a->from);
   s->backfill_until = tx_clock(tx, a->until);
-  if (tx_has_feature(tx, FEATURE_backfill_times)) {
-    s->backfill_expression = s->expression;
-    s->backfill_zone = s->zone;
-  }
+  s->backfill_expression = s->expression;
+  s->backfill_zone = s->zone;
   if (going) schedule_await(s, tx_edit_execution(tx, going));
   schedule_settle(s, going != NULL, tx_clock(tx, tx_now(tx)));
   r->outcome = FF_outcome_accepted;

@@ -163,8 +163,8 @@ static void list_declare(struct declare *d, const void *args, const void *prep) 
 static enum ff_rc open_list(struct tx *tx, const struct ff_list_schedules_args *a,
                             const struct list_prep *p, struct tx_scan *scan) {
   struct schedule from = p->from;
-  enum index_id index = a->omit.len ? schedule_static_index(tx) : INDEX_schedule_by_name;
-  if (a->task.len && tx_has_feature(tx, FEATURE_schedule_indexes)) index = INDEX_schedule_by_task;
+  enum index_id index = a->omit.len ? INDEX_schedule_by_origin : INDEX_schedule_by_name;
+  if (a->task.len) index = INDEX_schedule_by_task;
   from.execution_kind = a->task;
   return tx_scan_open(tx, index, &from, true, p->limit + 1, scan);
 }

@@ -49,8 +49,6 @@ static enum ff_rc check_runs(const struct op_config *config, const struct ff_put
   TRY(create_check(config, ORIGIN_SCHEDULE, &args, &create, arena, e));
   if (a->extra_limits.count) {
     struct task_options options = {.extra_limits = a->extra_limits};
-    TRY(config_require_feature(config, FEATURE_schedule_extra_limits,
-                               "a schedule with extra_limits", e));
     TRY(task_options_prepare(&options, &create, arena, e));
     p->extra_limits = lines_join(arena, a->extra_limits);
   }

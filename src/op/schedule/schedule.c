@@ -155,7 +155,7 @@ void schedule_change_times(struct tx *tx, struct schedule *s, int64_t first_at,
                       changed_at - schedule_due_at(s, s->next_at) <= SCHEDULE_LATE_MS;
   int64_t unhandled = s->next_at ? s->next_at : s->starts_after;
   bool is_behind = s->earlier_times.len || (!is_in_jitter && unhandled && unhandled <= changed_at);
-  if (is_behind && !config_is_home(tx_config(tx)) && tx_has_feature(tx, FEATURE_earlier_times)) {
+  if (is_behind && !config_is_home(tx_config(tx))) {
     save_earlier_times(tx_arena(tx), s, changed_at);
     return;
   }

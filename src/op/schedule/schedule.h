@@ -35,11 +35,6 @@ void schedule_declare(struct declare *, const void *args, const void *prep);
 enum ff_rc schedule_load(struct tx *, const void *prep, const struct schedule **,
                          struct ff_error *) MUST_USE;
 
-/* The index to scan for the schedules that are not dynamic. Before the upgrade, it has the others too. */
-static inline enum index_id schedule_static_index(const struct tx *tx) {
-  return tx_has_feature(tx, FEATURE_schedule_indexes) ? INDEX_schedule_by_origin
-                                                      : INDEX_schedule_by_name;
-}
 /* invalid_input if the schedule exists and a task's definition declares it. */
 enum ff_rc schedule_check_undeclared(const struct schedule *, struct ff_error *) MUST_USE;
 

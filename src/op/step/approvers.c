@@ -25,8 +25,7 @@ static bool is_approver(struct ff_str text) {
          after_prefix(text, "token:").len;
 }
 
-enum ff_rc approvers_check(const struct op_config *config, const struct ff_await_step_args *a,
-                           struct ff_error *e) {
+enum ff_rc approvers_check(const struct ff_await_step_args *a, struct ff_error *e) {
   if (!a->approvers.count) return FF_OK;
   if (a->approvers.count > FF_APPROVERS_MAX)
     return error_field(e, FF_CODE_invalid_input, "approvers", "must have at most %d items, got %zu",
@@ -41,7 +40,7 @@ enum ff_rc approvers_check(const struct op_config *config, const struct ff_await
   }
   if (!a->question.len)
     return error_field(e, FF_CODE_invalid_input, "approvers", "can be used only with a question");
-  return config_require_feature(config, FEATURE_approvers, "the option `approvers`", e);
+  return FF_OK;
 }
 
 static struct ff_str join_with_or(struct arena *arena, struct ff_strs items) {

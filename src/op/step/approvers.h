@@ -13,8 +13,7 @@ static inline bool step_has_approvers(const struct step *s) {
   return s->approvers.len > 0;
 }
 
-enum ff_rc approvers_check(const struct op_config *, const struct ff_await_step_args *,
-                           struct ff_error *) MUST_USE;
+enum ff_rc approvers_check(const struct ff_await_step_args *, struct ff_error *) MUST_USE;
 /* The value of step.approvers, with one approver on each line. */
 struct ff_str approvers_encode(struct arena *, struct ff_strs approvers);
 struct ff_wait_access step_view_access(struct arena *, const struct step *);

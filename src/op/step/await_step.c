@@ -172,7 +172,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   (void)arena;
   TRY(text_check(a->signal, "signal", SIGNAL_MAX_BYTES, e));
   TRY(text_check(a->question, "question", QUESTION_MAX_BYTES, e));
-  TRY(approvers_check(config, a, e));
+  TRY(approvers_check(a, e));
   if (text_nonempty(a->question) && !text_nonempty(signal_of(a)))
     return error_field(e, FF_CODE_invalid_input, "signal",
                        "is required with a question, to carry the answer");

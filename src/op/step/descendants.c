@@ -49,7 +49,7 @@ static bool may_have_busy_children(const struct execution *x) {
 
 void descendants_note_end(struct tx *tx, struct execution *parent, const struct execution *child,
                           enum ff_terminal_outcome outcome) {
-  if (uuid_is_nil(parent->parent_id) || !tx_has_feature(tx, FEATURE_compensation)) return;
+  if (uuid_is_nil(parent->parent_id)) return;
   if (outcome != FF_terminal_outcome_success || !execution_is_settled(tx, child) ||
       may_have_busy_children(child) || child->former_descendants.len)
     parent->phase_flags |= RUN_HAD_BUSY_CHILD;
@@ -114,7 +114,7 @@ enum ff_rc descendants_drop_idle(struct tx *tx, uint16_t partition, struct ff_st
 enum ff_rc descendants_remember(struct tx *tx, struct execution *x, struct step_list deleted) {
   struct search search = {.tx = tx, .partition = x->partition};
   id_list list = {0};
-  if (uuid_is_nil(x->parent_id) || !tx_has_feature(tx, FEATURE_compensation)) return FF_OK;
+  if (uuid_is_nil(x->parent_id)) return FF_OK;
   add_lines(tx_arena(tx), &list, x->former_descendants);
   if (may_have_busy_children(x)) add_children(tx_arena(tx), &list, deleted);
   return search_levels(&search, list, &x->former_descendants);

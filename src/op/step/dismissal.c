@@ -86,8 +86,7 @@ enum ff_rc run_dismissal_of(struct tx *tx, const struct execution *x, struct run
 /* ---- marks ---- */
 
 void dismissal_mark(struct tx *tx, const struct execution *x, enum ff_dismissal reason) {
-  if (!x->dismissal && tx_has_feature(tx, FEATURE_dismissal))
-    tx_edit_execution(tx, x)->dismissal = (uint8_t)reason;
+  if (!x->dismissal) tx_edit_execution(tx, x)->dismissal = (uint8_t)reason;
 }
 
 enum ff_rc dismissal_mark_cancelled(struct tx *tx, const struct execution *x) {

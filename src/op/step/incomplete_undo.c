@@ -47,8 +47,7 @@ static enum ff_rc update_alarm(struct tx *tx, const struct execution *handler, b
 
 enum ff_rc incomplete_undo_decide(struct tx *tx, const struct execution *x,
                                   enum ff_terminal_outcome outcome) {
-  if (!task_is_failure_handler(x->execution_kind) || !tx_has_feature(tx, FEATURE_incomplete_undos))
-    return FF_OK;
+  if (!task_is_failure_handler(x->execution_kind)) return FF_OK;
   enum ff_rc rc = update_alarm(tx, x, outcome == FF_terminal_outcome_failed);
   return rc == FF_UNREADABLE ? FF_OK : rc; /* a corrupt record must not keep the run from ending */
 }

@@ -206,8 +206,7 @@ static bool has_ordinary_timeout(const struct step *s) {
  * be unmarked cleanup if the run has suspended since the request, or if its worker sends no marks. */
 static enum ff_rc should_hold_waits(struct tx *tx, const struct execution *x, bool *holds) {
   const struct step *record = NULL;
-  *holds = text_nonempty(x->cancel_asked) && !x->awaits_open_steps &&
-           tx_has_feature(tx, FEATURE_compensation);
+  *holds = text_nonempty(x->cancel_asked) && !x->awaits_open_steps;
   if (*holds && x->ownership_state == FF_ownership_state_leased)
     TRY(roster_compensates(tx, x->worker_instance_id, holds));
   if (*holds) TRY(cancel_record_find(tx, x, &record));

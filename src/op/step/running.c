@@ -24,8 +24,7 @@ enum ff_rc step_call_allow_lost_lease(struct step_call *c, struct ff_error *e) {
   bool was_granted = epoch == x->current_lease_epoch ? uuid_equal(x->lease_id, c->handle->lease_id)
                                                      : epoch < x->current_lease_epoch;
   c->lease_lost = !is_live && was_granted && epoch > x->history_epoch &&
-                  x->terminal_outcome != FF_terminal_outcome_success &&
-                  tx_has_feature(c->tx, FEATURE_step_lifecycle);
+                  x->terminal_outcome != FF_terminal_outcome_success;
   return FF_OK;
 }
 
@@ -59,7 +58,6 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   const struct ff_running_step *entry = ((const struct mark_running_args *)args)->step;
   struct step_call c = {.tx = tx, .handle = prep};
   (void)result;
-  if (!tx_has_feature(tx, FEATURE_step_lifecycle)) return FF_OK;
   TRY(step_call_allow_lost_lease(&c, e));
   TRY(step_call_read(&c, entry->name, entry->key, e));
   if (!is_news(c.stored, entry, c.handle->lease_epoch)) return FF_OK;

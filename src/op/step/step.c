@@ -172,7 +172,7 @@ static enum ff_rc save_prepare(const struct op_config *config, const void *args,
                                struct arena *arena, struct ff_error *e) {
   const struct ff_save_step_args *a = args;
   (void)arena;
-  TRY(encoding_check(config, a->result_encoding, "result_encoding", e));
+  TRY(encoding_check(a->result_encoding, "result_encoding", e));
   return step_call_prepare(config, &a->handle, a->name, a->key, prep, e);
 }
 

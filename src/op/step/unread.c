@@ -78,9 +78,8 @@ static struct unread_range *range_of(struct unread_ranges *ranges, struct messag
   return &ranges->items[ranges->count++];
 }
 
-void unread_reset_if_empty(const struct tx *tx, struct execution *x) {
-  if (!x->mail_count && !x->open_requests && tx_has_feature(tx, FEATURE_inbox))
-    x->unread_ranges = TEXT_LIT("{}");
+void unread_reset_if_empty(struct execution *x) {
+  if (!x->mail_count && !x->open_requests) x->unread_ranges = TEXT_LIT("{}");
 }
 
 void unread_add(struct tx *tx, struct execution *x, struct message_name name, uint64_t position) {

@@ -28,7 +28,7 @@ static inline bool message_name_equal(struct message_name a, struct message_name
 uint64_t message_next_position(struct execution *, bool is_request);
 
 /* Call before a message is added to mail_count or open_requests. */
-void unread_reset_if_empty(const struct tx *, struct execution *);
+void unread_reset_if_empty(struct execution *);
 /* Call whenever a message becomes unread. */
 void unread_add(struct tx *, struct execution *, struct message_name, uint64_t position);
 

@@ -102,8 +102,6 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   struct keystore store;
   uint8_t digest[HMAC_SIZE];
   char kid_hex[2 * TOKEN_KID_MAX + 1], digest_hex[TOKEN_DIGEST_LEN + 1];
-  if (a->with_progress)
-    TRY(tx_require_feature(tx, FEATURE_progress_tokens, "a token that reads progress", e));
   TRY(execution_load(tx, *id, &x, e));
   TRY(keystore_load(tx, &store));
   if (!text_nonempty(store.current_kid))

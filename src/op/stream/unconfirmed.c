@@ -18,11 +18,8 @@ struct found {
   VEC(struct stored_event) events;
 };
 
-/* Older engines would drop repeated events without confirming them. */
 const struct execution *run_stream_begin_attempt(struct tx *tx, const struct execution *read) {
-  if (!read->emitted || read->emit_attempt == read->attempt_index ||
-      !tx_has_feature(tx, FEATURE_unconfirmed_items))
-    return read;
+  if (!read->emitted || read->emit_attempt == read->attempt_index) return read;
   struct execution *x = tx_edit_execution(tx, read);
   x->emit_attempt = x->attempt_index;
   x->emits_unconfirmed = (uint32_t)x->emitted;

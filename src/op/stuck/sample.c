@@ -119,7 +119,7 @@ static enum ff_rc add_behind_pauses(struct stuck_sample *s, uint32_t first_ready
     const struct execution *x = s->runs.items[i];
     tx_note(task_runs_are_paused(s->tx, x->execution_kind, x->kind_offer, &paused), &s->worst);
   }
-  if (!paused || !tx_has_feature(s->tx, FEATURE_ready_lines)) return FF_OK;
+  if (!paused) return FF_OK;
   tx_note(add_lines(s, TEXT_LIT("default"), &probes), &s->worst);
   TRY(tx_scan_open(s->tx, INDEX_lane_by_id, &(struct lane){0}, false, PROBES_MAX, &scan));
   for (uint32_t i = 0; i < PROBES_MAX; i++) {
@@ -171,7 +171,6 @@ static void add_parked_by_task(struct stuck_sample *s) {
 
 static enum ff_rc add_incomplete_undos(struct stuck_sample *s) {
   struct tx_scan scan;
-  if (!tx_has_feature(s->tx, FEATURE_incomplete_undos)) return FF_OK;
   TRY(tx_scan_open(s->tx, INDEX_walk_incomplete_undo, &(struct incomplete_undo){0}, false,
                    HEAD_ROWS, &scan));
   for (uint32_t i = 0; i < HEAD_ROWS; i++) {

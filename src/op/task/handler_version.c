@@ -21,8 +21,7 @@ struct ff_str handler_version_list_outdated(const struct registered_task *task,
 void handler_version_note_claim(struct tx *tx, const struct registered_task *task,
                                 const struct execution *x) {
   if (text_equal(x->newest_definition, task->definition)) return;
-  if (!list_older(task, task->definition).len || !tx_has_feature(tx, FEATURE_handler_routing))
-    return;
+  if (!list_older(task, task->definition).len) return;
   bool is_rollback = x->newest_definition.len &&
                      lines_contain(list_older(task, x->newest_definition), task->definition);
   if (!is_rollback) tx_edit_execution(tx, x)->newest_definition = task->definition;

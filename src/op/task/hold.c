@@ -129,7 +129,6 @@ enum ff_rc hold_for_active_queue(struct tx *tx, struct execution *x) {
       .attempt = FF_attempt_state_pending_first_attempt};
   const struct registered_task *task;
   const struct lane *lane = NULL;
-  if (!tx_has_feature(tx, FEATURE_drain_parking)) return FF_OK;
   TRY(task_find(tx, x->execution_kind, &task));
   if (task) TRY(tx_get_lane(tx, &(struct lane){.lane_id = task->lane_id}, &lane));
   if (lane_accepts_runs(lane)) return FF_OK;

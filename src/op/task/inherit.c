@@ -243,9 +243,8 @@ enum ff_rc task_lengthen_timeout(struct tx *tx, struct execution *x, struct ff_e
   return FF_OK;
 }
 
-bool open_slots_are_shared(const struct tx *tx, const struct execution *ancestor,
-                           bool is_above_retry) {
-  if (!is_above_retry || !tx_has_feature(tx, FEATURE_open_slot_changes)) return true;
+bool open_slots_are_shared(const struct execution *ancestor, bool is_above_retry) {
+  if (!is_above_retry) return true;
   if (ancestor->lifecycle_phase != FF_lifecycle_phase_runnable)
     return ancestor->lifecycle_phase != FF_lifecycle_phase_terminal;
   return ancestor->attempt_state == FF_attempt_state_attempt_interrupted ||
@@ -259,7 +258,7 @@ enum ff_rc child_share_open_slots(struct tx *tx, struct execution *x,
   bool is_above_retry = x->replay_count > 0;
   for (int n = 0; x->place.len && parent && n < PARENTS_MAX; n++) {
     struct execution above = {.partition = parent->partition, .id = parent->parent_id};
-    if (open_slots_are_shared(tx, parent, is_above_retry))
+    if (open_slots_are_shared(parent, is_above_retry))
       x->place = place_of_child(x->place, parent->place, tx_arena(tx));
     is_above_retry |= parent->replay_count > 0;
     if (uuid_is_nil(above.id)) break;

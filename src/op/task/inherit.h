@@ -28,8 +28,7 @@ enum ff_rc task_queue_is_overridden(struct tx *, const struct execution *,
 
 /* `is_above_retry`: the run that wants a slot, or a run between it and this ancestor, has been retried. The ancestor
  * then shares its slots only if it has started and is unfinished. */
-bool open_slots_are_shared(const struct tx *, const struct execution *ancestor,
-                           bool is_above_retry);
+bool open_slots_are_shared(const struct execution *ancestor, bool is_above_retry);
 /* Marks the limits of a new child that its ancestors name too, so that it needs no open slot of its own in them. */
 enum ff_rc child_share_open_slots(struct tx *, struct execution *child,
                                   const struct execution *parent) MUST_USE;

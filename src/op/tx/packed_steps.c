@@ -94,7 +94,7 @@ static struct ff_str encode(struct overlay *o, const struct packed_run *packed) 
   const struct execution *x = packed->run->current;
   struct step_pack pack = {.count = 0};
   uint32_t unchanged = packed->decoded_count;
-  if (!x || !config_has_feature(o->config, FEATURE_packed_steps)) return none;
+  if (!x || o->config->ordinary_rows) return none;
   for (uint32_t i = 0; i < packed->steps.count; i++) {
     const struct slot *step = packed->steps.items[i];
     if (step->stored || (step->current && pack.count == STEP_PACK_MAX_STEPS)) return none;

@@ -146,19 +146,19 @@ void ranges_consider(struct overlay *o, struct slot *slot) {
 bool index_is_queue(enum index_id index) {
   return index == INDEX_execution_eligible || index == INDEX_execution_due ||
          index == INDEX_idempotency_expiry || index == INDEX_requirement_set_by_lane ||
-         index == INDEX_kind_key_expiry || index == INDEX_execution_offered ||
-         index == INDEX_worker_expiry || index == INDEX_execution_blocked_by_route ||
-         index == INDEX_budget_due || index == INDEX_budget_dedup_expiry ||
-         index == INDEX_budget_ledger_expiry || index == INDEX_execution_blocked ||
-         index == INDEX_quota_due || index == INDEX_quota_admission_window ||
-         index == INDEX_quota_admission_slots || index == INDEX_submission_due ||
-         index == INDEX_submission_refused || index == INDEX_schedule_due ||
-         index == INDEX_listener_open || index == INDEX_listener_due ||
-         index == INDEX_subject_run_by_topic || index == INDEX_published_by_position ||
-         index == INDEX_walk_event_delivery || index == INDEX_notice_due ||
-         index == INDEX_execution_queued || index == INDEX_queue_inside ||
-         index == INDEX_queue_closed || index == INDEX_limit_due || index == INDEX_step_throttled ||
-         index == INDEX_requirement_set_expiry || index == INDEX_execution_ready;
+         index == INDEX_kind_key_expiry || index == INDEX_worker_expiry ||
+         index == INDEX_execution_blocked_by_route || index == INDEX_budget_due ||
+         index == INDEX_budget_dedup_expiry || index == INDEX_budget_ledger_expiry ||
+         index == INDEX_execution_blocked || index == INDEX_quota_due ||
+         index == INDEX_quota_admission_window || index == INDEX_quota_admission_slots ||
+         index == INDEX_submission_due || index == INDEX_submission_refused ||
+         index == INDEX_schedule_due || index == INDEX_listener_open ||
+         index == INDEX_listener_due || index == INDEX_subject_run_by_topic ||
+         index == INDEX_published_by_position || index == INDEX_walk_event_delivery ||
+         index == INDEX_notice_due || index == INDEX_execution_queued ||
+         index == INDEX_queue_inside || index == INDEX_queue_closed || index == INDEX_limit_due ||
+         index == INDEX_step_throttled || index == INDEX_requirement_set_expiry ||
+         index == INDEX_execution_ready;
 }
 
 static void row_unreadable(struct range *r, const struct ff_error *why) {

@@ -35,14 +35,14 @@ int config_format(const struct op_config *config) {
   return format ? format : RECORD_FORMAT;
 }
 bool config_has_feature(const struct op_config *config, enum format_feature feature) {
-  return feature_is_enabled(feature, config_format(config), config->ordinary_rows);
+  return feature_is_enabled(feature, config_format(config));
 }
 bool tx_has_feature(const struct tx *tx, enum format_feature feature) {
-  return feature_is_enabled(feature, tx->format, tx_config(tx) && tx_config(tx)->ordinary_rows);
+  return feature_is_enabled(feature, tx->format);
 }
 static enum ff_rc require_feature(int format, enum format_feature feature, const char *usage,
                                   struct ff_error *e) {
-  if (feature_is_enabled(feature, format, false)) return FF_OK;
+  if (feature_is_enabled(feature, format)) return FF_OK;
   return error_set(e, FF_CODE_schema_upgrade_required,
                    "%s needs store format %d, but the store is still compatible with format %d; "
                    "upgrade every server, then run `ff schema upgrade`",

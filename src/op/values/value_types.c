@@ -31,9 +31,7 @@ struct ff_str value_types_of(struct ff_str encoding) {
   return json_scan_all(types, &json, NULL) ? json : (struct ff_str){NULL, 0};
 }
 
-enum ff_rc encoding_check(const struct op_config *config, struct ff_str encoding, const char *field,
-                          struct ff_error *e) {
+enum ff_rc encoding_check(struct ff_str encoding, const char *field, struct ff_error *e) {
   if (!value_types_of(encoding).len) return text_check(encoding, field, NAME_MAX_BYTES, e);
-  TRY(config_require_feature(config, FEATURE_value_types, "a value with types", e));
   return text_check(encoding, field, sizeof PREFIX - 1 + FF_VALUE_TYPES_MAX, e);
 }

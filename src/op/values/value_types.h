@@ -15,7 +15,6 @@ enum ff_rc value_types_encode(struct ff_str types, const char *field, struct are
 /* Absent if the encoding has no types. */
 struct ff_str value_types_of(struct ff_str encoding);
 /* Checks an encoding that is about to be stored. */
-enum ff_rc encoding_check(const struct op_config *, struct ff_str encoding, const char *field,
-                          struct ff_error *) MUST_USE;
+enum ff_rc encoding_check(struct ff_str encoding, const char *field, struct ff_error *) MUST_USE;
 
 #endif

@@ -283,7 +283,7 @@ static enum ff_rc report_if_orphan(struct registration *r, const struct roster *
 static enum ff_rc list_task_schedules(struct tx *tx, const struct schedule ***out, size_t *count) {
   struct tx_scan scan;
   *out = ARENA_ARRAY(tx_arena(tx), const struct schedule *, SCHEDULES_EXAMINED_MAX);
-  TRY(tx_scan_open(tx, schedule_static_index(tx), &(struct schedule){0}, false, 256, &scan));
+  TRY(tx_scan_open(tx, INDEX_schedule_by_origin, &(struct schedule){0}, false, 256, &scan));
   for (uint32_t seen = 0; seen < SCHEDULES_EXAMINED_MAX; seen++) {
     const void *record = NULL;
     TRY(tx_scan_next(&scan, &record));

@@ -192,7 +192,7 @@ static void add_range_checks(struct postgres_session *c, struct postgres_guard *
     if (index == INDEX_execution_eligible && c->guessed_range) prefixes[count++] = c->guessed_range;
     for (size_t i = 0; i < total; i++)
       if (scans[i].index == index && !scans[i].listing) prefixes[count++] = scans[i].from;
-    unsigned stored = postgres_index_in_use(&c->store->base, index);
+    unsigned stored = postgres_index_in_use(index);
     postgres_guard_add_keys(c, guard, POSTGRES_ST_SCAN(stored, POSTGRES_SCAN_PROVE_EMPTY), prefixes,
                             count);
   }
@@ -269,8 +269,7 @@ static bool is_handover(const struct record_write *w) {
 }
 
 void postgres_absence_applied(struct postgres_session *c, const struct record_changes *changes) {
-  static const enum index_id queues[] = {INDEX_execution_eligible, INDEX_execution_ready,
-                                         INDEX_execution_offered};
+  static const enum index_id queues[] = {INDEX_execution_eligible, INDEX_execution_ready};
   struct postgres_absence *a = &c->store->absence;
   if (c->empty_ranges.len) a->handed_over_us = 0;
   for (uint32_t i = 0; i < changes->write_count; i++) {

@@ -98,7 +98,7 @@ static void encode_column(struct postgres_session *c, struct postgres_writes wri
                           unsigned column, bool is_array, struct buffer *out) {
   enum record_kind kind = writes.items->record_kind;
   const struct field *field = column < COLUMN_COLD ? postgres_layout(kind)->hot[column] : NULL;
-  bool is_compact = store_has_feature(&c->store->base, FEATURE_short_rows);
+  bool is_compact = store_is_compact(&c->store->base);
   Oid type = column == COLUMN_COLD ? OID_TEXT : OID_INT8;
   if (is_array) postgres_put_array(out, field ? postgres_type_oid(field) : type, writes.count);
   for (uint32_t i = 0; i < (is_array ? writes.count : 1); i++) {

@@ -122,9 +122,6 @@ enum ff_rc postgres_detect_pooler(struct postgres_store *s, PGconn *conn,
                                   struct ff_error *e) MUST_USE;
 
 /* ---- schema.c ---- */
-uint64_t postgres_schema_fingerprint(const char *schema);
-enum ff_rc postgres_schema_migrate(struct postgres_store *s, PGconn *conn, bool *applied,
-                                   struct ff_error *e) MUST_USE;
 /* Fails if this program can't use the stored schema as it is. */
 enum ff_rc postgres_schema_check(struct postgres_store *s, PGconn *conn,
                                  struct ff_error *e) MUST_USE;
@@ -132,5 +129,11 @@ enum ff_rc postgres_schema_check(struct postgres_store *s, PGconn *conn,
 enum ff_rc postgres_schema_compare(struct postgres_store *s, PGconn *conn, int64_t format,
                                    uint64_t fingerprint, struct ff_error *e) MUST_USE;
 enum ff_rc postgres_types_load(struct postgres_session *c, struct ff_error *e) MUST_USE;
+
+/* ---- migrate_ddl.c and migrate.c ---- */
+uint64_t postgres_schema_fingerprint(const char *schema);
+enum ff_rc postgres_schema_migrate(struct postgres_store *s, PGconn *conn, bool *applied,
+                                   struct ff_error *e) MUST_USE;
+enum ff_rc postgres_raise(struct store *, int format, bool *applied, struct ff_error *e) MUST_USE;
 
 #endif

@@ -121,7 +121,7 @@ void postgres_append_events(struct postgres_session *c, const struct event *cons
   if (!count) return;
   struct pack *packs = arena_alloc(&c->scratch, count * sizeof *packs);
   uint32_t written = 0, next = 0;
-  unsigned allowed = store_has_feature(&c->store->base, FEATURE_event_packs) ? STATEMENTS_MAX : 0;
+  unsigned allowed = store_is_compact(&c->store->base) ? STATEMENTS_MAX : 0;
   while (allowed && next + EVENTS_PER_STATEMENT_MIN <= count) {
     struct packing packing = pack_leading_events(events + next, count - next, packs);
     uint32_t end = next + packing.count, statements = 1U + (written < next) + (end < count);

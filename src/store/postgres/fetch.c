@@ -130,7 +130,7 @@ static bool needs_transaction(const struct fetch *f) {
 
 static bool asks_for_queues(const struct fetch *f) {
   uint32_t i = 0, k = 0;
-  if (f->c->recalls && store_has_feature(&f->c->store->base, FEATURE_admission_merge)) return false;
+  if (f->c->recalls) return false;
   while (i < f->get_count && !record_is_of_admission(f->gets[i].kind)) i++;
   while (k < f->scan_count && !record_is_of_admission(index_infos[f->scans[k].index].kind)) k++;
   return i < f->get_count || k < f->scan_count;

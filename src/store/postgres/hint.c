@@ -171,7 +171,7 @@ static int64_t due_us(void *connection) { return ((struct listening *)connection
 /* A separate listener could go silent while hints can still be sent. */
 static bool hears_all_listeners(void *connection) {
   const struct listening *l = connection;
-  return l->listener == l->conn && store_has_feature(&l->store->base, FEATURE_listener_roll_call);
+  return l->listener == l->conn;
 }
 
 const struct hints_link postgres_hints_link = {

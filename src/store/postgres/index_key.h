@@ -10,13 +10,12 @@
 #include "store/sql.h"
 #include "store/store.h"
 
-/* From format 10, execution_line takes the place of execution_ready. It joins the five parts of the prefix into one
+/* execution_line takes the place of execution_ready. It joins the five parts of the prefix into one
  * column, which halves the cost of an insert. Its number follows those of enum index_id. */
 enum { POSTGRES_LINE_INDEX = INDEX_COUNT };
 
-static inline unsigned postgres_index_in_use(const struct store *store, enum index_id index) {
-  bool is_replaced = index == INDEX_execution_ready && store_has_feature(store, FEATURE_line_keys);
-  return is_replaced ? (unsigned)POSTGRES_LINE_INDEX : (unsigned)index;
+static inline unsigned postgres_index_in_use(enum index_id index) {
+  return index == INDEX_execution_ready ? (unsigned)POSTGRES_LINE_INDEX : (unsigned)index;
 }
 
 static inline enum index_id postgres_declared_index(unsigned index) {

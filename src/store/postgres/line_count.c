@@ -23,7 +23,6 @@ static enum ff_rc query_from(struct postgres_session *c, const struct buffer *sq
 }
 
 static enum ff_rc begin_call(struct postgres_session *c, struct buffer *sql, struct ff_error *e) {
-  if (!store_has_feature(&c->store->base, FEATURE_line_keys)) return line_count_unavailable(e);
   TRY(postgres_session_ready(c, e));
   arena_reset(&c->scratch);
   buffer_init(sql);

@@ -27,7 +27,6 @@ struct postgres_param postgres_lanes_as_text(struct postgres_session *c, struct 
 uint32_t postgres_lines_ask(struct postgres_session *c, const struct ready_listing *listing,
                             bool expects_none) {
   unsigned which = expects_none ? POSTGRES_LIST_IDLE_LINES : POSTGRES_LIST_LINES;
-  if (!store_has_feature(&c->store->base, FEATURE_line_keys)) which = POSTGRES_LIST_FORMAT9_LINES;
   if (c->windows) which = POSTGRES_LIST_ROOTS;
   struct postgres_param lanes =
       (which == POSTGRES_LIST_IDLE_LINES ? postgres_lanes_as_text : lanes_as_array)(c,
@@ -37,10 +36,8 @@ uint32_t postgres_lines_ask(struct postgres_session *c, const struct ready_listi
 
 void postgres_lines_add_check(struct postgres_session *c, struct postgres_guard *guard,
                               struct ff_strs lanes) {
-  bool has_keys = store_has_feature(&c->store->base, FEATURE_line_keys);
-  unsigned which = has_keys ? POSTGRES_PROVE_NO_LINES : POSTGRES_PROVE_NO_FORMAT9_LINES;
-  struct postgres_param param = (has_keys ? postgres_lanes_as_text : lanes_as_array)(c, lanes);
-  *postgres_guard_add(c, guard, POSTGRES_ST_FIXED(which)) = param;
+  struct postgres_param param = postgres_lanes_as_text(c, lanes);
+  *postgres_guard_add(c, guard, POSTGRES_ST_FIXED(POSTGRES_PROVE_NO_LINES)) = param;
 }
 
 static struct ff_str text_at(const PGresult *rows, int row, int column) {

@@ -13,10 +13,6 @@
 #define LANE_AFTER LANES "[width_bucket(p.lane," LANES ")+1]"
 #define NEXT_LANE "CASE WHEN p.wanted THEN p.lane ELSE " LANE_AFTER " END"
 #define NO_TEXT "'' COLLATE \"C\""
-#define SET_KEY POSTGRES_CAPABILITIES_KEY("required_capabilities")
-#define LINE                                                                 \
-  "coalesce(lane_id,''),coalesce(execution_kind,''),coalesce(kind_offer,0)," \
-  SET_KEY ",attempt_state"
 
 const char *postgres_line_condition(bool uses_row) {
   if (uses_row)
@@ -38,24 +34,6 @@ static void append_lines(const char *schema, struct buffer *out) {
                 " WHERE eligibility_state=%d AND " POSTGRES_LINE_OF_ROW
                 ">CASE WHEN p.wanted THEN p.key ELSE " LANE_AFTER " END AND " POSTGRES_LINE_OF_ROW
                 "<" LAST_LANE "||chr(2) ORDER BY 2,3 DESC,4 LIMIT 1) n(lane)),",
-                FF_eligibility_state_eligible_now);
-}
-
-static void append_format9_lines(const char *schema, struct buffer *out) {
-  buffer_append_c(
-      out,
-      "WITH RECURSIVE line(lane,task,offer,set_key,state,priority,created_at,required,wanted) "
-      "AS (SELECT " NO_TEXT "," NO_TEXT ",0," NO_TEXT ",0::int2,0,0::int8," NO_TEXT
-      ",false "
-      "UNION ALL SELECT n.*," IS_WANTED " FROM line p,LATERAL (SELECT " LINE
-      ",priority,created_at,required_capabilities FROM ");
-  postgres_table(out, schema, "execution", "");
-  buffer_printf(out,
-                " WHERE eligibility_state=%d AND (" LINE ")>(" NEXT_LANE
-                ",CASE WHEN p.wanted THEN p.task ELSE '' END,"
-                "CASE WHEN p.wanted THEN p.offer ELSE -1 END,p.set_key,p.state) "
-                "AND coalesce(lane_id,'')<=" LAST_LANE
-                " ORDER BY 1,2,3,4,5,6 DESC,7 LIMIT 1) n(lane)),",
                 FF_eligibility_state_eligible_now);
 }
 
@@ -90,8 +68,7 @@ void postgres_lines_sql(const char *schema, unsigned fixed_statement, struct buf
     return;
   }
   if (fixed_statement == POSTGRES_LIST_ROOTS) buffer_append_c(out, "WITH RECURSIVE ");
-  else if (fixed_statement == POSTGRES_LIST_LINES) append_lines(schema, out);
-  else append_format9_lines(schema, out);
+  else append_lines(schema, out);
   append_roots(schema, out);
   if (fixed_statement != POSTGRES_LIST_ROOTS)
     buffer_append_c(out,

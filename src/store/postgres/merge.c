@@ -139,8 +139,7 @@ static struct postgres_param put_locks(const struct record_changes *changes, boo
 }
 
 uint32_t postgres_merge_add(struct postgres_session *c, const struct record_changes *changes) {
-  bool uses_stripes =
-      store_has_feature(&c->store->base, FEATURE_limit_stripes) && can_use_stripes(changes);
+  bool uses_stripes = store_is_compact(&c->store->base) && can_use_stripes(changes);
   struct postgres_param params[] = {
       put_locks(changes, false, &c->out[0]),
       put_locks(changes, true, &c->out[4]),

@@ -102,6 +102,7 @@ static void set_contended(struct store_session *session, bool is_contended) {
 static const struct store_vtable vtable = {
     .close = close_store,
     .migrate = migrate,
+    .raise = postgres_raise,
     .session_open = session_open,
     .session_close = session_close,
     .fetch = postgres_fetch,

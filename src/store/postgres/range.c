@@ -26,8 +26,7 @@ static bool is_claim(const struct postgres_ranges *r, const struct record_scan *
 
 /* A reader's scans must share the snapshot of its other reads, so only claims scan windows. */
 static bool can_scan_windows(const struct postgres_ranges *r, const struct record_scan *s) {
-  return is_claim(r, s) && s->index != INDEX_execution_offered && !s->keys_only && !s->listing &&
-         !s->subtrees && !s->reservation;
+  return is_claim(r, s) && !s->keys_only && !s->listing && !s->subtrees && !s->reservation;
 }
 
 bool postgres_ranges_want_windows(const struct postgres_ranges *r) {
@@ -88,7 +87,7 @@ static void add_scan(struct postgres_ranges *r, uint32_t scan) {
   buffer_init(&limit);
   postgres_put_i64(&limit, (int64_t)s->limit + r->extra[scan]);
   params[used] = (struct postgres_param){limit.ptr, limit.len};
-  unsigned index = postgres_index_in_use(&c->store->base, s->index);
+  unsigned index = postgres_index_in_use(s->index);
   r->answers[scan].entry =
       s->keys_only ? add_key_scan(c, params)
                    : postgres_pipe_add(c, POSTGRES_ST_SCAN(index, bits), params, (int)used + 1);
@@ -125,7 +124,7 @@ static void add_many(struct postgres_ranges *r, const uint32_t *scans, uint32_t 
   bool locks = is_claim(r, &r->scans[scans[0]]);
   unsigned bits = locks ? POSTGRES_SCAN_MANY_LOCKED : POSTGRES_SCAN_MANY;
   c->held_unseen |= locks;
-  unsigned statement = POSTGRES_ST_SCAN(postgres_index_in_use(&c->store->base, index), bits);
+  unsigned statement = POSTGRES_ST_SCAN(postgres_index_in_use(index), bits);
   uint32_t entry = postgres_pipe_add(c, statement, params, info->prefix_count + 1);
   for (uint32_t i = 0; i < count; i++)
     r->answers[scans[i]] = (struct postgres_answer){entry, i + 1};

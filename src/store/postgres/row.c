@@ -180,7 +180,7 @@ static void put_big(struct buffer *b, uint64_t n) {
 
 void postgres_put_cold(struct postgres_session *c, struct buffer *b, enum record_kind kind,
                        const void *record) {
-  bool uses_short_keys = store_has_feature(&c->store->base, FEATURE_short_rows);
+  bool uses_short_keys = store_is_compact(&c->store->base);
   struct ff_str cold = record_cold_encode(kind, record, uses_short_keys, &c->scratch);
   postgres_put_i32(b, cold.ptr ? (int32_t)cold.len : -1);
   if (cold.len) buffer_append_text(b, cold);
@@ -191,7 +191,7 @@ void postgres_put_row(struct postgres_session *c, struct buffer *b, enum record_
   const struct postgres_layout *l = postgres_layout(kind);
   const struct postgres_shape *s = &l->shapes[shape];
   size_t start = row_open(b, s->count + !l->log + s->cold + postgres_shape_changes(shape));
-  bool compact = store_has_feature(&c->store->base, FEATURE_short_rows);
+  bool compact = store_is_compact(&c->store->base);
   for (unsigned i = 0; i < s->count; i++) put_column(b, s->fields[i], record, compact);
   if (!l->log) put_big(b, ((const struct record_head *)record)->version);
   if (s->cold) {

@@ -2,7 +2,7 @@
  * Checks the server's version, encoding and durability, and whether it accepts writes.
  */
 #include "store/postgres/completeness.h"
-#include "store/postgres/index_build.h"
+#include "store/postgres/migrate_indexes.h"
 
 #include <stdlib.h>
 

@@ -100,9 +100,7 @@ enum postgres_fixed_statement {
   POSTGRES_LIST_LINES, /* these six: lines_sql.c */
   POSTGRES_LIST_ROOTS,
   POSTGRES_LIST_IDLE_LINES,
-  POSTGRES_LIST_FORMAT9_LINES,
   POSTGRES_PROVE_NO_LINES,
-  POSTGRES_PROVE_NO_FORMAT9_LINES,
   POSTGRES_CHANGED, /* increments the change counter */
   POSTGRES_SUBTREES, /* up to POSTGRES_MERGE: admission_sql.c */
   POSTGRES_SUBTREES_RESERVING,
@@ -180,7 +178,7 @@ void postgres_submit_ddl(const char *schema, struct buffer *out);
 /* ---- lines_sql.c ---- */
 static inline bool postgres_reads_lines(unsigned statement) {
   return statement >= POSTGRES_ST_FIXED(POSTGRES_LIST_LINES) &&
-         statement <= POSTGRES_ST_FIXED(POSTGRES_PROVE_NO_FORMAT9_LINES);
+         statement <= POSTGRES_ST_FIXED(POSTGRES_PROVE_NO_LINES);
 }
 /* For a check, this is the listing that must be empty. */
 void postgres_lines_sql(const char *schema, unsigned fixed_statement, struct buffer *out);

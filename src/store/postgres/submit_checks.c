@@ -156,13 +156,6 @@ static const char argument_checks[] =
               "policy#>>'{submit_options,unique_ms}',policy->>'dedup_window_ms')>1",
               "'unique_until: set only one of unique_until, unique_ms and dedup_window_ms'");
 
-static const char expiry_check[] =
-    "    IF coalesce(policy->>'start_within_ms',policy->>'start_by') IS NOT NULL THEN\n"
-    REJECT_IF("EXISTS (SELECT 1 FROM @schema.meta m WHERE m.oldest<%d)",
-              "'policy: an expiry needs store format %d; upgrade every server, then run "
-              "`ff schema upgrade`'")
-    "    END IF;\n";
-
 /* Extra limits add to those of the policy, or else to those of the task. A name that also appears with a key is not
  * counted (place_limits). */
 static const char limit_count_check[] =
@@ -199,8 +192,6 @@ static void append_policy_check(const struct policy_check *check, struct buffer 
 
 void postgres_submit_checks(struct buffer *out) {
   buffer_append_c(out, argument_checks);
-  int expiry_format = feature_info(FEATURE_expiry)->format;
-  buffer_printf(out, expiry_check, expiry_format, expiry_format);
   for (size_t i = 0; i < ARRAY_LEN(policy_checks); i++) append_policy_check(&policy_checks[i], out);
   buffer_append_c(out, limit_count_check);
 }

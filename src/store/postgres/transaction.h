@@ -9,8 +9,7 @@
 
 /* Whether claims take runs from the head of this index. */
 static inline bool postgres_gives_work(enum index_id index) {
-  return index == INDEX_execution_eligible || index == INDEX_execution_ready ||
-         index == INDEX_execution_offered;
+  return index == INDEX_execution_eligible || index == INDEX_execution_ready;
 }
 
 /* ---- held.c ---- */

@@ -128,8 +128,6 @@ static bool changes_tree(struct postgres_session *c, const struct record_changes
 bool postgres_tree_before_apply(struct postgres_session *c, const struct store_group *groups,
                                 uint32_t count) {
   struct postgres_store *s = c->store;
-  /* Engines of format 7 wait for rows while they hold the lock, so taking it at the commit could deadlock. */
-  if (!c->queues && !store_has_feature(&s->base, FEATURE_admission_merge)) return true;
   for (uint32_t i = 0; i < count; i++) c->tree.changes |= changes_tree(c, &groups[i].changes);
   if (!c->recalls || !c->tree.changes || c->queues) return true;
   choose_role(c);

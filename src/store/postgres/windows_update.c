@@ -20,8 +20,7 @@ struct update {
 };
 
 bool postgres_uses_windows(const struct postgres_store *store) {
-  return store->base.keeps_dead_rows && store_has_feature(&store->base, FEATURE_ready_stamps) &&
-         clock_monotonic_us() >= store->windows.unusable_until_us;
+  return store->base.keeps_dead_rows && clock_monotonic_us() >= store->windows.unusable_until_us;
 }
 
 /* Transaction IDs can only be compared within one history of one server. */

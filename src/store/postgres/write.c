@@ -97,7 +97,7 @@ void postgres_write_rows(struct postgres_session *c, struct postgres_writes writ
 
 static const int16_t *plan_tags(struct postgres_session *c, const struct event *const *events,
                                 uint32_t count) {
-  if (!store_has_feature(&c->store->base, FEATURE_tag_events)) return NULL;
+  if (!store_is_compact(&c->store->base)) return NULL;
   return tag_events_plan(events, count, &c->scratch);
 }
 

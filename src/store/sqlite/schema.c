@@ -9,7 +9,6 @@
 
 #include "store/sql.h"
 #include "store/sqlite/connection.h"
-#include "store/retired_index.h"
 
 static const char *column_type(const struct field *f) {
   if (f->type == FIELD_TEXT) return "TEXT";
@@ -45,7 +44,7 @@ static void table_ddl(enum record_kind kind, const char *temporary, struct buffe
 
 static void index_ddl(enum index_id index, struct buffer *out) {
   const struct index_info *info = &index_infos[index];
-  if (!index_is_kept(index) || index_is_retired(index)) return;
+  if (!index_is_kept(index)) return;
   unsigned parts = info->part_count;
   /* A log's key is the rowid, which SQLite puts behind every index entry anyway. */
   const struct field *last = info->parts[parts - 1].field;
@@ -129,10 +128,8 @@ static enum ff_rc too_new(struct sqlite_store *s, int64_t generation, struct ff_
 }
 
 /* A file has one owner: nobody has to stop when it changes. */
-static const struct store_format own = {SQLITE_SCHEMA_GENERATION, 0};
-
 static enum store_fit fit_of(int64_t generation, bool same) {
-  return store_fit(own, (struct store_format){generation, generation}, same);
+  return store_fit(SQLITE_SCHEMA_GENERATION, (struct store_format){generation, generation}, same);
 }
 
 enum ff_rc sqlite_schema_check(struct sqlite_store *s, sqlite3 *db, struct ff_error *e) {
@@ -317,8 +314,7 @@ enum ff_rc sqlite_schema_keep(struct sqlite_store *s, int64_t generation, uint64
 static int has_indexes(sqlite3 *db, enum record_kind kind, bool *all) {
   int code = SQLITE_OK;
   for (unsigned i = 0; i < INDEX_COUNT && *all && !code; i++)
-    if (index_infos[i].kind == kind && index_is_kept((enum index_id)i) && !index_is_rare(i) &&
-        !index_is_retired(i))
+    if (index_infos[i].kind == kind && index_is_kept((enum index_id)i) && !index_is_rare(i))
       code = sqlite_has_index(db, (enum index_id)i, all);
   return code;
 }

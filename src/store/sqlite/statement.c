@@ -323,7 +323,7 @@ static enum ff_rc prepare_bound(struct sqlite_session *c, const struct buffer *s
                                 struct sqlite_prepared *out, struct ff_error *e) {
   enum ff_rc rc = prepare(c, sql, &out->st, e);
   if (!rc) out->bound = heap_zalloc((size_t)sqlite3_bind_parameter_count(out->st) + 1);
-  out->writes_short_rows = store_has_feature(&c->store->base, FEATURE_short_rows);
+  out->writes_short_rows = store_is_compact(&c->store->base);
   return rc;
 }
 

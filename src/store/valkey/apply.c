@@ -11,7 +11,6 @@
  */
 #include "record/tag_events.h"
 #include "store/valkey/valkey.h"
-#include "store/retired_index.h"
 
 #define COMMAND_WORDS_MAX 4000 /* what the server's Lua may unpack */
 
@@ -152,7 +151,6 @@ static void move_entries(struct apply *a, enum record_kind kind, const void *bef
   const enum index_id *indexes = c->store->names.indexes_of[kind];
   for (uint32_t i = 0; i < c->store->names.index_counts[kind]; i++) {
     enum index_id index = indexes[i];
-    if (!store_maintains_index(&c->store->base, index)) continue;
     bool was = before && index_may_contain(index, before);
     bool is = after && index_may_contain(index, after);
     buffer_clear(&c->low);
@@ -659,7 +657,7 @@ static enum ff_rc send_group(struct apply *a, struct store_group *g, struct ff_e
   bool done = false;
   buffer_init(&list.text);
   c->stamp = hash_mix64(++c->stamps);
-  if (store_has_feature(&c->store->base, FEATURE_tag_events))
+  if (store_is_compact(&c->store->base))
     a->tag_plan = tag_events_plan(g->changes.events, g->changes.event_count, &c->scratch);
   a->merges = g->changes.merge_count || c->reserved;
   a->conflict |= (a->merges && c->recalled) || !valkey_merges_fit(c->store, &g->changes);

@@ -2,12 +2,12 @@
  * Making an index from the rows there are, for a store that was written without it.
  *
  * Every change is an apply that compares the schema's mark. Under the mark given here, every engine that writes rows
- * also maintains the index (schema.c). A page is added only if its rows haven't changed since they were read, and the
+ * also maintains the index (migrate.c). A page is added only if its rows haven't changed since they were read, and the
  * same apply saves the progress. The index therefore never has a wrong entry, so an interrupted build can resume and
  * several programs can build at once.
  */
 #include "store/valkey/connection.h"
-#include "store/retired_index.h"
+#include "store/own_objects.h"
 
 enum { PAGE = 1000 }; /* rows of a request; twice as many words must fit Lua's stack */
 
@@ -280,7 +280,11 @@ enum ff_rc valkey_build_clean_up(struct valkey_store *s, struct valkey_wire *w,
     buffer_clear(&key);
     append_progress_key(s, (enum index_id)i, &key);
     valkey_word(&words, key.ptr, key.len);
-    if (index_is_retired(i)) valkey_word(&words, s->names.indexes[i].ptr, s->names.indexes[i].len);
+  }
+  for (size_t i = 0; i < ARRAY_LEN(store_retired_indexes); i++) {
+    buffer_clear(&key);
+    buffer_printf(&key, "{%s}/index/%s", s->target.prefix, store_retired_indexes[i]);
+    valkey_word(&words, key.ptr, key.len);
   }
   buffer_fini(&key);
   return valkey_ask_number(s, w, &words, "finish building indexes", &deleted, e);

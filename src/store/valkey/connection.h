@@ -121,8 +121,11 @@ void valkey_schema_fini(struct valkey_store *s);
 enum ff_rc valkey_row_load(struct valkey_store *s, enum record_kind, uint64_t version,
                            struct ff_str body, struct arena *arena, const void **out,
                            struct ff_error *e) MUST_USE;
+
+/* ---- migrate.c ---- */
 enum ff_rc valkey_schema_migrate(struct valkey_store *s, struct valkey_wire *w, bool *applied,
                                  struct ff_error *e) MUST_USE;
+enum ff_rc valkey_raise(struct store *, int format, bool *applied, struct ff_error *e) MUST_USE;
 
 /* ---- marks.c ---- */
 void valkey_marks_init(struct valkey_store *s);

@@ -88,8 +88,7 @@ static void put_schema(struct valkey_session *c) {
 /* ---- loading ---- */
 
 bool valkey_scan_contends(const struct valkey_session *c, const struct record_scan *s) {
-  bool offers_runs = s->index == INDEX_execution_eligible || s->index == INDEX_execution_ready ||
-                     s->index == INDEX_execution_offered;
+  bool offers_runs = s->index == INDEX_execution_eligible || s->index == INDEX_execution_ready;
   return s->subtrees || s->reservation || (c->contends && offers_runs);
 }
 

@@ -8,7 +8,6 @@
 static enum ff_rc begin_command(struct valkey_session *c, const char *name, enum index_id index,
                                 struct ff_error *e) {
   struct ff_str key = c->store->names.indexes[index];
-  if (!store_has_feature(&c->store->base, FEATURE_ready_lines)) return line_count_unavailable(e);
   TRY(valkey_session_ready(c, e));
   arena_reset(&c->scratch);
   valkey_word_c(&c->words, name);

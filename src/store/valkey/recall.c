@@ -150,8 +150,7 @@ void valkey_recall_loaded(struct valkey_session *c, const struct record_get *get
   }
   /* The cache answers these scans only beside a submission, so the next such claim will load again anyway. */
   for (uint32_t i = 0; i < scan_count; i++)
-    if (scans[i].index == INDEX_execution_claim_request ||
-        scans[i].index == INDEX_execution_ready || scans[i].index == INDEX_execution_offered)
+    if (scans[i].index == INDEX_execution_claim_request || scans[i].index == INDEX_execution_ready)
       c->load_ahead = 0;
 }
 

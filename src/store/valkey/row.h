@@ -38,8 +38,8 @@ struct valkey_schema {
 /* Each form includes the savings of the one before. */
 enum valkey_form {
   VALKEY_ORDINARY,
-  VALKEY_COMPACT,       /* needs the feature short_rows */
-  VALKEY_APPENDED_STEPS /* needs the feature appended_steps */
+  VALKEY_COMPACT, /* as formats 8 and 9 stored it */
+  VALKEY_APPENDED_STEPS
 };
 /* Appends the fields of a record. The fields that a run's steps change come last, and the result is their offset in
  * `out`. The bytes before it don't depend on the form in a run. */

@@ -173,11 +173,10 @@ static inline const struct valkey_schema *valkey_schema(const struct valkey_stor
   return atomic_load(&s->schema);
 }
 static inline bool valkey_is_compact(const struct valkey_store *s) {
-  return store_has_feature(&s->base, FEATURE_short_rows);
+  return store_is_compact(&s->base);
 }
 static inline enum valkey_form valkey_current_form(const struct valkey_store *s) {
-  if (store_has_feature(&s->base, FEATURE_appended_steps)) return VALKEY_APPENDED_STEPS;
-  return valkey_is_compact(s) ? VALKEY_COMPACT : VALKEY_ORDINARY;
+  return valkey_is_compact(s) ? VALKEY_APPENDED_STEPS : VALKEY_ORDINARY;
 }
 /* Whether the server has recently run out of memory. It then rejects transactions and the commands
  * that guard them, so all writes use functions. */

@@ -79,6 +79,7 @@ static void close_store(struct store *store) {
 static const struct store_vtable vtable = {
     .close = close_store,
     .migrate = migrate,
+    .raise = valkey_raise,
     .session_open = session_open,
     .session_close = session_close,
     .fetch = valkey_fetch,

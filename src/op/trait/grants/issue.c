@@ -169,7 +169,7 @@ static enum ff_rc next_grant_run(struct tx *tx, const void *args, const void *pr
   if (rc == FF_MISS) candidates_prefetch(&walk, false);
   TRY(rc);
   struct execution *x = tx_edit_execution(tx, read);
-  if (x->generation && tx_has_feature(tx, FEATURE_requeueing)) x->inherited |= INHERITS_CLAIM_ORDER;
+  if (x->generation) x->inherited |= INHERITS_CLAIM_ORDER;
   TRY(store_grant(tx, x, p, FF_grant_kind_claim));
   REPORT_GRANT(r, tx, x, "claim_grant");
   return FF_OK;

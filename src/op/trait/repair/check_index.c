@@ -59,14 +59,10 @@ static enum ff_rc find_in(struct tx *tx, enum index_id index, const struct execu
 /* All are asked for before the first FF_MISS is handed up. */
 static enum ff_rc check_one(struct tx *tx, const struct execution *x, bool *found) {
   enum ff_rc worst = FF_OK;
-  /* Raising the format completes one of these indexes and drops the other. */
-  enum index_id unused =
-      tx_has_feature(tx, FEATURE_ready_lines) ? INDEX_execution_offered : INDEX_execution_ready;
   *found = true;
   for (enum index_id i = 0; i < INDEX_COUNT; i++) {
     const struct index_info *info = &index_infos[i];
-    if (info->kind != RECORD_KIND_execution || info->when == INDEX_PRIMARY || i == unused ||
-        !index_matches(i, x))
+    if (info->kind != RECORD_KIND_execution || info->when == INDEX_PRIMARY || !index_matches(i, x))
       continue;
     enum ff_rc rc = find_in(tx, i, x, found);
     if (rc != FF_OK) worst = rc;

@@ -1,11 +1,10 @@
 /*
  * Builds the missing indexes of existing tables while engines keep writing to them.
  *
- * `ff schema upgrade` does this before it raises the format, so an operation that checks its feature finds them
- * complete.
+ * This happens before the format is raised, so an operation that checks its feature finds them complete.
  */
-#ifndef STORE_POSTGRES_INDEX_BUILD_H
-#define STORE_POSTGRES_INDEX_BUILD_H
+#ifndef STORE_POSTGRES_MIGRATE_INDEXES_H
+#define STORE_POSTGRES_MIGRATE_INDEXES_H
 
 #include "record/tag_events.h"
 #include "store/postgres/connection.h"
@@ -26,19 +25,20 @@ static inline enum record_kind postgres_index_kind(unsigned index) {
   return index_infos[postgres_declared_index(index)].kind;
 }
 
-/* Also drops the retired indexes if the format is raised. Call it outside a transaction. Sets
- * *applied if it changes anything. */
+/* Call these two outside a transaction. They set *applied if they change anything. */
 enum ff_rc postgres_build_indexes(struct postgres_store *s, PGconn *conn, bool *applied,
                                   struct ff_error *e) MUST_USE;
+/* The store must be raised to RECORD_OLDEST. */
+enum ff_rc postgres_drop_retired_indexes(struct postgres_store *s, PGconn *conn, bool *applied,
+                                         struct ff_error *e) MUST_USE;
 
-/* Sets *name to an index that is missing or invalid, or else to NULL. Finds none before the format is
- * raised or during a build, because `ff schema upgrade` has yet to finish. */
+/* Sets *name to an index of the raised format that is missing or invalid, or else to NULL. Finds none
+ * during a build. */
 enum ff_rc postgres_find_missing_index(struct postgres_store *s, PGconn *conn,
                                        int64_t raised_format, const char **name,
                                        struct ff_error *e) MUST_USE;
 
 /* Appends the statement that creates an index. */
-void postgres_index_ddl(const char *schema, unsigned index, bool concurrently,
-                        struct buffer *out);
+void postgres_index_ddl(const char *schema, unsigned index, bool concurrently, struct buffer *out);
 
 #endif

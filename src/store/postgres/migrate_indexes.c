@@ -1,11 +1,11 @@
 /*
- * Building indexes with CREATE INDEX CONCURRENTLY: see index_build.h.
+ * Building indexes with CREATE INDEX CONCURRENTLY: see migrate_indexes.h.
  *
  * Each statement stands alone and needs no session state, so it also works through a transaction pooler.
  */
-#include "store/postgres/index_build.h"
+#include "store/postgres/migrate_indexes.h"
 
-#include "store/retired_index.h"
+#include "store/own_objects.h"
 
 #define DOING "build an index"
 
@@ -28,7 +28,7 @@ static const char *name_of(unsigned index) {
 
 static bool is_kept(unsigned index) {
   if (index == INDEX_execution_ready) return false;
-  return index >= INDEX_COUNT || (index_is_kept(index) && !index_is_retired(index));
+  return index >= INDEX_COUNT || index_is_kept(index);
 }
 
 void postgres_index_ddl(const char *schema, unsigned index, bool concurrently, struct buffer *out) {
@@ -65,44 +65,58 @@ void postgres_index_ddl(const char *schema, unsigned index, bool concurrently, s
   buffer_append_c(out, ";\n");
 }
 
-static enum index_state state_of(const PGresult *indexes, unsigned index) {
+static enum index_state state_of(const PGresult *indexes, const char *name) {
   for (int row = 0; row < PQntuples(indexes); row++) {
-    if (strcmp(PQgetvalue(indexes, row, 0), name_of(index)) != 0) continue;
+    if (strcmp(PQgetvalue(indexes, row, 0), name) != 0) continue;
     if (PQgetvalue(indexes, row, 1)[0] == 't') return VALID;
     return PQgetvalue(indexes, row, 2)[0] == 't' ? BUILDING : ABANDONED;
   }
   return MISSING;
 }
 
-/* Drops the index if it exists, and builds it unless it is retired. Uses a connection of its own,
- * because it disables the timeouts. */
-static enum ff_rc replace_index(struct postgres_store *s, unsigned index, enum index_state state,
-                                struct ff_error *e) {
-  struct buffer sql;
+/* Uses a connection of its own, because it disables the timeouts. */
+static enum ff_rc run_without_timeout(struct postgres_store *s, const char *sql,
+                                      struct ff_error *e) {
   PGconn *conn;
   enum ff_rc rc = FF_OK;
   TRY(postgres_connect(s, &conn, e));
-  buffer_init(&sql);
   if (!postgres_link(conn)->pooled)
     rc = postgres_run(s, conn, "SET statement_timeout=0;SET lock_timeout=0", DOING, NULL, e);
   if (!rc && !postgres_link(conn)->pooled && PQserverVersion(conn) >= 170000)
     rc = postgres_run(s, conn, "SET transaction_timeout=0", DOING, NULL, e);
-  if (!rc && state != MISSING) {
-    buffer_append_c(&sql, "DROP INDEX CONCURRENTLY IF EXISTS ");
-    postgres_table(&sql, s->target.schema, name_of(index), "");
-    rc = postgres_run(s, conn, sql.ptr, DOING, NULL, e);
-    buffer_clear(&sql);
-  }
-  postgres_index_ddl(s->target.schema, index, true, &sql);
-  if (!rc && sql.len) rc = postgres_run(s, conn, sql.ptr, DOING, NULL, e);
-  buffer_fini(&sql);
+  if (!rc) rc = postgres_run(s, conn, sql, DOING, NULL, e);
   PQfinish(conn);
   return rc;
 }
 
+static enum ff_rc drop_index(struct postgres_store *s, const char *name, struct ff_error *e) {
+  struct buffer sql;
+  buffer_init(&sql);
+  buffer_append_c(&sql, "DROP INDEX CONCURRENTLY IF EXISTS ");
+  postgres_table(&sql, s->target.schema, name, "");
+  enum ff_rc rc = run_without_timeout(s, sql.ptr, e);
+  buffer_fini(&sql);
+  return rc;
+}
+
+static enum ff_rc replace_index(struct postgres_store *s, unsigned index, enum index_state state,
+                                struct ff_error *e) {
+  struct buffer sql;
+  if (state != MISSING) TRY(drop_index(s, name_of(index), e));
+  buffer_init(&sql);
+  postgres_index_ddl(s->target.schema, index, true, &sql);
+  enum ff_rc rc = run_without_timeout(s, sql.ptr, e);
+  buffer_fini(&sql);
+  return rc;
+}
+
+static bool needs_build(const PGresult *indexes, unsigned index) {
+  return is_kept(index) && state_of(indexes, name_of(index)) != VALID;
+}
+
 static bool is_any_being_built(const PGresult *indexes) {
   for (unsigned index = 0; index < POSTGRES_INDEXES; index++)
-    if (state_of(indexes, index) == BUILDING) return true;
+    if (state_of(indexes, name_of(index)) == BUILDING) return true;
   return false;
 }
 
@@ -112,10 +126,12 @@ enum ff_rc postgres_find_missing_index(struct postgres_store *s, PGconn *conn,
   const char *params[] = {s->target.schema, NULL};
   PGresult *indexes;
   *name = NULL;
-  if (raised_format != RECORD_FORMAT) return FF_OK;
+  if (raised_format < RECORD_OLDEST || raised_format > RECORD_FORMAT) return FF_OK;
   TRY(postgres_query(s, conn, list_indexes, params, "list the indexes", &indexes, e));
-  for (unsigned index = 0; index < POSTGRES_INDEXES && !*name; index++)
-    if (is_kept(index) && state_of(indexes, index) != VALID) *name = name_of(index);
+  for (unsigned index = 0; index < POSTGRES_INDEXES && !*name; index++) {
+    bool is_awaited = index < INDEX_COUNT && index_complete_at(index) > raised_format;
+    if (!is_awaited && needs_build(indexes, index)) *name = name_of(index);
+  }
   if (*name && is_any_being_built(indexes)) *name = NULL;
   PQclear(indexes);
   return FF_OK;
@@ -137,13 +153,6 @@ static enum ff_rc list_after_other_builds(struct postgres_store *s, PGconn *conn
   }
 }
 
-static bool needs_change(const struct postgres_store *s, unsigned index, enum index_state state) {
-  if (index == INDEX_execution_ready)
-    return state != MISSING && store_has_feature(&s->base, FEATURE_line_keys);
-  if (state != MISSING && !store_maintains_index(&s->base, index)) return true;
-  return is_kept(index) && state != VALID;
-}
-
 /* Another upgrade has created the same index, or the two builds have deadlocked. */
 static bool has_lost_race(const struct ff_error *e) {
   const char *state = ff_error_context_get(e, "sqlstate");
@@ -159,9 +168,10 @@ enum ff_rc postgres_build_indexes(struct postgres_store *s, PGconn *conn, bool *
     struct ff_error why;
     unsigned index = 0;
     TRY(list_after_other_builds(s, conn, &indexes, e));
-    while (index < POSTGRES_INDEXES && !needs_change(s, index, state_of(indexes, index))) index++;
+    while (index < POSTGRES_INDEXES && !needs_build(indexes, index)) index++;
     bool is_done = index == POSTGRES_INDEXES;
-    enum ff_rc rc = is_done ? FF_OK : replace_index(s, index, state_of(indexes, index), &why);
+    enum ff_rc rc =
+        is_done ? FF_OK : replace_index(s, index, state_of(indexes, name_of(index)), &why);
     PQclear(indexes);
     if (is_done) return FF_OK;
     *applied |= !rc;
@@ -169,4 +179,25 @@ enum ff_rc postgres_build_indexes(struct postgres_store *s, PGconn *conn, bool *
     if (e) *e = why;
     return rc;
   }
+}
+
+static enum ff_rc drop_if_present(struct postgres_store *s, const PGresult *indexes,
+                                  const char *name, bool *applied, struct ff_error *e) {
+  if (state_of(indexes, name) == MISSING) return FF_OK;
+  enum ff_rc rc = drop_index(s, name, e);
+  *applied |= !rc;
+  return rc && has_lost_race(e) ? FF_OK : rc;
+}
+
+enum ff_rc postgres_drop_retired_indexes(struct postgres_store *s, PGconn *conn, bool *applied,
+                                         struct ff_error *e) {
+  const char *params[] = {s->target.schema, NULL};
+  PGresult *indexes;
+  TRY(postgres_query(s, conn, list_indexes, params, "list the indexes", &indexes, e));
+  /* execution_line has taken its place (index_key.h). */
+  enum ff_rc rc = drop_if_present(s, indexes, name_of(INDEX_execution_ready), applied, e);
+  for (size_t i = 0; i < ARRAY_LEN(store_retired_indexes) && !rc; i++)
+    rc = drop_if_present(s, indexes, store_retired_indexes[i], applied, e);
+  PQclear(indexes);
+  return rc;
 }

@@ -1,0 +1,81 @@
+/*
+ * The steps of a migration, in order: see migrate.h.
+ */
+#include "engine/migrate/migrate.h"
+
+#include "engine/common/log.h"
+#include "engine/executor/internal.h"
+#include "engine/executor/owner.h"
+#include "engine/executor/read.h"
+#include "engine/migrate/raise.h"
+#include "store/calls.h"
+#include "store/format.h"
+
+static const struct setting rows_converted = {
+    .name = {ROWS_CONVERTED_SETTING, sizeof ROWS_CONVERTED_SETTING - 1}};
+
+enum ff_rc migrate_add_parts(struct engine *e, bool *applied, struct ff_error *error) {
+  return store_migrate(e->store, applied, error);
+}
+
+enum ff_rc migrate_raise_to_oldest(struct engine *e, bool *applied, struct ff_error *error) {
+  int raised = e->store->traits.raised_format;
+  if (!store_needs_migration(e->store)) return FF_OK;
+  if (e->is_writable) {
+    engine_log(e, FF_LOG_INFO,
+               "migrating the store from format %d to %d; engines of " RECORD_OLDEST_RELEASE
+               " keep working, and this one starts when the indexes are built",
+               raised, RECORD_OLDEST);
+    TRY(store_raise(e->store, RECORD_OLDEST, applied, error));
+  }
+  return store_needs_migration(e->store) ? store_migration_error("", raised, error) : FF_OK;
+}
+
+/* ---- the steps that need every member ---- */
+
+/* The raise drops them too, but it may have been killed just before. */
+static enum ff_rc drop_retired_indexes(struct engine *home, struct ff_error *error) {
+  return raise_members(home, RECORD_OLDEST, &(bool){false}, error);
+}
+
+static enum ff_rc convert_rows(struct engine *home, struct ff_error *error) {
+  for (uint32_t i = 0; i <= home->config.shard_count; i++)
+    TRY(migrate_convert_rows(engine_member(home, i), error));
+  return FF_OK;
+}
+
+static enum ff_rc record_conversion(struct engine *home, struct ff_error *error) {
+  struct check_setting_args args = {sizeof args, rows_converted.name, TEXT_LIT("1")};
+  struct check_setting_result result;
+  return run_step(home, OP_check_setting, &args, &result, error);
+}
+
+static enum ff_rc raise_if_asked(struct engine *home, struct ff_error *error) {
+  if (!home->options.open.upgrade) return FF_OK;
+  return raise_members(home, RECORD_FORMAT, &(bool){false}, error);
+}
+
+static enum ff_rc (*const steps[])(struct engine *home, struct ff_error *) = {
+    drop_retired_indexes, convert_rows, record_conversion, raise_if_asked};
+
+enum ff_rc migrate_is_pending(struct engine *home, bool *is_pending, struct ff_error *error) {
+  struct record_get get = {.kind = RECORD_KIND_setting, .key = &rows_converted};
+  struct arena arena;
+  int64_t now;
+  *is_pending = false;
+  if (!home->is_writable || home->config.backend == FF_backend_memory) return FF_OK;
+  if (home->options.open.keep_schema && !home->store->traits.shared) return FF_OK;
+  arena_init(&arena);
+  enum ff_rc rc =
+      reader_fetch(home, &(struct read_loads){.gets = &get, .get_count = 1}, &arena, &now, error);
+  *is_pending = !get.record || store_needs_migration(home->store) || home->options.open.upgrade;
+  arena_fini(&arena);
+  return rc;
+}
+
+enum ff_rc migrate_finish(struct engine *home, bool is_pending, struct ff_error *error) {
+  TRY(migrate_raise_to_oldest(home, &(bool){false}, error));
+  for (size_t i = 0; is_pending && i < ARRAY_LEN(steps); i++) TRY(steps[i](home, error));
+  raise_note_open(home);
+  return FF_OK;
+}
