@@ -1,7 +1,7 @@
 # FlowFabric: one library, one command line, tests. Layers are object libraries; tool/check-layers holds who may include whom.
 # As a part of another project (add_subdirectory, FetchContent) it offers flowfabric::flowfabric, flowfabric::static and the modules.
 cmake_minimum_required(VERSION 3.25)
-project(flowfabric VERSION 0.6.0 LANGUAGES C)
+project(flowfabric VERSION 0.7.0 LANGUAGES C)
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 include(CheckPIESupported)

@@ -1,7 +1,7 @@
 # PostgreSQL, a server and a Python worker. See doc/guides/kubernetes.md#compose.
 name: shop
 
-x-image: &image "flowfabric:0.6.0"
+x-image: &image "flowfabric:0.7.0"
 x-store-url: &store-url postgres://flowfabric:${POSTGRES_PASSWORD:?set it to letters and digits}@postgres:5432/flowfabric
 x-token: &token ${FF_API_TOKEN:?set it to the token that clients will use}
 

@@ -149,7 +149,7 @@ FF_API const char *ff_durability(const struct ff_engine *engine);
 /* Where a browser on this machine finds the console; "" without `console`, and for an http:// or https:// URL. If
  * another process shares the file, that process serves the console, and the URL contains an access token. */
 FF_API const char *ff_console_url(const struct ff_engine *engine);
-/* The library's version, for example "0.6.0". */
+/* The library's version, for example "0.7.0". */
 FF_API const char *ff_version(void);
 
 /* A new version-7 uuid, for arguments that want one of the caller's (signal_id, suspension_id …). Mint

@@ -20,4 +20,4 @@
 package flowfabric
 
 // Version is the version of this SDK.
-const Version = "0.6.0"
+const Version = "0.7.0"

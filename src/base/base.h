@@ -12,7 +12,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define PROGRAM_VERSION "0.6.0"
+#define PROGRAM_VERSION "0.7.0"
 
 #define ARRAY_LEN(a) (sizeof(a) / sizeof((a)[0]))
 #define MUST_USE FF_MUST_USE

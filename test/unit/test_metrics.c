@@ -608,7 +608,7 @@ static void served_by_a_program(void **state) {
   wire_close(fd);
   assert_int_equal(reply.status, 200);
   assert_told("ff_executions{lane=\"program\",state=\"waiting\"}", 1);
-  assert_told("ff_build_info{version=\"0.6.0\",backend=\"memory\"}", 1);
+  assert_told("ff_build_info{version=\"0.7.0\",backend=\"memory\"}", 1);
   assert_ask("GET /healthz", "", NULL, 200, NULL);
   assert_ask("GET /readyz", "", NULL, 404, NULL);
   assert_int_equal(ask("GET /v1/executions", "", NULL), 404);

@@ -48,7 +48,7 @@ static void metrics(void **state) {
       "le=\"+Inf\"} 3\n",
       "\nff_http_request_duration_seconds_count{method=\"GET\",path=\"/healthz\","
       "status=\"200\"} 3\n",
-      "\nff_build_info{version=\"0.6.0\",backend=\"memory\"} 1\n",
+      "\nff_build_info{version=\"0.7.0\",backend=\"memory\"} 1\n",
       "\nff_store_conflicts_total 0\n", "\nff_subscription_decode_errors_total 0\n"};
   for (size_t i = 0; i < ARRAY_LEN(lines); i++)
     if (!strstr(reply.body, lines[i])) fail_msg("%s is not in\n%s", lines[i], reply.body);

@@ -1,3 +1,3 @@
 """As in pyproject.toml."""
 
-VERSION = "0.6.0"
+VERSION = "0.7.0"

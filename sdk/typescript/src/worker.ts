@@ -21,7 +21,7 @@ import { WorkerKeys } from "./runtime/worker-keys.js";
 import type { Server } from "./server.js";
 import type { Address } from "./socket.js";
 
-export const VERSION = "0.6.0";
+export const VERSION = "0.7.0";
 /** @internal Marks the worker of a process that `flowfabric work` can replace. */
 export const SUPERVISED: unique symbol = Symbol.for("flowfabric.supervised");
 /** @internal Marks the worker of a `TestApp`, whose isolated tasks must see the test's mocks. */
