@@ -3,7 +3,6 @@
 On Linux, a wheel built from the repository includes `ff` and `ff-server` (programs.py). Other wheels are pure Python.
 """
 
-import ast
 import io
 import platform
 import tarfile
@@ -25,7 +24,7 @@ def build_wheel(wheel_directory: str, config_settings: Settings = None, metadata
     programs = find_programs(settings.get("programs", ""))
     tag = platform_tag(settings.get("machine", platform.machine())) if programs else "any"
     with WheelFile(Path(wheel_directory), read_project(HERE), tag) as wheel:
-        for name, content in (read_sources("flowfabric") | generate_alias_stubs()).items():
+        for name, content in read_sources("flowfabric").items():
             wheel.add(name, content)
         notices = read_notices(settings.get("programs") or TREE / "build/static") if programs else {}
         for name, content in (read_license() | notices).items():
@@ -60,16 +59,6 @@ def build_sdist(sdist_directory: str, config_settings: Settings = None) -> str:
 def read_sources(folder: str) -> dict[str, bytes]:
     paths = (path for path in sorted((HERE / folder).rglob("*")) if path.suffix == ".py" or path.name == "py.typed")
     return {path.relative_to(HERE).as_posix(): path.read_bytes() for path in paths}
-
-
-def generate_alias_stubs() -> dict[str, bytes]:
-    """Type checkers don't run the import hook in _aliases.py, so each released path gets a stub."""
-    module = ast.parse((HERE / "flowfabric/_aliases.py").read_bytes())
-    [moved] = (ast.literal_eval(node) for node in ast.walk(module) if isinstance(node, ast.Dict))
-    return {
-        f"flowfabric/{old.replace('.', '/')}.pyi": f"from flowfabric.{new} import *\n".encode()
-        for old, new in moved.items()
-    }
 
 
 def read_license() -> dict[str, bytes]:

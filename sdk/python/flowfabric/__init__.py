@@ -7,7 +7,6 @@ crash, a retry or a wait, steps that were saved return their results without run
 import importlib
 from typing import TYPE_CHECKING, Any
 
-from ._aliases import MOVED as _MOVED
 from .app import App
 from .call import Call
 from .context import StepInfo, current_step, is_replaying
@@ -147,8 +146,6 @@ _DEFERRED = {
 
 
 def __getattr__(name: str) -> Any:
-    if name in _MOVED:
-        return importlib.import_module(f".{name}", __name__)
     for module_name, names in _DEFERRED.items():
         if name == module_name or name in names:
             module = importlib.import_module(f".{module_name}", __name__)

@@ -1,8 +1,6 @@
 """A task with its arguments and options, ready to become a run."""
 
-import base64
 import dataclasses
-import json
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Generic, TypeVar
 
@@ -92,11 +90,9 @@ class Call(Generic[R]):
     limit_pointers: tuple[str, ...] = ()  # of the task's limit_by, which the server cannot follow in an encrypted input
     signal_kind: str = "signal"  # "request" if `signal` and `signal_key` describe a request
 
-    def __init__(self, submission: Mapping[str, Any] | None = None, returns: Any = None, **attributes: Any) -> None:
-        """Takes the attributes by name. `Call(submission, returns)`, with the low-level fields, is a released form."""
-        if submission is not None:
-            attributes |= attributes_of(submission)
-        vars(self).update(attributes, returns=returns)
+    def __init__(self, **attributes: Any) -> None:
+        """Faster than the generated constructor of a frozen dataclass, and every submission calls it."""
+        vars(self).update(attributes)
 
     def fields(self) -> dict[str, Any]:
         """Return the fields, other than `input`, that `POST /v1/runs` and `start_child` have in common."""
@@ -137,30 +133,3 @@ class Call(Generic[R]):
         for name in [*options.uniqueness(), *([] if options.transaction is None else ["transaction"])]:
             raise BadValue(name, f"a child run of {self.task} cannot have this option", "remove it")
         return self.fields()
-
-    @property
-    def submission(self) -> dict[str, Any]:
-        """The same in the terms of the low-level operations."""
-        fields = self.child_fields()
-        limits = {"limits": fields["extra_limits"]} if "extra_limits" in fields else {}
-        return {
-            "lane_id": self.options.lane,
-            "execution_kind": self.task,
-            "input_payload": base64.b64encode(self.input.encode()).decode(),
-            "payload_encoding": "json",
-            "priority": self.options.priority,
-            "tags": self.options.all_tags(),
-            "policy": json.dumps({**fields.get("policy", {}), **limits}),
-        }
-
-
-def attributes_of(submission: Mapping[str, Any]) -> dict[str, Any]:
-    """The reverse of `Call.submission`."""
-    priority, tags = submission.get("priority", 0), submission.get("tags", {})
-    return {
-        "task": submission["execution_kind"],
-        "input": base64.b64decode(submission.get("input_payload", "")).decode() or "null",
-        "options": Options(submission.get("lane_id", ""), priority=priority, tags=tags),
-        "policy": json.loads(submission.get("policy") or "{}"),
-        "definition": None,
-    }

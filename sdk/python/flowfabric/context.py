@@ -18,7 +18,7 @@ class StepInfo:
         name: The step's name.
         key: The key from `Task.options`, or an empty string.
         attempt: The index of the step's current attempt, starting at 0.
-        retries_left: How many more attempts can follow a failure of this one. `None` if the server is too old to tell.
+        retries_left: How many more attempts can follow a failure of this one.
     """
 
     retries_left: int | None = None

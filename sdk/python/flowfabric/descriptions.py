@@ -193,7 +193,7 @@ class RetryPreview:
         warnings: The `RunWarning` objects that apply to this retry.
         alternative_step: An earlier failed step that you can pass instead of `from_step`, or `None`.
         alternative_key: The key of that step, or `None`.
-        outcome: `"retry"`, or `"reject"` if the retry would fail. It is `None` if the server is too old to report it.
+        outcome: `"retry"`, or `"reject"` if the retry would fail.
         reason: Why the retry would fail, such as `"needs_option"` or `"manual"`, or `None`.
         failed_steps: If true, prefer `failed_steps=True` to `from_step`.
     """

@@ -3,8 +3,6 @@
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-UPGRADE_ADVICE = "upgrade every server, and then run `ff schema upgrade` if the store is PostgreSQL or Valkey"
-
 
 def original_error(error: dict[str, Any]) -> tuple[str, str]:
     """Returns the class name and the message of the original exception, given an `error` object of the server."""

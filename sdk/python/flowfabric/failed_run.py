@@ -84,7 +84,7 @@ class FailedRun:
 
         Raises:
             BadValue: The result does not match `kind`.
-            FlowFabricError: The run has since been retried or deleted, or the server is too old.
+            FlowFabricError: The run has since been retried or deleted.
         """
         return steps_of(self, name).result(name, str(key), kind)
 
@@ -94,7 +94,7 @@ class FailedRun:
         A step that started just before a crash can be missing, so take the keys from `input` if you can.
 
         Raises:
-            FlowFabricError: The run has since been retried or deleted, or the server is too old.
+            FlowFabricError: The run has since been retried or deleted.
         """
         return steps_of(self, name).keys_of(name)
 

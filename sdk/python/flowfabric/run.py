@@ -28,7 +28,7 @@ from ._transport.connection import Request
 from ._transport.exchange import Exchange, call_operation, json_body, pause
 from ._transport.long_polls import Waiter
 from ._transport.reconnect import backoff_delays
-from ._transport.responses import Answer, old_server_error
+from ._transport.responses import Answer
 from ._util.celery_habits import reject_attribute
 from .context import waiting_for_run
 from .duration import Duration, milliseconds
@@ -606,8 +606,6 @@ class Run(Generic[R]):
             query = urllib.parse.urlencode({"after": steps[-1]["name"], "after_key": steps[-1].get("key", "")})
             page = yield Request("GET", f"/v1/runs/{self.id}/steps?{query}")
             steps += page["steps"]
-        if any("status" not in step for step in steps):
-            raise old_server_error()
         steps.sort(key=lambda step: (step.get("seq", math.inf), step.get("started_at", 0)))
         return [read_step(decrypt_step(self._client.keys, step, "result")) for step in steps]
 
@@ -690,7 +688,7 @@ class Run(Generic[R]):
         state = ended["public_state"]
         if state == "completed":
             payload, encoding = response.get("result_payload"), response.get("result_encoding")
-            if not payload:  # the result is large or absent, or the server is older
+            if not payload:  # the result is large or absent
                 saved = (yield from call_operation("get_execution_result", execution_id=self.id)).body
                 payload, encoding = saved.get("payload"), saved.get("encoding")
             return self._decode_result(payload, encoding, f"result of {ended.get('execution_kind', '')}")

@@ -54,7 +54,7 @@ class Submitter(Generic[P, R]):
         self.app = app
         self.name = name
         self.signature = signature
-        self.queue = self.lane = options.lane
+        self.queue = options.lane
         self._options = self._defined_options = dataclasses.replace(options, limits=options.limits or None)
         self._policy = policy
         self._defined_limits = tuple(options.limits or ())
@@ -362,10 +362,6 @@ class Submitter(Generic[P, R]):
 
     def _return_type(self) -> Any:
         return self.signature.returns
-
-    def submission(self, *args: Any, **kwargs: Any) -> dict[str, Any]:
-        """Return the low-level fields that `submit` sends for these arguments. The SDK uses this internally."""
-        return self._call(args, kwargs).submission
 
 
 def check_option_types(key: object, priority: object, tags: Any, on_conflict: object, share: object) -> None:

@@ -23,7 +23,6 @@ from .runtime.calls.requests import RequestSteps
 from .runtime.calls.task_calls import Calls, Pending, StepOptions, signal_value
 from .runtime.execution.session import Session
 from .runtime.execution.threads import Threads
-from .runtime.failures.failure import retries_of
 from .runtime.machine.history import Step
 
 P = ParamSpec("P")
@@ -68,8 +67,8 @@ class BaseTask:
         self._claim = claim = calls.session.invocation.claim
         self.id: str = claim["run"]
         self.attempt: int = claim.get("attempt", 0)
-        self.retries_left: int | None = retries_of(claim, "retries_left")
-        self.created_at: datetime.datetime | None = utc_time(claim["created_at"]) if "created_at" in claim else None
+        self.retries_left: int | None = claim.get("retries_left", 0)
+        self.created_at: datetime.datetime | None = utc_time(claim["created_at"])
 
     @property
     def key(self) -> str | None:
@@ -206,8 +205,8 @@ class Task(BaseTask):
         attempt: The index of the current attempt. It starts at 0 and increases when the whole task is retried or its
             worker crashes.
         retries_left: How many more attempts can follow a failure of this one, so it is 0 in the last attempt. A crash
-            doesn't lower it, and a manual retry restores it. `None` with a server of version 0.4.0 or older.
-        created_at: When the run was created, in UTC. `None` with such a server too.
+            doesn't lower it, and a manual retry restores it.
+        created_at: When the run was created, in UTC.
     """
 
     def __init__(self, session: Session, budget: Mapping[str, int]) -> None:

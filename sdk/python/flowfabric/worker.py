@@ -20,15 +20,15 @@ from ._definition.registry import Tasks
 from ._transport.client import Client, HungUp
 from ._transport.responses import is_outage
 from .duration import Duration, milliseconds
-from .errors import UPGRADE_ADVICE, FlowFabricError
+from .errors import FlowFabricError
 from .runtime.dispatch.claims import Slots
 from .runtime.dispatch.dispatcher import Dispatcher
 from .runtime.dispatch.handover import Handover
 from .runtime.dispatch.idle_exit import IdleExit
 from .runtime.liveness.leases import Leases
 from .runtime.liveness.probes import ProbeServer, ProbeState, health_address, listen
-from .runtime.protocol.link import Link
-from .runtime.protocol.registration import new_worker_id, register
+from .runtime.protocol.link import Link, path_of
+from .runtime.protocol.registration import check_store_format, new_worker_id, register
 from .runtime.supervision import sigterm
 
 if TYPE_CHECKING:
@@ -90,6 +90,7 @@ class Worker:
         self._reason_to_replace = ""
         self._registration = threading.Lock()
         self._registered_version: int | None = None  # of `tasks`
+        self._is_server_supported = False
         self._has_registered = False
         self._claimed_version: int | None = None
         self._is_update_queued = False
@@ -276,22 +277,20 @@ class Worker:
                 raise
 
     def _request_once(self, name: str, fields: dict[str, Any]) -> Any:
-        return self._asks_once.request("POST", f"/v1/worker/{name}", json.dumps(fields).encode())
+        return self._asks_once.request("POST", path_of(name), json.dumps(fields).encode())
 
     def _register(self, request: Callable[[str, dict[str, Any]], Any]) -> None:
+        if not self._is_server_supported:
+            check_store_format(request("capabilities", {}))
+            self._is_server_supported = True
         version = self._tasks.version
         kinds = {self._slots[task.definition.uses_async_slot()] for task in list(self._tasks.values())}
         slots = sum(kind.capacity for kind in kinds)
         leases = self._leases
         place = self._asks_once.place
-        features = register(request, leases.worker_id, leases.lease_ms, slots, self._tasks, self._all_queues(), place)
+        register(request, leases.worker_id, leases.lease_ms, slots, self._tasks, self._all_queues(), place)
         if unserved := self._dispatcher.client.unserved_queues:
             unserved.note_worker(list(self._tasks), self._declared_queues())
-        if self._dispatcher.keys.encrypts and "encryption" not in features:
-            problem = "the server does not support encryption"
-            raise FlowFabricError(problem, code="config", field="encryption_keys", advice=UPGRADE_ADVICE)
-        self._dispatcher.features = features
-        leases.running_steps.set_reported("step_lifecycle" in features)
         if state := leases.probe_state:
             state.note_contact(leases.lease_ms)
             state.set("starting", False)
@@ -333,6 +332,9 @@ class Worker:
                 try:
                     self._register(self._link.request)
                 except FlowFabricError as problem:
+                    if not self._is_server_supported:  # each heartbeat leads to another check
+                        log.error("the worker cannot start, so it takes no runs: %s", problem)
+                        return
                     self._registered_version = version
                     log.error("cannot register the app's tasks, so their current definitions do not apply: %s", problem)
             if self._claimed_version != version:

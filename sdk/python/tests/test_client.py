@@ -10,8 +10,9 @@ from pathlib import Path
 import pytest
 from flowfabric import FlowFabricError, ServerAway
 from flowfabric._embedded.location import Url
-from flowfabric._transport.client import Client, HungUp, error_of, read_answer
+from flowfabric._transport.client import Client, HungUp
 from flowfabric._transport.connection import Connection, Response
+from flowfabric._transport.responses import answer_of, error_of, read_json
 from flowfabric.runtime.protocol.link import Link
 
 
@@ -49,9 +50,9 @@ def test_without_a_server_a_worker_waits_until_it_is_stopped() -> None:
 
 
 def test_answers() -> None:
-    assert read_answer(200, b'"Updated"') == ("Updated", {})
-    assert read_answer(200, b'{"Created": {"id": 1}}') == ("Created", {"id": 1})
-    assert read_answer(200, b'{"now_ms": 1}') == ("Ok", {"now_ms": 1})
+    assert answer_of(read_json(200, b'"Updated"')) == ("Updated", {})
+    assert answer_of(read_json(200, b'{"Created": {"id": 1}}')) == ("Created", {"id": 1})
+    assert answer_of(read_json(200, b'{"now_ms": 1}')) == ("Ok", {"now_ms": 1})
 
 
 def test_errors_name_everything_once() -> None:

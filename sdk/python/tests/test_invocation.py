@@ -13,7 +13,6 @@ from flowfabric.runtime.protocol.commands import Command, Emit
 
 
 class FakeHost:
-    features = ()
     keys = NO_KEYS
     grace_s = 30.0
 
@@ -27,6 +26,7 @@ class FakeHost:
     def send_event(self, lease: str, source: object, value: str, new_command: Callable[[], Emit]) -> None: ...
     def watch(self, invocation: Invocation) -> None: ...
     def forget(self, invocation: Invocation) -> None: ...
+    def delay_undos(self, invocation: Invocation) -> None: ...
 
     def refresh(self, invocation: Invocation) -> None:
         self.refreshes += 1
@@ -136,10 +136,9 @@ def test_a_cancellation_request_is_raised_at_the_same_place_after_that_wait_has_
     first = pack()
     invocation.open(first)
     invocation.advance()
-    [record] = host.fields()
-    assert not first.is_closed
-    saved = step(record["name"], "step", 1, key=record["key"], state="failed")
-    host.answer(step=saved)
+    assert (host.sent(), first.is_closed) == ([("deliver_cancel", "")], False)
+    saved = step("cancel requested", "step", 1, key="pack//0", state="failed")
+    host.answer(steps=[saved])
     invocation.advance()
     later, _ = resume(saved, step("pack", "child", 2), cancel_requested="unwanted")
     second = pack()

@@ -1,6 +1,5 @@
 """options(limits=…, extra_limits=…) on a task, and options(key=…) on task.all."""
 
-import json
 from typing import Any
 
 import pytest
@@ -8,7 +7,7 @@ from flowfabric import AsyncTask, BadValue, Handler, RunFailed, Task, TestApp
 
 
 def limits_of(handler: Handler[[], Any]) -> list[str]:
-    return list(json.loads(handler.call().submission["policy"])["limits"])
+    return list(handler.call().fields()["policy"]["limits"])
 
 
 def test_extra_limits_add_to_those_of_the_task(flowfabric_app: TestApp, caplog: pytest.LogCaptureFixture) -> None:

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 from flowfabric import App, FlowFabricError, RunCancelled, ServerAway, Task, TestApp
 from flowfabric._transport.client import Client
-from flowfabric._transport.connection import Response
+from flowfabric._transport.connection import Request, Response
+from helpers import until
 
 sys.path.append(str(Path(__file__).parents[2] / "conformance"))
 from proxy import FAULTS, Fault, Plan, Proxy
@@ -56,7 +57,7 @@ def test_every_call_survives_a_fault(app: App, proxy: Proxy, fault: Fault) -> No
         task.log("waiting")
         return task.attempt, task.signal("address", str), task.options(key="repeats").signals("address", str)
 
-    worker_calls = {"register", "claim", "commands"}
+    worker_calls = {"capabilities", "register", "claim", "commands"}
     caller_calls = {"runs", "send_signal", "wait_execution", "get_execution_result", "cancel_execution"}
     proxy.plan = first_calls(fault, 1, worker_calls | caller_calls)
     run = order.submit()
@@ -107,6 +108,46 @@ def test_a_worker_with_a_schedule_starts_during_an_outage(app: App, proxy: Proxy
     with app.worker():
         report.submit().result(timeout=60)
     assert [schedule["name"] for schedule in app.client.call("list_schedules").body["schedules"]] == ["report"]
+
+
+def report_store_formats(monkeypatch: pytest.MonkeyPatch, responses: list[int | OSError]) -> None:
+    """Replaces the responses to the next calls of `capabilities`."""
+    exchange = Client._exchange
+
+    def replace(client: Client, request: Request) -> object:
+        if request.path != "/v1/ops/capabilities" or not responses:
+            return exchange(client, request)
+        if isinstance(response := responses.pop(0), OSError):
+            raise response
+        return Response(200, None, b'{"store_format": %d}' % response)
+
+    monkeypatch.setattr(Client, "_exchange", replace)
+
+
+def test_a_worker_checks_the_store_format_once(app: App, proxy: Proxy, monkeypatch: pytest.MonkeyPatch) -> None:
+    first = app.task(name="first")(lambda task: 1)
+    report_store_formats(monkeypatch, [10])
+    with pytest.raises(FlowFabricError, match=r"store format 10, .* needs 11 .*ff schema upgrade"), app.worker():
+        pass
+    assert proxy.requests["register"] == 0
+    report_store_formats(monkeypatch, [12])
+    with app.worker():
+        second = app.task(name="second")(lambda task: 2)
+        assert [task.submit().result(timeout=60) for task in (first, second)] == [1, 2]
+    assert (proxy.requests["register"], proxy.requests["capabilities"]) == (2, 0)
+
+
+def test_after_an_outage_a_worker_takes_no_runs_until_the_store_is_upgraded(
+    app: App, proxy: Proxy, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    run = app.task(name="order")(lambda task: 1).submit()
+    responses: list[int | OSError] = [ConnectionRefusedError(), *[10] * 1000]
+    report_store_formats(monkeypatch, responses)
+    with app.worker(lease="1s"):
+        until(lambda: caplog.text.count("takes no runs: the server reports store format 10") >= 2)
+        assert (proxy.requests["register"], proxy.requests["claim"]) == (0, 0)
+        responses.clear()
+        assert run.result(timeout=60) == 1
 
 
 @pytest.mark.parametrize(

@@ -73,7 +73,7 @@ def test_a_small_one_for_any_platform(tmp_path: Path) -> None:
     made = subprocess.run(command, cwd=SDK / "backend", stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
     assert made == f"flowfabric-{VERSION}-py3-none-any.whl"
     names = zipfile.ZipFile(tmp_path / made).namelist()
-    assert {"flowfabric/app.py", "flowfabric/py.typed", "flowfabric/runtime/link.pyi"} < set(names)
+    assert {"flowfabric/app.py", "flowfabric/py.typed"} < set(names)
     assert not [name for name in names if "/scripts/" in name]
 
 

@@ -24,7 +24,6 @@ class Relay:
     def __init__(self, server_port: int) -> None:
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.sent = b""
-        self.rewrite: Callable[[bytes], bytes] = lambda request: request
         self._sockets: list[socket.socket] = []
         threading.Thread(target=self._accept, args=(server_port,), daemon=True).start()
 
@@ -46,7 +45,7 @@ class Relay:
             while data := source.recv(4096):
                 if is_request:
                     self.sent += data
-                target.sendall(self.rewrite(data) if is_request else data)
+                target.sendall(data)
             target.shutdown(socket.SHUT_WR)
 
 
@@ -105,18 +104,6 @@ def test_reading_resumes_after_a_lost_connection(writer: Writer, next_event: Cal
     assert (next_event(), next_event()) == (StreamEvent(4, None, "", {"done": True}, False, 0), None)
     assert b"/stream?verify=true&after=1-" in writer.relay.sent
     assert not writer.app.client._busy
-
-
-def test_a_server_without_verify(writer: Writer, next_event: Callable[[], StreamEvent | None]) -> None:
-    writer.command("emit", values=["a"])
-    assert next_event() == StreamEvent(1, None, "", "a", False, 0)
-    writer.relay.rewrite = lambda request: request.replace(b"verify=", b"unknown=")
-    writer.relay.cut()
-    writer.command("emit", values=["b"], position=1)
-    assert next_event() == StreamEvent(2, None, "", "b", False, 0)
-    writer.run.cancel()
-    assert next_event() is None
-    assert b"/stream?after=1 " in writer.relay.sent
 
 
 def test_missing_events_are_an_error(writer: Writer) -> None:

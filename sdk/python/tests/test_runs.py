@@ -14,7 +14,6 @@ import pytest
 from flowfabric import (
     App,
     BadValue,
-    Call,
     DuplicateRun,
     Failure,
     FlowFabricError,
@@ -412,10 +411,3 @@ def test_an_older_server_is_named() -> None:
                     call()
         finally:
             server.shutdown()
-
-
-def test_a_call_built_from_its_low_level_fields(test: TestApp) -> None:
-    call = test.task(echo).call("a")
-    changed = Call({**call.submission, "tags": {"built": "by hand"}}, call.returns)
-    assert test.task(name="parent")(lambda task: task.all("children", {1: changed})[1]).run() == "a"
-    assert [run.result() for run in test.runs(tags={"built": "by hand"})] == ["a"]

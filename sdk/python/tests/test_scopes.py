@@ -11,6 +11,7 @@ from flowfabric import App, FlowFabricError, RunFailed, Task
 from flowfabric._embedded.embedded import start, use
 from flowfabric._transport.responses import error_of
 from flowfabric.runtime import renewer
+from flowfabric.runtime.liveness.running_steps import ENTRY_BYTES
 
 
 def token_for(scopes: str) -> str:
@@ -73,7 +74,7 @@ def test_heartbeats_back_off_while_the_token_is_rejected(status: int, monkeypatc
 
     monkeypatch.setattr(renewer, "time", SimpleNamespace(monotonic=lambda: clock[0]))
     sender = object.__new__(renewer.Renewer)
-    vars(sender).update(_interval_s=5, _table=bytes(64), _reported=set(), _send_heartbeat=send_heartbeat)
+    vars(sender).update(_interval_s=5, _table=bytes(2 * ENTRY_BYTES), _reported=set(), _send_heartbeat=send_heartbeat)
     sender.renew(sleep)
     delays = [round(sent_at[i + 1] - sent_at[i], 3) for i in range(len(sent_at) - 1)]
     assert delays == [0.2, 0.4, 0.8, 1.6, 3.2, 5, 5, 0.2, 0.1, 0.1]

@@ -526,7 +526,7 @@ def test_limits_and_shares(test_app: TestApp) -> None:
 def test_refusals_name_the_field() -> None:
     with pytest.raises(FlowFabricError) as caught:
         greet.options(lane="x" * 100).submit("Ann")
-    assert (caught.value.code, caught.value.field) == ("invalid_input", "lane")
+    assert (caught.value.code, caught.value.field) == ("invalid_input", "queue")
     with pytest.raises(FlowFabricError, match=r"greet\.name: 7 is not a valid str"):
         greet.submit(7)  # type: ignore[arg-type]
     with pytest.raises(FlowFabricError, match="a task named 'greet' is already defined"):

@@ -33,7 +33,7 @@ def test_many_tasks_of_any_name(app: App) -> None:
         assert from_curl(app, name, f"key {name}").result("30s") == name
     for name in names[::11]:  # each finds the claims waiting, or about to
         assert tasks[name].submit().result("30s") == name
-    assert len({task.lane for task in tasks.values()}) == len(names)
+    assert len({task.queue for task in tasks.values()}) == len(names)
 
 
 def test_many_lanes_share_the_threads(tmp_path: Path) -> None:

@@ -109,16 +109,6 @@ def test_a_lost_change_to_deps_is_a_warning_in_other_apps(flowfabric_app, caplog
     assert caplog.text.count("the change is lost when the run resumes") == 1
 
 
-def test_the_library_knows_that_a_wait_ends_the_invocation():
-    agent = durable()
-    agent.instructions(lambda ctx: record(ctx.durability.keeps_tasks_across_waits))
-
-    async def converse(task):
-        await agent.run("Hi")
-
-    assert run_one_way("undisturbed", converse).effects == [False]
-
-
 def test_an_event_handler_and_a_validator_change_deps():
     async def note(ctx, events):
         ctx.deps.extend([event.event_kind async for event in events])

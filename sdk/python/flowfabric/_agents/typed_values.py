@@ -23,6 +23,7 @@ from typing import Any
 from .._codec.models import is_model
 from ..errors import BadValue
 from ..runtime.failures.cause import class_path
+from ..runtime.failures.saved_paths import current_path
 
 TAG = "$type"
 ADVICE = "use JSON values, dataclasses or Pydantic models"
@@ -154,6 +155,7 @@ def decode(saved: Any, resolve: Callable[[list[Any]], Any] | None = None, librar
 
 
 def find_class(path: str, is_allowed: Callable[[type], bool]) -> Any:
+    path = current_path(path)
     module, _, name = path.rpartition(".")
     kind = getattr(sys.modules.get(module), "__dict__", {}).get(name) or find_nested_class(path)
     if not isinstance(kind, type) or not is_allowed(kind):

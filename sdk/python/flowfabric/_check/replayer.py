@@ -23,11 +23,6 @@ from .histories import read_run
 from .replay import Replay
 
 
-class AllFeatures:
-    def __contains__(self, _feature: object) -> bool:
-        return True
-
-
 class UnobservedAttempt(Attempt):
     """Has no middleware, span or Sentry scope."""
 
@@ -41,7 +36,6 @@ class UnobservedAttempt(Attempt):
 class Replayer:
     """Replays one run at a time. No step executes, so it needs only these parts of `Host` and `Services`."""
 
-    features = AllFeatures()
     grace_s = 0.0
 
     def __init__(self, client: Client) -> None:

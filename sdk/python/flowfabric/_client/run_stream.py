@@ -27,21 +27,12 @@ class StreamCursor:
         self._keys = keys
         self._run_id = run_id
         self._after = str(after)  # later ID-DIGEST, with which the server detects items that a failover lost
-        self._verifies = True
         self._unparsed = b""
         self._delays = backoff_delays()
 
     def next_request(self) -> Request:
         self._unparsed = b""  # the start of an event that the server sends again
-        query = f"verify=true&after={self._after}" if self._verifies else f"after={self._after.partition('-')[0]}"
-        return Request("GET", f"/v1/runs/{self._run_id}/stream?{query}", is_stream=True)
-
-    def fallback_request(self, error: FlowFabricError) -> Request:
-        """Return the request for an older server, which rejects `verify`. Raise any other error."""
-        if (error.code, error.field) != ("invalid_input", "query"):
-            raise error
-        self._verifies = False
-        return self.next_request()
+        return Request("GET", f"/v1/runs/{self._run_id}/stream?verify=true&after={self._after}", is_stream=True)
 
     def next_delay_s(self) -> float:
         return next(self._delays)
@@ -80,10 +71,7 @@ def read_part(client: Client, connection: Connection) -> bytes:
 
 def read_stream(client: Client, cursor: StreamCursor) -> Generator[StreamEvent, None, None]:
     while True:
-        try:
-            connection = client.send(cursor.next_request()).connection
-        except FlowFabricError as error:
-            connection = client.send(cursor.fallback_request(error)).connection
+        connection = client.send(cursor.next_request()).connection
         try:
             with contextlib.suppress(OSError):
                 while not cursor.has_ended and (part := read_part(client, connection)):
@@ -101,10 +89,7 @@ async def aread_stream(client: Client, cursor: StreamCursor) -> AsyncGenerator[S
     from .._transport.async_io import acomplete
 
     while True:
-        try:
-            connection = (await client.asend(cursor.next_request())).connection
-        except FlowFabricError as error:
-            connection = (await client.asend(cursor.fallback_request(error))).connection
+        connection = (await client.asend(cursor.next_request())).connection
         try:
             with contextlib.suppress(OSError):
                 while not cursor.has_ended and (

@@ -57,9 +57,7 @@ def list_schedules(task: object, cursor: str) -> Exchange[tuple[list[Schedule], 
     """Returns a page, and the cursor of the next one."""
     name = task_name_of(task)
     answer = yield from call_operation("list_schedules", namespace="", task=name, cursor=cursor, limit=PAGE_SCHEDULES)
-    schedules = map(read_schedule, answer.body["schedules"])
-    # An older server ignores the filter.
-    return [one for one in schedules if name in (None, one.task)], answer.body.get("next_cursor") or None
+    return list(map(read_schedule, answer.body["schedules"])), answer.body.get("next_cursor") or None
 
 
 def task_name_of(task: object) -> str | None:

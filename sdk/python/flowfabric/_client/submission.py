@@ -28,7 +28,6 @@ KEYED_BATCH_RUNS = 100  # each claim reads the rest of such a batch to keep it i
 BATCH_BYTES = 4 << 20
 MAX_ENCODINGS = 1000
 UUID_VARIANT = dict(zip("0123456789abcdef", "89ab" * 4, strict=True))  # the two high bits are 10
-RELEASED_FIELDS = {"queue": "lane", "input": "input_payload"}  # programs may check the `field` of an error
 
 
 class Encoding(NamedTuple):
@@ -58,21 +57,17 @@ def submit_calls(client: Client, calls: list[Call[R]], transaction: Any = None) 
         from .transactions import submit_in_transaction  # many programs never need it
 
         return (yield from submit_in_transaction(client, calls, transaction, send_calls))
-    if len(calls) == 1 and not (calls[0].options.debounce or calls[0].options.subject):
+    if len(calls) == 1:
         return [(yield from submit_one(client, calls[0]))]
     sender: BatchSender[Run[R]] = BatchSender(calls, functools.partial(read_run, client))
     return (yield from sender.send())
 
 
 def submit_one(client: Client, call: Call[R]) -> Exchange[Run[R]]:
-    """Skips the batching for a call that every server accepts."""
+    """Skips the batching, which a single call doesn't need."""
     [request_id] = request_ids.take(1)
-    body = request_body(encode_options_once(call, has_new_fields=False), request_id, call)
-    try:
-        return read_run(client, call, request_id, (yield Request("POST", "/v1/runs", body)))
-    except FlowFabricError as problem:
-        problem.field = RELEASED_FIELDS.get(problem.field, problem.field)
-        raise
+    body = request_body(encode_options_once(call), request_id, call)
+    return read_run(client, call, request_id, (yield Request("POST", "/v1/runs", body)))
 
 
 def read_run(client: Client, call: Call[R], request_id: str, response: dict[str, Any]) -> Run[R]:
@@ -120,7 +115,6 @@ class BatchSender(Generic[R]):
     def __init__(self, calls: list[Call[Any]], read: Callable[[Call[Any], str, dict[str, Any]], R]) -> None:
         self._calls = calls
         self._read = read
-        self._new_ids = request_ids.take(len(calls))
         self._ids: list[str] = []
         self._responses: list[dict[str, Any]] = []
         self._results: list[R] = []
@@ -128,28 +122,19 @@ class BatchSender(Generic[R]):
     def send(self) -> Exchange[list[R]]:
         calls = self._calls
         max_runs = KEYED_BATCH_RUNS if any(call.options.key is not None for call in calls) else BATCH_RUNS
-        has_new_fields = any(call.options.debounce or call.options.subject for call in calls)
-        while (sent := len(self._responses)) < len(calls):
-            bodies = request_bodies(calls[sent:], self._ids_from(sent), has_new_fields=has_new_fields)
-            unsent = Lookahead(batches(bodies, max_runs))
-            try:
-                for batch in unsent:
-                    yield from send_batch(batch, self._responses, functools.partial(self._work_ahead, unsent))
-            except FlowFabricError as problem:
-                if has_new_fields and problem.code == "old_server":
-                    has_new_fields = False  # 0.3.0 and older reject the field task_defaults
-                    continue
-                problem.field = RELEASED_FIELDS.get(problem.field, problem.field)
-                if len(calls) > 1:
-                    problem.args = (f"calls[{len(self._responses)}]: {problem}",)
-                raise
+        unsent = Lookahead(batches(request_bodies(calls, self._take_ids()), max_runs))
+        try:
+            for batch in unsent:
+                yield from send_batch(batch, self._responses, functools.partial(self._work_ahead, unsent))
+        except FlowFabricError as problem:
+            if len(calls) > 1:
+                problem.args = (f"calls[{len(self._responses)}]: {problem}",)
+            raise
         self._read_responses()
         return self._results
 
-    def _ids_from(self, first: int) -> Iterator[str]:
-        """A call that is encoded again keeps its request ID."""
-        yield from self._ids[first:]
-        for request_id in self._new_ids:
+    def _take_ids(self) -> Iterator[str]:
+        for request_id in request_ids.take(len(self._calls)):
             self._ids.append(request_id)
             yield request_id
 
@@ -195,13 +180,13 @@ def batches(bodies: Iterable[bytes], max_runs: int) -> Iterator[list[bytes]]:
         yield batch
 
 
-def request_bodies(calls: list[Call[Any]], ids: Iterable[str], *, has_new_fields: bool) -> Iterator[bytes]:
+def request_bodies(calls: list[Call[Any]], ids: Iterable[str]) -> Iterator[bytes]:
     """Consecutive calls usually differ only in their input, so they share the encoding of their other fields."""
     encoded: Call[Any] | None = None
     opening = ""
     for call, request_id in zip(calls, ids, strict=True):
         if encoded is None or not differs_only_in_input(call, encoded):
-            encoded, opening = call, encode_options_once(call, has_new_fields=has_new_fields)
+            encoded, opening = call, encode_options_once(call)
         yield request_body(opening, request_id, call)
 
 
@@ -220,33 +205,32 @@ def differs_only_in_input(call: Call[Any], other: Call[Any]) -> bool:
     )
 
 
-def encode_options_once(call: Call[Any], *, has_new_fields: bool) -> str:
+def encode_options_once(call: Call[Any]) -> str:
     """Reuses the encoding of the task's previous submission. Tags rule that out, because the caller can modify them."""
     options = call.options
-    if has_new_fields or call.signal or call.trace or options.tags or options.transaction is not None:
-        return encode_options(call, has_new_fields=has_new_fields)
+    if call.signal or call.trace or options.tags or options.transaction is not None:
+        return encode_options(call)
     last = last_encodings.get(call.task)
     if not (last and last.options is options and last.policy is call.policy and last.definition == call.definition):
         if len(last_encodings) >= MAX_ENCODINGS:
             last_encodings.clear()
-        text = encode_options(call, has_new_fields=False)
+        text = encode_options(call)
         last = last_encodings[call.task] = Encoding(options, call.policy, call.definition, text)
     return last.text
 
 
-def encode_options(call: Call[Any], *, has_new_fields: bool) -> str:
+def encode_options(call: Call[Any]) -> str:
     """Returns a JSON object without its closing brace."""
     options = call.options
     fields = {"task": call.task, **call.fields()}
     if options.key is not None:
         fields |= {"key": options.key, **options.uniqueness()}
-    if options.debounce and "priority" in options.chosen:
-        fields.setdefault("priority", 0)
-    if has_new_fields:
-        # Every run has the field, so that an older server rejects the whole batch and the order is preserved.
+    if options.debounce:
         fields["task_defaults"] = options.task_defaults() if call.definition else []
-        if options.subject:
-            fields["subject"] = options.subject  # unlike the tag, this is rejected until the store's format is raised
+        if "priority" in options.chosen:
+            fields.setdefault("priority", 0)
+    if options.subject:
+        fields["subject"] = options.subject
     if options.delay_ms:
         fields["delay"] = f"{options.delay_ms}ms"
     if not call.signal:

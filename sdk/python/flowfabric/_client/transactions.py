@@ -9,10 +9,8 @@ from typing import Any, TypeVar
 
 from .._definition.limits import check_limit_names
 from .._definition.names import check_queue
-from .._definition.start_window import EXPIRY_FORMAT, unsupported_expiry_error
 from .._transport.client import Client
 from .._transport.exchange import Exchange, call_operation
-from .._transport.responses import old_server_error
 from ..call import Call
 from ..errors import BadValue, FlowFabricError, ServerAway
 from ..run import Run, plain_id
@@ -44,8 +42,6 @@ log = logging.getLogger("flowfabric")
 def submit_in_transaction(client: Client, calls: list[Call[R]], handle: Any, send: Send) -> Exchange[list[Run[R]]]:
     transaction = adapt(handle)
     arguments = [sql_arguments(call) for call in calls]
-    if any(call.options.expiry for call in calls):
-        yield from check_expiry_support(client)
     schema = yield from find_store_schema(client, transaction)
     if schema is None:
         deferred = [DeferredRun[R](client, call) for call in calls]
@@ -60,22 +56,11 @@ def submit_in_transaction(client: Client, calls: list[Call[R]], handle: Any, sen
     return runs
 
 
-def check_expiry_support(client: Client) -> Exchange[None]:
-    """The server sees the run only after the commit, when it is too late to reject it."""
-    if (client.capabilities or {}).get("store_format", 0) < EXPIRY_FORMAT:
-        client.capabilities = (yield from call_operation("capabilities")).body
-        if client.capabilities.get("store_format", 0) < EXPIRY_FORMAT:
-            raise unsupported_expiry_error()
-
-
 def read_reply(text: str) -> dict[str, str]:
     """The SQL function returns its errors, because raising them would abort the transaction."""
     reply: dict[str, str] = json.loads(text) if text.startswith('{"') else {"id": text}
     if "error" in reply:
         field, _, problem = reply["error"].removeprefix("submit_options.").partition(": ")
-        if field == "dedup_window_ms":
-            advice = "upgrade ff-server, then run `ff schema upgrade`"
-            raise BadValue("unique_until", "this store doesn't support the option in a transaction", advice)
         raise BadValue(field, problem, "correct it and submit again")
     return reply
 
@@ -93,9 +78,6 @@ def find_store_schema(client: Client, transaction: Transaction) -> Exchange[str 
     store = client.capabilities
     if store.get("family") != "postgres":
         return None
-    if not store.get("database_id"):
-        client.capabilities = None
-        raise old_server_error()
     schema: str = store["sql_schema"]
     oid, _, system = store["database_id"].partition("@")
     found = yield transaction.effect(transaction.query, f"SELECT ({HAS_SCHEMA})", {"schema": schema})
@@ -156,7 +138,6 @@ def sql_arguments(call: Call[Any]) -> dict[str, Any]:
     policy = {**fields.get("policy", {}), "submit_options": extras, "reply": "json"}
     if until := options.unique_until:
         extras.update({"unique_ms": int(until[:-2])} if until.endswith("ms") else {"unique_until": until})
-        policy["dedup_window_ms"] = "unique_until"  # an SQL function that would ignore the option rejects this
     return {
         "task": call.task,
         "input": call.input,

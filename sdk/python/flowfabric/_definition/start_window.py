@@ -4,9 +4,8 @@ import datetime
 from typing import NamedTuple
 
 from ..duration import Duration, milliseconds
-from ..errors import UPGRADE_ADVICE, BadValue, FlowFabricError
+from ..errors import BadValue
 
-EXPIRY_FORMAT = 8  # servers that share an older store format would ignore an expiry
 EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
 
 
@@ -36,8 +35,3 @@ def read_expiry(expires: Duration | datetime.datetime) -> Expiry:
     if not (duration_ms := milliseconds(expires, "expires")):
         raise BadValue("expires", f"{expires!r} is shorter than 1 ms", 'use a duration such as "10m"')
     return Expiry(duration_ms, is_time=False)
-
-
-def unsupported_expiry_error() -> FlowFabricError:
-    problem = "the server or its store is too old for the expires option"
-    return FlowFabricError(problem, code="old_server", field="expires", advice=UPGRADE_ADVICE)

@@ -13,8 +13,6 @@ MAX_STEPS = 10_000
 class InvalidStep(FlowFabricError):
     """A step's name or key is invalid, or the run has too many steps. Retrying the run would not help."""
 
-    __module__ = "flowfabric.step_limits"  # saved errors refer to the class by this path
-
 
 def is_storable(text: str, max_bytes: int) -> bool:
     try:

@@ -13,8 +13,6 @@ from ..errors import FlowFabricError
 class InUse(ConnectionError):
     """The embedded server cannot open its store, perhaps only for a moment."""
 
-    __module__ = "flowfabric.place"  # saved errors refer to the class by this path
-
     def __init__(self, problem: str, advice: str) -> None:
         super().__init__(problem)
         self.advice = advice

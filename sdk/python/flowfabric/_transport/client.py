@@ -16,10 +16,7 @@ from .exchange import Effect, Exchange, operation_request
 from .long_polls import LongPolls, Waiter
 from .placement import with_offered_ids
 from .reconnect import backoff_delays, temporary_failure
-from .responses import Answer as Answer
-from .responses import answer_of, read_json
-from .responses import error_of as error_of
-from .responses import read_answer as read_answer
+from .responses import Answer, answer_of, read_json
 
 if TYPE_CHECKING:
     from .._client.unserved_queues import UnservedQueues
@@ -50,8 +47,6 @@ class Stream(NamedTuple):
 
 class HungUp(Exception):
     """Another thread has called hang_up."""
-
-    __module__ = "flowfabric.client"  # saved errors refer to the class by this path
 
 
 class TimedOutInOutage(ServerAway, TimeoutError):

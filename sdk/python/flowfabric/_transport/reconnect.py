@@ -21,8 +21,7 @@ def temporary_failure(response: Response) -> str | None:
     code = error_code(response.body)
     if status == 500 and code and code not in TEMPORARY_CODES:
         return None
-    is_old_server_closing = b"engine is closing" in response.body  # a current server sends Retry-After
-    if status == 503 and code and response.retry_after_s is None and not is_old_server_closing:
+    if status == 503 and code and response.retry_after_s is None:
         return None
     return f"HTTP {status}, {code}" if code else f"HTTP {status}"
 

@@ -18,7 +18,7 @@ ERROR_CLASSES = {"execution_not_found": RunNotFound, "waitpoint_closed": Already
 
 NESTED_SDK_FIELDS = ("signal.key", "policy.start_by", "policy.start_within_ms")
 
-FIELD_NAMES = {"idempotency_key": "key", "lane_id": "lane"}  # the server's names, and the SDK's
+FIELD_NAMES = {"idempotency_key": "key", "lane_id": "queue"}  # the server's names, and the SDK's
 
 
 class Answer(NamedTuple):
@@ -40,10 +40,6 @@ def read_json(status: int, text: bytes) -> Any:
         fields: Any = body if isinstance(body, dict) else {}
         raise error_of(fields, status)
     return body
-
-
-def read_answer(status: int, text: bytes) -> Answer:
-    return answer_of(read_json(status, text))
 
 
 def answer_of(body: Any) -> Answer:

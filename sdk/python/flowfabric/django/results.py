@@ -14,6 +14,7 @@ from django.conf import settings
 from django.utils import timezone
 
 from .. import Run, RunDescription, RunFailed
+from ..runtime.failures.saved_paths import current_path
 from .frameworks import Framework, framework_of_task
 
 STARTED_STEP = "django.started"
@@ -64,6 +65,11 @@ def class_path(error: BaseException) -> str:
     return f"{type(error).__module__}.{type(error).__qualname__}"
 
 
+def with_current_path(failure: Record) -> Record:
+    """Django imports the exception's class by its path."""
+    return {**failure, "exception_class_path": current_path(failure["exception_class_path"])}
+
+
 def update_result(result: Any, **fields: Any) -> None:
     """A `TaskResult` is frozen. Django's own backends update it in the same way."""
     for name, value in fields.items():
@@ -91,7 +97,7 @@ def build_result(
         args=enqueued.args,
         kwargs=enqueued.kwargs,
         backend=alias,
-        errors=[framework.base.TaskError(**failure) for failure in failures],
+        errors=[framework.base.TaskError(**with_current_path(failure)) for failure in failures],
         worker_ids=[start["worker"] for start in starts],
     )
 

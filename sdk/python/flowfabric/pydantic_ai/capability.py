@@ -52,12 +52,6 @@ from .output_step import fail_output_step, may_call_function, run_output_step, r
 from .past_calls import PastCall
 from .step_keys import calling_tool, keys_of
 
-# Only this private flag makes `ctx.durability.keeps_tasks_across_waits` false, which released programs may read.
-# The adapter doesn't depend on it, so a release that drops the flag still works.
-ENGINE_TRAITS: dict[str, Any] = (
-    {"_suspends_by_ending_run": True} if hasattr(DurabilityEngineSpec, "_suspends_by_ending_run") else {}
-)
-
 # Separate from `calling_tool`, which is a part of the stored step keys.
 calling_output: ContextVar[str] = ContextVar("flowfabric.calling_output", default="")
 
@@ -90,7 +84,6 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         serialization_failure=lambda error: UserError(f"The result of a step cannot be stored as JSON: {error}"),
         unsupported_runtime_toolset_kinds=frozenset({"function", "mcp", "dynamic"}),
         tool_config_key="flowfabric",
-        **ENGINE_TRAITS,
     )
 
     def __init__(

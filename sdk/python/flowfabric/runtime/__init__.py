@@ -14,16 +14,3 @@
 
 Locks are taken in this order: invocation, dispatcher, and then any other.
 """
-
-from types import ModuleType
-
-
-def __getattr__(name: str) -> ModuleType:
-    """Returns a module by its released name. The imports are deferred, because the renewer needs neither."""
-    import importlib
-
-    from .._aliases import MOVED
-
-    if f"runtime.{name}" not in MOVED:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return importlib.import_module(f".{name}", __name__)

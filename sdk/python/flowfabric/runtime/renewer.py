@@ -27,7 +27,7 @@ from flowfabric._transport.responses import is_denied, is_outage
 from flowfabric.errors import FlowFabricError
 from flowfabric.runtime.liveness.lease_file import read_leases
 from flowfabric.runtime.liveness.probes import ProbeServer, ProbeState
-from flowfabric.runtime.liveness.running_steps import FROZEN, PULSE, REPORTS_STEPS, Start, map_table, read_starts
+from flowfabric.runtime.liveness.running_steps import FROZEN, PULSE, Start, map_table, read_starts
 
 RETRY_S = 0.1  # after a failed heartbeat. It doubles while the token is rejected, up to the usual interval.
 CHECK_S = 0.25  # for running steps, and for the death of a worker whose forks keep the pipe open
@@ -144,9 +144,8 @@ class Renewer:
             os.write(2, line.encode())
         steps = self._running_steps()
         kill_processes(read_starts(self._table))
-        fields = {"frozen": True, "overdue": [*overdue]} if self._table[REPORTS_STEPS] else {"crashed": True}
         with contextlib.suppress(FlowFabricError):  # then the leases expire
-            self._request("leave", steps, **fields)
+            self._request("leave", steps, frozen=True, overdue=[*overdue])
         pipes = self._terms.get("restart_pipes")
         if pipes and not has_stop_signal(pipes[1]):
             if self._probe_server:
@@ -160,7 +159,7 @@ class Renewer:
                     os.kill(pid, signal.SIGCONT)
 
     def _running_steps(self) -> list[Start]:
-        return [start for start in read_starts(self._table) if start.name] if self._table[REPORTS_STEPS] else []
+        return [start for start in read_starts(self._table) if start.name]
 
     def _send_heartbeat(self, steps: list[Start]) -> None:
         try:

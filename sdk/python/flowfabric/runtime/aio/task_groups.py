@@ -22,8 +22,6 @@ ANYIO_MODULE = "anyio._backends._asyncio"
 class CancelAskedInGroup(CancelAsked, asyncio.CancelledError):
     """The request, in a branch that its TaskGroup has cancelled because of it. Handlers of either class run."""
 
-    __module__ = "flowfabric.runtime.task_groups"  # saved errors and pickles refer to the class by this path
-
 
 class TaskGroups:
     """The groups of one invocation."""

@@ -5,9 +5,9 @@ from typing import Any
 
 from ..._codec.message import check_text
 from ...duration import Duration, milliseconds
-from ...errors import UPGRADE_ADVICE, BadValue, FlowFabricError
+from ...errors import BadValue
 from ..machine.history import Fields, Step
-from ..machine.operations import Machine, Request
+from ..machine.operations import Request
 from .requests import RequestSteps, request_label
 from .task_calls import Calls, Pending, finished, signal_value
 
@@ -18,13 +18,6 @@ class Receive(Request):
     def names_missing_from(self, stored: Mapping[str, list[str]]) -> list[str]:
         """`stored` has the signals and requests that the wait was opened with."""
         return [name for kind, names in stored.items() for name in self._fields[kind] if name not in names]
-
-    def check_result(self, machine: Machine, result: Fields) -> None:
-        if "unknown field" in result.get("error", {}).get("message", ""):
-            problem = "the server does not support task.receive"
-            machine.resolve_with_error(self, FlowFabricError(problem, code="old_server", advice=UPGRADE_ADVICE))
-        else:
-            super().check_result(machine, result)
 
 
 class Inbox:

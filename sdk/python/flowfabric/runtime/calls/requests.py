@@ -6,10 +6,10 @@ from typing import Any
 from ..._codec.message import MAX_VALUE_BYTES, check_text, dump_message
 from ..._definition.step_limits import MAX_NAME_BYTES
 from ...duration import Duration, milliseconds
-from ...errors import UPGRADE_ADVICE, BadValue, FlowFabricError
+from ...errors import BadValue
 from ..machine.ending import reject
 from ..machine.history import Fields, Step
-from ..machine.operations import Machine, Operation, Request
+from ..machine.operations import Operation, Request
 from .task_calls import Calls, Pending, failure_of, finished
 
 MAX_REASON_CHARACTERS = 2000
@@ -25,12 +25,7 @@ def request_label(name: str) -> str:
 
 
 class RequestWait(Request):
-    def check_result(self, machine: Machine, result: Fields) -> None:
-        if result.get("error", {}).get("field") in ("type", "request"):  # the SDK has checked the name
-            problem = "the server does not support requests"
-            machine.resolve_with_error(self, FlowFabricError(problem, code="old_server", advice=UPGRADE_ADVICE))
-        else:
-            super().check_result(machine, result)
+    """A wait for a request."""
 
 
 class Reply(Request):

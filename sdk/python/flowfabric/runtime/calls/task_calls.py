@@ -16,15 +16,14 @@ from ..._codec.values import ENCODER, dump_json
 from ..._definition.approvers import check_approvers
 from ..._definition.events import check_event_name, check_subject, listen_step_name
 from ..._definition.limits import check_count
-from ..._definition.start_window import unsupported_expiry_error, utc_time
+from ..._definition.start_window import utc_time
 from ..._encryption.commands import LIMIT_POINTERS, MAX_TEXT_BYTES
 from ..._telemetry.log_capture import capture_print_and_logging
 from ..._telemetry.log_context import log_fields
 from ...call import Call
 from ...context import running_step
 from ...duration import Duration, milliseconds
-from ...errors import UPGRADE_ADVICE, BadValue, BudgetExceeded, FlowFabricError, StepFailed, TaskEnded, original_error
-from ...failure_annotations import annotate_failure
+from ...errors import BadValue, BudgetExceeded, FlowFabricError, StepFailed, TaskEnded, original_error
 from ...retries import RetryOptions
 from ..execution.session import Session
 from ..execution.step_attempt import StepCall
@@ -56,8 +55,6 @@ LOG_PIECE = 16_000  # characters, because a log entry holds 64 KiB
 
 class ContinueAsNew(TaskEnded):
     """Unwinds the task function, which can still run steps in its `finally` blocks."""
-
-    __module__ = "flowfabric.runtime.task_calls"  # saved errors and pickles refer to the class by this path
 
     def __init__(self, input_text: str) -> None:
         super().__init__()
@@ -126,8 +123,6 @@ class Calls:
             advice = f'pass the function without calling it, as in step("{name}", print, "hello")'
             raise BadValue(f"step {name}", f"expected a function, got {function!r}", advice)
         returns = return_type(function)  # an annotation that cannot be resolved is rejected before any effect
-        if options.at_most_once and not self.session.invocation.has_lifecycle:
-            self._check_saved(name, options.key, "at_most_once", True)
         if options.declares_undo():
             operation = self._undo_step(options, name)
         else:
@@ -142,9 +137,7 @@ class Calls:
         return Pending(operation, read, call)
 
     def now(self, key: str, name: str) -> Pending:
-        if self._check_place(name, key) and not self.session.invocation.has_feature("clock"):
-            problem = "the server or its store is too old for task.now"
-            raise FlowFabricError(problem, code="config", field=name, advice=UPGRADE_ADVICE)
+        self._check_place(name, key)
         clock = Request("step", name, key, "save_step", {"clock": True})
         return Pending(clock, lambda: utc_time(finished(clock.step).step_result(int, f"step {name}")))
 
@@ -200,10 +193,6 @@ class Calls:
         asks: Fields = {"question": question}
         if approvers is not None:
             asks["approvers"] = check_approvers(approvers)
-            invocation = self.session.invocation
-            if not invocation.has_feature("approvers") and (name, key) not in invocation.history.steps:
-                problem = f"the approval {name!r} has approvers, which the server does not support"
-                raise FlowFabricError(problem, code="config", field="approvers", advice=UPGRADE_ADVICE)
         wait = self.signal(key, name, Any, timeout, asks)
 
         def read() -> bool:
@@ -245,10 +234,10 @@ class Calls:
         if scope:
             keys = {key: child_key(self.session, name, scope, text) for key, text in keys.items()}
         digest: Fields = {}
-        if len(given) > 1 and not isinstance(calls, Mapping) and self.session.invocation.has_compensation:
+        if len(given) > 1 and not isinstance(calls, Mapping):
             digest["inputs_digest"] = digest_inputs(self.session.invocation, given.values())
             self._check_child_inputs(name, keys.values(), digest["inputs_digest"])
-        shared = digest | {"reopens": True} if self.session.invocation.has_feature("child_reopening") else digest
+        shared = digest | {"reopens": True}
         commands = {keys[key]: (self._child_fields(call) | shared, call.input) for key, call in given.items()}
         children = Children(name, commands, concurrency) if given else None
 
@@ -398,14 +387,6 @@ class Calls:
             raise FlowFabricError(problem, code="config", field=name, advice="call the function directly")
         return (name, key) not in self.session.invocation.history.steps
 
-    def _check_saved(self, name: str, key: str, option: str, value: object, code: str = "config") -> None:
-        """A server that does not support a step's option can still replay the step's outcome."""
-        step = self.session.invocation.history.steps.get((name, key))
-        if not (step and step.seq):
-            problem = f"the step {name!r} has {option}={value}, which the server does not support"
-            error = FlowFabricError(problem, code=code, field=option, advice=UPGRADE_ADVICE)
-            raise annotate_failure(error, retryable=False)
-
     def _undo_step(self, options: StepOptions, name: str) -> FunctionStep:
         invocation = self.session.invocation
         option = options.undo_option()
@@ -415,13 +396,9 @@ class Calls:
         declaration: Fields = {"undoes": options.undoes or (), "after": invocation.failed_steps.last}
         if options.undoes_all or not options.undoes:  # this field makes the command an undo, even if it is empty
             declaration["undoes_all"] = options.undoes_all or ()
-        if not invocation.has_feature("undoes_all" if "undoes_all" in declaration else "compensation"):
-            self._check_saved(name, options.key, option, [*declaration.get(option, ())], "schema_upgrade_required")
         return UndoStep(name, options.key, options.limits, options.at_most_once, declaration)
 
     def _child_fields(self, call: Call[Any]) -> Fields:
-        if call.options.expiry and not self.session.invocation.has_feature("expiry"):
-            raise unsupported_expiry_error()
         if call.limit_pointers and self.session.invocation.keys.encrypts:
             return {**traced_child_fields(call), LIMIT_POINTERS: call.limit_pointers}
         return traced_child_fields(call)
@@ -451,8 +428,6 @@ class Calls:
 
 class Withdrawn(TimeoutError):
     """An earlier invocation cancelled the step or wait, usually through `asyncio.wait_for`."""
-
-    __module__ = "flowfabric.task_calls"  # saved errors refer to the class by this path
 
 
 def finished(step: Step) -> Step:

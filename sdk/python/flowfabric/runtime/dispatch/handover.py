@@ -39,7 +39,7 @@ class Handover:
         self._link.close()
 
     def _ask_for_successors(self) -> None:
-        with contextlib.suppress(HungUp, FlowFabricError):  # an older server rejects the request
+        with contextlib.suppress(HungUp, FlowFabricError):  # without an answer, the runs keep their first notice
             while runs := self._list_runs()[:MAX_LEASES]:
                 response = self._link.request("heartbeat", {**self._fields, "leases": [run.lease for run in runs]})
                 self._notify(runs, set(response.get("handover", ())))

@@ -23,7 +23,6 @@ from ..failures.failure import (
     is_final,
     members_of,
     reason_of,
-    retries_of,
     snooze_ms_of,
     unusable_step_fields,
 )
@@ -287,14 +286,11 @@ class Attempt:
 
         retry = session.definition.retry
         fields = failure_fields(problem, retry.no_retry or (), is_permanent, retry.retry_on)
-        if isinstance(problem, RetryAfter) and retries_of(run.claim, "retries") == 0:
+        if isinstance(problem, RetryAfter) and not run.claim.get("retries"):
             explain_missing_retries(fields["error"])
         if is_shared and not session.violation:
             fields.pop("final", None)
-        if run.has_lifecycle:
-            fields.update(failed_step_fields(problem))
-        if run.has_compensation:
-            fields.update(unusable_step_fields(problem) | unused_fields(run))
+        fields.update(failed_step_fields(problem) | unusable_step_fields(problem) | unused_fields(run))
         try:
             run.end("finish", fields, None, recorded)
         except RecursionError:  # the details came from a child in another language
@@ -313,7 +309,7 @@ def load_async_classes() -> tuple[type["AsyncTask"], type["Branches"]]:
 
 def unused_fields(run: Invocation) -> Fields:
     """For a `finish` without a result."""
-    unused = run.has_compensation and "history" in run.claim and run.unused_steps()
+    unused = "history" in run.claim and run.unused_steps()
     return {"unused": unused} if unused else {}
 
 

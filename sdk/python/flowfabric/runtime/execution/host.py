@@ -2,11 +2,11 @@
 
 import functools
 import threading
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from ..._transport.client import Client, HungUp
-from ...errors import UPGRADE_ADVICE, DecryptionFailed, FlowFabricError
+from ...errors import DecryptionFailed, FlowFabricError
 from ...failed_run import FailedRunSignature
 from ...hooks import Hooks
 from ..calls.failed_steps import FailedSteps
@@ -34,7 +34,6 @@ def is_failure_handler(session: Session) -> bool:
 
 
 class BaseHost:
-    features: Collection[str] = ()  # of the server, known once the worker has registered
     # In an isolated process, the worker enforces a step's timeout. This gives it the step's entry in `running_steps`,
     # whether the step is marked as cleanup, and the fields of the `fail_step` command if the step has a timeout.
     supervise_step: Callable[[int, bool, Fields], None] | None = None
@@ -88,9 +87,6 @@ class BaseHost:
                 invocation.end_undecryptable(problem)
 
         try:
-            if not invocation.has_compensation:
-                message = "the server does not support reading the steps of a failed run"
-                raise FlowFabricError(message, code="schema_upgrade_required", advice=UPGRADE_ADVICE)
             steps = self._read_pages({"lease": invocation.lease, "failed_run": True}, 0)
             return FailedSteps(self.keys, steps, on_missing_key=leave_for_other_worker)
         except HungUp:

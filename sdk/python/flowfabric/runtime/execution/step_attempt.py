@@ -11,7 +11,7 @@ from ...errors import BadValue
 from ...retries import RetryOptions
 from ..calls.step_input import step_input
 from ..failures.cause import saved_fields_line
-from ..failures.failure import failure_fields, retries_of, snooze_ms_of
+from ..failures.failure import failure_fields, snooze_ms_of
 from ..machine.backoff_wait import MAX_BACKOFF_S, BackoffWait, backoff_s
 from ..machine.history import Fields
 from ..machine.operations import FunctionStep
@@ -52,8 +52,8 @@ class StepAttempt:
         self.info = StepInfo(*operation.id, operation.attempt, session.invocation.idempotency_prefix(operation.id))
         retries = 0 if operation.at_most_once else call.retry.retries
         if retries is None:
-            retries = retries_of(session.invocation.claim, "retries")
-        self.info.retries_left = None if retries is None else max(0, retries - operation.attempt)
+            retries = session.invocation.claim.get("retries", 0)
+        self.info.retries_left = max(0, retries - operation.attempt)
         self.limits = operation.limits
         self.timeout_ms = None if session.services.supervise_step else call.timeout_ms  # for the driver to enforce
         self._session = session

@@ -19,6 +19,7 @@ from ..._codec.unsaved import Unsaved
 from ...errors import StepFailed, original_error
 from ...retries import NonRetryable
 from ..machine.history import Fields
+from .saved_paths import current_path
 
 T = TypeVar("T")
 
@@ -137,8 +138,6 @@ def rebuild(kind: type[Exception], saved: Fields, error: Fields, losses: list[st
 class OmittedAttribute(Unsaved):
     """Can be printed. Any other use raises `BadValue`, so that a handler cannot silently take another branch."""
 
-    __module__ = "flowfabric.runtime.cause"  # saved errors and pickles refer to the class by this path
-
     __slots__ = ()
     _advice = "pass it as details with annotate_failure"
 
@@ -169,6 +168,7 @@ def class_path(kind: type) -> str:
 
 
 def find_class(path: str, base: type[T]) -> type[T] | None:
+    path = current_path(path)
     module, _, name = path.rpartition(".")
     found = getattr(sys.modules.get(module), "__dict__", {}).get(name)
     if isinstance(found, type) and issubclass(found, base):

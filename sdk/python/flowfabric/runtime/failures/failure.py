@@ -50,11 +50,6 @@ def snooze_ms_of(problem: BaseException) -> int | None:
     return max(delays_ms) if len(delays_ms) == len(members) else None
 
 
-def retries_of(claim: Fields, field: str) -> int | None:
-    """Reads `retries` or `retries_left`. Zero is omitted, and an older server also omits `created_at`."""
-    return int(claim.get(field, 0)) if "created_at" in claim else None
-
-
 def explain_missing_retries(error: Fields) -> None:
     first, separator, rest = error["message"].partition("\n")
     error["message"] = f"{first} (the run has no retries; set retries= on its task){separator}{rest}"

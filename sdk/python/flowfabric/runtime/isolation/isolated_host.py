@@ -278,12 +278,11 @@ def serve(channel: WorkerChannel, tasks: Tasks, terms: Fields) -> None:
     channel.send(("ready", ENCODER.encode([*tasks])))
     host = None
     while not (host and host.is_retiring) and (job := channel.jobs.get()):
-        _, claims, features, may_linger, place, keys = job
+        _, claims, may_linger, place, keys = job
         if host is None:
             client = Client(place_from(place))
             client.keys = Keyring(keys)  # the module may have read other keys than the worker has registered
             host = IsolatedHost(channel, tasks, client, terms)
-        host.features = features
         host.execute(claims, may_linger)
     if host:
         host.finish_reports()

@@ -105,7 +105,7 @@ class IsolatedProcess:
         self._watch_at = now + WATCH_AFTER_S
         self._expire_at = now + max(claim.get("timeout_ms", math.inf) for claim in claims) / 1000 + EXPIRE_AFTER_S
         worker = self._worker
-        self._writer.write(encode(("run", claims, [*worker.features], worker.may_linger(), place, worker.keys.entries)))
+        self._writer.write(encode(("run", claims, worker.may_linger(), place, worker.keys.entries)))
 
     def kill(self) -> None:
         self.must_die = True
@@ -211,10 +211,7 @@ class IsolatedProcess:
                 log.error(message, claim["run"], claim["task"], cause, extra=log_fields(claim))
             interrupted = [step.running_entry() for step in self._steps.values() if step not in overdue]
             for run in job.runs:
-                if run.has_lifecycle:
-                    end(run, "release", {"crashed": is_crash, "running": interrupted})
-                elif is_crash:
-                    run.lose()  # the lease expires, which counts as a crash
+                end(run, "release", {"crashed": is_crash, "running": interrupted})
             release(job.runs)
 
     def _report_timeout(self, job: Job, step: RunningStep) -> None:
@@ -286,7 +283,7 @@ class IsolatedProcess:
                 self._worker.extend_timeout(run, MAX_BACKOFF_S)
             self._reply([number], result)
             if run and result.get("error", {}).get("code") == "lease_lost":
-                if may_save_late and run.has_lifecycle:  # the process may be killed before it can do this itself
+                if may_save_late:  # the process may be killed before it can do this itself
                     self._send_result(run, Command(kind, lease, ignore, {**fields, "late": True}, value=value))
                 if ends_run:
                     self._worker.settle(run)

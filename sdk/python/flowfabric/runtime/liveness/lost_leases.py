@@ -87,8 +87,7 @@ class LostLeases:
             report_timeout(run, run.loss_reason)
         elif job and job.timeout_ms():
             run.host.pool.run(lambda: report_timeout(run, self._ask_for_reason(run)))
-        if run.has_compensation:
-            self._start_settlement(run, job, delays_stop=bool(job and job.definition.failure_handler))
+        self._start_settlement(run, job, delays_stop=bool(job and job.definition.failure_handler))
 
     def add_ending(self, run: Invocation, job: Job | None) -> None:
         """Call this before the lease ends, so that no undo overtakes a call that is still running."""

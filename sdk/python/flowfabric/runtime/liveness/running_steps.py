@@ -21,8 +21,7 @@ ENTRY_BYTES = 1024
 ENTRY = struct.Struct("=ddIIIH993s")  # follows one byte that is 1 while the entry is in use
 TABLE_BYTES = ENTRY_BYTES * (MAX_ENTRIES + 1)  # only the pages that have been used take memory
 PULSE = 0  # the offset of a byte that keeps changing
-REPORTS_STEPS = 1  # the offset of a byte that is 1 if the server accepts running steps
-FROZEN = 2  # the offset of a byte that is 1 while the renewer sends no heartbeats, because the pulse has stopped
+FROZEN = 1  # the offset of a byte that is 1 while the renewer sends no heartbeats, because the pulse has stopped
 NO_ENTRY = 0  # the offset of the header, so no entry has it
 
 
@@ -89,9 +88,6 @@ class RunningSteps:
         if entry:
             self._table[entry] = 0
             self._free.append(entry)
-
-    def set_reported(self, is_reported: bool) -> None:
-        self._table[REPORTS_STEPS] = is_reported
 
     def is_frozen(self) -> bool:
         return bool(self._table[FROZEN])

@@ -26,7 +26,6 @@ ASK_CHILD_ORDINAL = 1_000_000  # of the record that waits for a spared child; no
 class Cancellable(Machine, Protocol):
     """The part of an invocation that the delivery of a request uses."""
 
-    barriers: int
     cancel_reason: str | None
     claim: Fields
     definition: Definition
@@ -34,9 +33,7 @@ class Cancellable(Machine, Protocol):
     driver: Driver | None
     executing: set[FunctionStep]
     has_interrupting_option: bool
-    has_lifecycle: bool
     history: History
-    is_cancel_raised: bool
     is_ended: bool
     is_suspended: bool
     keys: Keyring

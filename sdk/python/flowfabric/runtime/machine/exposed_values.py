@@ -5,7 +5,7 @@ import logging
 from ..._codec.message import check_text, dump_message
 from ..._telemetry.log_context import log_fields
 from ...context import running_step
-from ...errors import UPGRADE_ADVICE, BadValue
+from ...errors import BadValue
 from ..execution.session import Session
 from ..protocol.commands import error_of
 from .history import Fields
@@ -49,5 +49,4 @@ class ExposedValues:
             return
         self._has_warned = True
         run, error = self._session.runs[0], error_of(result)
-        reason = f"the server is too old: {UPGRADE_ADVICE}" if error.field == "type" else error
-        log.warning("an exposed value of run %s was dropped: %s", run.run_id, reason, extra=log_fields(run.claim))
+        log.warning("an exposed value of run %s was dropped: %s", run.run_id, error, extra=log_fields(run.claim))

@@ -42,7 +42,6 @@ from .cancellation import CANCEL_STEP, cancel_step_id, note_handled_error
 from .driver import Driver
 from .history import Fields, History, Step, StepId, UndecryptableStep, is_same_json, read_step, read_value
 from .interruptions import Interruptions
-from .legacy_cancellation import record_cancel
 from .operations import ChildResult, FunctionStep, Operation
 from .stop_notice import RECENT_STEPS, StopNotice
 
@@ -66,7 +65,6 @@ EMPTY_SET: Any = frozenset()
 class Host(Protocol):
     """The worker, as an invocation sees it. None of these methods blocks."""
 
-    features: Collection[str]
     grace_s: float
     keys: Keyring
     pool: Pool
@@ -99,7 +97,7 @@ class Invocation:
     adapter_records = 0  # steps in the history that an adapter has saved for itself
     snooze_ms = 0  # the longest delay that a step has asked for
 
-    cancellation: CancelDelivery | None = None  # exists once it is requested, if the server delivers it
+    cancellation: CancelDelivery | None = None  # exists once it is requested
     _cancellation_rule = "once"
     definition: Definition
     _interruptions: Interruptions | None = None
@@ -150,8 +148,6 @@ class Invocation:
         self.history = History()
         self.keys = host.keys
         self.host = host
-        self.has_lifecycle = "step_lifecycle" in host.features
-        self.has_compensation = "compensation" in host.features
         self._prepare_cancellation()
 
     def _prepare_steps(self) -> None:
@@ -179,9 +175,6 @@ class Invocation:
         prefix: str = source.get("idempotency_prefix", "")
         return prefix
 
-    def has_feature(self, name: str) -> bool:
-        return name in self.host.features
-
     def read_input(self) -> Any:
         return decrypt_input(self.keys, self.claim.get("task", ""), read_value(self.claim, "input"))
 
@@ -200,7 +193,7 @@ class Invocation:
         """Every command that has a value or an error must pass through here, or through stream_items.py."""
         if self.keys.encrypts:
             fields, value = encrypt_command(self.keys, self.run_id, kind, fields, value)
-        if self.history.received and kind != "log" and self.has_feature("failover_checks"):
+        if self.history.received and kind != "log":
             fields = {**(fields or {}), "received": self.history.take_received()}
         self.host.send(Command(kind, self.lease, on_result, fields, value=value, is_last=is_last))
 
@@ -233,7 +226,7 @@ class Invocation:
         self.pending[operation] = None
         if handled is not None:
             note_handled_error(operation, handled, self._cancellation_rule)
-        if operation.is_marked and self.has_compensation:
+        if operation.is_marked:
             self.marked = self.marked or set()
             self.marked.update(operation.step_ids)
         if self._interruptions:
@@ -359,11 +352,10 @@ class Invocation:
         cancels the other branches of a TaskGroup, and the next attempt needs them.
         """
         self.is_ended = True
-        if (self.executing or self._abandoned_attempts) and self.has_lifecycle:
+        if self.executing or self._abandoned_attempts:
             fields = {**(fields or {}), "running": self.note_unsaved(self.running_entries())}
-        if self.has_compensation:
-            self.host.delay_undos(self)
-        if self.emitted and kind in ("finish", "continue_as_new") and self.has_feature("failover_checks"):
+        self.host.delay_undos(self)
+        if self.emitted and kind in ("finish", "continue_as_new"):
             fields = {**(fields or {}), "emitted": self.emitted}
         self.send_command(kind, fields, on_result or self.check_ending, value, is_last=True)
         self.notify()
@@ -423,8 +415,6 @@ class Invocation:
             return None
         if cancellation:
             return self._advance_cancellation(cancellation)
-        if self.cancel_reason is not None and record_cancel(self, self.pending):
-            return None
         if self.scheduled:
             scheduled, self.scheduled = self.scheduled, {}
             for operation in scheduled:
@@ -471,11 +461,10 @@ class Invocation:
 
     def _advance_unordered(self, operations: list[Operation]) -> float | None:
         for operation in [operation for operation in operations if operation in self.scheduled]:
-            if not record_cancel(self, [operation]):
-                if self.is_paused and self._pauses_before(operation):
-                    return self.wait_for_outcomes()
-                del self.scheduled[operation]
-                operation.start(self)
+            if self.is_paused and self._pauses_before(operation):
+                return self.wait_for_outcomes()
+            del self.scheduled[operation]
+            operation.start(self)
         if operations and operations[0].position is None:
             return None
         if operations:
@@ -568,21 +557,14 @@ class Invocation:
             return None
         self.is_suspended = True
         fields = {"after": self.history.seen, "children": children, "cancel_seen": self.cancel_reason is not None}
-
-        def check_suspension(result: Fields) -> None:
-            if result.get("error", {}).get("field") == "known_steps":  # an older server
-                self.host.send(Command("suspend", self.lease, self.check_ending, fields))
-            else:
-                self.check_ending(result)
-
-        self.end("suspend", {**fields, "known_steps": len(self.history.steps)}, None, check_suspension)
+        self.end("suspend", {**fields, "known_steps": len(self.history.steps)})
         return None
 
     def _backoff_s(self) -> float:
         """A cancellation request is saved, so its cleanup can resume in another invocation."""
         wait = self.backoff_wait
         left_s = wait.left_s(self.retrying | self.throttled) if wait and not self.is_cancel_raised else 0
-        self.is_only_waiting = left_s > 0 and self.has_feature("native_concurrency")
+        self.is_only_waiting = left_s > 0
         return left_s
 
     def _stay_s(self) -> float:
@@ -610,7 +592,7 @@ class Invocation:
         return delay_s if delay_s and any(step.state == "waiting" for step in unreached) else 0
 
     def _note_abandoned_attempt(self, operation: Operation) -> None:
-        if isinstance(operation, FunctionStep) and operation.began and self.has_lifecycle:
+        if isinstance(operation, FunctionStep) and operation.began:
             self._abandoned_attempts.append(operation.running_entry())
 
     def running_entries(self) -> list[Fields]:
@@ -722,7 +704,7 @@ class Invocation:
         self.retrying.discard(step_id)
         self.throttled.discard(step_id)
         if state != "ready":
-            (self.throttled if state == "throttled" and self.has_feature("fan_out") else self.retrying).add(step_id)
+            (self.throttled if state == "throttled" else self.retrying).add(step_id)
 
     def request(
         self, kind: str, step_id: StepId, fields: Fields, on_result: Callable[[Fields], None], value: str | None = None
@@ -731,7 +713,7 @@ class Invocation:
         names: Fields = {"key": step_id[1]} if kind == "charge" else {"name": step_id[0], "key": step_id[1]}
         if kind not in ("save_step", "fail_step"):  # a step that executes knows when it started
             names["started_after"] = self.delivered
-            if kind == "start_child" and self.has_compensation and self.claim.get("retried"):
+            if kind == "start_child" and self.claim.get("retried"):
                 names["compare_input"] = "ask"
                 on_result = functools.partial(self._compare_child_input, step_id, fields, value or "", on_result)
         if self.marked and step_id in self.marked and kind in MARKED_COMMANDS:
@@ -785,10 +767,9 @@ class Invocation:
                 if "error" not in result and step_id in self.unsaved:
                     del self.unsaved[step_id]
 
-        if self.has_lifecycle:
-            late = self._step_events.get(step_id, StepEvents()).late_fields()
-            self.unanswered += 1
-            self.send_command("save_step", fields | late | self.mark_fields(step_id), saved, value)
+        late = self._step_events.get(step_id, StepEvents()).late_fields()
+        self.unanswered += 1
+        self.send_command("save_step", fields | late | self.mark_fields(step_id), saved, value)
 
     def mark_fields(self, step_id: StepId) -> Fields:
         return {"cleanup": True} if step_id in self.marked else {}
@@ -851,7 +832,7 @@ class Invocation:
             self._lose()
 
     def _prepare_cancellation(self) -> None:
-        if self.cancel_reason is not None and self.has_lifecycle:
+        if self.cancel_reason is not None:
             self.cancellation = CancelDelivery(self._cancellation_rule, self.host.grace_s)
 
     def _lose(self) -> None:

@@ -9,7 +9,6 @@ from collections import deque
 from collections.abc import Callable, Collection, Mapping
 from typing import Protocol
 
-from ...errors import UPGRADE_ADVICE, FlowFabricError
 from ...failure_annotations import annotate_failure
 from ..protocol.commands import error_of
 from .history import Fields, Step, StepId
@@ -20,7 +19,6 @@ UNDO_DELAY_MS = 1000  # before a handler tries again to start an undo
 class Machine(Protocol):
     """The part of an invocation that its operations use."""
 
-    def has_feature(self, name: str) -> bool: ...
     def schedule(self, operation: "Operation") -> None: ...
     def resolve(self, operation: "Operation", seq: int) -> None: ...
     def resolve_with_error(self, operation: "Operation", error: Exception) -> None: ...
@@ -116,13 +114,6 @@ class Listen(Request):
         super().__init__("signal", name, key, "wait", fields)
         self.subject = subject  # `fields` omits it if the step already exists
 
-    def check_result(self, machine: Machine, result: Fields) -> None:
-        if "unknown field" in result.get("error", {}).get("message", ""):
-            problem = "the server does not support task.listen"
-            machine.resolve_with_error(self, FlowFabricError(problem, code="old_server", advice=UPGRADE_ADVICE))
-        else:
-            super().check_result(machine, result)
-
 
 class Charge(Request):
     is_cleanup = True
@@ -174,7 +165,7 @@ class Children(Operation):
             self._is_stay_granted = "stay" in result
             self.check_result(machine, result)
 
-        has_window = self._concurrency < len(self._calls) and machine.has_feature("fan_out")
+        has_window = self._concurrency < len(self._calls)
         group = {"group_size": len(self._calls)} if has_window else {}
         while self._unstarted and self._running() < self._concurrency:
             step_id = self._unstarted.popleft()
@@ -265,7 +256,7 @@ class FunctionStep(Operation):
                 self.fail(machine, {"error": {"type": "FlowFabricError", "message": message}, "final": True})
 
         fields = self.result_fields(took_ms)
-        if emitted and machine.has_feature("failover_checks"):
+        if emitted:
             fields["emitted"] = emitted
         machine.request("save_step", self.id, fields, saved, value)
 

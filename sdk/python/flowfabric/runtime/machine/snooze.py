@@ -1,23 +1,13 @@
 """Ends an invocation whose task function or step has raised `Snooze`. These functions need the run's lock."""
 
-from ..protocol.commands import Command
 from .ending import end_after_steps
-from .history import Fields
 from .invocation import Invocation
 from .operations import FunctionStep
 
 
 def send_snooze(run: Invocation, delay_ms: int) -> None:
-    fields: Fields = {"delay_ms": max(delay_ms, run.snooze_ms)}
-
-    def check(result: Fields) -> None:
-        if result.get("error", {}).get("field") == "type":  # an older server
-            run.host.send(Command("release", run.lease, run.check_ending, fields))
-        else:
-            run.check_ending(result)
-
     run.is_suspended = True
-    run.end("snooze", {**fields, "unused": run.unused_steps()}, None, check)
+    run.end("snooze", {"delay_ms": max(delay_ms, run.snooze_ms), "unused": run.unused_steps()})
 
 
 def snooze_from_step(run: Invocation, step: FunctionStep, delay_ms: int) -> None:

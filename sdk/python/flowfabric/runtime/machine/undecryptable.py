@@ -13,8 +13,6 @@ from .invocation import Invocation
 
 log = logging.getLogger("flowfabric")
 
-OLD_SERVER_DELAY_MS = 10_000
-
 
 def end_undecryptable(run: Invocation, problem: DecryptionFailed, step: Step | None) -> None:
     """Leave the run for a worker with the key, or fail it if the value is damaged. This needs the run's lock."""
@@ -27,14 +25,11 @@ def end_undecryptable(run: Invocation, problem: DecryptionFailed, step: Step | N
 
     def end() -> None:
         if not problem.missing_key:
-            cause = {"name": wait.id[0], "key": wait.id[1]} if wait and run.has_compensation else {}
+            cause = {"name": wait.id[0], "key": wait.id[1]} if wait else {}
             run.end("finish", failure_fields(problem, (), is_permanent=True) | cause, None, report)
             return
         log.warning("run %s is left for another worker: %s", run.run_id, problem, extra=log_fields(run.claim))
-        if run.has_feature("encryption"):
-            run.end("reject", {"missing_key": problem.missing_key})
-        else:
-            run.end("release", {"delay_ms": OLD_SERVER_DELAY_MS})
+        run.end("reject", {"missing_key": problem.missing_key})
 
     if wait and wait.key_id and has_decrypted_with(run, wait.key_id):  # so the sender has the wrong key
         reject(run, problem, reason_of(problem), wait.id)

@@ -27,6 +27,10 @@ INVALID_REQUEST = {
 }
 
 
+def path_of(name: str) -> str:
+    return "/v1/ops/capabilities" if name == "capabilities" else f"/v1/worker/{name}"
+
+
 class Link:
     """Any thread may use it. `interrupt` makes the requests that are in flight raise HungUp."""
 
@@ -45,7 +49,7 @@ class Link:
         data = (body if isinstance(body, str) else ENCODER.encode(body)).encode()
         while not client.hung_up:
             try:
-                response: Fields = client.request("POST", f"/v1/worker/{name}", data, waiting_ms=wait_ms)
+                response: Fields = client.request("POST", path_of(name), data, waiting_ms=wait_ms)
                 return response
             except FlowFabricError as problem:
                 if problem.code in INVALID_REQUEST or is_too_large(problem):

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from ..._definition.registry import Tasks
 from ..._embedded.location import Place, Url, uses_join
-from ...errors import UPGRADE_ADVICE, FlowFabricError
+from ...errors import FlowFabricError
 from ...version import VERSION
 from ..machine.history import Fields
 
@@ -17,18 +17,7 @@ log = logging.getLogger("flowfabric")
 
 PROTOCOL = 1
 FEATURES = ("compensation", "undoes_all", "child_reopening")
-NEWER_OPTIONS = (
-    "expires_ms",
-    "failure_retention_ms",
-    "inherit_tags",
-    "strict",
-    "immediate_after_failure",
-    "cancellation",
-    "limit_by",
-    "after_failure",
-    "cancel_on",
-    "on",
-)
+MIN_STORE_FORMAT = 11  # such a store has every feature of the worker protocol
 
 
 def new_worker_id(name: str = "") -> str:
@@ -70,28 +59,13 @@ def is_dead(neighbor: Fields) -> bool:
     return True
 
 
-def explain_unsupported_option(problem: FlowFabricError, tasks: Tasks) -> FlowFabricError | None:
-    is_old_store = problem.code == "schema_upgrade_required"
-    if "no_history: unknown field" in str(problem):  # an old store only ignores the option
-        message = "a task uses history=False, which the server does not support"
-        return FlowFabricError(message, code="config", field="history", advice=UPGRADE_ADVICE)
-    for task in list(tasks.values()):
-        for option in NEWER_OPTIONS:
-            is_unknown = f"{option}: unknown field" in str(problem)
-            if option in task.definition.fields() and (is_old_store or is_unknown):
-                name = option.removesuffix("_ms")
-                message = f"the task {task.name!r} uses {name}, which the server does not support"
-                return FlowFabricError(message, code="config", field=name, advice=UPGRADE_ADVICE)
-    return None
-
-
-def send_registration(request: Callable[[str, Fields], Fields], fields: Fields) -> Fields:
-    try:
-        return request("register", {**fields, "features": FEATURES})
-    except FlowFabricError as problem:
-        if problem.field != "features":
-            raise
-    return request("register", fields)  # an older server
+def check_store_format(capabilities: Fields) -> None:
+    if (found := capabilities.get("store_format", 0)) < MIN_STORE_FORMAT:
+        raise FlowFabricError(
+            f"the server reports store format {found}, but this worker needs {MIN_STORE_FORMAT} or later",
+            code="old_server",
+            advice="upgrade the server, or run `ff schema upgrade` if every server has version 0.6.0",
+        )
 
 
 def register(
@@ -102,11 +76,11 @@ def register(
     tasks: Tasks,
     queues: Collection[str],
     place: Place,
-) -> Collection[str]:
-    """Returns the features of the server."""
+) -> None:
     by_pid_only = uses_join() and not isinstance(place, Url)  # macOS and Windows have no /proc
     fields = {
         "protocol": PROTOCOL,
+        "features": FEATURES,
         "worker": worker_id,
         "host": socket.gethostname(),
         "pid": os.getpid(),
@@ -120,13 +94,9 @@ def register(
         "tasks": [task.definition.fields() for task in list(tasks.values())],
         "limits": list(tasks.limits.values()),
     }
-    try:
-        response = send_registration(request, {name: value for name, value in fields.items() if value})
-    except FlowFabricError as problem:
-        raise explain_unsupported_option(problem, tasks) or problem from None
+    response = request("register", {name: value for name, value in fields.items() if value})
     for warning in response.get("warnings", ()):
         log.warning("%s", warning)
     if not by_pid_only:  # otherwise the embedded server checks the neighbors, and is_dead works only on Linux
         for neighbor in filter(is_dead, response.get("neighbors", ())):
             request("leave", {"worker": neighbor["worker"], "crashed": True})
-    return frozenset(response.get("features", ()))
