@@ -78,7 +78,7 @@ export function define(
     schedules: [schedule].flat().map((one) => (typeof one === "string" ? { cron: one } : one)),
     batch: isBatch ? batch : undefined,
     input_schema: jsonSchemaOf(schema),
-    cancellation: options.cancellation === "once" ? "once" : undefined, // older servers reject the field
+    cancellation: options.cancellation === "once" ? "once" : undefined, // the default stays out of the hash
     limit_by: limitByField(options.limitBy),
     on: subscriptions(options.on, "on"),
     cancel_on: subscriptions(options.cancelOn, "cancelOn"),

@@ -180,7 +180,7 @@ export interface Step {
   readonly key: string;
   /** Counted from 0. */
   readonly attempt: number;
-  /** How many more attempts can follow a failure of this one. Undefined if the server is too old to tell. */
+  /** How many more attempts can follow a failure of this one. */
   readonly retriesLeft?: number;
   /** Stays the same on every attempt of this step. Pass it to APIs that must not act twice. */
   readonly idempotencyKey: string;

@@ -1,13 +1,12 @@
 import { checkApprovers } from "./approvers.js";
 import { type AnySignals, type IfDeclared, parseWith, type SchemaOutput, type SignalName } from "./client/contract.js";
 import { packFor, signalSchema, type TaskSpec } from "./client/contract.js";
-import { BadValue, BudgetExceeded, needsNewerServer, type StepFailed } from "./client/errors.js";
+import { BadValue, BudgetExceeded, type StepFailed } from "./client/errors.js";
 import { checkEventName, checkSubject, MAX_EVENT_NAME_BYTES, subjectOf } from "./client/events.js";
 import { childFields, childSpec, type ChildTask } from "./client/handle.js";
 import { markHandled } from "./client/hooks.js";
 import { limitPointers } from "./client/limit-keys.js";
 import { RUN_OPTIONS, type RunOptions } from "./client/run-options.js";
-import { hasExpiry, unsupportedExpiry } from "./client/start-window.js";
 import { checkCount, checkOptions, checkText, encode, milliseconds, optionalMs, validate } from "./client/values.js";
 import type { Duration, Schema, Stored } from "./client/values.js";
 import { RETRY_OPTIONS } from "./definition.js";
@@ -23,7 +22,6 @@ import { type MessageNames, type MessageValues, planReceive, type TaskMessage } 
 import type { Invocation, Runs } from "./runtime/invocation.js";
 import { type Operation, type Plan, TaskPromise } from "./runtime/operation.js";
 import { progressFields } from "./runtime/progress.js";
-import { retriesOf } from "./runtime/protocol.js";
 import { StepEvents } from "./runtime/recent-emits.js";
 import { planRequest, requestStepName, type TaskRequest } from "./runtime/requests.js";
 import { NESTED_STEP, type Scope, scopes } from "./runtime/scope.js";
@@ -75,9 +73,9 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict
   readonly attempt: number;
   /** The scheduled time, if a schedule created the run. */
   readonly scheduledFor: Date | undefined;
-  /** How many more attempts can follow a failure of this one. Undefined with a server of version 0.4.0 or older. */
+  /** How many more attempts can follow a failure of this one. */
   readonly retriesLeft: number | undefined;
-  /** When the run was created. Undefined with such a server too. */
+  /** When the run was created. */
   readonly createdAt: Date | undefined;
   readonly #runs: Runs;
   readonly #run: Invocation;
@@ -90,11 +88,11 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict
     this.#runs = runs;
     this.#run = runs[0];
     this.#scope = { task: this, run: runs[0], emitted: 0 };
-    const { run, key, tags = {}, attempt = 0, scheduled_for, created_at } = runs[0].claim;
+    const { run, key, tags = {}, attempt = 0, scheduled_for, created_at, retries_left = 0 } = runs[0].claim;
     [this.id, this.key, this.tags, this.attempt] = [run, key, tags, attempt];
     this.scheduledFor = scheduled_for ? new Date(scheduled_for) : undefined;
-    this.retriesLeft = retriesOf(runs[0].claim, "retries_left");
-    this.createdAt = created_at ? new Date(created_at) : undefined;
+    this.retriesLeft = retries_left;
+    this.createdAt = new Date(created_at);
   }
 
   /** @internal */
@@ -129,10 +127,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict
 
   /** Returns the store's time, which follows the test clock. It is saved as a step. */
   now(name: string, options: WaitOptions = {}): Promise<Date> {
-    const fields = () => {
-      if (!this.#run.host.features.has("clock")) throw needsNewerServer("task.now");
-      return { clock: true };
-    };
+    const fields = () => ({ clock: true });
     const read = (step: SavedStep) => new Date(valueOf<number>(step));
     return this.#open(name, options, [], () => this.#command("step", "save_step", fields, read));
   }
@@ -197,7 +192,6 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict
   listen<T = unknown>(name: string, options: ListenOptions & { schema?: Schema<unknown, T> } = {}): Promise<T> {
     const { subject, timeout, schema } = options;
     const fields = () => {
-      if (!this.#run.host.features.has("events")) throw needsNewerServer("task.listen");
       this.#warnOfRaceLoser(name, subject ?? this.subject);
       return { event: name, subject: checkSubject(subject), duration_ms: optionalMs(timeout, "timeout", true) };
     };
@@ -389,7 +383,6 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict
     const { approvers } = options;
     const fields = () => {
       if (approvers !== undefined) checkApprovers(approvers);
-      if (approvers && !this.#run.host.features.has("approvers")) throw needsNewerServer("approvers");
       return { signal: name, question, approvers, duration_ms: optionalMs(options.timeout, "timeout", true) };
     };
     const traits = { returnsUnread: question === undefined, mayWaitForever: options.timeout === undefined };
@@ -399,9 +392,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict
   }
 
   #childFields(spec: TaskSpec, input: unknown, options: RunOptions) {
-    const fields = childFields(spec, input, options);
-    if (hasExpiry(fields.policy) && !this.#run.host.features.has("expiry")) throw unsupportedExpiry();
-    return { ...fields, [LIMIT_POINTERS]: limitPointers(spec) };
+    return { ...childFields(spec, input, options), [LIMIT_POINTERS]: limitPointers(spec) };
   }
 
   #child<T>(spec: TaskSpec, input: unknown, options: StartOptions, read: ReadChild<T>): Plan<T> {

@@ -4,7 +4,7 @@ import { once, setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import { findModule } from "./app-module.js";
 import type { Connection } from "./client/connection.js";
-import { BadValue, FlowFabricError, needsNewerServer } from "./client/errors.js";
+import { BadValue, FlowFabricError } from "./client/errors.js";
 import { checkCount, checkOptions, type Duration, milliseconds, withField } from "./client/values.js";
 import type { Definition } from "./definition.js";
 import { IS_IMPORTING } from "./isolation/messages.js";
@@ -71,20 +71,9 @@ export interface Worker {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** The options behind the fields of a task that older servers reject. */
-const NEW_OPTIONS: Record<string, string> = {
-  no_history: "history",
-  cancellation: "cancellation",
-  after_failure: "afterFailure",
-  immediate_after_failure: "immediate",
-  limit_by: "limitBy",
-  on: "on",
-  cancel_on: "cancelOn",
-  strict: "strict",
-  expires_ms: "expires",
-  failure_retention_ms: "failureRetention",
-  inherit_tags: "inheritTags",
-};
+/** Such a store has every feature of the worker protocol. */
+const MIN_STORE_FORMAT = 11;
+const FEATURES = ["compensation", "undoes_all", "child_reopening"];
 
 const PROCESS_OPTIONS = ["module", "maxRunsPerProcess", "maxMemoryPerProcess"];
 const STOP_OPTIONS = ["grace", "useFullGrace", "exitWhenIdle", "handleSignals"];
@@ -152,35 +141,24 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
   let leaveProcess: (() => void) | undefined;
   let isAwaited = false;
 
-  /** An older server rejects the list of the worker's own features. */
-  function sendRegistration(fields: object): Promise<Registration> {
-    return call<Registration>("register", {
-      ...fields,
-      features: ["compensation", "undoes_all", "child_reopening"],
-    }).catch((error: FlowFabricError) => {
-      if (error.field !== "features") throw error;
-      return call<Registration>("register", fields);
-    });
+  async function checkStoreFormat(): Promise<void> {
+    const { store_format = 0 } = await call<{ store_format?: number }>("/v1/ops/capabilities", {});
+    if (store_format >= MIN_STORE_FORMAT) return;
+    const problem = `the server reports store format ${store_format}, but this worker needs ${MIN_STORE_FORMAT} or later`;
+    const advice = "upgrade the server, or run `ff schema upgrade` if every server has version 0.6.0";
+    throw new FlowFabricError(problem, { code: "old_server", advice });
   }
 
   async function register(): Promise<void> {
     const origin = { host: hostname(), pid: process.pid, ...processIdentity(!server.url) };
     const catalog = { queues, tasks: [...tasks.values()].map((task) => task.fields), limits: [...limits.values()] };
     const fields = { protocol: 1, app, sdk: `typescript/${VERSION}`, ...origin, ...catalog, slots, lease_ms: leaseMs };
-    const { warnings, features = [] } = await sendRegistration(fields).catch((error: FlowFabricError) => {
+    const registration = call<Registration>("register", { ...fields, features: FEATURES });
+    const { warnings } = await registration.catch((error: FlowFabricError) => {
       const [, index, option] = /^tasks\[(\d+)\]\.(.+)/.exec(error.field) ?? [];
       const task = catalog.tasks[Number(index)];
-      const newOption = NEW_OPTIONS[option ?? ""];
-      const isUnknown = error.code === "schema_upgrade_required" || /unknown/i.test(error.message);
-      if (task && newOption && isUnknown) throw needsNewerServer(`${newOption} of task "${task.name}"`);
       throw task ? new FlowFabricError(`${option} of task "${task.name}": ${error.message}`, error) : error;
     });
-    dispatcher.features = new Set(features);
-    heartbeat.postMessage({ features });
-    const rich =
-      !features.includes("value_types") && [...tasks.values()].find(({ options }) => options.values === "rich");
-    if (rich) throw needsNewerServer(`values of task "${rich.name}"`);
-    if (keys.encrypts && !features.includes("encryption")) throw needsNewerServer("encryptionKeys");
     for (const warning of warnings ?? []) hooks.warn(warning);
     if (leaveProcess) dispatcher.restartClaim();
   }
@@ -196,6 +174,7 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
       ({ options, queue }) => options.isolation && (queues?.includes(queue) ?? true),
     );
     if (isolated.length > 0) await dispatcher.processes?.start(isolated.map(({ name }) => name));
+    await checkStoreFormat();
     server.onJoin.add(onJoin);
     await register();
     onJoin(await server.address());

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { App, Client, contract, TestApp } from "flowfabric";
+import { App, contract, TestApp } from "flowfabric";
 import { z } from "zod";
 import { collect } from "./helpers.js";
 
@@ -80,16 +80,4 @@ test("invalid arguments are rejected before anything is sent", async () => {
   await assert.rejects(app.publish("a", "x".repeat(65_535)), bad("value"));
   await assert.rejects(app.remote("a").submit(1, { subject: "x".repeat(257) }), bad("subject"));
   assert.throws(() => app.task("a", { on: [..."abcdefghijklmnopq"] }, () => 1), bad("on.length"));
-});
-
-test("a subject is sent as a field, unless the server doesn't know that field", async () => {
-  const submit = (code: string, status: number) => {
-    const fetch = async (url: string | URL | Request, init?: RequestInit) =>
-      (await new Request(url, init).text()).includes('"subject":"ann"')
-        ? Response.json({ code, context: { field: "subject" }, error: "rejected" }, { status })
-        : Response.json({ id: "tagged", runs: [{ id: "tagged" }] });
-    return new Client("http://127.0.0.1", { fetch }).remote("mail").submit(undefined, { subject: "ann" });
-  };
-  await assert.rejects(submit("schema_upgrade_required", 409), { code: "schema_upgrade_required" });
-  assert.equal((await submit("invalid_input", 422)).id, "tagged");
 });

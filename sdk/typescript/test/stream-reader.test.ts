@@ -5,10 +5,9 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { Client } from "flowfabric/client";
 
-test("a reader resumes with the digest, falls back for an older server and reports a full stream", async (t) => {
+test("a reader resumes with the digest and reports a full stream", async (t) => {
   const responses: [number, string][] = [
     [200, 'id: 1-0123abcd\ndata: {"id":1,"value":"a"}\n\n'],
-    [400, '{"code":"invalid_input","detail":"unknown parameter","context":{"field":"query"}}'],
     [200, 'id: 2\ndata: {"id":2,"value":"b"}\n\nevent: end\ndata: {"status":"completed","truncated":true}\n\n'],
   ];
   const queries: unknown[] = [];
@@ -26,5 +25,5 @@ test("a reader resumes with the digest, falls back for an older server and repor
   };
   await assert.rejects(read, { code: "retention_limit_exceeded" });
   assert.deepEqual(ids, [1, 2]);
-  assert.deepEqual(queries, ["verify=true&after=0", "verify=true&after=1-0123abcd", "after=1"]);
+  assert.deepEqual(queries, ["verify=true&after=0", "verify=true&after=1-0123abcd"]);
 });

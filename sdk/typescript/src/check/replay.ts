@@ -19,7 +19,6 @@ const HOST = {
   hooks: new Hooks({ warn: ignore }),
   keys: { checkMessageSize: ignore }, // the checker has decrypted the run
   settings: { graceMs: 0 },
-  features: { has: () => true },
   histories: { put: ignore },
   watcher: { watch: (run: Invocation) => run.stop("suspended") }, // no news can arrive
   lendSlot: <T>(_run: Invocation, wait: () => Promise<T>) => wait(),
@@ -43,7 +42,7 @@ export class Replay extends Invocation {
     definition: Definition,
   ) {
     // A history has no creation time or retries, so the handler sees the last attempt of a new run.
-    super({ created_at: Date.now(), ...stored, lease: "" }, { ...definition }, HOST);
+    super({ ...stored, created_at: Date.now(), lease: "" }, { ...definition }, HOST);
     for (const step of stored.history?.steps ?? []) this.history.record({ ...step, unconfirmed: false });
     this.history.markSeen(stored.history?.last);
   }

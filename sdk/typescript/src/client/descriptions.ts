@@ -84,7 +84,7 @@ export interface StepDescription {
 
 /** What `run.retry` would do. `kept` and `repeated` count the steps of the run and of its children. */
 export interface RetryPreview {
-  /** Whether the retry would succeed. Older servers don't report it. */
+  /** Whether the retry would succeed. */
   outcome?: "retry" | "reject";
   /** Why it would be rejected, such as `needs_option` or `manual`. */
   reason?: string;

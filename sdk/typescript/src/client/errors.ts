@@ -123,8 +123,4 @@ nameErrors({ FlowFabricError, BadValue, ServerAway, TimeoutError, DuplicateRun, 
 nameErrors({ Failure, RunFailed, CancelRequested, BudgetExceeded, StepFailed, RequestRejected, RequestUnanswered });
 nameErrors({ DecryptionFailed });
 
-/** An option needs a feature that the server, or the format of its store, does not have. */
-export const needsNewerServer = (option: string) =>
-  new BadValue(option, "the server does not support this option", "upgrade ff-server, then run `ff schema upgrade`");
-
 export const hasCode = (error: unknown, code: string) => error instanceof FlowFabricError && error.code === code;

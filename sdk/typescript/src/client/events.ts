@@ -38,7 +38,7 @@ export function subjectOf(tags: Readonly<Record<string, string>>): string {
   return CONTROL_CHARACTER.test(value) || new TextEncoder().encode(value).length > MAX_SUBJECT_BYTES ? "" : value;
 }
 
-/** Undefined without any events, because older servers reject the field. */
+/** Undefined without any events, which keeps the field out of the definition's hash. */
 export function subscriptions(names: string | readonly string[] = [], field: string): string[] | undefined {
   const unique = [...new Set([names].flat().map((name) => checkEventName(name, field)))].sort();
   return checkCount(unique.length, `${field}.length`, 0, 16) > 0 ? unique : undefined;

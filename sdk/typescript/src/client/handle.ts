@@ -8,7 +8,7 @@ import type { OrmTransaction, Transaction } from "./orms.js";
 import { findRun, Run } from "./run.js";
 import { MAX_MESSAGE_BYTES } from "./run-messages.js";
 import { DEFAULT_OPTIONS, RUN_OPTIONS, type RunDefaults, type RunOptions, withDefaults } from "./run-options.js";
-import { BadValue, FlowFabricError, TimeoutError } from "./errors.js";
+import { BadValue, TimeoutError } from "./errors.js";
 import { type StartPolicy, startPolicy } from "./start-window.js";
 import { restore } from "./stored-values.js";
 import { currentTraceparent } from "./tracing.js";
@@ -195,8 +195,8 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
       signal?.throwIfAborted();
       const body = withField(withField(JSON.stringify(fields), message?.kind ?? "", message?.json), "input", input);
       if (driver) return submitInTransaction(this.#connection, driver, { spec, fields, input, body });
-      const send = (json: string) => this.#connection.submit(json, options.key, signal);
-      const run = await (options.subject ? sendWithSubject(send, body, options.subject) : send(body));
+      const request = options.subject ? withField(body, "subject", JSON.stringify(options.subject)) : body;
+      const run = await this.#connection.submit(request, options.key, signal);
       // A resend finds the run of its own first attempt, whose ID is the request ID.
       const existed = Boolean(options.key) && !run.created && !run.id.endsWith(requestId);
       if (existed && !run.status && !message) this.#warnOfDeletedRun(run.id);
@@ -209,17 +209,6 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     this.#hasWarnedOfDeletedRun = true;
     const problem = `no run of ${this.name} was created, because the deleted run ${id} still holds the key`;
     this.#connection.hooks.warn(`${problem}. To reuse keys, pass uniqueUntil: "finished".`);
-  }
-}
-
-/** Unlike the tag, the field `subject` is rejected until the store's format is raised. 0.2.0 accepts only the tag. */
-async function sendWithSubject<T>(send: (body: string) => Promise<T>, body: string, subject: string) {
-  try {
-    return await send(withField(body, "subject", JSON.stringify(subject)));
-  } catch (error) {
-    if (error instanceof FlowFabricError && error.code === "invalid_input" && error.field === "subject")
-      return send(body);
-    throw error;
   }
 }
 

@@ -66,9 +66,9 @@ export interface RunRetryOptions {
   force?: boolean;
 }
 
-/** The fields of `describe_run` that a watcher needs. Older servers don't send the status. */
+/** The fields of `describe_run` that a watcher needs. */
 interface DescribedRun {
-  details?: { status?: string };
+  details: { status: string };
   execution: { has_progress?: boolean; progress_percent?: number; progress_message?: string };
 }
 
@@ -297,7 +297,7 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     const run = await this.#connection
       .post<DescribedRun>("/v1/ops/describe_run", { execution_id: this.id }, { signal })
       .catch(() => undefined); // the usual route reports the error
-    if (run?.details?.status !== "queued") return undefined;
+    if (run?.details.status !== "queued") return undefined;
     const { has_progress: hasPercent, progress_percent: percent = 0, progress_message: message } = run.execution;
     if (!hasPercent && !message) return { status: "queued" };
     return { status: "queued", progress: { ...(hasPercent && { percent }), ...(message && { message }) } };
@@ -311,14 +311,9 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   }
 
   async *#stream<T>(afterId: number | undefined, limits: Limits): AsyncGenerator<StreamEvent<T>> {
-    const open = (query: Record<string, string>) => this.#read<Chunks>("/stream", query, { stream: true, ...limits });
     let after = String(afterId ?? 0); // later ID-DIGEST, with which the server detects lost items
     for (let failures = 0; ; failures++) {
-      const chunks = await open({ verify: "true", after }).catch((error: unknown) => {
-        const isOlderServer = error instanceof FlowFabricError && error.field === "query";
-        if (!isOlderServer) throw error;
-        return open({ after: String(parseInt(after)) });
-      });
+      const chunks = await this.#read<Chunks>("/stream", { verify: "true", after }, { stream: true, ...limits });
       for await (const { id, type, data } of serverSentEvents(chunks)) {
         if (type === "end" && "truncated" in data) {
           const problem =
@@ -433,14 +428,16 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
 
 const RETRY_OPTIONS = ["fromStep", "fromKey", "fresh", "keep", "force", "failedSteps", "keepStart"];
 
-/** Older servers reject the newer fields, even if they are false. */
 function retryFields({ fromStep, fromKey, fresh, keep, force, failedSteps, keepStart }: RunRetryOptions): object {
-  const newer = {
-    force: force || undefined,
-    failed_steps: failedSteps || undefined,
-    keep_start: keepStart || undefined,
+  return {
+    from_step: fromStep,
+    from_key: fromKey,
+    fresh,
+    keep,
+    force,
+    failed_steps: failedSteps,
+    keep_start: keepStart,
   };
-  return { from_step: fromStep, from_key: fromKey, fresh, keep, ...newer };
 }
 
 const resultOf = (run: { result: unknown; result_types?: unknown }) =>

@@ -93,7 +93,6 @@ export async function* listSchedules(connection: Connection, task?: string): Asy
   do {
     const page = await connection.post<Page>("/v1/ops/list_schedules", { namespace: "", task, cursor, limit: 500 });
     for (const { name, expression: cron, zone, execution_kind = "", paused_at, next_at } of page.schedules) {
-      if (task !== undefined && execution_kind !== task) continue; // an older server ignores the filter
       const nextAt = next_at ? new Date(next_at) : undefined;
       yield { name, cron, zone: zone || "UTC", task: execution_kind, paused: !!paused_at, nextAt };
     }

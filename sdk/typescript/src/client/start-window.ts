@@ -1,6 +1,6 @@
 // When a run may start. The server takes `startAt` and `expires` as fields of the run's policy.
 
-import { BadValue, FlowFabricError } from "./errors.js";
+import { BadValue } from "./errors.js";
 import type { RunOptions } from "./run-options.js";
 import { milliseconds } from "./values.js";
 
@@ -17,13 +17,6 @@ export function startPolicy({ startAt, expires }: RunOptions): StartPolicy | und
   const startBy = epochMs(expires, "expires");
   if (!policy || startBy > policy.delay_until) return { ...policy, start_by: startBy };
   throw new BadValue("expires", `${expires.toISOString()} is not after startAt`, "use a later time or a duration");
-}
-
-export const hasExpiry = (policy?: StartPolicy): boolean => Boolean(policy?.start_by ?? policy?.start_within_ms);
-
-export function unsupportedExpiry(): FlowFabricError {
-  const about = { code: "old_server", field: "expires", advice: "upgrade every server, then run `ff schema upgrade`" };
-  return new FlowFabricError("the server or its store is too old for the expires option", about);
 }
 
 /** `instanceof` would miss a Date from another `vm` context. */

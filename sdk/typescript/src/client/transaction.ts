@@ -6,7 +6,7 @@ import type { TaskSpec } from "./contract.js";
 import { BadValue } from "./errors.js";
 import { type Driver, driverOf } from "./orms.js";
 import { Run } from "./run.js";
-import { hasExpiry, type StartPolicy, unsupportedExpiry } from "./start-window.js";
+import type { StartPolicy } from "./start-window.js";
 import { TransactionScope } from "./transaction-statements.js";
 import { checkCount, checkText } from "./values.js";
 
@@ -31,17 +31,15 @@ interface Fields {
 /** `body` is the same submission in the form that the HTTP API takes. */
 type Submission = { spec: TaskSpec; fields: Fields; input?: string; body: string };
 type Reply = { id: string; previous?: string; error?: string };
-type Store = { family?: string; database_id?: string; sql_schema?: string; store_format?: number };
+type Store = { family?: string; database_id?: string; sql_schema?: string };
 
 const QUEUE = /^[ -~]{1,64}$/;
 const LIMIT = /^[\w.-]{1,64}(:(?!\*$)[!-~\x80-\uffff]{1,128})?$/;
 const SHARE = /^[!-~\x80-\uffff]+$/;
 const MAX_LIMITS = 4;
-const EXPIRY_FORMAT = 8;
 
 /** A client stays on its database, so it is checked once for each store. */
 const checked = new WeakMap<object, { store: Transport; schema?: string }>();
-const storesWithExpiry = new WeakSet<Transport>();
 
 export type ScopedDriver = Driver & { scope: TransactionScope };
 
@@ -76,7 +74,6 @@ export async function submitInTransaction<R, S, E>(
 ): Promise<Run<R, S, E>> {
   const { spec, fields, input = "null" } = submission;
   const values = sqlArguments(fields, input);
-  if (hasExpiry(fields.policy)) await checkExpirySupport(connection);
   const known = checked.get(driver.handle);
   const schema = known?.store === connection.transport ? known.schema : await storeSchema(connection, driver);
   checked.set(driver.handle, { store: connection.transport, schema });
@@ -87,14 +84,6 @@ export async function submitInTransaction<R, S, E>(
   const [row] = await driver.query(sql, values);
   const { id, previous } = readReply(String(row?.id));
   return new Run<R, S, E>(connection, id, { spec, uncommitted: { key: fields.key, previous } });
-}
-
-/** Older servers would ignore the expiry, and they see the run only after the commit. */
-async function checkExpirySupport(connection: Connection): Promise<void> {
-  if (storesWithExpiry.has(connection.transport)) return;
-  const { store_format = 0 } = await connection.post<Store>("/v1/ops/capabilities", {});
-  if (store_format < EXPIRY_FORMAT) throw unsupportedExpiry();
-  storesWithExpiry.add(connection.transport);
 }
 
 /** The run gets its ID when the transaction commits. */
@@ -147,10 +136,6 @@ function checkNames({ share, limits = [], extra_limits = [] }: Fields): void {
 function readReply(text: string): Reply {
   const reply = text.startsWith('{"') ? (JSON.parse(text) as Reply) : { id: text };
   const [, field, problem = ""] = /^(?:submit_options\.)?(.+?): (.*)/s.exec(reply.error ?? "") ?? [];
-  if (field === "dedup_window_ms") {
-    const advice = "upgrade ff-server, then run `ff schema upgrade`";
-    throw new BadValue("uniqueUntil", "this store doesn't support the option in a transaction", advice);
-  }
   if (field) throw new BadValue(field, problem, "correct it and submit again");
   return reply;
 }
@@ -185,7 +170,6 @@ function sqlArguments(fields: Fields, input: string): unknown[] {
     limits,
     share,
     submit_options: { definition, trace, extra_limits, input_types, ...uniqueness },
-    dedup_window_ms: unique_until && "unique_until", // an SQL function that would ignore the option rejects this
     reply: "json",
   });
   return [task, input, queue, delay ?? null, String(priority), key ?? null, JSON.stringify(tags), policy];

@@ -51,7 +51,6 @@ class IsolatedHost implements Host {
   readonly settings: { graceMs: number };
   /** Those of the worker, because the module may have read other keys than the worker has registered. */
   keys!: WorkerKeys;
-  features: ReadonlySet<string> = new Set();
   readonly #watchdogNotes = new RunningSteps((page) => this.channel.share(page));
   readonly #callbacks = new Map<number, (result: Result) => void>();
   readonly #timeouts = new Map<string, () => void>();
@@ -70,9 +69,8 @@ class IsolatedHost implements Host {
     setInterval(() => this.running().forEach((run) => this.watcher.watch(run)), TICK_MS);
   }
 
-  async execute({ claims, features, keys, shutdown }: Order & { type: "run" }): Promise<void> {
+  async execute({ claims, keys, shutdown }: Order & { type: "run" }): Promise<void> {
     this.keys ??= new WorkerKeys(keys);
-    this.features = new Set(features);
     const runs = claims.map((claim) => new Invocation(claim, this.tasks.get(claim.task)!, this)) as Runs;
     for (const run of runs) this.held.set(run.claim.lease, run);
     if (shutdown) runs[0].noteShutdown(shutdown);

@@ -92,7 +92,7 @@ export class IsolatedProcess {
       return claim.timeout_ms === undefined ? claim : { ...claim, timeout_ms: timeLeftMs };
     });
     const shutdown = job[0].handover.notice;
-    this.#send({ type: "run", claims, features: [...this.host.features], keys: this.host.keys.entries(), shutdown });
+    this.#send({ type: "run", claims, keys: this.host.keys.entries(), shutdown });
   }
 
   /** Cleanup outlasts a lost lease. */
@@ -263,8 +263,8 @@ export class IsolatedProcess {
       this.host.hooks.warn(`the process of run ${run} of task ${task} ${cause}, which counts as a worker crash`, true);
     }
     for (const run of job.filter(({ outcome }) => !outcome)) {
-      // The server ends a run that is past its timeout. An older server counts the crash when the lease expires.
-      if (run.timeLeftMs <= 0 || (isCrash && !this.host.features.has("step_lifecycle"))) run.lose();
+      // The server ends a run that is past its timeout.
+      if (run.timeLeftMs <= 0) run.lose();
       else if (isCrash) void run.end("interrupted", "release", { crashed: true });
       else run.release();
     }

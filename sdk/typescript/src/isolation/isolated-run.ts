@@ -44,6 +44,6 @@ export class IsolatedRun extends Invocation {
   }
 
   override running(): object[] | undefined {
-    return this.hasStepLifecycle && this.steps.size > 0 ? [...this.steps.values()].map(runningEntry) : undefined;
+    return this.steps.size > 0 ? [...this.steps.values()].map(runningEntry) : undefined;
   }
 }

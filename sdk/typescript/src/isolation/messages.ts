@@ -18,7 +18,7 @@ export const IS_IMPORTING = Symbol.for("flowfabric.importing");
 export type Terms = { module: AppModule; graceMs: number; workerPid: number };
 
 export type Order =
-  | { type: "run"; claims: ClaimedRun[]; features: string[]; keys: EncryptionKeys; shutdown?: ShutdownNotice }
+  | { type: "run"; claims: ClaimedRun[]; keys: EncryptionKeys; shutdown?: ShutdownNotice }
   | { type: "shutdown"; notice: ShutdownNotice }
   /** The step has timed out. The process must save its other steps and release the run, and is then killed. */
   | { type: "timeOut"; id: string }

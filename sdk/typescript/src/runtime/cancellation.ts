@@ -26,14 +26,13 @@ interface Owner extends LegacyOwner {
   post(type: string, fields: object): Promise<CommandResult>;
   receiveStep(step: WireStep): void;
   refresh(): Promise<void>;
+  holdBack(request: Promise<unknown>): void;
   notify(): void;
 }
 
 interface Rules {
   mode: "all" | "once";
   graceMs: number;
-  /** False if the server predates `deliver_cancel`, so that the worker has to save the records. */
-  isByServer: boolean;
 }
 
 export class Cancellation {
@@ -60,7 +59,7 @@ export class Cancellation {
     private readonly run: Owner,
     private readonly rules: Rules,
   ) {
-    this.#legacy = new LegacyCancellation(run, !rules.isByServer);
+    this.#legacy = new LegacyCancellation(run);
   }
 
   /** If the operation has a record, the record becomes its outcome. Returns whether that is news. */
@@ -92,7 +91,7 @@ export class Cancellation {
 
   /** Whether the server has withdrawn the operation's step, because the operation receives the request. */
   hasWithdrawn(operation: Operation): boolean {
-    return !this.#legacy.savesRecords && operation.failure?.error instanceof CancelRequested;
+    return operation.failure?.error instanceof CancelRequested;
   }
 
   /** Whether the operation must not start a step now. */
@@ -119,16 +118,14 @@ export class Cancellation {
   /** Call it once all known outcomes are delivered. Returns true if it has asked the server to save records. */
   send(pending: Operation[]): boolean {
     const candidates = this.#isSpent ? [] : pending.filter((one) => this.#mayReceive(one));
-    const isSent = this.#legacy.savesRecords
-      ? this.#legacy.saveRecord(candidates, pending, this.#error())
-      : this.#askServer(candidates, pending);
+    const isSent = this.#askServer(candidates, pending);
     if (isSent && this.run.isUnwinding) this.#roundsAfterThrow++;
     return isSent || (pending.some((one) => isCompensation(one) && one.due.length > 0) && this.#askChildren());
   }
 
   /** Returns true if the step has timed out after the grace period, so that the request interrupts it instead. */
   deferTimeout(operation: Operation, report: () => void): boolean {
-    if (!this.#isGraceOver || this.#legacy.savesRecords || this.run.mayInterruptSteps) return false;
+    if (!this.#isGraceOver || this.run.mayInterruptSteps) return false;
     if (!this.#mayReceive(operation)) return false;
     this.#timeouts.set(operation, report);
     this.run.notify();
@@ -185,7 +182,6 @@ export class Cancellation {
 
   /** The spared children that a compensation must wait for. */
   #unfinishedChildren(): SavedStep[] {
-    if (this.#legacy.savesRecords) return [];
     return [...this.#sparedChildren].filter((child) => !child.seq && !this.#recordOfChild(child)?.seq);
   }
 
@@ -222,14 +218,13 @@ export class Cancellation {
 
   async #deliverCancel(candidates: Operation[]): Promise<void> {
     const { run, rules } = this;
+    const offered = rules.mode === "once" && !this.hasThrown && !run.isUnwinding ? candidates.slice(0, 1) : candidates;
     const { steps = [] } = await run.post("deliver_cancel", {
       after: run.history.seen,
       cancellation: rules.mode,
       // Under "once", a record that no operation has asked for must not keep the request from the handler.
       spread: rules.mode === "once",
-      open: (rules.mode === "once" && !this.hasThrown && !run.isUnwinding ? candidates.slice(0, 1) : candidates).map(
-        describe,
-      ),
+      open: offered.map(describe),
       running: run.running(),
     });
     const hasUnseenOutcome = steps.some((step) => step.seq && !run.history.steps.get(stepId(step))?.seq);
@@ -237,10 +232,9 @@ export class Cancellation {
     const hasNews = () => candidates.filter((one) => this.applyRecord(one) || one.position < Infinity).length > 0;
     if (hasNews() || hasUnseenOutcome) return;
     await run.refresh();
-    // The server has rejected the command, for example because an older one has replaced it.
     if (hasNews()) return;
-    this.#legacy.savesRecords = true;
-    for (const [{ running }, report] of this.#timeouts) if (running) report();
+    // The server has saved no record, for example because the run has reached its limit of steps.
+    for (const one of offered) one.failure ??= { error: this.#error(), position: run.history.seen + 0.5 };
   }
 
   #error(): CancelRequested {

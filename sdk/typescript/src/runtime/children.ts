@@ -12,7 +12,7 @@ export type ChildRequest = readonly [fields: object, json: string | undefined];
 
 /** A retry resumes a child whose input is unchanged. The server can't compare an encrypted input with a plain one. */
 export async function startChild(run: Invocation, step: SavedStep, [fields, json]: ChildRequest): Promise<unknown> {
-  if (!run.claim.retried || !run.hasCompensation) return run.request("start_child", step, fields, json);
+  if (!run.claim.retried) return run.request("start_child", step, fields, json);
   const send = (compare_input: string) => run.request("start_child", step, { ...fields, compare_input }, json);
   const result = await send("ask");
   const stored = { input: result.stored_input ?? null };
@@ -30,12 +30,11 @@ export function prepareGroup(
   requests: ReadonlyMap<string, ChildRequest>,
   concurrency = Infinity,
 ) {
-  const group_size = concurrency < requests.size && run.host.features.has("fan_out") ? requests.size : undefined;
-  const inputs_digest = run.hasCompensation && requests.size > 1 ? digestOf(run, requests.values()) : undefined;
-  const reopens = run.host.features.has("child_reopening") || undefined;
+  const group_size = concurrency < requests.size ? requests.size : undefined;
+  const inputs_digest = requests.size > 1 ? digestOf(run, requests.values()) : undefined;
   const requestOf = (key: string): ChildRequest => {
     const [fields, json] = requests.get(key)!;
-    return [{ ...fields, inputs_digest, group_size, reopens }, json];
+    return [{ ...fields, inputs_digest, group_size, reopens: true }, json];
   };
   for (const key of inputs_digest ? requests.keys() : []) {
     const saved = run.history.steps.get(stepId({ name, key }))?.inputs_digest;

@@ -12,7 +12,6 @@ const LATENESS_MS = 1000; // for the news that the retry is due
 
 /** Call it after an attempt of a cleanup step has failed and will be retried after `backoffMs`. */
 export function noteCleanupBackoff(run: Invocation, operation: Operation, backoffMs: number): void {
-  if (!run.hasCompensation) return;
   run.extendTimeout(Math.min(backoffMs, MAX_EXTENSION_MS));
   const longestMs = Math.min(run.host.settings.graceMs, run.timeoutMs === undefined ? Infinity : MAX_EXTENSION_MS);
   // A cancellation request is saved, so every replay reaches the cleanup.

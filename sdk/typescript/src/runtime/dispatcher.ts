@@ -54,7 +54,6 @@ export class Dispatcher implements Host {
   readonly runningSteps = new RunningSteps((page) => this.heartbeat.postMessage({ page }));
   readonly stragglers: Stragglers;
   readonly processes?: ProcessPool;
-  features: ReadonlySet<string> = new Set();
   /** Set if a supervisor can replace this process. */
   retirement?: Retirement;
   idleExit?: IdleExit;

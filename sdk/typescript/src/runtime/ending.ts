@@ -5,11 +5,10 @@ import { BadValue, BudgetExceeded, CancelRequested, FlowFabricError, hasCode, St
 import { RetryAfter, Snooze } from "../retries.js";
 import type { DecryptionFailed } from "../client/errors.js";
 import { describeError, failureFields, reportFailure, isUnlisted } from "./failure.js";
-import { retriesOf } from "./protocol.js";
 import { packResult } from "./results.js";
 import { sendSnooze } from "./snooze.js";
 import { failedSteps } from "./history.js";
-import { type Invocation, RELEASE_DELAY_MS } from "./invocation.js";
+import type { Invocation } from "./invocation.js";
 import type { Operation } from "./operation.js";
 import type { WireStep } from "./protocol.js";
 
@@ -63,22 +62,21 @@ export async function endWithError(run: Invocation, error: unknown, isShared = f
 }
 
 async function reportError(run: Invocation, error: unknown, isShared: boolean): Promise<void> {
-  const unused = run.hasCompensation ? unusedSteps(run) : undefined;
+  const unused = unusedSteps(run);
   if (error instanceof CancelRequested)
     return void run.end("cancelled", "finish", { cancelled: error.message, unused });
-  const unusable = run.hasCompensation ? run.findUnusableStep?.(error) : undefined;
-  const mayReopen = run.host.features.has("native_concurrency") && !run.cancellation;
-  const open = mayReopen ? run.abortedSteps?.toReopen(error) : undefined;
+  const unusable = run.findUnusableStep?.(error);
+  const open = run.cancellation ? undefined : run.abortedSteps?.toReopen(error);
   if (error instanceof Snooze) return sendSnooze(run, error, { unused, open });
   // Another attempt of the handler would throw these errors again.
   const isFinal = [StepFailed, BadValue, BudgetExceeded].some((kind) => error instanceof kind);
   const { noRetry, retryOn } = run.definition.options;
   const isExcluded = hasCode(error, "payload_too_large") || isUnlisted(error, retryOn);
   const fields = failureFields(error, noRetry, isFinal || isExcluded);
-  if (error instanceof RetryAfter && retriesOf(run.claim, "retries") === 0) {
+  if (error instanceof RetryAfter && !run.claim.retries) {
     fields.error.message = fields.error.message.replace(/$/m, " (the run has no retries; set retries on its task)");
   }
-  const step = error instanceof StepFailed && run.hasStepLifecycle ? failedSteps.get(error) : undefined;
+  const step = error instanceof StepFailed ? failedSteps.get(error) : undefined;
   await fail(
     run,
     error,
@@ -103,14 +101,13 @@ export function endUndecryptable(run: Invocation, error: DecryptionFailed, step?
   if (error.missingKey) return run.endAtBoundary(() => leaveForOtherKey(run, error));
   const wait = step?.kind === "signal" ? step : undefined;
   if (wait && hasProvenKey(run, wait)) return void rejectWait(run, error, wait);
-  const cause = run.hasStepLifecycle && { name: wait?.name, key: wait?.key };
+  const cause = { name: wait?.name, key: wait?.key };
   run.endAtBoundary(() => fail(run, error, "finish", { ...failureFields(error, [], true), ...cause }));
 }
 
 function leaveForOtherKey(run: Invocation, error: DecryptionFailed): void {
   run.host.hooks.warn(`run ${run.claim.run} is left for another worker: ${error.message}`);
-  if (run.host.features.has("encryption")) void run.end("interrupted", "reject", { missing_key: error.missingKey });
-  else run.release(RELEASE_DELAY_MS);
+  void run.end("interrupted", "reject", { missing_key: error.missingKey });
 }
 
 /** Whether the key that the wait's value names decrypts another value of the run, so that the worker's key is right. */

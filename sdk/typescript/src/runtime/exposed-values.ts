@@ -1,5 +1,5 @@
 import { packFor } from "../client/contract.js";
-import { BadValue, needsNewerServer } from "../client/errors.js";
+import { BadValue } from "../client/errors.js";
 import { MAX_MESSAGE_BYTES } from "../client/run-messages.js";
 import { checkText } from "../client/values.js";
 import type { Runs } from "./invocation.js";
@@ -40,7 +40,6 @@ export class ExposedValues {
   #check({ error }: CommandResult): void {
     if (!error || this.#hasWarned) return;
     this.#hasWarned = true;
-    const { message } = error.field === "type" ? needsNewerServer("expose") : error;
-    this.runs[0].host.hooks.warn(`an exposed value of run ${this.runs[0].claim.run} was dropped: ${message}`);
+    this.runs[0].host.hooks.warn(`an exposed value of run ${this.runs[0].claim.run} was dropped: ${error.message}`);
   }
 }

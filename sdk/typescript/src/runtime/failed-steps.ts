@@ -1,7 +1,7 @@
 // The steps of a failed run, as its `afterFailure` handler reads them.
 
 import { inStep } from "../client/encrypted-parts.js";
-import { BadValue, FlowFabricError, hasCode, needsNewerServer } from "../client/errors.js";
+import { BadValue, FlowFabricError, hasCode } from "../client/errors.js";
 import type { Encrypted } from "../client/keyring.js";
 import { History, stepId, valueOf } from "./history.js";
 import type { Call, StepPage, WireStep } from "./protocol.js";
@@ -15,10 +15,6 @@ export class FailedSteps {
     readonly last = 0,
   ) {
     this.#steps = Array.isArray(steps) ? new Map(steps.map((step) => [stepId(step), step])) : steps;
-  }
-
-  static unsupported(): FailedSteps {
-    return new FailedSteps(needsNewerServer("stepResult and stepKeys"));
   }
 
   /** `lease` is that of the handler. */

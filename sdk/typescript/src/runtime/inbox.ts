@@ -1,7 +1,7 @@
 // The step with which a handler takes the oldest of several signals and requests.
 
 import { type IfDeclared, type SchemaOutput, signalSchema } from "../client/contract.js";
-import { BadValue, FlowFabricError, needsNewerServer } from "../client/errors.js";
+import { BadValue } from "../client/errors.js";
 import { checkText, type Duration, optionalMs, type Schema, validate } from "../client/values.js";
 import { rejectWait } from "./ending.js";
 import { type SavedStep, valueOf } from "./history.js";
@@ -42,7 +42,7 @@ export function planReceive(
     mayWaitForever: options.timeout === undefined,
     perform: async (step) => {
       const fields = { ...inbox, duration_ms: optionalMs(options.timeout, "timeout", true) };
-      return run.request("wait", step, fields).catch(explainOldServer);
+      return run.request("wait", step, fields);
     },
     read: (step) => {
       const name = step.request ?? step.signal ?? step.name; // a wait of `task.signal` is named after its signal
@@ -72,9 +72,4 @@ function schemasByName(names: MessageNames, field: string): Map<string, Schema |
     if (schema && !schema["~standard"]) throw new BadValue(field, `the value of "${name}" is not a schema`, advice);
   }
   return new Map(entries.map(([name, schema]) => [name, schema ?? undefined]));
-}
-
-function explainOldServer(error: unknown): never {
-  const isUnknown = error instanceof FlowFabricError && error.message.includes("unknown field");
-  throw isUnknown ? needsNewerServer("task.receive") : error;
 }

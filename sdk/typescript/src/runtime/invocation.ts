@@ -58,8 +58,6 @@ export interface Host {
   readonly settings: { graceMs: number };
   readonly sender: { add(command: Command): void };
   readonly watcher: { watch(run: Invocation): void };
-  /** What the server supports beyond the first version of the protocol. */
-  readonly features: ReadonlySet<string>;
   readonly histories: HistoryCache;
   readonly runningSteps: StepTracker;
   readonly stragglers: Stragglers;
@@ -85,10 +83,6 @@ export class Invocation {
   readonly pending = new Set<Operation>();
   /** Set once the worker knows that the run was asked to cancel. */
   cancellation?: Cancellation;
-  /** The server knows running steps, takes late results and delivers cancellation requests. */
-  readonly hasStepLifecycle: boolean;
-  /** The server knows undos and cleanup marks, and delays failure handlers until a lost run's steps are over. */
-  readonly hasCompensation: boolean;
   readonly handover = new Handover((text) => this.host.hooks.warn(`run ${this.claim.run} ${text}`));
   /** The calls that have begun and whose outcomes the server doesn't have. */
   readonly unsaved = new Set<RunningStep>();
@@ -164,8 +158,6 @@ export class Invocation {
     readonly definition: Definition,
     readonly host: Host,
   ) {
-    this.hasStepLifecycle = host.features.has("step_lifecycle");
-    this.hasCompensation = host.features.has("compensation");
     this.receiveCancel(claim.cancel_requested);
   }
 
@@ -185,8 +177,7 @@ export class Invocation {
 
   async #loadFailedSteps(): Promise<void> {
     try {
-      const { hasCompensation, host, claim } = this;
-      this.failedSteps = hasCompensation ? await FailedSteps.load(host.call, claim.lease) : FailedSteps.unsupported();
+      this.failedSteps = await FailedSteps.load(this.host.call, this.claim.lease);
     } catch {
       this.release(RELEASE_DELAY_MS);
     }
@@ -249,10 +240,6 @@ export class Invocation {
     for (let turn = this.#turn.previous; turn; turn = turn.previous) turn.hasLedToThrow = true;
     this.notify();
     return new Promise((resolve) => (this.#onUnwound = resolve));
-  }
-
-  get hasFailoverChecks(): boolean {
-    return this.host.features.has("failover_checks");
   }
 
   get isUnwinding(): boolean {
@@ -322,10 +309,9 @@ export class Invocation {
     return [...this.unsaved].map(runningEntry);
   }
 
-  /** How long this invocation may take. Older servers don't send the time that is left. */
+  /** How long this invocation may take. */
   get timeoutMs(): number | undefined {
-    const { timeout_ms, deadline_ms } = this.definition.fields;
-    return this.hasStepLifecycle ? this.claim.timeout_ms : (timeout_ms ?? deadline_ms);
+    return this.claim.timeout_ms;
   }
 
   /** An attempt asks again just before it calls the function, because it may have waited for a slot. */
@@ -335,7 +321,7 @@ export class Invocation {
 
   /** The field `running` of a command: the steps whose functions are executing, or were when the invocation finished. */
   running(operations: Iterable<Operation> = this.pending): object[] | undefined {
-    if (this.outcome || !this.hasStepLifecycle) return this.#interrupted;
+    if (this.outcome) return this.#interrupted;
     let entries: object[] | undefined;
     for (const { running } of operations) if (running) (entries ??= []).push(runningEntry(running));
     return entries;
@@ -352,10 +338,10 @@ export class Invocation {
   send(type: string, fields: object, json?: string, ends?: Invocation): Promise<CommandResult> {
     const { lease, run } = this.claim;
     if (this.host.keys.encrypts) [fields, json] = this.host.keys.encryptCommand(run, type, fields, json);
-    if (this.history.received.length > 0 && type !== "emit" && type !== "log" && this.hasFailoverChecks) {
+    if (this.history.received.length > 0 && type !== "emit" && type !== "log") {
       fields = { ...fields, received: this.history.takeReceived() };
     }
-    if (this.emitted > 0 && (type === "finish" || type === "continue_as_new") && this.hasFailoverChecks) {
+    if (this.emitted > 0 && (type === "finish" || type === "continue_as_new")) {
       fields = { ...fields, emitted: this.emitted };
     }
     const field = type === "start_child" || type === "continue_as_new" ? "input" : type === "emit" ? "values" : "value";
@@ -390,12 +376,8 @@ export class Invocation {
   /** Sends the command that ends the lease. If the server rejects it, the run must not stay leased. */
   async end(outcome: Outcome, type: string, fields: object): Promise<CommandResult> {
     this.prepareEnding(outcome);
-    let result = await this.post(type, { ...fields, running: this.running() });
-    const isOlderServer = result.error?.field === "known_steps" || result.error?.field === "running";
-    if (isOlderServer) result = await this.post(type, { ...fields, known_steps: undefined });
+    const result = await this.post(type, { ...fields, running: this.running() });
     if (!result.error || type === "release") return result;
-    const lacksSnooze = type === "snooze" && result.error.field === "type";
-    if (lacksSnooze) return this.post("release", { delay_ms: this.snoozeMs });
     this.host.hooks.warn(`run ${this.claim.run} will run again, because ${type} failed: ${result.error.message}`);
     return this.post("release", { delay_ms: RELEASE_DELAY_MS });
   }
@@ -404,7 +386,7 @@ export class Invocation {
   prepareEnding(outcome: Outcome): void {
     this.stop(outcome);
     const hasRunningCalls = this.#interrupted ?? this.#abandonedCalls?.size;
-    if (hasRunningCalls && this.hasCompensation) this.host.delayUndos?.(this);
+    if (hasRunningCalls) this.host.delayUndos?.(this);
   }
 
   stop(outcome: Outcome): void {
@@ -456,7 +438,7 @@ export class Invocation {
     if (reason === undefined || this.cancellation) return;
     const mode = this.definition?.options.cancellation ?? "all"; // a run of an unknown task is only released
     const { graceMs } = this.host.settings;
-    this.cancellation = new Cancellation(reason, this, { mode, graceMs, isByServer: this.hasStepLifecycle });
+    this.cancellation = new Cancellation(reason, this, { mode, graceMs });
   }
 
   receiveStep(step: WireStep, json?: string): void {
@@ -555,7 +537,7 @@ export class Invocation {
       if (operation.plan.kind === "child" && this.handover.pausesBefore(operation)) this.releaseAtBoundary();
       if (this.#ending) return;
       step.isBusy = true;
-      if (operation.isCleanup && this.hasCompensation) step.isCleanup = true;
+      if (operation.isCleanup) step.isCleanup = true;
       this.#track(operation.plan.perform(step, operation).catch(fail), () => (step.isBusy = false));
     }
   }

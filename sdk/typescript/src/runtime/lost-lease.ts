@@ -14,7 +14,7 @@ const TIME_LIMITS: Record<string, string> = { timeout_retrying: "timeout", timeo
 /** `event` is absent if the worker has learned of the loss in another way. Resolves once the run is settled. */
 export async function handleLostLease(run: Invocation, leaseMs: number, event?: LostEvent): Promise<void> {
   const { reason = "" } = event ?? (await askForReason(run)) ?? {};
-  const settled = run.hasCompensation ? settle(run, leaseMs) : undefined;
+  const settled = settle(run, leaseMs);
   const field = TIME_LIMITS[reason];
   if (!field) return settled;
   const { run: runId, task, attempt = 0 } = run.claim;

@@ -24,14 +24,14 @@ export type StepName = { name: string; key?: string };
 /** `reason` names the time limit that the attempt exceeded, if any. */
 export type LostEvent = { reason?: string };
 
-export type Registration = { warnings?: string[]; features?: string[] };
+export type Registration = { warnings?: string[] };
 
 export interface ClaimedRun extends Pick<RunDescription, "task" | "key" | "tags" | "attempt" | "parent"> {
   run: string;
   lease: string;
   queue?: string;
   retried?: number;
-  created_at?: number;
+  created_at: number;
   retries?: number;
   retries_left?: number;
   /** An earlier invocation has seen the outcomes below this seq. */
@@ -81,10 +81,6 @@ export const AFTER_ALL_STEPS = 2 ** 31 - 1;
 export const WAIT_MS = 20_000;
 /** The most that one request may list. A worker with large batches can hold more. */
 export const MAX_LEASES = 10_000;
-
-/** Zero is omitted, and an older server also omits `created_at`. */
-export const retriesOf = (claim: ClaimedRun, field: "retries" | "retries_left"): number | undefined =>
-  claim.created_at ? (claim[field] ?? 0) : undefined;
 
 /** Reads the field `input` or `value`. A value that is not JSON, such as a signal from a shell, becomes a string. */
 export function readValue(message: object, name: "input" | "value"): unknown {

@@ -1,7 +1,6 @@
 // The steps with which a handler takes a request and replies to it.
 
 import { packFor } from "../client/contract.js";
-import { FlowFabricError, needsNewerServer } from "../client/errors.js";
 import { MAX_MESSAGE_BYTES } from "../client/run-messages.js";
 import { checkText, type Duration, optionalMs, type Schema, validate } from "../client/values.js";
 import { rejectWait } from "./ending.js";
@@ -44,7 +43,7 @@ export function planRequest<T>(
     mayWaitForever: timeout === undefined,
     perform: async (step) => {
       const fields = { request: name, duration_ms: optionalMs(timeout, "timeout", true) };
-      return run.request("take_request", step, fields).catch(explainOldServer);
+      return run.request("take_request", step, fields);
     },
     read: (step) => readRequest(run, step, name, schema, openReply),
   };
@@ -91,9 +90,4 @@ function rejectInvalid(run: Invocation, step: SavedStep, error: unknown): Promis
   const reason = error instanceof Error ? error.message : String(error);
   const message = reason.slice(0, MAX_REASON_LENGTH).replace(/[\0\p{Surrogate}]/gu, "\ufffd");
   return rejectWait(run, error, step, { message });
-}
-
-function explainOldServer(error: unknown): never {
-  const isUnknown = error instanceof FlowFabricError && ["type", "request"].includes(error.field);
-  throw isUnknown ? needsNewerServer("request") : error;
 }

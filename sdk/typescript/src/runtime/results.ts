@@ -7,10 +7,10 @@ import type { Invocation } from "./invocation.js";
 
 const LAZY = /(instance of|\[object) (Promise|\w*Generator)/;
 
-/** Without `step`, the value is the run's result. An older server cannot store omissions, so they throw `BadValue`. */
+/** Without `step`, the value is the run's result. */
 export function packResult({ host, definition, claim }: Invocation, value: unknown, step?: string): Packed {
   const omitted: Error[] = [];
-  const onOmit = host.features.has("value_types") ? (error: Error) => void omitted.push(error) : undefined;
+  const onOmit = (error: Error) => void omitted.push(error);
   const warn = (text: string) => host.hooks.warn(text);
   const packed = pack(value, step ?? "result", { values: definition.options.values, warn, onOmit });
   if (omitted.length === 0) return packed;

@@ -24,7 +24,7 @@ export async function announceShutdown(call: Call, held: HeldRuns, graceMs: numb
   while (held.size > 0 && graceMs > 0 && !signal.aborted) {
     const fields = { stopping: true, leases: [...held.keys()].slice(0, MAX_LEASES) };
     const response = await call<{ handover?: string[] }>("heartbeat", fields, signal).catch(() => undefined);
-    if (!response) return; // an older server rejects the request
+    if (!response) return; // the runs keep their last notice
     inform(new Set(response.handover));
     await pause(ASK_EVERY_MS, signal);
   }

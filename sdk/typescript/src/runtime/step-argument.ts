@@ -31,7 +31,7 @@ export class StepArgument implements Step {
     readonly name: string,
     readonly key: string,
     readonly attempt: number,
-    readonly retriesLeft: number | undefined,
+    readonly retriesLeft: number,
     keyPrefix: string | undefined,
     controller: AbortController,
   ) {

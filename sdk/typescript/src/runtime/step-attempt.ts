@@ -1,6 +1,6 @@
 import { AsyncResource } from "node:async_hooks";
 import { isGeneratorFunction } from "node:util/types";
-import { BadValue, needsNewerServer } from "../client/errors.js";
+import { BadValue } from "../client/errors.js";
 import type { Activity } from "../client/activity.js";
 import type { Packed } from "../client/stored-values.js";
 import { decode, encode, optionalMs, type Schema, validate } from "../client/values.js";
@@ -10,7 +10,6 @@ import { Snooze } from "../retries.js";
 import { restoreCause, savedFieldsLine } from "./cause.js";
 import { expectedBackoffMs, noteCleanupBackoff } from "./cleanup-backoff.js";
 import { failureFields, reportFailure, stepTimeoutError, isUnlisted } from "./failure.js";
-import { retriesOf } from "./protocol.js";
 import { failureOf, type SavedStep, stepId, valueOf } from "./history.js";
 import type { Operation, Plan } from "./operation.js";
 import { packResult } from "./results.js";
@@ -39,7 +38,7 @@ export function planStep<T>(
   const { hooks, stragglers, runningSteps, settings } = run.host;
   const { noRetry = run.definition.options.noRetry, limits = [], atMostOnce = false, schema } = options;
   const { retryOn = run.definition.options.retryOn } = options;
-  const retries = atMostOnce ? 0 : (options.retries ?? retriesOf(run.claim, "retries"));
+  const retries = atMostOnce ? 0 : (options.retries ?? run.claim.retries ?? 0);
   const timeoutMs = optionalMs(options.timeout, "timeout");
   const input = decode(encode(options.input, "input", 65_536));
   const retry = retryFields(options);
@@ -59,7 +58,6 @@ export function planStep<T>(
   async function makeAttempt(step: SavedStep, operation: Operation): Promise<void> {
     const { name, key, attempts: attempt = 0 } = step;
     const started_after = run.delivered;
-    if (atMostOnce && !run.hasStepLifecycle) throw needsNewerServer("atMostOnce");
     if (run.handover.isDueBefore(operation)) return run.releaseAtBoundary();
     if (undoes && !(await declareUndo(run, step, undoes))) return;
     if (limits.length > 0 && !(await run.request("acquire", step, { limits, attempt })).acquired) return;
@@ -102,7 +100,7 @@ export function planStep<T>(
       });
       if (activity.outcome === "interrupted" || activity.outcome === "suspended") return;
       let fields: object = types ? { ...record(), value_types: types } : record();
-      if (latest?.sent && run.hasFailoverChecks) fields = { ...fields, emitted: latest.sent };
+      if (latest?.sent) fields = { ...fields, emitted: latest.sent };
       const isSaved = run.pending.has(operation) && (await run.request("save_step", step, fields, json)).step;
       if (isSaved) run.unsaved.delete(call);
       else if (wantsLateResult(operation)) await saveLate({ json, types });
@@ -134,7 +132,7 @@ export function planStep<T>(
   ): Promise<unknown> {
     const { name, key } = call;
     const controller = new AbortController();
-    const retriesLeft = retries && Math.max(0, retries - activity.attempt);
+    const retriesLeft = Math.max(0, retries - activity.attempt);
     const step = new StepArgument(name, key, activity.attempt, retriesLeft, run.keyPrefixOf(call), controller);
     const scope: Scope = (latest = { task, run, step, emitted: 0 });
     let timer: NodeJS.Timeout | undefined;
@@ -187,7 +185,7 @@ export function planStep<T>(
   function wantsLateResult(operation: Operation): boolean {
     const isCutShort = run.outcome === "interrupted" || run.outcome === "failed" || run.outcome === "cancelled";
     const isSnoozed = run.outcome === "suspended" && run.snoozeMs !== undefined;
-    return run.hasStepLifecycle && (isCutShort || isSnoozed) && !operation.failure && !operation.steps[0].seq;
+    return (isCutShort || isSnoozed) && !operation.failure && !operation.steps[0].seq;
   }
 
   /** JavaScript cannot interrupt a function, so its retry and the next holder of each limit wait for it. */

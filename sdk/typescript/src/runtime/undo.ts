@@ -1,6 +1,6 @@
 // The step options `undoes` and `undoesAll`.
 
-import { BadValue, FlowFabricError, needsNewerServer } from "../client/errors.js";
+import { BadValue, FlowFabricError } from "../client/errors.js";
 import { checkCount, checkText } from "../client/values.js";
 import type { StepOptions } from "../options.js";
 import type { SavedStep } from "./history.js";
@@ -37,10 +37,6 @@ export function checkUndoes(
 
 /** Records the undo before its function is called. Returns whether the attempt may begin. */
 export async function declareUndo(run: Invocation, step: SavedStep, names: UndoFields): Promise<boolean> {
-  if (!run.hasCompensation) throw needsNewerServer("undoes");
-  if (names.undoes_all && !run.host.features.has("undoes_all")) {
-    throw needsNewerServer(names.undoes_all.length > 0 ? "undoesAll" : "undoes: []");
-  }
   const fields = { attempt: step.attempts, ...names, after: run.failedSteps?.last };
   const result = await run.request("start_step", step, fields).catch((error: unknown) => {
     throw error instanceof FlowFabricError ? new BadValue("undoes", error.message, "", error.code) : error;

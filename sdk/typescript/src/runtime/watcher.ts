@@ -13,7 +13,6 @@ type Listing = { isIdle: boolean; retrying: SavedStep[]; throttled: boolean; rea
 interface WatcherHost {
   readonly call: Call;
   readonly context: AsyncResource;
-  readonly features: ReadonlySet<string>;
   readonly held: ReadonlyMap<string, Invocation>;
   running(): Invocation[];
 }
@@ -41,7 +40,7 @@ export class Watcher {
     while (!signal.aborted) {
       const running = this.host.running();
       // A test clock moves on while runs only wait. They come first in the list.
-      const idle = this.host.features.has("native_concurrency") ? running.filter(({ isIdle }) => isIdle) : [];
+      const idle = running.filter(({ isIdle }) => isIdle);
       this.#listed = new Map(running.map((run) => [run.claim.lease, listingOf(run)]));
       const runs = [...new Set([...idle, ...running])].map((run) => ({
         lease: run.claim.lease,
@@ -72,10 +71,10 @@ export class Watcher {
 const isThrottled = ({ state }: SavedStep) => state === "throttled";
 const namesOf = (steps: SavedStep[]) => steps.map(({ name, key }) => ({ name, key }));
 
-function listingOf({ host, isIdle, pending, reportedReady }: Invocation): Listing {
+function listingOf({ isIdle, pending, reportedReady }: Invocation): Listing {
   const steps = [...pending].map(({ steps }) => steps[0]);
-  const throttled = host.features.has("fan_out") && steps.some(isThrottled);
-  const retrying = steps.filter((step) => step.state === "retrying" || (!throttled && isThrottled(step)));
+  const throttled = steps.some(isThrottled);
+  const retrying = steps.filter((step) => step.state === "retrying");
   for (const step of reportedReady ?? []) if (step.state !== "ready") reportedReady?.delete(step);
   return { isIdle, retrying, throttled, ready: [...(reportedReady ?? [])] };
 }

@@ -46,8 +46,7 @@ export class Renewer {
 
   /** Returns the runs of a frozen worker to the server. */
   async leave(overdue: string[]): Promise<void> {
-    const fields = this.#reportsSteps ? { frozen: true, overdue } : { crashed: true };
-    await this.#link.post("leave", { ...fields, running: runningField(this.#unreportedSteps()) });
+    await this.#link.post("leave", { frozen: true, overdue, running: runningField(this.#unreportedSteps()) });
   }
 
   stop(): void {
@@ -57,12 +56,8 @@ export class Renewer {
     this.#link.close();
   }
 
-  get #reportsSteps(): boolean {
-    return this.state.features?.includes("step_lifecycle") ?? false;
-  }
-
   #unreportedSteps(): RunningStep[] {
-    const steps = this.#reportsSteps ? readRunningSteps(this.pages).filter(({ name }) => name) : [];
+    const steps = readRunningSteps(this.pages).filter(({ name }) => name);
     this.#reported = new Set(steps.map(idOf).filter((id) => this.#reported.has(id)));
     return steps.filter((step) => !this.#reported.has(idOf(step))).slice(0, MAX_REPORTED_STEPS);
   }
@@ -92,7 +87,6 @@ export class Renewer {
       const fields = { leases: leases.slice(at, at + MAX_LEASES), claims, running: runningField(steps) };
       const { status, body } = await this.#link.postUntilResponse("heartbeat", fields);
       if (body.register) this.notify("register");
-      if (status === 422) this.state.features = []; // an older server has replaced the one that listed them
       this.denials = status === 401 || status === 403 ? this.denials + 1 : 0;
       if (this.denials) return Math.min(RETRY_MS * 2 ** this.denials, this.#intervalMs);
       if (status !== 200) return RETRY_MS;

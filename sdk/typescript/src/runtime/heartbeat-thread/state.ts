@@ -13,7 +13,6 @@ export interface WorkerTerms {
 
 export interface WorkerState {
   address?: Address;
-  features?: readonly string[];
   leases?: string[];
   claims?: string[];
   /** The pids of the isolated processes. */
