@@ -1,7 +1,6 @@
 package flowfabric
 
 import (
-	"context"
 	"regexp"
 	"slices"
 )
@@ -30,15 +29,4 @@ func WithApprovers(approvers ...string) Option {
 		o.approvers = slices.Clone(approvers)
 		return nil
 	}}
-}
-
-func checkServerHasApprovers(ctx context.Context, name string) error {
-	scope := scopeOf(ctx)
-	if err := scope.checkInRun(name); err != nil {
-		return err
-	}
-	if scope.inv.replay != nil || scope.inv.worker.hasFeature("approvers") {
-		return nil
-	}
-	return invalid("WithApprovers", "the server does not support this option; upgrade ff-server, then run `ff schema upgrade`")
 }

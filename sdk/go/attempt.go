@@ -100,7 +100,7 @@ func (a *attempt) prepare(ctx context.Context) bool {
 func (a *attempt) ask(cmd *command) *commandResult {
 	results := make(chan *commandResult, 1)
 	cmd.stepID, cmd.Attempt, cmd.StartedAfter = a.id, a.number, &a.startedAfter
-	cmd.Cleanup = a.isMarked()
+	cmd.Cleanup = a.op.isMarked
 	a.inv.mu.Lock()
 	a.inv.post(cmd, func(result *commandResult) {
 		a.op.fail(result.rejection(), a.inv.history.seen)
@@ -108,10 +108,6 @@ func (a *attempt) ask(cmd *command) *commandResult {
 	})
 	a.inv.mu.Unlock()
 	return <-results
-}
-
-func (a *attempt) isMarked() bool {
-	return a.op.isMarked && a.inv.worker.hasFeature(featureCompensation)
 }
 
 // resources names what the function occupies until it returns: its step, followed by its limits.
@@ -185,16 +181,14 @@ func (a *attempt) report(result json.RawMessage, err error) {
 
 func (a *attempt) describe(cmd command) *command {
 	cmd.stepID, cmd.StartedAfter, cmd.TookMS = a.id, &a.startedAfter, time.Since(a.startedAt).Milliseconds()
-	cmd.Cleanup = a.isMarked()
+	cmd.Cleanup = a.op.isMarked
 	return &cmd
 }
 
 func (a *attempt) save(value json.RawMessage) {
 	a.isSaving = true
 	cmd := a.describe(command{Type: "save_step", value: value})
-	if a.emitted > 0 && a.inv.worker.hasFeature(featureFailoverChecks) {
-		cmd.Emitted = a.emitted
-	}
+	cmd.Emitted = a.emitted
 	a.inv.post(cmd, func(result *commandResult) {
 		if a.isSaving = false; result.isLeaseLost() {
 			a.saveLate(value)
@@ -286,10 +280,10 @@ func (a *attempt) backoffAfter(failure *command) time.Duration {
 // may not be saved, so another invocation could return to the normal path. A cancellation request prevents that.
 func (a *attempt) awaitBackoff(s *wireStep, backoff time.Duration) {
 	inv, op := a.inv, a.op
-	if a.isMarked() && s.Seq == 0 && !inv.timeoutAt.IsZero() {
+	if a.op.isMarked && s.Seq == 0 && !inv.timeoutAt.IsZero() {
 		inv.timeoutAt = inv.timeoutAt.Add(min(backoff, maxTimeoutExtension))
 	}
-	sparesTimeout := inv.timeoutAt.IsZero() || (a.isMarked() && backoff <= maxTimeoutExtension)
+	sparesTimeout := inv.timeoutAt.IsZero() || (a.op.isMarked && backoff <= maxTimeoutExtension)
 	op.awaitsBackoff = op.isMarked && s.State == "retrying" && backoff <= inv.worker.config.Grace && sparesTimeout &&
 		inv.cancellation == nil
 	if op.awaitsBackoff {

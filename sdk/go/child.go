@@ -68,14 +68,13 @@ func (t *Task[In, Out]) RunChildren(ctx context.Context, name string, inputs []I
 	commands := make(map[string]*command, len(inputs))
 	op := &operation{kind: "child", name: name, concurrency: o.concurrency}
 	op.commandFor = func(s *step) *command { return commands[s.Key] }
-	reopens := scopeOf(ctx).inv != nil && scopeOf(ctx).inv.worker.hasFeature(featureChildReopening)
 	digest := sha256.New()
 	for i, input := range inputs {
 		op.keys = append(op.keys, childKey(o.key, i))
 		if commands[op.keys[i]], err = t.childCommand(ctx, fmt.Sprintf("inputs[%d]", i), input, &o); err != nil {
 			return nil, err
 		}
-		commands[op.keys[i]].Reopens = reopens
+		commands[op.keys[i]].Reopens = true
 		digest.Write(commands[op.keys[i]].input)
 		digest.Write([]byte{'\n'})
 	}

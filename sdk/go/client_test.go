@@ -57,19 +57,6 @@ func respond(status int, body string) (*http.Response, error) {
 	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
 }
 
-func TestASubjectIsSentAsAFieldUnlessTheServerDoesNotKnowIt(t *testing.T) {
-	for code, status := range map[string]int{"schema_upgrade_required": 409, "invalid_input": 422} {
-		client := openThrough(t, func(req *http.Request, next transport) (*http.Response, error) {
-			if body := must(io.ReadAll(must(req.GetBody()))); bytes.Contains(body, []byte(`"subject":"ann"`)) {
-				return respond(status, `{"code":"`+code+`","context":{"field":"subject"},"error":"rejected"}`)
-			}
-			return next(req)
-		})
-		_, err := echo.Submit(t.Context(), client, 0, &ff.SubmitOptions{RunOptions: ff.RunOptions{Subject: "ann"}})
-		equal(t, err != nil, status == 409)
-	}
-}
-
 func TestUniqueRuns(t *testing.T) {
 	env, ctx, key := flowfabrictest.New(t), t.Context(), "a/b ?#%é"
 	submit := func(n int, options ff.SubmitOptions) (*ff.Run[int], error) {

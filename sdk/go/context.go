@@ -61,8 +61,8 @@ type RunInfo struct {
 	Attempt              int       // counted from 0
 	ScheduledFor         time.Time // set if a schedule created the run
 	IdempotencyKey       string    // the same on every attempt; for the effect of a job without steps
-	RetriesLeft          int       // 0 in the last attempt; -1 with a server of version 0.4.0 or older
-	CreatedAt            time.Time // zero with such a server
+	RetriesLeft          int       // 0 in the last attempt
+	CreatedAt            time.Time
 	// TimeoutAt estimates when the run's Timeout or Deadline ends this invocation, so leave a margin. It is zero if the
 	// run has neither. The context has no such deadline, because a context deadline prevents suspension.
 	TimeoutAt time.Time
@@ -77,7 +77,7 @@ func CurrentRun(ctx context.Context) RunInfo {
 	c := inv.claim
 	return RunInfo{ID: c.Run, Task: c.Task, Queue: c.Queue, Key: c.Key, Parent: c.Parent, Tags: maps.Clone(c.Tags),
 		Subject: subjectOf(c.Tags), Attempt: c.Attempt, ScheduledFor: timeOf(c.ScheduledFor), TimeoutAt: inv.baseTimeoutAt,
-		IdempotencyKey: c.idempotencyKey(stepID{}), RetriesLeft: c.knownRetries(c.RetriesLeft), CreatedAt: timeOf(c.CreatedAt)}
+		IdempotencyKey: c.idempotencyKey(stepID{}), RetriesLeft: c.RetriesLeft, CreatedAt: timeOf(c.CreatedAt)}
 }
 
 // StepInfo describes the step that a context belongs to.
@@ -85,7 +85,7 @@ type StepInfo struct {
 	Name, Key      string
 	Attempt        int    // counted from 0
 	IdempotencyKey string // the same on every attempt; pass it to APIs that deduplicate requests
-	RetriesLeft    int    // 0 in the last attempt; -1 if the server is too old to tell
+	RetriesLeft    int    // 0 in the last attempt
 }
 
 // CurrentStep describes the step whose function received ctx. If that function passes the task's context instead, its

@@ -112,7 +112,7 @@ func (w *Worker) reserve() *claimRequest {
 	w.claims++
 	w.reserved += free
 	return &claimRequest{RequestID: strconv.Itoa(w.claims), Max: free, LeaseMS: milliseconds(w.config.Lease),
-		Queues: w.queueOrder.forClaim(w.claims, w.queues), Tasks: w.taskNames, Idle: w.usedSlots == 0}
+		Queues: w.queueOrder.forClaim(w.queues), Tasks: w.taskNames, Idle: w.usedSlots == 0}
 }
 
 func (w *Worker) accept(claim *claimRequest, runs []*claimedRun, sender int) {

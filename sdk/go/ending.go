@@ -126,12 +126,10 @@ func (inv *invocation) reportFailure() {
 	outcome, cmd := OutcomeFailed, inv.failureCommand(inv.failure)
 	if inv.cancellation != nil && errors.Is(inv.failure, ErrCancelRequested) {
 		outcome, cmd = OutcomeCancelled, &command{Type: "finish", Cancelled: inv.cancellation.reason}
-	} else if inv.worker.hasFeature(featureNativeConcurrency) {
+	} else {
 		cmd.Open = inv.stepsToReopen()
 	}
-	if inv.worker.hasFeature(featureCompensation) {
-		cmd.Unused = inv.unusedIDs()
-	}
+	cmd.Unused = inv.unusedIDs()
 	inv.end(outcome, cmd)
 }
 
@@ -141,7 +139,7 @@ func (inv *invocation) failureCommand(err error) *command {
 	wouldRepeat := errors.As(err, &step) || errors.Is(err, ErrInvalid) || errors.Is(err, ErrBudgetExceeded) ||
 		hasCode(err, "replay_not_allowed") && inv.failedRun != nil
 	cmd := describeFailure(err)
-	if cmd.RetryAfterMS != nil && inv.claim.knownRetries(inv.claim.Retries) == 0 {
+	if cmd.RetryAfterMS != nil && inv.claim.Retries == 0 {
 		cmd.Error.Message = storable(cmd.Error.Message+" (the run has no retries; set Retries on its task)", maxMessageBytes)
 	}
 	cmd.Type, cmd.Final = "finish", (cmd.Final || wouldRepeat || inv.isExcludedFromRetry(&cmd, err)) && !inv.sharesFailure
@@ -163,7 +161,7 @@ func (inv *invocation) end(outcome Outcome, cmd *command) {
 		if len(inv.calls) > 0 {
 			inv.beginSettling() // No undo may overtake those calls.
 		}
-		if (cmd.Type == "finish" || cmd.Type == "continue_as_new") && inv.worker.hasFeature(featureFailoverChecks) {
+		if cmd.Type == "finish" || cmd.Type == "continue_as_new" {
 			cmd.Emitted = inv.output.counts["emit"]
 		}
 		inv.stop(outcome)
@@ -178,9 +176,6 @@ func (inv *invocation) sendEnding(cmd *command) {
 		case err != nil && (cmd.value != nil || cmd.input != nil):
 			inv.outcome, inv.failure = OutcomeFailed, NonRetryable(err)
 			inv.sendEnding(inv.failureCommand(inv.failure))
-			return
-		case err != nil && cmd.Type == "snooze" && result.Error.Field == "type": // an older server
-			inv.sendEnding(&command{Type: "release", DelayMS: cmd.DelayMS})
 			return
 		case err != nil && cmd.Type != "release":
 			inv.logger().Warn("the server rejected a command, so the run will be invoked again", "type", cmd.Type, "error", err)

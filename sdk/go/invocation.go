@@ -250,17 +250,16 @@ func (inv *invocation) start(op *operation) {
 func (inv *invocation) commandOf(op *operation, s *step) *command {
 	cmd := *op.commandFor(s)
 	cmd.stepID, cmd.StartedAfter = s.stepID, pointer(inv.delivered)
-	switch {
-	case cmd.Type == "charge":
+	switch cmd.Type {
+	case "charge":
 		cmd.Name = "" // The server derives it from the unit.
-	case !inv.worker.hasFeature(featureCompensation):
-	case cmd.Type == "wait":
+	case "wait":
 		cmd.Cleanup = op.isMarked
-	case cmd.Type == "start_child":
+	case "start_child":
 		if cmd.Cleanup, cmd.InputsDigest = op.isMarked, op.inputsDigest; inv.claim.Retried > 0 {
 			cmd.CompareInput = "ask"
 		}
-		if op.concurrency > 0 && op.concurrency < len(op.steps) && inv.worker.hasFeature(featureFanOut) {
+		if op.concurrency > 0 && op.concurrency < len(op.steps) {
 			cmd.GroupSize = len(op.steps)
 		}
 	}
@@ -337,7 +336,7 @@ func (inv *invocation) post(cmd *command, onResult func(*commandResult)) {
 		return
 	}
 	cmd.Lease = inv.claim.Lease
-	if inv.history.received != nil && cmd.Type != "emit" && cmd.Type != "log" && inv.worker.hasFeature(featureFailoverChecks) {
+	if inv.history.received != nil && cmd.Type != "emit" && cmd.Type != "log" {
 		cmd.Received = inv.history.takeReceived()
 	}
 	value, body := cmd.value, inv.worker.client.codec.encryptCommand(inv.claim.Run, cmd).encode()

@@ -82,12 +82,10 @@ func (inv *invocation) loseBecause(reason string) {
 
 // beginSettling is called again if the ending of an invocation finds that its lease is lost.
 func (inv *invocation) beginSettling() {
-	if inv.worker.hasFeature(featureCompensation) {
-		inv.settleBy = time.Now().Add(inv.worker.config.Grace)
-		inv.delayShutdown(1)
-		inv.worker.unsettled.Store(inv, nil)
-		inv.settle()
-	}
+	inv.settleBy = time.Now().Add(inv.worker.config.Grace)
+	inv.delayShutdown(1)
+	inv.worker.unsettled.Store(inv, nil)
+	inv.settle()
 }
 
 // resources names what the task function occupies until it returns: its run, followed by the run's limits.

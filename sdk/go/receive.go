@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"slices"
-	"strings"
 )
 
 const maxReceivedNames = 32
@@ -48,9 +46,6 @@ func Receive(ctx context.Context, name string, messages []AnyMessage, options ..
 	cmd.DurationMS = o.timeoutMS()
 	op := commandOperation("signal", name, o.key, cmd)
 	value, err := await[json.RawMessage](ctx, op)
-	if e := (*Error)(nil); errors.As(err, &e) && strings.Contains(e.Error(), "unknown field") {
-		err = invalid("Receive", "the server does not support this call; upgrade ff-server, then run `ff schema upgrade`")
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -13,17 +13,10 @@ type RetryOptions struct {
 }
 
 func (o RetryOptions) fields() map[string]any {
-	fields := map[string]any{"from_step": o.FromStep, "from_key": o.FromKey, "fresh": o.Fresh, "keep": o.Keep}
-	if o.Force { // Older servers don't know the field.
-		fields["force"] = true
+	return map[string]any{
+		"from_step": o.FromStep, "from_key": o.FromKey, "fresh": o.Fresh, "keep": o.Keep,
+		"force": o.Force, "failed_steps": o.FailedSteps, "keep_start": o.KeepStart,
 	}
-	if o.FailedSteps {
-		fields["failed_steps"] = true
-	}
-	if o.KeepStart {
-		fields["keep_start"] = true
-	}
-	return fields
 }
 
 // Retry starts a finished run again, and logs the server's warnings about that. With nil options, it reuses all completed

@@ -2,8 +2,6 @@ package flowfabric
 
 // This file decides which errors are retried, and reports how many retries are left.
 
-const unknownRetries = -1
-
 // isExcludedFromRetry applies RetryOn to a failure that has no advice of its own. A panic excludes nothing.
 func (inv *invocation) isExcludedFromRetry(failure *command, err error) bool {
 	retryOn := inv.task.options.RetryOn
@@ -18,14 +16,6 @@ func (inv *invocation) isExcludedFromRetry(failure *command, err error) bool {
 	return !retryOn(err)
 }
 
-// knownRetries interprets a count of the claim. Zero is omitted, and an older server also omits the creation time.
-func (c *claimedRun) knownRetries(count int) int {
-	if c.CreatedAt == 0 {
-		return unknownRetries
-	}
-	return count
-}
-
 func (a *attempt) retriesLeft() int {
 	function, claim := a.op.function, a.inv.claim
 	switch {
@@ -34,7 +24,7 @@ func (a *attempt) retriesLeft() int {
 	case function.retries != nil:
 		return max(0, *function.retries-a.number)
 	}
-	return claim.knownRetries(max(0, claim.Retries-a.number))
+	return max(0, claim.Retries-a.number)
 }
 
 // warnOfIgnoredAdvice takes the error that middleware returned for an invocation.

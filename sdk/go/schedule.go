@@ -40,9 +40,7 @@ func (t *Task[In, Out]) Schedule(ctx context.Context, client *Client, input In, 
 		"name": o.Name, "cron": normalizeInterval(o.Cron), "zone": o.Zone, "overlap": o.Overlap, "missed": o.Missed,
 		"jitter": durationText(o.Jitter), "task": run.Task, "queue": run.Queue, "priority": run.Priority,
 		"tags": run.Tags, "extra_limits": run.ExtraLimits, "policy": run.Policy,
-	}
-	if !o.StartAt.IsZero() || !o.EndAt.IsZero() { // an older server rejects even null
-		fields["start_at"], fields["end_at"] = timeText(o.StartAt), timeText(o.EndAt)
+		"start_at": timeText(o.StartAt), "end_at": timeText(o.EndAt),
 	}
 	return client.call(ctx, request{path: "/v1/schedule", body: withField(marshalFields(fields), "input", data)}, nil)
 }

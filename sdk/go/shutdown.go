@@ -87,7 +87,7 @@ func (inv *invocation) hasRunningCode() bool {
 	return inv.current != nil || inv.isInBatch || len(inv.calls) > 0
 }
 
-// findSuccessors keeps asking which runs another worker could continue. An older server rejects the request.
+// findSuccessors keeps asking which runs another worker could continue.
 func (w *Worker) findSuccessors() {
 	for runs := w.heldRuns(); len(runs) > 0; runs = w.heldRuns() {
 		var leases []string

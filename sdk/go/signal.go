@@ -30,9 +30,6 @@ func waitForSignal[T any](ctx context.Context, name, question string, options []
 		allowed = append(allowed, "WithApprovers")
 	}
 	o, err := applyOptions(options, allowed...)
-	if err == nil && o.approvers != nil {
-		err = checkServerHasApprovers(ctx, name)
-	}
 	if err != nil {
 		return value, err
 	}

@@ -22,7 +22,7 @@ func Step[T any](ctx context.Context, name string, fn func(context.Context) (T, 
 	var zero T
 	o, err := applyOptions(options, "WithRetries", "WithBackoff", "WithTimeout", "WithLimits", "AtMostOnce", "Undoes", "UndoesAll")
 	if err == nil && o.isUndo {
-		err = checkMayUndo(ctx, o.undoesAllField())
+		err = checkMayUndo(ctx)
 	}
 	switch {
 	case err != nil:
@@ -81,9 +81,6 @@ func Do(ctx context.Context, name string, fn func(context.Context) error, option
 // Now returns the store's time in UTC, which follows the test clock. It is saved as a step, so use [WithKey] in a loop.
 func Now(ctx context.Context, name string, options ...Option) (time.Time, error) {
 	o, err := applyOptions(options)
-	if inv := scopeOf(ctx).inv; err == nil && inv != nil && inv.replay == nil {
-		err = inv.worker.requireFeature("clock", "Now")
-	}
 	if err != nil {
 		return time.Time{}, err
 	}

@@ -155,21 +155,14 @@ func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []
 				s := &submission{ctx: ctx, index: i, body: body, key: orZero(item.Options).Key, done: make(chan struct{})}
 				s.startSignal = startSignal
 				if item.Options != nil && item.Options.Subject != "" {
-					// Unlike the tag, the field is rejected until the store's format is raised.
-					s.body, s.tagOnlyBody = withField(slices.Clone(body), "subject", marshal(item.Options.Subject)), body
+					s.body = withField(body, "subject", marshal(item.Options.Subject))
 				}
 				queued = append(queued, s)
 			}
 		}
 		client.submissions.add(queued...)
 		for _, s := range queued {
-			err := s.wait()
-			if e := (*Error)(nil); s.tagOnlyBody != nil && errors.As(err, &e) && e.Code == "invalid_input" && e.Field == "subject" {
-				s = &submission{ctx: ctx, index: s.index, body: s.tagOnlyBody, key: s.key, startSignal: s.startSignal, done: make(chan struct{})}
-				client.submissions.add(s)
-				err = s.wait()
-			}
-			if errs[s.index] = err; err == nil {
+			if errs[s.index] = s.wait(); errs[s.index] == nil {
 				client.warnOfDeletedRun(t.def.name, s)
 				runs[s.index] = &Run[Out]{runRef{client: client, task: t.def, id: s.id, isDuplicate: s.isDuplicate, startSignal: s.startSignal}}
 			}
@@ -245,8 +238,6 @@ type submission struct {
 	startSignal *StartSignal
 
 	isPinned bool // it may have been stored, so it must keep its request ID
-
-	tagOnlyBody []byte // for a server of 0.2.0, which doesn't know the field subject
 
 	done        chan struct{}
 	id          string

@@ -17,7 +17,6 @@ import (
 const (
 	maxSQLInputBytes  = 1 << 20
 	maxStatementBytes = 16 << 20
-	expiryFormat      = 8
 )
 
 // Tx is an open PostgreSQL transaction, for [Task.SubmitTx] and [ExactlyOnce]. Create it with [SQLTx] or [PgxTx].
@@ -129,19 +128,12 @@ func (s *sqlSubmission) prepare(ctx context.Context, input any, options *SubmitO
 	return err
 }
 
-func (s sqlSubmission) hasExpiry() bool {
-	return s.fields.Policy.StartBy != 0 || s.fields.Policy.StartWithinMS != 0
-}
-
 func (s *sqlSubmission) readReply(text string) {
 	reply := struct{ ID, Previous, Error string }{ID: text}
 	_ = json.Unmarshal([]byte(text), &reply) // It may be only the ID.
 	switch field, problem, _ := strings.Cut(strings.TrimPrefix(reply.Error, "submit_options."), ": "); field {
 	case "":
 		s.run.id, s.run.uncommitted = shortID(reply.ID), &uncommittedRun{s.fields.Task, s.fields.Key, shortID(reply.Previous)}
-	case "dedup_window_ms":
-		s.reject(invalid("UniqueUntil", "this store doesn't support the option in a transaction; "+
-			"upgrade ff-server, then run `ff schema upgrade`"))
 	default:
 		s.reject(invalid(field, "%s", problem))
 	}
@@ -155,9 +147,6 @@ func (tx *Tx) submit(ctx context.Context, client *Client, rows []sqlSubmission) 
 		return nil
 	}
 	schema, err := tx.storeSchema(ctx, client)
-	if err == nil && slices.ContainsFunc(rows, sqlSubmission.hasExpiry) {
-		err = client.checkExpirySupport(ctx)
-	}
 	for err == nil && len(rows) > 0 {
 		count := 0
 		for size := 0; count < len(rows) && size < maxStatementBytes; count++ {
@@ -189,18 +178,6 @@ func (tx *Tx) sendStatement(ctx context.Context, schema string, rows []sqlSubmis
 		rows[i].readReply(reply)
 	}
 	return nil
-}
-
-// checkExpirySupport is needed because older servers would ignore the expiry, and see the run only after the commit.
-func (c *Client) checkExpirySupport(ctx context.Context) (err error) {
-	store := orZero(c.store.Load())
-	if store.Format < expiryFormat {
-		err = c.post(ctx, "/v1/ops/capabilities", nil, &store)
-	}
-	if err == nil && store.Format < expiryFormat {
-		err = invalid("options", "this store doesn't support expiry; upgrade ff-server, then run `ff schema upgrade`")
-	}
-	return err
 }
 
 // shortID converts an ID from the form in SQL to the form in /v1/runs.
@@ -235,8 +212,7 @@ func sqlPolicy(s *wireSubmission) []byte {
 			UniqueUntil UniqueUntil `json:"unique_until,omitempty"`
 			UniqueMS    *int64      `json:"unique_ms,omitempty"`
 		} `json:"submit_options"`
-		Window string `json:"dedup_window_ms,omitempty"`
-		Reply  string `json:"reply"`
+		Reply string `json:"reply"`
 	}
 	policy.runPolicy, policy.Reply = s.Policy, "json"
 	policy.Limits, policy.Share = s.Limits, s.Share
@@ -246,9 +222,6 @@ func sqlPolicy(s *wireSubmission) []byte {
 	} else {
 		policy.Options.UniqueUntil = s.UniqueUntil
 	}
-	if s.UniqueUntil != "" {
-		policy.Window = "unique_until" // An SQL function that would ignore the option rejects this.
-	}
 	return marshal(policy)
 }
 
@@ -256,7 +229,6 @@ type storeIdentity struct {
 	DatabaseID string `json:"database_id"`
 	Schema     string `json:"sql_schema"`
 	Family     string `json:"family"`
-	Format     int    `json:"store_format"`
 }
 
 // storeSchema checks that the transaction is on the store's database. URLs can't show that, because one may name a

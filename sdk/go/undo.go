@@ -114,7 +114,6 @@ func (inv *invocation) loadFailedRun(run *FailedRun) {
 		h.err = err
 		return
 	}
-	h.err = inv.worker.requireFeature(featureCompensation, "StepResult")
 	for after, more := 0, true; more && h.err == nil; {
 		var page stepPage
 		body := marshal(map[string]any{"lease": inv.claim.Lease, "failed_run": true, "after": after})
@@ -134,14 +133,9 @@ func (inv *invocation) isFailureHandler() bool {
 	return strings.HasSuffix(inv.claim.Task, handlerSuffix)
 }
 
-func checkMayUndo(ctx context.Context, undoesAll []string) error {
-	switch inv := scopeOf(ctx).inv; {
-	case inv == nil || inv.failedRun == nil:
+func checkMayUndo(ctx context.Context) error {
+	if inv := scopeOf(ctx).inv; inv == nil || inv.failedRun == nil {
 		return invalid("Undoes", "this step is not in a failure handler; move it to the task's AfterFailure")
-	case inv.replay == nil && undoesAll != nil:
-		return NonRetryable(inv.worker.requireFeature(featureUndoesAll, "UndoesAll or an empty Undoes"))
-	case inv.replay == nil:
-		return NonRetryable(inv.worker.requireFeature(featureCompensation, "Undoes"))
 	}
 	return nil
 }

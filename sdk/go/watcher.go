@@ -50,13 +50,12 @@ func (inv *invocation) watchEvents() {
 	}
 }
 
-// unreadySteps lists throttled steps only for a server that needs their names.
+// unreadySteps doesn't list throttled steps, because the server reports those without their names.
 func (inv *invocation) unreadySteps() (retrying []stepID, throttled bool) {
-	hasFanOut := inv.worker.hasFeature(featureFanOut)
 	for _, op := range inv.pending {
-		if s := op.steps[0]; s.State == "throttled" && hasFanOut {
+		if s := op.steps[0]; s.State == "throttled" {
 			throttled = true
-		} else if s.State == "retrying" || s.State == "throttled" {
+		} else if s.State == "retrying" {
 			retrying = append(retrying, s.stepID)
 		}
 	}
@@ -98,7 +97,7 @@ func (w *Worker) inspectRuns() {
 func (inv *invocation) warnIfStalled() {
 	isStalled := inv.outstanding == 0 && time.Since(inv.activeAt) >= stallWarning
 	isBlocked := isStalled && inv.current != nil && len(inv.branches)-len(inv.joins) > 1
-	if isBlocked != inv.watch.isBlocked && inv.worker.hasFeature(featureNativeConcurrency) {
+	if isBlocked != inv.watch.isBlocked {
 		cmd := &command{Type: "progress"}
 		if inv.watch.isBlocked = isBlocked; isBlocked {
 			cmd.BlockedMS = milliseconds(time.Since(inv.activeAt))
@@ -156,7 +155,7 @@ func (w *Worker) pollEvents(ctx context.Context) bool {
 		return false
 	}
 	body := marshal(map[string]any{"worker": w.id, "wait_ms": milliseconds(longPoll), "runs": runs})
-	if idle > 0 && w.hasFeature(featureNativeConcurrency) {
+	if idle > 0 {
 		body = withField(body, "idle_runs", marshal(idle))
 	}
 	var response struct{ Events []runEvent }

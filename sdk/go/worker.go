@@ -17,14 +17,8 @@ import (
 	"flowfabric/internal/embedded"
 )
 
-const (
-	featureChildReopening    = "child_reopening"
-	featureCompensation      = "compensation"
-	featureFailoverChecks    = "failover_checks"
-	featureUndoesAll         = "undoes_all"
-	featureFanOut            = "fan_out"
-	featureNativeConcurrency = "native_concurrency"
-)
+// minStoreFormat is the first format in which a store has every feature of the worker protocol.
+const minStoreFormat = 11
 
 // WorkerConfig configures a worker. Only Tasks is required.
 type WorkerConfig struct {
@@ -90,8 +84,7 @@ type Worker struct {
 	config       WorkerConfig
 	tasks        map[string]*definition
 	registration []byte
-	features     atomic.Pointer[[]string] // that the server lists
-	values       context.Context          // the values that task functions inherit
+	values       context.Context // the values that task functions inherit
 
 	// These end in this order.
 	claiming, grace, alive         context.Context
@@ -124,7 +117,10 @@ func (c *Client) StartWorker(ctx context.Context, config WorkerConfig) (*Worker,
 	if err := w.probes.listen(w.config); err != nil {
 		return nil, err
 	}
-	if err := w.register(ctx); err != nil {
+	if err = c.checkStoreFormat(ctx); err == nil {
+		err = w.register(ctx)
+	}
+	if err != nil {
 		w.probes.close()
 		return nil, err
 	}
@@ -217,16 +213,24 @@ func (w *Worker) encodeRegistration(host string) ([]byte, error) {
 		"host": host, "pid": os.Getpid(), "machine": machine, "process_start": processStart,
 		"slots": w.config.Concurrency, "lease_ms": milliseconds(w.config.Lease),
 		"queues": w.config.Queues, "tasks": tasks, "limits": limits,
+		"features": []string{"compensation", "undoes_all", "child_reopening"},
 	}), nil
 }
 
-func (w *Worker) register(ctx context.Context) error {
-	var response struct{ Features, Warnings []string }
-	body := withField(slices.Clone(w.registration), "features", marshal([]string{featureCompensation, featureUndoesAll, featureChildReopening}))
-	err := w.client.call(ctx, request{path: "/v1/worker/register", body: body}, &response)
-	if rejection := (*Error)(nil); errors.As(err, &rejection) && rejection.Field == "features" { // an older server
-		err = w.client.call(ctx, request{path: "/v1/worker/register", body: w.registration}, &response)
+func (c *Client) checkStoreFormat(ctx context.Context) error {
+	var store struct {
+		Format int `json:"store_format"`
 	}
+	if err := c.post(ctx, "/v1/ops/capabilities", nil, &store); err != nil || store.Format >= minStoreFormat {
+		return err
+	}
+	return &Error{Code: "old_server", Message: fmt.Sprintf("the server reports store format %d, but this worker needs %d or later; "+
+		"upgrade the server, or run `ff schema upgrade` if every server has version 0.6.0", store.Format, minStoreFormat)}
+}
+
+func (w *Worker) register(ctx context.Context) error {
+	var response struct{ Warnings []string }
+	err := w.client.call(ctx, request{path: "/v1/worker/register", body: w.registration}, &response)
 	if rejection := (*Error)(nil); errors.As(err, &rejection) {
 		var index uint
 		if _, problem := fmt.Sscanf(rejection.Field, "tasks[%d]", &index); problem == nil && index < uint(len(w.tasks)) {
@@ -236,12 +240,6 @@ func (w *Worker) register(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(response.Features, "step_lifecycle") {
-		w.leave()
-		return &Error{Code: "schema_upgrade_required",
-			Message: "the server is too old for a Go worker; upgrade ff-server, then run `ff schema upgrade`"}
-	}
-	w.features.Store(&response.Features)
 	for _, warning := range response.Warnings {
 		w.client.logger.Warn(warning)
 	}
@@ -250,15 +248,3 @@ func (w *Worker) register(ctx context.Context) error {
 
 // ID returns the name by which `ff workers` and the console show the worker.
 func (w *Worker) ID() string { return w.id }
-
-func (w *Worker) hasFeature(name string) bool {
-	return slices.Contains(orZero(w.features.Load()), name)
-}
-
-func (w *Worker) requireFeature(name, field string) error {
-	if w.hasFeature(name) {
-		return nil
-	}
-	return &Error{Code: "schema_upgrade_required", Field: field,
-		Message: field + ": the server doesn't support this yet; upgrade ff-server, then run `ff schema upgrade`"}
-}
