@@ -84,7 +84,7 @@ pub(crate) fn temporary_failure(op: &str, status: StatusCode, body: &Value, has_
         500 if body["code"] == "retry_exhausted" => true,
         // A health check reports an outage of the store at once.
         500 => op != "ping" && (body["code"] == "transport" || body["code"] == "store_busy"),
-        503 => has_retry_after || body["detail"] == "the engine is closing",
+        503 => has_retry_after,
         _ => false,
     };
     is_temporary.then_some(Failure::OutcomeUnknown)
@@ -125,7 +125,6 @@ fn retry_after_is_seconds_or_a_date() {
 fn what_only_reads_is_what_the_table_of_operations_says() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let read = |path: std::path::PathBuf| std::fs::read_to_string(path).unwrap();
-    let released = read(root.join("tool/opgen/released.txt"));
     let headers = std::fs::read_dir(root.join("include/flowfabric")).unwrap();
     let headers: String = headers.map(|entry| read(entry.unwrap().path())).collect();
     let declarations: Vec<_> = headers.split("\nFF_OPERATION(").skip(1).collect();
@@ -133,9 +132,7 @@ fn what_only_reads_is_what_the_table_of_operations_says() {
     for declaration in declarations {
         let name = declaration.split(',').next().unwrap();
         let class = declaration.split(".class = ").nth(1).and_then(|rest| rest.split('"').nth(1)).unwrap();
-        // It is safe not to repeat a read, so the crate may learn about a new one as late as its release.
-        let is_released = released.split_whitespace().any(|word| word == name);
-        if class != "admin" && (is_released || only_reads(name)) {
+        if class != "admin" {
             let is_read = matches!(class, "read" | "wait") || name == "find_orphaned_runs"; // a composite of reads
             assert_eq!(only_reads(name), is_read, "{name}");
         }
