@@ -69,10 +69,7 @@ export async function call<T = unknown>(operation: string, args: object = {}, ab
 
 export async function loadScopes(): Promise<void> {
   const granted = await get<{ scopes: Scope[] }>('v1/token');
-  identity.value = await get<Identity>('v1/whoami').catch((error: ApiError) => {
-    if (error.status !== 404) throw error;
-    return null; // during an upgrade, an older server can get the request
-  });
+  identity.value = await get<Identity>('v1/whoami');
   scopes.value = granted.scopes;
   needsLogin.value = false;
 }

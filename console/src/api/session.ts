@@ -20,7 +20,7 @@ export interface Identity {
   limited?: boolean;
 }
 
-/** Null with an older server. */
+/** Null until the server has accepted this browser. */
 export const identity = signal<Identity | null>(null);
 /** The address of a user who signed in through a proxy. */
 export const signedInUser = () => emailOf(identity.value?.actor);

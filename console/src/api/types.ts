@@ -113,8 +113,7 @@ export interface Answered {
 }
 
 export interface RetryPlan {
-  /** Absent if an older server got the request during an upgrade. */
-  outcome?: 'retry' | 'skip' | 'reject';
+  outcome: 'retry' | 'skip' | 'reject';
   reason?: string;
   message?: string;
   /** The server recommends that option. */

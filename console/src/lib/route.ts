@@ -1,38 +1,11 @@
 // The current page, as `#/page/subject?query`. Everything that a page shows is in its URL, so that it can be shared.
 import { computed, signal } from '@preact/signals';
 import { plainId } from './format';
-import { STATUSES_OF_STATE } from './status';
 
 export interface Route {
   page: string;
   subject: string;
   query: URLSearchParams;
-}
-
-const RENAMED_PAGES = new Map(
-  Object.entries({
-    executions: 'runs',
-    execution: 'runs',
-    flow: 'flows',
-    people: 'approvals',
-    lanes: 'queues',
-    budgets: 'queues',
-    health: 'system',
-  }),
-);
-const RENAMED_FILTERS = new Map(
-  Object.entries({ state: 'status', kind: 'task', lane: 'queue', newer: 'created', ended: 'finished' }),
-);
-
-/** Translates the filters of an `#/executions` link. Its cursor has no equivalent, so the list starts at the top. */
-function renameFilters(query: URLSearchParams): URLSearchParams {
-  const statusesOf = (state: string) => (Object.hasOwn(STATUSES_OF_STATE, state) ? STATUSES_OF_STATE[state] : state);
-  const renamed = new URLSearchParams({ children: 'show' });
-  for (const [name, value] of query) {
-    const newValue = name === 'state' ? [...new Set(value.split(',').flatMap(statusesOf))].join() : value;
-    if (name !== 'after') renamed.append(RENAMED_FILTERS.get(name) ?? name, newValue);
-  }
-  return renamed;
 }
 
 function decode(text: string): string {
@@ -45,12 +18,7 @@ function decode(text: string): string {
 
 function parseRoute(hash: string): Route {
   const [, page, subject = '', search] = /^#?\/?([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/s.exec(hash)!;
-  const query = new URLSearchParams(search);
-  return {
-    page: RENAMED_PAGES.get(page) ?? page,
-    subject: decode(subject),
-    query: page === 'executions' && !subject ? renameFilters(query) : query,
-  };
+  return { page, subject: decode(subject), query: new URLSearchParams(search) };
 }
 
 const hash = signal(location.hash);

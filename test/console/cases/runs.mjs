@@ -339,31 +339,11 @@ test('a bulk retry handles each family once, and skips runs that need a decision
   );
 });
 
-test('released URLs keep working', async ({ ui, page, server }) => {
-  const { id } = await server.work('legacy', { key: 'legacy-1' }, fail('no'));
-  await server.submit('legacy', { key: 'legacy-2', delay: '1h' });
-  const flow = await server.createFlow('legacy-flow');
-  const headings = [
-    ['execution/legacy-1', 'legacy-1'],
-    ['people', 'Approvals'],
-    [`execution/${id}`, 'legacy-1'],
-    ['lanes', 'Queues & limits'],
-    [`executions/${id}`, 'legacy-1'],
-    ['budgets', 'Queues & limits'],
-    [`execution/${encodeURIComponent(id.replace(/^(\d+)\./, '{fp:$1}:'))}`, 'legacy-1'],
-    ['health', 'System'],
-    [`flow/${flow}`, 'legacy-flow'],
-  ];
-  await ui.open('system');
-  let opened = 0;
-  for (const [path, heading] of headings) {
-    await ui.visit(path);
-    await ui.heading(heading);
-    opened++;
-  }
-  assert.equal(opened, 9);
-  await ui.open('executions?state=failed,expired&kind=legacy&lane=legacy&newer=1h&ended=1h');
-  await lists(ui, ['legacy-1']);
-  await page.goto(`${server.origin}/executions?kind=legacy&state=delayed`); // without the #
-  await lists(ui, ['legacy-2']);
+test('a link can name a run by its low-level ID, and can omit the #', async ({ ui, page, server }) => {
+  const { id } = await server.work('linked', { key: 'linked-1' }, fail('no'));
+  await server.submit('linked', { key: 'linked-2', delay: '1h' });
+  await ui.open(`runs/${encodeURIComponent(id.replace(/^(\d+)\./, '{fp:$1}:'))}`);
+  await ui.heading('linked-1');
+  await page.goto(`${server.origin}/runs?task=linked&status=scheduled`);
+  await lists(ui, ['linked-2']);
 });

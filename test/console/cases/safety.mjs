@@ -21,8 +21,8 @@ test('a bad link or filter says what to enter, and offers no command or action',
   const { id } = await server.work('linked', {}, complete());
   const links = [
     ['runs?status=lost', /Unknown status “lost”. Use one of: running, /],
-    [`executions?state=${shell}`, /Unknown status “1h; echo hi”/],
-    [`executions?newer=${shell}`, /Invalid value “1h; echo hi” for created. Enter a duration/],
+    [`runs?status=${shell}`, /Unknown status “1h; echo hi”/],
+    [`runs?created=${shell}`, /Invalid value “1h; echo hi” for created. Enter a duration/],
     ['runs?finished=2030-13-45', /Invalid value “2030-13-45” for finished/],
     ['runs?colour=red', /Unknown filter “colour”. Use one of/],
     ['runs?task=a&task=b', /“task” appears more than once/],

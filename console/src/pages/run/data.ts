@@ -91,9 +91,7 @@ async function loadRun(subject: string, previous: RunData | undefined, abort: Ab
     loadSteps(run.id, abort),
     call<{ attempts: Attempt[] } | null>('list_attempts', { execution_id }, abort),
     call<{ events: RunEvent[] } | null>('list_events', { execution_id, limit: MAX_EVENTS }, abort),
-    call<{ values: ExposedValue[] }>('read_values', { execution_id }, abort).catch((error: ApiError) => {
-      if (error.status !== 404) throw error; // during an upgrade, an older server can get the call
-    }),
+    call<{ values: ExposedValue[] } | null>('read_values', { execution_id }, abort),
   ]);
   if (!execution) throw notFound;
   return {
