@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks that every relative link in the Markdown files points to an existing file and, if it has one, anchor.
 
-usage: links.py [FILE…]    without arguments, checks every Markdown file of the project, released-links.txt, and the
-                           comments that exempt a case from a test: `Exception: PAGE#ANCHOR`, relative to doc/
+usage: links.py [FILE…]    without arguments, checks every Markdown file of the project, and the comments that
+                           exempt a case from a test: `Exception: PAGE#ANCHOR`, relative to doc/
 """
 
 import collections
@@ -67,13 +67,6 @@ def problem_with(page: pathlib.Path, link: str) -> str | None:
     return None
 
 
-def released_links() -> Iterator[tuple[pathlib.Path, int, str]]:
-    listing = ROOT / "test/docs/released-links.txt"
-    for line, link in enumerate(listing.read_text().splitlines(), 1):
-        if not link.startswith("#"):
-            yield listing, line, f"../../{link}"
-
-
 def exemption_links() -> Iterator[tuple[pathlib.Path, int, str]]:
     for source in (*ROOT.glob("test/**/*.py"), *ROOT.glob("sdk/conformance/*.py")):
         for line, text in enumerate(source.read_text().splitlines(), 1):
@@ -85,7 +78,7 @@ def main() -> int:
     pages = [pathlib.Path(name).resolve() for name in sys.argv[1:]] or list(markdown_files())
     links = [(page, line, link) for page in pages for line, link in relative_links(page)]
     if not sys.argv[1:]:
-        links += [*released_links(), *exemption_links()]
+        links += exemption_links()
     broken = 0
     for page, line, link in links:
         if problem := problem_with(page, link):

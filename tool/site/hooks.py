@@ -75,6 +75,6 @@ def on_files(files: Any, config: Any) -> None:
         files.append(File.generated(config, path, content=content))
 
 
-def on_page_markdown(markdown: str, page: Any, **_: Any) -> None:
+def on_page_markdown(_markdown: str, page: Any, **_: Any) -> None:
     boost = next((boost for prefix, boost in SEARCH_BOOSTS.items() if page.file.src_uri.startswith(prefix)), 1)
-    page.meta["search"] = {"boost": boost, "exclude": markdown.startswith("This page has moved")}
+    page.meta["search"] = {"boost": boost}
