@@ -28,8 +28,8 @@ PLANTED_BUGS = {
     "a late result is dropped": (
         "result lost",
         "machine/invocation.py",
-        "if self.has_lifecycle:\n            late =",
-        "if False:\n            late =",
+        "        late = self._step_events",
+        "        return\n        late = self._step_events",
     ),
     "a cleanup step has no retries": (
         "not retried",
