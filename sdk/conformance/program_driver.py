@@ -1,4 +1,4 @@
-"""The Python SDK's driver for random programs (README.md). It uses newer API only if a program asks for it."""
+"""The Python SDK's driver for random programs (README.md)."""
 
 import asyncio
 import contextlib

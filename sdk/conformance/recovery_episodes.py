@@ -168,7 +168,7 @@ class Operator:
 
     async def _accepts_bulk_retry(self) -> bool:
         preview = await self._try(self._id, "retry", BULK | {"dry_run": True}) or {"outcome": "skip"}
-        if preview.get("outcome", "retry") == "retry":  # servers up to 0.4.0 report no outcome
+        if preview["outcome"] == "retry":
             return True
         has_obstacle = any(is_handler(run) and run["status"] != "completed" for run in self._family)
         if preview["outcome"] == "skip" and not has_obstacle:

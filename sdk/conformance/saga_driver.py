@@ -1,8 +1,7 @@
-"""The Python SDK's driver for sagas (README.md). It also runs on releases that lack the newer options."""
+"""The Python SDK's driver for sagas (README.md)."""
 
 import asyncio
 import contextlib
-import inspect
 import itertools
 import json
 import logging
@@ -19,10 +18,8 @@ from flowfabric import App, AsyncTask, CancelAsked, StepFailed, Task, current_st
 Node = dict[str, Any]
 Block = list[Node]
 
-HAS_LIFECYCLE = "cleanup" in inspect.signature(Task.options).parameters
-HAS_UNDOES = "undoes" in inspect.signature(Task.options).parameters
 VERSION = os.environ.get("CODE_VERSION", "")
-HAS_STRICT = bool(VERSION) and "strict" in inspect.signature(App).parameters  # only saga recovery needs it
+HAS_STRICT = bool(VERSION)  # only saga recovery needs it
 POLL_S = 0.01
 MAX_POLL_S = 0.3
 
@@ -117,7 +114,7 @@ class Interpreter:
     def undo(self, node: Node, is_marked: bool) -> Any:
         """With "once", a step in an exception handler needs no mark."""
         options: dict[str, Any] = {"retries": 1}
-        if HAS_LIFECYCLE and (is_marked or self.name.endswith("all")):
+        if is_marked or self.name.endswith("all"):
             options["cleanup"] = True
         name, task = f"undo {node['id']}", self.task.options(**options)
         return task.step(name, self.function_of(node), name, node.get("undo_ms", 0), node.get("undo_failures", 0))
@@ -126,7 +123,7 @@ class Interpreter:
         name, task = node["id"], self.task
         if node["op"] == "effect":
             options: dict[str, Any] = {option: node[option] for option in ("retries", "limits") if option in node}
-            if HAS_LIFECYCLE and node["at_most_once"]:
+            if node["at_most_once"]:
                 options = {"at_most_once": True}
             return task.options(**options).step(name, self.function_of(node), name, node["ms"], node["failures"])
         if node["op"] == "start":
@@ -289,7 +286,7 @@ def define(prefix: str, cancellation: str) -> None:
     async def concurrent(task: AsyncTask, program: str, body: Any) -> None:
         await Concurrent(task, f"{prefix}concurrent_{cancellation}", program, body).saga(body[0])
 
-    is_explicit = cancellation == "all" or (prefix and HAS_LIFECYCLE)  # the option lets a request interrupt steps
+    is_explicit = cancellation == "all" or prefix  # the option lets a request interrupt steps
     options: dict[str, Any] = {"cancellation": cancellation} if is_explicit else {}
     queue = "hasty_sagas" if prefix == "hasty_" else "sagas"
     owner = strict_app if "strict" in prefix else app
@@ -302,8 +299,8 @@ def define(prefix: str, cancellation: str) -> None:
 
 if __name__ == "__main__":
     logging.disable(logging.CRITICAL)  # many programs fail on purpose, and ignore the errors of their other branches
-    prefixes = ["", "hasty_", *["undoing_"] * HAS_UNDOES, *["undoing_strict_"] * HAS_STRICT]
-    for variant in itertools.product(prefixes, ["once", "all"] if HAS_LIFECYCLE else ["once"]):
+    prefixes = ["", "hasty_", "undoing_", *["undoing_strict_"] * HAS_STRICT]
+    for variant in itertools.product(prefixes, ["once", "all"]):
         define(*variant)
     settings: dict[str, Any] = {"threads": int(os.environ["SLOTS"]), "lease": int(os.environ["LEASE_S"])}
     with contextlib.ExitStack() as stack:

@@ -151,18 +151,6 @@ async def cleanup_step_can_snooze_after_a_cancellation_request(case: Case) -> No
     expect((await case.steps())["refund"], "completed")
 
 
-@rule
-async def snooze_becomes_a_release_on_an_older_server(case: Case) -> None:
-    case.stage.proxy.edit_request = lambda request: request.replace(b'"snooze"', b'"future"')
-    await case.submit(step("poll"))
-    await snooze(case, "poll", delay_ms=HOUR_MS)
-    await case.stage.advance(HOUR_MS // 2)
-    expect((await explain(case)).split()[0], "delayed;")
-    await case.stage.advance(HOUR_MS // 2)
-    await case.answer("poll", 2)
-    await case.reaches("completed")
-
-
 @rule_for("isolation")
 async def isolated_task_can_snooze(case: Case) -> None:
     await case.start_worker(ISOLATED="1")

@@ -1,4 +1,4 @@
-// The driver for the sagas of sdk/conformance. With `--released`, it avoids the options that older releases lack.
+// The driver for the sagas of sdk/conformance.
 
 import { existsSync, openSync, unlinkSync, writeSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
@@ -39,7 +39,6 @@ const logger = { warn: () => undefined };
 const app = new App(FF_URL, { logger });
 // Only saga recovery sets CODE_VERSION and needs strict tasks.
 const strictApp = CODE_VERSION ? new App(FF_URL, { logger, name: "strict", strict: 1 }) : undefined;
-const isReleased = process.argv.includes("--released");
 const ledger = openSync(LEDGER, "a");
 const calls = new Map<string, number>();
 let callNumber = 0;
@@ -136,7 +135,7 @@ class Interpreter {
   }
 
   #effect({ id, ms, failures, retries, limits, at_most_once, patience_ms }: Effect): Promise<unknown> {
-    const options = at_most_once && !isReleased ? { atMostOnce: true } : { retries, limits };
+    const options = at_most_once ? { atMostOnce: true } : { retries, limits };
     const step = this.task.step(id, this.#work(id, ms, failures), options);
     return patience_ms ? this.task.race([step, this.task.sleep(`patience ${id}`, patience_ms)]) : step;
   }
@@ -176,7 +175,7 @@ function define(owner: App, name: string): void {
     queue: name.startsWith("hasty_") ? "hasty_sagas" : "sagas",
     retries: 1,
     backoff: [20],
-    ...(name.startsWith("hasty_") && !isReleased && { cancellation: "all" as const }), // so that steps are interrupted
+    ...(name.startsWith("hasty_") && { cancellation: "all" as const }), // so that steps are interrupted
     ...(name.endsWith("once") && { cancellation: "once" as const }),
   };
   const defined = owner.task(name, options, (task, { program, body }: Input) => {
@@ -192,8 +191,8 @@ function define(owner: App, name: string): void {
 }
 
 app.limit("single", { each: true, running: 1 });
-for (const prefix of ["", "hasty_", ...(isReleased ? [] : ["undoing_"])]) {
-  for (const cancellation of isReleased ? ["all"] : ["all", "once"]) {
+for (const prefix of ["", "hasty_", "undoing_"]) {
+  for (const cancellation of ["all", "once"]) {
     for (const style of ["concurrent", "sequential"]) {
       define(app, `${prefix}${style}_${cancellation}`);
       if (strictApp && prefix === "undoing_") define(strictApp, `${prefix}strict_${style}_${cancellation}`);
