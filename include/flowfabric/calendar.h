@@ -78,8 +78,7 @@ FF_API FF_MUST_USE enum ff_rc ff_calendar_next(struct ff_str expression, struct 
  *
  * Outcomes: created; updated; already_set (the definition is unchanged).
  *
- * Errors: invalid_input (names the field and its valid values), invalid_policy_json, payload_too_large,
- * schema_upgrade_required (for start_at, end_at, `L` and `#`).
+ * Errors: invalid_input (names the field and its valid values), invalid_policy_json, payload_too_large.
  */
 struct ff_put_schedule_args {
   uint32_t size;

@@ -17,7 +17,7 @@ extern "C" {
  *
  * Outcomes: held; already_held (the first reason stays).
  *
- * Errors: execution_not_found; execution_not_eligible (the run has finished); schema_upgrade_required.
+ * Errors: execution_not_found; execution_not_eligible (the run has finished).
  */
 struct ff_pause_run_args {
   uint32_t size;
@@ -37,7 +37,7 @@ FF_OPERATION(pause_run, .summary = "Pauses an unfinished run", .class = "write",
  *
  * Outcomes: released; noop (the run isn't paused, for example because it has finished).
  *
- * Errors: execution_not_found; execution_not_eligible (the run's flow is cancelled); schema_upgrade_required.
+ * Errors: execution_not_found; execution_not_eligible (the run's flow is cancelled).
  */
 struct ff_unpause_run_args {
   uint32_t size;
@@ -61,7 +61,7 @@ FF_OPERATION(unpause_run, .summary = "Lets a paused run continue", .class = "wri
  * Outcome: updated.
  *
  * Errors: execution_not_found; execution_not_eligible; invalid_input (nothing to change, a start time that isn't before
- * the run's expiry and deadline, or a plain input for an encrypted run); payload_too_large; schema_upgrade_required.
+ * the run's expiry and deadline, or a plain input for an encrypted run); payload_too_large.
  */
 struct ff_edit_run_args {
   uint32_t size;

@@ -58,8 +58,8 @@ struct ff_open_options {
   bool share; /* own the SQLite file and serve the other processes that open it, at <file>.sock */
   const char *api_token; /* the token sent to a server (http and https; borrowed for the call); NULL =
                             $FF_API_TOKEN, "" = none */
-  bool upgrade; /* the word that a PostgreSQL or Valkey store in use may change although programs of earlier
-                   versions have to stop then; without it such a change waits */
+  bool upgrade; /* raises the format of a PostgreSQL or Valkey store now, which locks out the engines of earlier
+                   versions even if they are connected */
   bool keep_schema; /* for a look: a SQLite file of another version is refused, not brought up to date; mode=ro
                        reads it as it is */
   bool console; /* pages for people in a browser, and the HTTP API, for this machine alone: ff_console_url says where */

@@ -17,7 +17,7 @@ extern "C" {
  * call is safe.
  *
  * Errors: execution_not_terminal (one of the runs, the parent or the flow is unfinished, and
- * nothing has changed); schema_upgrade_required.
+ * nothing has changed).
  */
 struct ff_erase_run_args {
   uint32_t size;
@@ -36,8 +36,6 @@ FF_OPERATION(erase_run, .summary = "Erases a finished run and its descendants",
 /*
  * Deletes the published events that have this subject, after delivering any that are pending. The
  * runs that received them keep their copies. Repeating the call is safe.
- *
- * Errors: schema_upgrade_required.
  */
 struct ff_erase_subject_args {
   uint32_t size;

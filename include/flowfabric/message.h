@@ -52,7 +52,7 @@ FF_OPERATION(read_values, .summary = "Reads the values that a run exposes", .cla
  * Outcomes: resumed (a step was waiting for it); accepted; duplicate (the run already has this
  * request); already_terminal (the run has finished, and nothing was stored).
  *
- * Errors: invalid_input, execution_not_found, signal_limit_exceeded, schema_upgrade_required.
+ * Errors: invalid_input, execution_not_found, signal_limit_exceeded.
  */
 struct ff_send_request_args {
   uint32_t size;

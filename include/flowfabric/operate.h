@@ -148,8 +148,7 @@ FF_OPERATION(preview_retry, .summary = "Reports which steps a retry would keep a
  *
  * Outcome: marked.
  *
- * Errors: execution_not_found; execution_not_eligible (the run is unfinished or has completed);
- * schema_upgrade_required.
+ * Errors: execution_not_found; execution_not_eligible (the run is unfinished or has completed).
  */
 struct ff_dismiss_run_args {
   uint32_t size;

@@ -20,7 +20,7 @@ extern "C" {
  * Outcomes: created; duplicate (an event has the same name, subject and key, and its ID is
  * returned).
  *
- * Errors: invalid_input; schema_upgrade_required.
+ * Errors: invalid_input.
  */
 struct ff_publish_event_args {
   uint32_t size;

@@ -119,7 +119,7 @@ struct ff_neighbors {
  *
  * Outcomes: registered; refreshed (the worker was already live).
  *
- * Errors: invalid_input (the field is a path such as `tasks[2].backoff`); schema_upgrade_required.
+ * Errors: invalid_input (the field is a path such as `tasks[2].backoff`).
  */
 struct ff_register_tasks_args {
   uint32_t size;

@@ -5,7 +5,7 @@
  * full, and leaves when it takes a slot. If it is overtaken after waiting for a while, the last
  * free slot is held for it for a short time. doc/internals/admission-tree.md has the rules.
  *
- * A shard has its own line for its permits. Other stores have turns from format 9 on.
+ * A shard has its own line for its permits.
  */
 #ifndef OP_LIMIT_TURNS_H
 #define OP_LIMIT_TURNS_H

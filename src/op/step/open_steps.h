@@ -13,7 +13,7 @@
 
 #include "flowfabric/invocation.h"
 
-#define STEP_INVITED (STEP_FOREVER - 1) /* until its next acquire; needs the feature fan_out */
+#define STEP_INVITED (STEP_FOREVER - 1) /* until its next acquire */
 #define STEP_WAKES_WITH_CHILD (STEP_FOREVER + 1)
 
 static inline bool step_has_timer(const struct step *s) { return s->wake_at < STEP_INVITED; }

@@ -15,8 +15,7 @@
  * - A scan, even an empty one, can lock rows that it doesn't return, such as a run that another engine has just claimed
  *   and will soon update. The new transaction therefore locks the heads by key, and doesn't repeat the scan.
  * - Engines lock nothing in the admission tree until they commit (admission.sql). Imports instead take one lock on the
- *   whole tree, before any row. So do engines until the store's format is raised, because older engines rely on that
- *   lock.
+ *   whole tree, before any row.
  *
  * Costs: an entry points to the loaded record, so tracking copies no rows and sends nothing. A restart adds a ROLLBACK,
  * a BEGIN and one statement for all heads to the pipeline, and loads the other held rows again.
