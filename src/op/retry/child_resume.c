@@ -168,7 +168,8 @@ enum ff_rc child_replace_earlier(struct tx *tx, const struct execution *parent,
   const struct execution *child = NULL;
   if (!parent->replay_count || a->detached) return FF_OK;
   TRY(find_latest(tx, &at, parent, &child));
-  if (child && !child->erasing && !uuid_is_nil(child->parent_id)) tx_edit_execution(tx, child)->replaced = 1;
+  if (child && !child->erasing && !uuid_is_nil(child->parent_id))
+    tx_edit_execution(tx, child)->replaced = 1;
   if (child || !parent->generation) return FF_OK;
   enum ff_rc rc = replace_before_restart(tx, parent, a);
   return rc == FF_UNREADABLE ? FF_OK : rc;

@@ -44,7 +44,7 @@ static enum ff_rc stored_things(struct postgres_store *s, PGconn *conn, PGresult
       s->target.schema, out, e);
 }
 
-/* Drops what is made anew: all that is derived where older programs have to stop, but views are only set
+/* Drops what is created again: all that is derived where older programs have to stop, but views are only set
  * aside (preserve.h). The schema may be one that others keep their things in: those stay. */
 static void drop_sql(const struct postgres_store *s, const PGresult *things, bool all,
                      struct buffer *sql) {
@@ -147,9 +147,9 @@ static enum ff_rc change(struct postgres_store *s, PGconn *conn,
   struct buffer tables, derived, steps;
   PGresult *things = NULL;
   int64_t format = stored->format.format;
-  bool anew = format < FIRST_ONLINE_FORMAT;
+  bool is_offline = format < FIRST_ONLINE_FORMAT;
   if (!format) TRY(create_schema(s, conn, e));
-  else if (anew) TRY(lock_writers(s, conn, e));
+  else if (is_offline) TRY(lock_writers(s, conn, e));
   else TRY(postgres_run(s, conn, BRIEF_LOCK_WAIT, "upgrade the schema", NULL, e));
   TRY(postgres_schema_query(s, conn, postgres_preserve_begin_sql, s->target.schema, &things, e));
   PQclear(things);
@@ -157,11 +157,11 @@ static enum ff_rc change(struct postgres_store *s, PGconn *conn,
   buffer_init(&tables);
   buffer_init(&derived);
   buffer_init(&steps);
-  postgres_schema_ddl(s->target.schema, anew ? NULL : things, &tables, &derived);
+  postgres_schema_ddl(s->target.schema, is_offline ? NULL : things, &tables, &derived);
   enum ff_rc rc = postgres_run(s, conn, tables.ptr, "create the tables", NULL, e);
-  if (!rc && anew) rc = postgres_missing_columns_ddl(s, conn, NULL, &steps, e);
+  if (!rc && is_offline) rc = postgres_missing_columns_ddl(s, conn, NULL, &steps, e);
   if (!rc) {
-    drop_sql(s, things, anew, &steps);
+    drop_sql(s, things, is_offline, &steps);
     buffer_append_text(&steps, buffer_text(&derived));
     postgres_submit_ddl(s->target.schema, &steps);
     if (format) postgres_preserve_finish_sql(&steps);
