@@ -51,8 +51,8 @@ FF_OPERATION(erase_subject, .summary = "Erases the published events of a subject
 
 /*
  * Finds the stored descendants of the runs with this tag that retention has deleted. Pass each to
- * erase_run, which includes its own descendants. It finds nothing for runs that were deleted before
- * the store had format 10.
+ * erase_run, which includes its own descendants. It finds nothing for runs that an earlier
+ * release deleted without recording their children.
  */
 struct ff_find_orphaned_runs_args {
   uint32_t size;

@@ -80,7 +80,7 @@ FF_OPERATION(list_published_events, .summary = "Lists published events, newest f
 
 struct ff_event_receiver {
   struct ff_str effect; /* started, skipped, cancelled or woken */
-  struct ff_id run;     /* absent if an engine of 0.3.0 skipped the task, because its queue was closed */
+  struct ff_id run;     /* absent in an old delivery that skipped the task, because its queue was closed */
   struct ff_str task;
   int64_t received_at;
 };

@@ -262,7 +262,7 @@ struct ff_capabilities_result {
   /* On PostgreSQL, the schema of the SQL function `submit`, and the database's OID followed by `@` and the cluster's
    * system identifier if the engine's role may read it. */
   struct ff_str sql_schema, database_id;
-  uint32_t store_format; /* the format that every engine on the store supports; 0 from engines before format 8 */
+  uint32_t store_format; /* the format that every engine on the store supports */
 };
 FF_OPERATION(capabilities, .summary = "Returns the engine's identity and supported features",
              .class = "admin", .runs_in = "engine", .scopes = "any", .route = "home");

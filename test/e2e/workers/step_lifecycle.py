@@ -1,7 +1,6 @@
 """The optional features of the worker protocol, against a real server and without an SDK."""
 
 import hashlib
-import itertools
 import json
 import os
 import shlex
@@ -258,11 +257,8 @@ def asked_runs_are_not_retried(server):
     assert [result["state"] for result in worker.apply(lease, fail, fail)] == ["cancelled"] * 2
 
 
-def decline(worker, lease, is_old_sdk):
+def decline(worker, lease):
     """Receives the request and announces an ordinary step. Returns the result of the last command."""
-    if is_old_sdk:
-        record = {"type": "fail_step", "name": RECORD, "key": "paid//0", "error": {"type": "CancelAsked"}}
-        return worker.apply(lease, {**record, "final": True})[0]
     for _ in range(2):  # a repeat must not count as declining
         deliver(worker, lease, {"name": "paid"}, {"name": "nap"}, cancellation="once")
     offer = {"type": "deliver_cancel", "cancellation": "once", "after": 1, "open": [{"name": "invoice"}]}
@@ -271,10 +267,10 @@ def decline(worker, lease, is_old_sdk):
 
 def runs_that_decline_keep_their_retries(server):  # WP-18
     worker = Worker(server, retries=5, backoff={"type": "fixed", "delay_ms": HOUR_MS})
-    for is_old_sdk, saves in itertools.product([False, True], repeat=2):
+    for saves in False, True:
         run, lease = begin(worker)
         ask(server, run)
-        decline(worker, lease, is_old_sdk)
+        decline(worker, lease)
         if saves:
             worker.apply(lease, {"type": "save_step", "name": "invoice"})
         fail = {"type": "finish", "error": {"type": "Timeout"}}
@@ -284,22 +280,21 @@ def runs_that_decline_keep_their_retries(server):  # WP-18
 
 def children_decline_only_their_own_requests(server):  # WP-19
     parent, child = Worker(server), Worker(server)
-    for is_old_sdk in False, True:
-        run, lease = begin(parent)
-        operation, [inheriting] = start_children(parent, lease, child, "ship", 1)
-        parent.apply(lease, {"type": "start_child", "name": "audit", "task": child.name})
-        audit = child.claim()
-        ask(server, run)
-        deliver(parent, lease, operation, {"name": "audit", "ordinal": 1})
-        assert event_types(child, [audit["lease"]]) == []  # WP-20
-        assert problem(decline(child, inheriting, is_old_sdk))[0] == "lease_lost"
-        assert statuses(server, run)["ship"] == "failed"
+    run, lease = begin(parent)
+    operation, [inheriting] = start_children(parent, lease, child, "ship", 1)
+    parent.apply(lease, {"type": "start_child", "name": "audit", "task": child.name})
+    audit = child.claim()
+    ask(server, run)
+    deliver(parent, lease, operation, {"name": "audit", "ordinal": 1})
+    assert event_types(child, [audit["lease"]]) == []  # WP-20
+    assert problem(decline(child, inheriting))[0] == "lease_lost"
+    assert statuses(server, run)["ship"] == "failed"
 
-        ask(server, audit["run"])
-        decline(child, audit["lease"], is_old_sdk)
-        assert child.apply(audit["lease"], {"type": "save_step", "name": "invoice"})[0]["saved"]
-        deliver(parent, lease, {"name": "audit", "ordinal": 2, "children": [""]})
-        assert status(server, audit["run"]) == "cancelled"
+    ask(server, audit["run"])
+    decline(child, audit["lease"])
+    assert child.apply(audit["lease"], {"type": "save_step", "name": "invoice"})[0]["saved"]
+    deliver(parent, lease, {"name": "audit", "ordinal": 2, "children": [""]})
+    assert status(server, audit["run"]) == "cancelled"
 
 
 def failure_handlers(server):
