@@ -22,6 +22,7 @@ add_custom_command(OUTPUT ${opgen} DEPENDS ${opgen_sources} ${opgen_folder}/opge
   COMMAND ${opgen_compiler} -std=c11 ${opgen_sources} -o ${opgen})
 
 file(GLOB declarations CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/include/flowfabric/*.h)
+list(APPEND declarations ${PROJECT_SOURCE_DIR}/src/op/args/worker.h)
 if(FF_TEST_NEXT)
   list(APPEND declarations ${PROJECT_SOURCE_DIR}/src/op/next.h)
 endif()

@@ -517,7 +517,7 @@ struct ff_watch_runs_result {
   struct ff_run_events events;
 };
 FF_OPERATION(watch_runs, .summary = "Waits for events of the runs that a worker holds",
-             .class = "wait", .scopes = "work", .route = "custom");
+             .class = "wait", .runs_in = "engine", .scopes = "work", .route = "custom");
 
 #ifdef __cplusplus
 }

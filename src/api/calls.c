@@ -155,7 +155,8 @@ static enum ff_rc call_sized(struct ff_engine *engine, enum op_id op, const void
     rc = api_sized_copy(full, info->args_size, args, size, "args", error);
     args = full;
   }
-  if (rc == FF_OK) rc = check_spans(info->args, args, error);
+  /* Only the server's parser creates the arguments of an internal operation. */
+  if (rc == FF_OK && op < OP_COUNT) rc = check_spans(info->args, args, error);
   if (rc == FF_OK) rc = check_room(info->args, args, error);
   if (rc == FF_OK && api_is_left_behind(engine)) rc = api_refuse_forked(error);
   if (rc == FF_OK)

@@ -24,7 +24,7 @@
 #include "engine/shards/membership.h"
 #include "engine/shards/open.h"
 
-static const struct composite composites[OP_COUNT] = {
+static const struct composite composites[OP_CALL_COUNT] = {
     [OP_create_execution] = {.build = build_create, .finish = finish_create},
     [OP_submit] = {.build = build_create, .finish = finish_create},
     [OP_start_child] = {.build = build_start_child, .finish = finish_create},
@@ -38,7 +38,7 @@ static const struct composite composites[OP_COUNT] = {
     [OP_claim_tasks] = {.build = build_claim_tasks, .finish = finish_claim_tasks},
     [OP_complete_and_claim] = {.build = build_complete_and_claim, .finish = finish_claim_task},
     [OP_renew_many] = {.build = build_renew_many, .finish = finish_renew_many},
-    [OP_apply_commands] = {.build = commands_build, .finish = commands_finish},
+    [OP_worker_commands] = {.build = commands_build, .finish = commands_finish},
     [OP_complete_many] = {.build = build_complete_many, .finish = finish_complete_many},
     [OP_fail_many] = {.build = build_fail_many, .finish = finish_fail_many},
     [OP_deliver_signals] = {.build = build_deliver_signals, .finish = finish_deliver_signals},
@@ -48,7 +48,7 @@ static const struct composite composites[OP_COUNT] = {
     [OP_finish_erasures] = {.direct = finish_erasures_run},
     [OP_find_orphaned_runs] = {.direct = find_orphaned_runs_run},
     [OP_trim_retention] = {.direct = trim_retention_run},
-    [OP_register_tasks] = {.build = register_tasks_build, .finish = register_tasks_finish},
+    [OP_worker_register] = {.build = register_tasks_build, .finish = register_tasks_finish},
     [OP_renew_worker] = {.build = renew_worker_build, .finish = renew_worker_finish},
     [OP_retire_worker] = {.direct = retire_worker_run},
     [OP_cascade_completion] = {.direct = cascade_completion_run},

@@ -3,10 +3,10 @@
  */
 #include "op/describe.h"
 
-struct ff_operation op_descriptions[OP_COUNT];
+struct ff_operation op_descriptions[OP_CALL_COUNT];
 
 static void __attribute__((constructor)) describe_operations(void) {
-  for (int i = 0; i < OP_COUNT; i++) {
+  for (int i = 0; i < OP_CALL_COUNT; i++) {
     const struct op_info *info = &op_infos[i];
     op_descriptions[i] =
         (struct ff_operation){info->name, info->class_, info->args, info->result, info->summary};

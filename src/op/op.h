@@ -17,6 +17,7 @@
 #include "op/args/publish.h"
 #include "op/args/shard.h"
 #include "op/args/stats.h"
+#include "op/args/worker.h"
 #include "op/tx/key_name.h"
 #include "op/next.h"
 #include "op/steps.def"
@@ -44,8 +45,13 @@ enum op_id {
 #define X(name, ...) OP_##name,
   OP_TABLE(X)
 #undef X
-      OP_COUNT,
-  OP_STEP_BASE = OP_COUNT - 1,
+      OP_COUNT, /* of the public operations */
+  OP_WORKER_CALL_BASE = OP_COUNT - 1,
+#define X(name, ...) OP_##name,
+  OP_WORKER_CALLS(X)
+#undef X
+      OP_CALL_COUNT, /* of the operations that an engine can be called with */
+  OP_STEP_BASE = OP_CALL_COUNT - 1,
 #define X(name, how) OP_##name,
   OP_STEPS(X)
 #undef X
@@ -64,6 +70,23 @@ struct op_info {
   uint32_t args_size, result_size;
 };
 extern const struct op_info op_infos[OP_ALL_COUNT];
+
+/* The two forms of an operation in OP_WORKER_CALLS. Both functions return any other operation unchanged. */
+static inline enum op_id op_internal_form(enum op_id op) {
+#define X(name, public_name, ...) \
+  if (op == OP_##public_name) return OP_##name;
+  OP_WORKER_CALLS(X)
+#undef X
+  return op;
+}
+
+static inline enum op_id op_public_form(enum op_id op) {
+#define X(name, public_name, ...) \
+  if (op == OP_##name) return OP_##public_name;
+  OP_WORKER_CALLS(X)
+#undef X
+  return op;
+}
 
 /* These operations read a whole SQLite file, which can take minutes. */
 static inline bool op_erases(enum op_id op) {
@@ -85,7 +108,7 @@ struct acquire_args {
   bool apart;
   struct ff_strs kinds; /* also what was submitted for these without a lane */
   bool batches; /* a batch counts as one towards max, so there may be up to 1,000 tasks; up to 10,000 lanes and kinds */
-  bool invocations; /* return `invocations` instead of `kept` */
+  bool invocations; /* return `runs` instead of `kept` */
   bool only_repeats; /* claim nothing new, but return what this request ID has already claimed */
   uint8_t drain;     /* enum claim_drain */
   struct claim_history *history; /* of the engine, or NULL (op/claim/history.h) */
@@ -101,12 +124,7 @@ struct acquire_result {
   struct ff_memory *memory;
   struct ff_tasks tasks; /* in the tx arena */
   struct ff_kept_lists kept;
-  struct ff_invocations invocations;
-  struct ff_run_timeouts timeouts;
-  struct ff_exposed_marks exposed;
-  struct ff_input_origins origins;
-  struct ff_claim_details_list details;
-  struct ff_redone_steps redone;
+  struct claimed_runs runs;
   bool more; /* it has blocked as many as it may in one go: who found nothing tries again */
   const struct claim_notes *notes; /* for the engine's history, or NULL */
   struct ff_str only_tasks;        /* the worker's registered tasks, if they made the claim skip a run */
@@ -566,20 +584,11 @@ struct cancel_children_result {
   uint8_t outcome; /* cancelled, noop */
 };
 struct apply_command_args {
-  const struct ff_command *command;
-  const struct ff_command_options *options; /* NULL = none */
-  const struct ff_command_extras *extras;   /* NULL = none */
+  const struct command *command;
 };
-/* The fields are those of ff_command_slot. */
 struct apply_command_result {
   struct ff_memory *memory;
-  struct ff_history_step step;
-  bool saved, acquired, has_budget, paused;
-  uint8_t public_state, action;
-  uint64_t used, budget;
-  struct ff_str cancel_requested;
-  struct ff_history_steps steps; /* of deliver_cancel */
-  struct ff_run_warnings warnings;
+  struct command_result result;
 };
 struct mark_running_args {
   const struct ff_handle *handle;
@@ -628,12 +637,12 @@ struct settle_limit_result {
 
 /* ---- task definitions (src/op/task) ---- */
 struct store_tasks_args {
-  struct ff_register_tasks_args registration; /* with its schedules in normal form */
+  struct worker_register_args registration; /* with its schedules in normal form */
   const struct schedule_start *starts;        /* those of one task are adjacent */
   size_t start_count;
 };
 struct store_tasks_result {
-  struct ff_register_tasks_result registration;
+  struct worker_register_result registration;
 };
 struct refresh_worker_args {
   struct ff_heartbeat_worker_args heartbeat;

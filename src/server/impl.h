@@ -318,6 +318,8 @@ void request_mint_id(struct loop *, char *out);
 struct ff_str request_query(const struct connection *);
 /* Calls the operation of the request; when the engine does not take it, answers. */
 void request_call(struct connection *, const void *args);
+/* Calls the internal form of the request's operation. Logs and metrics still name the request's. */
+void request_call_as(struct connection *, const struct ff_operation *, const void *args);
 /* Checks the scopes and limits for a call, and responds if it is rejected. `ignored` lists the
  * unknown fields of the body. */
 bool request_admit(struct connection *, const void *args, struct ff_str ignored) MUST_USE;

@@ -368,8 +368,11 @@ struct ff_str request_query(const struct connection *c) {
 }
 
 void request_call(struct connection *c, const void *args) {
+  request_call_as(c, c->request.op, args);
+}
+
+void request_call_as(struct connection *c, const struct ff_operation *op, const void *args) {
   struct server *s = c->loop->server;
-  const struct ff_operation *op = c->request.op;
   struct ff_error e = {.retry_after_ms = -1};
   struct exchange *x = heap_zalloc(sizeof *x + op->result->size);
   x->loop = c->loop;

@@ -5,6 +5,7 @@
  */
 #include "wire/worker.h"
 
+#include "op/describe.h"
 #include "server/endpoint.h"
 
 #include <stdlib.h>
@@ -33,19 +34,19 @@ static void respond(struct connection *c, const void *result) {
 /* ---- requests ---- */
 
 /* Responds with 403 and returns false if the token may not register these tasks. */
-static bool authorize_registration(struct connection *c, struct ff_register_tasks_args *args) {
+static bool authorize_registration(struct connection *c, struct worker_register_args *args) {
   char text[80];
   args->keep_limits = caller_is_limited(c->request.caller) ||
                       request_lacks(c, SCOPE_ADMIN, text, sizeof text) != NULL;
   args->keep_schedules = request_lacks(c, SCOPE_SUBMIT, text, sizeof text) != NULL;
   for (size_t i = 0; args->keep_schedules && i < args->tasks.count; i++) {
-    const struct ff_task_options *options = &args->options.items[i];
-    if (options->on.count || options->cancel_on.count) {
+    const struct declared_task *task = &args->tasks.items[i];
+    if (task->on.count || task->cancel_on.count) {
       answer_refuse(c, 403, "this token lacks the scope submit, which `on` and `cancel_on` need",
                     "");
       return false;
     }
-    if (!args->tasks.items[i].schedules.count) continue;
+    if (!task->schedules.count) continue;
     answer_refuse(c, 403, "this token lacks the scope submit, which a task with a schedule needs",
                   "");
     return false;
@@ -54,8 +55,9 @@ static bool authorize_registration(struct connection *c, struct ff_register_task
 }
 
 static void begin(struct connection *c, struct ff_str body) {
-  static const struct ff_apply_commands_result nothing_applied;
+  static const struct worker_commands_result nothing_applied;
   enum worker_route route = route_of(c);
+  enum op_id op = op_internal_form(op_described_by(c->request.op));
   struct worker_request request = {.notes = &c->loop->scratch};
   struct ff_error e = {.retry_after_ms = -1};
   buffer_clear(request.notes);
@@ -64,7 +66,7 @@ static void begin(struct connection *c, struct ff_str body) {
     answer_error_as(c, outcome == READ_MISFIT ? 422 : 400, &e);
     return;
   }
-  if (route == WORKER_REGISTER && !authorize_registration(c, &request.args.register_tasks)) return;
+  if (route == WORKER_REGISTER && !authorize_registration(c, &request.args.worker_register)) return;
   /* Commands free memory, so only requests that fetch values are held back when it is short. */
   bool fetches = route == WORKER_CLAIM || route == WORKER_STEPS || route == WORKER_EVENTS;
   if (fetches && !room_for_large_answer(c)) return;
@@ -72,9 +74,9 @@ static void begin(struct connection *c, struct ff_str body) {
   call->claims = request.claims;
   call->notes_len = request.notes->len;
   if (call->notes_len) memcpy(call->notes, request.notes->ptr, call->notes_len);
-  if (route == WORKER_COMMANDS && !request.claims && !request.args.apply_commands.commands.count)
+  if (route == WORKER_COMMANDS && !request.claims && !request.args.worker_commands.commands.count)
     respond(c, &nothing_applied);
-  else request_call(c, &request.args);
+  else request_call_as(c, &op_descriptions[op], &request.args);
 }
 
 /* ---- results ---- */
@@ -87,16 +89,18 @@ static void discard_result(void *user, enum ff_rc rc, void *result, const struct
  * that instant, they go back to their queues. Should this call fail, their leases expire instead. */
 static void release_unreceived_runs(struct connection *c, const struct exchange *x) {
   const struct backend *backend = &c->loop->server->options.backend;
-  const struct ff_apply_commands_result *r = (const void *)x->result;
-  struct ff_apply_commands_args args = FF_ARGS(apply_commands);
+  const struct worker_commands_result *r = (const void *)x->result;
+  struct worker_commands_args args = {.size = sizeof args};
   struct ff_error ignored;
   if (x->rc != FF_OK || !c->request.waits) return;
-  struct ff_command *commands = heap_zalloc(FF_COMMANDS_MAX * sizeof *commands);
+  struct command *commands = heap_zalloc(FF_COMMANDS_MAX * sizeof *commands);
   for (size_t at = 0; at < r->runs.count; at += args.commands.count) {
-    args.commands = (struct ff_commands){commands, 0};
-    for (size_t i = 0; i < FF_COMMANDS_MAX && at + i < r->runs.count; i++)
-      commands[args.commands.count++] = (struct ff_command){
-          .type = FF_command_type_release, .handle = r->runs.items[at + i].task.handle};
+    args.commands = (struct command_list){commands, 0};
+    for (size_t i = 0; i < FF_COMMANDS_MAX && at + i < r->runs.count; i++) {
+      commands[i].type = FF_command_type_release;
+      commands[i].handle = r->runs.items[at + i].task.handle;
+      args.commands.count++;
+    }
     if (backend->call(backend->user, x->op, &args, discard_result, NULL, &ignored) != FF_OK) break;
   }
   free(commands);
@@ -111,8 +115,8 @@ static bool has_hung_up(const struct connection *c) {
 }
 
 static void claim_answered(struct connection *c, const struct exchange *x) {
-  static const struct ff_apply_commands_result nothing_claimed;
-  const struct ff_apply_commands_result *r = (const void *)x->result;
+  static const struct worker_commands_result nothing_claimed;
+  const struct worker_commands_result *r = (const void *)x->result;
   bool unreceived = c->request.waits && r->runs.count && has_hung_up(c);
   if (unreceived) release_unreceived_runs(c, x);
   respond(c, unreceived ? &nothing_claimed : r);

@@ -21,6 +21,12 @@
 #define REDONE \
   "\"redone\":" ARRAY(OBJECT("\"name\":" TEXT ",\"key\":" TEXT ",\"idempotency_prefix\":" TEXT \
                              ",\"all_keys\":{\"type\":\"boolean\"}"))
+#define SCHEMA_OF_TEXT TEXT
+#define SCHEMA_OF_U8 FLAG
+#define SCHEMA_OF_U32 COUNT
+#define SCHEMA_OF_U64 COUNT
+#define TASK_OPTION(type, name, flags, words) ",\"" #name "\":" SCHEMA_OF_##type
+#define TASK_OPTIONS RECORD_TASK_WORKER_OPTIONS(TASK_OPTION)
 #define WARNINGS "\"warnings\":" ARRAY("{\"$ref\":\"" SCHEMAS "run_warning\"}")
 
 /* ---- requests ---- */
@@ -136,7 +142,7 @@ void openapi_worker_schemas(struct buffer *out) {
                                         ",\"retries\":" COUNT ",\"retries_left\":" COUNT
                                         ",\"from_event\":" FLAG ",\"definition\":" TEXT
                                         ",\"current_definition\":" TEXT ",\"alone_ms\":" COUNT
-                                        ",\"timeout_ms\":" COUNT "," REDONE
+                                        ",\"timeout_ms\":" COUNT "," REDONE TASK_OPTIONS
                                         ",\"history\":" OBJECT(HISTORY ",\"complete\":" FLAG)));
   buffer_append_c(
       out,

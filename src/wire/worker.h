@@ -5,8 +5,7 @@
 #ifndef WIRE_WORKER_H
 #define WIRE_WORKER_H
 
-#include "flowfabric/invocation.h"
-#include "flowfabric/task.h"
+#include "op/args/worker.h"
 #include "wire/json_reader.h"
 
 #define WORKER_PROTOCOL_VERSION 1
@@ -31,10 +30,10 @@ extern const struct worker_route_info worker_routes[WORKER_ROUTES];
 
 struct worker_request {
   union {
-    struct ff_register_tasks_args register_tasks;
-    struct ff_apply_commands_args apply_commands; /* has only the well-formed commands */
+    struct worker_register_args worker_register;
+    struct worker_commands_args worker_commands; /* has only the well-formed commands */
     struct ff_read_history_args read_history;
-    struct ff_watch_runs_args watch_runs;
+    struct worker_events_args worker_events;
     struct ff_renew_worker_args renew_worker;
     struct ff_retire_worker_args retire_worker;
   } args;

@@ -6,7 +6,6 @@
 #include "op/command/outcome_digest.h"
 #include "op/publish/wait_name.h"
 #include "op/values/values.h"
-#include "op/step/undo_target.h"
 #include "wire/json_writer.h"
 #include "wire/lease_text.h"
 #include "wire/runs.h"
@@ -128,21 +127,45 @@ static void write_step(struct buffer *out, const struct ff_history_step *s) {
   if (s->kind == FF_step_kind_signal) add_digest(out, s);
 }
 
-static void write_history_fields(struct buffer *out, const struct ff_history *history) {
-  write_text(out, "id", history->id);
-  write_number(out, "last", history->last);
+static void write_steps(struct buffer *out, struct ff_history_steps steps) {
   write_open(out, "steps", '[');
-  for (size_t i = 0; i < history->steps.count; i++) {
+  for (size_t i = 0; i < steps.count; i++) {
     write_item(out);
-    write_step(out, &history->steps.items[i]);
+    write_step(out, &steps.items[i]);
   }
   buffer_append_char(out, ']');
 }
 
+static void write_history_fields(struct buffer *out, const struct ff_history *history) {
+  write_text(out, "id", history->id);
+  write_number(out, "last", history->last);
+  write_steps(out, history->steps);
+}
+
 /* ---- claimed runs ---- */
 
-static void write_run(struct buffer *out, const struct ff_invocation *run, uint64_t timeout_ms,
-                      uint64_t exposed_after) {
+static void write_redone(struct buffer *out, struct redone_steps steps) {
+  write_open(out, "redone", '[');
+  for (const struct redone_step *step = steps.items; step < steps.items + steps.count; step++) {
+    write_item(out);
+    buffer_append_char(out, '{');
+    write_text(out, "name", step->name);
+    write_flag(out, "all_keys", step->has_all_keys);
+    write_text(out, "key", step->key);
+    write_text(out, "idempotency_prefix", step->idempotency_prefix);
+    buffer_append_char(out, '}');
+  }
+  buffer_append_char(out, ']');
+}
+
+static void write_task_options(struct buffer *out, struct ff_pairs options) {
+  for (size_t i = 0; i < options.count; i++) {
+    write_name(out, options.items[i].key.ptr);
+    buffer_append_text(out, options.items[i].value);
+  }
+}
+
+static void write_run(struct buffer *out, const struct claimed_run *run) {
   const struct ff_task *task = &run->task;
   buffer_append_char(out, '{');
   write_run_id(out, "run", &task->execution_id);
@@ -164,69 +187,34 @@ static void write_run(struct buffer *out, const struct ff_invocation *run, uint6
   if (run->limits.count) write_texts(out, "limits", run->limits);
   write_number(out, "batch", run->batch);
   write_number(out, "emitted", run->emitted);
-  write_number(out, "exposed_after", exposed_after);
+  write_number(out, "exposed_after", run->exposed_after);
   write_text(out, "idempotency_prefix", run->idempotency_prefix);
   write_reason(out, "cancel_requested", run->cancel_requested);
   write_number(out, "alone_ms", run->alone_ms);
-  write_number(out, "timeout_ms", timeout_ms);
+  write_number(out, "timeout_ms", run->timeout_ms);
   if (run->history.id.len) {
     write_open(out, "history", '{');
     write_history_fields(out, &run->history);
     write_flag(out, "complete", run->history.complete);
     buffer_append_char(out, '}');
   }
+  write_flag(out, "from_event", run->from_event);
+  write_text(out, "definition", run->definition);
+  write_text(out, "current_definition", run->current_definition);
+  write_number(out, "created_at", (uint64_t)run->created_at);
+  write_number(out, "retries", run->retries);
+  write_number(out, "retries_left", run->retries_left);
+  write_number(out, "replays_before", run->replays_before);
+  if (run->redone.count) write_redone(out, run->redone);
+  write_task_options(out, run->task_options);
   buffer_append_char(out, '}');
 }
 
-static void add_origin(struct buffer *out, const struct ff_input_origin *origin) {
-  out->len--; /* reopens the run's object */
-  write_flag(out, "from_event", origin->from_event);
-  write_text(out, "definition", origin->definition);
-  write_text(out, "current_definition", origin->current_definition);
-  buffer_append_char(out, '}');
-}
-
-static void add_details(struct buffer *out, const struct ff_claim_details *details) {
-  out->len--; /* reopens the run's object */
-  write_number(out, "created_at", (uint64_t)details->created_at);
-  write_number(out, "retries", details->retries);
-  write_number(out, "retries_left", details->retries_left);
-  write_number(out, "replays_before", details->replays_before);
-  buffer_append_char(out, '}');
-}
-
-/* Adds to the run that was written last, and removes its steps from the list. */
-static void write_redone(struct buffer *out, struct ff_redone_steps *rest, size_t run) {
-  if (!rest->count || rest->items->run != run) return;
-  out->len--; /* reopens the object */
-  write_open(out, "redone", '[');
-  for (; rest->count && rest->items->run == run; rest->items++, rest->count--) {
-    write_item(out);
-    buffer_append_char(out, '{');
-    struct undo_target target = undo_target_of(rest->items->name);
-    write_text(out, "name", target.name);
-    write_flag(out, "all_keys", target.has_all_keys);
-    write_text(out, "key", rest->items->key);
-    write_text(out, "idempotency_prefix", rest->items->idempotency_prefix);
-    buffer_append_char(out, '}');
-  }
-  buffer_append_c(out, "]}");
-}
-
-static void write_runs(struct buffer *out, const struct ff_apply_commands_result *r) {
-  size_t next = 0, next_mark = 0, next_origin = 0;
-  struct ff_redone_steps redone = r->redone;
+static void write_runs(struct buffer *out, struct claimed_runs runs) {
   write_open(out, "runs", '[');
-  for (size_t i = 0; i < r->runs.count; i++) {
-    bool has_timeout = next < r->timeouts.count && r->timeouts.items[next].run == i;
-    bool has_mark = next_mark < r->exposed.count && r->exposed.items[next_mark].run == i;
+  for (size_t i = 0; i < runs.count; i++) {
     write_item(out);
-    write_run(out, &r->runs.items[i], has_timeout ? r->timeouts.items[next++].timeout_ms : 0,
-              has_mark ? r->exposed.items[next_mark++].exposed_after : 0);
-    if (next_origin < r->origins.count && r->origins.items[next_origin].run == i)
-      add_origin(out, &r->origins.items[next_origin++]);
-    if (i < r->details.count) add_details(out, &r->details.items[i]);
-    write_redone(out, &redone, i);
+    write_run(out, &runs.items[i]);
   }
   buffer_append_char(out, ']');
 }
@@ -234,24 +222,24 @@ static void write_runs(struct buffer *out, const struct ff_apply_commands_result
 /* ---- runs without a lease ---- */
 
 void run_write_history(struct buffer *out, const struct ff_run_history *page) {
-  struct ff_invocation run = {.task = {.execution_id = page->execution_id,
-                                       .execution_kind = page->execution_kind,
-                                       .lane_id = page->lane_id,
-                                       .tags = page->tags,
-                                       .input_payload = page->input_payload,
-                                       .payload_encoding = page->payload_encoding,
-                                       .attempt_index = page->attempt_index},
-                              .parent_execution_id = page->parent_execution_id,
-                              .key = page->key,
-                              .idempotency_prefix = page->idempotency_prefix,
-                              .trace = page->trace,
-                              .cancel_requested = page->cancel_requested,
-                              .retried = page->retried,
-                              .scheduled_for = page->scheduled_for,
-                              .emitted = page->emitted,
-                              .limits = page->limits,
-                              .history = page->history};
-  write_run(out, &run, 0, 0);
+  struct claimed_run run = {.task = {.execution_id = page->execution_id,
+                                     .execution_kind = page->execution_kind,
+                                     .lane_id = page->lane_id,
+                                     .tags = page->tags,
+                                     .input_payload = page->input_payload,
+                                     .payload_encoding = page->payload_encoding,
+                                     .attempt_index = page->attempt_index},
+                            .parent_execution_id = page->parent_execution_id,
+                            .key = page->key,
+                            .idempotency_prefix = page->idempotency_prefix,
+                            .trace = page->trace,
+                            .cancel_requested = page->cancel_requested,
+                            .retried = page->retried,
+                            .scheduled_for = page->scheduled_for,
+                            .emitted = page->emitted,
+                            .limits = page->limits,
+                            .history = page->history};
+  write_run(out, &run);
   out->len--; /* reopens the object */
   write_word(out, "status", FF_WORD_run_status, page->status);
   write_text(out, "error_type", page->error_type);
@@ -330,16 +318,6 @@ void worker_command_error_write(const struct ff_error *error, bool lease_lost, s
 
 /* ---- commands ---- */
 
-static void write_reported(struct buffer *out, struct ff_reported_steps steps, size_t command) {
-  write_open(out, "steps", '[');
-  for (size_t i = 0; i < steps.count; i++) {
-    if (steps.items[i].command != command) continue;
-    write_item(out);
-    write_step(out, &steps.items[i].step);
-  }
-  buffer_append_char(out, ']');
-}
-
 static void write_stored_input(struct buffer *out, struct ff_bytes input) {
   struct ff_str json;
   bool is_json = json_scan_all(text_of(input.ptr, input.len), &json, NULL);
@@ -347,39 +325,22 @@ static void write_stored_input(struct buffer *out, struct ff_bytes input) {
   buffer_append_text(out, is_json ? json : TEXT_LIT("null"));
 }
 
-/* A command has at most one. */
-static void write_warning(struct buffer *out, struct ff_command_warnings all, size_t command) {
-  for (size_t i = 0; i < all.count; i++)
-    if (all.items[i].command == command)
-      run_write_warnings(out, (struct ff_run_warnings){&all.items[i].warning, 1});
-}
-
-static const char *name_of_grant(int type) {
-  if (type == FF_command_type_start_child) return "stay";
-  if (type == FF_command_type_confirm_failures) return "confirmed";
-  return type == FF_command_type_start_step ? "started" : "acquired";
-}
-
-static void write_result(struct buffer *out, int type, const struct ff_apply_commands_result *all,
-                         size_t command) {
-  const struct ff_command_slot *r = &all->results.items[command];
-  if (r->error.rc != FF_OK) {
-    worker_command_error_write(&r->error, r->lease_lost, out);
-    return;
-  }
+static void write_result(struct buffer *out, int type, const struct command_result *r) {
   buffer_append_char(out, '{');
   if (r->step.name.len) {
     write_name(out, "step");
     write_step(out, &r->step);
     if (type == FF_command_type_take_signals && r->step.kind == FF_step_kind_step)
       add_digest(out, &r->step);
-  } else if (r->step.value.ptr) {
-    write_stored_input(out, r->step.value);
   }
-  write_warning(out, all->warnings, command);
+  if (r->stored_input.ptr) write_stored_input(out, r->stored_input);
+  if (r->warnings.count) run_write_warnings(out, (struct ff_run_warnings){r->warnings.items, 1});
   write_flag(out, "saved", r->saved);
-  write_flag(out, name_of_grant(type), r->acquired);
-  if (type == FF_command_type_deliver_cancel) write_reported(out, all->steps, command);
+  write_flag(out, "acquired", r->acquired);
+  write_flag(out, "started", r->started);
+  write_flag(out, "stay", r->stay);
+  write_flag(out, "confirmed", r->confirmed);
+  if (type == FF_command_type_deliver_cancel) write_steps(out, r->steps);
   write_number(out, "used", r->used);
   if (r->has_budget) {
     write_name(out, "budget");
@@ -389,12 +350,11 @@ static void write_result(struct buffer *out, int type, const struct ff_apply_com
     write_word(out, "state", FF_WORD_public_state, r->public_state);
   if (type == FF_command_type_reject) write_word(out, "action", FF_WORD_reject_action, r->action);
   write_reason(out, "cancel_requested", r->cancel_requested);
-  for (size_t i = 0; i < all->paused.count; i++)
-    write_flag(out, "paused", all->paused.items[i].command == command);
+  write_flag(out, "paused", r->paused);
   buffer_append_char(out, '}');
 }
 
-static void write_results(struct buffer *out, const struct ff_apply_commands_result *r,
+static void write_results(struct buffer *out, const struct worker_commands_result *r,
                           struct ff_str notes) {
   size_t next = 0;
   write_open(out, "results", '[');
@@ -403,7 +363,9 @@ static void write_results(struct buffer *out, const struct ff_apply_commands_res
     write_item(out);
     if (type != FF_command_type_none) {
       INVARIANT(next < r->results.count);
-      write_result(out, type, r, next++);
+      const struct command_slot *slot = &r->results.items[next++];
+      if (slot->error.rc == FF_OK) write_result(out, type, &slot->result);
+      else worker_command_error_write(&slot->error, slot->lease_lost, out);
       continue;
     }
     struct ff_str malformed = ff_text(notes.ptr + at);
@@ -420,17 +382,17 @@ static struct ff_str noted_lease(struct ff_str notes, size_t index) {
   return text_of(notes.ptr + index * LEASE_TEXT_LEN, LEASE_TEXT_LEN);
 }
 
-static void write_events(struct buffer *out, struct ff_run_events events, struct ff_str notes) {
+static void write_events(struct buffer *out, struct watch_events events, struct ff_str notes) {
   write_open(out, "events", '[');
   for (size_t i = 0; i < events.count; i++) {
-    const struct ff_run_event *event = &events.items[i];
+    const struct watch_event *event = &events.items[i];
     write_item(out);
     buffer_append_char(out, '{');
     write_word(out, "type", FF_WORD_run_event_type, event->type);
     write_text(out, "lease", noted_lease(notes, event->run));
     if (event->type == FF_run_event_type_cancel) write_reason(out, "reason", event->reason);
-    else if (event->type == FF_run_event_type_step) write_flag(out, "paused", event->reason.len);
     else write_text(out, "reason", event->reason);
+    write_flag(out, "paused", event->paused);
     if (event->step.name.len) {
       write_name(out, "step");
       write_step(out, &event->step);
@@ -458,7 +420,7 @@ static void write_heartbeat(struct buffer *out, const struct ff_renew_worker_res
   buffer_append_char(out, ']');
 }
 
-static void write_registration(struct buffer *out, const struct ff_register_tasks_result *r) {
+static void write_registration(struct buffer *out, const struct worker_register_result *r) {
   write_number(out, "protocol", WORKER_PROTOCOL_VERSION);
   if (r->features.count) write_texts(out, "features", r->features);
   write_texts(out, "warnings", r->warnings);
@@ -483,8 +445,8 @@ static void write_page(struct buffer *out, const struct ff_read_history_result *
 
 void worker_response_write(enum worker_route route, const void *result, struct ff_str notes,
                            bool claims, struct buffer *out) {
-  const struct ff_apply_commands_result *applied = result;
-  const struct ff_watch_runs_result *watched = result;
+  const struct worker_commands_result *applied = result;
+  const struct worker_events_result *watched = result;
   buffer_append_char(out, '{');
   switch (route) {
     case WORKER_REGISTER: write_registration(out, result); break;
@@ -494,6 +456,6 @@ void worker_response_write(enum worker_route route, const void *result, struct f
     case WORKER_HEARTBEAT: write_heartbeat(out, result, notes); break;
     default: break;
   }
-  if (claims) write_runs(out, applied);
+  if (claims) write_runs(out, applied->runs);
   buffer_append_char(out, '}');
 }

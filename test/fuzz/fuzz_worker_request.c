@@ -41,16 +41,29 @@ static void check_lease(const struct ff_handle *handle) {
   buffer_fini(&text);
 }
 
+static struct ff_bytes value_of(const struct command *command) {
+  switch (command->type) {
+    case FF_command_type_save_step: return command->save_step.value;
+    case FF_command_type_start_child: return command->start_child.input;
+    case FF_command_type_reply: return command->reply.value;
+    case FF_command_type_expose: return command->expose.value;
+    case FF_command_type_finish: return command->finish.value;
+    case FF_command_type_continue_as_new: return command->continue_as_new.input;
+    default: return (struct ff_bytes){NULL, 0};
+  }
+}
+
 static void check_batch(const struct worker_request *request, struct ff_str body,
                         struct arena *arena) {
-  struct ff_commands commands = request->args.apply_commands.commands;
-  struct ff_command_slot *results = arena_zalloc(arena, (commands.count + 1) * sizeof *results);
-  struct ff_apply_commands_result result = {.results = {results, commands.count}};
+  struct command_list commands = request->args.worker_commands.commands;
+  struct command_slot *results = arena_zalloc(arena, (commands.count + 1) * sizeof *results);
+  struct worker_commands_result result = {.results = {results, commands.count}};
   const struct json *sent = NULL, *response = NULL;
   struct json_error problem;
   struct buffer out;
   for (size_t i = 0; i < commands.count; i++) {
-    struct ff_str value = {commands.items[i].value.ptr, commands.items[i].value.len}, scanned;
+    struct ff_bytes bytes = value_of(&commands.items[i]);
+    struct ff_str value = {bytes.ptr, bytes.len}, scanned;
     INVARIANT(commands.items[i].type && commands.items[i].type < FF_command_type_COUNT);
     INVARIANT(!value.ptr || (json_scan_all(value, &scanned, NULL) && scanned.len == value.len));
     check_lease(&commands.items[i].handle);

@@ -109,7 +109,7 @@ static void table_matches_declarations(void **state) {
     assert_non_null(info->name);
     assert_true(info->args_size >= sizeof(uint32_t) && info->result_size >= sizeof(void *));
     assert_int_equal(info->code != NULL, info->how != OP_HOW_ENGINE);
-    assert_int_equal(info->args == NULL, op >= OP_COUNT);
+    assert_int_equal(info->args == NULL, op >= OP_CALL_COUNT);
     if (op >= OP_COUNT) continue;
     size_t len = strlen(info->summary);
     assert_true(len > 0 && len <= 60 && info->summary[len - 1] != '.');

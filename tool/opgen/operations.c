@@ -198,5 +198,6 @@ static void read_headers(struct model *model, const struct input *headers, size_
 void model_read(struct model *model, const struct input *released, const struct input *headers,
                 size_t header_count) {
   read_headers(model, headers, header_count);
+  use_internal_structs(model);
   order_operations(model, tokenize(model, released));
 }

@@ -1,6 +1,7 @@
 /*
  * opgen reads the declarations of operations in the public headers and writes the tables that
- * describe them. The build compiles and runs it (cmake/operations.cmake), so it uses only ISO C.
+ * describe them. It also describes the structs of the worker protocol (src/op/args/worker.h), whose
+ * names lack the prefix ff_. The build compiles and runs it (cmake/operations.cmake), so it uses only ISO C.
  *
  * It is not a C parser. It splits the headers into tokens (tokens.c), finds each FF_OPERATION
  * (operations.c) and reads only the structs that an operation refers to (structs.c). write.c prints
@@ -43,6 +44,7 @@ struct field {
 struct structure {
   const struct token *name;
   bool used; /* an operation refers to it, so `fields` has been read */
+  bool is_external; /* it is only declared, and its table is written by hand */
   struct field *fields;
   struct structure *next;
 };
@@ -82,6 +84,7 @@ struct enumeration {
 struct model {
   struct operation *operations; /* in the order of the table */
   int released_count;           /* how many at its start are in released.txt */
+  bool has_read_public; /* the structs that are read from now on may be internal */
   struct structure *structures;
   struct enumeration *enumerations;
   union allocation *allocations;
@@ -118,6 +121,9 @@ const char *next_word(struct model *, const char **list);
 void index_types(struct model *, const struct token *first);
 /* Reads a struct and those that it contains. An error points to `user` if it is not defined. */
 struct structure *use_struct(struct model *, const char *name, const struct token *user);
+bool is_public(const struct structure *);
+/* Reads the structs that are not public. Call it after the operations have been read. */
+void use_internal_structs(struct model *);
 bool is_enumerated(const struct model *, const char *enumeration, const char *word);
 /* The name in JSON and on the command line: `namespace_` drops its underscore. */
 const char *public_name(struct model *, const struct field *);

@@ -25,13 +25,16 @@ static const struct annotation {
     {"FF_OMIT_EMPTY", "FF_FIELD_RARE", "LIST STRS U64 I64 BOOL", "a list, bool or 64-bit integer"},
     {NULL, NULL, NULL, NULL}};
 
+bool is_public(const struct structure *s) { return strncmp(s->name->text, "ff_", 3) == 0; }
+
 void index_types(struct model *model, const struct token *first) {
   static const char prefix[] = "FF_WORDS_";
   for (const struct token *t = first; *t->text; t = t->next) {
     const struct token *name = t->next;
-    if (!t->in_directive && token_is(t, "struct") && token_is(name->next, "{")) {
+    bool is_external = token_is(name->next, ";") && strncmp(name->text, "ff_", 3) != 0;
+    if (!t->in_directive && token_is(t, "struct") && (token_is(name->next, "{") || is_external)) {
       struct structure *s = model_allocate(model, sizeof *s);
-      *s = (struct structure){.name = name, .next = model->structures};
+      *s = (struct structure){.name = name, .is_external = is_external, .next = model->structures};
       model->structures = s;
     } else if (token_is(t, "define") && strncmp(name->text, prefix, strlen(prefix)) == 0) {
       struct enumeration *e = model_allocate(model, sizeof *e);
@@ -156,17 +159,47 @@ static struct field *read_field(struct model *model, const struct token **cursor
 static void skip_first_field(struct model *model, const struct structure *s,
                              const struct token **cursor) {
   const char *name = s->name->text;
+  if (!is_public(s) && !token_is((*cursor)->next, "size") &&
+      !token_is((*cursor)->next, "ff_memory"))
+    return; /* it is no operation's, whatever its name */
   if (ends_with(name, "_args") && !accept_sequence(model, cursor, "uint32_t size ;"))
     model_fail(model, *cursor, "struct %s must start with `uint32_t size;`", name);
   if (ends_with(name, "_result") && !accept_sequence(model, cursor, "struct ff_memory * memory ;"))
     model_fail(model, *cursor, "struct %s must start with `struct ff_memory *memory;`", name);
 }
 
+/* Reads the members of an anonymous union. The struct's first field selects the member that has the name of its word,
+ * and the member's `words` is the value of that word. Returns the new end of the list. */
+static struct field **read_union(struct model *model, const struct structure *s,
+                                 const struct token **cursor, struct field **end) {
+  if (is_public(s) || !s->fields || strcmp(s->fields->type, "WORD") != 0)
+    model_fail(model, *cursor,
+               "only an internal struct that starts with a uint8_t can have a union");
+  const char *enumeration = s->fields->words + strlen("FF_WORD_");
+  token_expect(model, cursor, "{");
+  while (!token_accept(cursor, "}")) {
+    struct field type = read_type(model, cursor), *member = read_field(model, cursor, type);
+    if (strcmp(member->type, "STRUCT") != 0 ||
+        !is_enumerated(model, enumeration, member->name->text))
+      model_fail(model, member->name,
+                 "a member must be a struct that is named after a word of FF_WORDS_%s",
+                 enumeration);
+    member->words = model_format(model, "FF_%s_%s", enumeration, member->name->text);
+    *end = member;
+    end = &member->next;
+    token_expect(model, cursor, ";");
+  }
+  token_expect(model, cursor, ";");
+  return end;
+}
+
 struct structure *use_struct(struct model *model, const char *name, const struct token *user) {
   struct structure *s = find_struct(model, name, user);
   if (s->used) return s;
   s->used = true;
-  if (strncmp(name, "ff_", 3) != 0) model_fail(model, s->name, "name the struct ff_%s", name);
+  if (!is_public(s) && !model->has_read_public)
+    model_fail(model, s->name, "name the struct ff_%s", name);
+  if (s->is_external) return s;
   const struct token *cursor = s->name->next->next;
   skip_first_field(model, s, &cursor);
   for (struct field **end = &s->fields; !token_accept(&cursor, "}");) {
@@ -180,6 +213,10 @@ struct structure *use_struct(struct model *model, const char *name, const struct
     if (token_is(cursor, "size_t") && token_is(cursor->next, "reserved3") &&
         accept_sequence(model, &cursor, "size_t reserved3 ;"))
       continue;
+    if (token_accept(&cursor, "union")) {
+      end = read_union(model, s, &cursor, end);
+      continue;
+    }
     struct field type = read_type(model, &cursor);
     do {
       *end = read_field(model, &cursor, type);
@@ -188,4 +225,10 @@ struct structure *use_struct(struct model *model, const char *name, const struct
     token_expect(model, &cursor, ";");
   }
   return s;
+}
+
+void use_internal_structs(struct model *model) {
+  model->has_read_public = true;
+  for (struct structure *s = model->structures; s; s = s->next)
+    if (!is_public(s) && !list_item_type(model, s)) use_struct(model, s->name->text, s->name);
 }

@@ -12,8 +12,10 @@ static const char *upper_case(struct model *model, const char *text) {
   return upper;
 }
 
-/* op_args_renew for struct ff_renew_args, and op_struct_task for struct ff_task. */
+/* op_args_renew for struct ff_renew_args, op_struct_task for struct ff_task, and op_internal_command for struct
+ * command. */
 static const char *table_name(struct model *model, const struct structure *s) {
+  if (!is_public(s)) return model_format(model, "op_internal_%s", s->name->text);
   const char *name = s->name->text + strlen("ff_"), *suffix = strrchr(name, '_');
   if (!ends_with(name, "_args") && !ends_with(name, "_result"))
     return model_format(model, "op_struct_%s", name);
@@ -50,7 +52,7 @@ static void write_struct(struct model *model, const struct structure *s, FILE *o
 
 static void write_fields(struct model *model, FILE *out) {
   for (const struct structure *s = model->structures; s; s = s->next)
-    if (s->used) write_struct(model, s, out);
+    if (s->used && !s->is_external) write_struct(model, s, out);
 }
 
 /* The C expression for a list of scopes. */

@@ -24,7 +24,7 @@
 static int64_t min64(int64_t a, int64_t b) { return a < b ? a : b; }
 
 /* Between two looks of all who watch a store that others write, however often they are told of
- * something new: together they look some 5,000 times a second. One read serves all runs of a watch_runs call, so
+ * something new: together they look some 5,000 times a second. One read serves all runs of a worker_events call, so
  * four of them count as one look. A probe costs much less than a look. */
 static int64_t pause_ms(struct engine *e) {
   engine_lock(e);

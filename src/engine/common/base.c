@@ -2,6 +2,10 @@
  * What both kinds of engine share, and the calls through their vtable.
  */
 #include "engine/common/base.h"
+#include "op/command/public_structs.h"
+#include "op/values/values.h"
+
+#include <stdlib.h>
 
 void engine_base_init(struct engine *e, const struct engine_vtable *vtable,
                       const struct engine_options *options) {
@@ -49,15 +53,45 @@ void gate_leave(struct engine *e) { e->gate.calls--; }
 
 /* ---- the vtable ---- */
 
+static enum ff_rc call_converted(struct engine *e, enum op_id op, const void *args, void *result,
+                                 struct ff_error *error) {
+  struct arena arena;
+  arena_init(&arena);
+  void *internal = arena_zalloc(&arena, op_infos[op].result_size);
+  enum ff_rc rc = args_from_public(op, &args, &arena, error);
+  if (rc == FF_OK) rc = e->vtable->call(e, op, args, internal, error);
+  if (rc == FF_OK) result_to_public(op, internal, result);
+  values_free(*(struct ff_memory **)internal);
+  arena_fini(&arena);
+  return rc;
+}
+
+void engine_deliver_converted(enum op_id op, const void *result, engine_done_fn *done, void *user) {
+  void *converted = heap_alloc(op_infos[op_public_form(op)].result_size);
+  result_to_public(op, result, converted);
+  done(user, FF_OK, converted, NULL);
+  values_free(*(struct ff_memory **)converted);
+  free(converted);
+}
+
 enum ff_rc engine_call(struct engine *e, enum op_id op, const void *args, void *result,
                        struct ff_error *error) {
   memset(result, 0, op_infos[op].result_size);
+  if (op_internal_form(op) != op)
+    return call_converted(e, op_internal_form(op), args, result, error);
   return e->vtable->call(e, op, args, result, error);
 }
 
 enum ff_rc engine_call_async(struct engine *e, enum op_id op, const void *args,
                              engine_done_fn *done, void *user, struct ff_error *error) {
-  return e->vtable->call_async(e, op, args, done, user, error);
+  enum op_id internal = op_internal_form(op);
+  if (internal == op) return e->vtable->call_async(e, op, args, false, done, user, error);
+  struct arena arena;
+  arena_init(&arena);
+  enum ff_rc rc = args_from_public(internal, &args, &arena, error);
+  if (rc == FF_OK) rc = e->vtable->call_async(e, internal, args, true, done, user, error);
+  arena_fini(&arena);
+  return rc;
 }
 
 bool engine_end_wait(struct engine *e, const void *user) { return e->vtable->end_wait(e, user); }

@@ -19,14 +19,18 @@
 struct engine_vtable {
   enum ff_rc (*call)(struct engine *, enum op_id, const void *args, void *result,
                      struct ff_error *);
-  enum ff_rc (*call_async)(struct engine *, enum op_id, const void *args, engine_done_fn *,
-                           void *user, struct ff_error *);
+  /* is_converted: the caller used the operation's public form, so a result goes to engine_deliver_converted. */
+  enum ff_rc (*call_async)(struct engine *, enum op_id, const void *args, bool is_converted,
+                           engine_done_fn *, void *user, struct ff_error *);
   bool (*end_wait)(struct engine *, const void *user);
   bool (*start_scanners)(struct engine *); /* false if they were already running */
   bool (*quiesce)(struct engine *, int64_t grace_ms);
   bool (*step)(struct engine *, int64_t now);
   void (*close)(struct engine *);
 };
+
+/* Passes the result of an internal operation to a callback that expects the public result. */
+void engine_deliver_converted(enum op_id, const void *result, engine_done_fn *, void *user);
 
 /* The calls that are inside the engine. */
 struct gate {

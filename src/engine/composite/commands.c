@@ -1,5 +1,5 @@
 /*
- * apply_commands: one request for each command and one for the claim, which the executor runs in order and commits
+ * worker_commands: one request for each command and one for the claim, which the executor runs in order and commits
  * together.
  */
 #include "engine/composite/commands.h"
@@ -13,16 +13,29 @@
 
 /* ---- building ---- */
 
+static size_t value_bytes(const struct command *command) {
+  switch (command->type) {
+    case FF_command_type_save_step: return command->save_step.value.len;
+    case FF_command_type_start_child: return command->start_child.input.len;
+    case FF_command_type_reply: return command->reply.value.len;
+    case FF_command_type_expose: return command->expose.value.len;
+    case FF_command_type_finish: return command->finish.value.len;
+    case FF_command_type_continue_as_new: return command->continue_as_new.input.len;
+    default: return 0;
+  }
+}
+
 /* One value that is larger than a whole batch doesn't count, because the worker cannot split it. */
-static enum ff_rc check_size(struct ff_commands commands, struct ff_error *error) {
+static enum ff_rc check_size(struct command_list commands, struct ff_error *error) {
   size_t bytes = 0, largest = 0;
   if (commands.count > FF_COMMANDS_MAX)
     return error_field(error, FF_CODE_invalid_input, "commands",
                        "must contain at most %d commands, got %zu", FF_COMMANDS_MAX,
                        commands.count);
   for (size_t i = 0; i < commands.count; i++) {
-    bytes += commands.items[i].value.len;
-    if (commands.items[i].value.len > largest) largest = commands.items[i].value.len;
+    size_t own = value_bytes(&commands.items[i]);
+    bytes += own;
+    if (own > largest) largest = own;
   }
   if (largest > VALUE_BYTES_MAX) bytes -= largest;
   if (bytes <= VALUE_BYTES_MAX) return FF_OK;
@@ -56,7 +69,7 @@ static void register_queue(struct engine *e, struct call *call, struct ff_str la
 }
 
 static enum ff_rc add_claim(struct engine *e, struct call *call, struct ff_error *error) {
-  const struct ff_apply_commands_args *a = call->args;
+  const struct worker_commands_args *a = call->args;
   if (a->max_wait_ms > WAIT_MAX_MS)
     return error_field(error, FF_CODE_invalid_input, "max_wait_ms", "must be at most %d, got %llu",
                        WAIT_MAX_MS, (unsigned long long)a->max_wait_ms);
@@ -84,23 +97,6 @@ static enum ff_rc add_claim(struct engine *e, struct call *call, struct ff_error
   return r->rc;
 }
 
-static enum ff_rc check_list(const char *field, size_t count, size_t commands,
-                             struct ff_error *error) {
-  if (!count || count == commands) return FF_OK;
-  return error_field(error, FF_CODE_invalid_input, field,
-                     "must be empty or have one item for each of the %zu commands, got %zu",
-                     commands, count);
-}
-
-static enum ff_rc count_running(const struct ff_apply_commands_args *a, size_t *count,
-                                struct ff_error *error) {
-  for (size_t i = 0; i < a->options.count; i++) {
-    TRY(running_check_count(a->options.items[i].running, error));
-    *count += a->options.items[i].running.count;
-  }
-  return FF_OK;
-}
-
 enum ff_rc running_check_count(struct ff_running_steps running, struct ff_error *error) {
   if (running.count <= FF_RUNNING_STEPS_MAX) return FF_OK;
   return error_field(error, FF_CODE_invalid_input, "running", "must have at most %d items, got %zu",
@@ -118,24 +114,22 @@ void running_request(struct engine *e, struct call *call, struct ff_running_step
 }
 
 enum ff_rc commands_build(struct engine *e, struct call *call, struct ff_error *error) {
-  const struct ff_apply_commands_args *a = call->args;
+  const struct worker_commands_args *a = call->args;
   size_t room = a->commands.count + 1;
   TRY(check_size(a->commands, error));
-  TRY(check_list("options", a->options.count, a->commands.count, error));
-  TRY(check_list("extras", a->extras.count, a->commands.count, error));
-  TRY(count_running(a, &room, error));
-  for (size_t i = 0; i < a->commands.count; i++)
-    room += a->commands.items[i].type == FF_command_type_start_child;
+  for (size_t i = 0; i < a->commands.count; i++) {
+    const struct command *command = &a->commands.items[i];
+    TRY(running_check_count(command->running, error));
+    room += command->running.count + (command->type == FF_command_type_start_child);
+  }
   call->requests = arena_alloc(&call->arena, room * sizeof *call->requests);
   struct apply_command_args *each = arena_alloc(&call->arena, room * sizeof *each);
   for (size_t i = 0; i < a->commands.count; i++) {
-    const struct ff_command *command = &a->commands.items[i];
-    each[i] = (struct apply_command_args){command, a->options.count ? &a->options.items[i] : NULL,
-                                          a->extras.count ? &a->extras.items[i] : NULL};
-    if (each[i].options) running_request(e, call, each[i].options->running, &command->handle);
+    const struct command *command = each[i].command = &a->commands.items[i];
+    running_request(e, call, command->running, &command->handle);
     const struct request *r = call_request(e, call, OP_apply_command, &each[i]);
     if (command->type == FF_command_type_start_child && !r->refused)
-      register_queue(e, call, command->lane_id);
+      register_queue(e, call, command->start_child.queue);
   }
   return a->max ? add_claim(e, call, error) : FF_OK;
 }
@@ -156,15 +150,15 @@ static bool is_store_failure(const struct request *r) {
           (r->error.code == FF_CODE_retry_exhausted || r->error.code == FF_CODE_store_busy));
 }
 
-/* These commands can cancel a child run (WP-19), whose worker must then stop the task function. */
+/* This command can cancel a child run (WP-19), whose worker must then stop the task function. */
 static bool has_ended_lease(const struct request *r) {
-  const struct apply_command_result *result = r->result;
+  const struct apply_command_result *applied = r->result;
   uint8_t type = ((const struct apply_command_args *)r->args)->command->type;
-  return (type == FF_command_type_deliver_cancel || type == FF_command_type_fail_step) &&
-         result->public_state == FF_public_state_cancelled;
+  return type == FF_command_type_deliver_cancel &&
+         applied->result.public_state == FF_public_state_cancelled;
 }
 
-static void view_result(const struct request *r, struct ff_command_slot *out) {
+static void view_result(const struct request *r, struct command_slot *out) {
   const struct apply_command_result *from = r->result;
   if (r->rc != FF_OK) {
     out->error = r->error;
@@ -177,67 +171,14 @@ static void view_result(const struct request *r, struct ff_command_slot *out) {
     out->lease_lost = true;
     return;
   }
-  out->step = from->step;
-  out->saved = from->saved;
-  out->acquired = from->acquired;
-  out->used = from->used;
-  out->has_budget = from->has_budget;
-  out->budget = from->budget;
-  out->public_state = from->public_state;
-  out->action = from->action;
-  out->cancel_requested = from->cancel_requested;
-}
-
-static struct ff_reported_steps collect_steps(const struct call *call, struct arena *arena) {
-  size_t count = 0;
-  uint32_t command = 0;
-  for (uint32_t i = 0; i < call->request_count; i++) {
-    const struct request *r = &call->requests[i];
-    const struct apply_command_result *from = r->result;
-    if (r->op == OP_apply_command && r->rc == FF_OK) count += from->steps.count;
-  }
-  if (!count) return (struct ff_reported_steps){NULL, 0};
-  struct ff_reported_step *items = ARENA_ARRAY(arena, struct ff_reported_step, count),
-                          *next = items;
-  for (uint32_t i = 0; i < call->request_count; i++) {
-    const struct request *r = &call->requests[i];
-    const struct apply_command_result *from = r->result;
-    if (r->op != OP_apply_command) continue;
-    for (size_t j = 0; r->rc == FF_OK && j < from->steps.count; j++)
-      *next++ = (struct ff_reported_step){command, from->steps.items[j]};
-    command++;
-  }
-  return (struct ff_reported_steps){items, count};
-}
-
-static void collect_notices(const struct call *call, struct arena *arena,
-                            struct ff_apply_commands_result *out) {
-  struct ff_command_warning *warnings = NULL;
-  struct ff_paused_command *paused = NULL;
-  for (uint32_t i = 0, command = 0; i < call->request_count; i++) {
-    const struct request *r = &call->requests[i];
-    const struct apply_command_result *from = r->result;
-    if (r->op != OP_apply_command) continue;
-    if (r->rc == FF_OK && from->warnings.count) {
-      if (!warnings) warnings = ARENA_ARRAY(arena, struct ff_command_warning, call->request_count);
-      warnings[out->warnings.count++] = (struct ff_command_warning){command, *from->warnings.items};
-    }
-    if (r->rc == FF_OK && from->paused) {
-      if (!paused) paused = ARENA_ARRAY(arena, struct ff_paused_command, call->request_count);
-      paused[out->paused.count++].command = command;
-    }
-    command++;
-  }
-  out->warnings.items = warnings;
-  out->paused.items = paused;
+  out->result = from->result;
 }
 
 enum ff_rc commands_finish(struct engine *e, struct call *call, void *view, struct arena *arena,
                            struct ff_error *error) {
-  const struct ff_apply_commands_args *a = call->args;
-  struct ff_apply_commands_result *out = view;
-  struct ff_command_slot *results =
-      ARENA_ARRAY(arena, struct ff_command_slot, a->commands.count + 1);
+  const struct worker_commands_args *a = call->args;
+  struct worker_commands_result *out = view;
+  struct command_slot *results = ARENA_ARRAY(arena, struct command_slot, a->commands.count + 1);
   out->results.items = results;
   for (uint32_t i = 0; i < call->request_count; i++) {
     const struct request *r = &call->requests[i];
@@ -248,20 +189,9 @@ enum ff_rc commands_finish(struct engine *e, struct call *call, void *view, stru
     }
     if (r->op == OP_apply_command) view_result(r, &results[out->results.count++]);
     if (r->rc != FF_OK) continue;
-    if (r->op == OP_acquire) {
-      const struct acquire_result *acquired = r->result;
-      out->runs = acquired->invocations;
-      out->timeouts = acquired->timeouts;
-      out->exposed = acquired->exposed;
-      out->origins = acquired->origins;
-      out->details = acquired->details;
-      out->redone = acquired->redone;
-    }
+    if (r->op == OP_acquire) out->runs = ((const struct acquire_result *)r->result)->runs;
     if (r->op == OP_register_lane)
       lane_learn(e, ((const struct ff_register_lane_args *)r->args)->lane_id);
   }
-  if (a->options.count) out->steps = collect_steps(call, arena);
-  collect_notices(call, arena, out);
-  out->outcome = out->runs.count ? FF_outcome_claimed : FF_outcome_none;
   return FF_OK;
 }

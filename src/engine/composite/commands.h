@@ -1,5 +1,5 @@
 /*
- * apply_commands as a composite.
+ * worker_commands as a composite.
  */
 #ifndef ENGINE_COMPOSITE_COMMANDS_H
 #define ENGINE_COMPOSITE_COMMANDS_H

@@ -1,5 +1,5 @@
 /*
- * register_tasks, renew_worker and retire_worker as sequences of operations.
+ * worker_register, renew_worker and retire_worker as sequences of operations.
  */
 #include "engine/composite/tasks.h"
 
@@ -17,7 +17,7 @@
 
 enum { LEASES_MAX = 10000, CRON_MAX_BYTES = 512 };
 
-/* ---- register_tasks ---- */
+/* ---- worker_register ---- */
 
 /* The stored list separates its entries with tabs and newlines. */
 static struct ff_str with_spaces(struct arena *arena, struct ff_str text) {
@@ -46,9 +46,8 @@ static enum ff_rc compute_start(struct engine *e, struct arena *arena,
 }
 
 /* Replaces the task's schedules by their normal form, and appends their next times to `starts`. */
-static enum ff_rc compute_starts(struct engine *e, struct arena *arena,
-                                 struct ff_task_definition *task, struct schedule_start *starts,
-                                 struct ff_error *error) {
+static enum ff_rc compute_starts(struct engine *e, struct arena *arena, struct declared_task *task,
+                                 struct schedule_start *starts, struct ff_error *error) {
   size_t count = task->schedules.count;
   if (!count) return FF_OK;
   if (count > TASK_SCHEDULES_MAX)
@@ -58,7 +57,7 @@ static enum ff_rc compute_starts(struct engine *e, struct arena *arena,
   for (size_t i = 0; i < count; i++) {
     if (compute_start(e, arena, task->schedules.items[i], &starts[i], error) != FF_OK)
       return definition_error_at(error, "schedules", i);
-    starts[i].task = task->name;
+    starts[i].task = task->record.name;
     normal[i] = starts[i].schedule;
   }
   task->schedules.items = normal;
@@ -67,13 +66,13 @@ static enum ff_rc compute_starts(struct engine *e, struct arena *arena,
 
 static enum ff_rc compute_all_starts(struct engine *e, struct arena *arena,
                                      struct store_tasks_args *step, struct ff_error *error) {
-  struct ff_task_definitions *given = &step->registration.tasks;
+  struct declared_tasks *given = &step->registration.tasks;
   size_t room = 1;
   if (!given->count || given->count > TASKS_OF_WORKER_MAX) return FF_OK; /* the step rejects that */
   for (size_t i = 0; i < given->count; i++)
     if (given->items[i].schedules.count <= TASK_SCHEDULES_MAX)
       room += given->items[i].schedules.count;
-  struct ff_task_definition *tasks = arena_copy(arena, given->items, given->count * sizeof *tasks);
+  struct declared_task *tasks = arena_copy(arena, given->items, given->count * sizeof *tasks);
   struct schedule_start *starts = ARENA_ARRAY(arena, struct schedule_start, room);
   for (size_t i = 0; i < given->count; i++) {
     if (compute_starts(e, arena, &tasks[i], starts + step->start_count, error) != FF_OK)
@@ -88,7 +87,7 @@ static enum ff_rc compute_all_starts(struct engine *e, struct arena *arena,
 enum ff_rc register_tasks_build(struct engine *e, struct call *call, struct ff_error *error) {
   struct store_tasks_args *step = ARENA_NEW(&call->arena, struct store_tasks_args);
   struct ff_error problem;
-  step->registration = *(const struct ff_register_tasks_args *)call->args;
+  step->registration = *(const struct worker_register_args *)call->args;
   enum ff_rc rc = compute_all_starts(e, &call->arena, step, &problem);
   if (rc != FF_OK && error) *error = problem;
   TRY(rc);
@@ -100,9 +99,9 @@ enum ff_rc register_tasks_build(struct engine *e, struct call *call, struct ff_e
 
 enum ff_rc register_tasks_finish(struct engine *e, struct call *call, void *view,
                                  struct arena *arena, struct ff_error *error) {
-  const struct ff_register_tasks_args *a = call->args;
+  const struct worker_register_args *a = call->args;
   const struct request *r = &call->requests[0];
-  struct ff_register_tasks_result *out = view;
+  struct worker_register_result *out = view;
   (void)arena;
   if (r->rc != FF_OK) *error = r->error;
   TRY(r->rc);
@@ -201,7 +200,7 @@ static void request_reclaim(struct engine *e, struct call *call, const struct ex
 }
 
 static void request_release(struct engine *e, struct call *call, const struct execution *x) {
-  struct ff_command *release = ARENA_NEW(&call->arena, struct ff_command);
+  struct command *release = ARENA_NEW(&call->arena, struct command);
   struct apply_command_args *args = ARENA_NEW(&call->arena, struct apply_command_args);
   release->type = FF_command_type_release;
   view_handle(x, e->config.backend, FF_handle_kind_fresh, 1, &release->handle);

@@ -195,9 +195,9 @@ static void learn_from_claim(struct batch *b, struct call *call, const struct ac
   effects_add_declined(b, call, r->declined);
   if (r->awaits_idle_worker || call->acquire.drain || call->is_draining)
     learn_about_isolation(b, call, r);
-  if (r->invocations.count && r->invocations.items[0].alone_ms)
+  if (r->runs.count && r->runs.items[0].alone_ms)
     drains_watch_process(b->engine, call->acquire.worker_instance_id,
-                         (int64_t)r->invocations.items[0].alone_ms);
+                         (int64_t)r->runs.items[0].alone_ms);
   if (!r->notes) return;
   claim_history_save(executor_of(b->engine)->claim_history, r->notes);
   b->effects.retry_all |= call->may_decline && text_present(r->only_tasks);
@@ -472,7 +472,7 @@ static void fail_written(struct batch *b, const struct ff_error *error) {
 static void fail_later_commands(struct batch *b) {
   for (struct call *c = b->calls.first; c; c = c->next) {
     const struct request *failed = NULL;
-    for (uint32_t i = 0; c->op == OP_apply_commands && i < c->request_count; i++) {
+    for (uint32_t i = 0; c->op == OP_worker_commands && i < c->request_count; i++) {
       struct request *r = &c->requests[i];
       if (!failed && r->done && !stands(r)) failed = r;
       if (!failed || r->done) continue;

@@ -98,7 +98,9 @@ void call_run_callback(struct engine *e, struct call *c) {
   gate_leave_async(e, c);
   if (c->rc == FF_OK) time_result(e, c->op, c->out);
   const struct caller *previous = caller_swap(c->caller);
-  c->done(c->user, c->rc, c->rc == FF_OK ? c->out : NULL, c->rc == FF_OK ? NULL : &c->error);
+  if (c->rc != FF_OK) c->done(c->user, c->rc, NULL, &c->error);
+  else if (c->is_converted) engine_deliver_converted(c->op, c->out, c->done, c->user);
+  else c->done(c->user, FF_OK, c->out, NULL);
   caller_swap(previous);
   call_free_async(c);
 }

@@ -91,6 +91,7 @@ struct call {
   bool only_repeats;           /* for `acquire` */
   void (*work)(void *user);    /* runs instead of a direct composite */
   bool blocking;               /* a thread sleeps in `park` */
+  bool is_converted;           /* see engine_vtable.call_async */
   bool is_from_loop;           /* any thread may run its callback (event_loop.h) */
   bool missed;                 /* it missed a record in the current round, so its later requests are dry runs */
   bool polled;                 /* it polls on behalf of all equivalent waiting claims */
@@ -116,7 +117,7 @@ struct call {
   struct exec_id watched;
   struct call *next_by_user, **link_by_user; /* in waiters.by_user */
   struct feed_wait *feed; /* of subscriptions */
-  struct run_watch *run_watch; /* of watch_runs, with the number of its runs */
+  struct run_watch *run_watch; /* of worker_events, with the number of its runs */
   uint32_t watched_runs;
   uint64_t move;          /* of advance_clock: the call's sequence number */
   char passed[48];        /* of tail_stream: all frames up to this one were filtered out */

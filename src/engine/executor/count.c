@@ -10,7 +10,7 @@
 
 /* Where the claims that name one lane have it. */
 #define LANE_OF(op) [OP_##op] = offsetof(struct ff_##op##_args, lane_id)
-static const uint32_t lane_at[OP_COUNT] = {
+static const uint32_t lane_at[OP_CALL_COUNT] = {
     LANE_OF(claim_for_worker),        LANE_OF(claim_execution),    LANE_OF(claim_resumed_execution),
     LANE_OF(claim_from_resume_grant), LANE_OF(claim_from_reclaim), LANE_OF(issue_grant_and_claim)};
 

@@ -198,9 +198,10 @@ enum ff_rc call_start_async(struct engine *e, struct call *c, struct ff_error *e
   return rc;
 }
 
-enum ff_rc executor_call_async(struct engine *e, enum op_id op, const void *args,
+enum ff_rc executor_call_async(struct engine *e, enum op_id op, const void *args, bool is_converted,
                                engine_done_fn *done, void *user, struct ff_error *error) {
   struct call *call = call_new_async(e, op, args, done, user);
+  call->is_converted = is_converted;
   call->is_from_loop = event_loop_is_attached(e);
   return call_start_async(e, call, error);
 }

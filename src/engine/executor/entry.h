@@ -12,8 +12,8 @@
 /* For the vtable. */
 enum ff_rc executor_call(struct engine *, enum op_id, const void *args, void *result,
                          struct ff_error *) MUST_USE;
-enum ff_rc executor_call_async(struct engine *, enum op_id, const void *args, engine_done_fn *,
-                               void *user, struct ff_error *) MUST_USE;
+enum ff_rc executor_call_async(struct engine *, enum op_id, const void *args, bool is_converted,
+                               engine_done_fn *, void *user, struct ff_error *) MUST_USE;
 /* The steps of executor_call_async. An error frees the call. */
 struct call *call_new_async(const struct engine *, enum op_id, const void *args, engine_done_fn *,
                             void *user);

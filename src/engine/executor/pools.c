@@ -19,7 +19,7 @@ static const struct {
     [CALLS_COMPOSITES] = {POOL_THREADS_MAX, 1},
 };
 
-static const bool is_point_read[OP_COUNT] = {
+static const bool is_point_read[OP_CALL_COUNT] = {
     [OP_describe_execution] = true,
     [OP_describe_run] = true,
     [OP_find_executions] = true,

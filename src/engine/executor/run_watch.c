@@ -1,5 +1,5 @@
 /*
- * The runs that a call of watch_runs watches, as a hash table.
+ * The runs that a call of worker_events watches, as a hash table.
  *
  * The call waits among the other watches and has no thread. After a commit, each written run is looked up here, and the
  * call reads again only if the run's new state can have an event for it.
@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 struct watched_lease {
-  const struct ff_watched_run *run; /* NULL = the entry is free */
+  const struct watched_run *run; /* NULL = the entry is free */
   struct uuid id;
   uint64_t lease_epoch;
 };
@@ -24,7 +24,7 @@ static size_t home_of(const struct run_watch *w, struct uuid id) {
   return (size_t)hash_fnv1a64(id.b, sizeof id.b) & w->mask;
 }
 
-static struct run_watch *make_table(struct ff_watched_runs runs, const struct handle_body *leases) {
+static struct run_watch *make_table(struct watched_runs runs, const struct handle_body *leases) {
   size_t size = 4;
   while (size < 2 * runs.count) size *= 2;
   struct run_watch *w = heap_zalloc(sizeof *w + size * sizeof *w->entries);
@@ -40,7 +40,7 @@ static struct run_watch *make_table(struct ff_watched_runs runs, const struct ha
 }
 
 enum ff_rc run_watch_begin(struct engine *e, struct call *call, struct ff_error *error) {
-  const struct ff_watch_runs_args *a = call->args;
+  const struct worker_events_args *a = call->args;
   struct handle_body *leases = NULL;
   struct arena arena;
   arena_init(&arena);
@@ -60,14 +60,13 @@ bool run_watch_wakes(const struct call *call, const struct execution *x) {
   const struct run_watch *w = call->run_watch;
   for (size_t at = home_of(w, x->id); w->entries[at].run; at = (at + 1) & w->mask) {
     const struct watched_lease *l = &w->entries[at];
-    if (uuid_equal(l->id, x->id) && watch_may_have_events(call->args, l->run, l->lease_epoch, x))
-      return true;
+    if (uuid_equal(l->id, x->id) && watch_may_have_events(l->run, l->lease_epoch, x)) return true;
   }
   return false;
 }
 
 bool run_watch_lists_idle(const struct call *call, struct uuid run, uint64_t lease_epoch) {
-  const struct ff_watch_runs_args *a = call->args;
+  const struct worker_events_args *a = call->args;
   const struct run_watch *w = call->run_watch;
   for (size_t at = home_of(w, run); w->entries[at].run; at = (at + 1) & w->mask) {
     const struct watched_lease *l = &w->entries[at];

@@ -1,5 +1,5 @@
 /*
- * Decides which commits wake a call of watch_runs.
+ * Decides which commits wake a call of worker_events.
  *
  * The call's owner (call.h) begins and ends its table. Other threads read the table with the engine's lock held.
  */

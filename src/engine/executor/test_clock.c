@@ -112,23 +112,25 @@ void test_clock_changed(struct engine *e, const struct execution *before,
   pthread_mutex_unlock(&c->lock);
 }
 
-static struct ff_str queue_of(const struct ff_task_definition *task) {
+static struct ff_str queue_of(const struct task_definition *task) {
   return task->lane_id.len ? task->lane_id : task->name;
 }
 
-static size_t count_queues(const struct ff_register_tasks_args *a) {
+static size_t count_queues(const struct worker_register_args *a) {
   if (a->lanes.count) return a->lanes.count;
   size_t count = 0;
   for (size_t i = 0; i < a->tasks.count; i++) {
     size_t first = 0;
-    while (!text_equal(queue_of(&a->tasks.items[first]), queue_of(&a->tasks.items[i]))) first++;
+    while (
+        !text_equal(queue_of(&a->tasks.items[first].record), queue_of(&a->tasks.items[i].record)))
+      first++;
     count += first == i;
   }
   return count;
 }
 
 /* A worker that adds queues replaces its claim, so the old claim no longer shows that it is idle. */
-static void note_queues(struct engine *e, const struct ff_register_tasks_args *a) {
+static void note_queues(struct engine *e, const struct worker_register_args *a) {
   struct test_clock *c = e->clock;
   size_t queue_count = count_queues(a);
   pthread_mutex_lock(&c->lock);
@@ -140,7 +142,7 @@ static void note_queues(struct engine *e, const struct ff_register_tasks_args *a
 
 void test_clock_note_call(struct engine *e, const struct call *call) {
   struct test_clock *c = e->clock;
-  if (call->op == OP_register_tasks && call->rc == FF_OK) note_queues(e, call->args);
+  if (call->op == OP_worker_register && call->rc == FF_OK) note_queues(e, call->args);
   pthread_mutex_lock(&c->lock);
   for (uint32_t i = 0; i < call->request_count; i++) {
     const struct request *r = &call->requests[i];

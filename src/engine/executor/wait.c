@@ -23,7 +23,7 @@
 
 bool wait_is_read(enum op_id op) {
   return op == OP_wait_execution || op == OP_tail_stream || op == OP_read_run_stream ||
-         op == OP_wait_for_flow_cancellation || op == OP_watch_runs || watch_is_for_message(op);
+         op == OP_wait_for_flow_cancellation || op == OP_worker_events || watch_is_for_message(op);
 }
 
 bool op_watches(enum op_id op) {
@@ -43,8 +43,8 @@ enum ff_rc wait_arguments(struct engine *e, struct call *call, struct ff_error *
   struct ff_str id;
   if (op_is_feed(call->op)) return subscribe_begin(e, call, error);
   if (call->op == OP_advance_clock) return test_clock_begin(e, call, error);
-  if (call->op == OP_watch_runs) {
-    const struct ff_watch_runs_args *args = call->args;
+  if (call->op == OP_worker_events) {
+    const struct worker_events_args *args = call->args;
     TRY(wait_time(e, call, "max_wait_ms", args->max_wait_ms, TAIL_MAX_MS, error));
     return run_watch_begin(e, call, error);
   }
@@ -184,8 +184,8 @@ bool wait_take_result(struct call *call, const void *result) {
   if (call->op == OP_wait_execution) return take_state(call, result);
   if (call->op == OP_tail_stream) return take_frames(call, result);
   copy_result(call, result);
-  if (call->op == OP_watch_runs)
-    return ((const struct ff_watch_runs_result *)result)->events.count > 0;
+  if (call->op == OP_worker_events)
+    return ((const struct worker_events_result *)result)->events.count > 0;
   if (call->op == OP_wait_for_flow_cancellation) /* FX-20 */
     return ((const struct ff_wait_for_flow_cancellation_result *)result)->outcome == FF_outcome_ok;
   if (call->op == OP_read_reply)

@@ -401,7 +401,7 @@ void watches_take_if(struct engine *e, struct exec_id id,
   }
 }
 
-/* Calls of watch_runs watch no single id, so they are in the bucket of the nil id. */
+/* Calls of worker_events watch no single id, so they are in the bucket of the nil id. */
 void watches_take_for_run(struct engine *e, const struct execution *x, struct call_list *taken) {
   for (struct call *c = watch_bucket(e, (struct exec_id){0})->first, *next; c; c = next) {
     next = c->next;

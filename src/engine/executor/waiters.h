@@ -72,7 +72,7 @@ enum watch_change {
 };
 /* Moves the calls that wait for this change to `taken`, so that they read again. */
 void watches_take(struct engine *, struct exec_id, enum watch_change, struct call_list *taken);
-/* The same for calls of watch_runs to which this new state of a run may matter. */
+/* The same for calls of worker_events to which this new state of a run may matter. */
 void watches_take_for_run(struct engine *, const struct execution *, struct call_list *taken);
 uint32_t watches_count_runs(const struct engine *); /* of all those calls */
 /* Lets calls of wait_execution return this run without a read. Its commit began at `sent_us` and has succeeded. */

@@ -44,21 +44,20 @@ enum ff_rc route_admission(struct routed_call *call) {
 /* ---- steps with limits ---- */
 
 struct acquire_route {
-  struct ff_command_slot *slots;
+  struct command_slot *slots;
   struct route_part **parts; /* for each command, its latest repeat or NULL */
   uint32_t grants_before, repeats;
 };
 
 /* A later command of the same run, such as `suspend`, must not be overtaken. */
-static bool should_repeat(const struct routed_call *call, const struct ff_command_slot *slots,
+static bool should_repeat(const struct routed_call *call, const struct command_slot *slots,
                           size_t at) {
-  struct ff_commands commands = ((const struct ff_apply_commands_args *)call->args)->commands;
-  const struct ff_command *command = &commands.items[at];
+  struct command_list commands = ((const struct worker_commands_args *)call->args)->commands;
+  const struct command *command = &commands.items[at];
   if (command->type != FF_command_type_acquire ||
-      slots[at].step.state != FF_history_state_throttled)
+      slots[at].result.step.state != FF_history_state_throttled)
     return false;
-  for (const struct ff_command *later = command + 1; later < commands.items + commands.count;
-       later++)
+  for (const struct command *later = command + 1; later < commands.items + commands.count; later++)
     if (later->type != FF_command_type_acquire && later->handle.len == command->handle.len &&
         !memcmp(later->handle.opaque, command->handle.opaque, command->handle.len))
       return false;
@@ -68,17 +67,17 @@ static bool should_repeat(const struct routed_call *call, const struct ff_comman
 static route_fn adopt_acquires;
 
 static enum ff_rc repeat_acquires(struct routed_call *call) {
-  const struct ff_apply_commands_args *all = call->args;
+  const struct worker_commands_args *all = call->args;
   struct acquire_route *state = call->state;
   if (state->grants_before == call->shards->permit_grants) return FF_OK;
   state->grants_before = call->shards->permit_grants;
   for (size_t i = 0; i < all->commands.count; i++) {
     if (!should_repeat(call, state->slots, i)) continue;
-    struct ff_apply_commands_args *one = route_copy_args(call);
-    one->commands = (struct ff_commands){&all->commands.items[i], 1};
-    if (all->options.count)
-      one->options = (struct ff_command_options_list){&all->options.items[i], 1};
-    one->extras.count = 0; /* the first call has marked the step */
+    struct worker_commands_args *one = route_copy_args(call);
+    struct command *again = arena_copy(&call->arena, &all->commands.items[i], sizeof *again);
+    again->cleanup = false; /* the first call has marked the step, and verified `received` */
+    again->received.count = 0;
+    one->commands = (struct command_list){again, 1};
     one->max = 0;
     one->max_wait_ms = 0;
     state->parts[i] = route_send(call, shard_of_handle(call->shards, &one->commands.items->handle),
@@ -96,12 +95,12 @@ static enum ff_rc await_step_grant(struct route_part *part) {
 /* If a repeat fails, the step stays throttled, and the worker learns of its turn as usual. */
 static enum ff_rc adopt_acquires(struct routed_call *call) {
   enum { REPEATS_MAX = 3 }; /* the results of the other commands wait meanwhile */
-  const struct ff_apply_commands_args *all = call->args;
+  const struct worker_commands_args *all = call->args;
   struct acquire_route *state = call->state;
   bool is_throttled = false;
   for (size_t i = 0; i < all->commands.count; i++) {
     const struct route_part *part = state->parts[i];
-    const struct ff_apply_commands_result *repeat = part && part->rc == FF_OK ? part->result : NULL;
+    const struct worker_commands_result *repeat = part && part->rc == FF_OK ? part->result : NULL;
     if (repeat && repeat->results.items->error.rc == FF_OK)
       state->slots[i] = *repeat->results.items;
     is_throttled = is_throttled || should_repeat(call, state->slots, i);
@@ -113,9 +112,9 @@ static enum ff_rc adopt_acquires(struct routed_call *call) {
   return route_then(call, repeat_acquires);
 }
 
-enum ff_rc route_fetch_step_permits(struct routed_call *call, struct ff_command_slot *slots,
+enum ff_rc route_fetch_step_permits(struct routed_call *call, struct command_slot *slots,
                                     uint32_t grants_before) {
-  size_t count = ((const struct ff_apply_commands_args *)call->args)->commands.count;
+  size_t count = ((const struct worker_commands_args *)call->args)->commands.count;
   struct acquire_route *state = call->state = ARENA_NEW(&call->arena, struct acquire_route);
   state->slots = slots;
   state->parts = ARENA_ARRAY(&call->arena, struct route_part *, count);

@@ -50,7 +50,7 @@ struct claim *claim_new(struct routed_call *call, enum op_id op, void *args) {
 
 static size_t count_runs_in(enum op_id op, const void *result) {
   switch (op) {
-    case OP_apply_commands: return ((const struct ff_apply_commands_result *)result)->runs.count;
+    case OP_worker_commands: return ((const struct worker_commands_result *)result)->runs.count;
     case OP_claim_tasks: return ((const struct ff_claim_tasks_result *)result)->tasks.count;
     case OP_claim_task:
       return ((const struct ff_claim_task_result *)result)->outcome == FF_outcome_claimed;
@@ -66,8 +66,8 @@ static size_t count_runs(const struct route_part *part) {
 
 static struct ff_handle handle_of_run(enum op_id op, const void *result, size_t i) {
   switch (op) {
-    case OP_apply_commands:
-      return ((const struct ff_apply_commands_result *)result)->runs.items[i].task.handle;
+    case OP_worker_commands:
+      return ((const struct worker_commands_result *)result)->runs.items[i].task.handle;
     case OP_claim_tasks:
       return ((const struct ff_claim_tasks_result *)result)->tasks.items[i].handle;
     case OP_claim_task: return ((const struct ff_claim_task_result *)result)->task.handle;
@@ -84,12 +84,12 @@ static void on_released(void *shard, enum ff_rc rc, void *result, const struct f
  * leases expire. */
 static void release_late_runs(const struct route_part *part, const void *result) {
   for (size_t i = 0; i < count_runs_in(part->op, result); i++) {
-    struct ff_command release = {.type = FF_command_type_release,
-                                 .handle = handle_of_run(part->op, result, i)};
-    struct ff_apply_commands_args args = {.size = sizeof args, .commands = {&release, 1}};
+    struct command release = {.type = FF_command_type_release,
+                              .handle = handle_of_run(part->op, result, i)};
+    struct worker_commands_args args = {.size = sizeof args, .commands = {&release, 1}};
     struct ff_error error;
     part->shard->health.late_claims++;
-    if (engine_call_async(part->shard->engine, OP_apply_commands, &args, on_released, part->shard,
+    if (engine_call_async(part->shard->engine, OP_worker_commands, &args, on_released, part->shard,
                           &error) != FF_OK)
       part->shard->health.late_claims--;
   }

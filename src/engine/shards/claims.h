@@ -15,7 +15,7 @@ struct claim {
   enum op_id op;
   const void *args;               /* of `op`, without commands and without a wait */
   const struct route_part *found; /* the part that has returned runs */
-  /* For apply_commands. A shard's commands share a commit with the first claim on that shard. */
+  /* For worker_commands. A shard's commands share a commit with the first claim on that shard. */
   const void *with_commands[SHARDS_MAX];
   const struct route_part *applied[SHARDS_MAX];
   struct split *commands;

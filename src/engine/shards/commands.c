@@ -8,7 +8,7 @@
 #include "engine/shards/split.h"
 
 /* The worker must drop a run whose shard has been failing for a whole lease. The run occupies a
- * slot, and in SDKs up to 0.3.0, its commands hold up those for the other shards. */
+ * slot. */
 static bool is_cut_off(const struct shard *shard, int64_t since, const struct ff_handle *handle) {
   const struct op_config *config = &shard->shards->front.config;
   struct handle_body lease;
@@ -32,21 +32,12 @@ static bool is_awaited(const struct routed_call *call, const struct shard *shard
   return !call->done && shard->health.state == SHARD_SILENT;
 }
 
-/* ---- apply_commands ---- */
-
-/* Appends the steps of the shard's command `own`, which is the call's command `position`. */
-static void move_steps(struct ff_reported_steps *from, uint32_t own, uint32_t position,
-                       struct buffer *steps) {
-  for (; from->count && from->items->command == own; from->items++, from->count--) {
-    struct ff_reported_step step = {position, from->items->step};
-    buffer_append(steps, &step, sizeof step);
-  }
-}
+/* ---- worker_commands ---- */
 
 /* `part` is NULL if the command was not sent. The worker repeats it unless the lease is lost. */
 static void reject_command(const struct routed_call *call, const struct route_part *part,
-                           uint32_t position, struct ff_command_slot *slot) {
-  const struct ff_apply_commands_args *args = call->args;
+                           uint32_t position, struct command_slot *slot) {
+  const struct worker_commands_args *args = call->args;
   const struct ff_handle *handle = &args->commands.items[position].handle;
   struct shard *shard = shard_of_handle(call->shards, handle);
   _Atomic int64_t *since = &shard->health.down_since;
@@ -63,7 +54,7 @@ static void reject_command(const struct routed_call *call, const struct route_pa
 }
 
 static void merge_command(const struct claim *claim, uint32_t position, uint32_t *merged_counts,
-                          struct ff_command_slot *slot, struct buffer *steps) {
+                          struct command_slot *slot) {
   const struct split *split = claim->commands;
   for (uint32_t shard = 0; shard < SHARDS_MAX; shard++) {
     uint32_t own = merged_counts[shard];
@@ -74,74 +65,33 @@ static void merge_command(const struct claim *claim, uint32_t position, uint32_t
       reject_command(claim->call, part, position, slot);
       return;
     }
-    struct ff_apply_commands_result *applied = part->result;
+    const struct worker_commands_result *applied = part->result;
     if (!own) part->shard->health.rejects_commands_since = INT64_MAX;
     *slot = applied->results.items[own];
-    move_steps(&applied->steps, own, position, steps);
     return;
   }
   reject_command(claim->call, NULL, position, slot);
 }
 
-static struct ff_command_warnings merge_warnings(struct routed_call *call) {
-  const struct claim *claim = call->state;
-  const struct split *split = claim->commands;
-  struct ff_command_warning *items = NULL;
-  size_t count = 0;
-  for (uint32_t shard = 0; shard < call->shards->count; shard++) {
-    if (!split->counts[shard]) continue;
-    const struct ff_apply_commands_result *applied = claim->applied[shard]->result;
-    for (size_t i = 0; i < applied->warnings.count; i++) {
-      if (!items) items = ARENA_ARRAY(&call->arena, struct ff_command_warning, split->capacity);
-      items[count] = applied->warnings.items[i];
-      items[count++].command = split->positions[shard][applied->warnings.items[i].command];
-    }
-  }
-  return (struct ff_command_warnings){items, count};
-}
-
-static struct ff_paused_commands merge_paused(struct routed_call *call) {
-  const struct claim *claim = call->state;
-  const struct split *split = claim->commands;
-  struct ff_paused_command *items = NULL;
-  size_t count = 0;
-  for (uint32_t shard = 0; shard < call->shards->count; shard++) {
-    if (!split->counts[shard]) continue;
-    const struct ff_apply_commands_result *applied = claim->applied[shard]->result;
-    for (size_t i = 0; i < applied->paused.count; i++) {
-      if (!items) items = ARENA_ARRAY(&call->arena, struct ff_paused_command, split->capacity);
-      items[count++].command = split->positions[shard][applied->paused.items[i].command];
-    }
-  }
-  return (struct ff_paused_commands){items, count};
-}
-
 static enum ff_rc merge_commands(struct routed_call *call) {
   const struct claim *claim = call->state;
-  struct ff_apply_commands_result *result = call->result;
+  struct worker_commands_result *result = call->result;
   size_t count = claim->commands->capacity;
-  struct ff_command_slot *slots = ARENA_ARRAY(&call->arena, struct ff_command_slot, count);
+  struct command_slot *slots = ARENA_ARRAY(&call->arena, struct command_slot, count);
   uint32_t merged_counts[SHARDS_MAX] = {0};
-  struct buffer steps;
   if (!claim->max) TRY(route_check_reachable(call));
   if (claim->found) TRY(route_adopt(call, claim->found));
-  buffer_init(&steps);
-  for (uint32_t i = 0; i < count; i++) merge_command(claim, i, merged_counts, &slots[i], &steps);
-  result->warnings = merge_warnings(call);
-  result->paused = merge_paused(call);
-  result->results = (struct ff_command_slots){slots, count};
-  result->steps.count = steps.len / sizeof *result->steps.items;
-  result->steps.items = steps.len ? arena_copy(&call->arena, steps.ptr, steps.len) : NULL;
-  buffer_fini(&steps);
+  for (uint32_t i = 0; i < count; i++) merge_command(claim, i, merged_counts, &slots[i]);
+  result->results = (struct command_slots){slots, count};
   return route_fetch_step_permits(call, slots, claim->grants_before);
 }
 
 enum ff_rc route_apply_commands(struct routed_call *call) {
-  struct ff_apply_commands_args *bare = route_copy_args(call);
-  struct ff_commands commands = bare->commands;
+  struct worker_commands_args *bare = route_copy_args(call);
+  struct command_list commands = bare->commands;
   if (!commands.count) return bare->max ? route_claim(call) : route_any(call);
   TRY(route_validate(call));
-  bare->commands.count = bare->options.count = bare->extras.count = 0;
+  bare->commands.count = 0;
   struct claim *claim = claim_new(call, call->op, bare);
   struct split *split = claim->commands = split_new(call, commands.count);
   claim->finish = merge_commands;
@@ -156,10 +106,8 @@ enum ff_rc route_apply_commands(struct routed_call *call) {
   for (uint32_t i = 0; i < call->shards->count; i++) {
     if (!split->counts[i]) continue;
     struct shard *shard = &call->shards->members[i];
-    struct ff_apply_commands_args *args = route_copy_args(call);
+    struct worker_commands_args *args = route_copy_args(call);
     SPLIT_LIST(split, i, args->commands);
-    if (args->options.count) SPLIT_LIST(split, i, args->options);
-    if (args->extras.count) SPLIT_LIST(split, i, args->extras);
     if (claim->max) claim->with_commands[i] = args;
     else if (call->done) claim->applied[i] = send_abandonable(call, shard, args);
     else claim->applied[i] = route_send(call, shard, call->op, args);
@@ -167,22 +115,22 @@ enum ff_rc route_apply_commands(struct routed_call *call) {
   return route_then(call, claim->max ? claim_start : merge_commands);
 }
 
-/* ---- watch_runs ---- */
+/* ---- worker_events ---- */
 
 static enum ff_rc merge_events(struct routed_call *call) {
   const struct split *split = call->state;
-  struct ff_run_events *merged = &((struct ff_watch_runs_result *)call->result)->events;
+  struct watch_events *merged = &((struct worker_events_result *)call->result)->events;
   size_t total = 0;
   for (uint32_t i = 0; i < call->shards->count; i++) {
     const struct route_part *part = call->parts[i];
     if (part && part->rc == FF_VALIDATION) return route_adopt(call, part);
-    if (part) total += ((const struct ff_watch_runs_result *)part->result)->events.count;
+    if (part) total += ((const struct worker_events_result *)part->result)->events.count;
   }
   if (!total) return route_check_reachable(call);
-  struct ff_run_event *events = ARENA_ARRAY(&call->arena, struct ff_run_event, total);
+  struct watch_event *events = ARENA_ARRAY(&call->arena, struct watch_event, total);
   merged->items = events;
   for (uint32_t i = 0; i < call->shards->count; i++) {
-    const struct ff_watch_runs_result *own = call->parts[i] ? call->parts[i]->result : NULL;
+    const struct worker_events_result *own = call->parts[i] ? call->parts[i]->result : NULL;
     for (size_t j = 0; own && j < own->events.count; j++) {
       events[merged->count] = own->events.items[j];
       events[merged->count++].run = split->positions[i][own->events.items[j].run];
@@ -192,10 +140,8 @@ static enum ff_rc merge_events(struct routed_call *call) {
 }
 
 enum ff_rc route_watch_runs(struct routed_call *call) {
-  struct ff_watched_runs runs = ((const struct ff_watch_runs_args *)call->args)->runs;
-  size_t options = ((const struct ff_watch_runs_args *)call->args)->options.count;
-  if (!runs.count || runs.count > FF_WATCHED_RUNS_MAX || (options && options != runs.count))
-    return route_any(call);
+  struct watched_runs runs = ((const struct worker_events_args *)call->args)->runs;
+  if (!runs.count || runs.count > FF_WATCHED_RUNS_MAX) return route_any(call);
   struct split *split = call->state = split_new(call, runs.count);
   const struct shard *down = NULL;
   size_t watched = 0;
@@ -207,9 +153,8 @@ enum ff_rc route_watch_runs(struct routed_call *call) {
   if (down && !watched) return shard_error(down, &call->error);
   for (uint32_t i = 0; i < call->shards->count; i++) {
     if (!split->counts[i]) continue;
-    struct ff_watch_runs_args *args = route_copy_args(call);
+    struct worker_events_args *args = route_copy_args(call);
     SPLIT_LIST(split, i, args->runs);
-    if (args->options.count) SPLIT_LIST(split, i, args->options);
     if (down && args->max_wait_ms > POLL_MS) args->max_wait_ms = POLL_MS;
     send_abandonable(call, &call->shards->members[i], args);
   }

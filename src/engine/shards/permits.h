@@ -29,8 +29,8 @@ bool permits_may_arrive(struct shards *shards, uint32_t grants_before);
 void permits_await_grant(struct shards *shards, uint32_t grants_before);
 void permits_deliver_notices(struct shards *shards);
 
-/* The last stage of apply_commands. Repeats each `acquire` that lacked only a permit, and updates its slot. */
-enum ff_rc route_fetch_step_permits(struct routed_call *call, struct ff_command_slot *slots,
+/* The last stage of worker_commands. Repeats each `acquire` that lacked only a permit, and updates its slot. */
+enum ff_rc route_fetch_step_permits(struct routed_call *call, struct command_slot *slots,
                                     uint32_t grants_before) MUST_USE;
 
 /* Enough for the longest path of limits, and a quota. */

@@ -108,7 +108,7 @@ static struct routed_call *new_call(struct shards *shards, enum op_id op, const 
   *call = (struct routed_call){.shards = shards,
                                .op = op,
                                .args = args,
-                               .then = shards->routes[op],
+                               .then = shards->routes[op_public_form(op)],
                                .done = done,
                                .user = user};
   call->references = 1;
@@ -413,8 +413,9 @@ static void call_back(void *user, enum ff_rc rc, void *unused, const struct ff_e
   if (call->rc == FF_OK) export_result(call, result);
   front->gate.async_calls--;
   call->is_wait_over = true; /* the callback may reuse `user` for another call */
-  call->done(call->user, call->rc, call->rc == FF_OK ? result : NULL,
-             call->rc == FF_OK ? NULL : &call->error);
+  if (call->rc != FF_OK) call->done(call->user, call->rc, NULL, &call->error);
+  else if (call->is_converted) engine_deliver_converted(call->op, result, call->done, call->user);
+  else call->done(call->user, FF_OK, result, NULL);
   values_free(*(struct ff_memory **)result);
   free_call(call);
 }
@@ -493,7 +494,8 @@ enum ff_rc shards_call(struct engine *front, enum op_id op, const void *args, vo
 }
 
 enum ff_rc shards_call_async(struct engine *front, enum op_id op, const void *args,
-                             engine_done_fn *done, void *user, struct ff_error *error) {
+                             bool is_converted, engine_done_fn *done, void *user,
+                             struct ff_error *error) {
   struct shards *shards = shards_of(front);
   static const struct call weightless; /* the members limit the bytes of arguments */
   enum ff_rc rc = gate_enter_async(&shards->front, &weightless, error);
@@ -503,6 +505,7 @@ enum ff_rc shards_call_async(struct engine *front, enum op_id op, const void *ar
     return rc;
   }
   struct routed_call *call = new_call(shards, op, args, done, user);
+  call->is_converted = is_converted;
   if (!run_stages(call)) return FF_OK;
   if (call->rc == FF_OK || call->was_accepted) {
     post_callback(call);

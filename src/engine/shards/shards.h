@@ -89,7 +89,8 @@ static inline struct shards *shards_of(struct engine *front) { return (struct sh
 enum ff_rc shards_call(struct engine *front, enum op_id op, const void *args, void *result,
                        struct ff_error *error) MUST_USE;
 enum ff_rc shards_call_async(struct engine *front, enum op_id op, const void *args,
-                             engine_done_fn *done, void *user, struct ff_error *error) MUST_USE;
+                             bool is_converted, engine_done_fn *done, void *user,
+                             struct ff_error *error) MUST_USE;
 bool shards_end_wait(struct engine *front, const void *user);
 
 struct route_part;
@@ -147,6 +148,7 @@ struct routed_call {
   enum ff_rc rc;
   struct park park;
   engine_done_fn *done; /* NULL for a blocking call */
+  bool is_converted; /* see engine_vtable.call_async */
   void *user;
   const struct caller *caller;
   struct ff_memory *args_memory;

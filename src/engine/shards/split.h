@@ -17,7 +17,7 @@ struct split *split_new(struct routed_call *call, size_t capacity);
 void split_add(struct split *split, const struct shard *shard, size_t position);
 /* Returns copies of the items that belong to one shard. */
 void *split_items(const struct split *split, uint32_t shard, const void *items, size_t item_size);
-/* The same for a list such as struct ff_commands, which it changes in place. */
+/* The same for a list such as struct command_list, which it changes in place. */
 #define SPLIT_LIST(split, shard, list)                                                             \
   ((list).items = split_items(split, shard, (list).items, sizeof *(list).items),                   \
    (list).count = (split)->counts[shard])

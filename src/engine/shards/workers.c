@@ -30,7 +30,7 @@ static struct ff_heartbeat_worker_args *new_heartbeat(struct routed_call *call) 
     if (args->namespace_.ptr) heartbeat.namespace_ = arena_text(&call->arena, args->namespace_);
     heartbeat.worker_instance_id = arena_text(&call->arena, args->worker_instance_id);
   } else {
-    const struct ff_register_tasks_args *args = call->args;
+    const struct worker_register_args *args = call->args;
     heartbeat.worker_instance_id = arena_text(&call->arena, args->worker_instance_id);
   }
   return arena_copy(&call->arena, &heartbeat, sizeof heartbeat);

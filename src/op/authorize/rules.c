@@ -233,13 +233,13 @@ static enum ff_rc check_queue_worker(const struct check *c) {
   return check_worker(c);
 }
 
-static enum ff_rc require_definition(const struct check *c, const struct ff_task_definition *task) {
+static enum ff_rc require_definition(const struct check *c, const struct declared_task *task) {
   const struct registered_task *stored = NULL;
   struct task_definition parsed;
-  TRY(definition_parse(task, NULL, 0, NULL, tx_arena(c->tx), &parsed, c->error));
-  TRY(require_task_in_queue(c, task->name, parsed.lane_id));
-  TRY(task_find(c->tx, task->name, &stored));
-  return !stored || access_sees_task(c->tx, stored) ? FF_OK : deny(c, "use the task", task->name);
+  TRY(definition_parse(task, tx_arena(c->tx), &parsed, c->error));
+  TRY(require_task_in_queue(c, parsed.name, parsed.lane_id));
+  TRY(task_find(c->tx, parsed.name, &stored));
+  return !stored || access_sees_task(c->tx, stored) ? FF_OK : deny(c, "use the task", parsed.name);
 }
 
 /* A new version of an app removes the schedules of the tasks that it no longer has. */
@@ -258,8 +258,7 @@ static enum ff_rc require_app(const struct check *c, struct ff_str app) {
 }
 
 static enum ff_rc check_registration(const struct check *c) {
-  const struct ff_register_tasks_args *a =
-      &((const struct store_tasks_args *)c->args)->registration;
+  const struct worker_register_args *a = &((const struct store_tasks_args *)c->args)->registration;
   struct worker key = roster_key(a->worker_instance_id);
   if (a->limits.count && !a->keep_limits) return deny_feature(c, "changing a limit");
   TRY(a->tasks.count ? require_queues(c, a->lanes) : require_taskless_worker(c, a->lanes));
@@ -267,9 +266,9 @@ static enum ff_rc check_registration(const struct check *c) {
   for (size_t i = 0; i < a->tasks.count && (worst == FF_OK || worst == FF_MISS); i++)
     tx_note(require_definition(c, &a->tasks.items[i]), &worst);
   TRY(worst);
-  for (size_t i = 0; i < a->options.count; i++) {
-    TRY(require_events(c, a->options.items[i].on));
-    TRY(require_events(c, a->options.items[i].cancel_on));
+  for (size_t i = 0; i < a->tasks.count; i++) {
+    TRY(require_events(c, a->tasks.items[i].on));
+    TRY(require_events(c, a->tasks.items[i].cancel_on));
   }
   TRY(require_worker(c, &key));
   return require_app(c, a->app);
@@ -283,12 +282,12 @@ static enum ff_rc check_claim(const struct check *c) {
 }
 
 static enum ff_rc check_command(const struct check *c) {
-  const struct apply_command_args *a = c->args;
+  const struct command *a = ((const struct apply_command_args *)c->args)->command;
   const struct command_prep *prep = c->prep;
   TRY(require_leased_run(c, prep->handle.execution));
-  if (a->options && text_present(a->options->event))
-    TRY(require_events(c, (struct ff_strs){&a->options->event, 1}));
-  if (a->command->type != FF_command_type_start_child) return FF_OK;
+  if (a->type == FF_command_type_wait && text_present(a->wait.event))
+    TRY(require_events(c, (struct ff_strs){&a->wait.event, 1}));
+  if (a->type != FF_command_type_start_child) return FF_OK;
   const struct ff_start_child_args *child = prep->delegate_args;
   return require_new_run(c, child->execution_kind, child->lane_id, child->policy);
 }

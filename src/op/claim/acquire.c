@@ -15,7 +15,6 @@
 #include "op/claim/worker_walk.h"
 #include "op/tx/contention.h"
 #include "op/execution/inherited.h"
-#include "op/invocation/details.h"
 #include "op/invocation/history.h"
 #include "op/message/message.h"
 #include "op/signal/suspension.h"
@@ -482,13 +481,8 @@ static enum ff_rc acquire_run(struct tx *tx, const void *args, const void *prep,
   tx_answers(tx, chosen.bytes);
   if (chosen.alone && !repeated) TRY(trial_begin(tx, chosen.items[0]));
   if (!a->invocations) return bring_kept(tx, &chosen, next_signals, &r->kept);
-  TRY(invocations_view_timeouts(tx, chosen.items, r->tasks.count, &r->timeouts));
-  TRY(invocations_view_origins(tx, chosen.items, r->tasks.count, &r->origins));
-  TRY(claim_details_view(tx, chosen.items, r->tasks.count, &r->details));
-  TRY(undone_steps_view(tx, chosen.items, r->tasks.count, &r->redone));
-  exposed_values_view_marks(tx, chosen.items, r->tasks.count, &r->exposed);
   bool is_isolated = chosen.alone && chosen.items[0] != chosen.isolation.overdue;
-  return invocations_view(tx, chosen.items, r->tasks, is_isolated ? TRIAL_MS : 0, &r->invocations);
+  return invocations_view(tx, chosen.items, r->tasks, is_isolated ? TRIAL_MS : 0, &r->runs);
 }
 
 const struct op_code op_code_acquire = {sizeof(struct claim_names), acquire_prepare,

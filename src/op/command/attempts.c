@@ -3,19 +3,20 @@
  */
 #include "base/json/json_scan.h"
 #include "op/child/after_failure.h"
-#include "op/child/child_cancel.h"
 #include "op/command/command.h"
 #include "op/hooks.h"
 #include "op/limit/step_slots.h"
 #include "op/values/place.h"
+#include "op/step/phase.h"
 #include "op/step/running.h"
 #include "op/step/step_log.h"
+#include "op/step/undo.h"
 #include "op/stream/run_stream.h"
 
 enum { BACKOFF_MAX_BYTES = 4096, UNTIMED_BACKOFF_MAX_MS = 30000 };
 
-static enum ff_rc check_input(struct command_check *k) {
-  struct ff_str input = text_of(k->args->input.ptr, k->args->input.len), value;
+static enum ff_rc check_input(struct command_check *k, struct ff_bytes given) {
+  struct ff_str input = text_of(given.ptr, given.len), value;
   if (input.len > FF_STEP_INPUT_MAX)
     return error_field(k->e, FF_CODE_invalid_input, "input", "must be at most %d bytes, got %zu",
                        FF_STEP_INPUT_MAX, input.len);
@@ -24,30 +25,30 @@ static enum ff_rc check_input(struct command_check *k) {
 }
 
 /* Only the first attempt's input is recorded, which also makes a repeated command harmless. */
-static void record_input(struct command_call *c) {
+static void record_input(struct command_call *c, struct ff_bytes input) {
   const struct step *stored = c->step.stored;
-  if (!c->args->input.len || (stored && (stored->tries || stored->saved))) return;
+  if (!input.len || (stored && (stored->tries || stored->saved))) return;
   struct step key = step_key_of(c->x, c->args->name, c->args->key);
-  step_log_input(c->tx, c->x, &key, c->args->input);
+  step_log_input(c->tx, c->x, &key, input);
 }
 
 /* ---- acquire ---- */
 
 static enum ff_rc acquire_check(struct command_check *k) {
-  const struct ff_command *a = k->args;
+  const struct command *a = k->args;
   TRY(step_check_name(a->name, a->key, k->e));
-  if (!a->limits.count)
+  if (!a->acquire.limits.count)
     return error_field(k->e, FF_CODE_invalid_input, "limits", "must name at least one limit");
-  return place_make(a->limits, (struct ff_str){NULL, 0}, k->arena, &k->prep->place, k->e);
+  return place_make(a->acquire.limits, (struct ff_str){NULL, 0}, k->arena, &k->prep->place, k->e);
 }
 
 static enum ff_rc acquire_run(struct command_call *c) {
-  const struct ff_command *a = c->args;
+  const struct command *a = c->args;
   TRY(command_begin_step(c, a->name, FF_step_kind_step));
   step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
   struct step *s = c->step.step;
   /* An attempt that has already failed is a repeated command, and must not take the next attempt's slots. */
-  if (s && a->attempt >= s->tries) {
+  if (s && a->acquire.attempt >= s->tries) {
     enum ff_history_state state = step_history_state(c->tx, c->x, s);
     c->result->acquired = step_holds_slots(c->x, s);
     if (!c->result->acquired && state != FF_history_state_retrying)
@@ -61,7 +62,7 @@ const struct command_code command_acquire = {acquire_check, acquire_run};
 /* ---- start_step ---- */
 
 static enum ff_rc start_check(struct command_check *k) {
-  TRY(undo_check_names(k->extras->undoes, k->e));
+  TRY(undo_check_names(k->args->start_step.undoes, k->e));
   return step_check_name(k->args->name, k->args->key, k->e);
 }
 
@@ -79,29 +80,30 @@ static enum ff_rc fail_interrupted(struct command_call *c, struct step *s) {
 
 /* The result has no step if the handler has to read the failed run again. */
 static enum ff_rc start_undo(struct command_call *c) {
-  const struct ff_command *a = c->args;
+  const struct command *a = c->args;
   const struct execution *failed = NULL;
   bool is_ready = true;
   TRY(command_begin_step(c, a->name, FF_step_kind_step));
   if (c->step.stored && c->step.stored->saved) return command_report_step(c, a->name);
   /* A step that undoes nothing can still be called after the run has been retried or deleted. */
-  bool needs_run = !undo_names_nothing(c->extras->undoes);
+  bool needs_run = !undo_names_nothing(c->args->start_step.undoes);
   enum ff_rc found =
       after_failure_find_run(c->tx, c->x, "undoes", &failed, needs_run ? c->e : NULL);
   if (needs_run || found == FF_MISS) TRY(found);
-  TRY(undo_is_ready(c->tx, tx_edit_execution(c->tx, c->x), failed, c->extras->undoes, a->key,
-                    a->after, &is_ready));
+  TRY(undo_is_ready(c->tx, tx_edit_execution(c->tx, c->x), failed, c->args->start_step.undoes,
+                    a->key, a->start_step.after, &is_ready));
   if (!is_ready) return FF_OK;
   step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
   step_track(c->x, c->step.step);
-  if (found == FF_OK) TRY(undo_start(c->tx, failed, c->step.step, c->extras->undoes, c->e));
-  c->result->acquired = true;
+  if (found == FF_OK)
+    TRY(undo_start(c->tx, failed, c->step.step, c->args->start_step.undoes, c->e));
+  c->result->started = true;
   return command_report_step(c, a->name);
 }
 
 static enum ff_rc start_run(struct command_call *c) {
-  const struct ff_command *a = c->args;
-  if (c->extras->undoes.count) return start_undo(c);
+  const struct command *a = c->args;
+  if (c->args->start_step.undoes.count) return start_undo(c);
   TRY(command_begin_step(c, a->name, FF_step_kind_step));
   step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
   struct step *s = c->step.step;
@@ -109,7 +111,7 @@ static enum ff_rc start_run(struct command_call *c) {
     TRY(fail_interrupted(c, s));
   } else if (s) {
     step_call_mark_started(&c->step);
-    c->result->acquired = true;
+    c->result->started = true;
   }
   return command_report_step(c, a->name);
 }
@@ -118,30 +120,28 @@ const struct command_code command_start_step = {start_check, start_run};
 
 /* ---- save_step ---- */
 
-static bool saves_clock(const struct ff_command *a) { return a->detached; }
-
 static enum ff_rc save_check(struct command_check *k) {
-  const struct ff_command *a = k->args;
+  const struct command *a = k->args;
   struct ff_save_step_args *save = ARENA_NEW(k->arena, struct ff_save_step_args);
   *save = (struct ff_save_step_args){.handle = a->handle,
                                      .name = a->name,
                                      .key = a->key,
-                                     .result = a->value,
-                                     .took_ms = a->took_ms};
-  TRY(command_value_encoding(k, "value_types", &save->result_encoding));
-  TRY(check_input(k));
-  if (saves_clock(a) && (a->value.len || k->options->late))
+                                     .result = a->save_step.value,
+                                     .took_ms = a->save_step.took_ms};
+  TRY(command_value_encoding(k, a->save_step.value_types, "value_types", &save->result_encoding));
+  TRY(check_input(k, a->save_step.input));
+  if (a->save_step.is_clock && (a->save_step.value.len || k->args->save_step.late))
     return error_field(k->e, FF_CODE_invalid_input, "clock",
                        "cannot be combined with value or late");
-  if (k->options->late) TRY(run_stream_check_values(a->values, k->e));
+  if (k->args->save_step.late) TRY(run_stream_check_values(a->save_step.values, k->e));
   return command_delegate(k, OP_save_step, save);
 }
 
 static enum ff_rc report_save(struct command_call *c, bool saved) {
   struct ff_step_name step = {c->args->name, c->args->key};
-  if (saved) TRY(run_stream_expect_step_events(c->tx, c->x, step, c->extras->emitted));
+  if (saved) TRY(run_stream_expect_step_events(c->tx, c->x, step, c->args->save_step.emitted));
   TRY(command_report_step(c, c->args->name));
-  if (saves_clock(c->args)) return FF_OK; /* the worker doesn't know the value yet */
+  if (c->args->save_step.is_clock) return FF_OK; /* the worker doesn't know the value yet */
   c->result->saved = saved;
   if (saved) c->result->step.value = (struct ff_bytes){NULL, 0};
   return FF_OK;
@@ -171,9 +171,9 @@ static enum ff_rc save_late(struct command_call *c, const struct ff_save_step_ar
   *accepted = !c->step.stored || c->step.stored->state == FF_step_state_trying;
   if (!*accepted) return FF_OK;
   c->x = tx_edit_execution(c->tx, c->step.read);
-  record_input(c);
+  record_input(c, c->args->save_step.input);
   step_call_write(&c->step, save->name, save->key, command_started_after(c), save->took_ms);
-  TRY(run_stream_replace_step_events(c->tx, c->x, c->step.step, c->args->values));
+  TRY(run_stream_replace_step_events(c->tx, c->x, c->step.step, c->args->save_step.values));
   TRY(step_call_save_late(&c->step, save->result, save->result_encoding));
   return report_save(c, c->step.step->state == FF_step_state_done);
 }
@@ -182,19 +182,19 @@ static enum ff_rc save_run(struct command_call *c) {
   struct ff_save_step_args save = *(const struct ff_save_step_args *)c->prep->delegate_args;
   struct ff_save_step_result saved = {0};
   bool is_late = false;
-  if (c->options->late) TRY(save_late(c, &save, &is_late));
+  if (c->args->save_step.late) TRY(save_late(c, &save, &is_late));
   if (is_late) return FF_OK;
   TRY(command_begin_step(c, save.name, FF_step_kind_step));
-  record_input(c);
+  record_input(c, c->args->save_step.input);
   const struct step *stored = c->step.stored;
-  if (c->options->late && c->args->values.count) {
+  if (c->args->save_step.late && c->args->save_step.values.count) {
     struct ff_emit_events_args events = {.name = save.name,
                                          .key = save.key,
                                          .attempt = stored ? stored->tries : 0,
-                                         .values = c->args->values};
+                                         .values = c->args->save_step.values};
     TRY(run_stream_complete_step_events(c->tx, c->x, &events, c->e));
   }
-  if (saves_clock(c->args)) {
+  if (c->args->save_step.is_clock) {
     struct ff_str time =
         arena_printf(tx_arena(c->tx), "%lld", (long long)tx_clock(c->tx, tx_now(c->tx)));
     save.result = (struct ff_bytes){time.ptr, time.len};
@@ -210,23 +210,23 @@ const struct command_code command_save_step = {save_check, save_run};
 /* ---- fail_step ---- */
 
 static enum ff_rc fail_check(struct command_check *k) {
-  const struct ff_command *a = k->args;
+  const struct command *a = k->args;
   struct retry_policy *retry = ARENA_NEW(k->arena, struct retry_policy);
   struct ff_str json = TEXT_LIT("{\"max_retries\":0}");
   bool counts;
   TRY(step_check_name(a->name, a->key, k->e));
-  TRY(command_check_failure(k));
-  TRY(check_input(k));
-  TRY(text_check(a->backoff, "backoff", BACKOFF_MAX_BYTES, k->e));
-  if (text_nonempty(a->backoff))
-    json = arena_printf(k->arena, "{\"backoff\":" TEXT_FMT "}", TEXT_ARG(a->backoff));
+  TRY(command_check_failure(k, &a->fail_step.error));
+  TRY(check_input(k, a->fail_step.input));
+  TRY(text_check(a->fail_step.backoff, "backoff", BACKOFF_MAX_BYTES, k->e));
+  if (text_nonempty(a->fail_step.backoff))
+    json = arena_printf(k->arena, "{\"backoff\":" TEXT_FMT "}", TEXT_ARG(a->fail_step.backoff));
   k->prep->retry = retry;
   return retry_policy_parse_strictly(json, k->arena, retry, &counts, k->e);
 }
 
 /* The run's retry policy, with what the command overrides. */
 static enum ff_rc choose_policy(struct command_call *c, struct retry_policy *out) {
-  const struct ff_command *a = c->args;
+  const struct fail_step_command *a = &c->args->fail_step;
   struct retry_policy of_run;
   TRY(execution_retry_policy(c->tx, c->x, &of_run, c->e));
   *out = of_run.present && !text_nonempty(a->backoff) ? of_run : *c->prep->retry;
@@ -237,7 +237,7 @@ static enum ff_rc choose_policy(struct command_call *c, struct retry_policy *out
 }
 
 static enum ff_rc record_failure(struct command_call *c, struct step *s) {
-  const struct ff_command *a = c->args;
+  const struct fail_step_command *a = &c->args->fail_step;
   struct retry_policy retry;
   bool rate_limited;
   enum ff_rc worst = choose_policy(c, &retry);
@@ -260,7 +260,7 @@ static enum ff_rc record_failure(struct command_call *c, struct step *s) {
                                             : (uint64_t)retry_backoff_ms(c->tx, &retry, retried);
   s->needs_start = rate_limited; /* KS-14: only a claim that counts as a start makes it ready */
   s->next_try_at = command_time_after(c->tx, delay_ms);
-  if (c->extras->cleanup && c->x->attempt_timeout_at) { /* the worker waits for this retry */
+  if (c->args->cleanup && c->x->attempt_timeout_at) { /* the worker waits for this retry */
     int64_t untimed_ms =
         delay_ms < UNTIMED_BACKOFF_MAX_MS ? (int64_t)delay_ms : UNTIMED_BACKOFF_MAX_MS;
     c->x->attempt_timeout_at = add_saturating(c->x->attempt_timeout_at, untimed_ms);
@@ -270,23 +270,16 @@ static enum ff_rc record_failure(struct command_call *c, struct step *s) {
   return FF_OK;
 }
 
-/* The Python SDK of 0.2.0 saves its own record, and then runs every later step without identifying cleanup. A child
- * with that SDK is cancelled without cleanup, as in that release, because it might never stop otherwise. */
-static bool is_unenforced_delivery(const struct ff_command *a) {
-  return text_equal_c(a->name, CANCEL_RECORD_NAME) && text_equal_c(a->error.type, "CancelAsked");
-}
-
 static enum ff_rc fail_run(struct command_call *c) {
-  const struct ff_command *a = c->args;
+  const struct command *a = c->args;
   TRY(command_begin_step(c, a->name, FF_step_kind_step));
-  record_input(c);
-  step_call_write(&c->step, a->name, a->key, command_started_after(c), a->took_ms);
+  record_input(c, c->args->fail_step.input);
+  step_call_write(&c->step, a->name, a->key, command_started_after(c), a->fail_step.took_ms);
   struct step *s = c->step.step;
-  if (s && a->attempt >= s->tries) {
-    s->tries = a->attempt < UINT32_MAX ? a->attempt : a->attempt - 1;
+  if (s && a->fail_step.attempt >= s->tries) {
+    s->tries = a->fail_step.attempt < UINT32_MAX ? a->fail_step.attempt : a->fail_step.attempt - 1;
     TRY(record_failure(c, s));
   }
-  if (is_unenforced_delivery(a)) TRY(child_enforce_request(c->tx, c->x));
   return command_report_step(c, a->name);
 }
 
@@ -301,11 +294,11 @@ static enum ff_rc warn_of_delayed_handler(struct command_call *c, const struct e
   enum { THRESHOLD_MS = 5000 };
   const struct execution *handler = NULL;
   int64_t waited_ms = tx_now(c->tx) - x->completed_at;
-  if (!until || !c->options->running.count || waited_ms < THRESHOLD_MS) return FF_OK;
+  if (!until || !c->args->running.count || waited_ms < THRESHOLD_MS) return FF_OK;
   TRY(after_failure_find(c->tx, x, &handler));
   if (!after_failure_is_delayed(handler)) return FF_OK;
   if (waited_ms - (until - handler->delay_until) >= THRESHOLD_MS) return FF_OK;
-  const struct ff_running_step *running = c->options->running.items;
+  const struct ff_running_step *running = c->args->running.items;
   struct step step = step_key_of(x, running->name, running->key);
   warning_append(tx_arena(c->tx), x, WARNING_handler_delayed, &step, &c->result->warnings);
   return FF_OK;
@@ -317,7 +310,7 @@ static enum ff_rc settle_run(struct command_call *c) {
   TRY(execution_load(c->tx, lease->execution, &x, c->e));
   bool is_earlier = lease->lease_epoch < x->current_lease_epoch;
   if (!is_earlier && !uuid_equal(x->lease_id, lease->lease_id)) return FF_OK;
-  int64_t until = c->args->final ? 0 : command_time_after(c->tx, lease->lease_ttl_ms);
+  int64_t until = c->args->settle.final ? 0 : command_time_after(c->tx, lease->lease_ttl_ms);
   if (!is_earlier) TRY(warn_of_delayed_handler(c, x, until));
   return after_failure_settle(c->tx, x, lease->lease_epoch, until);
 }

@@ -2,7 +2,7 @@
  * The deliver_cancel command: chooses which of a run's open operations receive a graceful cancellation.
  *
  * Each receiver gets a record, which is a failed step with a seq, so a replay raises the cancellation at the same
- * point. The name and key of a record are those that SDKs write for servers without this command.
+ * point. Stored runs have records that SDKs wrote, so the name and key must not change.
  */
 #include "op/child/child.h"
 #include "op/child/child_cancel.h"
@@ -37,9 +37,9 @@ struct delivery {
 /* ---- arguments ---- */
 
 static enum ff_rc check(struct command_check *k) {
-  struct ff_open_operations open = k->options->open;
+  struct ff_open_operations open = k->args->deliver_cancel.open;
   size_t children = 0;
-  TRY(definition_check_cancellation(k->options->cancellation, k->e));
+  TRY(definition_check_cancellation(k->args->deliver_cancel.cancellation, k->e));
   for (size_t i = 0; i < open.count; i++) children += open.items[i].children.count;
   if (open.count > FF_STEPS_MAX || children > FF_STEPS_MAX)
     return error_field(k->e, FF_CODE_invalid_input, "open",
@@ -114,7 +114,7 @@ static void report(struct delivery *d, const struct step *s) {
 
 /* The task function must get the outcome of an effect that has happened, so that it can undo it. */
 static bool report_unseen_outcomes(struct delivery *d) {
-  uint64_t after = d->call->args->after;
+  uint64_t after = d->call->args->deliver_cancel.after;
   for (size_t i = 0; i < d->count; i++) {
     const struct operation *o = &d->operations[i];
     if (o->record || o->open_children) continue;
@@ -128,7 +128,7 @@ static bool report_unseen_outcomes(struct delivery *d) {
 
 static enum ff_rc count_receivers(struct delivery *d, size_t *count) {
   struct command_call *c = d->call;
-  const struct ff_command_options *options = c->options;
+  const struct deliver_cancel_command *options = &c->args->deliver_cancel;
   const struct registered_task *task = NULL;
   if (!options->cancellation.len) TRY(task_find(c->tx, c->x->execution_kind, &task));
   bool once = task ? task->cancels_once : text_equal_c(options->cancellation, "once");
@@ -190,7 +190,8 @@ static enum ff_rc write_record(struct delivery *d, const struct operation *o) {
   struct step *record = tx_insert_step(c->tx, &o->record_key);
   c->x->step_count++;
   record->attempt_index = c->x->attempt_index;
-  record->behind = c->args->after < c->x->steps_saved ? c->args->after : c->x->steps_saved;
+  record->behind = c->args->deliver_cancel.after < c->x->steps_saved ? c->args->deliver_cancel.after
+                                                                     : c->x->steps_saved;
   record->began_at = tx_now(c->tx);
   report(d, record);
   TRY(attach_children(c->tx, o, record));
@@ -267,7 +268,7 @@ static enum ff_rc decline(struct delivery *d) {
 }
 
 static enum ff_rc run(struct command_call *c) {
-  struct ff_open_operations open = c->options->open;
+  struct ff_open_operations open = c->args->deliver_cancel.open;
   struct arena *arena = tx_arena(c->tx);
   struct delivery d = {.call = c, .count = open.count};
   size_t receivers = 0, steps = 1;

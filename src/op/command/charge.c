@@ -15,19 +15,19 @@ enum {
 };
 
 static enum ff_rc check(struct command_check *k) {
-  const struct ff_command *a = k->args;
+  const struct command *a = k->args;
   struct ff_save_step_args *save = ARENA_NEW(k->arena, struct ff_save_step_args);
-  if (!text_nonempty(a->unit))
+  if (!text_nonempty(a->charge.unit))
     return error_field(k->e, FF_CODE_invalid_input, "unit", "must not be empty");
-  TRY(text_check(a->unit, "unit", UNIT_MAX_BYTES, k->e));
+  TRY(text_check(a->charge.unit, "unit", UNIT_MAX_BYTES, k->e));
   if (!text_nonempty(a->key))
     return error_field(k->e, FF_CODE_invalid_input, "key",
                        "must not be empty, because it identifies the charge");
-  if (a->amount > INT64_MAX)
+  if (a->charge.amount > INT64_MAX)
     return error_field(k->e, FF_CODE_invalid_input, "amount", "must be at most %lld, got %llu",
-                       (long long)INT64_MAX, (unsigned long long)a->amount);
+                       (long long)INT64_MAX, (unsigned long long)a->charge.amount);
   save->handle = a->handle;
-  save->name = arena_printf(k->arena, STEP_CHARGE_PREFIX TEXT_FMT, TEXT_ARG(a->unit));
+  save->name = arena_printf(k->arena, STEP_CHARGE_PREFIX TEXT_FMT, TEXT_ARG(a->charge.unit));
   save->key = a->key;
   save->result_encoding = TEXT_LIT("json");
   return command_delegate(k, OP_save_step, save);
@@ -62,8 +62,8 @@ static void cache_total(struct command_call *c, struct ff_pairs cached, struct f
   struct ff_pair *pairs = ARENA_ARRAY(arena, struct ff_pair, cached.count + 1);
   size_t count = 0;
   for (size_t i = 0; i < cached.count && count + 1 < CACHED_UNITS_MAX; i++)
-    if (!text_equal(cached.items[i].key, c->args->unit)) pairs[count++] = cached.items[i];
-  pairs[count++] = (struct ff_pair){c->args->unit, total};
+    if (!text_equal(cached.items[i].key, c->args->charge.unit)) pairs[count++] = cached.items[i];
+  pairs[count++] = (struct ff_pair){c->args->charge.unit, total};
   c->x->charge_totals = tags_encode(arena, (struct ff_pairs){pairs, count});
 }
 
@@ -72,9 +72,10 @@ static enum ff_rc add_charge(struct command_call *c, struct ff_save_step_args sa
   struct ff_save_step_result saved = {0};
   int64_t total = -1;
   for (size_t i = 0; i < cached.count; i++)
-    if (text_equal(cached.items[i].key, c->args->unit)) total = total_in(cached.items[i].value);
+    if (text_equal(cached.items[i].key, c->args->charge.unit))
+      total = total_in(cached.items[i].value);
   if (total < 0) TRY(read_total(c, save.name, &total));
-  total = add_saturating(total, (int64_t)c->args->amount);
+  total = add_saturating(total, (int64_t)c->args->charge.amount);
   struct ff_str digits = arena_printf(tx_arena(c->tx), "%lld", (long long)total);
   save.result = (struct ff_bytes){digits.ptr, digits.len};
   save.behind = command_started_after(c);
@@ -85,7 +86,7 @@ static enum ff_rc add_charge(struct command_call *c, struct ff_save_step_args sa
 
 static enum ff_rc read_budget(struct command_call *c) {
   int64_t budget;
-  TRY(task_budget(c->tx, c->x, c->args->unit, &budget));
+  TRY(task_budget(c->tx, c->x, c->args->charge.unit, &budget));
   c->result->has_budget = budget >= 0;
   c->result->budget = budget >= 0 ? (uint64_t)budget : 0;
   return FF_OK;

@@ -67,8 +67,7 @@ enum ff_rc command_run_delegate(struct command_call *c, const void *args, void *
 
 /* ---- what commands share ---- */
 
-enum ff_rc command_check_failure(struct command_check *k) {
-  const struct ff_failure *f = &k->args->error;
+enum ff_rc command_check_failure(struct command_check *k, const struct ff_failure *f) {
   struct ff_str value;
   struct json_error problem;
   TRY(text_check(f->type, "error.type", ERROR_TYPE_MAX_BYTES, k->e));
@@ -79,8 +78,9 @@ enum ff_rc command_check_failure(struct command_check *k) {
                      problem.offset, problem.message);
 }
 
-enum ff_rc command_value_encoding(struct command_check *k, const char *field, struct ff_str *out) {
-  return value_types_encode(k->options->value_types, field, k->arena, out, k->e);
+enum ff_rc command_value_encoding(struct command_check *k, struct ff_str types, const char *field,
+                                  struct ff_str *out) {
+  return value_types_encode(types, field, k->arena, out, k->e);
 }
 
 enum ff_rc command_begin(struct command_call *c) {
@@ -136,7 +136,7 @@ enum ff_rc command_report_step(struct command_call *c, struct ff_str name) {
   struct history_reader reader = {.tx = c->tx};
   const struct step *s = NULL;
   TRY(tx_get_step(c->tx, &key, &s));
-  if (c->extras->cleanup && !s->is_cleanup) {
+  if (c->args->cleanup && !s->is_cleanup) {
     tx_edit_step(c->tx, s)->is_cleanup = 1;
     c->x->phase_flags |= RUN_HAS_CLEANUP;
   }
@@ -167,20 +167,10 @@ enum ff_rc command_warn_of_cleanup(struct command_call *c, const struct executio
 
 /* ---- the operation ---- */
 
-static const struct ff_command_options *options_of(const struct apply_command_args *a) {
-  static const struct ff_command_options none;
-  return a->options ? a->options : &none;
-}
-
-static const struct ff_command_extras *extras_of(const struct apply_command_args *a) {
-  static const struct ff_command_extras none;
-  return a->extras ? a->extras : &none;
-}
-
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
                           struct arena *arena, struct ff_error *e) {
-  const struct ff_command *a = ((const struct apply_command_args *)args)->command;
-  struct command_check check = {config, a, options_of(args), extras_of(args), prep, arena, e};
+  const struct command *a = ((const struct apply_command_args *)args)->command;
+  struct command_check check = {config, a, prep, arena, e};
   const struct command_code *code = a->type < FF_command_type_COUNT ? codes[a->type] : NULL;
   if (!code)
     return error_field(e, FF_CODE_invalid_input, "type",
@@ -191,16 +181,16 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
 }
 
 static void declare(struct declare *d, const void *args, const void *prep) {
-  const struct ff_command *a = ((const struct apply_command_args *)args)->command;
+  const struct command *a = ((const struct apply_command_args *)args)->command;
   const struct command_prep *p = prep;
   if (a->type == FF_command_type_save_step)
     p->delegate->declare(d, p->delegate_args, p->delegate_prep);
   else declare_prepared_execution(d, args, prep);
   if (a->type == FF_command_type_expose) command_declare_expose(d, a, p->handle.execution);
-  command_declare_received(d, extras_of(args)->received, p->handle.execution);
+  command_declare_received(d, a->received, p->handle.execution);
 }
 
-static bool can_start_delay(const struct ff_command *a) {
+static bool can_start_delay(const struct command *a) {
   return a->type == FF_command_type_suspend || a->type == FF_command_type_snooze ||
          a->type == FF_command_type_finish;
 }
@@ -210,14 +200,12 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   const struct apply_command_args *a = args;
   struct command_call c = {.tx = tx,
                            .args = a->command,
-                           .options = options_of(a),
-                           .extras = extras_of(a),
                            .prep = prep,
-                           .result = result,
+                           .result = &((struct apply_command_result *)result)->result,
                            .e = e};
   const struct execution *x = NULL;
   tx_expect_heartbeats(tx);
-  if (c.extras->received.count) TRY(command_verify_received(&c));
+  if (c.args->received.count) TRY(command_verify_received(&c));
   if (can_start_delay(c.args)) TRY(execution_load(tx, c.prep->handle.execution, &x, e));
   bool may_requeue = x && command_may_requeue(&c, x);
   TRY(codes[c.args->type]->run(&c));

@@ -1,5 +1,5 @@
 /*
- * What the commands of apply_commands share (flowfabric/invocation.h).
+ * What the commands of the worker protocol share (op/args/worker.h).
  *
  * Each command is an operation of its own within the call's commit, so a command that fails changes nothing. Where a
  * public operation already does the work, the command delegates to that operation's code.
@@ -22,9 +22,7 @@ struct command_prep {
 /* The context of the argument checks. */
 struct command_check {
   const struct op_config *config;
-  const struct ff_command *args;
-  const struct ff_command_options *options;
-  const struct ff_command_extras *extras;
+  const struct command *args;
   struct command_prep *prep;
   struct arena *arena;
   struct ff_error *e;
@@ -32,11 +30,9 @@ struct command_check {
 
 struct command_call {
   struct tx *tx;
-  const struct ff_command *args;
-  const struct ff_command_options *options;
-  const struct ff_command_extras *extras;
+  const struct command *args;
   const struct command_prep *prep;
-  struct apply_command_result *result;
+  struct command_result *result;
   struct ff_error *e;
   /* set by command_begin and command_begin_step */
   struct execution *x;
@@ -54,18 +50,18 @@ extern const struct command_code command_save_step, command_fail_step, command_a
 extern const struct command_code command_expose, command_take_request, command_reply,
     command_settle;
 extern const struct command_code command_confirm_failures, command_snooze;
-void command_declare_expose(struct declare *, const struct ff_command *, struct exec_id);
+void command_declare_expose(struct declare *, const struct command *, struct exec_id);
 extern const struct command_code command_listen; /* a wait for a published event */
 extern const struct command_code command_receive; /* a wait for several messages */
-bool command_is_receive(const struct ff_command *);
+bool command_is_receive(const struct wait_command *);
 
 /* Checks `args` of another operation and remembers them. They must live in the check's arena. */
 enum ff_rc command_delegate(struct command_check *, enum op_id, const void *args) MUST_USE;
 /* Runs that operation. `args` replaces the checked arguments unless it is NULL. */
 enum ff_rc command_run_delegate(struct command_call *, const void *args, void *result) MUST_USE;
-enum ff_rc command_check_failure(struct command_check *) MUST_USE;
-/* The encoding of the command's value, which includes its types. An error names `field`. */
-enum ff_rc command_value_encoding(struct command_check *, const char *field,
+enum ff_rc command_check_failure(struct command_check *, const struct ff_failure *) MUST_USE;
+/* The encoding of a value with these types. An error names `field`. */
+enum ff_rc command_value_encoding(struct command_check *, struct ff_str types, const char *field,
                                   struct ff_str *out) MUST_USE;
 
 /* Checks the lease, stages the run and fires its due timers. */
@@ -75,8 +71,8 @@ enum ff_rc command_begin_step(struct command_call *, struct ff_str name,
                               enum ff_step_kind) MUST_USE;
 /* The `behind` of the command's step. */
 uint64_t command_started_after(const struct command_call *);
-/* Stages the command's step as a wait for `signal`, with the command's timeout. */
-struct step *command_begin_wait(struct command_call *, struct ff_str signal);
+/* Stages the command's step as a wait for `signal`, which times out after the duration. */
+struct step *command_begin_wait(struct command_call *, struct ff_str signal, struct wait_duration);
 /* Stores the command's cleanup mark, and puts the step's current state into the result. */
 enum ff_rc command_report_step(struct command_call *, struct ff_str name) MUST_USE;
 
@@ -96,9 +92,9 @@ void command_invalidate_history(struct execution *);
 
 /* Ends an open step that is not a child. */
 enum ff_rc command_withdraw_step(struct command_call *, struct step *) MUST_USE;
-/* The withdrawn steps that a failing finish lists in `open`. */
-enum ff_rc command_check_reopened(struct command_check *) MUST_USE;
-enum ff_rc command_reopen_steps(struct command_call *) MUST_USE;
+/* The withdrawn steps that a failing finish or a snooze lists in `open`. */
+enum ff_rc command_check_reopened(struct command_check *, struct ff_open_operations) MUST_USE;
+enum ff_rc command_reopen_steps(struct command_call *, struct ff_open_operations) MUST_USE;
 
 static inline int64_t command_time_after(const struct tx *tx, uint64_t ms) {
   return add_saturating(tx_now(tx), ms > INT64_MAX ? INT64_MAX : (int64_t)ms);

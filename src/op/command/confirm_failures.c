@@ -7,7 +7,7 @@
 #include "op/command/command.h"
 
 static enum ff_rc check_steps(struct command_check *check) {
-  struct ff_step_names names = check->args->unused;
+  struct ff_step_names names = check->args->confirm_failures.steps;
   if (names.count > FF_STEPS_MAX)
     return error_field(check->e, FF_CODE_invalid_input, "steps",
                        "must list at most %d steps, got %zu", FF_STEPS_MAX, names.count);
@@ -22,7 +22,7 @@ static bool is_unchanged_failure(const struct execution *parent, const struct st
 }
 
 static enum ff_rc confirm_steps(struct command_call *call) {
-  struct ff_step_names names = call->args->unused;
+  struct ff_step_names names = call->args->confirm_failures.steps;
   const struct step **steps = ARENA_ARRAY(tx_arena(call->tx), const struct step *, names.count + 1);
   enum ff_rc worst = FF_OK;
   TRY(command_begin(call));
@@ -38,7 +38,7 @@ static enum ff_rc confirm_steps(struct command_call *call) {
   }
   for (size_t i = 0; i < names.count; i++)
     if (steps[i]->unconfirmed_epoch) tx_edit_step(call->tx, steps[i])->unconfirmed_epoch = 0;
-  call->result->acquired = true;
+  call->result->confirmed = true;
   return FF_OK;
 }
 

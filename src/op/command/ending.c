@@ -22,8 +22,8 @@ enum { CLEANUP_BACKOFF_MAX_MS = 60000 };
 
 /* ---- finish ---- */
 
-static bool is_failure(const struct ff_command *a) {
-  return a->failed || text_present(a->error.type) || text_present(a->error.message) ||
+static bool is_failure(const struct finish_command *a) {
+  return a->has_error || text_present(a->error.type) || text_present(a->error.message) ||
          text_present(a->error.details);
 }
 
@@ -38,7 +38,7 @@ static enum ff_rc delegate_failure(struct command_check *k, struct ff_str type,
 }
 
 static enum ff_rc finish_check(struct command_check *k) {
-  const struct ff_command *a = k->args;
+  const struct finish_command *a = &k->args->finish;
   if ((a->value.ptr != NULL) + is_failure(a) + text_present(a->cancelled) > 1)
     return error_field(k->e, FF_CODE_invalid_input, "value",
                        "set only one of value, error and cancelled");
@@ -50,24 +50,25 @@ static enum ff_rc finish_check(struct command_check *k) {
     TRY(text_check(a->unused.items[i].key, "unused", FF_STEP_KEY_MAX, k->e));
   }
   if (is_failure(a)) {
-    TRY(command_check_failure(k));
-    TRY(command_check_reopened(k));
-    TRY(text_check(a->name, "name", FF_STEP_NAME_MAX, k->e));
-    TRY(text_check(a->key, "key", FF_STEP_KEY_MAX, k->e));
-    TRY(text_check(k->extras->unusable.name, "unusable", FF_STEP_NAME_MAX, k->e));
-    TRY(text_check(k->extras->unusable.key, "unusable", FF_STEP_KEY_MAX, k->e));
+    TRY(command_check_failure(k, &a->error));
+    TRY(command_check_reopened(k, a->open));
+    TRY(text_check(k->args->name, "name", FF_STEP_NAME_MAX, k->e));
+    TRY(text_check(k->args->key, "key", FF_STEP_KEY_MAX, k->e));
+    TRY(text_check(a->unusable.name, "unusable", FF_STEP_NAME_MAX, k->e));
+    TRY(text_check(a->unusable.key, "unusable", FF_STEP_KEY_MAX, k->e));
     return delegate_failure(k, a->error.type, a->error.message, a->final);
   }
   if (text_present(a->cancelled)) {
     struct ff_cancel_args *cancel = ARENA_NEW(k->arena, struct ff_cancel_args);
-    *cancel = (struct ff_cancel_args){.handle = a->handle, .reason = a->cancelled};
+    *cancel = (struct ff_cancel_args){.handle = k->args->handle, .reason = a->cancelled};
     return command_delegate(k, OP_cancel, cancel);
   }
   struct ff_complete_args *complete = arena_alloc(k->arena, sizeof *complete);
-  complete->handle = a->handle;
+  complete->handle = k->args->handle;
   complete->result_payload = a->value;
   complete->result_encoding = (struct ff_str){NULL, 0};
-  if (a->value.ptr) TRY(command_value_encoding(k, "value_types", &complete->result_encoding));
+  if (a->value.ptr)
+    TRY(command_value_encoding(k, a->value_types, "value_types", &complete->result_encoding));
   return command_delegate(k, OP_complete, complete);
 }
 
@@ -76,13 +77,13 @@ static enum ff_rc mark_unused(struct command_call *c, const struct execution *x)
   const struct step *effect = NULL, *cleanup = NULL;
   enum ff_rc worst = FF_OK;
   if (x->lifecycle_phase != FF_lifecycle_phase_terminal) return FF_OK;
-  for (size_t i = 0; i < c->args->unused.count; i++) {
-    const struct ff_step_name *unused = &c->args->unused.items[i];
+  for (size_t i = 0; i < c->args->finish.unused.count; i++) {
+    const struct ff_step_name *unused = &c->args->finish.unused.items[i];
     struct step key = step_key_of(x, unused->name, unused->key);
     const struct step *s = NULL;
     if (unused->name.len) tx_note(tx_get_step(c->tx, &key, &s), &worst);
     if (!s) continue;
-    if (!is_failure(c->args)) tx_edit_step(c->tx, s)->unused_in = x->attempt_index + 1;
+    if (!is_failure(&c->args->finish)) tx_edit_step(c->tx, s)->unused_in = x->attempt_index + 1;
     if (s->is_cleanup) cleanup = s;
     else if (step_has_effect(s) && (!effect || s->saved < effect->saved)) effect = s;
   }
@@ -95,7 +96,7 @@ static enum ff_rc mark_unused(struct command_call *c, const struct execution *x)
 
 /* A retry would fail on the same saved result, unless it calls the step again. */
 static enum ff_rc clear_unusable(struct command_call *c, const struct execution *read) {
-  struct step key = step_key_of(read, c->extras->unusable.name, c->extras->unusable.key);
+  struct step key = step_key_of(read, c->args->finish.unusable.name, c->args->finish.unusable.key);
   const struct step *s = NULL;
   struct step_list steps;
   TRY(steps_load_all(c->tx, read, &steps));
@@ -112,7 +113,7 @@ static enum ff_rc clear_unusable(struct command_call *c, const struct execution 
 
 static enum ff_rc warn_of_repeated_timeout(struct command_call *c, const struct execution *x) {
   struct step_list steps;
-  if (x->retry_count < 2 || !text_equal_c(c->args->error.type, "TimeoutError")) return FF_OK;
+  if (x->retry_count < 2 || !text_equal_c(c->args->finish.error.type, "TimeoutError")) return FF_OK;
   TRY(steps_load_all(c->tx, x, &steps));
   for (uint32_t i = 0; i < steps.count; i++)
     if (steps.items[i]->saved == x->steps_saved && steps.items[i]->state == FF_step_state_timed_out)
@@ -123,8 +124,8 @@ static enum ff_rc warn_of_repeated_timeout(struct command_call *c, const struct 
 /* The worker has logged the omission, so the response doesn't repeat it. */
 static void warn_of_incomplete_result(struct command_call *c, const struct execution *x) {
   struct ff_run_warnings added = {0};
-  if (!c->args->value.len || x->no_history ||
-      !json_has_omission(c->args->value, x->result_encoding))
+  if (!c->args->finish.value.len || x->no_history ||
+      !json_has_omission(c->args->finish.value, x->result_encoding))
     return;
   warning_append(tx_arena(c->tx), x, WARNING_result_incomplete, NULL, &added);
   warning_store(tx_arena(c->tx), tx_edit_execution(c->tx, x), added.items);
@@ -136,7 +137,7 @@ static enum ff_rc warn_of_failure(struct command_call *c, const struct execution
   TRY(warn_of_repeated_timeout(c, x));
   if (x->lifecycle_phase != FF_lifecycle_phase_terminal && !text_nonempty(x->cancel_asked))
     return command_warn_of_cleanup(c, x, WARNING_retried_after_cleanup, 0);
-  if (key.name.len && text_equal_c(c->args->error.type, "DecryptionFailed"))
+  if (key.name.len && text_equal_c(c->args->finish.error.type, "DecryptionFailed"))
     TRY(tx_get_step(c->tx, &key, &wait));
   if (wait && step_has_signal(wait)) command_warn(c, x, WARNING_undecryptable_value, wait);
   return FF_OK;
@@ -155,8 +156,9 @@ static enum ff_rc find_unfinished_cleanup(struct command_call *c, const struct e
                                           const struct run_phase *phase, bool *found) {
   enum ff_rc worst = FF_OK;
   *found = phase->has_open_follower;
-  for (size_t i = 0; i < c->args->unused.count && phase->has_followers && !*found; i++) {
-    struct step key = step_key_of(x, c->args->unused.items[i].name, c->args->unused.items[i].key);
+  for (size_t i = 0; i < c->args->finish.unused.count && phase->has_followers && !*found; i++) {
+    struct step key =
+        step_key_of(x, c->args->finish.unused.items[i].name, c->args->finish.unused.items[i].key);
     const struct step *s = NULL;
     if (key.name.len) tx_note(tx_get_step(c->tx, &key, &s), &worst);
     *found = s && step_follows_delivery(phase, s);
@@ -177,8 +179,8 @@ static enum ff_rc plan_cleanup_retry(struct command_call *c, const struct execut
   *retries = is_undelivered && x->steps_saved && x->cancel_asked_epoch == x->current_lease_epoch;
   if (!*retries && needs_cleanup) {
     TRY(execution_retry_policy(c->tx, x, &retry, c->e));
-    *retries =
-        retry_decide(&retry, FF_failure_class_transient, c->args->error.type, x->retry_count);
+    *retries = retry_decide(&retry, FF_failure_class_transient, c->args->finish.error.type,
+                            x->retry_count);
     if (extras->has_retry_after_ms) delay_ms = extras->retry_after_ms;
     else if (*retries) delay_ms = (uint64_t)retry_backoff_ms(c->tx, &retry, x->retry_count);
   }
@@ -188,7 +190,7 @@ static enum ff_rc plan_cleanup_retry(struct command_call *c, const struct execut
 }
 
 static enum ff_rc cancel_instead_of_retry(struct command_call *c, const struct execution *read) {
-  const struct ff_failure *error = &c->args->error;
+  const struct ff_failure *error = &c->args->finish.error;
   struct fence fence = fence_of_handle(&c->prep->handle);
   TRY(fence_check(c->tx, read, &fence, FENCE_FULL, c->e));
   struct execution *x = tx_edit_execution(c->tx, read);
@@ -201,16 +203,16 @@ static enum ff_rc cancel_instead_of_retry(struct command_call *c, const struct e
 static int64_t time_left_for_steps(const struct command_call *c, const struct execution *x) {
   enum { REPORT_MARGIN_MS = 2000, LATE_SAVE_MS = 250 };
   int64_t left_ms = x->attempt_timeout_at - tx_now(c->tx);
-  bool is_cut_short = c->options->running.count && left_ms > 0 && left_ms <= REPORT_MARGIN_MS;
+  bool is_cut_short = c->args->running.count && left_ms > 0 && left_ms <= REPORT_MARGIN_MS;
   return is_cut_short ? left_ms + LATE_SAVE_MS : 0;
 }
 
 static enum ff_rc finish_with_error(struct command_call *c, const struct execution *x,
                                     bool is_first) {
-  const struct ff_command *a = c->args;
+  const struct finish_command *a = &c->args->finish;
   struct fence fence = fence_of_handle(&c->prep->handle);
-  struct failure_extras extras = {
-      a->error.details, a->has_retry_after_ms, a->retry_after_ms, a->name, a->key, 0};
+  struct failure_extras extras = {a->error.details, a->has_retry_after_ms, a->retry_after_ms,
+                                  c->args->name,    c->args->key,          0};
   struct ff_fail_result ignored;
   struct receipt_answer repeated;
   struct run_phase phase = {.cancel = CANCEL_PHASE_WORKING};
@@ -221,7 +223,7 @@ static enum ff_rc finish_with_error(struct command_call *c, const struct executi
     if (is_first) TRY(plan_cleanup_retry(c, x, &phase, &extras, &retries));
     if (!retries) return cancel_instead_of_retry(c, x);
   }
-  if (is_first && c->extras->unusable.name.len) TRY(clear_unusable(c, x));
+  if (is_first && a->unusable.name.len) TRY(clear_unusable(c, x));
   extras.min_delay_ms = time_left_for_steps(c, x);
   TRY(execution_fail(c->tx, c->prep->delegate_args, &c->prep->handle, extras, &ignored, c->e));
   return is_first && a->has_retry_after_ms && !a->final ? keep_batch_size(c) : FF_OK;
@@ -241,7 +243,7 @@ static enum ff_rc follow_up_finish(struct command_call *c) {
   TRY(execution_load(c->tx, c->prep->handle.execution, &x, c->e));
   if (x->lifecycle_phase == FF_lifecycle_phase_terminal && text_nonempty(x->cancel_asked))
     children_begin_grace(c->tx, tx_edit_execution(c->tx, x));
-  if (is_failure(c->args)) TRY(warn_of_failure(c, x));
+  if (is_failure(&c->args->finish)) TRY(warn_of_failure(c, x));
   else warn_of_incomplete_result(c, x);
   if (x->undone_count && x->terminal_outcome == FF_terminal_outcome_success)
     TRY(warn_of_unknown_undo(c, x));
@@ -253,7 +255,7 @@ static enum ff_rc follow_up_finish(struct command_call *c) {
 }
 
 static enum ff_rc finish_run(struct command_call *c) {
-  const struct ff_command *a = c->args;
+  const struct finish_command *a = &c->args->finish;
   struct fence fence = fence_of_handle(&c->prep->handle);
   const struct execution *x = NULL;
   union {
@@ -268,10 +270,10 @@ static enum ff_rc finish_run(struct command_call *c) {
     return error_set(c->e, FF_CODE_execution_not_active, NULL);
   if (is_failure(a)) {
     TRY(finish_with_error(c, x, is_first));
-    if (is_first) TRY(command_reopen_steps(c));
+    if (is_first) TRY(command_reopen_steps(c, a->open));
   } else {
     TRY(command_run_delegate(c, NULL, &ignored));
-    if (is_first) TRY(run_stream_expect_task_events(c->tx, x, c->extras->emitted));
+    if (is_first) TRY(run_stream_expect_task_events(c->tx, x, a->emitted));
     if (is_first && !text_present(a->cancelled)) TRY(run_stream_task_returned(c->tx, x));
   }
   return is_first ? follow_up_finish(c) : FF_OK;
@@ -283,10 +285,11 @@ const struct command_code command_finish = {finish_check, finish_run};
 
 static enum ff_rc continue_check(struct command_check *k) {
   struct ff_begin_again_args *again = ARENA_NEW(k->arena, struct ff_begin_again_args);
-  TRY(text_check(k->args->definition, "definition", DEFINITION_MAX_BYTES, k->e));
+  TRY(text_check(k->args->continue_as_new.definition, "definition", DEFINITION_MAX_BYTES, k->e));
   again->handle = k->args->handle;
-  again->input_payload = k->args->value;
-  TRY(command_value_encoding(k, "input_types", &k->prep->encoding));
+  again->input_payload = k->args->continue_as_new.input;
+  TRY(command_value_encoding(k, k->args->continue_as_new.input_types, "input_types",
+                             &k->prep->encoding));
   TRY(encoding_check(k->prep->encoding, "input_types", k->e));
   return command_delegate(k, OP_begin_again, again);
 }
@@ -306,14 +309,14 @@ static enum ff_rc continue_run(struct command_call *c) {
   }
   struct fence fence = fence_of_handle(&c->prep->handle);
   if (read->lifecycle_phase == FF_lifecycle_phase_active && fence_holds(read, &fence))
-    TRY(run_stream_expect_task_events(c->tx, read, c->extras->emitted));
+    TRY(run_stream_expect_task_events(c->tx, read, c->args->continue_as_new.emitted));
   const struct step *caught = NULL;
   if (read->cancel_asked.len) TRY(cancel_record_find(c->tx, read, &caught));
   TRY(command_run_delegate(c, NULL, &restarted));
   TRY(execution_load(c->tx, c->prep->handle.execution, &read, c->e));
   struct execution *x = tx_edit_execution(c->tx, read);
   x->payload_encoding = c->prep->encoding;
-  task_resubmit(x, c->args->definition);
+  task_resubmit(x, c->args->continue_as_new.definition);
   if (caught) command_warn(c, x, WARNING_cancellation_repeated, &(struct step){0});
   return FF_OK;
 }
@@ -341,8 +344,8 @@ static enum ff_rc release_run(struct command_call *c) {
   const struct execution *read = NULL;
   TRY(execution_load(c->tx, c->prep->handle.execution, &read, c->e));
   TRY(fence_check(c->tx, read, &fence, FENCE_FULL, c->e));
-  if (c->options->crashed) return reclaim_crashed(c, tx_edit_execution(c->tx, read));
-  release(c->tx, tx_edit_execution(c->tx, read), c->args->delay_ms);
+  if (c->args->release.crashed) return reclaim_crashed(c, tx_edit_execution(c->tx, read));
+  release(c->tx, tx_edit_execution(c->tx, read), c->args->release.delay_ms);
   return FF_OK;
 }
 
@@ -360,15 +363,15 @@ static enum ff_rc check_missing_key(struct ff_str id, struct ff_error *e) {
 }
 
 static enum ff_rc reject_check(struct command_check *k) {
-  const struct ff_command *a = k->args;
-  TRY(check_missing_key(a->id, k->e));
-  TRY(text_check(a->text, "message", MESSAGE_MAX_BYTES, k->e));
+  const struct command *a = k->args;
+  TRY(check_missing_key(a->reject.missing_key, k->e));
+  TRY(text_check(a->reject.message, "message", MESSAGE_MAX_BYTES, k->e));
   if (text_nonempty(a->name) || text_nonempty(a->key)) TRY(step_check_name(a->name, a->key, k->e));
-  return delegate_failure(k, TEXT_LIT("BadValue"), a->text, true);
+  return delegate_failure(k, TEXT_LIT("BadValue"), a->reject.message, true);
 }
 
 static enum ff_rc begin_reject(struct command_call *c) {
-  const struct ff_command *a = c->args;
+  const struct command *a = c->args;
   if (!text_nonempty(a->name)) return command_begin(c);
   TRY(command_begin_step(c, a->name, FF_step_kind_COUNT));
   if (c->step.stored && step_has_signal(c->step.stored)) return FF_OK;
@@ -388,17 +391,17 @@ static enum ff_rc can_reopen_wait(struct command_call *c, bool *can) {
 static enum ff_rc defer_for_key(struct command_call *c) {
   bool marked = false;
   TRY(command_begin(c));
-  TRY(hold_for_key(c->tx, c->x, c->args->id, &marked));
+  TRY(hold_for_key(c->tx, c->x, c->args->reject.missing_key, &marked));
   c->result->action = FF_reject_action_deferred;
   release(c->tx, c->x, marked ? 0 : UNREGISTERED_DELAY_MS);
   return FF_OK;
 }
 
 static enum ff_rc reject_run(struct command_call *c) {
-  const struct ff_command *a = c->args;
+  const struct command *a = c->args;
   struct ff_fail_result failed = {0};
   bool is_signal = text_nonempty(a->name), deferred = false, reopens = false;
-  if (text_nonempty(a->id)) return defer_for_key(c);
+  if (text_nonempty(a->reject.missing_key)) return defer_for_key(c);
   TRY(begin_reject(c));
   if (is_signal) TRY(can_reopen_wait(c, &reopens));
   TRY(task_defer(c->tx, c->x, is_signal, &deferred));
@@ -408,7 +411,7 @@ static enum ff_rc reject_run(struct command_call *c) {
   if (c->result->action == FF_reject_action_failed) return command_run_delegate(c, NULL, &failed);
   if (!deferred) {
     TRY(command_warn_of_cleanup(c, c->x, WARNING_set_aside_after_cleanup, c->step.stored->saved));
-    TRY(mailbox_set_aside(c->tx, c->x, tx_edit_step(c->tx, c->step.stored), a->text));
+    TRY(mailbox_set_aside(c->tx, c->x, tx_edit_step(c->tx, c->step.stored), a->reject.message));
   }
   release(c->tx, c->x, 0);
   return FF_OK;

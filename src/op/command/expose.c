@@ -13,18 +13,18 @@
 enum { DIGESTS_MAX = 32, DIGEST_BYTES = 8 };
 
 static enum ff_rc expose_check(struct command_check *k) {
-  const struct ff_command *a = k->args;
-  TRY(message_check_name(a->name, "name", k->e));
-  TRY(message_check_json(a->value, k->e));
-  if (a->position >= INT64_MAX)
+  const struct command *a = k->args;
+  TRY(message_check_name(a->expose.name, "name", k->e));
+  TRY(message_check_json(a->expose.value, k->e));
+  if (a->expose.position >= INT64_MAX)
     return error_field(k->e, FF_CODE_invalid_input, "position", "must be below 2^63-1, got %llu",
-                       (unsigned long long)a->position);
-  return command_value_encoding(k, "value_types", &k->prep->encoding);
+                       (unsigned long long)a->expose.position);
+  return command_value_encoding(k, a->expose.value_types, "value_types", &k->prep->encoding);
 }
 
 /* ---- writes outside steps ---- */
 
-static uint64_t started_after(const struct ff_command *a, const struct execution *x) {
+static uint64_t started_after(const struct command *a, const struct execution *x) {
   return a->started_after < x->steps_saved ? a->started_after : x->steps_saved;
 }
 
@@ -34,10 +34,11 @@ static void write_digest(struct ff_str value, uint8_t out[DIGEST_BYTES]) {
 }
 
 static struct ff_strs identities_of_write(const struct command_call *c) {
-  return value_identities(tx_arena(c->tx), text_of(c->args->value.ptr, c->args->value.len));
+  return value_identities(tx_arena(c->tx),
+                          text_of(c->args->expose.value.ptr, c->args->expose.value.len));
 }
 
-static bool follows_same_outcome(const struct ff_command *a, const struct execution *x,
+static bool follows_same_outcome(const struct command *a, const struct execution *x,
                                  const struct exposed_value *v) {
   return v->generation == x->generation && v->started_after == started_after(a, x);
 }
@@ -52,7 +53,7 @@ static size_t digests_through(const struct exposed_value *v, uint64_t position) 
 static bool differs_from_last_attempt(const struct command_call *c, const struct execution *x,
                                       const struct exposed_value *v) {
   uint8_t digest[DIGEST_BYTES];
-  size_t count = digests_through(v, c->args->position);
+  size_t count = digests_through(v, c->args->expose.position);
   if (v->attempt_index == x->attempt_index || !count) return false;
   const uint8_t *stored = v->digests.ptr;
   struct ff_strs identities = identities_of_write(c);
@@ -64,9 +65,9 @@ static bool differs_from_last_attempt(const struct command_call *c, const struct
 }
 
 static void record_position(struct command_call *c, struct exposed_value *v) {
-  const struct ff_command *a = c->args;
-  bool continues = a->position && follows_same_outcome(a, c->x, v);
-  size_t earlier = continues ? digests_through(v, a->position - 1) : 0;
+  const struct command *a = c->args;
+  bool continues = a->expose.position && follows_same_outcome(a, c->x, v);
+  size_t earlier = continues ? digests_through(v, a->expose.position - 1) : 0;
   size_t kept = earlier < DIGESTS_MAX ? earlier : DIGESTS_MAX - 1;
   const uint8_t *stored = v->digests.ptr;
   uint8_t *digests = arena_alloc(tx_arena(c->tx), (kept + 1) * DIGEST_BYTES);
@@ -76,30 +77,31 @@ static void record_position(struct command_call *c, struct exposed_value *v) {
   v->generation = c->x->generation;
   v->attempt_index = c->x->attempt_index;
   v->started_after = c->x->exposed_after = started_after(a, c->x);
-  v->next_position = a->position + 1;
+  v->next_position = a->expose.position + 1;
 }
 
 /* ---- the command ---- */
 
 static bool is_replay(const struct command_call *c, const struct execution *x,
                       const struct exposed_value *v) {
-  const struct ff_command *a = c->args;
+  const struct command *a = c->args;
   if (!a->has_started_after)
-    return v && v->lease_epoch == x->current_lease_epoch && a->position < v->next_step_position;
+    return v && v->lease_epoch == x->current_lease_epoch &&
+           a->expose.position < v->next_step_position;
   if (started_after(a, x) < x->exposed_after) return true;
-  return v && follows_same_outcome(a, x, v) && a->position < v->next_position &&
+  return v && follows_same_outcome(a, x, v) && a->expose.position < v->next_position &&
          !differs_from_last_attempt(c, x, v);
 }
 
 static enum ff_rc expose_run(struct command_call *c) {
-  const struct ff_command *a = c->args;
+  const struct command *a = c->args;
   struct fence fence = fence_of_handle(&c->prep->handle);
   const struct execution *read = NULL;
   const struct exposed_value *stored = NULL;
   TRY(execution_load(c->tx, c->prep->handle.execution, &read, c->e));
   TRY(fence_check(c->tx, read, &fence, FENCE_FULL, c->e));
   struct exposed_value key = {
-      .partition = read->partition, .execution_id = read->id, .name = a->name};
+      .partition = read->partition, .execution_id = read->id, .name = a->expose.name};
   TRY(tx_get_exposed_value(c->tx, &key, &stored));
   if (is_replay(c, read, stored)) return FF_OK;
   if (!stored && read->value_count >= FF_EXPOSED_VALUES_MAX)
@@ -107,28 +109,28 @@ static enum ff_rc expose_run(struct command_call *c) {
                        "cannot expose \"" TEXT_FMT
                        "\", because the run already has %d values, "
                        "which is the limit; combine several values in one object",
-                       TEXT_ARG(a->name), FF_EXPOSED_VALUES_MAX);
+                       TEXT_ARG(a->expose.name), FF_EXPOSED_VALUES_MAX);
   c->x = tx_edit_execution(c->tx, read);
   c->x->value_count += !stored;
   execution_touch(c->tx, c->x);
   struct exposed_value *v =
       stored ? tx_edit_exposed_value(c->tx, stored) : tx_insert_exposed_value(c->tx, &key);
-  v->data = a->value;
+  v->data = a->expose.value;
   v->encoding = c->prep->encoding;
   v->updated_at = tx_now(c->tx);
   if (a->has_started_after) {
     record_position(c, v);
   } else {
     v->lease_epoch = c->x->current_lease_epoch;
-    v->next_step_position = a->position + 1;
+    v->next_step_position = a->expose.position + 1;
   }
   return FF_OK;
 }
 
 const struct command_code command_expose = {expose_check, expose_run};
 
-void command_declare_expose(struct declare *d, const struct ff_command *a, struct exec_id run) {
+void command_declare_expose(struct declare *d, const struct command *a, struct exec_id run) {
   struct exposed_value key = {
-      .partition = run.partition, .execution_id = run.uuid, .name = a->name};
+      .partition = run.partition, .execution_id = run.uuid, .name = a->expose.name};
   declare_get(d, RECORD_KIND_exposed_value, &key);
 }

@@ -8,7 +8,7 @@
 #include "op/command/outcome_digest.h"
 
 enum ff_rc command_check_received(struct command_check *k) {
-  struct ff_received_steps received = k->extras->received;
+  struct ff_received_steps received = k->args->received;
   if (received.count > FF_STEPS_MAX)
     return error_field(k->e, FF_CODE_invalid_input, "received",
                        "must list at most %d steps, got %zu", FF_STEPS_MAX, received.count);
@@ -58,7 +58,7 @@ static enum ff_rc requeue_run(struct command_call *c, const struct execution *re
 }
 
 enum ff_rc command_verify_received(struct command_call *c) {
-  struct ff_received_steps received = c->extras->received;
+  struct ff_received_steps received = c->args->received;
   struct fence fence = fence_of_handle(&c->prep->handle);
   const struct ff_received_step *lost = NULL;
   const struct execution *x = NULL;

@@ -7,27 +7,29 @@
 #include "op/publish/wait_name.h"
 
 static enum ff_rc check(struct command_check *k) {
-  const struct ff_command *a = k->args;
+  const struct command *a = k->args;
   TRY(step_check_name(a->name, a->key, k->e));
-  TRY(event_check_name(k->options->event, "event", k->e));
-  TRY(event_check_subject(k->options->subject, k->e));
-  if (a->signal.len || a->question.len || a->until)
+  TRY(event_check_name(k->args->wait.event, "event", k->e));
+  TRY(event_check_subject(k->args->wait.subject, k->e));
+  if (a->wait.signal.len || a->wait.question.len || a->wait.until)
     return error_field(k->e, FF_CODE_invalid_input, "event",
                        "cannot be combined with signal, question or until");
   return FF_OK;
 }
 
 static enum ff_rc open_wait(struct command_call *c) {
-  const struct ff_command *a = c->args;
-  struct awaited_event event = {c->options->event, c->options->subject};
+  const struct command *a = c->args;
+  struct awaited_event event = {c->args->wait.event, c->args->wait.subject};
   if (!text_present(event.subject)) event.subject = subject_of_run(tx_arena(c->tx), c->x);
-  struct step *wait = command_begin_wait(c, awaited_event_signal(tx_arena(c->tx), event));
+  struct step *wait =
+      command_begin_wait(c, awaited_event_signal(tx_arena(c->tx), event), a->wait.duration);
   wait->listens = c->x->has_listened = 1;
 
   /* The mailbox has the events that withdrawn waits have returned, which are the oldest. */
   TRY(step_take_buffered(c->tx, c->x, wait));
   if (wait->saved) return FF_OK;
-  if (a->has_duration_ms && a->duration_ms <= 0) return step_time_is_over(c->tx, c->x, wait);
+  if (a->wait.duration.is_set && a->wait.duration.ms <= 0)
+    return step_time_is_over(c->tx, c->x, wait);
   TRY(listener_take_ready(c->tx, c->x, wait));
   step_track(c->x, wait);
   return FF_OK;

@@ -69,11 +69,11 @@ enum ff_rc mailbox_set_aside(struct tx *tx, struct execution *x, struct step *s,
 /* ---- take_signals ---- */
 
 static enum ff_rc take_check(struct command_check *k) {
-  const struct ff_command *a = k->args;
+  const struct command *a = k->args;
   struct ff_save_step_args *save = ARENA_NEW(k->arena, struct ff_save_step_args);
-  if (!text_nonempty(a->signal))
+  if (!text_nonempty(a->take_signals.signal))
     return error_field(k->e, FF_CODE_invalid_input, "signal", "must not be empty");
-  TRY(text_check(a->signal, "signal", STEP_NAME_MAX_BYTES, k->e));
+  TRY(text_check(a->take_signals.signal, "signal", STEP_NAME_MAX_BYTES, k->e));
   *save = (struct ff_save_step_args){
       .handle = a->handle, .name = a->name, .key = a->key, .result_encoding = TEXT_LIT("json")};
   return command_delegate(k, OP_save_step, save);
@@ -103,7 +103,8 @@ struct unread {
 
 static enum ff_rc load_unread(struct command_call *c, struct unread *out) {
   const struct execution *x = c->x;
-  struct mail from = {.partition = x->partition, .execution_id = x->id, .name = c->args->signal};
+  struct mail from = {
+      .partition = x->partition, .execution_id = x->id, .name = c->args->take_signals.signal};
   uint64_t room = tx_config(c->tx)->max_result_payload_bytes / 2, bytes = 0;
   struct tx_scan scan;
   if (!x->mail_count) return FF_OK;

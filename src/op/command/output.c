@@ -4,12 +4,12 @@
 #include "op/command/command.h"
 
 static enum ff_rc log_check(struct command_check *k) {
-  const struct ff_command *a = k->args;
+  const struct command *a = k->args;
   struct ff_append_frame_args *append = ARENA_NEW(k->arena, struct ff_append_frame_args);
   append->handle = a->handle;
-  append->bytes = (struct ff_bytes){a->text.ptr ? a->text.ptr : "", a->text.len};
+  append->bytes = (struct ff_bytes){a->log.text.ptr ? a->log.text.ptr : "", a->log.text.len};
   append->kind = FF_frame_kind_stdout;
-  append->request_id = a->id;
+  append->request_id = a->log.id;
   return command_delegate(k, OP_append_frame, append);
 }
 
@@ -21,14 +21,14 @@ static enum ff_rc log_run(struct command_call *c) {
 const struct command_code command_log = {log_check, log_run};
 
 static enum ff_rc emit_check(struct command_check *k) {
-  const struct ff_command *a = k->args;
+  const struct command *a = k->args;
   struct ff_emit_events_args *emit = ARENA_NEW(k->arena, struct ff_emit_events_args);
   *emit = (struct ff_emit_events_args){.handle = a->handle,
-                                       .values = a->values,
-                                       .position = a->position,
+                                       .values = a->emit.values,
+                                       .position = a->emit.position,
                                        .name = a->name,
                                        .key = a->key,
-                                       .attempt = a->attempt};
+                                       .attempt = a->emit.attempt};
   return command_delegate(k, OP_emit_events, emit);
 }
 
@@ -40,12 +40,12 @@ static enum ff_rc emit_run(struct command_call *c) {
 const struct command_code command_emit = {emit_check, emit_run};
 
 static enum ff_rc progress_check(struct command_check *k) {
-  const struct ff_command *a = k->args;
+  const struct command *a = k->args;
   struct ff_progress_args *progress = ARENA_NEW(k->arena, struct ff_progress_args);
   progress->handle = a->handle;
-  progress->has_percent = a->has_percent;
-  progress->percent = a->percent;
-  progress->message = a->text;
+  progress->has_percent = a->progress.has_percent;
+  progress->percent = a->progress.percent;
+  progress->message = a->progress.message;
   return command_delegate(k, OP_progress, progress);
 }
 
@@ -54,7 +54,7 @@ static enum ff_rc progress_run(struct command_call *c) {
   const struct execution *x = NULL;
   TRY(command_run_delegate(c, NULL, &updated));
   TRY(execution_load(c->tx, c->prep->handle.execution, &x, c->e));
-  uint64_t epoch = c->args->took_ms ? x->current_lease_epoch : 0;
+  uint64_t epoch = c->args->progress.blocked_ms ? x->current_lease_epoch : 0;
   if (x->blocked_epoch != epoch) tx_edit_execution(c->tx, x)->blocked_epoch = epoch;
   return FF_OK;
 }

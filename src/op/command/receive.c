@@ -5,12 +5,8 @@
 #include "op/message/message.h"
 #include "op/step/inbox.h"
 
-/* ff_command is an array element, so it cannot gain fields. */
-static struct ff_strs signals_of(const struct ff_command *a) { return a->values; }
-static struct ff_strs requests_of(const struct ff_command *a) { return a->limits; }
-
-bool command_is_receive(const struct ff_command *a) {
-  return signals_of(a).count || requests_of(a).count;
+bool command_is_receive(const struct wait_command *wait) {
+  return wait->signals.count || wait->requests.count;
 }
 
 static enum ff_rc check_names(struct ff_strs signals, struct ff_strs requests, struct ff_error *e) {
@@ -32,23 +28,23 @@ static enum ff_rc check_names(struct ff_strs signals, struct ff_strs requests, s
 }
 
 static enum ff_rc check(struct command_check *k) {
-  const struct ff_command *a = k->args;
+  const struct command *a = k->args;
   TRY(step_check_name(a->name, a->key, k->e));
-  TRY(check_names(signals_of(a), requests_of(a), k->e));
-  if (a->signal.len || a->question.len || a->until || text_present(k->options->event) ||
-      text_present(k->options->subject))
-    return error_field(k->e, FF_CODE_invalid_input, signals_of(a).count ? "signals" : "requests",
+  TRY(check_names(a->wait.signals, a->wait.requests, k->e));
+  if (a->wait.signal.len || a->wait.question.len || a->wait.until ||
+      text_present(k->args->wait.event) || text_present(k->args->wait.subject))
+    return error_field(k->e, FF_CODE_invalid_input, a->wait.signals.count ? "signals" : "requests",
                        "cannot be combined with signal, question, event, subject or until");
   return FF_OK;
 }
 
 static enum ff_rc open_wait(struct command_call *c) {
-  const struct ff_command *a = c->args;
-  struct step *wait = command_begin_wait(c, a->name);
-  wait->inbox = inbox_encode(tx_arena(c->tx), signals_of(a), requests_of(a));
+  const struct command *a = c->args;
+  struct step *wait = command_begin_wait(c, a->name, a->wait.duration);
+  wait->inbox = inbox_encode(tx_arena(c->tx), a->wait.signals, a->wait.requests);
   inbox_set_label(tx_arena(c->tx), wait);
   TRY(step_take_buffered(c->tx, c->x, wait));
-  if (!wait->saved && a->has_duration_ms && a->duration_ms <= 0)
+  if (!wait->saved && a->wait.duration.is_set && a->wait.duration.ms <= 0)
     return step_time_is_over(c->tx, c->x, wait);
   step_track(c->x, wait);
   return FF_OK;

@@ -7,8 +7,7 @@
 #include "op/command/command.h"
 #include "op/step/open_steps.h"
 
-enum ff_rc command_check_reopened(struct command_check *k) {
-  struct ff_open_operations open = k->options->open;
+enum ff_rc command_check_reopened(struct command_check *k, struct ff_open_operations open) {
   if (open.count > FF_STEPS_MAX)
     return error_field(k->e, FF_CODE_invalid_input, "open", "must list at most %d steps, got %zu",
                        FF_STEPS_MAX, open.count);
@@ -40,8 +39,7 @@ static void reopen_step(struct tx *tx, struct execution *x, const struct step *w
   step_track(x, s);
 }
 
-enum ff_rc command_reopen_steps(struct command_call *c) {
-  struct ff_open_operations open = c->options->open;
+enum ff_rc command_reopen_steps(struct command_call *c, struct ff_open_operations open) {
   const struct execution *x = NULL;
   enum ff_rc worst = FF_OK;
   for (size_t i = 0; i < open.count; i++) {

@@ -9,15 +9,15 @@
 
 static enum ff_rc take_check(struct command_check *k) {
   TRY(step_check_name(k->args->name, k->args->key, k->e));
-  return message_check_name(k->args->signal, "request", k->e);
+  return message_check_name(k->args->take_request.request, "request", k->e);
 }
 
 static enum ff_rc open_wait(struct command_call *c) {
-  const struct ff_command *a = c->args;
-  struct step *wait = command_begin_wait(c, a->signal);
+  const struct take_request_command *a = &c->args->take_request;
+  struct step *wait = command_begin_wait(c, a->request, a->duration);
   wait->takes_request = true;
   TRY(request_take_unread(c->tx, c->x, wait));
-  if (!wait->saved && a->has_duration_ms && a->duration_ms <= 0)
+  if (!wait->saved && a->duration.is_set && a->duration.ms <= 0)
     return step_time_is_over(c->tx, c->x, wait);
   step_track(c->x, wait);
   return FF_OK;
@@ -34,18 +34,18 @@ const struct command_code command_take_request = {take_check, take_run};
 /* ---- reply ---- */
 
 static enum ff_rc reply_check(struct command_check *k) {
-  const struct ff_command *a = k->args;
+  const struct command *a = k->args;
   TRY(step_check_name(a->name, a->key, k->e));
-  TRY(message_check_name(a->id, "wait", k->e));
-  TRY(command_check_failure(k));
-  if (a->value.ptr) TRY(message_check_json(a->value, k->e));
-  return command_value_encoding(k, "value_types", &k->prep->encoding);
+  TRY(message_check_name(a->reply.wait, "wait", k->e));
+  TRY(command_check_failure(k, &a->reply.error));
+  if (a->reply.value.ptr) TRY(message_check_json(a->reply.value, k->e));
+  return command_value_encoding(k, a->reply.value_types, "value_types", &k->prep->encoding);
 }
 
 /* A rejection completes the step too, because a failed step would be repeated by a retry. */
 static enum ff_rc save_reply(struct command_call *c, const struct step *wait) {
-  const struct ff_command *a = c->args;
-  bool rejects = a->failed || text_present(a->error.message);
+  const struct reply_command *a = &c->args->reply;
+  bool rejects = a->has_error || text_present(a->error.message);
   struct request_answer answer = {
       .outcome = FF_outcome_ok, .value = a->value, .encoding = c->prep->encoding};
   struct ff_str shown = text_of(a->value.ptr, a->value.len);
@@ -61,16 +61,17 @@ static enum ff_rc save_reply(struct command_call *c, const struct step *wait) {
 }
 
 static enum ff_rc reply_run(struct command_call *c) {
-  const struct ff_command *a = c->args;
+  const struct command *a = c->args;
   const struct step *wait = NULL;
   enum ff_rc worst = command_begin_step(c, a->name, FF_step_kind_step);
   if (!c->x) return worst;
-  struct step key = step_key_of(c->x, a->id, a->key);
+  struct step key = step_key_of(c->x, a->reply.wait, a->key);
   tx_note(tx_get_step(c->tx, &key, &wait), &worst);
   TRY(worst);
   if (!wait || !wait->request_key.len)
     return error_field(c->e, FF_CODE_invalid_input, "wait",
-                       "\"" TEXT_FMT "\" is not a wait that has taken a request", TEXT_ARG(a->id));
+                       "\"" TEXT_FMT "\" is not a wait that has taken a request",
+                       TEXT_ARG(a->reply.wait));
   step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
   if (c->step.step) TRY(save_reply(c, wait));
   return command_report_step(c, a->name);

@@ -25,8 +25,8 @@ static void postpone_run(struct tx *tx, struct execution *x, uint64_t delay_ms) 
 static enum ff_rc snooze_with_undelivered_request(struct command_call *c) {
   struct execution *x = c->x;
   bool is_new = x->step_count && x->cancel_asked_epoch == x->current_lease_epoch;
-  if (is_new || c->options->running.count || c->args->unused.count) {
-    postpone_run(c->tx, x, is_new ? 0 : c->args->delay_ms);
+  if (is_new || c->args->running.count || c->args->snooze.unused.count) {
+    postpone_run(c->tx, x, is_new ? 0 : c->args->snooze.delay_ms);
     return FF_OK;
   }
   TRY(execution_cancel(c->tx, x, x->cancel_asked, TEXT_LIT("worker"), FF_revoked_by_backend));
@@ -43,15 +43,19 @@ static enum ff_rc end_invocation(struct command_call *c) {
   TRY(exposed_values_reopen(c->tx, c->x));
   if (phase.cancel == CANCEL_PHASE_ASKED) return snooze_with_undelivered_request(c);
   /* A snooze outside steps has passed through the task's cleanup code, as an error would. */
-  if (phase.cancel == CANCEL_PHASE_WORKING && !c->options->running.count)
+  if (phase.cancel == CANCEL_PHASE_WORKING && !c->args->running.count)
     TRY(command_warn_of_cleanup(c, c->x, WARNING_retried_after_cleanup, 0));
-  postpone_run(c->tx, c->x, c->args->delay_ms);
+  postpone_run(c->tx, c->x, c->args->snooze.delay_ms);
   return FF_OK;
+}
+
+static enum ff_rc snooze_check(struct command_check *k) {
+  return command_check_reopened(k, k->args->snooze.open);
 }
 
 static enum ff_rc snooze_run(struct command_call *c) {
   TRY(end_invocation(c));
-  return command_reopen_steps(c);
+  return command_reopen_steps(c, c->args->snooze.open);
 }
 
-const struct command_code command_snooze = {command_check_reopened, snooze_run};
+const struct command_code command_snooze = {snooze_check, snooze_run};

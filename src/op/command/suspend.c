@@ -24,14 +24,15 @@ struct suspension_plan {
 /* Children that finished unseen count towards `children`. Any other finished step is news. */
 static enum ff_rc check_finished(struct command_call *c, struct suspension_plan *p) {
   const struct execution *x = c->x;
-  uint32_t wanted = c->args->children ? c->args->children : 1;
-  uint64_t unseen = x->steps_saved > c->args->after ? x->steps_saved - c->args->after : 0;
+  uint32_t wanted = c->args->suspend.children ? c->args->suspend.children : 1;
+  uint64_t unseen =
+      x->steps_saved > c->args->suspend.after ? x->steps_saved - c->args->suspend.after : 0;
   p->has_news = unseen >= wanted;
   if (p->has_news) return FF_OK;
   p->children = wanted - (uint32_t)unseen;
   if (!unseen) return FF_OK;
   struct tx_scan scan;
-  TRY(steps_open_finished(c->tx, x, c->args->after, (uint32_t)unseen, &scan));
+  TRY(steps_open_finished(c->tx, x, c->args->suspend.after, (uint32_t)unseen, &scan));
   for (const void *record; unseen && !p->has_news; unseen--) {
     TRY(tx_scan_next(&scan, &record));
     p->has_news = !record || step_kind_of(record) != FF_step_kind_child;
@@ -111,8 +112,8 @@ static void await_steps(struct command_call *c, const struct suspension_plan *p)
 
 /* A database failover can lose acknowledged commands while the lease survives. */
 static bool has_lost_steps(const struct command_call *c) {
-  uint64_t known = c->extras->known_steps ? c->extras->known_steps : c->args->position;
-  return known && (known > c->x->step_count || c->args->after > c->x->steps_saved);
+  uint64_t known = c->args->suspend.known_steps;
+  return known && (known > c->x->step_count || c->args->suspend.after > c->x->steps_saved);
 }
 
 /* A dry run doesn't see the wait that the same request opens, so it would ask for no open steps. Each run of the
@@ -134,15 +135,15 @@ static enum ff_rc run(struct command_call *c) {
   enum ff_rc worst = check_finished(c, &p);
   tx_note(check_open(c, &p), &worst);
   TRY(worst);
-  x->replays_before = has_lost_steps(c) ? 0 : c->args->after + 1;
+  x->replays_before = has_lost_steps(c) ? 0 : c->args->suspend.after + 1;
   if (has_lost_steps(c)) {
     command_invalidate_history(x);
     p.has_news = true;
   }
-  p.has_news |= text_nonempty(x->cancel_asked) && !c->args->cancel_seen;
+  p.has_news |= text_nonempty(x->cancel_asked) && !c->args->suspend.cancel_seen;
   /* More children than are open can never finish. Then only the other steps wake the run, if it has any. */
   if (p.children > x->open_children) p.children = p.shown ? 0 : x->open_children;
-  p.has_news |= !p.shown && !p.children && x->steps_saved > c->args->after;
+  p.has_news |= !p.shown && !p.children && x->steps_saved > c->args->suspend.after;
   if (!p.has_news && !p.shown && !p.children)
     return error_field(c->e, FF_CODE_invalid_input, "type",
                        "cannot suspend a run that has nothing to wait for; open a wait first");

@@ -18,39 +18,39 @@ enum { DIGEST_MAX_BYTES = 80, STAY_MIN_GROUP_SIZE = 200 };
 
 /* ---- wait ---- */
 
-struct step *command_begin_wait(struct command_call *c, struct ff_str signal) {
-  const struct ff_command *a = c->args;
+struct step *command_begin_wait(struct command_call *c, struct ff_str signal,
+                                struct wait_duration duration) {
+  const struct command *a = c->args;
   step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
   struct step *wait = c->step.step;
   wait->state = FF_step_state_waiting;
   wait->signal = signal;
   wait->asked_at = tx_now(c->tx);
-  if (a->has_duration_ms)
-    wait->due_at = command_time_after(c->tx, a->duration_ms > 0 ? (uint64_t)a->duration_ms : 0);
+  if (duration.is_set)
+    wait->due_at = command_time_after(c->tx, duration.ms > 0 ? (uint64_t)duration.ms : 0);
   return wait;
 }
 
 static enum ff_rc wait_check(struct command_check *k) {
-  if (k->options->approvers.count && !k->args->signal.len)
+  const struct wait_command *a = &k->args->wait;
+  if (a->approvers.count && !a->signal.len)
     return error_field(k->e, FF_CODE_invalid_input, "approvers", "needs a signal and a question");
-  if (command_is_receive(k->args)) return command_receive.check(k);
-  if (text_present(k->options->event) || text_present(k->options->subject))
-    return command_listen.check(k);
-  const struct ff_command *a = k->args;
+  if (command_is_receive(a)) return command_receive.check(k);
+  if (text_present(a->event) || text_present(a->subject)) return command_listen.check(k);
   struct ff_await_step_args *wait = ARENA_NEW(k->arena, struct ff_await_step_args);
-  if (a->has_duration_ms && a->until)
+  if (a->duration.is_set && a->until)
     return error_field(k->e, FF_CODE_invalid_input, "until", "cannot be combined with duration_ms");
   /* A sleep without either field has a duration of 0. wait_run replaces the 1 with the current time. */
-  bool sleeps_0 = !text_nonempty(a->signal) && !a->until && !a->has_duration_ms;
-  bool is_over = sleeps_0 || a->until < 0 || (a->has_duration_ms && a->duration_ms <= 0);
+  bool sleeps_0 = !text_nonempty(a->signal) && !a->until && !a->duration.is_set;
+  bool is_over = sleeps_0 || a->until < 0 || (a->duration.is_set && a->duration.ms <= 0);
   *wait = (struct ff_await_step_args){
-      .handle = a->handle,
-      .name = a->name,
-      .key = a->key,
+      .handle = k->args->handle,
+      .name = k->args->name,
+      .key = k->args->key,
       .signal = a->signal,
       .question = a->question,
-      .approvers = k->options->approvers,
-      .wait_ms = a->has_duration_ms && !is_over ? (uint64_t)a->duration_ms : 0,
+      .approvers = a->approvers,
+      .wait_ms = a->duration.is_set && !is_over ? (uint64_t)a->duration.ms : 0,
       .until = is_over ? 1 : a->until,
       .cleanup = true,
       .stay = true};
@@ -58,8 +58,8 @@ static enum ff_rc wait_check(struct command_check *k) {
 }
 
 static enum ff_rc wait_run(struct command_call *c) {
-  if (command_is_receive(c->args)) return command_receive.run(c);
-  if (text_present(c->options->event)) return command_listen.run(c);
+  if (command_is_receive(&c->args->wait)) return command_receive.run(c);
+  if (text_present(c->args->wait.event)) return command_listen.run(c);
   struct ff_await_step_args wait = *(const struct ff_await_step_args *)c->prep->delegate_args;
   struct ff_await_step_result waited = {0};
   bool sleeps = !text_nonempty(wait.signal);
@@ -85,19 +85,19 @@ static enum ff_rc check_comparison(struct ff_str word, struct ff_error *e) {
 }
 
 static enum ff_rc child_check(struct command_check *k) {
-  const struct ff_command *a = k->args;
+  const struct start_child_command *a = &k->args->start_child;
   struct ff_start_child_args *start = ARENA_NEW(k->arena, struct ff_start_child_args);
-  if (!text_nonempty(a->execution_kind))
+  if (!text_nonempty(a->task))
     return error_field(k->e, FF_CODE_invalid_input, "task", "must not be empty");
-  TRY(text_check(k->extras->inputs_digest, "inputs_digest", DIGEST_MAX_BYTES, k->e));
-  TRY(check_comparison(k->extras->compare_input, k->e));
+  TRY(text_check(a->inputs_digest, "inputs_digest", DIGEST_MAX_BYTES, k->e));
+  TRY(check_comparison(a->compare_input, k->e));
   *start = (struct ff_start_child_args){.size = sizeof *start,
-                                        .handle = a->handle,
-                                        .name = a->name,
-                                        .key = a->key,
-                                        .lane_id = a->lane_id,
-                                        .execution_kind = a->execution_kind,
-                                        .input_payload = a->value,
+                                        .handle = k->args->handle,
+                                        .name = k->args->name,
+                                        .key = k->args->key,
+                                        .lane_id = a->queue,
+                                        .execution_kind = a->task,
+                                        .input_payload = a->input,
                                         .priority = a->priority,
                                         .tags = a->tags,
                                         .policy = a->policy,
@@ -108,7 +108,7 @@ static enum ff_rc child_check(struct command_check *k) {
                                         .definition = a->definition,
                                         .trace = a->trace,
                                         .inherit = true};
-  TRY(command_value_encoding(k, "input_types", &start->payload_encoding));
+  TRY(command_value_encoding(k, a->input_types, "input_types", &start->payload_encoding));
   return command_delegate(k, OP_start_child, start);
 }
 
@@ -120,7 +120,7 @@ static struct ff_str key_id_of(struct ff_str digest) {
 
 static enum ff_rc compare_digests(struct command_call *c) {
   struct step key = step_key_of(c->x, c->args->name, c->args->key);
-  struct ff_str digest = c->extras->inputs_digest;
+  struct ff_str digest = c->args->start_child.inputs_digest;
   const struct step *s = NULL;
   TRY(tx_get_step(c->tx, &key, &s));
   if (!c->step.stored) tx_edit_step(c->tx, s)->inputs_digest = digest;
@@ -140,7 +140,7 @@ static enum ff_rc decide_stay(struct command_call *c) {
   bool must_avoid_crash = x->lease_reclaim_count || x->policy_max_reclaim_count >= 0;
   if (x->attempt_timeout_at || holds_capacity || must_avoid_crash) return FF_OK;
   TRY(run_is_paused(c->tx, x, &is_paused));
-  c->result->acquired = !is_paused && !x->paused_at;
+  c->result->stay = !is_paused && !x->paused_at;
   return FF_OK;
 }
 
@@ -149,20 +149,20 @@ static enum ff_rc child_run(struct command_call *c) {
   struct ff_start_child_result started = {0};
   TRY(command_begin_step(c, start.name, FF_step_kind_child));
   start.behind = command_started_after(c);
-  struct ff_str comparison = c->extras->compare_input;
+  struct ff_str comparison = c->args->start_child.compare_input;
   struct ff_bytes earlier = {0};
   if (!c->step.stored && comparison.len)
     TRY(child_find_incomparable_input(c->tx, c->x, &start, &earlier));
   if (earlier.ptr && text_equal_c(comparison, "ask")) {
-    c->result->step.value = earlier;
+    c->result->stored_input = earlier;
     return FF_OK;
   }
   if (earlier.ptr && text_equal_c(comparison, "same")) start.input_payload = earlier;
   if (!c->step.stored) TRY(command_run_delegate(c, &start, &started));
-  bool reopens = c->args->cancel_seen && !c->step.stored;
+  bool reopens = c->args->start_child.reopens && !c->step.stored;
   if (reopens) TRY(child_allow_reopening(c->tx, c->x, start.name, start.key));
-  if (c->extras->inputs_digest.len) TRY(compare_digests(c));
-  if (c->extras->group_size >= STAY_MIN_GROUP_SIZE) TRY(decide_stay(c));
+  if (c->args->start_child.inputs_digest.len) TRY(compare_digests(c));
+  if (c->args->start_child.group_size >= STAY_MIN_GROUP_SIZE) TRY(decide_stay(c));
   return command_report_step(c, start.name);
 }
 
@@ -192,7 +192,7 @@ static enum ff_rc withdraw_open(struct command_call *c, struct step *s) {
 }
 
 static enum ff_rc withdraw_run(struct command_call *c) {
-  const struct ff_command *a = c->args;
+  const struct command *a = c->args;
   TRY(command_begin_step(c, a->name, FF_step_kind_COUNT));
   step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
   if (c->step.step) {

@@ -1,5 +1,5 @@
 /*
- * watch_runs: checks the watched runs once. The engine repeats it when a commit may have produced an event.
+ * worker_events: checks the watched runs once. The engine repeats it when a commit may have produced an event.
  */
 #include "op/command/watch.h"
 
@@ -23,21 +23,17 @@ static enum ff_rc check_names(struct ff_step_names names, const char *field, str
   return FF_OK;
 }
 
-enum ff_rc watch_decode(const struct op_config *config, const struct ff_watch_runs_args *a,
+enum ff_rc watch_decode(const struct op_config *config, const struct worker_events_args *a,
                         struct arena *arena, struct handle_body **leases, struct ff_error *e) {
   struct ff_error ignored;
   if (a->runs.count > FF_WATCHED_RUNS_MAX)
     return error_field(e, FF_CODE_invalid_input, "runs", "must list at most %d runs, got %zu",
                        FF_WATCHED_RUNS_MAX, a->runs.count);
-  if (a->options.count && a->options.count != a->runs.count)
-    return error_field(e, FF_CODE_invalid_input, "options",
-                       "must be empty or have one item for each of the %zu runs, got %zu",
-                       a->runs.count, a->options.count);
   *leases = ARENA_ARRAY(arena, struct handle_body, a->runs.count + 1);
   for (size_t i = 0; i < a->runs.count; i++) {
     struct handle_body *lease = &(*leases)[i];
     TRY(check_names(a->runs.items[i].retrying, "retrying", e));
-    if (a->options.count) TRY(check_names(a->options.items[i].ready, "ready", e));
+    TRY(check_names(a->runs.items[i].ready, "ready", e));
     if (handle_decode(&a->runs.items[i].handle, config->backend, config->flow_partitions, lease,
                       &ignored) != FF_OK)
       *lease = (struct handle_body){.lease_epoch = 0};
@@ -49,15 +45,10 @@ static bool is_held(const struct execution *x, uint64_t lease_epoch) {
   return x->ownership_state == FF_ownership_state_leased && x->current_lease_epoch == lease_epoch;
 }
 
-static struct ff_watch_options options_of(const struct ff_watch_runs_args *a,
-                                          const struct ff_watched_run *w) {
-  return a->options.count ? a->options.items[w - a->runs.items] : (struct ff_watch_options){0};
-}
-
-bool watch_may_have_events(const struct ff_watch_runs_args *a, const struct ff_watched_run *w,
-                           uint64_t lease_epoch, const struct execution *x) {
+bool watch_may_have_events(const struct watched_run *w, uint64_t lease_epoch,
+                           const struct execution *x) {
   return !is_held(x, lease_epoch) || x->last_wait_seq > w->after || w->retrying.count ||
-         options_of(a, w).throttled || (text_nonempty(x->cancel_asked) && !w->cancel_seen);
+         w->throttled || (text_nonempty(x->cancel_asked) && !w->cancel_seen);
 }
 
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
@@ -66,7 +57,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
 }
 
 static void declare(struct declare *d, const void *args, const void *prep) {
-  const struct ff_watch_runs_args *a = args;
+  const struct worker_events_args *a = args;
   const struct watch_prep *p = prep;
   for (size_t i = 0; i < a->runs.count; i++)
     if (p->leases[i].lease_epoch) declare_execution(d, p->leases[i].execution);
@@ -74,7 +65,7 @@ static void declare(struct declare *d, const void *args, const void *prep) {
 
 struct look {
   struct history_reader reader;
-  struct ff_run_event *events;
+  struct watch_event *events;
   size_t count, capacity;
   uint32_t run;
 };
@@ -83,20 +74,20 @@ static bool has_room(const struct look *l) {
   return l->count < EVENTS_MAX && history_has_room(&l->reader);
 }
 
-static struct ff_run_event *add_event(struct look *l, enum ff_run_event_type type) {
+static struct watch_event *add_event(struct look *l, enum ff_run_event_type type) {
   if (l->count == l->capacity) {
     l->capacity = l->capacity ? 4 * l->capacity : 8;
-    struct ff_run_event *grown = arena_alloc(tx_arena(l->reader.tx), l->capacity * sizeof *grown);
+    struct watch_event *grown = arena_alloc(tx_arena(l->reader.tx), l->capacity * sizeof *grown);
     if (l->count) memcpy(grown, l->events, l->count * sizeof *grown);
     l->events = grown;
   }
-  l->events[l->count] = (struct ff_run_event){.run = l->run, .type = (uint8_t)type};
+  l->events[l->count] = (struct watch_event){.run = l->run, .type = (uint8_t)type};
   return &l->events[l->count++];
 }
 
 static enum ff_rc add_step(struct look *l, const struct execution *x, const struct step *s) {
-  struct ff_run_event *event = add_event(l, FF_run_event_type_step);
-  if (x->paused_at) event->reason = TEXT_LIT("paused");
+  struct watch_event *event = add_event(l, FF_run_event_type_step);
+  event->paused = x->paused_at != 0;
   return history_view_step(&l->reader, x, s, &event->step);
 }
 
@@ -183,21 +174,21 @@ static enum ff_rc explain_loss(struct tx *tx, const struct execution *x,
 }
 
 /* A lease that is overdue counts as held until it is marked as expired, which wakes the watch. */
-static enum ff_rc check_run(struct look *l, const struct ff_watched_run *w,
-                            struct ff_watch_options options, const struct handle_body *lease) {
+static enum ff_rc check_run(struct look *l, const struct watched_run *w,
+                            const struct handle_body *lease) {
   struct execution key = {.partition = lease->execution.partition, .id = lease->execution.uuid};
   struct fence fence = fence_of_handle(lease);
   const struct execution *x = NULL;
   if (lease->lease_epoch) TRY(tx_get_execution(l->reader.tx, &key, &x));
   if (!access_sees_run(l->reader.tx, x) || !is_held(x, lease->lease_epoch) ||
       !fence_holds(x, &fence)) {
-    struct ff_run_event *lost = add_event(l, FF_run_event_type_lost);
+    struct watch_event *lost = add_event(l, FF_run_event_type_lost);
     if (!access_sees_run(l->reader.tx, x)) return FF_OK;
     return explain_loss(l->reader.tx, x, lease, &lost->reason);
   }
   enum ff_rc worst = add_finished_waits(l, x, w->after);
   tx_note(add_ready_steps(l, x, w->retrying), &worst);
-  if (options.throttled) tx_note(add_invited_steps(l, x, options.ready), &worst);
+  if (w->throttled) tx_note(add_invited_steps(l, x, w->ready), &worst);
   if (text_nonempty(x->cancel_asked) && !w->cancel_seen)
     add_event(l, FF_run_event_type_cancel)->reason = x->cancel_asked;
   return worst;
@@ -205,21 +196,21 @@ static enum ff_rc check_run(struct look *l, const struct ff_watched_run *w,
 
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
                       struct ff_error *e) {
-  const struct ff_watch_runs_args *a = args;
+  const struct worker_events_args *a = args;
   const struct watch_prep *p = prep;
   struct look l = {.reader.tx = tx};
   enum ff_rc worst = FF_OK;
   (void)e;
   for (; l.run < a->runs.count && has_room(&l); l.run++) {
     size_t before = l.count;
-    const struct ff_watched_run *w = &a->runs.items[l.run];
-    enum ff_rc rc = check_run(&l, w, options_of(a, w), &p->leases[l.run]);
+    const struct watched_run *w = &a->runs.items[l.run];
+    enum ff_rc rc = check_run(&l, w, &p->leases[l.run]);
     if (rc == FF_UNREADABLE)
       l.count = before; /* a corrupt run must not hide the events of others */
     else tx_note(rc, &worst);
   }
-  ((struct ff_watch_runs_result *)result)->events = (struct ff_run_events){l.events, l.count};
+  ((struct worker_events_result *)result)->events = (struct watch_events){l.events, l.count};
   return worst;
 }
 
-const struct op_code op_code_watch_runs = {sizeof(struct watch_prep), prepare, declare, run};
+const struct op_code op_code_worker_events = {sizeof(struct watch_prep), prepare, declare, run};

@@ -35,20 +35,15 @@ static enum ff_rc find_retries(struct tx *tx, const struct execution *x, uint32_
   return FF_OK;
 }
 
-enum ff_rc claim_details_view(struct tx *tx, const struct execution *const *read, size_t count,
-                              struct ff_claim_details_list *out) {
-  struct ff_claim_details *items = arena_alloc(tx_arena(tx), count * sizeof *items);
-  enum ff_rc worst = FF_OK;
-  for (size_t i = 0; i < count; i++) {
-    const struct execution *x = read[i];
-    uint32_t retries = 0;
-    /* This claim may have applied the task's definition. */
-    if (!text_present(x->task_retry)) TRY(tx_get_execution(tx, x, &x));
-    /* A corrupt policy must not fail the claim of the other runs. */
-    if (find_retries(tx, x, &retries) == FF_MISS) worst = FF_MISS;
-    uint32_t left = retries > x->retry_count ? retries - x->retry_count : 0;
-    items[i] = (struct ff_claim_details){x->created_at, retries, left, x->replays_before};
-  }
-  *out = (struct ff_claim_details_list){items, count};
-  return worst;
+enum ff_rc claim_details_view(struct tx *tx, const struct execution *read,
+                              struct claimed_run *out) {
+  const struct execution *x = read;
+  /* This claim may have applied the task's definition. */
+  if (!text_present(x->task_retry)) TRY(tx_get_execution(tx, x, &x));
+  /* A corrupt policy must not fail the claim of the other runs. */
+  if (find_retries(tx, x, &out->retries) == FF_MISS) return FF_MISS;
+  out->retries_left = out->retries > x->retry_count ? out->retries - x->retry_count : 0;
+  out->created_at = x->created_at;
+  out->replays_before = x->replays_before;
+  return FF_OK;
 }

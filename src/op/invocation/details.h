@@ -9,8 +9,8 @@
 
 #include "op/execution/execution.h"
 
-/* `read` has the records of the claimed runs from before the claim. */
-enum ff_rc claim_details_view(struct tx *, const struct execution *const *read, size_t count,
-                              struct ff_claim_details_list *) MUST_USE;
+/* `read` is the record of a claimed run from before the claim. */
+enum ff_rc claim_details_view(struct tx *, const struct execution *read,
+                              struct claimed_run *) MUST_USE;
 
 #endif

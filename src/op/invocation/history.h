@@ -25,18 +25,13 @@ enum ff_rc history_read_page(struct history_reader *, const struct execution *, 
 /* Sets `id` and `last`. */
 void history_identify(struct tx *, const struct execution *, struct ff_history *);
 
-/* Fills in everything but the history, and changes nothing. */
+/* Fills in the fields that need only the run's record, and changes nothing. */
 void invocation_describe(struct tx *, const struct execution *, const struct ff_task *,
-                         struct ff_invocation *);
+                         struct claimed_run *);
 /* Whether a claim returns the steps. */
 bool history_is_small(const struct execution *);
-/* The runs that a claim through apply_commands has just staged. `read` has their records from before the claim. */
+/* The runs that a claim through worker_commands has just staged. `read` has their records from before the claim. */
 enum ff_rc invocations_view(struct tx *, const struct execution *const *read, struct ff_tasks,
-                            uint64_t alone_ms, struct ff_invocations *) MUST_USE;
-/* The time that those runs have left. */
-enum ff_rc invocations_view_timeouts(struct tx *, const struct execution *const *read, size_t count,
-                                     struct ff_run_timeouts *) MUST_USE;
-enum ff_rc invocations_view_origins(struct tx *, const struct execution *const *read, size_t count,
-                                    struct ff_input_origins *) MUST_USE;
+                            uint64_t alone_ms, struct claimed_runs *) MUST_USE;
 
 #endif

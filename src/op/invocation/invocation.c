@@ -1,5 +1,5 @@
 /*
- * What a claim through apply_commands does besides taking the lease, and what it returns.
+ * What a claim through worker_commands does besides taking the lease, and what it returns.
  *
  * A claim returns all of a small history and none of a large one. The worker may have a large one cached, so resuming
  * costs only what is new.
@@ -8,13 +8,16 @@
 #include "base/time/zone.h"
 #include "op/child/reopen_child.h"
 #include "op/execution/task_and_queue.h"
+#include "op/invocation/details.h"
 #include "op/invocation/history.h"
 #include "op/limit/queue.h"
 #include "op/publish/subject.h"
 #include "op/step/running.h"
+#include "op/step/undo.h"
 #include "op/stream/run_stream.h"
 #include "op/task/roster.h"
 #include "op/task/task.h"
+#include "op/task/worker_options.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -97,30 +100,37 @@ static int64_t scheduled_for(struct ff_pairs tags) {
 }
 
 void invocation_describe(struct tx *tx, const struct execution *x, const struct ff_task *task,
-                         struct ff_invocation *out) {
+                         struct claimed_run *out) {
   int64_t scheduled_at = scheduled_for(task->tags);
-  *out =
-      (struct ff_invocation){.task = *task,
-                             .key = x->idempotency_key,
-                             .idempotency_prefix = arena_printf(
-                                 tx_arena(tx), "%s\n%u\n", task->execution_id.text, x->generation),
-                             .trace = x->trace,
-                             .scheduled_for = scheduled_at ? tx_from_clock(tx, scheduled_at) : 0,
-                             .batch = x->batch_number,
-                             .emitted = x->emitted - x->emits_unconfirmed,
-                             .limits = place_limits(x->place, tx_arena(tx)),
-                             .retried = x->replay_count,
-                             .cancel_requested = x->cancel_asked,
-                             .history.complete = !x->step_count};
+  out->task = *task;
+  out->key = x->idempotency_key;
+  out->idempotency_prefix =
+      arena_printf(tx_arena(tx), "%s\n%u\n", task->execution_id.text, x->generation);
+  out->trace = x->trace;
+  out->scheduled_for = scheduled_at ? tx_from_clock(tx, scheduled_at) : 0;
+  out->batch = x->batch_number;
+  out->emitted = x->emitted - x->emits_unconfirmed;
+  out->limits = place_limits(x->place, tx_arena(tx));
+  out->retried = x->replay_count;
+  out->cancel_requested = x->cancel_asked;
+  out->history.complete = !x->step_count;
   out->task.lane_id = execution_queue(x);
   if (!uuid_is_nil(x->parent_id))
     exec_id_format((struct exec_id){x->partition, x->parent_id}, &out->parent_execution_id);
 }
 
+static uint64_t time_left_ms(const struct tx *tx, const struct execution *x) {
+  int64_t at = x->attempt_timeout_at, deadline = x->execution_deadline_at;
+  if (!at || (deadline && deadline < at)) at = deadline;
+  if (!at) return 0;
+  return at > tx_now(tx) ? (uint64_t)(at - tx_now(tx)) : 1;
+}
+
 static enum ff_rc view_one(struct tx *tx, const struct execution *read, const struct ff_task *task,
-                           struct ff_invocation *out) {
+                           struct claimed_run *out) {
   const struct execution *x = NULL;
   TRY(tx_get_execution(tx, read, &x));
+  out->timeout_ms = time_left_ms(tx, x);
   x = run_stream_begin_attempt(tx, x);
   invocation_describe(tx, x, task, out);
   enum ff_rc rc = FF_OK;
@@ -133,33 +143,6 @@ static enum ff_rc view_one(struct tx *tx, const struct execution *read, const st
   history_identify(tx, x, &out->history);
   /* The other runs of the claim must not suffer. The worker gets the error from read_history. */
   return rc == FF_UNREADABLE ? FF_OK : rc;
-}
-
-enum ff_rc invocations_view(struct tx *tx, const struct execution *const *read,
-                            struct ff_tasks tasks, uint64_t alone_ms, struct ff_invocations *out) {
-  struct ff_invocation *items = arena_alloc(tx_arena(tx), tasks.count * sizeof *items);
-  enum ff_rc worst = FF_OK;
-  for (size_t i = 0; i < tasks.count; i++)
-    tx_note(view_one(tx, read[i], &tasks.items[i], &items[i]), &worst);
-  items[0].alone_ms = alone_ms;
-  *out = (struct ff_invocations){items, tasks.count};
-  return worst;
-}
-
-enum ff_rc invocations_view_timeouts(struct tx *tx, const struct execution *const *read,
-                                     size_t count, struct ff_run_timeouts *out) {
-  struct ff_run_timeout *items = NULL;
-  for (size_t i = 0; i < count; i++) {
-    const struct execution *x = NULL;
-    TRY(tx_get_execution(tx, read[i], &x));
-    int64_t at = x->attempt_timeout_at, deadline = x->execution_deadline_at;
-    if (!at || (deadline && deadline < at)) at = deadline;
-    if (!at) continue;
-    if (!items) out->items = items = arena_alloc(tx_arena(tx), count * sizeof *items);
-    uint64_t left_ms = at > tx_now(tx) ? (uint64_t)(at - tx_now(tx)) : 1;
-    items[out->count++] = (struct ff_run_timeout){(uint32_t)i, left_ms};
-  }
-  return FF_OK;
 }
 
 /* Whether a worker with the current definition serves the queue of a run that has just been claimed. */
@@ -177,22 +160,40 @@ static enum ff_rc find_current_worker(struct tx *tx, const struct registered_tas
   return FF_OK;
 }
 
-enum ff_rc invocations_view_origins(struct tx *tx, const struct execution *const *read,
-                                    size_t count, struct ff_input_origins *out) {
-  struct ff_input_origin *items = NULL;
-  struct roster roster = {0};
-  for (size_t i = 0; i < count; i++) {
-    const struct execution *x = read[i];
-    const struct registered_task *task = NULL;
-    bool from_event = run_has_event_input(tx_arena(tx), x);
-    if (!from_event && !x->definition.len) continue;
-    TRY(tx_get_execution(tx, x, &x));
-    if (text_present(x->task_retry)) TRY(task_find(tx, x->execution_kind, &task));
-    if (!task) continue;
-    if (from_event) TRY(find_current_worker(tx, task, x, &roster, &from_event));
-    if (!items) out->items = items = arena_alloc(tx_arena(tx), count * sizeof *items);
-    items[out->count++] =
-        (struct ff_input_origin){(uint32_t)i, from_event, x->definition, task->definition};
-  }
+static enum ff_rc view_origin(struct tx *tx, const struct execution *x, struct roster *roster,
+                              struct claimed_run *out) {
+  const struct registered_task *task = NULL;
+  bool from_event = run_has_event_input(tx_arena(tx), x);
+  if (!from_event && !x->definition.len) return FF_OK;
+  TRY(tx_get_execution(tx, x, &x));
+  if (text_present(x->task_retry)) TRY(task_find(tx, x->execution_kind, &task));
+  if (!task) return FF_OK;
+  if (from_event) TRY(find_current_worker(tx, task, x, roster, &out->from_event));
+  out->definition = x->definition;
+  out->current_definition = task->definition;
   return FF_OK;
+}
+
+/* Each loop loads what all the runs lack in one round. The last one changes the runs. */
+enum ff_rc invocations_view(struct tx *tx, const struct execution *const *read,
+                            struct ff_tasks tasks, uint64_t alone_ms, struct claimed_runs *out) {
+  struct claimed_run *runs = ARENA_ARRAY(tx_arena(tx), struct claimed_run, tasks.count);
+  struct roster roster = {0};
+  enum ff_rc worst = FF_OK;
+  for (size_t i = 0; i < tasks.count; i++) {
+    runs[i].exposed_after = read[i]->exposed_after;
+    TRY(view_origin(tx, read[i], &roster, &runs[i]));
+    tx_note(worker_options_view(tx, read[i]->execution_kind, &runs[i].task_options), &worst);
+  }
+  for (size_t i = 0; i < tasks.count; i++)
+    tx_note(claim_details_view(tx, read[i], &runs[i]), &worst);
+  TRY(worst);
+  for (size_t i = 0; i < tasks.count; i++)
+    if (read[i]->undone_count) tx_note(undone_steps_view(tx, read[i], &runs[i].redone), &worst);
+  TRY(worst);
+  for (size_t i = 0; i < tasks.count; i++)
+    tx_note(view_one(tx, read[i], &tasks.items[i], &runs[i]), &worst);
+  runs[0].alone_ms = alone_ms;
+  *out = (struct claimed_runs){runs, tasks.count};
+  return worst;
 }

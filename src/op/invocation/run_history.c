@@ -10,7 +10,7 @@ READ_TAKES_ID(read_run_history);
 
 static enum ff_rc view_run(struct tx *tx, const struct execution *x, struct ff_run_history *out) {
   struct ff_task task = {0};
-  struct ff_invocation run;
+  struct claimed_run run = {0};
   exec_id_format(execution_id_of(x), &task.execution_id);
   if (text_present(x->tags)) task.tags = tags_decode(tx_arena(tx), x->tags);
   invocation_describe(tx, x, &task, &run);

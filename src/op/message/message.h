@@ -19,8 +19,5 @@ enum ff_rc message_check_json(struct ff_bytes, struct ff_error *) MUST_USE;
 enum ff_rc exposed_values_reopen(struct tx *, const struct execution *) MUST_USE;
 /* For a purge or a fresh retry. The caller resets value_count. */
 enum ff_rc exposed_values_delete(struct tx *, const struct execution *) MUST_USE;
-/* What a claim reports about the runs that it has read. */
-void exposed_values_view_marks(struct tx *, const struct execution *const *runs, size_t count,
-                               struct ff_exposed_marks *);
 
 #endif

@@ -45,16 +45,6 @@ enum ff_rc exposed_values_reopen(struct tx *tx, const struct execution *x) {
   return FF_OK;
 }
 
-void exposed_values_view_marks(struct tx *tx, const struct execution *const *runs, size_t count,
-                               struct ff_exposed_marks *out) {
-  struct ff_exposed_mark *items = NULL;
-  for (size_t i = 0; i < count; i++) {
-    if (!runs[i]->exposed_after) continue;
-    if (!items) out->items = items = arena_alloc(tx_arena(tx), count * sizeof *items);
-    items[out->count++] = (struct ff_exposed_mark){(uint32_t)i, runs[i]->exposed_after};
-  }
-}
-
 /* ---- read_values ---- */
 
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,

@@ -21,10 +21,10 @@ static enum ff_rc add_lines(struct ff_strs names, const char *field, struct aren
   return FF_OK;
 }
 
-enum ff_rc subscriptions_parse(const struct ff_task_options *options, struct arena *arena,
+enum ff_rc subscriptions_parse(const struct declared_task *task, struct arena *arena,
                                struct ff_str *lines, struct ff_error *e) {
-  TRY(add_lines(options->on, "on", arena, lines, e));
-  return add_lines(options->cancel_on, "cancel_on", arena, lines, e);
+  TRY(add_lines(task->on, "on", arena, lines, e));
+  return add_lines(task->cancel_on, "cancel_on", arena, lines, e);
 }
 
 static bool starts_runs(struct ff_str line) { return text_equal_c(line_pair(line).key, "on"); }

@@ -12,7 +12,7 @@
 
 #include "op/op.h"
 
-enum ff_rc subscriptions_parse(const struct ff_task_options *options, struct arena *arena,
+enum ff_rc subscriptions_parse(const struct declared_task *task, struct arena *arena,
                                struct ff_str *lines, struct ff_error *e) MUST_USE;
 /* The events that a task names in "on" or "cancel_on", one on each line. The task may be NULL. */
 struct ff_str subscribed_events(struct tx *tx, const struct registered_task *task,

@@ -157,31 +157,24 @@ static struct ff_str format_prefix(struct tx *tx, const struct execution *x, uin
 }
 
 /* A single key is listed only if it was undone after the latest undo of every key. */
-enum ff_rc undone_steps_view(struct tx *tx, const struct execution *const *runs, size_t count,
-                             struct ff_redone_steps *out) {
-  enum ff_rc worst = FF_OK;
-  size_t total = 0;
-  for (size_t i = 0; i < count; i++) total += runs[i]->undone_count;
-  if (!total) return FF_OK;
-  struct ff_redone_step *items = ARENA_ARRAY(tx_arena(tx), struct ff_redone_step, 2 * total);
-  *out = (struct ff_redone_steps){items, 0};
-  for (uint32_t i = 0; i < count; i++) {
-    struct undone_steps all;
-    uint32_t all_redone_in = 0;
-    tx_note(load_all(tx, runs[i], &all), &worst);
-    for (uint32_t j = 0; j < all.count; j++) {
-      const struct undone_step *u = all.items[j];
-      if (!j || !text_equal(all.items[j - 1]->name, u->name)) all_redone_in = u->all_redone_in;
-      if (u->all_redone_in)
-        items[out->count++] = (struct ff_redone_step){
-            i, arena_printf(tx_arena(tx), TEXT_FMT FF_ALL_KEYS, TEXT_ARG(u->name)), u->step_key,
-            format_prefix(tx, runs[i], all_redone_in)};
-      if (u->redone_in > all_redone_in)
-        items[out->count++] = (struct ff_redone_step){i, u->name, u->step_key,
-                                                      format_prefix(tx, runs[i], u->redone_in)};
-    }
+enum ff_rc undone_steps_view(struct tx *tx, const struct execution *x, struct redone_steps *out) {
+  struct undone_steps all;
+  uint32_t all_redone_in = 0;
+  TRY(load_all(tx, x, &all));
+  struct redone_step *items =
+      ARENA_ARRAY(tx_arena(tx), struct redone_step, (2 * (size_t)all.count) + 1);
+  *out = (struct redone_steps){items, 0};
+  for (uint32_t i = 0; i < all.count; i++) {
+    const struct undone_step *u = all.items[i];
+    if (!i || !text_equal(all.items[i - 1]->name, u->name)) all_redone_in = u->all_redone_in;
+    if (u->all_redone_in)
+      items[out->count++] =
+          (struct redone_step){u->name, u->step_key, format_prefix(tx, x, all_redone_in), true};
+    if (u->redone_in > all_redone_in)
+      items[out->count++] =
+          (struct redone_step){u->name, u->step_key, format_prefix(tx, x, u->redone_in), false};
   }
-  return worst;
+  return FF_OK;
 }
 
 enum ff_rc undone_steps_delete(struct tx *tx, const struct execution *x) {

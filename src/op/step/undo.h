@@ -56,9 +56,8 @@ enum ff_rc undone_step_find_before(struct tx *, const struct execution *, const 
 /* Finds an undone name that no step of a completed run has, if the run has reused an earlier result. */
 enum ff_rc undone_steps_find_unknown(struct tx *, const struct execution *,
                                      struct ff_str *name) MUST_USE;
-/* The idempotency prefixes for the runs of a claim. */
-enum ff_rc undone_steps_view(struct tx *, const struct execution *const *runs, size_t count,
-                             struct ff_redone_steps *) MUST_USE;
+/* The idempotency prefixes for a claimed run. */
+enum ff_rc undone_steps_view(struct tx *, const struct execution *, struct redone_steps *) MUST_USE;
 /* For a new generation. The caller resets undone_count. */
 enum ff_rc undone_steps_delete(struct tx *, const struct execution *) MUST_USE;
 

@@ -8,6 +8,11 @@
 
 #include <stdlib.h>
 
+/* The first field of a struct selects one member of its union, and each member has its number in `words`. */
+static bool is_in_use(const struct ff_field *nested, const void *values) {
+  return nested->words < 0 || nested->words == *(const uint8_t *)values;
+}
+
 /* Space handed out in order; base NULL while measuring. */
 struct block {
   char *base;
@@ -87,7 +92,9 @@ static void own_fields(const struct ff_struct *s, void *values, struct block *b)
       case FF_FIELD_BYTES: own_bytes(b, at); break;
       case FF_FIELD_STRS: own_strs(b, at); break;
       case FF_FIELD_PAIRS: own_pairs(b, at); break;
-      case FF_FIELD_STRUCT: own_fields(f->fields, at, b); break;
+      case FF_FIELD_STRUCT:
+        if (is_in_use(f, values)) own_fields(f->fields, at, b);
+        break;
       case FF_FIELD_LIST: own_list(f->fields, at, b); break;
       default: break;
     }
@@ -133,7 +140,8 @@ void values_move_times(const struct ff_struct *s, void *values, int64_t by_ms) {
     const struct ff_field *f = &s->fields[i];
     void *at = (char *)values + f->offset;
     if (f->type == FF_FIELD_I64 && f->words != FF_FIELD_LENGTH) move_time(at, by_ms);
-    else if (f->type == FF_FIELD_STRUCT) values_move_times(f->fields, at, by_ms);
+    else if (f->type == FF_FIELD_STRUCT && is_in_use(f, values))
+      values_move_times(f->fields, at, by_ms);
     else if (f->type == FF_FIELD_LIST) move_list(f->fields, at, by_ms);
   }
 }

@@ -11,6 +11,7 @@
 #include "op/task/limit_by.h"
 #include "op/task/strict.h"
 #include "op/task/task.h"
+#include "op/task/worker_options.h"
 
 enum {
   BACKOFF_MAX_BYTES = 4096,
@@ -77,7 +78,7 @@ static struct ff_str compact_json(struct arena *arena, const struct json *value)
   return text;
 }
 
-static enum ff_rc parse_retries(const struct ff_task_definition *in, struct arena *arena,
+static enum ff_rc parse_retries(const struct declared_task *in, struct arena *arena,
                                 struct ff_str *out, struct ff_error *e) {
   const struct json *backoff;
   struct retry_policy parsed;
@@ -111,12 +112,12 @@ static enum ff_rc parse_budget(struct ff_str text, struct arena *arena, struct f
   return FF_OK;
 }
 
-static enum ff_rc check_numbers(const struct ff_task_definition *in, struct ff_error *e) {
-  TRY(check_at_most(in->timeout_ms, INT64_MAX, "timeout_ms", e));
-  TRY(check_at_most(in->deadline_ms, INT64_MAX, "deadline_ms", e));
-  TRY(check_at_most(in->retention_ms, INT64_MAX, "retention_ms", e));
+static enum ff_rc check_numbers(const struct task_definition *in, struct ff_error *e) {
+  TRY(check_at_most((uint64_t)in->timeout_ms, INT64_MAX, "timeout_ms", e));
+  TRY(check_at_most((uint64_t)in->deadline_ms, INT64_MAX, "deadline_ms", e));
+  TRY(check_at_most((uint64_t)in->retention_ms, INT64_MAX, "retention_ms", e));
   TRY(check_at_most(in->batch_size, TASK_BATCH_MAX, "batch_size", e));
-  TRY(check_at_most(in->batch_wait_ms, BATCH_WAIT_MAX_MS, "batch_wait_ms", e));
+  TRY(check_at_most((uint64_t)in->batch_wait_ms, BATCH_WAIT_MAX_MS, "batch_wait_ms", e));
   if (in->batch_size || !in->batch_wait_ms) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, "batch_size",
                      "must be 1 to %d if batch_wait_ms is set, got 0", TASK_BATCH_MAX);
@@ -146,13 +147,14 @@ static struct ff_str join_schedules(struct arena *arena, struct ff_task_schedule
   return lines_join(arena, (struct ff_strs){lines, count});
 }
 
-static struct ff_str hash_definition(struct arena *arena, const struct task_definition *d) {
+/* Hashes are stored, so an option changes the hash only if it is set. */
+static struct ff_str hash_definition(struct arena *arena, const struct task_definition *d,
+                                     bool no_history) {
   struct ff_str all = arena_printf(
       arena, "%.*s\r%.*s\r%lld %lld %lld %u %lld\r%.*s\r%.*s\r%.*s\r%.*s", TEXT_ARG(d->lane_id),
       TEXT_ARG(d->retry_policy), (long long)d->timeout_ms, (long long)d->deadline_ms,
       (long long)d->retention_ms, d->batch_size, (long long)d->batch_wait_ms, TEXT_ARG(d->place),
       TEXT_ARG(d->budget), TEXT_ARG(d->schedules), TEXT_ARG(d->input_schema));
-  /* A definition without these options has the hash that engines of format 7 compute. */
   if (d->cancels_once || d->after_failure || d->limit_by.len)
     all = arena_printf(arena, TEXT_FMT "\r%d %d\r" TEXT_FMT, TEXT_ARG(all), d->cancels_once,
                        d->after_failure, TEXT_ARG(d->limit_by));
@@ -164,76 +166,68 @@ static struct ff_str hash_definition(struct arena *arena, const struct task_defi
     all = arena_printf(arena, TEXT_FMT "\rsettings %lld %lld " TEXT_FMT, TEXT_ARG(all),
                        (long long)d->expires_ms, (long long)d->failure_retention_ms,
                        TEXT_ARG(d->inherit_tags));
-  return arena_printf(arena, "%016llx", (unsigned long long)hash_fnv1a64(all.ptr, all.len));
+  struct ff_pairs options = worker_options_of(d, arena);
+  for (size_t i = 0; i < options.count; i++)
+    all = arena_printf(arena, TEXT_FMT "\r" TEXT_FMT " " TEXT_FMT, TEXT_ARG(all),
+                       TEXT_ARG(options.items[i].key), TEXT_ARG(options.items[i].value));
+  return arena_printf(arena, "%016llx%s%s", (unsigned long long)hash_fnv1a64(all.ptr, all.len),
+                      no_history ? "n" : "", d->immediate_after_failure ? "i" : "");
 }
 
-static enum ff_rc parse_options(const struct ff_task_options *in, struct arena *arena,
+static enum ff_rc parse_options(const struct declared_task *in, struct arena *arena,
                                 struct task_definition *out, struct ff_error *e) {
   size_t longest = NAME_MAX_BYTES - (sizeof AFTER_FAILURE_SUFFIX - 1);
   TRY(definition_check_cancellation(in->cancellation, e));
-  if (in->after_failure && out->name.len > longest)
+  if (out->after_failure && out->name.len > longest)
     return error_field(e, FF_CODE_invalid_input, "name",
                        "must be at most %zu bytes for a task with after_failure, got %zu", longest,
                        out->name.len);
   out->cancels_once = text_equal_c(in->cancellation, "once");
-  out->after_failure = in->after_failure;
   TRY(subscriptions_parse(in, arena, &out->subscriptions, e));
   return limit_by_parse(in->limit_by, place_limits(out->place, arena).count, arena, &out->limit_by,
                         e);
 }
 
-static enum ff_rc parse_run_settings(const struct ff_run_settings *in, struct arena *arena,
+static enum ff_rc parse_run_settings(const struct declared_task *in, struct arena *arena,
                                      struct task_definition *out, struct ff_error *e) {
-  TRY(check_at_most(in->expires_ms, INT64_MAX, "expires_ms", e));
-  TRY(check_at_most(in->failure_retention_ms, INT64_MAX, "failure_retention_ms", e));
+  TRY(check_at_most((uint64_t)out->expires_ms, INT64_MAX, "expires_ms", e));
+  TRY(check_at_most((uint64_t)out->failure_retention_ms, INT64_MAX, "failure_retention_ms", e));
   if (in->inherit_tags.count > INHERITED_TAGS_MAX)
     return error_field(e, FF_CODE_invalid_input, "inherit_tags",
                        "must have at most %d names, got %zu", INHERITED_TAGS_MAX,
                        in->inherit_tags.count);
   for (size_t i = 0; i < in->inherit_tags.count; i++)
     TRY(definition_check_name(in->inherit_tags.items[i], "inherit_tags", e));
-  out->expires_ms = (int64_t)in->expires_ms;
-  out->failure_retention_ms = (int64_t)in->failure_retention_ms;
   out->inherit_tags = lines_join(arena, in->inherit_tags);
   return FF_OK;
 }
 
-enum ff_rc definition_parse(const struct ff_task_definition *in,
-                            const struct ff_task_options *options, uint32_t strict_level,
-                            const struct ff_run_settings *settings, struct arena *arena,
+enum ff_rc definition_parse(const struct declared_task *in, struct arena *arena,
                             struct task_definition *out, struct ff_error *e) {
   const struct json *schema = NULL;
-  TRY(definition_check_name(in->name, "name", e));
-  TRY(text_check(in->definition, "definition", DEFINITION_MAX_BYTES, e));
-  if (has_byte_below(in->definition, '!'))
+  *out = in->record;
+  TRY(definition_check_name(out->name, "name", e));
+  TRY(text_check(out->definition, "definition", DEFINITION_MAX_BYTES, e));
+  if (has_byte_below(out->definition, '!'))
     return error_field(e, FF_CODE_invalid_input, "definition",
                        "must not contain white space or control characters");
-  TRY(check_numbers(in, e));
-  TRY(check_at_most(strict_level, STRICT_LEVEL_MAX, "strict", e));
-  *out = (struct task_definition){
-      .name = in->name,
-      .lane_id = text_present(in->lane_id) ? in->lane_id : lane_of_name(arena, in->name),
-      .schedules = join_schedules(arena, in->schedules),
-      .timeout_ms = (int64_t)in->timeout_ms,
-      .deadline_ms = (int64_t)in->deadline_ms,
-      .retention_ms = (int64_t)in->retention_ms,
-      .strict_level = (uint8_t)strict_level,
-      .batch_size = in->batch_size,
-      .batch_wait_ms = (int64_t)in->batch_wait_ms};
+  TRY(check_numbers(out, e));
+  TRY(check_at_most(in->strict, STRICT_LEVEL_MAX, "strict", e));
+  out->strict_level = (uint8_t)in->strict;
+  out->schedules = join_schedules(arena, in->schedules);
+  if (!text_present(out->lane_id)) out->lane_id = lane_of_name(arena, out->name);
   TRY(lane_check(out->lane_id, "lane_id", e));
   TRY(parse_retries(in, arena, &out->retry_policy, e));
   TRY(place_make(in->limits, in->share, arena, &out->place, e));
-  if (options) TRY(parse_options(options, arena, out, e));
-  if (settings) TRY(parse_run_settings(settings, arena, out, e));
+  TRY(parse_options(in, arena, out, e));
+  TRY(parse_run_settings(in, arena, out, e));
+  TRY(worker_options_check(out, e));
   TRY(parse_budget(in->budget, arena, &out->budget, e));
   if (in->input_schema.len)
     TRY(parse_json_field(in->input_schema, "input_schema", SCHEMA_MAX_BYTES, arena, &schema, e));
   if (schema) out->input_schema = compact_json(arena, schema);
-  out->definition = in->definition.len ? in->definition : hash_definition(arena, out);
-  if (!options || !options->no_history) return FF_OK;
-  if (!in->definition.len)
-    out->definition = arena_printf(arena, TEXT_FMT "n", TEXT_ARG(out->definition));
-  out->no_history_definition = out->definition;
+  if (!out->definition.len) out->definition = hash_definition(arena, out, in->no_history);
+  if (in->no_history) out->no_history_definition = out->definition;
   return FF_OK;
 }
 

@@ -1,5 +1,5 @@
 /*
- * store_tasks: the transaction behind register_tasks. The engine has checked the schedules and computed their times.
+ * store_tasks: the transaction behind worker_register. The engine has checked the schedules and computed their times.
  */
 #include "base/lines.h"
 #include "op/access/access.h"
@@ -42,7 +42,7 @@ static enum ff_rc check_count(size_t count, size_t max, const char *field, struc
                      count);
 }
 
-static enum ff_rc check_worker(const struct ff_register_tasks_args *a, struct ff_error *e) {
+static enum ff_rc check_worker(const struct worker_register_args *a, struct ff_error *e) {
   TRY(worker_id_check(a->worker_instance_id, "worker_instance_id", e));
   if (text_present(a->worker_id)) TRY(worker_id_check(a->worker_id, "worker_id", e));
   if (a->liveness_ttl_ms < 1 || a->liveness_ttl_ms > TTL_MAX_MS)
@@ -64,35 +64,14 @@ static int compare_definitions(const void *a, const void *b) {
                       ((const struct task_definition *)b)->name);
 }
 
-static enum ff_rc check_one_per_task(size_t count, size_t tasks, const char *field,
-                                     struct ff_error *e) {
-  if (!count || count == tasks) return FF_OK;
-  return error_field(e, FF_CODE_invalid_input, field,
-                     "must be empty or have one item for each of the %zu tasks, got %zu", tasks,
-                     count);
-}
-
-static enum ff_rc prepare_tasks(const struct ff_register_tasks_args *a, struct register_prep *p,
+static enum ff_rc prepare_tasks(const struct worker_register_args *a, struct register_prep *p,
                                 struct arena *arena, struct ff_error *e) {
   size_t count = a->tasks.count;
   struct ff_str *lines = ARENA_ARRAY(arena, struct ff_str, count + 1);
   p->definitions = ARENA_ARRAY(arena, struct task_definition, count + 1);
-  TRY(check_one_per_task(a->options.count, count, "options", e));
-  TRY(check_one_per_task(a->strict.count, count, "strict", e));
-  TRY(check_one_per_task(a->handlers.count, count, "handlers", e));
-  TRY(check_one_per_task(a->settings.count, count, "settings", e));
-  for (size_t i = 0; i < count; i++) {
-    const struct ff_task_options *options = a->options.count ? &a->options.items[i] : NULL;
-    uint32_t strict = a->strict.count ? a->strict.items[i].level : 0;
-    const struct ff_run_settings *settings = a->settings.count ? &a->settings.items[i] : NULL;
-    struct task_definition *d = &p->definitions[i];
-    if (definition_parse(&a->tasks.items[i], options, strict, settings, arena, d, e) != FF_OK)
+  for (size_t i = 0; i < count; i++)
+    if (definition_parse(&a->tasks.items[i], arena, &p->definitions[i], e) != FF_OK)
       return definition_error_at(e, "tasks", i);
-    d->immediate_after_failure = a->handlers.count && a->handlers.items[i].immediate;
-    if (!d->immediate_after_failure || a->tasks.items[i].definition.len) continue;
-    d->definition = arena_printf(arena, TEXT_FMT "i", TEXT_ARG(d->definition));
-    if (d->no_history_definition.len) d->no_history_definition = d->definition;
-  }
   qsort(p->definitions, count, sizeof *p->definitions, compare_definitions);
   for (size_t i = 0; i < count; i++) {
     const struct task_definition *d = &p->definitions[i];
@@ -106,8 +85,8 @@ static enum ff_rc prepare_tasks(const struct ff_register_tasks_args *a, struct r
   return FF_OK;
 }
 
-static struct ff_str join_lanes(const struct ff_register_tasks_args *a,
-                                const struct register_prep *p, struct arena *arena) {
+static struct ff_str join_lanes(const struct worker_register_args *a, const struct register_prep *p,
+                                struct arena *arena) {
   size_t count = a->lanes.count ? a->lanes.count : a->tasks.count;
   struct ff_str *lanes = ARENA_ARRAY(arena, struct ff_str, count + 1);
   for (size_t i = 0; i < count; i++)
@@ -133,7 +112,7 @@ static enum ff_rc prepare_limits(const struct op_config *config, struct ff_limit
 
 static enum ff_rc register_prepare(const struct op_config *config, const void *args, void *prep,
                                    struct arena *arena, struct ff_error *e) {
-  const struct ff_register_tasks_args *a = &((const struct store_tasks_args *)args)->registration;
+  const struct worker_register_args *a = &((const struct store_tasks_args *)args)->registration;
   struct register_prep *p = prep;
   TRY(check_worker(a, e));
   TRY(prepare_tasks(a, p, arena, e));
@@ -145,9 +124,9 @@ static enum ff_rc register_prepare(const struct op_config *config, const void *a
 
 struct registration {
   struct tx *tx;
-  const struct ff_register_tasks_args *args;
+  const struct worker_register_args *args;
   const struct register_prep *prep;
-  struct ff_register_tasks_result *result;
+  struct worker_register_result *result;
   struct ff_str *warnings;
 };
 
@@ -166,7 +145,7 @@ static bool implements(const struct registration *r, const char *feature) {
 }
 
 static const struct worker *store_worker(struct registration *r, const struct worker *read) {
-  const struct ff_register_tasks_args *a = r->args;
+  const struct worker_register_args *a = r->args;
   struct worker key = roster_key(a->worker_instance_id);
   bool was_live = worker_is_live(read, tx_now(r->tx));
   struct worker *w = read ? tx_edit_worker(r->tx, read) : tx_insert_worker(r->tx, &key);
@@ -310,13 +289,12 @@ static void report_name_clash(struct registration *r, const struct roster *other
   }
 }
 
-static void report_batch_without_retries(struct registration *r,
-                                         const struct ff_task_definition *task) {
-  if (task->batch_size < 2 || task->retries) return;
+static void report_batch_without_retries(struct registration *r, const struct declared_task *task) {
+  if (task->record.batch_size < 2 || task->retries) return;
   add_warning(r, arena_printf(tx_arena(r->tx),
                               "the batch task \"" TEXT_FMT "\" has no retries, so an error that "
                               "one item causes fails its whole batch; set retries to at least 1",
-                              TEXT_ARG(task->name)));
+                              TEXT_ARG(task->record.name)));
 }
 
 /* In other job queues, `default` is where every task goes unless it names a queue. */
@@ -359,7 +337,7 @@ static struct ff_neighbors list_neighbors(struct tx *tx, const struct roster *ot
 static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep, void *result,
                                struct ff_error *e) {
   const struct store_tasks_args *step = args;
-  const struct ff_register_tasks_args *a = &step->registration;
+  const struct worker_register_args *a = &step->registration;
   struct registration r = {tx, a, prep, result,
                            ARENA_ARRAY(tx_arena(tx), struct ff_str, WARNINGS_MAX)};
   struct deploy d = {.tx = tx,
@@ -382,7 +360,7 @@ static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep
   TRY(worst);
   r.result->neighbors = list_neighbors(tx, &d.roster, a->machine);
   for (size_t i = 0; i < a->tasks.count; i++) {
-    report_name_clash(&r, &d.roster, a->tasks.items[i].name);
+    report_name_clash(&r, &d.roster, a->tasks.items[i].record.name);
     report_batch_without_retries(&r, &a->tasks.items[i]);
   }
   report_empty_default_queue(&r);

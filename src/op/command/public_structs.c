@@ -1,0 +1,571 @@
+/*
+ * See public_structs.h. Tables link each public field to its internal one, and serve both directions.
+ *
+ * A public item is spread over several arrays, and some of its fields have a second meaning. No other code of the
+ * engine needs to know that.
+ */
+#include "op/command/public_structs.h"
+
+#include "op/step/undo_target.h"
+#include "op/values/values.h"
+
+/* ---- links ---- */
+
+/* A table of links ends with a size of 0. */
+struct link {
+  uint16_t public_offset, internal_offset, size;
+};
+/* Links a field of PUBLIC to a field of INTERNAL. It doesn't compile unless they have the same size. */
+#define SIZE_OF(type, field) ((int)sizeof(((type *)0)->field))
+#define SAME_SIZE(a, b) sizeof(char[(a) == (b) ? (a) : -1])
+#define LINK(public_field, field)                             \
+  {offsetof(PUBLIC, public_field), offsetof(INTERNAL, field), \
+   SAME_SIZE(SIZE_OF(PUBLIC, public_field), SIZE_OF(INTERNAL, field))}
+#define SAME(field) LINK(field, field)
+#define LINKS(...) {__VA_ARGS__, {0}}
+
+static void copy_from_public(const struct link *link, const void *from, void *to) {
+  for (; link && link->size; link++)
+    memcpy((char *)to + link->internal_offset, (const char *)from + link->public_offset,
+           link->size);
+}
+
+static void copy_to_public(const struct link *link, const void *from, void *to) {
+  for (; link && link->size; link++)
+    memcpy((char *)to + link->public_offset, (const char *)from + link->internal_offset,
+           link->size);
+}
+
+/* Gives a list zeroed room for `capacity` items, and returns them. */
+#define RESERVE(arena, list, capacity) \
+  ((void *)((list).items = arena_zalloc(arena, (capacity) * sizeof *(list).items)))
+/* Appends to a list that is usually empty, and never has more than `capacity` items. */
+#define APPEND(arena, list, capacity, item)                                               \
+  do {                                                                                    \
+    char *items_ = (list).count ? (void *)(list).items : RESERVE(arena, list, capacity);  \
+    memcpy(items_ + ((list).count++ * sizeof *(list).items), item, sizeof *(list).items); \
+  } while (0)
+
+static enum ff_rc check_parallel(const char *field, size_t count, const char *owner, size_t owners,
+                                 struct ff_error *e) {
+  if (!count || count == owners) return FF_OK;
+  return error_field(e, FF_CODE_invalid_input, field,
+                     "must be empty or have one item for each of the %zu %s, got %zu", owners,
+                     owner, count);
+}
+
+/* `restored` has been converted to the public form and back. The parser zeroes the padding of `given`. */
+static enum ff_rc check_nothing_lost(const void *given, const void *restored, size_t size,
+                                     const char *list, size_t index, struct ff_error *e) {
+  if (memcmp(given, restored, size) == 0) return FF_OK;
+  return error_field(e, FF_CODE_invalid_input, list,
+                     "item %zu has a field that this server cannot forward to the process that has "
+                     "the SQLite file open; stop that process, and restart the server",
+                     index);
+}
+
+/* ---- commands ---- */
+
+struct public_command {
+  struct ff_command command;
+  struct ff_command_options options;
+  struct ff_command_extras extras;
+};
+
+#define PUBLIC struct public_command
+#define INTERNAL struct command
+static const struct link shared_command_links[] = LINKS(
+    LINK(command.type, type), LINK(command.handle, handle), LINK(command.key, key),
+    LINK(command.has_started_after, has_started_after), LINK(command.started_after, started_after),
+    LINK(options.running, running), LINK(extras.cleanup, cleanup), LINK(extras.received, received));
+
+#define TYPE(type, ...) [FF_command_type_##type] = (const struct link[])LINKS(__VA_ARGS__)
+#define STEP LINK(command.name, name)
+#define FIELD(type, field) LINK(command.field, type.field)
+#define OPTION(type, field) LINK(options.field, type.field)
+#define EXTRA(type, field) LINK(extras.field, type.field)
+#define DURATION(type) \
+  LINK(command.has_duration_ms, type.duration.is_set), LINK(command.duration_ms, type.duration.ms)
+static const struct link *const command_links[FF_command_type_COUNT] = {
+    TYPE(save_step, STEP, FIELD(save_step, value), OPTION(save_step, value_types),
+         FIELD(save_step, input), FIELD(save_step, took_ms), EXTRA(save_step, emitted),
+         FIELD(save_step, values), OPTION(save_step, late),
+         LINK(command.detached, save_step.is_clock)),
+    TYPE(fail_step, STEP, FIELD(fail_step, error), FIELD(fail_step, input),
+         FIELD(fail_step, took_ms), FIELD(fail_step, attempt), FIELD(fail_step, final),
+         FIELD(fail_step, has_retries), FIELD(fail_step, retries),
+         FIELD(fail_step, has_retry_after_ms), FIELD(fail_step, retry_after_ms),
+         FIELD(fail_step, backoff)),
+    TYPE(acquire, STEP, FIELD(acquire, limits), FIELD(acquire, attempt)),
+    TYPE(start_step, STEP, EXTRA(start_step, undoes), FIELD(start_step, after)),
+    TYPE(wait, STEP, DURATION(wait), FIELD(wait, until), FIELD(wait, signal), FIELD(wait, question),
+         OPTION(wait, approvers), OPTION(wait, event), OPTION(wait, subject),
+         LINK(command.values, wait.signals), LINK(command.limits, wait.requests)),
+    TYPE(withdraw, STEP),
+    TYPE(start_child, STEP, LINK(command.execution_kind, start_child.task),
+         LINK(command.lane_id, start_child.queue), LINK(command.value, start_child.input),
+         LINK(options.value_types, start_child.input_types), EXTRA(start_child, inputs_digest),
+         EXTRA(start_child, compare_input), FIELD(start_child, tags), FIELD(start_child, policy),
+         FIELD(start_child, limits), FIELD(start_child, extra_limits), FIELD(start_child, share),
+         FIELD(start_child, definition), FIELD(start_child, trace), FIELD(start_child, priority),
+         EXTRA(start_child, group_size), FIELD(start_child, detached),
+         LINK(command.cancel_seen, start_child.reopens)),
+    TYPE(take_signals, STEP, FIELD(take_signals, signal)),
+    TYPE(take_request, STEP, LINK(command.signal, take_request.request), DURATION(take_request)),
+    TYPE(reply, STEP, LINK(command.id, reply.wait), FIELD(reply, value), OPTION(reply, value_types),
+         LINK(command.failed, reply.has_error), FIELD(reply, error)),
+    TYPE(charge, FIELD(charge, unit), FIELD(charge, amount)),
+    TYPE(log, FIELD(log, text), FIELD(log, id)),
+    TYPE(emit, STEP, FIELD(emit, values), FIELD(emit, position), FIELD(emit, attempt)),
+    TYPE(progress, FIELD(progress, has_percent), FIELD(progress, percent),
+         LINK(command.text, progress.message), LINK(command.took_ms, progress.blocked_ms)),
+    TYPE(expose, FIELD(expose, name), FIELD(expose, value), OPTION(expose, value_types),
+         FIELD(expose, position)),
+    TYPE(suspend, FIELD(suspend, after), EXTRA(suspend, known_steps), FIELD(suspend, children),
+         FIELD(suspend, cancel_seen)),
+    TYPE(finish, STEP, FIELD(finish, value), OPTION(finish, value_types), FIELD(finish, cancelled),
+         FIELD(finish, error), LINK(command.failed, finish.has_error), FIELD(finish, final),
+         FIELD(finish, has_retry_after_ms), FIELD(finish, retry_after_ms), EXTRA(finish, emitted),
+         FIELD(finish, unused), EXTRA(finish, unusable), OPTION(finish, open)),
+    TYPE(continue_as_new, LINK(command.value, continue_as_new.input),
+         LINK(options.value_types, continue_as_new.input_types), FIELD(continue_as_new, definition),
+         EXTRA(continue_as_new, emitted)),
+    TYPE(release, FIELD(release, delay_ms), OPTION(release, crashed)),
+    TYPE(snooze, FIELD(snooze, delay_ms), FIELD(snooze, unused), OPTION(snooze, open)),
+    TYPE(reject, STEP, LINK(command.text, reject.message), LINK(command.id, reject.missing_key)),
+    TYPE(settle, FIELD(settle, final)),
+    TYPE(confirm_failures, LINK(command.unused, confirm_failures.steps)),
+    TYPE(deliver_cancel, FIELD(deliver_cancel, after), OPTION(deliver_cancel, open),
+         OPTION(deliver_cancel, cancellation), OPTION(deliver_cancel, spread)),
+};
+#undef PUBLIC
+#undef INTERNAL
+
+#define PUBLIC struct ff_apply_commands_args
+#define INTERNAL struct worker_commands_args
+static const struct link claim_links[] = LINKS(
+    SAME(max), SAME(lane_ids), SAME(kinds), SAME(capabilities), SAME(worker_id),
+    SAME(worker_instance_id), SAME(lease_ttl_ms), SAME(max_wait_ms), SAME(request_id), SAME(apart));
+#undef PUBLIC
+#undef INTERNAL
+
+/* The engine rejects a command of an unknown type. */
+static const struct link *links_of_type(uint8_t type) {
+  return type < FF_command_type_COUNT ? command_links[type] : NULL;
+}
+
+static void command_from_public(const struct public_command *from, struct command *to) {
+  memset(to, 0, sizeof *to);
+  copy_from_public(shared_command_links, from, to);
+  copy_from_public(links_of_type(to->type), from, to);
+  if (to->type == FF_command_type_suspend && !to->suspend.known_steps)
+    to->suspend.known_steps = from->command.position;
+}
+
+static enum ff_rc commands_from_public(const struct ff_apply_commands_args *from,
+                                       struct worker_commands_args *to, struct arena *arena,
+                                       struct ff_error *e) {
+  size_t count = from->commands.count;
+  TRY(check_parallel("options", from->options.count, "commands", count, e));
+  TRY(check_parallel("extras", from->extras.count, "commands", count, e));
+  copy_from_public(claim_links, from, to);
+  struct command *commands = arena_alloc(arena, count * sizeof *commands);
+  struct public_command joined = {0};
+  for (size_t i = 0; i < count; i++) {
+    joined.command = from->commands.items[i];
+    if (from->options.count) joined.options = from->options.items[i];
+    if (from->extras.count) joined.extras = from->extras.items[i];
+    command_from_public(&joined, &commands[i]);
+  }
+  to->commands = (struct command_list){commands, count};
+  return FF_OK;
+}
+
+static enum ff_rc commands_to_public(const struct worker_commands_args *from,
+                                     struct ff_apply_commands_args *to, struct arena *arena,
+                                     struct ff_error *e) {
+  size_t count = from->commands.count;
+  copy_to_public(claim_links, from, to);
+  for (size_t i = 0; i < count; i++) {
+    const struct command *command = &from->commands.items[i];
+    struct public_command joined = {0};
+    struct command restored;
+    copy_to_public(shared_command_links, command, &joined);
+    copy_to_public(links_of_type(command->type), command, &joined);
+    command_from_public(&joined, &restored);
+    TRY(check_nothing_lost(command, &restored, sizeof restored, "commands", i, e));
+    APPEND(arena, to->commands, count, &joined.command);
+    APPEND(arena, to->options, count, &joined.options);
+    APPEND(arena, to->extras, count, &joined.extras);
+  }
+  return FF_OK;
+}
+
+/* ---- the results of commands ---- */
+
+#define PUBLIC struct ff_command_slot
+#define INTERNAL struct command_slot
+#define RESULT(field) LINK(field, result.field)
+static const struct link slot_links[] = LINKS(
+    SAME(error), SAME(lease_lost), RESULT(step), RESULT(saved), RESULT(used), RESULT(has_budget),
+    RESULT(budget), RESULT(public_state), RESULT(action), RESULT(cancel_requested));
+#undef PUBLIC
+#undef INTERNAL
+
+static void slots_to_public(struct command_slots from, struct ff_apply_commands_result *to,
+                            struct arena *arena) {
+  struct ff_command_slot *slots = RESERVE(arena, to->results, from.count);
+  size_t steps = 0;
+  to->results.count = from.count;
+  for (size_t i = 0; i < from.count; i++) steps += from.items[i].result.steps.count;
+  for (uint32_t i = 0; i < from.count; i++) {
+    const struct command_result *r = &from.items[i].result;
+    copy_to_public(slot_links, &from.items[i], &slots[i]);
+    slots[i].acquired = r->acquired || r->started || r->stay || r->confirmed;
+    if (r->stored_input.ptr) slots[i].step.value = r->stored_input;
+    for (size_t j = 0; j < r->steps.count; j++)
+      APPEND(arena, to->steps, steps, (&(struct ff_reported_step){i, r->steps.items[j]}));
+    if (r->warnings.count)
+      APPEND(arena, to->warnings, from.count,
+             (&(struct ff_command_warning){i, *r->warnings.items}));
+    if (r->paused) APPEND(arena, to->paused, from.count, &(struct ff_paused_command){i});
+  }
+}
+
+static void slot_from_public(uint8_t type, const struct ff_command_slot *from,
+                             struct command_slot *to) {
+  struct command_result *r = &to->result;
+  copy_from_public(slot_links, from, to);
+  r->acquired = from->acquired && type == FF_command_type_acquire;
+  r->started = from->acquired && type == FF_command_type_start_step;
+  r->stay = from->acquired && type == FF_command_type_start_child;
+  r->confirmed = from->acquired && type == FF_command_type_confirm_failures;
+  if (r->step.name.len) return;
+  r->stored_input = r->step.value;
+  r->step.value = (struct ff_bytes){NULL, 0};
+}
+
+/* The result comes from another process, so its indexes are checked. */
+static void slots_from_public(struct ff_commands commands,
+                              const struct ff_apply_commands_result *from, struct command_slots *to,
+                              struct arena *arena) {
+  size_t count = to->count =
+      from->results.count < commands.count ? from->results.count : commands.count;
+  struct command_slot *slots = RESERVE(arena, *to, count);
+  for (size_t i = 0; i < count; i++)
+    slot_from_public(commands.items[i].type, &from->results.items[i], &slots[i]);
+  for (size_t i = 0; i < from->steps.count; i++) {
+    const struct ff_reported_step *step = &from->steps.items[i];
+    if (step->command < count)
+      APPEND(arena, slots[step->command].result.steps, from->steps.count - i, &step->step);
+  }
+  for (size_t i = 0; i < from->warnings.count; i++) {
+    const struct ff_command_warning *warning = &from->warnings.items[i];
+    if (warning->command < count)
+      slots[warning->command].result.warnings = (struct ff_run_warnings){&warning->warning, 1};
+  }
+  for (size_t i = 0; i < from->paused.count; i++)
+    if (from->paused.items[i].command < count)
+      slots[from->paused.items[i].command].result.paused = true;
+}
+
+/* ---- claimed runs ---- */
+
+#define INTERNAL struct claimed_run
+#define PUBLIC struct ff_invocation
+static const struct link run_links[] =
+    LINKS(SAME(task), SAME(key), SAME(parent_execution_id), SAME(idempotency_prefix), SAME(trace),
+          SAME(scheduled_for), SAME(batch), SAME(emitted), SAME(limits), SAME(retried),
+          SAME(cancel_requested), SAME(alone_ms), SAME(history));
+#undef PUBLIC
+#define PUBLIC struct ff_claim_details
+static const struct link detail_links[] =
+    LINKS(SAME(created_at), SAME(retries), SAME(retries_left), SAME(replays_before));
+#undef PUBLIC
+#define PUBLIC struct ff_input_origin
+static const struct link origin_links[] =
+    LINKS(SAME(from_event), SAME(definition), SAME(current_definition));
+#undef PUBLIC
+#undef INTERNAL
+
+static struct ff_redone_step redone_to_public(uint32_t run, const struct redone_step *step,
+                                              struct arena *arena) {
+  struct ff_str name = step->name;
+  if (step->has_all_keys) name = arena_printf(arena, TEXT_FMT FF_ALL_KEYS, TEXT_ARG(name));
+  return (struct ff_redone_step){run, name, step->key, step->idempotency_prefix};
+}
+
+static void runs_to_public(struct claimed_runs from, struct ff_apply_commands_result *to,
+                           struct arena *arena) {
+  struct ff_invocation *runs = RESERVE(arena, to->runs, from.count);
+  struct ff_claim_details *details = RESERVE(arena, to->details, from.count);
+  size_t redone = 0;
+  to->runs.count = to->details.count = from.count;
+  to->outcome = from.count ? FF_outcome_claimed : FF_outcome_none;
+  for (size_t i = 0; i < from.count; i++) redone += from.items[i].redone.count;
+  for (uint32_t i = 0; i < from.count; i++) {
+    const struct claimed_run *run = &from.items[i];
+    struct ff_input_origin origin = {.run = i};
+    copy_to_public(run_links, run, &runs[i]);
+    copy_to_public(detail_links, run, &details[i]);
+    copy_to_public(origin_links, run, &origin);
+    if (text_present(origin.current_definition)) APPEND(arena, to->origins, from.count, &origin);
+    if (run->timeout_ms)
+      APPEND(arena, to->timeouts, from.count, (&(struct ff_run_timeout){i, run->timeout_ms}));
+    if (run->exposed_after)
+      APPEND(arena, to->exposed, from.count, (&(struct ff_exposed_mark){i, run->exposed_after}));
+    for (size_t j = 0; j < run->redone.count; j++) {
+      struct ff_redone_step step = redone_to_public(i, &run->redone.items[j], arena);
+      APPEND(arena, to->redone, redone, &step);
+    }
+  }
+}
+
+static void runs_from_public(const struct ff_apply_commands_result *from, struct claimed_runs *to,
+                             struct arena *arena) {
+  size_t count = to->count = from->runs.count;
+  struct claimed_run *runs = RESERVE(arena, *to, count);
+  for (size_t i = 0; i < count; i++) {
+    copy_from_public(run_links, &from->runs.items[i], &runs[i]);
+    if (i < from->details.count) copy_from_public(detail_links, &from->details.items[i], &runs[i]);
+  }
+  for (size_t i = 0; i < from->origins.count; i++) {
+    const struct ff_input_origin *origin = &from->origins.items[i];
+    if (origin->run < count) copy_from_public(origin_links, origin, &runs[origin->run]);
+  }
+  for (size_t i = 0; i < from->timeouts.count; i++) {
+    const struct ff_run_timeout *timeout = &from->timeouts.items[i];
+    if (timeout->run < count) runs[timeout->run].timeout_ms = timeout->timeout_ms;
+  }
+  for (size_t i = 0; i < from->exposed.count; i++) {
+    const struct ff_exposed_mark *mark = &from->exposed.items[i];
+    if (mark->run < count) runs[mark->run].exposed_after = mark->exposed_after;
+  }
+  for (size_t i = 0; i < from->redone.count; i++) {
+    const struct ff_redone_step *given = &from->redone.items[i];
+    struct undo_target target = undo_target_of(given->name);
+    struct redone_step step = {target.name, given->key, given->idempotency_prefix,
+                               target.has_all_keys};
+    if (given->run < count) APPEND(arena, runs[given->run].redone, from->redone.count - i, &step);
+  }
+}
+
+/* ---- registration ---- */
+
+struct public_task {
+  struct ff_task_definition task;
+  struct ff_task_options options;
+  struct ff_strict_level strict;
+  struct ff_handler_start handler;
+  struct ff_run_settings settings;
+};
+
+#define PUBLIC struct public_task
+#define INTERNAL struct declared_task
+#define GIVEN(part, field) LINK(part.field, field)
+#define STORED(part, field) LINK(part.field, record.field)
+static const struct link task_links[] =
+    LINKS(STORED(task, name), STORED(task, definition), STORED(task, lane_id), GIVEN(task, retries),
+          GIVEN(task, backoff), STORED(task, timeout_ms), STORED(task, deadline_ms),
+          GIVEN(task, limits), GIVEN(task, share), GIVEN(task, budget), GIVEN(task, schedules),
+          STORED(task, retention_ms), STORED(task, batch_size), STORED(task, batch_wait_ms),
+          GIVEN(task, input_schema), GIVEN(options, cancellation), GIVEN(options, no_history),
+          STORED(options, after_failure), GIVEN(options, limit_by), GIVEN(options, on),
+          GIVEN(options, cancel_on), LINK(strict.level, strict),
+          LINK(handler.immediate, record.immediate_after_failure), STORED(settings, expires_ms),
+          STORED(settings, failure_retention_ms), GIVEN(settings, inherit_tags));
+#undef PUBLIC
+#undef INTERNAL
+
+#define PUBLIC struct ff_register_tasks_args
+#define INTERNAL struct worker_register_args
+static const struct link worker_links[] =
+    LINKS(SAME(worker_instance_id), SAME(worker_id), SAME(liveness_ttl_ms), SAME(host), SAME(sdk),
+          SAME(pid), SAME(slots), SAME(machine), SAME(process_start), SAME(app), SAME(lanes),
+          SAME(features), SAME(limits), SAME(keep_schedules), SAME(keep_limits));
+#undef PUBLIC
+#undef INTERNAL
+
+#define PUBLIC struct ff_register_tasks_result
+#define INTERNAL struct worker_register_result
+static const struct link registered_links[] =
+    LINKS(SAME(outcome), SAME(next_expiry_ms), SAME(warnings), SAME(features), SAME(neighbors));
+#undef PUBLIC
+#undef INTERNAL
+
+static enum ff_rc tasks_from_public(const struct ff_register_tasks_args *from,
+                                    struct worker_register_args *to, struct arena *arena,
+                                    struct ff_error *e) {
+  size_t count = to->tasks.count = from->tasks.count;
+  TRY(check_parallel("options", from->options.count, "tasks", count, e));
+  TRY(check_parallel("strict", from->strict.count, "tasks", count, e));
+  TRY(check_parallel("handlers", from->handlers.count, "tasks", count, e));
+  TRY(check_parallel("settings", from->settings.count, "tasks", count, e));
+  copy_from_public(worker_links, from, to);
+  struct declared_task *tasks = RESERVE(arena, to->tasks, count);
+  for (size_t i = 0; i < count; i++) {
+    struct public_task joined = {.task = from->tasks.items[i]};
+    if (from->options.count) joined.options = from->options.items[i];
+    if (from->strict.count) joined.strict = from->strict.items[i];
+    if (from->handlers.count) joined.handler = from->handlers.items[i];
+    if (from->settings.count) joined.settings = from->settings.items[i];
+    copy_from_public(task_links, &joined, &tasks[i]);
+  }
+  return FF_OK;
+}
+
+static enum ff_rc tasks_to_public(const struct worker_register_args *from,
+                                  struct ff_register_tasks_args *to, struct arena *arena,
+                                  struct ff_error *e) {
+  size_t count = from->tasks.count;
+  copy_to_public(worker_links, from, to);
+  for (size_t i = 0; i < count; i++) {
+    struct public_task joined = {0};
+    struct declared_task *restored = ARENA_NEW(arena, struct declared_task);
+    copy_to_public(task_links, &from->tasks.items[i], &joined);
+    copy_from_public(task_links, &joined, restored);
+    TRY(check_nothing_lost(&from->tasks.items[i], restored, sizeof *restored, "tasks", i, e));
+    APPEND(arena, to->tasks, count, &joined.task);
+    APPEND(arena, to->options, count, &joined.options);
+    APPEND(arena, to->strict, count, &joined.strict);
+    APPEND(arena, to->handlers, count, &joined.handler);
+    APPEND(arena, to->settings, count, &joined.settings);
+  }
+  return FF_OK;
+}
+
+/* ---- events ---- */
+
+struct public_watch {
+  struct ff_watched_run run;
+  struct ff_watch_options options;
+};
+
+#define PUBLIC struct public_watch
+#define INTERNAL struct watched_run
+static const struct link watch_links[] =
+    LINKS(GIVEN(run, handle), GIVEN(run, after), GIVEN(run, cancel_seen), GIVEN(run, retrying),
+          GIVEN(options, throttled), GIVEN(options, ready));
+#undef PUBLIC
+#undef INTERNAL
+
+static enum ff_rc watches_from_public(const struct ff_watch_runs_args *from,
+                                      struct worker_events_args *to, struct arena *arena,
+                                      struct ff_error *e) {
+  size_t count = to->runs.count = from->runs.count;
+  TRY(check_parallel("options", from->options.count, "runs", count, e));
+  to->max_wait_ms = from->max_wait_ms;
+  to->idle_runs = from->idle_runs;
+  struct watched_run *runs = RESERVE(arena, to->runs, count);
+  for (size_t i = 0; i < count; i++) {
+    struct public_watch joined = {.run = from->runs.items[i]};
+    if (from->options.count) joined.options = from->options.items[i];
+    copy_from_public(watch_links, &joined, &runs[i]);
+  }
+  return FF_OK;
+}
+
+static enum ff_rc watches_to_public(const struct worker_events_args *from,
+                                    struct ff_watch_runs_args *to, struct arena *arena,
+                                    struct ff_error *e) {
+  size_t count = from->runs.count;
+  to->max_wait_ms = from->max_wait_ms;
+  to->idle_runs = from->idle_runs;
+  for (size_t i = 0; i < count; i++) {
+    struct public_watch joined = {0};
+    struct watched_run *restored = ARENA_NEW(arena, struct watched_run);
+    copy_to_public(watch_links, &from->runs.items[i], &joined);
+    copy_from_public(watch_links, &joined, restored);
+    TRY(check_nothing_lost(&from->runs.items[i], restored, sizeof *restored, "runs", i, e));
+    APPEND(arena, to->runs, count, &joined.run);
+    APPEND(arena, to->options, count, &joined.options);
+  }
+  return FF_OK;
+}
+
+static void events_to_public(struct watch_events from, struct ff_run_events *to,
+                             struct arena *arena) {
+  for (size_t i = 0; i < from.count; i++) {
+    const struct watch_event *given = &from.items[i];
+    struct ff_run_event event = {given->run, given->type, given->step, given->reason};
+    if (given->paused) event.reason = TEXT_LIT("paused");
+    APPEND(arena, *to, from.count, &event);
+  }
+}
+
+static void events_from_public(struct ff_run_events from, struct watch_events *to,
+                               struct arena *arena) {
+  for (size_t i = 0; i < from.count; i++) {
+    const struct ff_run_event *given = &from.items[i];
+    struct watch_event event = {.run = given->run, .type = given->type, .step = given->step};
+    if (given->type == FF_run_event_type_step) event.paused = given->reason.len > 0;
+    else event.reason = given->reason;
+    APPEND(arena, *to, from.count, &event);
+  }
+}
+
+/* ---- operations ---- */
+
+static void *new_args(enum op_id op, struct arena *arena) {
+  uint32_t *size = arena_zalloc(arena, op_infos[op].args_size);
+  *size = op_infos[op].args_size;
+  return size;
+}
+
+enum ff_rc args_from_public(enum op_id op, const void **args, struct arena *arena,
+                            struct ff_error *e) {
+  const void *from = *args;
+  void *to = new_args(op, arena);
+  *args = to;
+  if (op == OP_worker_commands) return commands_from_public(from, to, arena, e);
+  if (op == OP_worker_register) return tasks_from_public(from, to, arena, e);
+  return watches_from_public(from, to, arena, e);
+}
+
+enum ff_rc args_to_public(enum op_id op, const void **args, struct arena *arena,
+                          struct ff_error *e) {
+  const void *from = *args;
+  void *to = new_args(op_public_form(op), arena);
+  *args = to;
+  if (op == OP_worker_commands) return commands_to_public(from, to, arena, e);
+  if (op == OP_worker_register) return tasks_to_public(from, to, arena, e);
+  return watches_to_public(from, to, arena, e);
+}
+
+void result_to_public(enum op_id op, const void *result, void *out) {
+  const struct op_info *info = &op_infos[op_public_form(op)];
+  struct arena arena;
+  arena_init(&arena);
+  memset(out, 0, info->result_size);
+  if (op == OP_worker_commands) {
+    const struct worker_commands_result *applied = result;
+    slots_to_public(applied->results, out, &arena);
+    runs_to_public(applied->runs, out, &arena);
+  } else if (op == OP_worker_register) {
+    copy_to_public(registered_links, result, out);
+  } else {
+    events_to_public(((const struct worker_events_result *)result)->events,
+                     &((struct ff_watch_runs_result *)out)->events, &arena);
+  }
+  values_deep_copy(info->result, out, out, (struct ff_memory **)out);
+  arena_fini(&arena);
+}
+
+void result_from_public(enum op_id op, const void *args, const void *result, void *out) {
+  struct arena arena;
+  arena_init(&arena);
+  memset(out, 0, op_infos[op].result_size);
+  if (op == OP_worker_commands) {
+    struct worker_commands_result *applied = out;
+    slots_from_public(((const struct ff_apply_commands_args *)args)->commands, result,
+                      &applied->results, &arena);
+    runs_from_public(result, &applied->runs, &arena);
+  } else if (op == OP_worker_register) {
+    copy_from_public(registered_links, result, out);
+  } else {
+    events_from_public(((const struct ff_watch_runs_result *)result)->events,
+                       &((struct worker_events_result *)out)->events, &arena);
+  }
+  values_deep_copy(op_infos[op].result, out, out, (struct ff_memory **)out);
+  arena_fini(&arena);
+}
