@@ -233,6 +233,16 @@ def must_register(server: FfServer) -> bool:
     return bool(server.ask("POST", "/v1/worker/heartbeat", '{"worker": "f", "leases": []}')[1].get("register"))
 
 
+def claimed_option(server: FfServer) -> str | None:
+    """Registers a task with an option of the next format, and returns the option as a claim reports it."""
+    worker = {"worker": "o", "lease_ms": 3_600_000}
+    tasks = [{"name": "o", "next_option": "north"}]
+    server.ask("POST", "/v1/worker/register", json.dumps({**worker, "protocol": 1, "tasks": tasks}))
+    server.call("submit", lane_id="o", execution_kind="o")
+    [run] = server.ask("POST", "/v1/worker/claim", json.dumps({**worker, "queues": ["o"], "wait_ms": 30_000}))[1]["runs"]
+    return run.get("next_option")
+
+
 def to_next(rollout: Rollout) -> None:
     """The old server preserves the new fields. The new index is complete when its feature becomes available."""
     with half_upgraded(rollout) as load:
@@ -251,6 +261,7 @@ def to_next(rollout: Rollout) -> None:
         rollout.raise_format()
         until(lambda: must_register(first))
         expect("after the raise", (offered_features(first), must_register(first)), ({"events", "next"}, False))
+        expect("a new option of a task", claimed_option(first), "north")
         load.finish()
         expect("the index exists", any("execution_next" in line for line in rollout.definitions()), wanted=True)
         for lane, count in (("kept", 1), (BUSY, len(load.submitted))):
