@@ -157,6 +157,7 @@ def test_after_an_outage_a_worker_takes_no_runs_until_the_store_is_upgraded(
         (500, b'{"error":"store_busy","code":"store_busy"}', True),
         (504, b'{"error":"timeout: x","code":"timeout"}', True),
         (503, b'{"code":"UPSTREAM_DOWN","message":"from a gateway"}', True),
+        (503, b'{"error":"unavailable","code":"unavailable","detail":"the engine is closing"}', True),
         (500, b'{"error":"store_full","code":"store_full"}', False),
         (503, b'{"error":"backend op unavailable: x","code":"unavailable"}', False),
         (400, b'{"error":"invalid_input","code":"invalid_input"}', False),

@@ -84,7 +84,7 @@ pub(crate) fn temporary_failure(op: &str, status: StatusCode, body: &Value, has_
         500 if body["code"] == "retry_exhausted" => true,
         // A health check reports an outage of the store at once.
         500 => op != "ping" && (body["code"] == "transport" || body["code"] == "store_busy"),
-        503 => has_retry_after,
+        503 => has_retry_after || body["detail"] == "the engine is closing",
         _ => false,
     };
     is_temporary.then_some(Failure::OutcomeUnknown)

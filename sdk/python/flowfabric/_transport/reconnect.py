@@ -21,7 +21,8 @@ def temporary_failure(response: Response) -> str | None:
     code = error_code(response.body)
     if status == 500 and code and code not in TEMPORARY_CODES:
         return None
-    if status == 503 and code and response.retry_after_s is None:
+    is_closing = b"engine is closing" in response.body  # a server that is stopping doesn't always send Retry-After
+    if status == 503 and code and response.retry_after_s is None and not is_closing:
         return None
     return f"HTTP {status}, {code}" if code else f"HTTP {status}"
 
