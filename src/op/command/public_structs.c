@@ -1,12 +1,11 @@
 /*
- * See public_structs.h. Tables link each public field to its internal one, and serve both directions.
+ * See public_structs.h. Tables link each public field to its internal one.
  *
  * A public item is spread over several arrays, and some of its fields have a second meaning. No other code of the
  * engine needs to know that.
  */
 #include "op/command/public_structs.h"
 
-#include "op/step/undo_target.h"
 #include "op/values/values.h"
 
 /* ---- links ---- */
@@ -52,16 +51,6 @@ static enum ff_rc check_parallel(const char *field, size_t count, const char *ow
   return error_field(e, FF_CODE_invalid_input, field,
                      "must be empty or have one item for each of the %zu %s, got %zu", owners,
                      owner, count);
-}
-
-/* `restored` has been converted to the public form and back. The parser zeroes the padding of `given`. */
-static enum ff_rc check_nothing_lost(const void *given, const void *restored, size_t size,
-                                     const char *list, size_t index, struct ff_error *e) {
-  if (memcmp(given, restored, size) == 0) return FF_OK;
-  return error_field(e, FF_CODE_invalid_input, list,
-                     "item %zu has a field that this server cannot forward to the process that has "
-                     "the SQLite file open; stop that process, and restart the server",
-                     index);
 }
 
 /* ---- commands ---- */
@@ -181,26 +170,6 @@ static enum ff_rc commands_from_public(const struct ff_apply_commands_args *from
   return FF_OK;
 }
 
-static enum ff_rc commands_to_public(const struct worker_commands_args *from,
-                                     struct ff_apply_commands_args *to, struct arena *arena,
-                                     struct ff_error *e) {
-  size_t count = from->commands.count;
-  copy_to_public(claim_links, from, to);
-  for (size_t i = 0; i < count; i++) {
-    const struct command *command = &from->commands.items[i];
-    struct public_command joined = {0};
-    struct command restored;
-    copy_to_public(shared_command_links, command, &joined);
-    copy_to_public(links_of_type(command->type), command, &joined);
-    command_from_public(&joined, &restored);
-    TRY(check_nothing_lost(command, &restored, sizeof restored, "commands", i, e));
-    APPEND(arena, to->commands, count, &joined.command);
-    APPEND(arena, to->options, count, &joined.options);
-    APPEND(arena, to->extras, count, &joined.extras);
-  }
-  return FF_OK;
-}
-
 /* ---- the results of commands ---- */
 
 #define PUBLIC struct ff_command_slot
@@ -230,43 +199,6 @@ static void slots_to_public(struct command_slots from, struct ff_apply_commands_
              (&(struct ff_command_warning){i, *r->warnings.items}));
     if (r->paused) APPEND(arena, to->paused, from.count, &(struct ff_paused_command){i});
   }
-}
-
-static void slot_from_public(uint8_t type, const struct ff_command_slot *from,
-                             struct command_slot *to) {
-  struct command_result *r = &to->result;
-  copy_from_public(slot_links, from, to);
-  r->acquired = from->acquired && type == FF_command_type_acquire;
-  r->started = from->acquired && type == FF_command_type_start_step;
-  r->stay = from->acquired && type == FF_command_type_start_child;
-  r->confirmed = from->acquired && type == FF_command_type_confirm_failures;
-  if (r->step.name.len) return;
-  r->stored_input = r->step.value;
-  r->step.value = (struct ff_bytes){NULL, 0};
-}
-
-/* The result comes from another process, so its indexes are checked. */
-static void slots_from_public(struct ff_commands commands,
-                              const struct ff_apply_commands_result *from, struct command_slots *to,
-                              struct arena *arena) {
-  size_t count = to->count =
-      from->results.count < commands.count ? from->results.count : commands.count;
-  struct command_slot *slots = RESERVE(arena, *to, count);
-  for (size_t i = 0; i < count; i++)
-    slot_from_public(commands.items[i].type, &from->results.items[i], &slots[i]);
-  for (size_t i = 0; i < from->steps.count; i++) {
-    const struct ff_reported_step *step = &from->steps.items[i];
-    if (step->command < count)
-      APPEND(arena, slots[step->command].result.steps, from->steps.count - i, &step->step);
-  }
-  for (size_t i = 0; i < from->warnings.count; i++) {
-    const struct ff_command_warning *warning = &from->warnings.items[i];
-    if (warning->command < count)
-      slots[warning->command].result.warnings = (struct ff_run_warnings){&warning->warning, 1};
-  }
-  for (size_t i = 0; i < from->paused.count; i++)
-    if (from->paused.items[i].command < count)
-      slots[from->paused.items[i].command].result.paused = true;
 }
 
 /* ---- claimed runs ---- */
@@ -318,35 +250,6 @@ static void runs_to_public(struct claimed_runs from, struct ff_apply_commands_re
       struct ff_redone_step step = redone_to_public(i, &run->redone.items[j], arena);
       APPEND(arena, to->redone, redone, &step);
     }
-  }
-}
-
-static void runs_from_public(const struct ff_apply_commands_result *from, struct claimed_runs *to,
-                             struct arena *arena) {
-  size_t count = to->count = from->runs.count;
-  struct claimed_run *runs = RESERVE(arena, *to, count);
-  for (size_t i = 0; i < count; i++) {
-    copy_from_public(run_links, &from->runs.items[i], &runs[i]);
-    if (i < from->details.count) copy_from_public(detail_links, &from->details.items[i], &runs[i]);
-  }
-  for (size_t i = 0; i < from->origins.count; i++) {
-    const struct ff_input_origin *origin = &from->origins.items[i];
-    if (origin->run < count) copy_from_public(origin_links, origin, &runs[origin->run]);
-  }
-  for (size_t i = 0; i < from->timeouts.count; i++) {
-    const struct ff_run_timeout *timeout = &from->timeouts.items[i];
-    if (timeout->run < count) runs[timeout->run].timeout_ms = timeout->timeout_ms;
-  }
-  for (size_t i = 0; i < from->exposed.count; i++) {
-    const struct ff_exposed_mark *mark = &from->exposed.items[i];
-    if (mark->run < count) runs[mark->run].exposed_after = mark->exposed_after;
-  }
-  for (size_t i = 0; i < from->redone.count; i++) {
-    const struct ff_redone_step *given = &from->redone.items[i];
-    struct undo_target target = undo_target_of(given->name);
-    struct redone_step step = {target.name, given->key, given->idempotency_prefix,
-                               target.has_all_keys};
-    if (given->run < count) APPEND(arena, runs[given->run].redone, from->redone.count - i, &step);
   }
 }
 
@@ -414,26 +317,6 @@ static enum ff_rc tasks_from_public(const struct ff_register_tasks_args *from,
   return FF_OK;
 }
 
-static enum ff_rc tasks_to_public(const struct worker_register_args *from,
-                                  struct ff_register_tasks_args *to, struct arena *arena,
-                                  struct ff_error *e) {
-  size_t count = from->tasks.count;
-  copy_to_public(worker_links, from, to);
-  for (size_t i = 0; i < count; i++) {
-    struct public_task joined = {0};
-    struct declared_task *restored = ARENA_NEW(arena, struct declared_task);
-    copy_to_public(task_links, &from->tasks.items[i], &joined);
-    copy_from_public(task_links, &joined, restored);
-    TRY(check_nothing_lost(&from->tasks.items[i], restored, sizeof *restored, "tasks", i, e));
-    APPEND(arena, to->tasks, count, &joined.task);
-    APPEND(arena, to->options, count, &joined.options);
-    APPEND(arena, to->strict, count, &joined.strict);
-    APPEND(arena, to->handlers, count, &joined.handler);
-    APPEND(arena, to->settings, count, &joined.settings);
-  }
-  return FF_OK;
-}
-
 /* ---- events ---- */
 
 struct public_watch {
@@ -465,24 +348,6 @@ static enum ff_rc watches_from_public(const struct ff_watch_runs_args *from,
   return FF_OK;
 }
 
-static enum ff_rc watches_to_public(const struct worker_events_args *from,
-                                    struct ff_watch_runs_args *to, struct arena *arena,
-                                    struct ff_error *e) {
-  size_t count = from->runs.count;
-  to->max_wait_ms = from->max_wait_ms;
-  to->idle_runs = from->idle_runs;
-  for (size_t i = 0; i < count; i++) {
-    struct public_watch joined = {0};
-    struct watched_run *restored = ARENA_NEW(arena, struct watched_run);
-    copy_to_public(watch_links, &from->runs.items[i], &joined);
-    copy_from_public(watch_links, &joined, restored);
-    TRY(check_nothing_lost(&from->runs.items[i], restored, sizeof *restored, "runs", i, e));
-    APPEND(arena, to->runs, count, &joined.run);
-    APPEND(arena, to->options, count, &joined.options);
-  }
-  return FF_OK;
-}
-
 static void events_to_public(struct watch_events from, struct ff_run_events *to,
                              struct arena *arena) {
   for (size_t i = 0; i < from.count; i++) {
@@ -493,43 +358,16 @@ static void events_to_public(struct watch_events from, struct ff_run_events *to,
   }
 }
 
-static void events_from_public(struct ff_run_events from, struct watch_events *to,
-                               struct arena *arena) {
-  for (size_t i = 0; i < from.count; i++) {
-    const struct ff_run_event *given = &from.items[i];
-    struct watch_event event = {.run = given->run, .type = given->type, .step = given->step};
-    if (given->type == FF_run_event_type_step) event.paused = given->reason.len > 0;
-    else event.reason = given->reason;
-    APPEND(arena, *to, from.count, &event);
-  }
-}
-
 /* ---- operations ---- */
-
-static void *new_args(enum op_id op, struct arena *arena) {
-  uint32_t *size = arena_zalloc(arena, op_infos[op].args_size);
-  *size = op_infos[op].args_size;
-  return size;
-}
 
 enum ff_rc args_from_public(enum op_id op, const void **args, struct arena *arena,
                             struct ff_error *e) {
   const void *from = *args;
-  void *to = new_args(op, arena);
+  void *to = arena_zalloc(arena, op_infos[op].args_size);
   *args = to;
   if (op == OP_worker_commands) return commands_from_public(from, to, arena, e);
   if (op == OP_worker_register) return tasks_from_public(from, to, arena, e);
   return watches_from_public(from, to, arena, e);
-}
-
-enum ff_rc args_to_public(enum op_id op, const void **args, struct arena *arena,
-                          struct ff_error *e) {
-  const void *from = *args;
-  void *to = new_args(op_public_form(op), arena);
-  *args = to;
-  if (op == OP_worker_commands) return commands_to_public(from, to, arena, e);
-  if (op == OP_worker_register) return tasks_to_public(from, to, arena, e);
-  return watches_to_public(from, to, arena, e);
 }
 
 void result_to_public(enum op_id op, const void *result, void *out) {
@@ -548,24 +386,5 @@ void result_to_public(enum op_id op, const void *result, void *out) {
                      &((struct ff_watch_runs_result *)out)->events, &arena);
   }
   values_deep_copy(info->result, out, out, (struct ff_memory **)out);
-  arena_fini(&arena);
-}
-
-void result_from_public(enum op_id op, const void *args, const void *result, void *out) {
-  struct arena arena;
-  arena_init(&arena);
-  memset(out, 0, op_infos[op].result_size);
-  if (op == OP_worker_commands) {
-    struct worker_commands_result *applied = out;
-    slots_from_public(((const struct ff_apply_commands_args *)args)->commands, result,
-                      &applied->results, &arena);
-    runs_from_public(result, &applied->runs, &arena);
-  } else if (op == OP_worker_register) {
-    copy_from_public(registered_links, result, out);
-  } else {
-    events_from_public(((const struct ff_watch_runs_result *)result)->events,
-                       &((struct worker_events_result *)out)->events, &arena);
-  }
-  values_deep_copy(op_infos[op].result, out, out, (struct ff_memory **)out);
   arena_fini(&arena);
 }
