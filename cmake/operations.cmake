@@ -29,8 +29,8 @@ endif()
 add_custom_command(OUTPUT ${made}/operations.stamp VERBATIM
   BYPRODUCTS ${made}/op_table.h ${made}/op_fields.h ${made}/op_access.h ${made}/op_shapes.h
              ${made}/op_routes.h
-  DEPENDS ${opgen} ${opgen_folder}/released.txt ${declarations}
-  COMMAND ${opgen} ${made} ${opgen_folder}/released.txt ${declarations}
+  DEPENDS ${opgen} ${declarations}
+  COMMAND ${opgen} ${made} ${declarations}
   COMMAND ${CMAKE_COMMAND} -E touch ${made}/operations.stamp)
 add_custom_target(ff_operations DEPENDS ${made}/operations.stamp)
 add_dependencies(ff_options ff_operations)

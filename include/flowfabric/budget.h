@@ -292,7 +292,7 @@ struct ff_reconcile_budget_counters_result {
 };
 FF_OPERATION(reconcile_budget_counters, .summary = "Checks and repairs the budgets in a partition",
              .class = "write", .scopes = "admin", .audit = "always", .required = "partition",
-             .compatibility = "repair", .route = "home");
+             .route = "home");
 
 #ifdef __cplusplus
 }

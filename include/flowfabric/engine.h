@@ -194,7 +194,6 @@ FF_API void ff_clear(void *result);
  *   .outcomes        the values of the result's field `outcome`
  *   .empty_outcomes  further outcomes, which come without any other field
  *   .runs_in         transaction, reader (the default of read and wait) or engine (if it needs several transactions)
- *   .compatibility   grants, fences or repair: it is kept for existing programs, and new ones don't need it
  */
 #define FF_OPERATION(op, ...)                                                            \
   FF_API enum ff_rc ff_##op(struct ff_engine *engine, const struct ff_##op##_args *args, \

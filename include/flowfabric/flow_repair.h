@@ -33,7 +33,7 @@ struct ff_cascade_completion_result {
 FF_OPERATION(cascade_completion,
              .summary = "Applies the outcome of a run to the runs that depend on it",
              .class = "composite", .runs_in = "engine", .scopes = "admin", .audit = "always",
-             .required = "execution_id", .compatibility = "repair", .route = "run");
+             .required = "execution_id", .route = "run");
 
 /* Cancels the siblings that a group which was decided still owes, however many transactions
  * that takes, and settles its record. outcome ok, also when there is no such flow, group or debt.
@@ -51,7 +51,7 @@ FF_OPERATION(drain_sibling_cancel_group,
              .summary = "Cancels sibling runs that a quorum does not need", .class = "composite",
              .runs_in = "engine", .scopes = "admin", .audit = "always",
              .required = "flow_partition flow_id downstream_execution_id", .outcomes = "ok",
-             .compatibility = "repair", .route = "flow");
+             .route = "flow");
 
 /* Looks whether the record of such a group is still needed; never cancels anybody (FS-11).
  * outcome: no_op (no record, or siblings are still to be cancelled), completed_drain (all of them had
@@ -69,8 +69,7 @@ FF_OPERATION(reconcile_sibling_cancel_group,
              .summary = "Repairs the record of pending sibling cancellations", .class = "write",
              .scopes = "admin", .audit = "always",
              .required = "flow_partition flow_id downstream_execution_id",
-             .outcomes = "no_op completed_drain sremmed_stale", .compatibility = "repair",
-             .route = "flow");
+             .outcomes = "no_op completed_drain sremmed_stale", .route = "flow");
 
 /* The members of a flow by what they show (FD-8). Those that were purged count as they ended. */
 struct ff_flow_summary {
@@ -99,7 +98,7 @@ struct ff_project_flow_summary_result {
 };
 FF_OPERATION(project_flow_summary, .summary = "Recounts the runs in a flow", .class = "write",
              .scopes = "admin", .audit = "always", .required = "flow_id partition",
-             .compatibility = "repair", .route = "flow");
+             .route = "flow");
 
 /* Checks that the indexes hold the executions of a partition where their states put them, up
  * to 250 a call. Indexes are kept in the transaction that changes the state, so that errors stays 0.
@@ -119,7 +118,7 @@ struct ff_reconcile_execution_index_result {
 };
 FF_OPERATION(reconcile_execution_index, .summary = "Checks the indexes of a partition",
              .class = "read", .runs_in = "engine", .scopes = "read", .required = "partition",
-             .compatibility = "repair", .route = "partition");
+             .route = "partition");
 
 #ifdef __cplusplus
 }

@@ -54,7 +54,7 @@ FF_OPERATION(claim_execution, .summary = "Claims a specific run using a claim gr
              .required =
                  "execution_id worker_id worker_instance_id lane_id "
                  "lease_id lease_ttl_ms attempt_id",
-             .outcomes = "claimed", .compatibility = "grants", .route = "run");
+             .outcomes = "claimed", .route = "run");
 
 /*
  * Continues an interrupted attempt under a claim grant (G-1 … G-12).
@@ -80,7 +80,7 @@ FF_OPERATION(claim_resumed_execution,
              .summary = "Resumes an interrupted attempt using a claim grant", .class = "write",
              .scopes = "work", .credentials = "work",
              .required = "execution_id worker_id worker_instance_id lane_id lease_id lease_ttl_ms",
-             .outcomes = "claimed", .compatibility = "grants", .route = "run");
+             .outcomes = "claimed", .route = "run");
 
 /*
  * Works like claim_resumed_execution, but generates the lease ID (L-88).
@@ -104,8 +104,7 @@ FF_OPERATION(claim_from_resume_grant,
              .summary = "Resumes an interrupted attempt and generates the lease ID",
              .class = "write", .scopes = "work", .credentials = "work",
              .required = "execution_id worker_id worker_instance_id lane_id lease_ttl_ms",
-             .outcomes = "claimed", .empty_outcomes = "none", .compatibility = "grants",
-             .route = "run");
+             .outcomes = "claimed", .empty_outcomes = "none", .route = "run");
 
 /*
  * An older call that accepts either type of grant (L-89, L-90). If the stored grant is a reclaim grant, the call
@@ -125,8 +124,7 @@ FF_OPERATION(claim_from_reclaim,
              .summary = "Reclaims or resumes a run, depending on the stored grant",
              .class = "write", .scopes = "work", .credentials = "work",
              .required = "execution_id worker_id worker_instance_id lane_id lease_ttl_ms",
-             .outcomes = "claimed", .empty_outcomes = "none", .compatibility = "grants",
-             .route = "run");
+             .outcomes = "claimed", .empty_outcomes = "none", .route = "run");
 
 /*
  * Lets an operator claim an eligible run without admission checks (L-92, L-93).
@@ -152,7 +150,7 @@ struct ff_issue_grant_and_claim_result {
 FF_OPERATION(issue_grant_and_claim, .summary = "Claims a specific run as an operator",
              .class = "write", .scopes = "admin", .credentials = "admin", .audit = "always",
              .required = "execution_id lane_id lease_duration_ms", .outcomes = "claimed",
-             .compatibility = "grants", .route = "admission");
+             .route = "admission");
 
 /*
  * Works like renew, but takes a fence instead of a handle (L-35).
@@ -175,7 +173,7 @@ struct ff_renew_lease_result {
 };
 FF_OPERATION(renew_lease, .summary = "Extends a lease, identified by its fence", .class = "write",
              .scopes = "work", .required = "execution_id lease_ttl_ms fence", .outcomes = "renewed",
-             .compatibility = "fences", .route = "run");
+             .route = "run");
 
 /*
  * Works like complete, but takes a fence instead of a handle. To complete a run without a fence, set `source` to
@@ -198,8 +196,7 @@ struct ff_complete_execution_result {
 };
 FF_OPERATION(complete_execution, .summary = "Completes a run using its fence, or as an operator",
              .class = "write", .scopes = "work admin", .audit = "override",
-             .required = "execution_id", .outcomes = "completed", .compatibility = "fences",
-             .route = "run");
+             .required = "execution_id", .outcomes = "completed", .route = "run");
 
 /*
  * Works like fail, but takes a fence and an explicit retry policy (L-110, L-111). retry_policy_json has the format of
@@ -223,7 +220,7 @@ struct ff_fail_execution_result {
 FF_OPERATION(fail_execution, .summary = "Fails an attempt using its fence and a given retry policy",
              .class = "write", .scopes = "work admin", .audit = "override",
              .required = "execution_id", .outcomes = "retry_scheduled terminal_failed",
-             .compatibility = "fences", .route = "run");
+             .route = "run");
 
 /*
  * Grants a worker the right to reclaim a run that has lost its lease.
@@ -253,8 +250,7 @@ FF_OPERATION(issue_reclaim_grant,
              .summary = "Allows a worker to reclaim a run whose lease was lost", .class = "write",
              .scopes = "admin", .credentials = "admin", .audit = "always",
              .required = "execution_id lane_id worker_id worker_instance_id grant_ttl_ms",
-             .outcomes = "granted not_reclaimable reclaim_cap_exceeded", .compatibility = "grants",
-             .route = "run");
+             .outcomes = "granted not_reclaimable reclaim_cap_exceeded", .route = "run");
 
 /*
  * Uses a reclaim grant to take over a run that has lost its lease, and starts a new attempt.
@@ -287,7 +283,7 @@ FF_OPERATION(reclaim_execution, .summary = "Starts a new attempt of a run whose 
                  "execution_id worker_id worker_instance_id lane_id "
                  "lease_id attempt_id lease_ttl_ms",
              .outcomes = "claimed not_reclaimable reclaim_cap_exceeded grant_not_found",
-             .compatibility = "grants", .route = "run");
+             .route = "run");
 
 #ifdef __cplusplus
 }

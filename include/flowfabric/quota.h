@@ -173,7 +173,7 @@ struct ff_reconcile_quota_counters_result {
 FF_OPERATION(reconcile_quota_counters,
              .summary = "Verifies the slot counts of the quotas in a partition",
              .class = "composite", .scopes = "admin", .audit = "always", .required = "partition",
-             .compatibility = "repair", .route = "custom");
+             .route = "custom");
 
 #ifdef __cplusplus
 }

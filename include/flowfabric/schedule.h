@@ -54,7 +54,7 @@ struct ff_issue_claim_grant_result {
 FF_OPERATION(issue_claim_grant, .summary = "Allows a worker to claim a specific run",
              .class = "write", .scopes = "admin", .credentials = "admin", .audit = "always",
              .required = "execution_id lane_id worker_id worker_instance_id grant_ttl_ms",
-             .outcomes = "granted", .compatibility = "grants", .route = "admission");
+             .outcomes = "granted", .route = "admission");
 
 /* The claim cycle of a scheduler: grants the first eligible execution the worker covers.
  * outcome: granted, no_work. */
@@ -74,7 +74,7 @@ struct ff_claim_for_worker_result {
 FF_OPERATION(claim_for_worker, .summary = "Grants a worker the next run that it can execute",
              .class = "composite", .scopes = "work", .credentials = "work",
              .required = "lane_id worker_id worker_instance_id grant_ttl_ms",
-             .outcomes = "granted no_work", .compatibility = "grants", .route = "claim");
+             .outcomes = "granted no_work", .route = "claim");
 
 /* Keeps an execution from workers until what it needs is there (S-20 … S-22). outcome: blocked, rejected (message:
  * invalid_blocking_reason, execution_not_found, execution_not_active, execution_not_eligible). */
@@ -90,7 +90,7 @@ struct ff_block_execution_for_admission_result {
 };
 FF_OPERATION(block_execution_for_admission, .summary = "Blocks a run because of a budget or quota",
              .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "blocked rejected", .compatibility = "grants", .route = "run");
+             .outcomes = "blocked rejected", .route = "run");
 
 /* The same for the reason of a scheduler (L-152, L-153). outcome: blocked, rejected (message). */
 struct ff_block_route_args {
@@ -105,7 +105,7 @@ struct ff_block_route_result {
 };
 FF_OPERATION(block_route, .summary = "Blocks a run that no worker has the capabilities for",
              .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "blocked rejected", .compatibility = "grants", .route = "run");
+             .outcomes = "blocked rejected", .route = "run");
 
 /* Lifts a budget, quota or route block (FU-1 … FU-5). outcome unblocked. Errors:
  * invalid_blocking_reason, execution_not_found, execution_not_eligible. */

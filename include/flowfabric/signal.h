@@ -219,7 +219,7 @@ struct ff_suspend_by_triple_result {
 FF_OPERATION(suspend_by_triple, .summary = "Suspends a run, identified by its fence",
              .class = "write", .scopes = "work", .credentials = "work",
              .required = "execution_id suspension_id resume_condition reason_code",
-             .outcomes = "suspended already_satisfied", .compatibility = "fences", .route = "run");
+             .outcomes = "suspended already_satisfied", .route = "run");
 
 /* One waitpoint of the older form. */
 struct ff_waitpoint_spec {
@@ -248,7 +248,7 @@ struct ff_suspend_waitpoints_result {
 FF_OPERATION(suspend_waitpoints,
              .summary = "Suspends a run until any waitpoint is signaled (legacy)", .class = "write",
              .scopes = "work", .credentials = "work", .required = "handle waitpoints",
-             .outcomes = "suspended", .compatibility = "fences", .route = "run");
+             .outcomes = "suspended", .route = "run");
 
 /* ---------------------------------------------------------------- signals */
 
@@ -448,8 +448,7 @@ struct ff_seed_waitpoint_hmac_secret_result {
 FF_OPERATION(seed_waitpoint_hmac_secret,
              .summary = "Installs the first secret for signing waitpoint tokens", .class = "admin",
              .scopes = "admin", .audit = "always", .required = "kid secret_hex",
-             .outcomes = "seeded already_seeded",
-             .route = "custom");
+             .outcomes = "seeded already_seeded", .route = "custom");
 
 /* The answer of one replica of the key store; error.rc FF_OK: outcome is rotated or noop. */
 struct ff_rotation {

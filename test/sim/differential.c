@@ -293,11 +293,10 @@ static bool exempt(enum op_id op) {
          op == OP_promote_blocked_to_eligible;
 }
 
-/* A generator that never gets an operation to succeed proves nothing about it. A new operation
- * needs a generator by its release; until then, its script compares the stores. */
+/* A generator that never gets an operation to succeed proves nothing about it. */
 static int uncovered(void) {
   int missing = 0;
-  for (int op = 0; op < OP_RELEASED_COUNT; op++) {
+  for (int op = 0; op < OP_COUNT; op++) {
     if (exempt((enum op_id)op) || successes_of[op]) continue;
     printf("never succeeded: %s (%llu calls)\n", op_infos[op].name,
            (unsigned long long)calls_of[op]);

@@ -533,18 +533,11 @@ static const struct rule *find_rule(const char *owner, const char *member) {
   return NULL;
 }
 
-bool bad_is_released(const struct ff_operation *op) {
-  size_t count;
-  return op - ff_operations(&count) < OP_RELEASED_COUNT;
-}
-
 /* The filter of count_runs holds the arguments of query_executions. */
-const struct rule *rule_of(const struct ff_operation *op, const char *owner, const char *member) {
-  static const struct rule any = {"", ANY, 0, NULL, 0};
+const struct rule *rule_of(const char *owner, const char *member) {
   const struct rule *rule = find_rule(owner, member);
   if (!rule && strcmp(owner, "filter") == 0) rule = find_rule("query_executions", member);
   if (!rule) rule = find_rule("", member);
-  if (!rule && !bad_is_released(op)) rule = &any;
   if (!rule) fail_msg("%s.%s has no rule", owner, member);
   return rule;
 }
@@ -646,7 +639,7 @@ static void fill_in(const struct bad_world *world, const struct ff_operation *op
           (struct ff_fence){ff_text(world->task.lease_id.text), world->task.lease_epoch,
                             ff_text(world->task.attempt_id.text)};
     } else {
-      set_good(world, op, f, rule_of(op, owner, f->name), at);
+      set_good(world, op, f, rule_of(owner, f->name), at);
     }
   }
 }

@@ -47,11 +47,9 @@ struct rule {
   uint64_t number;
 };
 
-/* Whether the operation is in tool/opgen/released.txt. */
-bool bad_is_released(const struct ff_operation *);
 /* The rule of a field of an operation's arguments or of a nested struct. If there is none, the test
  * fails for a released operation, and any other operation gets the rule ANY. */
-const struct rule *rule_of(const struct ff_operation *, const char *owner, const char *member);
+const struct rule *rule_of(const char *owner, const char *member);
 
 /* Arguments that pass every check: on BAD_LEASED and its lease where they name one. Lists point to
  * memory of this function, good until its next call. */

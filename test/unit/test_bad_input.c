@@ -553,7 +553,7 @@ static void attack_members(struct target *t, const char *owner, const struct ff_
     if (f->type == FF_FIELD_STRUCT)
       attack_members(t, f->name, f->fields, at);
     else
-      attack_member(&(struct attack){t, rule_of(t->op, owner, f->name), f, at});
+      attack_member(&(struct attack){t, rule_of(owner, f->name), f, at});
   }
 }
 
@@ -578,7 +578,6 @@ static void every_argument_outside_its_limits(void **state) {
   (void)state;
   struct ff_error e;
   attack_members(&target, target.op->name, target.op->args, target.args);
-  if (!bad_is_released(target.op)) return; /* it may have no rows with valid arguments yet */
   /* no edge is there to be named: that is no fault of the arguments */
   if (call(&target, &e) == FF_VALIDATION && e.code != FF_CODE_invalid_dependency)
     fail_msg("%s: the good arguments are refused: %s: %s", target.op->name, e.field, e.detail);

@@ -38,7 +38,9 @@ static const char header[] =
     "struct ff_look_result { struct ff_memory *memory; struct ff_handle handle; };\n"
     "FF_OPERATION(look, .summary = \"Looks\", .class = \"read\", .scopes = \"any\", "
     ".route = \"custom\",\n"
-    "  .credentials = \"admin\");\n";
+    "  .credentials = \"admin\");\n"
+    "struct canvas; struct coat { struct canvas canvas; };\n"
+    "struct order { uint8_t color; union { struct coat red; }; };\n";
 
 static struct model parsed;
 static const char *error_message;
@@ -50,18 +52,17 @@ void exit_with_error(const char *message) {
 }
 
 static void *read_model(void *argument) {
-  const struct input *inputs = argument;
-  model_read(&parsed, &inputs[0], &inputs[1], 1);
+  model_read(&parsed, argument, 1);
   return NULL;
 }
 
-static bool parse(const char *text, const char *released) {
-  struct input inputs[] = {{"released.txt", released}, {"paint.h", text}};
+static bool parse(const char *text) {
+  struct input input = {"paint.h", text};
   pthread_t thread;
   model_free(&parsed);
   parsed = (struct model){0};
   error_message = "";
-  assert_int_equal(pthread_create(&thread, NULL, read_model, inputs), 0);
+  assert_int_equal(pthread_create(&thread, NULL, read_model, &input), 0);
   assert_int_equal(pthread_join(thread, NULL), 0);
   return !*error_message;
 }
@@ -85,8 +86,7 @@ static char *generate(void) {
 
 static void derives_every_table(void **state) {
   static const char *const expected[] = {
-      "OP_RELEASED_COUNT 1\n",
-      "X(look, READ, READER, \"Looks\") \\\n  X(paint, WRITE, TX, \"Paints a run\")\n",
+      "X(paint, WRITE, TX, \"Paints a run\") \\\n  X(look, READ, READER, \"Looks\")\n",
       "{\"namespace\", FF_FIELD_TEXT, offsetof(struct ff_paint_args, namespace_), -1, NULL}",
       "offsetof(struct ff_paint_args, plan), FF_FIELD_JSON, NULL}",
       "FF_FIELD_I64, offsetof(struct ff_paint_args, drying_ms), FF_FIELD_LENGTH, NULL}",
@@ -97,9 +97,11 @@ static void derives_every_table(void **state) {
       "X(paint, 0 | SCOPE_WORK | SCOPE_OPERATE | SCOPE_ADMIN, 0, AUDIT_TOLD)",
       "X(look, SCOPE_ALL | SCOPE_OPERATE, 0 | SCOPE_ADMIN, AUDIT_QUIET)",
       "X(paint, \"ok\", \"none\", \"namespace\")",
-      "X(\"ff_part\", \"id\")"};
+      "X(\"ff_part\", \"id\")",
+      "offsetof(struct order, red), FF_color_red, &op_internal_coat}",
+      "offsetof(struct coat, canvas), -1, &op_internal_canvas}"};
   (void)state;
-  if (!parse(header, "look")) fail_msg("%s", error_message);
+  if (!parse(header)) fail_msg("%s", error_message);
   char *text = generate();
   for (size_t i = 0; i < COUNT(expected); i++)
     if (!strstr(text, expected[i])) fail_msg("%s\nis not in\n%s", expected[i], text);
@@ -142,6 +144,9 @@ static const struct mistake {
     {"struct ff_look_args {", "struct ff_see_args {", 16, "struct ff_look_args is not defined"},
     {"(look,", "(paint, .outcomes = \"ok\",", 16, "paint is declared twice"},
     {"// a comment", "/* a comment", 7, "no closing */"},
+    {"ff_parts parts", "coat parts", 18, "name the struct ff_coat"},
+    {"coat red", "coat blue", 19, "named after a word of FF_WORDS_color"},
+    {"uint8_t color; ", "", 19, "starts with a uint8_t can have a union"},
 };
 
 static void replace(char text[TEXT_MAX], const char *good, const char *bad) {
@@ -153,17 +158,15 @@ static void replace(char text[TEXT_MAX], const char *good, const char *bad) {
 static void reports_each_mistake_at_its_line(void **state) {
   char text[TEXT_MAX], place[64];
   (void)state;
-  assert_int_equal(COUNT(mistakes), 30);
+  assert_int_equal(COUNT(mistakes), 33);
   for (const struct mistake *m = mistakes; m < mistakes + COUNT(mistakes); m++) {
     replace(text, m->good, m->bad);
     snprintf(place, sizeof place, "paint.h:%d: error: ", m->line);
-    if (parse(text, "") || !strstr(error_message, place) || !strstr(error_message, m->message))
+    if (parse(text) || !strstr(error_message, place) || !strstr(error_message, m->message))
       fail_msg("expected %s%s but got \"%s\"", place, m->message, error_message);
   }
   replace(text, "Looks", "012345678901234567890123456789012345678901234567890123456789");
-  assert_true(parse(text, ""));
-  assert_false(parse(header, "paint\nerase"));
-  assert_non_null(strstr(error_message, "released.txt:2: error: the released operation erase"));
+  assert_true(parse(text));
 }
 
 static size_t draw(uint64_t *seed, size_t bound) {
@@ -192,9 +195,9 @@ static void damaged_input_never_opens_an_operation(void **state) {
     uint64_t seed = run;
     memcpy(text, header, sizeof header);
     for (size_t n = draw(&seed, 3) + 1; n; n--) damage(text, &seed);
-    if (!parse(text, "")) {
+    if (!parse(text)) {
       assert_memory_equal(error_message, "paint.h:", strlen("paint.h:"));
-      assert_in_range(strtol(error_message + strlen("paint.h:"), NULL, 10), 1, 21);
+      assert_in_range(strtol(error_message + strlen("paint.h:"), NULL, 10), 1, 23);
       rejected++;
       continue;
     }

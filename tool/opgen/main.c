@@ -1,5 +1,5 @@
 /*
- * usage: opgen OUTPUT_DIRECTORY RELEASED_LIST HEADER...
+ * usage: opgen OUTPUT_DIRECTORY HEADER...
  *
  * An output is replaced only if its contents changed, so that the build recompiles no more than
  * necessary.
@@ -53,8 +53,8 @@ static void write_if_changed(struct model *model, const char *directory,
 
 int main(int argc, char **argv) {
   static struct model model;
-  if (argc < 4) {
-    fputs("usage: opgen OUTPUT_DIRECTORY RELEASED_LIST HEADER...\n", stderr);
+  if (argc < 3) {
+    fputs("usage: opgen OUTPUT_DIRECTORY HEADER...\n", stderr);
     return 2;
   }
   size_t count = (size_t)argc - 2;
@@ -63,7 +63,7 @@ int main(int argc, char **argv) {
     inputs[i] = (struct input){argv[i + 2], read_file(&model, argv[i + 2])};
     if (!inputs[i].text) fail_on_file(inputs[i].path);
   }
-  model_read(&model, &inputs[0], &inputs[1], count - 1);
+  model_read(&model, inputs, count);
   for (size_t i = 0; i < sizeof outputs / sizeof *outputs; i++)
     write_if_changed(&model, argv[1], &outputs[i]);
   model_free(&model);

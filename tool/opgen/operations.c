@@ -1,5 +1,5 @@
 /*
- * Reads each FF_OPERATION, checks its properties against its structs and orders the table.
+ * Reads each FF_OPERATION and checks its properties against its structs.
  */
 #include "opgen.h"
 
@@ -24,8 +24,7 @@ static const struct {
     [AUDIT] = {"audit", "always override submission", false, NULL},
     [OUTCOMES] = {"outcomes", NULL, true, NULL},
     [EMPTY_OUTCOMES] = {"empty_outcomes", NULL, true, NULL},
-    [REQUIRED] = {"required", NULL, true, NULL},
-    [COMPATIBILITY] = {"compatibility", "grants fences repair", false, NULL}};
+    [REQUIRED] = {"required", NULL, true, NULL}};
 
 static bool list_contains(struct model *model, const char *list, const char *word) {
   for (const char *item; (item = next_word(model, &list));)
@@ -163,23 +162,7 @@ static struct operation **find_link(struct operation **link, const struct token 
   return link;
 }
 
-/* Moves the released operations to the front, in their released order. */
-static void order_operations(struct model *model, const struct token *released) {
-  struct operation **end = &model->operations;
-  for (const struct token *name = released; *name->text; name = name->next) {
-    struct operation **link = find_link(end, name), *op = *link;
-    if (!op)
-      model_fail(model, name, "the released operation %s is not declared, or is listed twice",
-                 name->text);
-    *link = op->next;
-    op->next = *end;
-    *end = op;
-    end = &op->next;
-    model->released_count++;
-  }
-}
-
-static void read_headers(struct model *model, const struct input *headers, size_t count) {
+void model_read(struct model *model, const struct input *headers, size_t count) {
   const struct token **firsts = model_allocate(model, count * sizeof *firsts);
   for (size_t i = 0; i < count; i++) {
     firsts[i] = tokenize(model, &headers[i]);
@@ -193,11 +176,5 @@ static void read_headers(struct model *model, const struct input *headers, size_
       if (*link) model_fail(model, op->name, "%s is declared twice; remove one", op->name->text);
       *link = op;
     }
-}
-
-void model_read(struct model *model, const struct input *released, const struct input *headers,
-                size_t header_count) {
-  read_headers(model, headers, header_count);
   use_internal_structs(model);
-  order_operations(model, tokenize(model, released));
 }

@@ -60,7 +60,6 @@ enum property {
   OUTCOMES,
   EMPTY_OUTCOMES,
   REQUIRED,
-  COMPATIBILITY,
   ROUTE,
   PROPERTY_COUNT
 };
@@ -82,8 +81,7 @@ struct enumeration {
 
 /* Everything that was read. Start with a zeroed struct, and release it with model_free. */
 struct model {
-  struct operation *operations; /* in the order of the table */
-  int released_count;           /* how many at its start are in released.txt */
+  struct operation *operations; /* in the order of their declarations */
   bool has_read_public; /* the structs that are read from now on may be internal */
   struct structure *structures;
   struct enumeration *enumerations;
@@ -91,8 +89,7 @@ struct model {
 };
 
 /* Calls exit_with_error at the first invalid declaration. */
-void model_read(struct model *, const struct input *released, const struct input *headers,
-                size_t header_count);
+void model_read(struct model *, const struct input *headers, size_t header_count);
 void model_free(struct model *);
 /* Defined by the program that uses the model: main.c or the test. */
 _Noreturn void exit_with_error(const char *message);

@@ -23,7 +23,6 @@ static const char *table_name(struct model *model, const struct structure *s) {
 }
 
 static void write_table(struct model *model, FILE *out) {
-  fprintf(out, "#define OP_RELEASED_COUNT %d\n\n", model->released_count);
   fputs("/* X(name, class, runs_in, summary) */\n#define OP_TABLE(X)", out);
   for (const struct operation *op = model->operations; op; op = op->next) {
     const char *runs_in = op->values[RUNS_IN];
