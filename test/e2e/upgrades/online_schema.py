@@ -14,11 +14,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 IS_VALID = "SELECT indisvalid FROM pg_index WHERE indexrelid = to_regclass('flowfabric.execution_due')"
-MAKE_OLDER = """
-UPDATE flowfabric.meta SET generation = 7, oldest = 7, fingerprint = 0;
-ALTER TABLE flowfabric.stream DROP truncated CASCADE;
-DROP INDEX flowfabric.execution_due;
-"""
+MAKE_OLDER = "UPDATE flowfabric.meta SET generation = 7, oldest = 7, fingerprint = 0;"
+DROP_COLUMN = "ALTER TABLE flowfabric.stream DROP truncated CASCADE;"
+DROP_INDEX = "DROP INDEX flowfabric.execution_due;"
 
 
 @contextlib.contextmanager
@@ -41,11 +39,12 @@ def add_columns(postgres: Postgres, url: str) -> None:
             until(lambda: postgres.sql("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"))
             postgres.sql("DELETE FROM flowfabric.stream")
         assert migration.wait(120) == 0
-    assert postgres.sql("SELECT generation > oldest FROM flowfabric.meta") == "t"
+    assert postgres.sql("SELECT generation > oldest, oldest FROM flowfabric.meta") == "t|11"
 
 
 def build_index(postgres: Postgres, url: str) -> None:
     """Runs are submitted during a build. An interrupted build raises nothing, and the next one replaces its index."""
+    postgres.sql(DROP_INDEX)
     with writing_to(postgres, "execution"):
         upgrade = subprocess.Popen([os.environ["FF"], "--url", url, "schema", "upgrade"])
         until(lambda: postgres.sql(IS_VALID) == "f")
@@ -56,7 +55,7 @@ def build_index(postgres: Postgres, url: str) -> None:
             second.kill()
         postgres.sql("SELECT pg_cancel_backend(pid) FROM pg_stat_progress_create_index")
         assert upgrade.wait(120) != 0
-    assert postgres.sql("SELECT oldest FROM flowfabric.meta") == "7"
+    assert postgres.sql("SELECT oldest FROM flowfabric.meta") == "11"
     assert '"schema_raised":"yes"' in ff_output("--url", url, "schema", "upgrade", "-o", "json")
     assert postgres.sql(IS_VALID) == "t"
 
@@ -69,7 +68,7 @@ def direct_and_pooled(work: pathlib.Path) -> None:
         assert '"schema_raised":"yes"' in ff_output("--url", postgres.url, "schema", "-o", "json")
         postgres.sql("CREATE ROLE engine LOGIN IN ROLE pg_read_all_data, pg_write_all_data")
         for url in (postgres.url, f"postgres://app@127.0.0.1:{pooler.port}/postgres"):
-            postgres.sql(MAKE_OLDER)
+            postgres.sql(MAKE_OLDER + DROP_COLUMN)
             assert "`ff schema` as the owner" in ff("--url", postgres.url.replace("app@", "engine@"), "schema").stderr
             add_columns(postgres, url)
             build_index(postgres, url)
@@ -81,6 +80,7 @@ def build_outlasts_timeouts(work: pathlib.Path) -> None:
         ff_output("--url", postgres.url, "schema")
         postgres.sql(f"{MAKE_OLDER} CREATE ROLE hasty SUPERUSER LOGIN")
         ff_output("--url", postgres.url, "schema")
+        postgres.sql(DROP_INDEX)
         for name in postgres.sql("SELECT name FROM pg_settings WHERE name ~ '^(lock|transaction)_timeout'").split():
             postgres.sql(f"ALTER ROLE hasty SET {name} = '3s'")
         command = [os.environ["FF"], "--url", postgres.url.replace("app@", "hasty@"), "schema", "upgrade"]

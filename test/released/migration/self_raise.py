@@ -7,12 +7,11 @@ Plain `ff schema` applies the rule before it exits, so it shows that a raise is 
 
 import contextlib
 import json
-import sys
 from collections.abc import Iterator
 
 from released.migration.store import VERSION_0_6, Store, build_of, post, run_store_cases, started_store
 from released.stored_format import SHARED_FORMAT
-from servers import FfServer, running, until
+from servers import FfServer, Valkey, running, until
 
 
 @contextlib.contextmanager
@@ -83,13 +82,21 @@ def rollback_postpones(kind: str) -> None:
 
 
 def doctor_fails_when_overdue(kind: str) -> None:
+    """On PostgreSQL, the role can't build the index that the raise needs. On Valkey, it can't list the engines."""
+
     def schema_status() -> str:
         report = json.loads(store.ff("doctor", "-o", "json", url=server.origin).stdout)
         return str(next(check["status"] for check in report["checks"] if check["name"] == "schema"))
 
     with store_of_last_release(kind) as store:
         assert not is_raised_on(store, 0)
-        with running(store.server(url=store.url_without_ownership())) as server:
+        if isinstance(store.database, Valkey):
+            store.database.call("ACL", "SETUSER", "engine", "on", ">test", "~*", "&*", "+@all", "-client")
+            url = store.url.replace("//", "//engine:test@")
+        else:
+            store.database.sql("DROP INDEX flowfabric.execution_due", store.url)
+            url = store.url_without_ownership()
+        with running(store.server(url=url)) as server:
             store.set_day(6)
             assert schema_status() != "fail"
             store.set_day(9)
@@ -100,5 +107,12 @@ def doctor_fails_when_overdue(kind: str) -> None:
             until(lambda: schema_status() == "ok")
 
 
-CASES = [new_store_starts_raised, server_raises_after_seven_days, connected_old_server_postpones, rollback_postpones]
-run_store_cases(CASES + [doctor_fails_when_overdue] * (sys.argv[1] == "postgres"))
+run_store_cases(
+    [
+        new_store_starts_raised,
+        server_raises_after_seven_days,
+        connected_old_server_postpones,
+        rollback_postpones,
+        doctor_fails_when_overdue,
+    ]
+)
