@@ -9,9 +9,9 @@ import contextlib
 import json
 from collections.abc import Iterator
 
-from released.migration.store import VERSION_0_6, Store, build_of, post, run_store_cases, started_store
+from released.migration.store import DAY_S, VERSION_0_6, Store, build_of, post, run_store_cases, started_store
 from released.stored_format import SHARED_FORMAT
-from servers import FfServer, Valkey, running, until
+from servers import Valkey, running, until
 
 
 @contextlib.contextmanager
@@ -22,47 +22,51 @@ def store_of_last_release(kind: str) -> Iterator[Store]:
         yield store
 
 
-def is_raised_on(store: Store, day: int) -> bool:
-    store.set_day(day)
+def is_raised(store: Store) -> bool:
     reported = json.loads(store.ff_output("schema", "-o", "json"))["config"]["schema_raised"]
-    is_raised = store.oldest_format() > SHARED_FORMAT
-    assert is_raised or reported == "no"
-    return is_raised
+    stored = store.oldest_format()
+    assert reported == ("yes" if stored > SHARED_FORMAT else "no"), stored
+    return stored > SHARED_FORMAT
 
 
-def stop_old_server(store: Store, server: FfServer) -> None:
-    server.stop()
-    until(lambda: '"stays":false' not in store.ff_output("schema", "status", "-o", "json"))
+def is_raised_on(store: Store, day: int) -> bool:
+    store.wait_until_unused()
+    store.set_day(day)
+    return is_raised(store)
 
 
 def new_store_starts_raised(kind: str) -> None:
     with started_store(kind) as store:
-        assert is_raised_on(store, 0)
+        assert is_raised(store)
 
 
-def server_raises_after_seven_days(kind: str) -> None:
+def schema_command_raises_after_seven_days(kind: str) -> None:
+    """The 30 days before the first new engine don't count."""
     with store_of_last_release(kind) as store:
-        store.set_day(30)  # the days before the first new engine don't count
-        with running(store.server()) as server:
-            assert not is_raised_on(store, 36)
-            store.set_day(38)
-            until(lambda: server.call("read_config")["schema_raised"] == "yes", "the server to raise the format")
-            post(server, "runs", task="mail")
-        assert store.oldest_format() > SHARED_FORMAT
+        assert [is_raised_on(store, day) for day in (30, 36, 38)] == [False, False, True]
         assert "schema_too_new" in store.ff("submit", "mail", build=build_of(VERSION_0_6)).stderr
 
 
+def running_server_raises(kind: str) -> None:
+    """The seven days end shortly after the server has started. It checks once a minute."""
+    with store_of_last_release(kind) as store:
+        with running(store.server()) as server:
+            post(server, "runs", task="mail")
+        store.set_day(7 - 30 / DAY_S)
+        with running(server):
+            until(lambda: server.call("read_config")["schema_raised"] == "yes", "the server to raise the format")
+            post(server, "runs", task="mail")
+        assert store.oldest_format() > SHARED_FORMAT
+
+
 def connected_old_server_postpones(kind: str) -> None:
-    with (
-        store_of_last_release(kind) as store,
-        running(store.server(build_of(VERSION_0_6))) as old,
-        running(store.server()),
-    ):
-        assert not is_raised_on(store, 8)
-        post(old, "runs", task="mail")
-        stop_old_server(store, old)
-        assert not is_raised_on(store, 14)
-        assert is_raised_on(store, 16)
+    with store_of_last_release(kind) as store:
+        assert not is_raised(store)
+        store.set_day(8)
+        with running(store.server(build_of(VERSION_0_6))) as old:
+            assert not is_raised(store)
+            post(old, "runs", task="mail")
+        assert [is_raised_on(store, day) for day in (14, 16)] == [False, True]
 
 
 def rollback_postpones(kind: str) -> None:
@@ -75,10 +79,9 @@ def rollback_postpones(kind: str) -> None:
             post(old, "runs", task="mail")
         store.wait_until_unused()
         store.set_day(8)
-        with running(store.server()):
-            assert not is_raised_on(store, 8)
-            assert not is_raised_on(store, 11)
-            assert is_raised_on(store, 16)
+        with running(new):
+            assert not is_raised(store)
+        assert [is_raised_on(store, day) for day in (11, 13)] == [False, True]
 
 
 def doctor_fails_when_overdue(kind: str) -> None:
@@ -89,28 +92,30 @@ def doctor_fails_when_overdue(kind: str) -> None:
         return str(next(check["status"] for check in report["checks"] if check["name"] == "schema"))
 
     with store_of_last_release(kind) as store:
-        assert not is_raised_on(store, 0)
+        assert not is_raised(store)
         if isinstance(store.database, Valkey):
             store.database.call("ACL", "SETUSER", "engine", "on", ">test", "~*", "&*", "+@all", "-client")
             url = store.url.replace("//", "//engine:test@")
         else:
             store.database.sql("DROP INDEX flowfabric.execution_due", store.url)
             url = store.url_without_ownership()
+        store.set_day(6)
         with running(store.server(url=url)) as server:
-            store.set_day(6)
-            assert schema_status() != "fail"
-            store.set_day(9)
-            until(lambda: schema_status() == "fail", "ff doctor to report the overdue raise")
+            assert schema_status() == "ok"
+        store.set_day(8)
+        with running(server):
+            assert schema_status() == "fail"
             assert store.ff("doctor", url=server.origin).returncode != 0
             assert store.oldest_format() == SHARED_FORMAT
-            assert is_raised_on(store, 9)
+            assert is_raised(store)
             until(lambda: schema_status() == "ok")
 
 
 run_store_cases(
     [
         new_store_starts_raised,
-        server_raises_after_seven_days,
+        schema_command_raises_after_seven_days,
+        running_server_raises,
         connected_old_server_postpones,
         rollback_postpones,
         doctor_fails_when_overdue,

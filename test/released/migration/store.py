@@ -51,13 +51,13 @@ class Store:
             self.url = f"postgres://app@127.0.0.1:{self.database.port}/app"
         else:
             files = "--dir", str(self.recorded), "--dbfilename", "store.rdb"
-            self.database = Valkey(work, "--appendonly", "no", "--save", "", *files)
+            self.database = Valkey(work, "--appendonly", "no", "--save", "", "--enable-debug-command", "local", *files)
             self.url = self.database.url + (check.SHARDS if kind == "sharded" else "")
         self.database.environment = self.environment
 
     def set_day(self, day: float) -> None:
-        """Moves the clock of the database and of every program, including those that are running."""
-        written = self.work / "clock.new"
+        """Moves every clock. Stop all engines first, because a running engine doesn't count a jump as elapsed time."""
+        written = self.work / "clock.new"  # the database may read the file at any time
         written.write_text(str(int(self.environment["CLOCK_OFFSET"]) + int(day * DAY_S)))
         written.replace(self.work / "clock")
 
@@ -98,10 +98,15 @@ class Store:
     def dump(self, *pg_dump_options: str) -> list[Any]:
         """Returns everything that the database stores."""
         if isinstance(self.database, Valkey):
-            values = [(key, self.database.call("DUMP", key)) for key in sorted(self.database.call("KEYS", "*"))]
-            return [*values, self.database.call("FUNCTION", "DUMP")]
+            keys = sorted(self.database.call("KEYS", "*"))
+            digests = self.database.call("DEBUG", "DIGEST-VALUE", *keys)  # reading a hash can reorder its DUMP
+            return [*zip(keys, digests, strict=True), self.database.call("FUNCTION", "DUMP")]
         lines = subprocess.check_output([program("pg_dump"), *pg_dump_options, self.url], text=True).splitlines()
         return [line for line in lines if not line.startswith("\\")]  # pg_dump adds a random \restrict key
+
+    def expect_dump(self, expected: list[Any]) -> None:
+        found = self.dump()
+        assert found == expected, sorted(line[:200] for line in set(map(str, found)) ^ set(map(str, expected)))
 
     def save(self) -> None:
         """Saves the state to which `reset` returns."""

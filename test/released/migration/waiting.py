@@ -25,7 +25,7 @@ from released.migration.store import (
     unraised_recording,
 )
 from released.stored_format import SHARED_FORMAT
-from servers import FfServer, Valkey, running, until
+from servers import FfServer, Valkey, members, running, until
 from servers.counting import stopped_scanners
 
 
@@ -49,7 +49,7 @@ def waiting_server(store: Store, *advice: str, url: str = "") -> Iterator[FfServ
         assert (status, command.returncode) == (503, 5), (error, command)
         for message in json.dumps(error), server.output(), command.stderr:
             assert all(words in message for words in advice), message
-        assert store.dump() == before
+        store.expect_dump(before)
         yield server
         until(server.ready)
         assert store.oldest_format() >= SHARED_FORMAT
@@ -87,10 +87,10 @@ def commands_that_only_read(kind: str) -> None:
         before, run = store.dump(), (store.recorded / "ids").read_text().split()[0]
         for command in "list", f"get {run}", "lanes", "doctor", "schema status", "schema --check":
             assert store.ff(*command.split()).returncode != 2, f"ff {command} is not a valid command"
-            assert store.dump() == before, command
+            store.expect_dump(before)
         store.ff("export", run, str(store.work / "run.jsonl"))
         store.ff("backup", str(store.work / "store.ffdump"))
-        assert store.dump() == before
+        store.expect_dump(before)
 
 
 @contextlib.contextmanager
@@ -109,7 +109,7 @@ def newest_format_of(socket_path: str) -> int:
         connection.sock = socket.socket(socket.AF_UNIX)
         connection.sock.connect(socket_path)
         connection.request("POST", "/v1/ops/read_config", "{}", {"Content-Type": "application/json"})
-        return int(json.load(connection.getresponse())["schema_newest"])
+        return int(members(json.load(connection.getresponse()))["schema_newest"])
 
 
 def embedded_server(kind: str) -> None:
