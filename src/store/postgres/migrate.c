@@ -229,15 +229,33 @@ static bool failed_with(const struct ff_error *e, const char *sqlstate) {
 }
 
 /* An engine whose role doesn't own the tables waits for the owner. */
-static enum ff_rc explain_privileges(const struct postgres_store *s, enum ff_rc rc,
-                                     struct ff_error *e) {
-  if (!rc || s->upgrades || !failed_with(e, "42501")) return rc;
-  rc = error_set(e, FF_CODE_unavailable,
-                 "%s: this role lacks the privileges for the schema upgrade to format %d; run `ff "
-                 "schema` as the owner of the tables",
-                 s->target.shown, RECORD_FORMAT);
+static enum ff_rc wait_for_owner(const struct postgres_store *s, struct ff_error *e) {
+  enum ff_rc rc =
+      error_set(e, FF_CODE_unavailable,
+                "%s: this role lacks the privileges for the schema upgrade to format %d; run `ff "
+                "schema` as the owner of the tables",
+                s->target.shown, RECORD_FORMAT);
   error_context(e, "waits_for", "schema");
   return rc;
+}
+
+static enum ff_rc explain_privileges(const struct postgres_store *s, enum ff_rc rc,
+                                     struct ff_error *e) {
+  return rc && !s->upgrades && failed_with(e, "42501") ? wait_for_owner(s, e) : rc;
+}
+
+/* Another role could write the new format but not build the indexes. The previous release can't raise a store that has
+ * a newer format, so such a role must not begin the migration. */
+static enum ff_rc require_owner(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
+  PGresult *r;
+  TRY(postgres_schema_query(
+      s, conn,
+      "SELECT 1 FROM pg_class c JOIN pg_namespace n ON n.oid=c.relnamespace WHERE n.nspname=$1 "
+      "AND c.relname='execution' AND pg_has_role(c.relowner,'USAGE')",
+      s->target.schema, &r, e));
+  bool is_owner = PQntuples(r) == 1;
+  PQclear(r);
+  return is_owner ? FF_OK : wait_for_owner(s, e);
 }
 
 static enum ff_rc add_missing(struct postgres_store *s, PGconn *conn,
@@ -257,6 +275,7 @@ static enum ff_rc bring_up(struct postgres_store *s, PGconn *conn, int raise_to,
   if (fit == STORE_BEYOND) return store_fit_error(fit, name.text, stored.format, e);
   if (!s->upgrades) TRY(store_check_may_migrate(&s->base, name.text, stored.format, s->visitor, e));
   if (!stored.format.format) return change(s, conn, &stored, e);
+  if (stored.format.oldest < RECORD_OLDEST) TRY(require_owner(s, conn, e));
   if (fit == STORE_ADDS) return explain_privileges(s, add_missing(s, conn, &stored, e), e);
   if (stored.format.format > RECORD_FORMAT) TRY(add_types(s, conn, e));
   else if (stored.format.format < RECORD_FORMAT) /* this format has changed no table */
