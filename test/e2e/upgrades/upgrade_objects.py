@@ -64,7 +64,7 @@ def postgres_schema(work: pathlib.Path) -> None:
         runs = sql("SELECT * FROM all_runs ORDER BY id")
         rejected = ff("--url", url_of("engine"), "submit", "mail")
         assert rejected.returncode == 5, rejected
-        assert "ff schema upgrade" in rejected.stderr, rejected
+        assert "`ff schema` as the owner" in rejected.stderr, rejected
 
         with subprocess.Popen(psql("shop"), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as shop:
             assert shop.stdin

@@ -3,7 +3,8 @@
 usage: kills.py postgres|valkey|sharded [--every-request]
 
 After each kill, 0.6.0 must still work on the store. The next `ff schema` must then finish the migration, with the same
-schema as an uninterrupted one and with every queued run claimable once.
+schema as an uninterrupted one and with every queued run claimable once. Most requests change nothing, so
+--every-request checks each distinct state of the store once.
 """
 
 import os
@@ -65,9 +66,15 @@ def sweep(store: Store, kills_at_every_request: bool) -> None:
     stride = 1 if kills_at_every_request else max(total // SAMPLE_SIZE, 1)
     points = range(1 + stride // 2, total, stride)
     unfinished = 0
+    states: set[int] = set()
     for last_request in points:
         store.reset()
         migrate(store, last_request)
+        if kills_at_every_request:
+            store.wait_until_unused()
+            if (state := hash(tuple(store.dump()))) in states:
+                continue
+            states.add(state)
         unfinished += store.oldest_format() < SHARED_FORMAT
         try:
             run = store.ff_output("-q", "submit", "mail", "--lane", "imports", build=build_of(VERSION_0_6)).strip()
@@ -80,7 +87,7 @@ def sweep(store: Store, kills_at_every_request: bool) -> None:
         except Exception as error:
             raise AssertionError(f"after a kill at request {last_request} of {total}") from error
     assert unfinished, "every kill came after the migration"
-    print(f"killed at {len(points)} of {total} requests, {unfinished} of them before the format was raised")
+    print(f"killed at {len(points)} of {total} requests, and resumed {unfinished} unfinished migrations")
 
 
 def main() -> None:

@@ -89,7 +89,7 @@ def doctor_fails_when_overdue(kind: str) -> None:
 
     def schema_status() -> str:
         report = json.loads(store.ff("doctor", "-o", "json", url=server.origin).stdout)
-        return str(next(check["status"] for check in report["checks"] if check["name"] == "schema"))
+        return str(next(check["status"] for check in report if check["name"] == "schema"))
 
     with store_of_last_release(kind) as store:
         assert not is_raised(store)
