@@ -559,7 +559,10 @@ if(TARGET ff AND NOT FF_TEST_NEXT)
   ff_test(released/crash_upgrade "released;next" ${CMAKE_CURRENT_SOURCE_DIR}/released/crash_upgrade.py ${next})
   foreach(store postgres valkey)
     ff_test(released/rolling_${store} "released;servers;next" ${CMAKE_CURRENT_SOURCE_DIR}/released/rolling.py ${store} ${next})
+    ff_test(released/wide_record_${store} "released;servers;next"
+      ${CMAKE_CURRENT_SOURCE_DIR}/released/wide_record.py ${store} ${next})
   endforeach()
+  ff_test(released/wide_record_sqlite "released;next" ${CMAKE_CURRENT_SOURCE_DIR}/released/wide_record.py sqlite ${next})
 endif()
 
 # ---- the pages for people: built as committed, and used in a browser ----

@@ -13,7 +13,7 @@ union any_record {
 
 static struct word_map {
   uint16_t first_word[COLD_FIELDS + 1], first_field[COLD_FIELDS + 1];
-  uint8_t field_at_word[sizeof(union any_record) / WORD]; /* the first one that can overlap it */
+  uint16_t field_at_word[sizeof(union any_record) / WORD]; /* the first one that can overlap it */
 } maps[RECORD_KIND_COUNT];
 
 static void __attribute__((constructor)) map_words_to_fields(void) {
@@ -21,10 +21,10 @@ static void __attribute__((constructor)) map_words_to_fields(void) {
     const struct record_info *info = &record_infos[kind];
     struct word_map *map = &maps[kind];
     unsigned count = info->field_count, cold = 0;
-    INVARIANT(count <= UINT8_MAX && info->size % WORD == 0);
+    INVARIANT(info->size % WORD == 0);
     for (unsigned word = 0, field = 0; word < info->size / WORD; word++) {
       while (field + 1 < count && info->fields[field + 1].offset <= word * WORD) field++;
-      map->field_at_word[word] = (uint8_t)field;
+      map->field_at_word[word] = (uint16_t)field;
     }
     while (cold < count && !(info->fields[cold].flags & FIELD_COLD)) cold++;
     map->first_field[COLD_FIELDS] = (uint16_t)cold;
@@ -64,7 +64,7 @@ void record_list_differences(enum record_kind kind, enum field_scope scope, cons
     for (word++; next < field_count && fields[next].offset < word * WORD; next++)
       if ((scope == ALL_FIELDS || fields[next].flags & FIELD_COLD) &&
           !field_equal(&fields[next], a, b))
-        out->positions[count++] = (uint8_t)next;
+        out->positions[count++] = (uint16_t)next;
   }
   out->count = count;
 }

@@ -1,5 +1,5 @@
 /*
- * Finds the fields in which two records differ, without visiting every field. A run has about 200
+ * Finds the fields in which two records differ, without visiting every field. A run has hundreds of
  * fields, and few of them are set or changed.
  */
 #ifndef RECORD_DIFFERENCE_H
@@ -10,7 +10,7 @@
 /* Positions in the kind's table of fields, in ascending order. */
 struct field_list {
   unsigned count;
-  uint8_t positions[UINT8_MAX];
+  uint16_t positions[RECORD_FIELDS_MAX];
 };
 
 enum field_scope { ALL_FIELDS, COLD_FIELDS };

@@ -36,6 +36,9 @@ enum field_flag {
   FIELD_SINCE_SHIFT = 8 /* the format that brought it stands above; 0 = before there were any */
 };
 
+/* The most fields that a kind can have, in this program and in a newer one that shares its store. */
+#define RECORD_FIELDS_MAX 512
+
 struct field {
   const char *name; /* the column name: a trailing underscore of the C name is dropped */
   enum field_type type;

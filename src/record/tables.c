@@ -140,9 +140,9 @@
 RECORD_KINDS(X)
 #undef X
 
-/* The Valkey store and backups number the fields of a kind with one byte. */
-_Static_assert(FIELD_COUNT_execution <= 252,
-               "a run cannot have more fields; put the new state in its own record");
+#define X(kind, tag) _Static_assert(FIELD_COUNT_##kind <= RECORD_FIELDS_MAX, "too many fields in " #kind);
+RECORD_KINDS(X)
+#undef X
 
 #define ROW(record, type, name, flags, words) \
   {COLUMN(name), FIELD_##type, offsetof(struct record, name), (flags), WORDS_OF(words)},

@@ -45,7 +45,6 @@ enum ff_rc dump_record(struct dump_writer *, enum record_kind, const void *recor
 enum ff_rc dump_end(struct dump_writer *, struct ff_error *) MUST_USE;
 void dump_writer_fini(struct dump_writer *);
 
-#define DUMP_FIELDS_MAX 256
 struct dump_reader {
   FILE *file;
   const char *path;
@@ -57,9 +56,9 @@ struct dump_reader {
   uint64_t log_end, last_event;
   unsigned kind; /* of the last K; RECORD_KIND_COUNT = none yet */
   uint16_t field_count;
-  const struct field *fields[DUMP_FIELDS_MAX]; /* ours, by the file's number */
-  uint64_t counts[RECORD_KIND_COUNT];          /* records read */
-  bool ended;                                  /* E was read, and the counts are as it says */
+  const struct field *fields[RECORD_FIELDS_MAX]; /* ours, by the file's number */
+  uint64_t counts[RECORD_KIND_COUNT];            /* records read */
+  bool ended;                                    /* E was read, and the counts are as it says */
 };
 /* Reads magic and header. corruption, schema_too_new; config when it is no such file. */
 enum ff_rc dump_open(struct dump_reader *, FILE *, const char *path, struct ff_error *) MUST_USE;

@@ -113,7 +113,7 @@ static enum ff_rc take_fields(struct dump_reader *r, const char *p, const char *
   for (r->field_count = 0; p < end; r->field_count++) {
     uint8_t type = (uint8_t)*p++;
     size_t len = strnlen(p, (size_t)(end - p));
-    if (len == (size_t)(end - p) || r->field_count == DUMP_FIELDS_MAX)
+    if (len == (size_t)(end - p) || r->field_count == RECORD_FIELDS_MAX)
       return damaged(r, "a field list is truncated", e);
     const struct field *f = record_field((enum record_kind)r->kind, text_of(p, len));
     if (!f) return unknown(r, "field", p, e);

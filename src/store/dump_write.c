@@ -120,8 +120,7 @@ enum ff_rc dump_record(struct dump_writer *w, enum record_kind kind, const void 
                        struct ff_error *e) {
   const struct record_info *info = &record_infos[kind];
   const struct record_head *head = record;
-  uint8_t map[DUMP_FIELDS_MAX / 8] = {0};
-  INVARIANT(info->field_count <= DUMP_FIELDS_MAX);
+  uint8_t map[RECORD_FIELDS_MAX / 8] = {0};
   if (w->kind != kind) TRY(put_kind(w, kind, e));
   struct buffer *b = &w->block;
   size_t at = b->len;

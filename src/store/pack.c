@@ -12,7 +12,7 @@ struct layout {
                                        word is the length */
   uint64_t key_text_map[PACK_MAPS_MAX]; /* of those, the keys: an absent key text is kept as an
                                            empty one, as SQL stores do */
-  uint64_t defaults[PACK_WORDS_MAX];    /* the record with all defaults */
+  uint64_t *defaults;                   /* the record with all defaults; never freed */
 };
 static struct layout layouts[RECORD_KIND_COUNT];
 static pthread_once_t layouts_once = PTHREAD_ONCE_INIT;
@@ -29,6 +29,7 @@ static void layout_make(enum record_kind kind, struct layout *l) {
   l->words = info->size / 8;
   l->maps = (l->words + 63) / 64;
   INVARIANT(info->size % 8 == 0 && l->words <= PACK_WORDS_MAX);
+  l->defaults = heap_alloc(info->size);
   record_init(kind, l->defaults);
   l->text_map[0] = (uint64_t)1 << UNKNOWN_WORD;
   for (unsigned i = 0; i < info->field_count; i++) {

@@ -10,7 +10,7 @@
 
 #include "record/record.h"
 
-#define PACK_WORDS_MAX 320u /* of eight bytes: the largest record struct */
+#define PACK_WORDS_MAX (2u * RECORD_FIELDS_MAX) /* of eight bytes: the largest record struct */
 #define PACK_MAPS_MAX (PACK_WORDS_MAX / 64)
 
 struct packed {

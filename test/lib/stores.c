@@ -208,8 +208,8 @@ static void fresh_layouts(struct valkey_layouts *layouts) {
       for (unsigned i = 0; i < record_infos[k].field_count; i++) {
         if ((field_since(&record_infos[k].fields[i]) >= VALKEY_OVERFLOW_FORMAT) != is_late)
           continue;
-        l->number_of[i] = (uint8_t)l->field_count;
-        l->field_of[l->field_count++] = (uint8_t)i;
+        l->number_of[i] = (uint16_t)l->field_count;
+        l->field_of[l->field_count++] = (uint16_t)i;
       }
   }
 }

@@ -140,7 +140,7 @@ static unsigned index_since(const struct index_info *info) {
 /* A hash of what all formats have in common. A mismatch means that a field, kind or index was added, removed or
  * changed without a new format. See records.def for what to do. Change this number only if older programs can't work
  * with the change. */
-#define COMMON UINT64_C(0xfe23ec3aa5ae62d3)
+#define COMMON UINT64_C(0x6b1c2bc32c61979d)
 
 static void changes_have_a_format(void **state) {
   (void)state;
@@ -150,8 +150,9 @@ static void changes_have_a_format(void **state) {
       const struct field *f = &record_infos[kind].fields[i];
       assert_true(field_since(f) <= RECORD_FORMAT);
       if (field_since(f)) continue;
-      hash = with_text(with_text(hash, record_infos[kind].name), f->name);
-      hash = with_words(hash_mix64(hash ^ (uint64_t)f->type << 16 ^ f->flags), f);
+      uint64_t named = with_text(with_text(0, record_infos[kind].name), f->name);
+      hash +=
+          with_words(hash_mix64(named ^ (uint64_t)f->type << 16 ^ f->flags), f); /* in any order */
     }
   for (unsigned i = 0; i < INDEX_COUNT; i++) {
     const struct index_info *info = &index_infos[i];
@@ -164,6 +165,18 @@ static void changes_have_a_format(void **state) {
   assert_true(hash == COMMON);
 }
 
+/* Engines of 0.6.0 send PostgreSQL the columns of format 11 in this order, in types that both releases use. */
+static void columns_keep_their_order(void **state) {
+  (void)state;
+  uint64_t hash = 0;
+  for (unsigned kind = 0; kind < RECORD_KIND_COUNT; kind++)
+    for (unsigned i = 0; i < record_infos[kind].field_count; i++) {
+      const struct field *f = &record_infos[kind].fields[i];
+      if (!(f->flags & FIELD_COLD) && field_since(f) <= 11) hash = with_text(hash, f->name);
+    }
+  assert_int_equal(hash, UINT64_C(0x41dfe38f84df6a9d));
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_program_stops_only_after_a_raise_beyond_its_format),
@@ -173,6 +186,7 @@ int main(void) {
       cmocka_unit_test(says_what_to_do),
       cmocka_unit_test(migrates_unasked_only_without_older_engines),
       cmocka_unit_test(changes_have_a_format),
+      cmocka_unit_test(columns_keep_their_order),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,7 +23,7 @@ struct postgres_layout {
   const struct field *hot[POSTGRES_HOT_MAX]; /* keys first */
   uint64_t fresh; /* bits of the columns that an execution uses before its first claim */
   uint64_t fixed, change_times, worker_instance; /* bits of the columns that columns.c treats specially */
-  uint8_t column_of_field[UINT8_MAX];            /* the position in `hot`, or POSTGRES_HOT_MAX if it is cold */
+  uint8_t column_of_field[RECORD_FIELDS_MAX];    /* the position in `hot`, or POSTGRES_HOT_MAX if it is cold */
   struct postgres_shape shapes[POSTGRES_TYPES];
   const void *blank; /* a record with every field at its default */
 };

@@ -52,6 +52,7 @@ static void describe_kind(const struct valkey_store *s, enum record_kind kind, s
       [VALKEY_SHAPE_NUMBER] = "u4", [VALKEY_SHAPE_UUID] = "id", [VALKEY_SHAPE_OCTETS] = "s"};
   const struct valkey_layout *layout = &valkey_schema(s)->layouts.kinds[kind];
   const struct record_info *info = &record_infos[kind];
+  INVARIANT(info->field_count <= VALKEY_OVERFLOW); /* records.lua doesn't know the wrappers */
   buffer_printf(out, "\"%s\":{\"prefix\":\"" TEXT_FMT "\",\"fields\":[", info->name,
                 TEXT_ARG(s->names.kinds[kind]));
   for (unsigned number = 0; number < layout->field_count; number++) {

@@ -22,8 +22,18 @@ static uint8_t *varint(uint8_t *at, uint64_t n) {
 
 static uint64_t zigzag(int64_t n) { return (uint64_t)n << 1 ^ (uint64_t)(n >> 63); }
 
+/* Appends what precedes a field of `size` bytes whose number is VALKEY_OVERFLOW or more. */
+static void put_wrappers(struct buffer *b, unsigned number, size_t size) {
+  uint8_t outer[2 * VARINT_MAX], inner[2 * VARINT_MAX];
+  size_t inner_len = 0;
+  if (number >= VALKEY_WIDE) inner_len = (size_t)(varint(varint(inner, VALKEY_WIDE), size) - inner);
+  uint8_t *outer_end = varint(varint(outer, VALKEY_OVERFLOW), inner_len + size);
+  buffer_append(b, outer, (size_t)(outer_end - outer));
+  if (inner_len) buffer_append(b, inner, inner_len);
+}
+
 /* The number of the field, and its value. */
-static void put_field(struct buffer *b, uint8_t number, const struct field *f, const void *at) {
+static void put_field(struct buffer *b, unsigned number, const struct field *f, const void *at) {
   uint8_t room[2 * VARINT_MAX + sizeof(struct uuid)], *end = varint(room, number);
   struct ff_bytes bytes = {NULL, 0}; /* texts and bytes have one layout: pointer, length */
   switch (f->type) {
@@ -45,11 +55,7 @@ static void put_field(struct buffer *b, uint8_t number, const struct field *f, c
       end = varint(end, bytes.len);
       break;
   }
-  if (number >= VALKEY_OVERFLOW) {
-    uint8_t wrapper[2 * VARINT_MAX];
-    uint8_t *rest = varint(varint(wrapper, VALKEY_OVERFLOW), (size_t)(end - room) + bytes.len);
-    buffer_append(b, wrapper, (size_t)(rest - wrapper));
-  }
+  if (number >= VALKEY_OVERFLOW) put_wrappers(b, number, (size_t)(end - room) + bytes.len);
   buffer_append(b, room, (size_t)(end - room));
   if (bytes.len) buffer_append(b, bytes.ptr, bytes.len);
 }
@@ -84,7 +90,7 @@ static bool is_packed_steps(enum record_kind kind, const struct field *f) {
 
 /* packed_steps grows at its start, but SETRANGE can only extend the end of a row. The field is therefore repeated with
  * one step each, from the end of the string to its start. Any division would decode correctly. */
-static void put_steps_in_pieces(struct buffer *out, uint8_t number, const struct field *f,
+static void put_steps_in_pieces(struct buffer *out, unsigned number, const struct field *f,
                                 struct ff_str steps) {
   for (size_t end = steps.len, start = end; start-- > 0;) {
     if (start && (steps.ptr[start] != '[' || start + 1 == end || steps.ptr[start + 1] != '"'))
@@ -239,11 +245,13 @@ static const char *get_steps(struct reader *r, const struct field *f, struct ff_
   return NULL;
 }
 
-/* Reads the number of the next field, from inside its wrapper if it has one. */
+/* Reads the number of the next field, from inside its wrappers if it has any. */
 static bool get_number(struct reader *r, uint64_t *number) {
   uint64_t wrapped_bytes;
   if (!get_varint(r, number)) return false;
-  return *number != VALKEY_OVERFLOW || (get_varint(r, &wrapped_bytes) && get_varint(r, number));
+  if (*number != VALKEY_OVERFLOW) return true;
+  if (!get_varint(r, &wrapped_bytes) || !get_varint(r, number)) return false;
+  return *number != VALKEY_WIDE || (get_varint(r, &wrapped_bytes) && get_varint(r, number));
 }
 
 /* Steps over a value of that shape. */

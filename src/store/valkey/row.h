@@ -11,11 +11,14 @@
 #define VALKEY_EVENT_HEAD 10u /* the event's time, and the length of its index prefix */
 
 /* ---- row.c ---- */
-#define VALKEY_FIELDS_MAX 252
-/* Releases up to 0.4.0 accept only 224 numbers for a kind. Each field from this number on is wrapped in a byte
- * string with this number, which those releases preserve as an unknown field. Their own fields are numbered first. */
+#define VALKEY_FIELDS_MAX RECORD_FIELDS_MAX
+/* Each field from this number on is wrapped in a byte string with this number. The fields from before
+ * VALKEY_OVERFLOW_FORMAT are numbered first. */
 #define VALKEY_OVERFLOW 223
 #define VALKEY_OVERFLOW_FORMAT 10
+/* 0.6.0 accepts only 252 numbers for a kind. Each field from this number on has a second, inner wrapper with this
+ * number, which 0.6.0 preserves as an unknown field. */
+#define VALKEY_WIDE 251
 enum valkey_shape { VALKEY_SHAPE_NUMBER, VALKEY_SHAPE_UUID, VALKEY_SHAPE_OCTETS };
 /* Maps the field numbers of stored rows to fields. A number is assigned once and never changes. The stored schema lists
  * each kind's field names in that order. */
@@ -23,8 +26,8 @@ struct valkey_layout {
   uint16_t field_count;                 /* how many numbers are assigned */
   /* By number: the position in the field table or, for an unknown field, VALKEY_FIELDS_MAX + the
    * shape of its values. */
-  uint8_t field_of[VALKEY_FIELDS_MAX];
-  uint8_t number_of[VALKEY_FIELDS_MAX]; /* by position */
+  uint16_t field_of[VALKEY_FIELDS_MAX];
+  uint16_t number_of[VALKEY_FIELDS_MAX]; /* by position */
 };
 struct valkey_layouts {
   struct valkey_layout kinds[RECORD_KIND_COUNT];

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #define OVERFLOW_FIELD "overflow:o" /* the list continues on a line that older releases ignore */
+#define WIDE_FIELD "wide:o"         /* the same, from VALKEY_WIDE on */
 #define FORMAT_ALONE 3 /* the last one whose programs work with no other */
 
 static const char valkey_shapes[] = "nuo"; /* as the schema spells them */
@@ -48,6 +49,7 @@ static void append_schema(const struct valkey_layouts *layouts, struct store_for
     for (unsigned n = 0; n < l->field_count; n++) {
       if (n == VALKEY_OVERFLOW)
         buffer_printf(out, " " OVERFLOW_FIELD "\noverflow %s", record_infos[k].name);
+      if (n == VALKEY_WIDE) buffer_printf(out, " " WIDE_FIELD "\nwide %s", record_infos[k].name);
       if (l->field_of[n] >= VALKEY_FIELDS_MAX) continue;
       const struct field *f = &record_infos[k].fields[l->field_of[n]];
       buffer_printf(out, " %s", f->name);
@@ -68,15 +70,14 @@ void valkey_schema_mark(struct ff_str schema, char out[17]) {
 static bool give_number(struct valkey_layout *l, unsigned position) {
   for (unsigned n = 0; n < l->field_count; n++)
     if (l->field_of[n] == position) return false;
-  l->number_of[position] = (uint8_t)l->field_count;
-  l->field_of[l->field_count++] = (uint8_t)position;
+  l->number_of[position] = (uint16_t)l->field_count;
+  l->field_of[l->field_count++] = (uint16_t)position;
   return true;
 }
 
 /* Numbers for the fields that have none yet. */
 void valkey_number_new_fields(struct valkey_layouts *layouts) {
   for (unsigned k = 0; k < RECORD_KIND_COUNT; k++) {
-    INVARIANT(record_infos[k].field_count <= VALKEY_FIELDS_MAX);
     for (unsigned i = 0; i < record_infos[k].field_count; i++)
       if (field_since(&record_infos[k].fields[i]) < VALKEY_OVERFLOW_FORMAT)
         (void)give_number(&layouts->kinds[k], i);
@@ -115,7 +116,7 @@ static bool give_unknown(struct valkey_layout *l, struct ff_str word) {
                           ? strchr(valkey_shapes, word.ptr[word.len - 1])
                           : NULL;
   if (!shape || l->field_count == VALKEY_FIELDS_MAX) return false;
-  l->field_of[l->field_count++] = (uint8_t)(VALKEY_FIELDS_MAX + (shape - valkey_shapes));
+  l->field_of[l->field_count++] = (uint16_t)(VALKEY_FIELDS_MAX + (shape - valkey_shapes));
   return true;
 }
 
@@ -129,7 +130,7 @@ static enum ff_rc read_kind(const struct valkey_store *s, struct ff_str line,
   struct valkey_layout *l = &out->layouts.kinds[k];
   while (line.len) {
     struct ff_str word = next_word(&line);
-    if (text_equal_c(word, OVERFLOW_FIELD)) continue;
+    if (text_equal_c(word, OVERFLOW_FIELD) || text_equal_c(word, WIDE_FIELD)) continue;
     const char *colon = memchr(word.ptr, ':', word.len);
     struct ff_str field = text_of(word.ptr, colon ? (size_t)(colon - word.ptr) : word.len);
     const struct field *f = record_field((enum record_kind)k, field);
@@ -147,7 +148,7 @@ static enum ff_rc read_line(const struct valkey_store *s, struct ff_str line,
   struct ff_str word = next_word(&line);
   uint64_t number;
   bool format = text_equal_c(word, "generation");
-  if (text_equal_c(word, "kind") || text_equal_c(word, "overflow"))
+  if (text_equal_c(word, "kind") || text_equal_c(word, "overflow") || text_equal_c(word, "wide"))
     return read_kind(s, line, out, e);
   if (text_equal_c(word, "usable") && parse_u64(line, &number)) out->usable = number;
   for (unsigned i = 0; i < INDEX_COUNT && text_equal_c(word, "pending"); i++)
@@ -163,7 +164,7 @@ static enum ff_rc read_line(const struct valkey_store *s, struct ff_str line,
 
 enum ff_rc valkey_schema_parse(const struct valkey_store *s, struct ff_str schema,
                                struct valkey_stored *out, struct ff_error *e) {
-  *out = (struct valkey_stored){.format = {0, 0}};
+  memset(out, 0, sizeof *out);
   while (schema.len) {
     const char *end = memchr(schema.ptr, '\n', schema.len);
     struct ff_str line = text_of(schema.ptr, end ? (size_t)(end - schema.ptr) : schema.len);
@@ -195,10 +196,12 @@ enum ff_rc valkey_schema_read(struct valkey_store *s, struct valkey_wire *w, str
 /* Is it what this program would write, but for the numbers? */
 enum store_fit valkey_schema_fit(const struct valkey_stored *stored, struct ff_str text) {
   struct buffer same;
-  struct valkey_stored completed = *stored;
-  if (stored->format.format <= RECORD_FORMAT) valkey_number_new_fields(&completed.layouts);
+  struct valkey_stored *completed = heap_alloc(sizeof *completed); /* too large for the stack */
+  *completed = *stored;
+  if (stored->format.format <= RECORD_FORMAT) valkey_number_new_fields(&completed->layouts);
   buffer_init(&same);
-  valkey_schema_format(&completed, &same);
+  valkey_schema_format(completed, &same);
+  free(completed);
   enum store_fit fit =
       store_fit(RECORD_FORMAT, stored->format, text_equal(buffer_text(&same), text));
   buffer_fini(&same);

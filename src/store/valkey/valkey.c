@@ -126,7 +126,7 @@ static int64_t shard_open_timeout_ms(int64_t timeout_ms) {
   return timeout_ms < SHORTEST_MS ? timeout_ms : SHORTEST_MS;
 }
 
-static const struct valkey_schema none; /* before the store was looked at */
+static struct valkey_schema none; /* before the store is read; not const, to keep it out of the binary */
 
 static enum ff_rc open_store(struct ff_str url, const struct store_options *options,
                              struct store **out, struct ff_error *e) {
