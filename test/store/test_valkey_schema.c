@@ -77,7 +77,7 @@ static void a_newer_schema_keeps_what_is_added(void **state) {
   place_open(&p, url, NULL);
   insert_one(&p, 1);
   redisContext *c = dial();
-  uint32_t number = make_newer(c, "added", "generation 99\noldest 4\n");
+  uint32_t number = make_newer(c, "added", "generation 99\noldest 11\n");
   assert_in_range(number, 128, 254);                        /* numbers of two bytes */
   char more[] = {(char)223, 1, 3, (char)number,       1, 7, /* each is wrapped in field 223 */
                  (char)223, 1, 7, (char)(number + 1), 1, 4, 'k', 'e', 'p', 't'};
