@@ -239,7 +239,8 @@ def claimed_option(server: FfServer) -> str | None:
     tasks = [{"name": "o", "next_option": "north"}]
     server.ask("POST", "/v1/worker/register", json.dumps({**worker, "protocol": 1, "tasks": tasks}))
     server.call("submit", lane_id="o", execution_kind="o")
-    [run] = server.ask("POST", "/v1/worker/claim", json.dumps({**worker, "queues": ["o"], "wait_ms": 30_000}))[1]["runs"]
+    claim = {**worker, "queues": ["o"], "wait_ms": 30_000}
+    [run] = server.ask("POST", "/v1/worker/claim", json.dumps(claim))[1]["runs"]
     return run.get("next_option")
 
 
