@@ -63,7 +63,7 @@ enum ff_rc migrate_is_pending(struct engine *home, bool *is_pending, struct ff_e
   struct arena arena;
   int64_t now;
   *is_pending = false;
-  if (!home->is_writable || home->config.backend == FF_backend_memory) return FF_OK;
+  if (!home->is_writable) return FF_OK;
   if (home->options.open.keep_schema && !home->store->traits.shared) return FF_OK;
   arena_init(&arena);
   enum ff_rc rc =
