@@ -9,6 +9,7 @@ enum { BATCH_MAX = 1000 }; /* the operation's limit */
 enum ff_rc cli_trim_in_batches(struct cli *cli, const struct ff_trim_retention_args *args,
                                struct ff_trim_retention_result *total, struct ff_error *error) {
   struct ff_trim_retention_args batch = *args;
+  batch.size = FF_SIZES(trim_retention); /* ff call states only the size of the arguments */
   *total = (struct ff_trim_retention_result){.outcome = FF_outcome_ok};
   for (int short_batches = 0;;) {
     struct ff_trim_retention_result deleted;
