@@ -36,10 +36,12 @@ struct engine_search {
   struct older_engine *found;
 };
 
+/* A program without a format is an application's transaction that has called the SQL function `submit`, or an engine
+ * before FIRST_ANNOUNCED_FORMAT, whose store is never migrated unasked. */
 static void note_older_engine(void *user, const struct ff_program *program) {
   const struct engine_search *search = user;
   struct older_engine *found = search->found;
-  if (program->format >= search->format || found->is_connected) return;
+  if (!program->format || program->format >= search->format || found->is_connected) return;
   found->is_connected = true;
   snprintf(found->version, sizeof found->version, "%s", program->version);
   snprintf(found->address, sizeof found->address, "%s", program->address);

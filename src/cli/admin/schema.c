@@ -158,7 +158,7 @@ struct connections {
 static void count_connections(void *user, const struct ff_program *p) {
   struct connections *found = user;
   if (p->stays) found->current += p->connections;
-  else found->older += p->connections;
+  else if (p->format) found->older += p->connections; /* an SQL submission has no format */
 }
 
 /* While older engines are connected, this makes only the changes that they can work with. That

@@ -28,8 +28,9 @@ def migrate(store: Store, last_request: int = 0) -> int:
 
     def start(port: int) -> subprocess.Popen[bytes]:
         url = store.url.replace(f":{store.database.port}", f":{port}")
-        command = [os.environ["FF"], "-q", "--url", url, "schema"]
-        started.append(subprocess.Popen(command, env=store.environment, stdout=subprocess.DEVNULL))
+        command = [os.environ["FF"], "--url", url, "schema"]
+        with (store.work / "migration.log").open("a") as log:
+            started.append(subprocess.Popen(command, env=store.environment, stdout=log, stderr=log))
         return started[0]
 
     started: list[subprocess.Popen[bytes]] = []

@@ -7,11 +7,13 @@ Plain `ff schema` applies the rule before it exits, so it shows that a raise is 
 
 import contextlib
 import json
+import subprocess
+import sys
 from collections.abc import Iterator
 
 from released.migration.store import DAY_S, VERSION_0_6, Store, build_of, post, run_store_cases, started_store
 from released.stored_format import SHARED_FORMAT
-from servers import Valkey, running, until
+from servers import Valkey, program, running, until
 
 
 @contextlib.contextmanager
@@ -84,6 +86,19 @@ def rollback_postpones(kind: str) -> None:
         assert [is_raised_on(store, day) for day in (11, 13)] == [False, True]
 
 
+def sql_submission_is_not_an_engine(kind: str) -> None:
+    """An application's open transaction holds the lock of the engines."""
+    with store_of_last_release(kind) as store:
+        assert not is_raised(store)
+        store.set_day(8)
+        command, pipe = [program("psql"), "-XAtq", store.url], subprocess.PIPE
+        with subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True) as application:
+            assert application.stdout
+            print("BEGIN; SELECT flowfabric.submit('mail');", file=application.stdin, flush=True)
+            assert application.stdout.readline()
+            assert is_raised(store)
+
+
 def doctor_fails_when_overdue(kind: str) -> None:
     """On PostgreSQL, the role can't build the index that the raise needs. On Valkey, it can't list the engines."""
 
@@ -119,5 +134,6 @@ run_store_cases(
         connected_old_server_postpones,
         rollback_postpones,
         doctor_fails_when_overdue,
+        *([sql_submission_is_not_an_engine] if sys.argv[1] == "postgres" else []),
     ]
 )
