@@ -2,7 +2,7 @@
 """Checks that programs, SDKs and unfinished runs from a release's Python SDK keep working.
 
 usage: check_python.py RELEASE KIND
-  api          the current SDK has every class, member and parameter of the released one
+  api          the current SDK has every documented class, member and parameter of the released one
   examples     the released examples pass their released tests on the current SDK
   old_sdk      the released SDK passes its examples and conformance scenarios against the current server
   in_flight_sqlite, in_flight_postgres, in_flight_valkey, in_flight_sharded
@@ -27,6 +27,8 @@ from released.stored_format import SHARED_FORMAT
 from servers import isolate_home, temporary_folder
 
 CURRENT_SDK = check.HERE.parent.parent / "sdk/python"
+# The user docs of 0.6.0 show none of these. They create a Call only with `task.call()`.
+UNDOCUMENTED = {"Call.__init__", "Call.submission", "Handler.submission"}
 SHARDED_SCENARIOS = "^(steps|lost|signals|cancelled)"
 
 
@@ -68,6 +70,8 @@ def api(release, work):
         now = new.get(name, {"bases": [], "members": {}})
         check.problems += [f"{name} is not a {base}" for base in set(was["bases"]) - set(now["bases"])]
         for member, parameters in was["members"].items():
+            if f"{name}.{member}" in UNDOCUMENTED:
+                continue
             if member not in now["members"]:
                 check.problems.append(f"{name}.{member} is gone")
             elif parameters is not None:

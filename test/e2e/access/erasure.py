@@ -15,6 +15,7 @@ import random
 import re
 import sqlite3
 import subprocess
+import sys
 from typing import TYPE_CHECKING, Any
 from unittest import mock
 
@@ -43,11 +44,26 @@ def serving(work: pathlib.Path, url: str = SQLITE, resume_interval_s: int = 0, *
         server.kill()
 
 
+def source_of(release: str) -> str:
+    tool = pathlib.Path(os.environ["SOURCE_DIR"], "tool/previous-release")
+    return subprocess.check_output([tool, release], text=True).strip()
+
+
 def previous_release() -> Any:
     """Makes `serving` start release fbc84f8a."""
-    tool = pathlib.Path(os.environ["SOURCE_DIR"], "tool/previous-release")
-    programs = f"{subprocess.check_output([tool, 'fbc84f8a'], text=True).strip()}/build/release"
+    programs = f"{source_of('fbc84f8a')}/build/release"
     return mock.patch.dict(os.environ, FFSERVER=f"{programs}/ff-server", FF_MODULE_DIR=programs)
+
+
+def run_workload_on_previous_release(server: Server) -> None:
+    """Uses the SDK of 0.6.0, whose worker accepts that server."""
+    program = (
+        "import sys; from flowfabric import App; from e2e.support.marked_workload import Workload;"
+        "Workload(App(sys.argv[1], token=sys.argv[2]), has_format_8=False).run()"
+    )
+    path = f"{source_of('24dc9d22')}/sdk/python:{os.environ['SOURCE_DIR']}/test"
+    command = [sys.executable, "-B", "-c", program, f"http://127.0.0.1:{server.port}", ALL_SCOPES]
+    subprocess.run(command, env=os.environ | {"PYTHONPATH": path}, check=True)
 
 
 def app_of(server: Server) -> App:
@@ -136,8 +152,7 @@ def sqlite_of_previous_release(work: pathlib.Path) -> None:
         server.start()
         until(lambda: server.request("POST", "/v1/ops/trim_retention", {"retention_ms": 1}).json.get("count"))
         until(lambda: not search(server, workload.mark("input")))
-        workload.app = app_of(server)
-        workload.run()
+        run_workload_on_previous_release(server)
     with serving(work) as server:
         check_erasure(workload, [server], lambda: dump_files(work))
 
