@@ -111,7 +111,7 @@ static enum ff_rc read_request(struct mcp_call *call) {
                        body, call->arena, &call->request, &status, &call->error);
   buffer_fini(&query);
   buffer_fini(&fields);
-  /* As FF_ARGS does. Without the size of the result, the library returns only the fields of its first release. */
+  /* As FF_ARGS does, because a call must state the size of its result. */
   const struct ff_operation *op = ff_operation_find(ff_text(route->op));
   uint32_t sizes = (uint32_t)(op->args->size | op->result->size << 16);
   memcpy(call->request.args, &sizes, sizeof sizes);

@@ -109,7 +109,7 @@ static enum ff_rc add_missing(struct valkey_store *s, struct valkey_wire *w, str
   if (text.len) valkey_schema_mark(text, mark);
   TRY(replace_schema(s, w, stored, mark, &replaced, e));
   *applied |= replaced;
-  return FF_OK;
+  return replaced && text.len && !is_shared ? valkey_build_clean_up(s, w, e) : FF_OK;
 }
 
 /* Builds the pending indexes that every engine maintains by now. *has_changed: the mark has changed. */
