@@ -406,7 +406,7 @@ struct ff_read_history_result {
   struct ff_history history;
 };
 FF_OPERATION(read_history, .summary = "Returns the steps of a run in order of completion",
-             .class = "read", .scopes = "read work", .route = "run");
+             .class = "read", .runs_in = "engine", .scopes = "read work", .route = "run");
 
 /* A run as a claim would return it, for replaying it without a lease. */
 struct ff_run_history {
@@ -448,7 +448,8 @@ struct ff_read_run_history_result {
   struct ff_run_history page;
 };
 FF_OPERATION(read_run_history, .summary = "Returns a run with its input and steps, for replaying",
-             .class = "read", .scopes = "read", .required = "execution_id", .route = "run");
+             .class = "read", .runs_in = "engine", .scopes = "read", .required = "execution_id",
+             .route = "run");
 
 /*
  * Returns the histories of up to 1,000 runs, in the given order. It omits runs that don't exist, haven't started or
@@ -465,7 +466,7 @@ struct ff_read_open_histories_result {
   struct ff_run_histories runs;
 };
 FF_OPERATION(read_open_histories, .summary = "Returns the histories of started, unfinished runs",
-             .class = "read", .scopes = "read", .route = "custom");
+             .class = "read", .runs_in = "engine", .scopes = "read", .route = "custom");
 
 struct ff_watched_run {
   struct ff_handle handle;

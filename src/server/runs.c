@@ -12,6 +12,7 @@
 #include "base/ids/ids.h"
 #include "flowfabric/flowfabric.h"
 #include "op/create/submit.h"
+#include "op/describe.h"
 #include "op/values/values.h"
 #include "server/impl.h"
 #include "wire/json_writer.h"
@@ -134,6 +135,12 @@ static void call(struct connection *c, enum stage stage, const char *op, const v
   request_call(c, args);
 }
 
+static void call_internal(struct connection *c, enum op_id op, const void *args) {
+  c->run->stage = ACTING;
+  c->request.op = &op_descriptions[op_public_form(op)];
+  request_call_as(c, &op_descriptions[op], args);
+}
+
 static void wait_for_run(struct connection *c, enum stage stage, uint64_t wait_ms) {
   struct ff_wait_execution_args args = FF_ARGS(wait_execution);
   args.execution_id = c->run->id;
@@ -163,6 +170,12 @@ static void list_steps(struct connection *c) {
   args.after_key = c->run->after_key;
   args.limit = 1000;
   call(c, LISTING, "list_steps", &args);
+}
+
+static void read_run_history(struct connection *c) {
+  const struct ff_read_run_history_args *given = c->run->request.args;
+  struct worker_run_history_args args = {sizeof args, c->run->id, given->after};
+  call_internal(c, OP_worker_run_history, &args);
 }
 
 static void preview_retry(struct connection *c) {
@@ -227,6 +240,7 @@ static void call_route_op(struct connection *c) {
   const struct ff_field *id = values_field(args, TEXT_LIT("execution_id"));
   if (id) memcpy((char *)run->request.args + id->offset, &run->id, sizeof run->id);
   if (route->name == RUN_get) wait_and_describe(c);
+  else if (route->name == RUN_history) read_run_history(c);
   else if (route->name == RUN_histories) call(c, SELECTING, route->op, run->request.args);
   else if (route->name == RUN_approve) wait_for_run(c, ASKING, 0);
   else if (route->name == RUN_list || route->name == RUN_counts) search(c);
@@ -299,14 +313,14 @@ static void searched(struct connection *c, const struct ff_search_result *r) {
 static void read_histories(struct connection *c, const struct ff_query_executions_result *r) {
   struct run_call *run = c->run;
   struct ff_str *ids = ARENA_ARRAY(&run->arena, struct ff_str, r->executions.count + 1);
-  struct ff_read_open_histories_args args = {sizeof args, {ids, 0}};
+  struct worker_open_histories_args args = {sizeof args, {ids, 0}};
   for (size_t i = 0; i < r->executions.count; i++) {
     const struct ff_execution *x = &r->executions.items[i];
     if (x->started_at)
       ids[args.execution_ids.count++] = arena_text(&run->arena, ff_text(x->execution_id.text));
   }
   run->next_cursor = arena_text(&run->arena, r->next_cursor);
-  call(c, ACTING, "read_open_histories", &args);
+  call_internal(c, OP_worker_open_histories, &args);
 }
 
 /* Approves a run that is suspended on a waitpoint, such as a step of a flow file. */
@@ -457,10 +471,10 @@ static void acted(struct connection *c, const void *result) {
     case RUN_values: run_write_values(&run->body, run->request.args, result); break;
     case RUN_steps: run_write_steps(&run->body, result); break;
     case RUN_history:
-      run_write_history(&run->body, &((const struct ff_read_run_history_result *)result)->page);
+      run_write_history(&run->body, &((const struct worker_run_history_result *)result)->page);
       break;
     case RUN_histories:
-      run_write_histories(&run->body, ((const struct ff_read_open_histories_result *)result)->runs,
+      run_write_histories(&run->body, ((const struct worker_open_histories_result *)result)->runs,
                           run->next_cursor);
       break;
     case RUN_schedule: run_write_scheduled(&run->body, result); break;

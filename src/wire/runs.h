@@ -13,6 +13,7 @@
 #include "flowfabric/run.h"
 #include "flowfabric/step.h"
 #include "flowfabric/why.h"
+#include "op/args/worker.h"
 #include "wire/wire.h"
 
 enum run_name {
@@ -129,8 +130,8 @@ void run_write_reply(struct buffer *, const struct ff_read_reply_result *);
 
 void run_write_cursor(struct buffer *, struct ff_str cursor); /* the field `next` */
 /* worker_responses.c. Each writes a whole object. */
-void run_write_history(struct buffer *, const struct ff_run_history *);
-void run_write_histories(struct buffer *, struct ff_run_histories, struct ff_str cursor);
+void run_write_history(struct buffer *, const struct run_history *);
+void run_write_histories(struct buffer *, struct run_histories, struct ff_str cursor);
 
 /* runs_schedule.c. The writers append a whole object. */
 void run_complete_schedule(const struct run_request *);

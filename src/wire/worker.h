@@ -32,7 +32,7 @@ struct worker_request {
   union {
     struct worker_register_args worker_register;
     struct worker_commands_args worker_commands; /* has only the well-formed commands */
-    struct ff_read_history_args read_history;
+    struct worker_steps_args worker_steps;
     struct worker_events_args worker_events;
     struct ff_renew_worker_args renew_worker;
     struct ff_retire_worker_args retire_worker;

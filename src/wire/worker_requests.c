@@ -230,11 +230,11 @@ struct small_body {
 #define S struct small_body
 
 static const struct read_field steps_fields[] = {
-    {"run", READ_TEXT, AT(request.args.read_history.execution_id),
+    {"run", READ_TEXT, AT(request.args.worker_steps.execution_id),
      .about = "Optional, because the lease identifies the run."},
-    {"lease", READ_LEASE, AT(request.args.read_history.handle), .required = true},
-    {"after", READ_U64, AT(request.args.read_history.after)},
-    {"failed_run", READ_BOOL, AT(request.args.read_history.failed_run),
+    {"lease", READ_LEASE, AT(request.args.worker_steps.handle), .required = true},
+    {"after", READ_U64, AT(request.args.worker_steps.after)},
+    {"failed_run", READ_BOOL, AT(request.args.worker_steps.failed_run),
      .about = "In a failure handler, reads the steps of the failed run."},
 };
 OBJECT(steps, false);
@@ -325,7 +325,7 @@ enum read_outcome worker_request_read(enum worker_route route, struct ff_str bod
     case WORKER_REGISTER: return read_register(body, arena, out, e);
     case WORKER_CLAIM: return read_claim(body, arena, out, e);
     case WORKER_COMMANDS: return read_commands(body, arena, out, e);
-    case WORKER_STEPS: return read_small(route, sizeof out->args.read_history, body, arena, out, e);
+    case WORKER_STEPS: return read_small(route, sizeof out->args.worker_steps, body, arena, out, e);
     case WORKER_EVENTS:
       return read_small(route, sizeof out->args.worker_events, body, arena, out, e);
     case WORKER_HEARTBEAT:

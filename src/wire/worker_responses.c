@@ -88,26 +88,25 @@ static void write_failure(struct buffer *out, const struct ff_failure *failure) 
 }
 
 /* Adds to the step that was written last. */
-static void add_digest(struct buffer *out, const struct ff_history_step *s) {
+static void add_digest(struct buffer *out, const struct history_step *s) {
   if (!s->seq || s->state == FF_history_state_withdrawn) return;
-  struct ff_str chosen_name = s->limit.len ? s->signal : TEXT_LIT("");
+  struct ff_str chosen_name = s->chose_signal || s->chose_request ? s->signal : TEXT_LIT("");
   struct outcome_digest digest =
       outcome_digest_of(s->kind, s->state, s->seq, s->value, chosen_name);
   out->len--; /* reopens the object */
-  if (text_equal_c(s->limit, "request")) write_text(out, "request", chosen_name);
-  else write_text(out, "signal", chosen_name);
+  write_text(out, s->chose_request ? "request" : "signal", chosen_name);
   write_text(out, "digest", ff_text(digest.text));
   buffer_append_char(out, '}');
 }
 
-static void write_inbox(struct buffer *out, const struct ff_history_step *s) {
+static void write_inbox(struct buffer *out, const struct history_step *s) {
   struct ff_str names;
-  if (s->kind != FF_step_kind_signal || !json_scan_all(s->limit, &names, NULL)) return;
+  if (s->kind != FF_step_kind_signal || !json_scan_all(s->inbox, &names, NULL)) return;
   write_name(out, "inbox");
   buffer_append_text(out, names);
 }
 
-static void write_step(struct buffer *out, const struct ff_history_step *s) {
+static void write_step(struct buffer *out, const struct history_step *s) {
   buffer_append_char(out, '{');
   write_text(out, "name", s->name);
   write_text(out, "key", s->key);
@@ -118,16 +117,16 @@ static void write_step(struct buffer *out, const struct ff_history_step *s) {
   write_failure(out, &s->error);
   if (s->state != FF_history_state_completed) write_number(out, "attempts", s->attempts);
   if (s->child_execution_id.text[0]) write_run_id(out, "child", &s->child_execution_id);
-  if (s->kind == FF_step_kind_child) write_text(out, "inputs_digest", s->limit);
-  if (s->kind == FF_step_kind_child) write_flag(out, "unconfirmed", s->signal.len > 0);
+  if (s->kind == FF_step_kind_child) write_text(out, "inputs_digest", s->inputs_digest);
+  if (s->kind == FF_step_kind_child) write_flag(out, "unconfirmed", s->unconfirmed);
   if (!s->seq && s->due_at > 0) write_number(out, "due_at", (uint64_t)s->due_at);
   if (!s->seq) write_text(out, "subject", awaited_event_of(s->signal).subject);
-  if (!s->seq && s->limit.len) write_inbox(out, s);
+  if (!s->seq && s->inbox.len) write_inbox(out, s);
   buffer_append_char(out, '}');
   if (s->kind == FF_step_kind_signal) add_digest(out, s);
 }
 
-static void write_steps(struct buffer *out, struct ff_history_steps steps) {
+static void write_steps(struct buffer *out, struct history_steps steps) {
   write_open(out, "steps", '[');
   for (size_t i = 0; i < steps.count; i++) {
     write_item(out);
@@ -136,7 +135,7 @@ static void write_steps(struct buffer *out, struct ff_history_steps steps) {
   buffer_append_char(out, ']');
 }
 
-static void write_history_fields(struct buffer *out, const struct ff_history *history) {
+static void write_history_fields(struct buffer *out, const struct step_history *history) {
   write_text(out, "id", history->id);
   write_number(out, "last", history->last);
   write_steps(out, history->steps);
@@ -221,25 +220,8 @@ static void write_runs(struct buffer *out, struct claimed_runs runs) {
 
 /* ---- runs without a lease ---- */
 
-void run_write_history(struct buffer *out, const struct ff_run_history *page) {
-  struct claimed_run run = {.task = {.execution_id = page->execution_id,
-                                     .execution_kind = page->execution_kind,
-                                     .lane_id = page->lane_id,
-                                     .tags = page->tags,
-                                     .input_payload = page->input_payload,
-                                     .payload_encoding = page->payload_encoding,
-                                     .attempt_index = page->attempt_index},
-                            .parent_execution_id = page->parent_execution_id,
-                            .key = page->key,
-                            .idempotency_prefix = page->idempotency_prefix,
-                            .trace = page->trace,
-                            .cancel_requested = page->cancel_requested,
-                            .retried = page->retried,
-                            .scheduled_for = page->scheduled_for,
-                            .emitted = page->emitted,
-                            .limits = page->limits,
-                            .history = page->history};
-  write_run(out, &run);
+void run_write_history(struct buffer *out, const struct run_history *page) {
+  write_run(out, &page->run);
   out->len--; /* reopens the object */
   write_word(out, "status", FF_WORD_run_status, page->status);
   write_text(out, "error_type", page->error_type);
@@ -248,7 +230,7 @@ void run_write_history(struct buffer *out, const struct ff_run_history *page) {
   buffer_append_char(out, '}');
 }
 
-void run_write_histories(struct buffer *out, struct ff_run_histories runs, struct ff_str cursor) {
+void run_write_histories(struct buffer *out, struct run_histories runs, struct ff_str cursor) {
   buffer_append_c(out, "{\"runs\":[");
   for (size_t i = 0; i < runs.count; i++) {
     write_item(out);
@@ -437,7 +419,7 @@ static void write_registration(struct buffer *out, const struct worker_register_
   buffer_append_char(out, ']');
 }
 
-static void write_page(struct buffer *out, const struct ff_read_history_result *r) {
+static void write_page(struct buffer *out, const struct worker_steps_result *r) {
   write_history_fields(out, &r->history);
   write_name(out, "more");
   buffer_append_c(out, r->history.complete ? "false" : "true");

@@ -28,6 +28,12 @@ static struct list new_texts(size_t count) {
   return (struct list){items, 1};
 }
 
+/* These fields replace others in a public step, so two_fields_of_a_step_stand_for_several sets them one at a time. */
+static void clear_packed_fields(struct history_step *step) {
+  step->inputs_digest = step->inbox = (struct ff_str){NULL, 0};
+  step->unconfirmed = step->chose_signal = step->chose_request = false;
+}
+
 /* Gives every field its own value, and every list one item, whose index is therefore 0. */
 static void *fill(const struct ff_struct *s, void *values) {
   if (!values) values = arena_zalloc(&arena, s->size);
@@ -51,6 +57,7 @@ static void *fill(const struct ff_struct *s, void *values) {
       default: *(uint64_t *)at = ++last_value; break;
     }
   }
+  if (s == &op_internal_history_step) clear_packed_fields(values);
   return values;
 }
 
@@ -87,7 +94,7 @@ static const char *internal_name(const char *renames, const char *field) {
 }
 
 /* Requires the internal struct, given as JSON, to have every value of the public struct `s`. A list in `s` that is one
- * of the parallel arrays is compared field by field. */
+ * of the parallel arrays is compared field by field, and so is a struct that has steps. */
 static void require_fields(const char *json, const struct ff_struct *s, const void *values,
                            const char *renames) {
   static const char parallel[] =
@@ -100,6 +107,8 @@ static void require_fields(const char *json, const struct ff_struct *s, const vo
     if (f->type == FF_FIELD_LIST && internal_name(parallel, f->name)) {
       assert_int_equal(list->count, 1);
       require_fields(json, f->fields, list->items, renames);
+    } else if (f->type == FF_FIELD_STRUCT && internal_name("step history page", f->name)) {
+      require_fields(json, f->fields, (const char *)values + f->offset, renames);
     } else {
       require_field(json, name ? name : f->name, f, values);
     }
@@ -224,6 +233,9 @@ static void every_other_argument_arrives(void **state) {
   check_args(OP_worker_commands, "commands= options= extras=");
   check_args(OP_worker_register, "level=strict immediate=immediate_after_failure");
   check_args(OP_worker_events, "");
+  check_args(OP_worker_steps, "");
+  check_args(OP_worker_run_history, "");
+  check_args(OP_worker_open_histories, "");
 }
 
 static void check_result(enum op_id op, const void *result, const char *renames) {
@@ -233,6 +245,8 @@ static void check_result(enum op_id op, const void *result, const char *renames)
   require_fields(json_of(op_infos[op].result, result), s, converted, renames);
   ff_clear(converted);
 }
+
+#define THROTTLED "limit=throttled_by "
 
 /* The internal result has no zeros, so a public field that is left at zero matches none of its values. */
 static void every_field_of_a_result_is_set(void **state) {
@@ -244,9 +258,36 @@ static void every_field_of_a_result_is_set(void **state) {
   result->steps.items = &result->step;
   ((struct redone_step *)applied->runs.items->redone.items)->has_all_keys = false;
   ((struct watch_event *)watched->events.items)->paused = false;
-  check_result(OP_worker_commands, applied, "outcome= command= run= warning=");
+  check_result(OP_worker_commands, applied, THROTTLED "outcome= command= run= warning=");
   check_result(OP_worker_register, fill(&op_internal_worker_register_result, NULL), "");
-  check_result(OP_worker_events, watched, "");
+  check_result(OP_worker_events, watched, THROTTLED);
+  for (enum op_id op = OP_worker_steps; op <= OP_worker_open_histories; op++)
+    check_result(op, fill(op_infos[op].result, NULL), THROTTLED);
+}
+
+static void check_packed_step(struct history_step step, const char *limit, const char *signal) {
+  struct worker_steps_result page = {.history.steps = {&step, 1}};
+  struct ff_read_history_result converted;
+  step.signal = TEXT_LIT("add");
+  result_to_public(OP_worker_steps, &page, &converted);
+  const struct ff_history_step *packed = converted.history.steps.items;
+  if (limit) assert_true(text_equal_c(packed->limit, limit));
+  else assert_null(packed->limit.ptr);
+  assert_string_equal(packed->signal.ptr, signal);
+  ff_clear(&converted);
+}
+
+static void two_fields_of_a_step_stand_for_several(void **state) {
+  struct ff_str digest = TEXT_LIT("digest");
+  (void)state;
+  check_packed_step((struct history_step){0}, NULL, "add");
+  check_packed_step((struct history_step){.throttled_by = TEXT_LIT("api")}, "api", "add");
+  check_packed_step((struct history_step){.inputs_digest = digest}, "digest", "add");
+  check_packed_step((struct history_step){.inbox = TEXT_LIT("{}")}, "{}", "add");
+  check_packed_step((struct history_step){.chose_signal = true}, "signal", "add");
+  check_packed_step((struct history_step){.chose_request = true}, "request", "add");
+  check_packed_step((struct history_step){.inputs_digest = digest, .unconfirmed = true}, "digest",
+                    "unconfirmed");
 }
 
 static void some_public_fields_stand_for_several(void **state) {
@@ -278,6 +319,7 @@ int main(void) {
       cmocka_unit_test(position_stands_in_for_known_steps),
       cmocka_unit_test(every_other_argument_arrives),
       cmocka_unit_test(every_field_of_a_result_is_set),
+      cmocka_unit_test(two_fields_of_a_step_stand_for_several),
       cmocka_unit_test(some_public_fields_stand_for_several),
   };
   arena_init(&arena);

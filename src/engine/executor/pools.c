@@ -33,8 +33,6 @@ static const bool is_point_read[OP_CALL_COUNT] = {
     [OP_read_execution_context] = true,
     [OP_read_execution_info] = true,
     [OP_read_execution_state] = true,
-    [OP_read_history] = true,
-    [OP_read_run_history] = true,
     [OP_read_step] = true,
     [OP_read_stream] = true,
     [OP_read_summary] = true,
@@ -42,6 +40,8 @@ static const bool is_point_read[OP_CALL_COUNT] = {
     [OP_read_waitpoint_token] = true,
     [OP_resolve_execution_flow_id] = true,
     [OP_server_time_ms] = true,
+    [OP_worker_run_history] = true,
+    [OP_worker_steps] = true,
 };
 
 static enum call_class class_of(const struct engine *e, enum op_id op) {

@@ -141,7 +141,7 @@ enum ff_rc route_items(struct routed_call *call) {
   return route_then(call, merge_slots);
 }
 
-/* ---- read_open_histories, which omits the runs that are not open ---- */
+/* ---- worker_open_histories, which omits the runs that are not open ---- */
 
 static bool is_same_run(struct ff_str given, const struct ff_id *found) {
   struct exec_id a, b;
@@ -151,15 +151,16 @@ static bool is_same_run(struct ff_str given, const struct ff_id *found) {
 }
 
 static enum ff_rc merge_histories(struct routed_call *call) {
-  struct ff_strs ids = ((const struct ff_read_open_histories_args *)call->args)->execution_ids;
-  struct ff_read_open_histories_result *result = call->result;
-  struct ff_run_history *runs = ARENA_ARRAY(&call->arena, struct ff_run_history, ids.count + 1);
+  struct ff_strs ids = ((const struct worker_open_histories_args *)call->args)->execution_ids;
+  struct worker_open_histories_result *result = call->result;
+  struct run_history *runs = ARENA_ARRAY(&call->arena, struct run_history, ids.count + 1);
   TRY(route_check(call));
   result->runs.items = runs;
   for (size_t i = 0; i < ids.count; i++) {
-    struct ff_read_open_histories_result *rest =
+    struct worker_open_histories_result *rest =
         call->parts[shard_of_run(call->shards, ids.items[i])->index]->result;
-    if (!rest->runs.count || !is_same_run(ids.items[i], &rest->runs.items->execution_id)) continue;
+    if (!rest->runs.count) continue;
+    if (!is_same_run(ids.items[i], &rest->runs.items->run.task.execution_id)) continue;
     runs[result->runs.count++] = *rest->runs.items++;
     rest->runs.count--;
   }
@@ -167,13 +168,13 @@ static enum ff_rc merge_histories(struct routed_call *call) {
 }
 
 enum ff_rc route_read_open_histories(struct routed_call *call) {
-  struct ff_strs ids = ((const struct ff_read_open_histories_args *)call->args)->execution_ids;
+  struct ff_strs ids = ((const struct worker_open_histories_args *)call->args)->execution_ids;
   if (ids.count > READ_PAGE_MAX) return route_any(call); /* which rejects it */
   struct split *split = split_new(call, ids.count);
   for (size_t i = 0; i < ids.count; i++)
     split_add(split, shard_of_run(call->shards, ids.items[i]), i);
   for (uint32_t i = 0; i < call->shards->count; i++) {
-    struct ff_read_open_histories_args *args = route_copy_args(call);
+    struct worker_open_histories_args *args = route_copy_args(call);
     SPLIT_LIST(split, i, args->execution_ids);
     if (split->counts[i]) route_send(call, &call->shards->members[i], call->op, args);
   }

@@ -16,7 +16,46 @@
 #define OP_WORKER_CALLS(X)                                 \
   X(worker_commands, apply_commands, COMPOSITE, ENGINE)    \
   X(worker_register, register_tasks, COMPOSITE, ENGINE)    \
-  X(worker_events, watch_runs, WAIT, READER)
+  X(worker_events, watch_runs, WAIT, READER)               \
+  X(worker_steps, read_history, READ, READER)              \
+  X(worker_run_history, read_run_history, READ, READER)    \
+  X(worker_open_histories, read_open_histories, READ, READER)
+
+/* ---- steps ---- */
+
+/* A step as a worker sees it. `name` is absent if there is no step. */
+struct history_step {
+  struct ff_str name, key;
+  uint8_t kind FF_ENUM(step_kind);
+  uint8_t state FF_ENUM(history_state);
+  bool unconfirmed; /* a failed child needs confirm_failures */
+  /* A completed wait for several messages has one of these flags, and `signal` names the message that it took. */
+  bool chose_signal, chose_request;
+  uint32_t attempts; /* finished attempts; for an open step, all of them failed */
+  uint64_t seq;      /* the position among the run's finished steps, from 1; 0 = open */
+  struct ff_bytes value;
+  struct ff_str value_encoding;
+  struct ff_failure error; /* of the last failed attempt */
+  struct ff_id child_execution_id;
+  struct ff_str inputs_digest; /* of a child's group */
+  struct ff_str signal, question;
+  struct ff_str inbox;        /* the names that an open wait for several messages accepts (op/step/inbox.h) */
+  struct ff_str throttled_by; /* the limit that a throttled step waits for */
+  int64_t began_at, ended_at;
+  int64_t due_at; /* when an open step's sleep ends, its wait times out or its retry is due; 0 = never */
+};
+struct history_steps {
+  const struct history_step *items;
+  size_t count;
+};
+
+/* Finished steps in the order of seq, followed by the open steps if `complete` is set. */
+struct step_history {
+  struct ff_str id; /* changes whenever a finished step is changed or deleted; absent if the run has no steps */
+  uint64_t last;    /* the highest seq so far */
+  struct history_steps steps;
+  bool complete; /* no later steps are left to read */
+};
 
 /* ---- commands ---- */
 
@@ -224,8 +263,8 @@ struct command_list {
 };
 
 struct command_result {
-  struct ff_history_step step;   /* the current state of the command's step */
-  struct ff_history_steps steps; /* deliver_cancel: the steps that it has changed or found */
+  struct history_step step;      /* the current state of the command's step */
+  struct history_steps steps;    /* deliver_cancel: the steps that it has changed or found */
   struct ff_bytes stored_input;  /* start_child: the earlier input that the worker must compare */
   struct ff_run_warnings warnings; /* that the command has added to its run; at most one */
   struct ff_str cancel_requested;
@@ -284,7 +323,7 @@ struct claimed_run {
   struct ff_str definition, current_definition; /* at submission, and now */
   struct ff_pairs task_options; /* names and JSON values: see op/task/worker_options.h */
   struct redone_steps redone;
-  struct ff_history history; /* has all steps if they are small, and otherwise none */
+  struct step_history history; /* has all steps if they are small, and otherwise none */
 };
 struct claimed_runs {
   const struct claimed_run *items;
@@ -372,7 +411,7 @@ struct watch_event {
   uint32_t run; /* the index of the watched run */
   uint8_t type FF_ENUM(run_event_type);
   bool paused; /* step: the run is paused */
-  struct ff_history_step step;
+  struct history_step step;
   struct ff_str reason; /* why the run was cancelled or its lease was lost */
 };
 struct watch_events {
@@ -389,6 +428,52 @@ struct worker_events_args {
 struct worker_events_result {
   struct ff_memory *memory;
   struct watch_events events;
+};
+
+/* ---- reading histories. The arguments are those of the public operations. ---- */
+
+struct worker_steps_args {
+  uint32_t size;
+  struct ff_handle handle;
+  struct ff_str execution_id;
+  uint64_t after;
+  bool failed_run;
+};
+struct worker_steps_result {
+  struct ff_memory *memory;
+  struct step_history history;
+};
+
+/* A run as a claim would return it, for replaying it without a lease. */
+struct run_history {
+  struct claimed_run run; /* without the fields that describe a claim */
+  uint8_t status FF_ENUM(run_status);
+  bool more;                /* steps or the input are left to read */
+  bool names_queue;         /* the run stays in its queue if its task moves to another one */
+  struct ff_str error_type; /* of the last failed attempt */
+};
+struct run_histories {
+  const struct run_history *items;
+  size_t count;
+};
+
+struct worker_run_history_args {
+  uint32_t size;
+  struct ff_str execution_id;
+  uint64_t after;
+};
+struct worker_run_history_result {
+  struct ff_memory *memory;
+  struct run_history page;
+};
+
+struct worker_open_histories_args {
+  uint32_t size;
+  struct ff_strs execution_ids;
+};
+struct worker_open_histories_result {
+  struct ff_memory *memory;
+  struct run_histories runs;
 };
 
 #endif

@@ -239,8 +239,8 @@ static enum ff_rc deliver(struct delivery *d) {
 static enum ff_rc view_reported(const struct delivery *d) {
   struct command_call *c = d->call;
   struct history_reader reader = {.tx = c->tx};
-  struct ff_history_step *items =
-      ARENA_ARRAY(tx_arena(c->tx), struct ff_history_step, d->reported_count + 1);
+  struct history_step *items =
+      ARENA_ARRAY(tx_arena(c->tx), struct history_step, d->reported_count + 1);
   enum ff_rc worst = FF_OK;
   c->result->steps.items = items;
   for (size_t i = 0; i < d->reported_count; i++) {

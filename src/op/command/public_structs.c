@@ -53,6 +53,35 @@ static enum ff_rc check_parallel(const char *field, size_t count, const char *ow
                      owner, count);
 }
 
+/* ---- steps ---- */
+
+#define PUBLIC struct ff_history_step
+#define INTERNAL struct history_step
+static const struct link step_links[] =
+    LINKS(SAME(name), SAME(key), SAME(kind), SAME(state), SAME(seq), SAME(value),
+          SAME(value_encoding), SAME(error), SAME(attempts), SAME(child_execution_id), SAME(signal),
+          SAME(question), LINK(limit, throttled_by), SAME(began_at), SAME(ended_at), SAME(due_at));
+#undef PUBLIC
+#undef INTERNAL
+
+static struct ff_history_step step_to_public(const struct history_step *from) {
+  struct ff_history_step to = {0};
+  copy_to_public(step_links, from, &to);
+  if (from->inputs_digest.len) to.limit = from->inputs_digest;
+  if (from->inbox.len) to.limit = from->inbox;
+  if (from->chose_signal) to.limit = TEXT_LIT("signal");
+  if (from->chose_request) to.limit = TEXT_LIT("request");
+  if (from->unconfirmed) to.signal = TEXT_LIT("unconfirmed");
+  return to;
+}
+
+static struct ff_history history_to_public(const struct step_history *from, struct arena *arena) {
+  size_t count = from->steps.count;
+  struct ff_history_step *steps = count ? arena_alloc(arena, count * sizeof *steps) : NULL;
+  for (size_t i = 0; i < count; i++) steps[i] = step_to_public(&from->steps.items[i]);
+  return (struct ff_history){from->id, from->last, {steps, count}, from->complete};
+}
+
 /* ---- commands ---- */
 
 struct public_command {
@@ -175,9 +204,9 @@ static enum ff_rc commands_from_public(const struct ff_apply_commands_args *from
 #define PUBLIC struct ff_command_slot
 #define INTERNAL struct command_slot
 #define RESULT(field) LINK(field, result.field)
-static const struct link slot_links[] = LINKS(
-    SAME(error), SAME(lease_lost), RESULT(step), RESULT(saved), RESULT(used), RESULT(has_budget),
-    RESULT(budget), RESULT(public_state), RESULT(action), RESULT(cancel_requested));
+static const struct link slot_links[] =
+    LINKS(SAME(error), SAME(lease_lost), RESULT(saved), RESULT(used), RESULT(has_budget),
+          RESULT(budget), RESULT(public_state), RESULT(action), RESULT(cancel_requested));
 #undef PUBLIC
 #undef INTERNAL
 
@@ -190,10 +219,13 @@ static void slots_to_public(struct command_slots from, struct ff_apply_commands_
   for (uint32_t i = 0; i < from.count; i++) {
     const struct command_result *r = &from.items[i].result;
     copy_to_public(slot_links, &from.items[i], &slots[i]);
+    slots[i].step = step_to_public(&r->step);
     slots[i].acquired = r->acquired || r->started || r->stay || r->confirmed;
     if (r->stored_input.ptr) slots[i].step.value = r->stored_input;
-    for (size_t j = 0; j < r->steps.count; j++)
-      APPEND(arena, to->steps, steps, (&(struct ff_reported_step){i, r->steps.items[j]}));
+    for (size_t j = 0; j < r->steps.count; j++) {
+      struct ff_reported_step reported = {i, step_to_public(&r->steps.items[j])};
+      APPEND(arena, to->steps, steps, &reported);
+    }
     if (r->warnings.count)
       APPEND(arena, to->warnings, from.count,
              (&(struct ff_command_warning){i, *r->warnings.items}));
@@ -208,7 +240,7 @@ static void slots_to_public(struct command_slots from, struct ff_apply_commands_
 static const struct link run_links[] =
     LINKS(SAME(task), SAME(key), SAME(parent_execution_id), SAME(idempotency_prefix), SAME(trace),
           SAME(scheduled_for), SAME(batch), SAME(emitted), SAME(limits), SAME(retried),
-          SAME(cancel_requested), SAME(alone_ms), SAME(history));
+          SAME(cancel_requested), SAME(alone_ms));
 #undef PUBLIC
 #define PUBLIC struct ff_claim_details
 static const struct link detail_links[] =
@@ -239,6 +271,7 @@ static void runs_to_public(struct claimed_runs from, struct ff_apply_commands_re
     const struct claimed_run *run = &from.items[i];
     struct ff_input_origin origin = {.run = i};
     copy_to_public(run_links, run, &runs[i]);
+    runs[i].history = history_to_public(&run->history, arena);
     copy_to_public(detail_links, run, &details[i]);
     copy_to_public(origin_links, run, &origin);
     if (text_present(origin.current_definition)) APPEND(arena, to->origins, from.count, &origin);
@@ -352,10 +385,57 @@ static void events_to_public(struct watch_events from, struct ff_run_events *to,
                              struct arena *arena) {
   for (size_t i = 0; i < from.count; i++) {
     const struct watch_event *given = &from.items[i];
-    struct ff_run_event event = {given->run, given->type, given->step, given->reason};
+    struct ff_run_event event = {given->run, given->type, step_to_public(&given->step),
+                                 given->reason};
     if (given->paused) event.reason = TEXT_LIT("paused");
     APPEND(arena, *to, from.count, &event);
   }
+}
+
+/* ---- reading histories ---- */
+
+#define PUBLIC struct ff_read_history_args
+#define INTERNAL struct worker_steps_args
+static const struct link read_steps_links[] =
+    LINKS(SAME(handle), SAME(execution_id), SAME(after), SAME(failed_run));
+#undef PUBLIC
+#undef INTERNAL
+
+#define PUBLIC struct ff_read_run_history_args
+#define INTERNAL struct worker_run_history_args
+static const struct link read_run_links[] = LINKS(SAME(execution_id), SAME(after));
+#undef PUBLIC
+#undef INTERNAL
+
+#define PUBLIC struct ff_read_open_histories_args
+#define INTERNAL struct worker_open_histories_args
+static const struct link read_open_links[] = LINKS(SAME(execution_ids));
+#undef PUBLIC
+#undef INTERNAL
+
+#define PUBLIC struct ff_run_history
+#define INTERNAL struct run_history
+#define RUN(field) LINK(field, run.field)
+#define TASK(field) LINK(field, run.task.field)
+static const struct link page_links[] = LINKS(
+    TASK(execution_id), TASK(execution_kind), TASK(lane_id), TASK(tags), TASK(input_payload),
+    TASK(payload_encoding), TASK(attempt_index), RUN(parent_execution_id), RUN(key),
+    RUN(idempotency_prefix), RUN(trace), RUN(cancel_requested), RUN(retried), RUN(scheduled_for),
+    RUN(emitted), RUN(limits), SAME(status), SAME(error_type), SAME(more), SAME(names_queue));
+#undef PUBLIC
+#undef INTERNAL
+
+static void page_to_public(const struct run_history *from, struct ff_run_history *to,
+                           struct arena *arena) {
+  copy_to_public(page_links, from, to);
+  to->history = history_to_public(&from->run.history, arena);
+}
+
+static void pages_to_public(struct run_histories from, struct ff_run_histories *to,
+                            struct arena *arena) {
+  struct ff_run_history *pages = RESERVE(arena, *to, from.count);
+  to->count = from.count;
+  for (size_t i = 0; i < from.count; i++) page_to_public(&from.items[i], &pages[i], arena);
 }
 
 /* ---- operations ---- */
@@ -367,7 +447,11 @@ enum ff_rc args_from_public(enum op_id op, const void **args, struct arena *aren
   *args = to;
   if (op == OP_worker_commands) return commands_from_public(from, to, arena, e);
   if (op == OP_worker_register) return tasks_from_public(from, to, arena, e);
-  return watches_from_public(from, to, arena, e);
+  if (op == OP_worker_events) return watches_from_public(from, to, arena, e);
+  if (op == OP_worker_steps) copy_from_public(read_steps_links, from, to);
+  else if (op == OP_worker_run_history) copy_from_public(read_run_links, from, to);
+  else copy_from_public(read_open_links, from, to);
+  return FF_OK;
 }
 
 void result_to_public(enum op_id op, const void *result, void *out) {
@@ -381,9 +465,18 @@ void result_to_public(enum op_id op, const void *result, void *out) {
     runs_to_public(applied->runs, out, &arena);
   } else if (op == OP_worker_register) {
     copy_to_public(registered_links, result, out);
-  } else {
+  } else if (op == OP_worker_events) {
     events_to_public(((const struct worker_events_result *)result)->events,
                      &((struct ff_watch_runs_result *)out)->events, &arena);
+  } else if (op == OP_worker_steps) {
+    ((struct ff_read_history_result *)out)->history =
+        history_to_public(&((const struct worker_steps_result *)result)->history, &arena);
+  } else if (op == OP_worker_run_history) {
+    page_to_public(&((const struct worker_run_history_result *)result)->page,
+                   &((struct ff_read_run_history_result *)out)->page, &arena);
+  } else {
+    pages_to_public(((const struct worker_open_histories_result *)result)->runs,
+                    &((struct ff_read_open_histories_result *)out)->runs, &arena);
   }
   values_deep_copy(info->result, out, out, (struct ff_memory **)out);
   arena_fini(&arena);

@@ -1,6 +1,6 @@
 /*
- * Converts between the worker protocol's structs (op/args/worker.h) and those of the public operations
- * apply_commands, register_tasks and watch_runs. Every `op` here is the internal operation.
+ * Converts between the worker protocol's structs (op/args/worker.h) and those of the public operations in
+ * OP_WORKER_CALLS. Every `op` here is the internal operation.
  *
  * The public structs are frozen, because programs were compiled against them. A new field of the protocol doesn't
  * get a public form, and needs no change here.

@@ -1,5 +1,5 @@
 /*
- * read_history, and the views of history.h.
+ * worker_steps, and the views of history.h.
  *
  * A read has no snapshot on every store, so it reports only the steps that had finished when the run's record was read.
  * A step that finishes during the read can be missing. A worker then sends its command again, and gets the outcome.
@@ -33,7 +33,7 @@ bool history_has_room(const struct history_reader *r) {
 
 /* A detached child has no value here, because its step completes when it starts. */
 static enum ff_rc view_child_result(struct history_reader *r, const struct step *s,
-                                    struct ff_history_step *out) {
+                                    struct history_step *out) {
   struct execution key = {.partition = s->partition, .id = s->child_id};
   const struct execution *child = NULL;
   const struct result *large = NULL;
@@ -53,7 +53,7 @@ static enum ff_rc view_child_result(struct history_reader *r, const struct step 
 }
 
 static enum ff_rc view_value(struct history_reader *r, const struct step *s,
-                             struct ff_history_step *out) {
+                             struct history_step *out) {
   if (!uuid_is_nil(s->child_id)) return view_child_result(r, s, out);
   struct step_result key = {.partition = s->partition,
                             .execution_id = s->execution_id,
@@ -78,25 +78,27 @@ static struct ff_str view_inputs_digest(const struct execution *x, const struct 
 }
 
 enum ff_rc history_view_step(struct history_reader *r, const struct execution *x,
-                             const struct step *s, struct ff_history_step *out) {
+                             const struct step *s, struct history_step *out) {
   enum ff_history_state state = step_history_state(r->tx, x, s);
-  *out = (struct ff_history_step){.name = s->name,
-                                  .key = s->step_key,
-                                  .kind = (uint8_t)step_kind_of(s),
-                                  .state = (uint8_t)state,
-                                  .seq = s->saved,
-                                  .error = {s->category, s->reason, s->details},
-                                  .attempts = s->tries,
-                                  .signal = s->signal,
-                                  .question = s->question,
-                                  .began_at = s->began_at,
-                                  .ended_at = s->ended_at};
-  if (state == FF_history_state_throttled) out->limit = s->throttled_by;
-  if (s->inputs_digest.len) out->limit = view_inputs_digest(x, s);
-  if (child_failure_is_unconfirmed(x, s)) out->signal = TEXT_LIT("unconfirmed");
-  if (s->inbox.len && state == FF_history_state_completed)
-    out->limit = s->takes_request ? TEXT_LIT("request") : TEXT_LIT("signal");
-  if (s->inbox.len && state == FF_history_state_waiting) out->limit = s->inbox;
+  *out = (struct history_step){.name = s->name,
+                               .key = s->step_key,
+                               .kind = (uint8_t)step_kind_of(s),
+                               .state = (uint8_t)state,
+                               .unconfirmed = child_failure_is_unconfirmed(x, s),
+                               .seq = s->saved,
+                               .error = {s->category, s->reason, s->details},
+                               .attempts = s->tries,
+                               .signal = s->signal,
+                               .question = s->question,
+                               .began_at = s->began_at,
+                               .ended_at = s->ended_at};
+  if (state == FF_history_state_throttled) out->throttled_by = s->throttled_by;
+  if (s->inputs_digest.len) out->inputs_digest = view_inputs_digest(x, s);
+  if (s->inbox.len && state == FF_history_state_completed) {
+    out->chose_request = s->takes_request;
+    out->chose_signal = !s->takes_request;
+  }
+  if (s->inbox.len && state == FF_history_state_waiting) out->inbox = s->inbox;
   if (state == FF_history_state_waiting) out->due_at = s->due_at;
   if (state == FF_history_state_retrying) out->due_at = s->next_try_at;
   if (!uuid_is_nil(s->child_id))
@@ -105,22 +107,22 @@ enum ff_rc history_view_step(struct history_reader *r, const struct execution *x
   return state == FF_history_state_completed ? view_value(r, s, out) : FF_OK;
 }
 
-void history_identify(struct tx *tx, const struct execution *x, struct ff_history *out) {
+void history_identify(struct tx *tx, const struct execution *x, struct step_history *out) {
   out->last = x->steps_saved;
   if (!x->step_count) return;
   out->id = arena_printf(tx_arena(tx), "%llx.%u.%u.%u", (unsigned long long)x->created_at,
                          x->generation, x->replay_count, x->history_revision);
 }
 
-/* ---- read_history ---- */
+/* ---- worker_steps ---- */
 
-static bool has_handle(const struct ff_read_history_args *a) {
+static bool has_handle(const struct worker_steps_args *a) {
   return a->handle.len && a->handle.backend != FF_backend_none;
 }
 
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
                           struct arena *arena, struct ff_error *e) {
-  const struct ff_read_history_args *a = args;
+  const struct worker_steps_args *a = args;
   struct handle_body *handle = prep;
   struct exec_id named;
   (void)arena;
@@ -155,8 +157,8 @@ static uint32_t expected_steps(const struct execution *x, uint64_t after) {
 }
 
 static enum ff_rc read_finished(struct history_reader *reader, const struct execution *x,
-                                uint64_t after, struct ff_history_step *items,
-                                struct ff_history *out) {
+                                uint64_t after, struct history_step *items,
+                                struct step_history *out) {
   struct tx_scan scan;
   enum ff_rc worst = FF_OK;
   out->complete = true;
@@ -175,7 +177,7 @@ static enum ff_rc read_finished(struct history_reader *reader, const struct exec
 }
 
 enum ff_rc history_read_page(struct history_reader *reader, const struct execution *x,
-                             uint64_t after, struct ff_history *out) {
+                             uint64_t after, struct step_history *out) {
   struct tx *tx = reader->tx;
   struct step_list open = {0};
   history_identify(tx, x, out);
@@ -183,13 +185,13 @@ enum ff_rc history_read_page(struct history_reader *reader, const struct executi
   if (!x->step_count) return FF_OK;
   uint64_t unread = x->steps_saved > after ? x->steps_saved - after : 0;
   size_t room = unread < PAGE_STEPS ? (size_t)unread : PAGE_STEPS;
-  struct ff_history_step *finished = arena_alloc(tx_arena(tx), (room + 1) * sizeof *finished);
+  struct history_step *finished = arena_alloc(tx_arena(tx), (room + 1) * sizeof *finished);
   enum ff_rc worst = read_finished(reader, x, after, finished, out);
   if (out->complete) tx_note(load_open(reader, x, &open), &worst);
   TRY(worst);
   out->steps.items = finished;
   if (!open.count) return FF_OK;
-  struct ff_history_step *all =
+  struct history_step *all =
       arena_alloc(tx_arena(tx), (out->steps.count + open.count) * sizeof *all);
   out->steps.items = memcpy(all, finished, out->steps.count * sizeof *all);
   for (uint32_t i = 0; i < open.count; i++)
@@ -212,8 +214,8 @@ static enum ff_rc check_failed_run_access(struct tx *tx, const struct execution 
 
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
                       struct ff_error *e) {
-  const struct ff_read_history_args *a = args;
-  struct ff_history *out = &((struct ff_read_history_result *)result)->history;
+  const struct worker_steps_args *a = args;
+  struct step_history *out = &((struct worker_steps_result *)result)->history;
   const struct handle_body *handle = prep;
   struct fence fence = fence_of_handle(handle);
   struct history_reader reader = {.tx = tx, .with_started = a->failed_run};
@@ -225,5 +227,5 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   return history_read_page(&reader, x, a->after, out);
 }
 
-const struct op_code op_code_read_history = {sizeof(struct handle_body), prepare,
+const struct op_code op_code_worker_steps = {sizeof(struct handle_body), prepare,
                                              declare_prepared_execution, run};

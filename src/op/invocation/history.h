@@ -18,14 +18,14 @@ bool history_has_room(const struct history_reader *);
 
 /* After FF_MISS the caller may continue with other steps, so that all values load in one round. */
 enum ff_rc history_view_step(struct history_reader *, const struct execution *, const struct step *,
-                             struct ff_history_step *) MUST_USE;
-/* The steps after the seq `after`, as read_history returns them. */
+                             struct history_step *) MUST_USE;
+/* The steps after the seq `after`, as worker_steps returns them. */
 enum ff_rc history_read_page(struct history_reader *, const struct execution *, uint64_t after,
-                             struct ff_history *) MUST_USE;
+                             struct step_history *) MUST_USE;
 /* Sets `id` and `last`. */
-void history_identify(struct tx *, const struct execution *, struct ff_history *);
+void history_identify(struct tx *, const struct execution *, struct step_history *);
 
-/* Fills in the fields that need only the run's record, and changes nothing. */
+/* Fills in the fields that a run also has without a claim, and changes nothing. */
 void invocation_describe(struct tx *, const struct execution *, const struct ff_task *,
                          struct claimed_run *);
 /* Whether a claim returns the steps. */

@@ -41,7 +41,7 @@ static void release_one_retry(struct tx *tx, struct execution *x, struct step_li
 }
 
 static int by_seq(const void *left, const void *right) {
-  const struct ff_history_step *a = left, *b = right;
+  const struct history_step *a = left, *b = right;
   if (a->seq != b->seq)
     return a->seq - 1 < b->seq - 1 ? -1 : 1; /* 0 wraps, so open steps come last */
   int order = text_compare(a->name, b->name);
@@ -49,8 +49,8 @@ static int by_seq(const void *left, const void *right) {
 }
 
 static enum ff_rc view_all(struct tx *tx, const struct execution *x, struct step_list all,
-                           struct ff_history *out) {
-  struct ff_history_step *items = ARENA_ARRAY(tx_arena(tx), struct ff_history_step, all.count + 1);
+                           struct step_history *out) {
+  struct history_step *items = ARENA_ARRAY(tx_arena(tx), struct history_step, all.count + 1);
   struct history_reader reader = {.tx = tx};
   enum ff_rc worst = FF_OK;
   size_t count = 0;
@@ -63,13 +63,13 @@ static enum ff_rc view_all(struct tx *tx, const struct execution *x, struct step
   }
   TRY(worst);
   qsort(items, count, sizeof *items, by_seq);
-  out->steps = (struct ff_history_steps){items, count};
+  out->steps = (struct history_steps){items, count};
   out->complete = true;
   return FF_OK;
 }
 
 static enum ff_rc resume_steps(struct tx *tx, const struct execution *read, struct execution *x,
-                               struct ff_history *out) {
+                               struct step_history *out) {
   bool small = history_is_small(x);
   bool starts = x->place.len && read->lifecycle_phase == FF_lifecycle_phase_runnable &&
                 queue_stage_of(read) != QUEUE_RESUMED;
@@ -108,12 +108,10 @@ void invocation_describe(struct tx *tx, const struct execution *x, const struct 
       arena_printf(tx_arena(tx), "%s\n%u\n", task->execution_id.text, x->generation);
   out->trace = x->trace;
   out->scheduled_for = scheduled_at ? tx_from_clock(tx, scheduled_at) : 0;
-  out->batch = x->batch_number;
   out->emitted = x->emitted - x->emits_unconfirmed;
   out->limits = place_limits(x->place, tx_arena(tx));
   out->retried = x->replay_count;
   out->cancel_requested = x->cancel_asked;
-  out->history.complete = !x->step_count;
   out->task.lane_id = execution_queue(x);
   if (!uuid_is_nil(x->parent_id))
     exec_id_format((struct exec_id){x->partition, x->parent_id}, &out->parent_execution_id);
@@ -133,6 +131,8 @@ static enum ff_rc view_one(struct tx *tx, const struct execution *read, const st
   out->timeout_ms = time_left_ms(tx, x);
   x = run_stream_begin_attempt(tx, x);
   invocation_describe(tx, x, task, out);
+  out->batch = x->batch_number;
+  out->history.complete = !x->step_count;
   enum ff_rc rc = FF_OK;
   if (x->step_count) {
     struct execution *staged = tx_edit_execution(tx, x);
@@ -141,7 +141,7 @@ static enum ff_rc view_one(struct tx *tx, const struct execution *read, const st
     tx_note(resume_steps(tx, read, staged, &out->history), &rc);
   }
   history_identify(tx, x, &out->history);
-  /* The other runs of the claim must not suffer. The worker gets the error from read_history. */
+  /* The other runs of the claim must not suffer. The worker gets the error from worker_steps. */
   return rc == FF_UNREADABLE ? FF_OK : rc;
 }
 
