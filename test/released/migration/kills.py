@@ -1,10 +1,11 @@
 """Kills a migration after one of its requests to the database, for a sample of the requests or for each of them.
 
-usage: kills.py postgres|valkey|sharded [--every-request]
+usage: kills.py postgres|valkey|sharded [--every-request RELEASE]
 
 After each kill, 0.6.0 must still work on the store. The next `ff schema` must then finish the migration, with the same
 schema as an uninterrupted one and with every queued run claimable once. Most requests change nothing, so
---every-request checks each distinct state of the store once.
+--every-request checks each distinct state of the store once. It starts from the store that RELEASE recorded, and
+for 0.6.0 from an unraised one.
 """
 
 import os
@@ -93,14 +94,11 @@ def sweep(store: Store, kills_at_every_request: bool) -> None:
 
 def main() -> None:
     kind, *options = sys.argv[1:]
-    kills_at_every_request = options == ["--every-request"]
-    recordings = [unraised_recording(kind, 8 if kind == "sharded" else 7)]
-    if kills_at_every_request:  # stores that also lack the tables and fields of 0.6.0
-        recordings += [f"de5a5557/{kind}"] if kind == "sharded" else [f"fbc84f8a/{kind}", f"6aa13a2f/{kind}"]
-    for recording in recordings:
-        print(recording, flush=True)
-        with started_store(kind, recording) as store:
-            sweep(store, kills_at_every_request)
+    kills_at_every_request = options[:1] == ["--every-request"]
+    release = options[1] if kills_at_every_request else VERSION_0_6
+    unraised = unraised_recording(kind, 8 if kind == "sharded" else 7)
+    with started_store(kind, unraised if release == VERSION_0_6 else f"{release}/{kind}") as store:
+        sweep(store, kills_at_every_request)
 
 
 if __name__ == "__main__":
