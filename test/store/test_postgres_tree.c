@@ -98,7 +98,7 @@ static void merge_nodes(struct engine_under_test *t, uint32_t count) {
 }
 
 static void become_owner(struct engine_under_test *t) {
-  for (int i = 0; store_merges(t->store); i++) {
+  for (int i = 0; t->store->traits.merges; i++) {
     assert_true(i < 5000);
     merge_nodes(t, NODES);
   }
@@ -110,7 +110,7 @@ static void only_a_busy_engine_that_is_alone_owns_the_tree(void **state) {
     if (i >= 40 && i % 8 == 0)
       assert_int_equal(write_run(t->other.writer, RECORD_INSERT, queued(i, 0), 0), STORE_APPLIED);
     merge_nodes(t, i < 40 ? 2 : NODES);
-    assert_true(store_merges(t->store));
+    assert_true(t->store->traits.merges);
   }
   become_owner(t);
 }
@@ -158,7 +158,7 @@ static void a_change_by_another_engine_fails_the_batch(void **state) {
   assert_int_equal(scan_runs(t->session, queued(1, 0), false, 5).count, 0);
   assert_int_equal(write_run(t->other.writer, RECORD_INSERT, queued(1, 0), 0), STORE_APPLIED);
   assert_int_equal(apply(t->session, (struct record_changes){0}), STORE_OUTRUN);
-  assert_true(store_merges(t->store));
+  assert_true(t->store->traits.merges);
 
   become_owner(t);
   struct execution *cancelled = queued(1, 0);
@@ -177,7 +177,7 @@ static void an_owner_does_not_wait_for_a_frozen_reservation(void **state) {
   become_owner(t);
   assert_int_equal(scan_runs(t->session, queued(1, 0), false, 5).count, 1);
   assert_int_equal(write_run(t->session, RECORD_UPDATE, queued(1, 1), 1), STORE_OUTRUN);
-  assert_true(store_merges(t->store));
+  assert_true(t->store->traits.merges);
   PQfinish(frozen);
 }
 
