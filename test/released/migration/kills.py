@@ -40,11 +40,23 @@ def migrate(store: Store, last_request: int = 0) -> int:
     return requests
 
 
+def parts_of_valkey_schema(schema: str) -> list[str]:
+    """The numbers of the fields depend on which release added them."""
+    parts = []
+    for words in map(str.split, schema.splitlines()):
+        has_fields = words[:1] in (["kind"], ["overflow"])
+        parts += [f"{words[1]}.{field}" for field in words[2:]] if has_fields else [" ".join(words)]
+    return sorted(parts)
+
+
 def definitions(store: Store) -> list[Any]:
     if isinstance(store.database, Valkey):
         leftovers = [store.database.call("KEYS", pattern) for pattern in ("*/progress", "*/execution_offered")]
-        return [*valkey_schemas(store.url), *leftovers]
-    return sorted(store.dump("--schema-only"))
+        return [part for schema in valkey_schemas(store.url) for part in parts_of_valkey_schema(schema)] + leftovers
+    # The text of a view and the order of columns depend on which release added them.
+    lines = [line.rstrip(",") for line in store.dump("--schema-only", "--exclude-table=flowfabric.v_*")]
+    columns = "SELECT table_name, column_name, data_type FROM information_schema.columns WHERE table_name ~ '^v_'"
+    return sorted(lines + store.database.sql(columns, store.url).splitlines())
 
 
 def claim_all(store: Store) -> dict[str, list[str]]:
