@@ -4,9 +4,9 @@
 #include "engine/migrate/migrate.h"
 
 #include "engine/common/log.h"
-#include "engine/executor/internal.h"
 #include "engine/executor/owner.h"
 #include "engine/executor/read.h"
+#include "engine/executor/state.h"
 #include "engine/migrate/raise.h"
 #include "store/calls.h"
 #include "store/format.h"
@@ -38,16 +38,33 @@ static enum ff_rc drop_retired_indexes(struct engine *home, struct ff_error *err
   return raise_members(home, RECORD_OLDEST, &(bool){false}, error);
 }
 
-static enum ff_rc convert_rows(struct engine *home, struct ff_error *error) {
-  for (uint32_t i = 0; i <= home->config.shard_count; i++)
-    TRY(migrate_convert_rows(engine_member(home, i), error));
-  return FF_OK;
+/* Another engine may have written the setting first, which is just as good. */
+static enum ff_rc record_conversion(struct engine *home, struct ff_error *error) {
+  struct setting row = {.head.version = 1, .name = rows_converted.name, .value = TEXT_LIT("1")};
+  struct record_write write = {
+      .kind = RECORD_INSERT, .record_kind = RECORD_KIND_setting, .record = &row};
+  struct store_group group = {
+      .changes.writes = &write, .changes.write_count = 1, .changes.valid_until = INT64_MAX};
+  return store_apply(executor_of(home)->slots.batches[0].writer, &group, 1, error);
 }
 
-static enum ff_rc record_conversion(struct engine *home, struct ff_error *error) {
-  struct check_setting_args args = {sizeof args, rows_converted.name, TEXT_LIT("1")};
-  struct check_setting_result result;
-  return run_step(home, OP_check_setting, &args, &result, error);
+/* A store that is full or has a corrupt row must still open, so that it can be repaired. */
+static enum ff_rc convert_rows(struct engine *home, struct ff_error *error) {
+  struct ff_error why;
+  enum ff_rc rc = FF_OK;
+  for (uint32_t i = 0; i <= home->config.shard_count && rc == FF_OK; i++)
+    rc = migrate_convert_rows(engine_member(home, i), &why);
+  if (rc == FF_OK) rc = record_conversion(home, &why);
+  if (rc == FF_OK) return FF_OK;
+  if (why.code != FF_CODE_store_full && why.code != FF_CODE_corruption) {
+    if (error) *error = why;
+    return rc;
+  }
+  engine_log(home, FF_LOG_WARN,
+             "cannot finish converting the rows of earlier releases: %s; fix that, then run `ff "
+             "schema`",
+             why.detail);
+  return FF_OK;
 }
 
 static enum ff_rc raise_if_asked(struct engine *home, struct ff_error *error) {
@@ -56,14 +73,14 @@ static enum ff_rc raise_if_asked(struct engine *home, struct ff_error *error) {
 }
 
 static enum ff_rc (*const steps[])(struct engine *home, struct ff_error *) = {
-    drop_retired_indexes, convert_rows, record_conversion, raise_if_asked};
+    drop_retired_indexes, convert_rows, raise_if_asked};
 
 enum ff_rc migrate_is_pending(struct engine *home, bool *is_pending, struct ff_error *error) {
   struct record_get get = {.kind = RECORD_KIND_setting, .key = &rows_converted};
   struct arena arena;
   int64_t now;
   *is_pending = false;
-  if (!home->is_writable) return FF_OK;
+  if (!home->is_writable || home->config.backend == FF_backend_memory) return FF_OK;
   if (home->options.open.keep_schema && !home->store->traits.shared) return FF_OK;
   arena_init(&arena);
   enum ff_rc rc =
