@@ -45,7 +45,16 @@ static enum ff_rc record_conversion(struct engine *home, struct ff_error *error)
       .kind = RECORD_INSERT, .record_kind = RECORD_KIND_setting, .record = &row};
   struct store_group group = {
       .changes.writes = &write, .changes.write_count = 1, .changes.valid_until = INT64_MAX};
-  return store_apply(executor_of(home)->slots.batches[0].writer, &group, 1, error);
+  struct store_session *writer = executor_of(home)->slots.batches[0].writer;
+  struct record_get get = {.kind = RECORD_KIND_setting, .key = &row};
+  struct arena arena;
+  int64_t now;
+  arena_init(&arena);
+  enum ff_rc rc = store_fetch(writer, &arena, &get, 1, NULL, 0, &now, error);
+  if (get.record) group.changes.write_count = 0;
+  if (rc == FF_OK) rc = store_apply(writer, &group, 1, error);
+  arena_fini(&arena);
+  return rc;
 }
 
 /* A store that is full or has a corrupt row must still open, so that it can be repaired. */
