@@ -83,7 +83,8 @@ static void migrates_unasked_only_without_older_engines(void **state) {
   for (connected_format = -1; connected_format <= RECORD_FORMAT; connected_format++) {
     assert_int_equal(store_check_may_migrate(&store, "db", raised, false, &e), FF_OK);
     enum ff_rc rc = store_check_may_migrate(&store, long_name, unraised, false, &e);
-    assert_int_equal(rc == FF_OK, connected_format >= RECORD_OLDEST);
+    /* An application that calls the SQL function submit has no format. */
+    assert_int_equal(rc == FF_OK, connected_format == 0 || connected_format >= RECORD_OLDEST);
     if (rc == FF_OK) continue;
     assert_string_equal(ff_error_context_get(&e, "waits_for"), "schema");
     assert_non_null(

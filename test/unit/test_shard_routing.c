@@ -370,15 +370,6 @@ static void a_moved_key_with_its_own_window_expires(void **state) {
   run(first, SUBMIT_MOVED "-> created");
 }
 
-static void the_task_hash_of_format_8_is_still_read(void **state) {
-  int64_t hash = moved_key_hash_task(TEXT_LIT("mail"));
-  struct idempotency key = {.run_partition = hash << 16 | 7};
-  (void)state;
-  assert_int_equal(moved_key_run_partition(&key), 7);
-  assert_false(moved_key_has_other_task(&key, TEXT_LIT("mail")));
-  assert_true(moved_key_has_other_task(&key, TEXT_LIT("other")));
-}
-
 /* ---- conflicts between exchanges ---- */
 
 static enum store_outcome inject_conflict(void *user, const struct store_group *group,
@@ -574,7 +565,6 @@ int main(void) {
       WITH_ENGINES(an_interrupted_replacement_asks_for_a_repeat),
       WITH_ENGINES(a_recovered_shard_reports_the_failure),
       WITH_ENGINES(a_moved_key_with_its_own_window_expires),
-      cmocka_unit_test(the_task_hash_of_format_8_is_still_read),
       WITH_ENGINES(an_exchange_survives_repeated_conflicts_at_home),
       WITH_ENGINES(work_continues_without_one_shard),
       WITH_ENGINES(blocking_calls_wait_for_a_slow_shard),

@@ -55,10 +55,19 @@ static int64_t end_of(struct rollback_window window) {
   return window.started_at ? window.started_at + ROLLBACK_WINDOW_MS : 0;
 }
 
+static int64_t last_write_before_open(const struct engine *home) {
+  int64_t latest = 0;
+  for (uint32_t i = 0; i <= home->config.shard_count; i++) {
+    int64_t at = time_of_last_write_before_open(engine_member(home, i));
+    if (at > latest) latest = at;
+  }
+  return latest;
+}
+
 enum ff_rc raise_due_at(struct engine *home, int64_t *due_at, struct ff_error *error) {
   struct rollback_window window;
   TRY(read_window(home, &window, error));
-  *due_at = end_of(window);
+  *due_at = rollback_window_has_missed(window, last_write_before_open(home)) ? 0 : end_of(window);
   return FF_OK;
 }
 
@@ -86,14 +95,9 @@ static enum ff_rc check_unless_recent(struct engine *home, int64_t last_write_at
 
 void raise_note_open(struct engine *home) {
   struct ff_error error;
-  int64_t last_write_at = 0;
   if (!awaits_raise(home)) return;
-  for (uint32_t i = 0; i <= home->config.shard_count; i++) {
-    int64_t at = time_of_last_write_before_open(engine_member(home, i));
-    if (at > last_write_at) last_write_at = at;
-  }
   /* A store that rejects writes must still open, so that it can be emptied. */
-  if (check_unless_recent(home, last_write_at, &error) != FF_OK)
+  if (check_unless_recent(home, last_write_before_open(home), &error) != FF_OK)
     engine_log(home, FF_LOG_WARN, "cannot record the check for older engines: %s", error.detail);
 }
 

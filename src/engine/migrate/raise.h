@@ -27,7 +27,7 @@ void raise_stop(struct engine *home);
 /* Checks for older engines now, and raises the format if that is due. It blocks. */
 enum ff_rc raise_if_due(struct engine *home, bool *applied, struct ff_error *) MUST_USE;
 
-/* The store time from which the format may be raised, or 0 if no engine of this format has connected. */
+/* The store time from which the format may be raised, or 0 if the seven days have yet to begin. */
 enum ff_rc raise_due_at(struct engine *home, int64_t *due_at, struct ff_error *) MUST_USE;
 
 #endif

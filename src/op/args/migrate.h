@@ -39,6 +39,12 @@ struct rollback_window {
   int64_t checked_at; /* when such an engine last looked for older ones */
 };
 
+/* Every engine of this format checks once a minute, so a much later write was made by an older one. */
+static inline bool rollback_window_has_missed(struct rollback_window window, int64_t write_at) {
+  enum { UNCHECKED_WRITE_MS = 3600 * 1000 };
+  return write_at > window.checked_at + UNCHECKED_WRITE_MS;
+}
+
 struct read_rollback_window_args {
   uint32_t size;
 };

@@ -7,9 +7,6 @@
 
 #include <stdio.h>
 
-/* Every engine of this format checks at least once a minute, so a much later write was made by an older one. */
-enum { UNCHECKED_WRITE_MS = 3600 * 1000 };
-
 #define WINDOW_SETTING "migration.rollback_window"
 static const struct setting window_key = {.name = {WINDOW_SETTING, sizeof WINDOW_SETTING - 1}};
 
@@ -47,9 +44,9 @@ static enum ff_rc update_window(struct tx *tx, const void *args, const void *pre
   (void)prep, (void)e;
   TRY(tx_get_setting(tx, &window_key, &stored));
   struct rollback_window window = parse_window(tx, stored);
-  if (!window.started_at || a->has_older_engine) window.started_at = tx_now(tx);
-  else if (a->last_write_at > window.checked_at + UNCHECKED_WRITE_MS)
-    window.started_at = a->last_write_at;
+  if (!window.started_at || a->has_older_engine ||
+      rollback_window_has_missed(window, a->last_write_at))
+    window.started_at = tx_now(tx);
   window.checked_at = tx_now(tx);
   struct setting *row = stored ? tx_edit_setting(tx, stored) : tx_insert_setting(tx, &window_key);
   row->value = arena_printf(tx_arena(tx), "%d %lld %lld", RECORD_FORMAT,

@@ -83,7 +83,7 @@ def rollback_postpones(kind: str) -> None:
         store.set_day(8)
         with running(new):
             assert not is_raised(store)
-        assert [is_raised_on(store, day) for day in (11, 13)] == [False, True]
+        assert [is_raised_on(store, day) for day in (14, 16)] == [False, True]
 
 
 def sql_submission_is_not_an_engine(kind: str) -> None:
