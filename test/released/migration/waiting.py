@@ -127,5 +127,39 @@ def embedded_server(kind: str) -> None:
         store.wait_until_unused()
 
 
+CALL_UNTIL_KILLED = """
+import sys
+from flowfabric import App
+app = App(sys.argv[1])
+app.count_runs()
+print(flush=True)
+while True:
+    app.count_runs()
+"""
+
+
+def python_replaces_a_busy_embedded_server(kind: str) -> None:
+    """The older program reconnects at once, and must not start its own version again."""
+    with started_store(kind, unraised_recording(kind, 10)) as store:
+
+        def start(build: Path, source: Path) -> subprocess.Popen[bytes]:
+            paths = {"PYTHONPATH": str(source / "sdk/python"), "FLOWFABRIC_SERVER": str(build / "ff-server")}
+            environment = store.environment_of(build) | paths | {"TMPDIR": str(store.work)}
+            command = [sys.executable, "-c", CALL_UNTIL_KILLED, store.url]
+            program = programs.enter_context(subprocess.Popen(command, env=environment, stdout=subprocess.PIPE))
+            programs.callback(program.kill)
+            assert program.stdout
+            assert program.stdout.readline()
+            return program
+
+        with contextlib.ExitStack() as programs:
+            old = start(build_of(VERSION_0_6), build_of(VERSION_0_6).parents[1])
+            start(CURRENT, Path(__file__).resolve().parents[3])
+            [socket_path] = store.work.rglob("*.sock")
+            assert newest_format_of(str(socket_path)) > SHARED_FORMAT
+            assert (store.oldest_format(), old.poll()) == (SHARED_FORMAT, None)
+        store.wait_until_unused()
+
+
 obstacle = role_without_ownership if sys.argv[1] == "postgres" else engines_cannot_be_listed
-run_store_cases([older_engine, obstacle, commands_that_only_read, embedded_server])
+run_store_cases([older_engine, obstacle, commands_that_only_read, embedded_server, python_replaces_a_busy_embedded_server])

@@ -15,7 +15,7 @@ from ..errors import FlowFabricError
 from .location import InUse, Owner
 from .open_errors import StartFailed, not_yours, read_start_failure, refusal
 from .programs import server_command
-from .upgrade import makes_room
+from .upgrade import find_older_server, stop_server
 
 # Environment variables that are meant for other servers, or for the application's own telemetry and service manager.
 NOT_INHERITED_PREFIXES = ("OTEL_", "WATCHDOG_", "LISTEN_")
@@ -117,27 +117,28 @@ class Embedded(Owner):
         with self._lock:
             if self._users < 0:
                 self._use()
+            may_replace = not self._has_joined
             with contextlib.suppress(*NOBODY):
-                return self._join(timeout_s)
+                connection = super().connect(timeout_s)
+                if not may_replace or not find_older_server(connection):
+                    self._has_joined = True
+                    return connection
+                connection.close()
             self._has_joined = True
             self._use()  # the files may have been deleted in the meantime
             with open(self._beside(".log"), "ab") as turn:
                 fcntl.flock(turn, fcntl.LOCK_EX)  # one process starts it, the others wait
                 with contextlib.suppress(*NOBODY):
-                    return super().connect(timeout_s)
+                    connection = super().connect(timeout_s)
+                    if not may_replace or not (older := find_older_server(connection)):
+                        return connection
+                    connection.close()
+                    stop_server(older)
                 self._start()
             return super().connect(timeout_s)
 
     def terms(self) -> dict[str, str]:
         return {"file": self.path or self._claim_path()}
-
-    def _join(self, timeout_s: float) -> Connection:
-        connection = super().connect(timeout_s)
-        if not self._has_joined:
-            self._has_joined = True
-            if makes_room(connection):
-                raise ConnectionRefusedError("an older server is shutting down")
-        return connection
 
     def _beside(self, ending: str) -> Path:
         return Path(self.path + ending)

@@ -17,17 +17,19 @@ from ..version import VERSION
 ANSWER_S = 10.0
 
 
-def makes_room(connection: Connection) -> bool:
-    """Stops an older server and returns True. A server that no SDK started is left running."""
+def find_older_server(connection: Connection) -> int | None:
+    """The process ID of the server, if it is older than this SDK and an SDK has started it."""
     version = str(json.loads(connection.call("capabilities", b"{}", ANSWER_S).body).get("version", ""))
-    server = struct.unpack("3i", connection.peer().getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
-    if number_of(version) >= number_of(VERSION) or not is_kept(server):
-        return False
+    server: int = struct.unpack("3i", connection.peer().getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+    return server if number_of(version) < number_of(VERSION) and is_kept(server) else None
+
+
+def stop_server(server: int) -> None:
+    """Hold the lock for starting a server meanwhile, or the older programs start their version again."""
     os.kill(server, signal.SIGTERM)
     over = time.monotonic() + ANSWER_S
     while command_line(server) and time.monotonic() < over:
         time.sleep(0.01)
-    return True
 
 
 def number_of(version: str) -> list[int]:
