@@ -39,7 +39,7 @@ func TestAWorkerChecksTheStoreFormatOnce(t *testing.T) {
 		return respond(http.StatusOK, `{"store_format":12}`)
 	})
 	err := errorOf(client.StartWorker(t.Context(), workerFor(echo)))
-	matches(t, err, nil, "store format 10, but this worker needs 11 or later; upgrade the server, or run `ff schema upgrade`")
+	matches(t, err, nil, "store format 10, but this worker needs 11 or later; upgrade the server, or run `ff schema` of this version")
 	equal(t, registrations.Load(), 0)
 
 	must(client.StartWorker(t.Context(), workerFor(echo)))

@@ -225,7 +225,7 @@ func (c *Client) checkStoreFormat(ctx context.Context) error {
 		return err
 	}
 	return &Error{Code: "old_server", Message: fmt.Sprintf("the server reports store format %d, but this worker needs %d or later; "+
-		"upgrade the server, or run `ff schema upgrade` if every server has version 0.6.0", store.Format, minStoreFormat)}
+		"upgrade the server, or run `ff schema` of this version with the URL of its store", store.Format, minStoreFormat)}
 }
 
 func (w *Worker) register(ctx context.Context) error {

@@ -127,7 +127,7 @@ def report_store_formats(monkeypatch: pytest.MonkeyPatch, responses: list[int | 
 def test_a_worker_checks_the_store_format_once(app: App, proxy: Proxy, monkeypatch: pytest.MonkeyPatch) -> None:
     first = app.task(name="first")(lambda task: 1)
     report_store_formats(monkeypatch, [10])
-    with pytest.raises(FlowFabricError, match=r"store format 10, .* needs 11 .*ff schema upgrade"), app.worker():
+    with pytest.raises(FlowFabricError, match=r"store format 10, .* needs 11 .*`ff schema` of"), app.worker():
         pass
     assert proxy.requests["register"] == 0
     report_store_formats(monkeypatch, [12])

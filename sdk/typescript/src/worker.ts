@@ -145,7 +145,7 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
     const { store_format = 0 } = await call<{ store_format?: number }>("/v1/ops/capabilities", {});
     if (store_format >= MIN_STORE_FORMAT) return;
     const problem = `the server reports store format ${store_format}, but this worker needs ${MIN_STORE_FORMAT} or later`;
-    const advice = "upgrade the server, or run `ff schema upgrade` if every server has version 0.6.0";
+    const advice = "upgrade the server, or run `ff schema` of this version with the URL of its store";
     throw new FlowFabricError(problem, { code: "old_server", advice });
   }
 

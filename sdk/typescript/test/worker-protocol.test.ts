@@ -50,7 +50,7 @@ test("a worker checks the store format once, before it registers", async (contex
   const overrides = { store_format: 10 };
   const { app, proxied, paths } = await setUp(context, overrides);
   proxied.task("first", () => 1);
-  const message = /store format 10, .* needs 11 .*ff schema upgrade/;
+  const message = /store format 10, .* needs 11 .*`ff schema` of/;
   await assert.rejects(proxied.worker({ handleSignals: false }), { code: "old_server", message });
   assert.deepEqual(paths.splice(0), ["/v1/ops/capabilities"]);
 

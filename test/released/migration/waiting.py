@@ -139,23 +139,30 @@ while True:
 
 
 def python_replaces_a_busy_embedded_server(kind: str) -> None:
-    """The older program reconnects at once, and must not start its own version again."""
+    """The older program reconnects at once, and must not start its own version again or wait for the migration."""
     with started_store(kind, unraised_recording(kind, 10)) as store:
 
         def start(build: Path, source: Path) -> subprocess.Popen[bytes]:
+            """Returns once the program has made a call, or has exited."""
             paths = {"PYTHONPATH": str(source / "sdk/python"), "FLOWFABRIC_SERVER": str(build / "ff-server")}
             environment = store.environment_of(build) | paths | {"TMPDIR": str(store.work)}
             command = [sys.executable, "-c", CALL_UNTIL_KILLED, store.url]
             program = programs.enter_context(subprocess.Popen(command, env=environment, stdout=subprocess.PIPE))
             programs.callback(program.kill)
             assert program.stdout
-            assert program.stdout.readline()
+            program.stdout.readline()
             return program
 
+        source = Path(__file__).resolve().parents[3]
         with contextlib.ExitStack() as programs:
             old = start(build_of(VERSION_0_6), build_of(VERSION_0_6).parents[1])
-            start(CURRENT, Path(__file__).resolve().parents[3])
             [socket_path] = store.work.rglob("*.sock")
+            server = socket_path.stat().st_ctime_ns
+            with running(idle_server(store, VERSION_0_5)):
+                assert start(CURRENT, source).wait() == 1
+                assert socket_path.stat().st_ctime_ns == server, "the older server was stopped before the migration"
+            until(lambda: "0.5.0" not in store.ff_output("schema", "status", build=build_of(VERSION_0_6)))
+            start(CURRENT, source)
             assert newest_format_of(str(socket_path)) > SHARED_FORMAT
             assert (store.oldest_format(), old.poll()) == (SHARED_FORMAT, None)
         store.wait_until_unused()

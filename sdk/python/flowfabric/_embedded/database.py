@@ -14,6 +14,7 @@ from pathlib import Path
 from ..errors import FlowFabricError
 from .database_urls import DatabaseUrl
 from .embedded import Embedded, start
+from .joined import Joined
 from .location import InUse
 from .open_errors import StartFailed
 
@@ -39,6 +40,11 @@ class Database(Embedded):
         except OSError as problem:
             raise self._unusable(problem) from None
         return str(folder / digest.hexdigest()[:24])
+
+    def _migrate_beside_older_server(self, timeout_s: float) -> None:
+        """`ff-server --join` replaces that server only after the migration, so its programs keep working."""
+        with contextlib.closing(Joined(self.name, self._url.secret)) as joined:
+            joined.connect(timeout_s).close()
 
     def _unusable(self, problem: OSError) -> FlowFabricError:
         message = f"cannot create the embedded server's socket in {problem.filename} ({problem.strerror})"

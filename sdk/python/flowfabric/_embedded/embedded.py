@@ -124,6 +124,7 @@ class Embedded(Owner):
                     self._has_joined = True
                     return connection
                 connection.close()
+                self._migrate_beside_older_server(timeout_s)
             self._has_joined = True
             self._use()  # the files may have been deleted in the meantime
             with open(self._beside(".log"), "ab") as turn:
@@ -151,6 +152,9 @@ class Embedded(Owner):
             raise self._unusable(problem) from None
         if previous >= 0:
             os.close(previous)
+
+    def _migrate_beside_older_server(self, timeout_s: float) -> None:
+        """A file has one owner, so only the server that replaces the older one can migrate it."""
 
     def _claim_path(self) -> str:
         return self.path

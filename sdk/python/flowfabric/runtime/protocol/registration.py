@@ -64,7 +64,7 @@ def check_store_format(capabilities: Fields) -> None:
         raise FlowFabricError(
             f"the server reports store format {found}, but this worker needs {MIN_STORE_FORMAT} or later",
             code="old_server",
-            advice="upgrade the server, or run `ff schema upgrade` if every server has version 0.6.0",
+            advice="upgrade the server, or run `ff schema` of this version with the URL of its store",
         )
 
 
