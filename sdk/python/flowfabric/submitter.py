@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, Protocol, Ty
 from ._client.finding import find_run_id
 from ._client.observed_submission import ObservedSubmission
 from ._client.request_start import StartRequest
+from ._client.shared_options import apply_shared_options
 from ._client.submission import submit_calls
 from ._codec.encode import to_json
 from ._codec.signature import Signature
@@ -174,21 +175,22 @@ class Submitter(Generic[P, R]):
     def submit_many(self, calls: Iterable[Call[R]]) -> list[Run[R]]:
         """Submit any number of runs, in batches of up to 1,000 (100 with keys), and return them in order.
 
-        Each call has its own options, as in `order.submit_many(order.options(key=n).call(n) for n in names)`. Only
-        `transaction` is taken from the task that you call `submit_many` on.
+        The options in `order.options(…).submit_many(…)` apply to each call that doesn't set its own, as
+        `order.options(key=name).call(name)` does. The `tags` and `extra_limits` of both are combined.
 
         Args:
             calls: The results of `call`.
 
         Raises:
+            BadValue: Several calls would get their `key` from this task's options. Nothing is submitted.
             FlowFabricError: The server rejected a call, whose index is in the message. The earlier calls have been
                 submitted, and some later ones may have been, so use keys if you submit again.
         """
-        return self._submit(list_calls(calls))
+        return self._submit(apply_shared_options(list_calls(calls), self._options))
 
     async def asubmit_many(self, calls: Iterable[Call[R]]) -> list[Run[R]]:
         """The async form of `submit_many`."""
-        return await self._asubmit(list_calls(calls))
+        return await self._asubmit(apply_shared_options(list_calls(calls), self._options))
 
     def signal_with_start(
         self, name: str, value: Any = None, *, call: Call[R] | None = None, signal_key: str | None = None
