@@ -1,9 +1,11 @@
 """The argument of an `after_failure` handler."""
 
+import contextlib
 import dataclasses
 from collections.abc import Callable, Mapping
 from typing import Any, Literal, Protocol, TypeVar, overload
 
+from ._codec.batch_signature import BatchSignature
 from ._codec.encode import Json, to_json
 from ._codec.signature import Signature
 from ._codec.values import json_text
@@ -27,7 +29,7 @@ class FailedRun:
         key: The key that the run was submitted with, or `None`.
         status: `"failed"`, `"timed_out"` or `"cancelled"`.
         input: The run's input as plain JSON. For a Python task, it is a dict of the arguments by name.
-            It lacks the arguments that the caller omitted, so read an argument with a default through `argument`.
+            An argument that the caller omitted has its default, if JSON can hold that value.
         error_type: The class name of the original exception, or `None`.
         message: The exception's message without the traceback, or the reason for the cancellation or timeout.
         interrupted: The names of the steps that were running at the end. Their effects may have happened.
@@ -113,6 +115,16 @@ def steps_of(failure: FailedRun, name: object) -> StepSource:
     return steps
 
 
+def with_defaults(arguments: dict[str, Json], defaults: Mapping[str, Any]) -> dict[str, Json]:
+    """Omits a default such as a client object, so that the handler can still save or send the input."""
+    completed = dict(arguments)
+    for name, default in defaults.items():
+        if name not in completed:
+            with contextlib.suppress(BadValue, RecursionError):
+                completed[name] = to_json(default, name)
+    return completed
+
+
 class FailedRunSignature(Signature):
     """The run's whole input is the function's one argument."""
 
@@ -120,6 +132,7 @@ class FailedRunSignature(Signature):
         super().__init__(function, name)
         parameters = of_task.inner.parameters.values()
         self._defaults = {one.name: one.default for one in parameters if one.default is not one.empty}
+        self._input_has_arguments = not isinstance(of_task, BatchSignature)  # a batch task's input is one item
         try:
             self.inner.bind(None)
         except TypeError:
@@ -137,6 +150,8 @@ class FailedRunSignature(Signature):
         if not isinstance(packed, dict) or not packed.keys() >= set(names):
             raise BadValue(self.name, "the run's input does not describe a failed run", f"include {', '.join(names)}")
         fields: dict[str, Any] = {name: packed[name] for name in (*names, *OPTIONAL_FIELDS) if name in packed}
+        if self._input_has_arguments and isinstance(fields["input"], dict):  # an unreadable input is None
+            fields["input"] = with_defaults(fields["input"], self._defaults)
         failure = FailedRun(**fields)
         object.__setattr__(failure, "_defaults", self._defaults)
         return (failure,), {}

@@ -51,18 +51,32 @@ def test_a_failure_handler_reads_default_arguments(app, flowfabric_app):
     seen = []
 
     @app.task
-    def order(task, item: str, price: Decimal = Decimal("4.20")):
+    def order(task, item: str, price: Decimal = Decimal("4.20"), count: int = 1, notify=print):
         raise NonRetryable("sold out")
 
     @order.after_failure
     def refund(task, failure):
-        with pytest.raises(KeyError):
-            failure.input["price"]
-        seen.append((failure.argument("item"), failure.argument("price")))
+        seen.append((failure.input, failure.argument("price"), failure.argument("notify")))
 
-    order.submit("tea")
+    order.submit("tea", count=2)
     flowfabric_app.advance("1m")
-    assert seen == [("tea", "4.20")]
+    assert seen == [({"item": "tea", "price": "4.20", "count": 2}, "4.20", print)]
+
+
+def test_the_item_of_a_failed_batch_gets_no_defaults(app, flowfabric_app):
+    seen = []
+
+    @app.task(batch=2, retries=0)
+    def index(task, pages=()):
+        raise NonRetryable("the index is full")
+
+    @index.after_failure
+    def alert(task, failure):
+        seen.append(failure.input)
+
+    index.submit({"url": "/"})
+    flowfabric_app.advance("1m")
+    assert seen == [{"url": "/"}]
 
 
 def test_a_subclass_of_failed_run_can_add_a_required_field():
