@@ -595,8 +595,9 @@ class App(AppClient):
     def use(self, middleware: M) -> M:
         """Register middleware that wraps every submission, invocation and step attempt, sync or async.
 
-        The first middleware is the outermost. A failure is raised at its `yield`, and a suspension is not. Middleware
-        cannot change an outcome. If it raises an exception of its own, that is logged and changes nothing.
+        The first middleware is the outermost. A failure is raised at its `yield`, and a suspension is not. If
+        middleware raises an exception before its `yield`, the wrapped code doesn't run, and the attempt or submission
+        fails with that exception. After the `yield`, it cannot change the outcome, and its exceptions are only logged.
 
         Args:
             middleware: A function that takes an `Activity`, and either yields once or returns a context manager.

@@ -104,29 +104,21 @@ def log_hook_error(hook: object, problem: BaseException) -> None:
 
 
 class MiddlewareStack:
-    """Enters middleware in order and leaves it in reverse. Middleware can neither raise nor swallow an exception."""
+    """Enters middleware in order and leaves it in reverse. Leaving can neither raise nor swallow an exception."""
 
     def __init__(self, middleware: Sequence[Middleware], activity: Activity) -> None:
+        self._middleware = middleware
         self._activity = activity
         self._entered: list[tuple[Middleware, Block]] = []
-        for one in middleware:
-            tags = dict(activity.tags)
-            try:
-                self._enter(one)
-            except BaseException as problem:
-                activity.tags = tags
-                log_hook_error(one, problem)
 
-    def _enter(self, middleware: Middleware) -> None:
-        returned = middleware(self._activity)
-        if returned is not None:
-            block = GeneratorBlock(returned) if isinstance(returned, Iterator) else returned
-            block.__enter__()
-            self._entered.append((middleware, block))
-        tags: dict[Any, Any] = self._activity.tags
-        for name, value in tags.items():
-            if not (isinstance(name, str) and isinstance(value, str)):
-                raise BadValue(f"tags[{name!r}]", f"expected a string, got {value!r}", "convert it with str(…)")
+    def enter(self) -> None:
+        """If this raises, the caller must skip the activity and still call `leave`."""
+        for middleware in self._middleware:
+            returned = middleware(self._activity)
+            if returned is not None:
+                block = GeneratorBlock(returned) if isinstance(returned, Iterator) else returned
+                block.__enter__()
+                self._entered.append((middleware, block))
 
     def leave(self, outcome: Outcome, failure: BaseException | None) -> None:
         self._activity.outcome = outcome

@@ -171,11 +171,54 @@ def test_middleware_sees_timeouts_and_continue_as_new(flowfabric_app: TestApp) -
     }
 
 
-def test_broken_middleware_changes_nothing(flowfabric_app: TestApp, caplog: pytest.LogCaptureFixture) -> None:
-    def before(activity: Activity) -> Iterator[None]:
-        activity.tags["half"] = "done"
-        yield decline()
+@pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.parametrize(("kind", "timeout"), [("invocation", None), ("step", None), ("step", "1h")])
+def test_failing_middleware_fails_the_attempt(
+    flowfabric_app: TestApp, kind: str, timeout: str | None, is_async: bool
+) -> None:
+    events: list[Any] = []
 
+    @flowfabric_app.use
+    def outer(activity: Activity) -> Iterator[None]:
+        try:
+            yield
+        finally:
+            if activity.kind == kind and activity.outcome != "suspended":
+                events.append(activity.outcome)
+
+    @flowfabric_app.use
+    def guard(activity: Activity) -> None:
+        if activity.kind == kind and activity.attempt == 0:
+            decline()
+
+    def ship(task: Task) -> None:
+        task.options(timeout=timeout).step("ship", events.append, "shipped")
+
+    async def aship(task: AsyncTask) -> None:
+        await task.options(timeout=timeout).step("ship", events.append, "shipped")
+
+    function: Any = aship if is_async else ship
+    run = flowfabric_app.task(retries=1)(function).submit()
+    flowfabric_app.advance("10m")
+    assert (run.status, events) == ("completed", ["failed", "shipped", "completed"])
+
+
+def test_failing_middleware_fails_the_submission(flowfabric_app: TestApp) -> None:
+    mail = flowfabric_app.task(name="mail")(lambda task: None)
+    tenants: list[Any] = [7]
+
+    @flowfabric_app.use
+    def tag(activity: Activity) -> None:
+        activity.tags["tenant"] = tenants.pop()
+
+    with pytest.raises(BadValue, match="expected a string, got 7"):
+        mail.submit()
+    with pytest.raises(IndexError):
+        asyncio.run(mail.asubmit())
+    assert not list(flowfabric_app.runs())
+
+
+def test_a_late_error_in_middleware_changes_nothing(flowfabric_app: TestApp, caplog: pytest.LogCaptureFixture) -> None:
     def after(activity: Activity) -> Iterator[None]:
         yield
         decline()
@@ -184,10 +227,7 @@ def test_broken_middleware_changes_nothing(flowfabric_app: TestApp, caplog: pyte
         yield
         yield
 
-    def bad_tag(activity: Any) -> None:
-        activity.tags["number"] = 7
-
-    broken: list[Any] = [before, after, twice, bad_tag, lambda _activity: 7]
+    broken: list[Any] = [after, twice]
     for middleware in broken:
         flowfabric_app.use(middleware)
 

@@ -7,6 +7,7 @@ from typing import Any, Generic, TypeVar
 from .._telemetry.tracing import current_traceparent
 from ..call import Call
 from ..context import running_step, running_task
+from ..errors import BadValue
 from ..hooks import Activity, Middleware, MiddlewareStack
 
 R = TypeVar("R")
@@ -31,6 +32,12 @@ class ObservedSubmission(Generic[R]):
         if self._middleware:
             activity = Activity("submit", self._task)
             self._stack = MiddlewareStack(self._middleware, activity)
+            try:
+                self._stack.enter()
+                check_tags(activity.tags)
+            except BaseException as problem:
+                self.__exit__(None, problem, None)
+                raise
             if activity.tags:
                 calls = [with_tags(call, activity.tags) for call in calls]
         if trace := current_traceparent():
@@ -42,6 +49,12 @@ class ObservedSubmission(Generic[R]):
             self._stack.leave("failed", problem)
         elif self._stack:
             self._stack.leave("completed" if problem is None else "cancelled", None)
+
+
+def check_tags(tags: dict[Any, Any]) -> None:
+    for name, value in tags.items():
+        if not (isinstance(name, str) and isinstance(value, str)):
+            raise BadValue(f"tags[{name!r}]", f"expected a string, got {value!r}", "convert it with str(…)")
 
 
 def with_tags(call: Call[R], tags: dict[str, str]) -> Call[R]:

@@ -66,6 +66,11 @@ class Attempt:
         running_task.set(self._session)
         if is_observed(self._session):
             self._observation = Observation(self._session, None)
+            try:
+                self._observation.enter_middleware(self._session, None)
+            except BaseException as problem:
+                self.__exit__(None, problem, None)
+                raise
 
     def __exit__(self, _kind: object, problem: BaseException | None, _traceback: object) -> None:
         if self._observation and not isinstance(problem, GeneratorExit):

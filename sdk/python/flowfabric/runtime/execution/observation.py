@@ -18,7 +18,7 @@ def is_observed(session: Session) -> bool:
 
 
 class Observation:
-    """Begins when it is created. An error in a library or in middleware is logged, and never reaches the task."""
+    """Begins when it is created. An error in Sentry or OpenTelemetry is logged, and never reaches the task."""
 
     _sentry_block: Any = None
     _span: ActiveSpan | None = None
@@ -34,8 +34,12 @@ class Observation:
                 self._span = start_span(session, step)
         except Exception as problem:
             log_hook_error(Observation, problem)
+
+    def enter_middleware(self, session: Session, step: StepInfo | None) -> None:
+        """If this raises, the caller must skip the function and still call `end`."""
         if middleware := session.services.hooks.middleware:
             self._stack = MiddlewareStack(middleware, activity_of(session, step))
+            self._stack.enter()
 
     def end(self, outcome: Outcome, problem: BaseException | None) -> None:
         failure = problem if outcome == "failed" else None

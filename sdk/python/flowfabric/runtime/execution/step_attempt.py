@@ -78,6 +78,11 @@ class StepAttempt:
         self._task_token = running_task.set(session)  # a thread that the task has started inherits no context
         if is_observed(self._session):
             self._observation = Observation(self._session, self.info)
+            try:
+                self._observation.enter_middleware(self._session, self.info)
+            except BaseException as problem:
+                self.__exit__(None, problem, None)
+                raise
 
     def __exit__(self, _kind: object, problem: BaseException | None, _traceback: object) -> None:
         if self._observation and not isinstance(problem, GeneratorExit):

@@ -188,6 +188,7 @@ class Threads:
         def call_in_pool() -> None:
             context.run(call_in_locale, attempt, call, started)
             returned.set()
+            started.set()  # the function is not called if middleware fails
 
         self._session.services.pool.run(call_in_pool)
         started.wait()  # waiting for a thread does not count toward the timeout
