@@ -8,6 +8,7 @@ from typing import Any, ParamSpec, TypeVar, cast
 
 from ._client.transaction_adapters import adapt
 from ._codec.deep_json import parse_json
+from ._codec.lazy_values import consume_lazy
 from ._codec.omissions import MARKER
 from ._codec.signature import return_type
 from ._codec.unsaved import dump_result, load_partly
@@ -138,6 +139,7 @@ class Write:
         return stored
 
     def encode(self, result: object) -> str:
+        result = consume_lazy(result)  # its writes belong in the transaction
         with failing_permanently():
             stored = self._parameters["result"] = self._keys.encrypt(dump_result(result, self._where, self._returns))
         return stored

@@ -498,10 +498,13 @@ def test_an_unawaited_coroutine_fails_its_step_in_any_container(test_app: TestAp
     coroutine.close()
 
 
-def test_a_generator_is_not_a_result(test_app: TestApp) -> None:
+def test_an_async_generator_is_not_a_result(test_app: TestApp) -> None:
+    async def send() -> Any:
+        yield 1
+
     @test_app.task
     def lazy(task: Task) -> None:
-        task.step("send", lambda: (print(n) for n in range(3)))
+        task.step("send", send)
 
-    with pytest.raises(RunFailed, match="generator is not JSON serializable"):
+    with pytest.raises(RunFailed, match="async_generator is not JSON serializable"):
         lazy.run()

@@ -12,6 +12,7 @@ import dataclasses
 import datetime
 import decimal
 import enum
+import itertools
 import json
 import pathlib
 import types
@@ -53,6 +54,13 @@ LISTS: dict[Any, collections.abc.Callable[[list[Any]], Any]] = {
     collections.abc.Collection: list,
     collections.abc.Iterable: list,
 }
+# A step consumes these. Other iterators may be endless, or are handles, such as a file or a database cursor.
+LAZY_ITERATORS = frozenset[type]({
+    map, filter, zip, enumerate, types.GeneratorType, itertools.accumulate, itertools.chain, itertools.compress,
+    itertools.dropwhile, itertools.filterfalse, itertools.islice, itertools.starmap, itertools.takewhile,
+    itertools.zip_longest,
+})  # fmt: skip
+ITERATORS = LAZY_ITERATORS | {collections.abc.Iterator, collections.abc.Generator}
 MAPPINGS: dict[Any, Any] = {
     dict: dict,
     collections.abc.Mapping: dict,
@@ -102,6 +110,9 @@ def from_json(value: Json, annotation: Any, where: str, sent: Any = UNKNOWN) -> 
     elif kind in LISTS:
         if isinstance(value, list):
             return LISTS[kind](from_items(value, (arguments or (Any,))[:1] * len(value), where, sent))
+    elif kind in ITERATORS:  # a step saves the items of a lazy result
+        if isinstance(value, list):
+            return (item for item in from_items(value, (arguments or (Any,))[:1] * len(value), where, sent))
     elif kind in MAPPINGS:
         if isinstance(value, dict):
             return from_mapping(value, MAPPINGS[kind], arguments, where, sent)

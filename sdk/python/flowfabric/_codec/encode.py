@@ -26,6 +26,8 @@ in_own_field = contextvars.ContextVar("flowfabric.in_own_field", default=False)
 def to_json(value: Any, where: str) -> Json:
     if type(value) in PLAIN:
         return value
+    if type(value) is dict:  # the most common container skips the slower checks
+        return write_mapping(value, where)
     if isinstance(value, enum.Enum):
         return to_json(value.value, where)
     if value is None or isinstance(value, bool | int | str):
@@ -35,10 +37,7 @@ def to_json(value: Any, where: str) -> Json:
             raise BadValue(where, f"{value} cannot be represented in JSON", "use None or a string")
         return value
     if isinstance(value, collections.abc.Mapping):
-        members = {key_text(key, where): to_json(item, f"{where}[{key!r}]") for key, item in value.items()}
-        if len(members) < len(value):
-            raise BadValue(where, "two keys become the same string in JSON", "use keys of one type")
-        return members
+        return write_mapping(value, where)
     if isinstance(value, list | tuple | set | frozenset):
         return [to_json(item, f"{where}[{i}]") for i, item in enumerate(value)]
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
@@ -62,6 +61,13 @@ def to_json(value: Any, where: str) -> Json:
         f"{type(value).__name__} is not JSON serializable",
         "convert it to a dataclass, a dict or another supported type",
     )
+
+
+def write_mapping(value: collections.abc.Mapping[Any, Any], where: str) -> dict[str, Json]:
+    members = {key_text(key, where): to_json(item, f"{where}[{key!r}]") for key, item in value.items()}
+    if len(members) < len(value):
+        raise BadValue(where, "two keys become the same string in JSON", "use keys of one type")
+    return members
 
 
 def fields_of(value: Any, where: str) -> dict[str, Json]:

@@ -21,7 +21,7 @@ from .renamed import is_same
 from .values import dump_json, dump_step, json_text
 
 MAX_DEPTH = 8  # a part that is nested more deeply is replaced together with its container
-LAZY_TYPES = (types.CoroutineType, types.GeneratorType, types.AsyncGeneratorType)
+LAZY_TYPES = (types.CoroutineType, types.GeneratorType, types.AsyncGeneratorType, map, filter)
 ADVICE = "return a supported type from the step or task, and run it again"
 USES = (
     "bool str format len iter contains getitem setitem call enter exit eq ne lt le gt ge hash int float index "
@@ -115,7 +115,7 @@ def dump_result(value: Any, where: str, annotation: Any, *, ends_run: bool = Fal
         written = mark_unsavable(value, where, omitted)
         if not omitted or any(kind in LAZY_TYPES for _, kind in omitted) or has_unawaited_coroutine(value):
             raise
-        if ends_run and any(kind in (map, filter) or hasattr(kind, "add_done_callback") for _, kind in omitted):
+        if ends_run and any(hasattr(kind, "add_done_callback") for _, kind in omitted):
             raise  # completing would abandon the work, as after `return asyncio.gather(…)` without await
         warn_of_omission(omitted[0][0].removeprefix("result of "), str(error))
         return json_text(written, where)
@@ -171,8 +171,7 @@ def describe_problem(error: Exception) -> str:
 
 @functools.lru_cache(maxsize=1024)  # a step that always returns a response would otherwise flood the log
 def warn_of_omission(path: str, problem: str) -> None:
-    advice = "If it is lazy, such as a map or a future, consume it before you return."
-    log.warning("the result of %s was not saved, and using it raises BadValue (%s). %s", path, problem, advice)
+    log.warning("the result of %s was not saved, and using it raises BadValue (%s)", path, problem)
 
 
 def load_partly(written: Json, annotation: Any, where: str, kind: type[Unsaved] = Unsaved) -> Any:

@@ -5,6 +5,7 @@ import contextvars
 import inspect
 from typing import Any
 
+from ..._codec.lazy_values import consume_lazy
 from ..._codec.unsaved import Unsaved
 from ..._util.django_locale import bind_locale
 from ..execution.session import Session
@@ -79,7 +80,7 @@ class StepExecution:
         try:
             with attempt:
                 if inspect.iscoroutinefunction(call.function):
-                    value = await call.function(*call.args, **call.kwargs)
+                    value = consume_lazy(await call.function(*call.args, **call.kwargs))
                 else:
                     value = await self._call_in_thread(attempt)
         except BaseException as problem:  # even SystemExit only fails the step
@@ -94,13 +95,13 @@ class StepExecution:
 
     async def _call_in_thread(self, attempt: StepAttempt) -> Any:
         call, context = self._call, contextvars.copy_context()
-        function = bind_locale(call.function)
+        function = bind_locale(lambda: consume_lazy(call.function(*call.args, **call.kwargs)))
         returned: asyncio.Future[tuple[Any, BaseException | None]] = self._loop.loop.create_future()
 
         def work() -> None:
             outcome: tuple[Any, BaseException | None]
             try:
-                outcome = context.run(function, *call.args, **call.kwargs), None
+                outcome = context.run(function), None
             except BaseException as problem:
                 outcome = None, problem
             self._loop.submit(lambda: None if returned.done() else returned.set_result(outcome))
@@ -113,4 +114,4 @@ class StepExecution:
         if type(value) is Unsaved or not inspect.isawaitable(value) or attempt.is_unwanted():
             return value
         self._cancellable = task
-        return await value
+        return consume_lazy(await value)

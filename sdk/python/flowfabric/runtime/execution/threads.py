@@ -8,6 +8,7 @@ import traceback
 from collections.abc import Collection
 from typing import Any
 
+from ..._codec.lazy_values import consume_lazy
 from ..._util.django_locale import bind_locale
 from ..._util.django_transactions import is_in_task_transaction, warn_of_step_in_transaction
 from ...errors import TaskEnded
@@ -201,7 +202,7 @@ def call_function(attempt: StepAttempt, call: StepCall, started: threading.Event
         with attempt:
             if started:
                 started.set()
-            value = call.function(*call.args, **call.kwargs)
+            value = consume_lazy(call.function(*call.args, **call.kwargs))
     except BaseException as problem:  # even SystemExit only fails the step
         attempt.fail(problem)
     else:
