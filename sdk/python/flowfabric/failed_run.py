@@ -81,7 +81,8 @@ class FailedRun:
 
         Args:
             name: The name of the step or child.
-            kind: The type to convert the result to. By default, you get the plain JSON value.
+            kind: The type to convert the result to. By default, you get the JSON value, in which a `Decimal` from a
+                step without a return annotation keeps its type.
             key: The step's key, if it has one.
 
         Raises:

@@ -147,7 +147,7 @@ def empty_json(kind: Any, arguments: tuple[Any, ...]) -> Json:
 def misfit(value: Json, annotation: Any, where: str) -> BadValue:
     name = annotation.__name__ if isinstance(annotation, type) else str(annotation)
     try:
-        shown = json.dumps(value, ensure_ascii=False)
+        shown = json.dumps(value, ensure_ascii=False, default=str)
     except RecursionError:
         shown = "a deeply nested value"
     return BadValue(where, f"{shown if len(shown) < 80 else shown[:77] + '...'} is not a valid {name}")

@@ -21,6 +21,7 @@ Json: TypeAlias = Any  # None, bool, int, float, str, lists and dicts of these w
 PLAIN = {bool, int, str}  # need no conversion
 
 in_own_field = contextvars.ContextVar("flowfabric.in_own_field", default=False)
+has_written_decimal = contextvars.ContextVar("flowfabric.has_written_decimal", default=False)  # see list_decimals
 
 
 def to_json(value: Any, where: str) -> Json:
@@ -48,7 +49,10 @@ def to_json(value: Any, where: str) -> Json:
         return value.isoformat()
     if isinstance(value, datetime.timedelta):
         return value.total_seconds()
-    if isinstance(value, uuid.UUID | decimal.Decimal | pathlib.PurePath) or is_lazy_string(value):
+    if isinstance(value, decimal.Decimal):
+        has_written_decimal.set(True)
+        return str(value)
+    if isinstance(value, uuid.UUID | pathlib.PurePath) or is_lazy_string(value):
         return str(value)
     if isinstance(value, bytes):
         return base64.b64encode(value).decode()

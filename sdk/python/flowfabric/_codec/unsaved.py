@@ -104,10 +104,12 @@ for use in USES.split():
     setattr(Unsaved, f"__{use}__", reject)
 
 
-def dump_result(value: Any, where: str, annotation: Any, *, ends_run: bool = False) -> str:
+def dump_result(
+    value: Any, where: str, annotation: Any, *, ends_run: bool = False, keeps_decimals: bool = False
+) -> str:
     """Still rejects a value that its annotation would change, and a lazy one, whose effect has not happened."""
     try:
-        return (dump_json if ends_run else dump_step)(value, where, annotation)
+        return (dump_json if ends_run else dump_step)(value, where, annotation, keeps_decimals)
     except WouldChange:
         raise
     except Exception as error:

@@ -20,16 +20,16 @@ def dump(value: Any, where: str, annotation: Any = Any) -> str:
     return base64.b64encode(dump_json(value, where, annotation).encode()).decode()
 
 
-def dump_json(value: Any, where: str, annotation: Any = Any) -> str:
+def dump_json(value: Any, where: str, annotation: Any = Any, keeps_decimals: bool = False) -> str:
     """Rejects a value that would be a different one when it is read according to `annotation`."""
     if value is None:
         return "null"
     if type(value) is int and (annotation is int or annotation is Any) and value.bit_length() < 64:
         return str(value)
-    return dump_and_read(value, where, annotation)[0]
+    return dump_and_read(value, where, annotation, keeps_decimals)[0]
 
 
-def dump_and_read(value: Any, where: str, annotation: Any) -> tuple[str, Any]:
+def dump_and_read(value: Any, where: str, annotation: Any, keeps_decimals: bool) -> tuple[str, Any]:
     """Also returns the value that validation decoded, or None. Unlike load's, it may hold str and float subclasses."""
     try:
         written = to_json(value, where)
@@ -43,15 +43,15 @@ def dump_and_read(value: Any, where: str, annotation: Any) -> tuple[str, Any]:
     except Exception:  # the reader gets the error; the value is saved, so a fixed annotation can read it
         read = None
     if annotation is not Any:
-        warn_of_lost_type(value, read, annotation, where)
+        warn_of_lost_type(value, read, annotation, where, keeps_decimals)
     return data, read
 
 
-def dump_step(value: Any, where: str, annotation: Any) -> str:
+def dump_step(value: Any, where: str, annotation: Any, keeps_decimals: bool = False) -> str:
     """Omits fields that load_step would mistake for a changed model, such as the extra keys of a dictionary."""
     if not may_be_model(annotation):
-        return dump_json(value, where, annotation)
-    data, read = dump_and_read(value, where, annotation)
+        return dump_json(value, where, annotation, keeps_decimals)
+    data, read = dump_and_read(value, where, annotation, keeps_decimals)
     with contextlib.suppress(Exception):  # the reader gets the error
         if has_model(read):
             kept = json.loads(data)

@@ -30,6 +30,8 @@ def encrypt_command(
             error["details"] = encrypt_attachment(keys, error["details"])
     if "input" in fields:
         fields["input"] = encrypt_attachment(keys, fields["input"])
+    if "value_types" in fields:
+        fields["value_types"] = json.loads(keys.encrypt(ENCODER.encode(fields["value_types"])))
     if "values" in fields:
         fields["values"] = [json.loads(keys.encrypt(ENCODER.encode(event))) for event in fields["values"]]
     if kind == "reject" and "message" in fields:

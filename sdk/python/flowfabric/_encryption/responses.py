@@ -43,6 +43,8 @@ def decrypt_step(keys: Keyring, step: Fields, field: str = "value") -> Fields:
     """Decrypt the value and the error of a step. `field` is the name of its value."""
     if "error" in step:
         step = {**step, "error": decrypt_error(keys, step["error"])}
+    if "value_types" in step:
+        step = {**step, "value_types": keys.decrypt(step["value_types"], f"step {step['name']}")}
     if field not in step:
         return step
     name, stored = step["name"], step[field]

@@ -5,6 +5,7 @@ import types
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
+from ..._codec.decimals import list_decimals
 from ..._codec.unsaved import dump_result
 from ...context import StepInfo, running_step, running_task
 from ...errors import BadValue
@@ -145,13 +146,15 @@ class StepAttempt:
             self.fail(BadValue(where, mistake, advice), is_final=True)
             return
         try:
-            text = dump_result(value, where, self._call.returns)
+            text = dump_result(value, where, self._call.returns, keeps_decimals=True)
+            value_types = list_decimals(value, text, self._call.returns, where)
         except Exception as problem:
             self.fail(problem, is_final=True)  # the effect has happened, so it must not be repeated
             return
         invocation = self._session.invocation
         with invocation.lock:
             if self._claim_report():
+                self._call.operation.value_types = value_types
                 invocation.save(self._call.operation, text, self._took_ms(), self.info._events)
 
     def fail(self, problem: BaseException, *, is_final: bool = False) -> None:

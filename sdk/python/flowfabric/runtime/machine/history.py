@@ -8,6 +8,7 @@ import threading
 from collections.abc import Iterable
 from typing import Any, TypeAlias
 
+from ..._codec.decimals import is_untyped, restore_decimals
 from ..._codec.decode import from_json
 from ..._codec.deep_json import loads
 from ..._codec.omissions import MARKER, MARKER_PREFIX, mark_listed_omissions
@@ -38,7 +39,7 @@ class Step:
     """A step, wait or child as the server last reported it. `seq` is 0 until it has finished."""
 
     __slots__ = (
-        "_scalar", "_text", "attempts", "child", "digest", "error", "id", "inputs_digest", "key_id", "kind",
+        "_scalar", "_text", "_types", "attempts", "child", "digest", "error", "id", "inputs_digest", "key_id", "kind",
         "request", "seq", "signal", "state", "unconfirmed",
     )  # fmt: skip
 
@@ -59,6 +60,7 @@ class Step:
         self.error: Fields | None = fields.get("error")
         self._scalar = read_value(fields, "value") if text is None else None
         self._text = text
+        self._types = fields.get("value_types")
         if type(self._scalar) in (dict, list):  # the task may modify its copy, and this one is cached
             with contextlib.suppress(RecursionError):  # a value that is too deep to encode is shared instead
                 self._scalar, self._text = None, json.dumps(self._scalar)
@@ -72,7 +74,11 @@ class Step:
         return from_json(self._scalar if self._text is None else loads(self._text), annotation, where)
 
     def step_result(self, annotation: Any, where: str) -> Any:
-        """Like `value`, but also detects a renamed field of a pydantic model."""
+        """Like `value`, but also detects a renamed field of a pydantic model, and restores Decimal values."""
+        if self._types and is_untyped(annotation):
+            text = self._text or json.dumps(self._scalar)
+            decode = load_partly if MARKER in text else from_json
+            return decode(restore_decimals(loads(text), self._types), annotation, where)
         if self._text is None:
             return self.value(annotation, where)
         if MARKER in self._text:
@@ -92,8 +98,7 @@ def read_step(keys: Keyring, fields: Fields, text: str | None = None) -> Step:
     try:
         plain = decrypt_step(keys, fields)
         if "value_types" in plain and plain.get("kind") == "child":
-            types = keys.decrypt(plain["value_types"], f"step {plain['name']}")
-            plain = {**plain, "value": mark_listed_omissions(read_value(plain, "value"), types)}
+            plain = {**plain, "value": mark_listed_omissions(read_value(plain, "value"), plain["value_types"])}
         step = Step(plain, text)
     except DecryptionFailed as problem:
         step = UndecryptableStep(fields, problem)

@@ -751,6 +751,8 @@ class Invocation:
                     return
                 on_result(result)
                 if "step" in result:
+                    if "value_types" in fields and result.get("saved"):  # the response omits them, like the value
+                        result["step"]["value_types"] = fields["value_types"]
                     self.record(read_step(self.keys, result["step"], value if result.get("saved") else None))
                 self.notify()
 

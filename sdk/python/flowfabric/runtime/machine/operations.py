@@ -203,6 +203,7 @@ class FunctionStep(Operation):
     must_execute = False  # the driver calls the function and resets this
     problem: BaseException | None = None  # what the last attempt in this invocation raised
     began = 0.0  # when the function was called, or 0 once that attempt has been reported
+    value_types: Collection[object] = ()  # of the function's result
 
     def __init__(self, name: str, key: str, limits: Collection[str], at_most_once: bool = False) -> None:
         super().__init__("step", name, key)
@@ -242,7 +243,10 @@ class FunctionStep(Operation):
             self.wake()
 
     def result_fields(self, took_ms: int) -> Fields:
-        return {"took_ms": took_ms, "started_after": self.started_after, **self.recorded}
+        fields: Fields = {"took_ms": took_ms, "started_after": self.started_after, **self.recorded}
+        if self.value_types:
+            fields["value_types"] = self.value_types
+        return fields
 
     def running_entry(self) -> Fields:
         """The attempt in progress, as the field `running` of a command lists it."""
