@@ -43,4 +43,3 @@ TEMPLATES = [
         },
     }
 ]
-FLOWFABRIC_AUTODISCOVER = True  # the worker also imports the URLconf and the `tasks` module of each app

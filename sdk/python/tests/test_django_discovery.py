@@ -1,4 +1,4 @@
-"""What a worker imports of a Django project, with and without FLOWFABRIC_AUTODISCOVER."""
+"""What a worker imports of a Django project."""
 
 import os
 import subprocess
@@ -24,13 +24,11 @@ app.task(name="isolated", isolation="process")(imported)
 """
 
 
-@pytest.mark.parametrize(
-    ("setting", "expected"), [("", []), ("FLOWFABRIC_AUTODISCOVER = True", ["books.tasks", "receivers"])]
-)
-def test_the_urlconf_and_the_tasks_modules(tmp_path: Path, setting: str, expected: list[str]) -> None:
+def test_the_urlconf_and_the_tasks_modules(tmp_path: Path) -> None:
+    expected = ["books.tasks", "receivers"]
     (tmp_path / "books").mkdir()
     files = {
-        "settings.py": f'ROOT_URLCONF = "urls"\nINSTALLED_APPS = ["books", "django.contrib.humanize"]\n{setting}',
+        "settings.py": 'ROOT_URLCONF = "urls"\nINSTALLED_APPS = ["books", "django.contrib.humanize"]',
         "urls.py": "import receivers",
         "receivers.py": "",
         "books/__init__.py": "",

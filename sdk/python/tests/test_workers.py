@@ -93,7 +93,10 @@ def setup() -> None:
 
 
 def test_a_command_for_tasks_that_use_django(tmp_path: Path) -> None:
-    (tmp_path / "django.py").write_text(DJANGO)
+    (tmp_path / "django/utils").mkdir(parents=True)
+    (tmp_path / "django/__init__.py").write_text(DJANGO)
+    (tmp_path / "django/conf.py").write_text("settings = object()  # a project needs no URLconf")
+    (tmp_path / "django/utils/module_loading.py").write_text("def autodiscover_modules(name): ...")
     (tmp_path / "shop.py").write_text("import django\nassert django.is_ready\n")
     command = [sys.executable, "-m", "flowfabric", "work", "shop:app"]
     environment = {**os.environ, "DJANGO_SETTINGS_MODULE": "mysite.settings"}
