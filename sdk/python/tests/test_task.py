@@ -264,7 +264,7 @@ def confused(task: Task) -> None:
 def test_one_name_for_two_things() -> None:
     run = confused.submit()
     run.approve("buy")
-    with pytest.raises(RunFailed, match="already has a signal named 'buy': use a different name for this step"):
+    with pytest.raises(RunFailed, match="has a signal or approval named 'buy': use a different name for this step"):
         run.result()
 
 

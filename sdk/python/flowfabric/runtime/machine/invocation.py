@@ -888,9 +888,10 @@ def used_twice(name: str, key: str) -> FlowFabricError:
 
 
 def kind_conflict(step: Step, kind: str) -> FlowFabricError:
+    saved, wanted = ("signal or approval" if one == "signal" else one for one in (step.kind, kind))  # stored alike
     return FlowFabricError(
-        f"this run already has a {step.kind} named {step.id[0]!r}",
+        f"this run already has a {saved} named {step.id[0]!r}",
         code="config",
         field=step.id[0],
-        advice=f"use a different name for this {kind}",
+        advice=f"use a different name for this {wanted}",
     )
