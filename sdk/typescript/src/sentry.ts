@@ -35,7 +35,7 @@ function activeSentry(): Scopes | undefined {
 export function connectSentry(hooks: Hooks): void {
   if (connected.has(hooks) || !activeSentry()) return;
   connected.add(hooks);
-  hooks.middleware.unshift(isolateInvocation);
+  hooks.observers.push(isolateInvocation);
   hooks.onFailure.push(captureFailedRun);
 }
 

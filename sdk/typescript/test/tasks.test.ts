@@ -466,9 +466,12 @@ test("an invalid step is rejected before its function is called", async () => {
   assert.throws(() => new RetryAfter(NaN), BadValue);
 });
 
-test("middleware sees every activity and cannot change it", async () => {
+test("middleware sees every activity and cannot change it after next()", async () => {
   const seen: string[] = [];
-  app.use((activity) => assert.notEqual(activity.task, "observed"));
+  app.use(async (activity, next) => {
+    await next();
+    assert.notEqual(activity.task, "observed");
+  });
   app.use(async (activity, next) => {
     if (activity.task !== "observed") return;
     if (activity.kind === "submit") activity.tags.origin = "test";

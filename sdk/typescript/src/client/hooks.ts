@@ -1,7 +1,10 @@
 import type { Activity, Outcome } from "./activity.js";
 import { isTracing, traceActivity } from "./tracing.js";
 
-/** Wraps an activity. `next()` rejects if the activity fails. Middleware cannot skip, fail or rescue the activity. */
+/**
+ * Wraps an activity. `next()` rejects if the activity fails. An error that the middleware throws before it calls `next()`
+ * fails the activity, whose code doesn't run. Middleware cannot otherwise skip the activity or change its outcome.
+ */
 export type Middleware = (activity: Activity, next: () => Promise<void>) => unknown;
 
 /** A failed attempt of a step or of a run. */
@@ -20,6 +23,8 @@ export interface FailedAttempt extends Pick<Activity, "task" | "attempt"> {
 export type Logger = { warn(message: string): void; error?(message: string): void };
 
 export class Hooks {
+  /** The SDK's own middleware for tracing and Sentry, which never fails an activity. */
+  readonly observers: Middleware[] = [traceActivity];
   readonly middleware: Middleware[] = [];
   readonly onFailure: ((failure: FailedAttempt) => unknown)[] = [];
   /** How many failures the hooks are handling. A stopping worker waits for them. */
@@ -32,12 +37,12 @@ export class Hooks {
   }
 
   get isObserving(): boolean {
-    return this.middleware.length > 0 || isTracing();
+    return this.middleware.length > 0 || this.observers.length > 1 || isTracing();
   }
 
   observe<T>(activity: Activity, work: () => Promise<T>): Promise<T> {
     if (!this.isObserving) return work();
-    return this.#nest([traceActivity, ...this.middleware], activity, () => {
+    return this.#nest([...this.observers, ...this.middleware], activity, () => {
       const result = work();
       const record = (outcome: Outcome) => () => (activity.outcome ??= outcome);
       return result.then(record("completed"), record("failed")).then(() => result);
@@ -59,7 +64,16 @@ export class Hooks {
     let started: Promise<T> | undefined;
     const start = () => (started ??= this.#nest(inner, activity, work));
     const next = () => markHandled(start().then(() => undefined));
-    return this.callSafely("middleware", () => outer(activity, next), start).then(start);
+    const call = async () => {
+      try {
+        await outer(activity, next);
+      } catch (error) {
+        if (started || this.observers.includes(outer)) throw error;
+        activity.outcome = "failed";
+        started = markHandled(Promise.reject<T>(error));
+      }
+    };
+    return this.callSafely("middleware", call, start).then(start);
   }
 }
 

@@ -27,7 +27,9 @@ export function invoke(runs: Runs): void {
   const traces = [...new Set(runs.flatMap(({ claim }) => claim.trace ?? []))];
   const origin = { traces, isLinked: traces.length > 1 || followsLongWait(runs[0]) };
   const activity: Activity = { kind: "invocation", task, runId: runs[1] ? undefined : run, attempt, tags, origin };
+  let hasStarted = false;
   const work = async () => {
+    hasStarted = true;
     const ended = runs.map((run) => new Promise<void>((end) => (run.outcome ? end() : (run.onEnd = end))));
     void callHandler(runs);
     await Promise.all(ended);
@@ -35,7 +37,10 @@ export function invoke(runs: Runs): void {
     activity.outcome = worst?.outcome;
     if (worst?.outcome === "failed") throw worst.failure;
   };
-  hooks.observe(activity, work).catch(() => undefined);
+  hooks.observe(activity, work).catch((error: unknown) => {
+    if (hasStarted) return; // the handler's own failure has been reported
+    for (const run of runs) void endWithError(run, error, runs.length > 1);
+  });
 }
 
 function warnOfHiddenLimitKey({ claim, host }: Invocation): void {

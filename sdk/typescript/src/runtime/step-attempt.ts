@@ -15,7 +15,7 @@ import type { Operation, Plan } from "./operation.js";
 import { packResult } from "./results.js";
 import { clock, type RunningStep } from "./running-steps.js";
 import { type Scope, scopes } from "./scope.js";
-import { snoozeFromStep } from "./snooze.js";
+import { sendSnooze, snoozeFromStep } from "./snooze.js";
 import { StepArgument } from "./step-argument.js";
 import { clearTimeout, MAX_TIMER_MS, now, setTimeout } from "./timers.js";
 import { checkUndoes, declareUndo } from "./undo.js";
@@ -106,6 +106,8 @@ export function planStep<T>(
       else if (wantsLateResult(operation)) await saveLate({ json, types });
     } catch (error) {
       if (!run.pending.has(operation)) return;
+      // Only the Snooze of a middleware gets here, so the function hasn't started.
+      if (error instanceof Snooze && !atMostOnce) return run.endAtBoundary(() => sendSnooze(run, error));
       cause = error;
       const isFinal = hasReturned || atMostOnce || isUnlisted(error, retryOn);
       const fields = { ...retry, ...failureFields(error, noRetry, isFinal), ...record(), attempt };
