@@ -114,6 +114,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict
   /**
    * Calls `work` at least once and saves its result, which later invocations reuse. Throws `StepFailed`. A part of the
    * result that cannot be stored throws `BadValue` when you read it. With `schema`, you get the parsed saved result.
+   * Promises in the result are awaited, and generators and other iterators are saved as arrays.
    */
   step<T>(
     name: string,

@@ -66,15 +66,6 @@ test("reading a getter of a step's error after resuming logs a warning", async (
   assert.match(warnings.join(), /the field "status" .* was not saved/);
 });
 
-test("a generator function is rejected as a step, because its body would never run", async () => {
-  const lazy = app.task("lazy", async (task) => {
-    await task.step("send", function* () {
-      yield 1;
-    });
-  });
-  await assert.rejects(lazy.run(), /a generator function/);
-});
-
 test("a failure handler captures logs if its task does", async (context) => {
   const logged = app.task("logged", { captureLogs: true }, () => assert.fail("broken"));
   let lines: unknown[] | undefined;

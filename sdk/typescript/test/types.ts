@@ -54,6 +54,8 @@ app.batch("steps", { size: 1 }, (task) => void task.step);
 
 app.task("inside", async (task) => {
   expectType<string>()(await task.step("date", () => Promise.resolve(new Date())));
+  expectType<string[]>()(await task.step("promises", () => [Promise.resolve(new Date())]));
+  expectType<string[]>()(await task.step("iterator", () => new Set([new Date()]).values()));
   expectType<string[]>()(await task.all("all", ping, [undefined]));
   expectType<{ n: number }>()(await task.signal("checked", { schema: z.object({ n: z.number() }) }));
   expectType<number | void>()(await task.race([task.signal<number>("n"), task.sleep("limit", "1h30m")]));

@@ -16,6 +16,8 @@ export interface PackOptions {
   warn?(message: string): void;
   /** If this is set, the parts that cannot be stored are reported to it and left out, instead of causing an error. */
   onOmit?(error: Error): void;
+  /** What to store in place of each promise or iterator. It needs `onOmit`. */
+  resolved?: Map<unknown, unknown>;
 }
 
 const MAX_TYPES_BYTES = 60_000;
@@ -158,6 +160,7 @@ class Converter {
       this.types.push([path, "undefined"]);
       return null;
     }
+    if (this.options.resolved?.has(value)) return this.#convertValue(this.options.resolved.get(value), path, place);
     if (this.#ancestors.has(value)) {
       this.#cycles++;
       throw circularReference(place);

@@ -22,9 +22,13 @@ export type Json<T> = unknown extends T
       ? Converted
       : T extends Unstorable
         ? NotJson
-        : T extends readonly unknown[]
-          ? { [Index in keyof T]: Json<T[Index]> }
-          : { [Name in keyof T as T[Name] extends Method ? never : Name]: Json<T[Name]> };
+        : T extends Promise<infer Value>
+          ? Json<Value>
+          : T extends IterableIterator<infer Item> | AsyncIterableIterator<infer Item>
+            ? Json<Item>[]
+            : T extends readonly unknown[]
+              ? { [Index in keyof T]: Json<T[Index]> }
+              : { [Name in keyof T as T[Name] extends Method ? never : Name]: Json<T[Name]> };
 
 /** The type that a `T` has after it was saved with `values: "rich"`. */
 export type Rich<T> = unknown extends T
@@ -39,9 +43,13 @@ export type Rich<T> = unknown extends T
           ? Converted
           : T extends Unstorable
             ? NotJson
-            : T extends readonly unknown[]
-              ? { [Index in keyof T]: Rich<T[Index]> }
-              : { [Name in keyof T as T[Name] extends Method ? never : Name]: Rich<T[Name]> };
+            : T extends Promise<infer Value>
+              ? Rich<Value>
+              : T extends IterableIterator<infer Item> | AsyncIterableIterator<infer Item>
+                ? Rich<Item>[]
+                : T extends readonly unknown[]
+                  ? { [Index in keyof T]: Rich<T[Index]> }
+                  : { [Name in keyof T as T[Name] extends Method ? never : Name]: Rich<T[Name]> };
 
 /** `"rich"` restores dates, BigInts, maps, sets and bytes. `"json"` gives a value as JSON has it. */
 export type ValueMode = "json" | "rich";

@@ -4,21 +4,43 @@ import { BadValue } from "../client/errors.js";
 import { pack, type Packed } from "../client/stored-values.js";
 import { pathPart } from "../client/values.js";
 import type { Invocation } from "./invocation.js";
+import { resolveLazyValues } from "./lazy-values.js";
 
 const LAZY = /(instance of|\[object) (Promise|\w*Generator)/;
 
+/**
+ * Returns a function that gives a step's result in its stored form. Only a result that cannot be stored as it is can
+ * hold promises or iterators, so other results are neither searched nor awaited.
+ */
+export function finishStepResult(run: Invocation, value: unknown, step: string, controller: AbortController) {
+  try {
+    const packed = pack(value, step, {
+      values: run.definition.options.values,
+      warn: (text) => run.host.hooks.warn(text),
+    });
+    return () => packed;
+  } catch {
+    const resolving = resolveLazyValues(value, step, controller.signal);
+    return resolving.then((resolved) => () => packResult(run, value, step, resolved));
+  }
+}
+
 /** Without `step`, the value is the run's result. */
-export function packResult({ host, definition, claim }: Invocation, value: unknown, step?: string): Packed {
+export function packResult(
+  { host, definition, claim }: Invocation,
+  value: unknown,
+  step?: string,
+  resolved?: Map<unknown, unknown>,
+): Packed {
   const omitted: Error[] = [];
   const onOmit = (error: Error) => void omitted.push(error);
   const warn = (text: string) => host.hooks.warn(text);
-  const packed = pack(value, step ?? "result", { values: definition.options.values, warn, onOmit });
+  const packed = pack(value, step ?? "result", { values: definition.options.values, warn, onOmit, resolved });
   if (omitted.length === 0) return packed;
   if (!step && omitted.some(({ message }) => LAZY.test(message))) rejectUnfinishedWork(value, "result", new Set());
   const parts = omitted.length > 1 ? `${omitted.length} parts` : "a part";
   const { message } = omitted[0]!;
-  const advice = step && LAZY.test(message) ? " Await or consume it inside the step." : "";
-  warn(`${step ? "a step of " : ""}run ${claim.run} is saved without ${parts} of its result. ${message}${advice}`);
+  warn(`${step ? "a step of " : ""}run ${claim.run} is saved without ${parts} of its result. ${message}`);
   return packed;
 }
 

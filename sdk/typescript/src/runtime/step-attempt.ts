@@ -1,5 +1,4 @@
 import { AsyncResource } from "node:async_hooks";
-import { isGeneratorFunction } from "node:util/types";
 import { BadValue } from "../client/errors.js";
 import type { Activity } from "../client/activity.js";
 import type { Packed } from "../client/stored-values.js";
@@ -12,7 +11,7 @@ import { expectedBackoffMs, noteCleanupBackoff } from "./cleanup-backoff.js";
 import { failureFields, reportFailure, stepTimeoutError, isUnlisted } from "./failure.js";
 import { failureOf, type SavedStep, stepId, valueOf } from "./history.js";
 import type { Operation, Plan } from "./operation.js";
-import { packResult } from "./results.js";
+import { finishStepResult } from "./results.js";
 import { clock, type RunningStep } from "./running-steps.js";
 import { type Scope, scopes } from "./scope.js";
 import { sendSnooze, snoozeFromStep } from "./snooze.js";
@@ -28,13 +27,6 @@ export function planStep<T>(
   options: StepOptions & { schema?: Schema },
 ): Plan<T> {
   if (typeof work !== "function") throw new BadValue("work", "a step needs a function", "pass () => work()");
-  if (isGeneratorFunction(work)) {
-    throw new BadValue(
-      "work",
-      "a step would never run the body of a generator function",
-      "iterate over it in the step",
-    );
-  }
   const { hooks, stragglers, runningSteps, settings } = run.host;
   const { noRetry = run.definition.options.noRetry, limits = [], atMostOnce = false, schema } = options;
   const { retryOn = run.definition.options.retryOn } = options;
@@ -87,16 +79,16 @@ export function planStep<T>(
     let hasReturned = false; // the function's effect has happened, so a failure after that must not repeat it
     try {
       const { json, types } = await hooks.observe(activity, async () => {
-        let value;
+        let getResult;
         try {
-          value = await callFunction(operation, activity, call, saveLate);
+          getResult = await callFunction(operation, activity, call, saveLate);
         } catch (error) {
           if (!(error instanceof Snooze) || atMostOnce || !run.pending.has(operation)) throw error;
           activity.outcome = "suspended";
           snoozeFromStep(run, error, call);
         }
         hasReturned = true;
-        return packResult(run, value, name);
+        return getResult?.() ?? {};
       });
       if (activity.outcome === "interrupted" || activity.outcome === "suspended") return;
       let fields: object = types ? { ...record(), value_types: types } : record();
@@ -131,7 +123,7 @@ export function planStep<T>(
     activity: Activity,
     call: RunningStep,
     saveLate: (result: Packed) => Promise<void>,
-  ): Promise<unknown> {
+  ): Promise<(() => Packed) | undefined> {
     const { name, key } = call;
     const controller = new AbortController();
     const retriesLeft = Math.max(0, retries - activity.attempt);
@@ -141,7 +133,7 @@ export function planStep<T>(
     call.startedAt = clock();
     run.unsaved.add((operation.running = call));
     const clearNote = runningSteps.add(call);
-    return new Promise((resolve, reject) => {
+    return new Promise<(() => Packed) | undefined>((resolve, reject) => {
       const abandon = (abortDelayMs: number, timeout?: Error) => {
         scope.isOver = true;
         if (timeout) reject(timeout);
@@ -149,8 +141,7 @@ export function planStep<T>(
         resolve(undefined);
         const mayHaveStoppedEarly = abortCall(step, controller, abortDelayMs, timeout);
         const isComplete = () => !timeout && !mayHaveStoppedEarly() && wantsLateResult(operation);
-        const finishLate = async (value: unknown) =>
-          isComplete() ? saveLate(packResult(run, value, name)) : undefined;
+        const finishLate = async (getResult: () => Packed) => (isComplete() ? saveLate(getResult()) : undefined);
         void Promise.resolve().then(() => holdBackRetry(step, running.then(finishLate)));
       };
       operation.abort = abandon;
@@ -163,7 +154,7 @@ export function planStep<T>(
         const timeOut = () => run.cancellation?.deferTimeout(operation, report) || report();
         timer = setTimeout(timeOut, Math.min(timeoutMs, MAX_TIMER_MS));
       }
-      const running = scopes.run(scope, async () => await work(step));
+      const running = scopes.run(scope, async () => finishStepResult(run, await work(step), name, controller));
       running.then(resolve, reject);
     }).finally(() => {
       clearTimeout(timer);
