@@ -24,6 +24,9 @@ type codec struct{ keyring }
 
 func (c codec) encodeStored(field string, value any, maxBytes int, limitBy map[string]string) (json.RawMessage, error) {
 	data, err := c.encode(field, value, maxBytes)
+	if reason := describeHiddenData(data, value); reason != "" {
+		return nil, invalid(field, "%s, so its data would be lost; export its fields", reason)
+	}
 	return c.encrypt(data, hints{limitBy: limitBy}), err
 }
 

@@ -42,7 +42,7 @@ func ExactlyOnce[T any](ctx context.Context, tx *Tx, fn func(context.Context) (T
 		if err != nil {
 			return zero, err
 		}
-		data, err := encodeStepResult(ctx, "ExactlyOnce", result)
+		data, err := encodeResult(ctx, "ExactlyOnce", result)
 		if err == nil {
 			err = write.save(ctx, data)
 		}

@@ -1,7 +1,6 @@
 package flowfabric
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -37,18 +36,9 @@ func Step[T any](ctx context.Context, name string, fn func(context.Context) (T, 
 		if err != nil {
 			return nil, err
 		}
-		return encodeStepResult(ctx, name, result)
+		return encodeResult(ctx, name, result)
 	}
 	return await[T](ctx, &operation{kind: "step", name: name, keys: []string{o.key}, function: &stepFunction{o, call}})
-}
-
-func encodeStepResult[T any](ctx context.Context, name string, result T) (json.RawMessage, error) {
-	data, err := encodeResult(ctx, name, result)
-	if (string(data) == "{}" || bytes.HasPrefix(data, []byte("[{}"))) && hasOnlyHiddenData(reflect.ValueOf(result)) {
-		Logger(ctx).Warn("the step's result has no exported fields, so it is saved empty; export its fields, or use Do",
-			"type", fmt.Sprintf("%T", result))
-	}
-	return data, err
 }
 
 // encodeResult omits what JSON can't hold. Other errors are permanent, because the function has had its effect.
@@ -62,6 +52,9 @@ func encodeResult[T any](ctx context.Context, field string, result T) (json.RawM
 	codec := scopeOf(ctx).codec()
 	data, err := codec.encode(field, &result, maxValueBytes)
 	if err == nil {
+		if reason := describeHiddenData(data, &result); reason != "" {
+			return encodeJSON(omissionMarker(reason))
+		}
 		return data, nil
 	}
 	s := salvager{visited: map[pointee]any{}}

@@ -158,13 +158,3 @@ func hasOwnEncoding(t reflect.Type) bool {
 		reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextMarshaler]()) ||
 		(t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8)
 }
-
-// hasOnlyHiddenData reports whether v, or its first element, is a struct that has data but no exported field.
-func hasOnlyHiddenData(v reflect.Value) bool {
-	if v.Kind() == reflect.Slice && v.Len() > 0 {
-		v = v.Index(0)
-	}
-	v = reflect.Indirect(v)
-	return v.Kind() == reflect.Struct && !v.IsZero() && !hasOwnEncoding(v.Type()) &&
-		!slices.ContainsFunc(reflect.VisibleFields(v.Type()), reflect.StructField.IsExported)
-}

@@ -184,7 +184,7 @@ func TestForgottenGoroutineIsReported(t *testing.T) {
 	}
 }
 
-func TestDroppedWorkAndDataAreReported(t *testing.T) {
+func TestDroppedWorkIsReported(t *testing.T) {
 	task := ff.NewJob("hasty", nil, func(ctx context.Context, hasContinued bool) error {
 		ff.Go(ctx, func(ctx context.Context) (int, error) {
 			return 0, ff.Do(ctx, "mail", func(context.Context) error { return errDeclined })
@@ -192,14 +192,12 @@ func TestDroppedWorkAndDataAreReported(t *testing.T) {
 		if !hasContinued {
 			return ff.ContinueAsNew(ctx, true)
 		}
-		type quote struct{ cents int }
-		must(ff.Step(ctx, "quote", func(context.Context) (quote, error) { return quote{cents: 1}, nil }))
 		return ff.Sleep(ctx, "nap", time.Minute)
 	})
 	env, log := newLoggedEnv(t, task)
 	must(task.Submit(t.Context(), env.Client, false, nil))
 	env.Advance(time.Hour)
-	for _, warning := range []string{"ContinueAsNew abandoned", "a branch that had failed", "no exported fields"} {
+	for _, warning := range []string{"ContinueAsNew abandoned", "a branch that had failed"} {
 		log.await(t, warning)
 	}
 }
