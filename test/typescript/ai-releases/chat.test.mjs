@@ -177,13 +177,25 @@ test("regenerating cancels the unfinished reply, and an approval can time out", 
 
 test("a chat continues after answers that no reply has acted on", async (context) => {
   const { open, latestRun } = await start(context, fakeModel([[calls("refund", 1), calls("refund", 2)], [says("$")]]));
-  const chat = await ask(open());
+  let requests = 0;
+  const network = (response) =>
+    ++requests === 2 ? response.body.cancel().then(() => Promise.reject(new Error("offline"))) : response;
+  const chat = await ask(open({ network }));
   await (await latestRun()).cancel();
   await answer(chat, { approved: true }, { approved: false });
-  assert.equal(chat.error?.message, "The reply did not complete (cancelled).");
+  assert.equal(chat.error?.message, "offline");
   await ask(chat);
   assert.ifError(chat.error);
   assert.match(shown(chat).join(), /unknown whether this tool call was executed/);
+});
+
+test("a reply whose run was cancelled directly loads without an error", async (context) => {
+  const { open, latestRun } = await start(context, fakeModel(REFUND));
+  await ask(open());
+  await (await latestRun()).cancel("an operator stopped it");
+  const reloaded = open();
+  await reloaded.resumeStream();
+  assert.deepEqual([reloaded.status, shown(reloaded)], ["ready", ["One moment.", "output-denied"]]);
 });
 
 test("DELETE denies the open approvals", async (context) => {

@@ -9,9 +9,6 @@ import { Reply } from "./reply.js";
 
 const REWRITTEN = "The reply was retried from an earlier step. Reload the page once it has finished, or regenerate it.";
 
-/** Only a reply that was cancelled with this reason ends without an error. */
-export const STOP_REASON = "stopped by a DELETE request to the chat";
-
 /**
  * Ends a stopped reply. If its last step had only finished tool calls, `sendAutomaticallyWhen` would restart it.
  * `useChat` adds a step only together with a part, so this adds one and removes it again.
@@ -55,8 +52,8 @@ export async function* followRun(
         if (reply.answerable.has(answer.name) && unsent.delete(answer)) await sendAnswer(run, answer, answerAs);
       }
     }
-    const { status, reason } = await run.describe();
-    if (status === "cancelled" && reason === STOP_REASON) {
+    const { status } = await run.describe();
+    if (status === "cancelled") {
       const denials = reply.denyOpenRequests();
       for (const chunk of denials) message.add(chunk);
       return yield last(...denials, ...message.closingChunks(), ...EMPTY_STEP, { type: "finish" });

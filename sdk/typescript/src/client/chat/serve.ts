@@ -6,7 +6,7 @@ import { HEADERS, toStream } from "../relay.js";
 import type { Run } from "../run.js";
 import { checkOptions, checkText } from "../values.js";
 import { completeReply } from "./abandoned.js";
-import { type FollowOptions, followRun, STOP_REASON, wasRewritten } from "./follow.js";
+import { type FollowOptions, followRun, wasRewritten } from "./follow.js";
 import { type Answer, type Message, type Position, readAnswers } from "./protocol.js";
 
 /** The body that the browser sent, with the fields of the `body` option. Validate it before you use it. */
@@ -63,7 +63,7 @@ export async function serveChat<Input>(
   }
   if (request.method === "DELETE") {
     const run = await task.find(key);
-    await run?.cancel(STOP_REASON).catch((error: unknown) => {
+    await run?.cancel("stopped by a DELETE request to the chat").catch((error: unknown) => {
       if (!hasCode(error, "execution_not_active")) throw error; // the reply has just finished
     });
     return new Response(null, { status: 204, headers: HEADERS });
