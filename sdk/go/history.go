@@ -17,6 +17,8 @@ type step struct {
 	wireStep
 	isBusy bool // it is executing, or a command about it has no response yet
 	uses   int  // the number of operations that have referred to it
+
+	isApproval bool // the server reports an approval as a signal
 }
 
 func (s *step) isUnstarted() bool { return s.State == "" && !s.isBusy }

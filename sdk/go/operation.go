@@ -23,7 +23,8 @@ type operation struct {
 	concurrency  int                  // the most steps that are open at once, or zero
 	isUnordered  bool                 // the outcome is known once the step exists, and is delivered before all others
 	isShared     bool                 // other operations may use the same step, so this one never withdraws it
-	inputsDigest string               // of a group of children
+	isApproval   bool
+	inputsDigest string // of a group of children
 
 	ctx           context.Context
 	branch        *branch       // nil in a goroutine of the user
@@ -102,7 +103,11 @@ func (inv *invocation) open(op *operation) error {
 			if s.State != "" {
 				inv.replay.note(VerdictChanged, op.name, fmt.Sprintf("the code uses the %s %q as a %s", s.Kind, op.name, op.kind))
 			}
-			return invalid(op.name, "this run already has a %s with that name; use a different name", s.Kind)
+			existing := "a " + s.Kind
+			if s.isApproval {
+				existing = "an approval"
+			}
+			return invalid(op.name, "this run already has %s with that name; use a different name", existing)
 		case s.uses > 0 && (!op.isShared || op.isUnordered):
 			return invalid(op.name, "this name was used twice with the key %q; give each call its own WithKey", key)
 		}
@@ -113,6 +118,7 @@ func (inv *invocation) open(op *operation) error {
 	for _, key := range op.keys {
 		s := inv.history.step(stepID{op.name, key}, op.kind)
 		s.uses++
+		s.isApproval = op.isApproval
 		op.steps = append(op.steps, s)
 	}
 	op.ordinal, op.unfinished = op.steps[0].uses-1, slices.Clone(op.steps)

@@ -34,7 +34,9 @@ func waitForSignal[T any](ctx context.Context, name, question string, options []
 		return value, err
 	}
 	cmd := &command{Type: "wait", Signal: name, Question: question, Approvers: o.approvers, DurationMS: o.timeoutMS()}
-	return await[T](ctx, commandOperation("signal", name, o.key, cmd))
+	op := commandOperation("signal", name, o.key, cmd)
+	op.isApproval = question != ""
+	return await[T](ctx, op)
 }
 
 // Drain takes all unread signals of this name, oldest first, without waiting. It skips signals that don't fit T, and

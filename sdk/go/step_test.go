@@ -84,6 +84,18 @@ func TestTimeoutOfAStepMatchesBothErrors(t *testing.T) {
 	matches(t, err, context.DeadlineExceeded, "")
 }
 
+func TestNameConflictWithAnApprovalNamesTheApproval(t *testing.T) {
+	_, run := start(t, nil, func(ctx context.Context) error {
+		must(ff.Approval(ctx, "publish", "Publish it?"))
+		err := ff.Do(ctx, "publish", func(context.Context) error { return nil })
+		matches(t, err, ff.ErrInvalid, "already has an approval with that name")
+		return nil
+	})
+	reaches(t, run, ff.StatusAwaitingApproval)
+	check(run.Approve(t.Context(), "publish", nil))
+	must(run.Result(t.Context()))
+}
+
 func TestMistakesAreRejectedBeforeTheEffect(t *testing.T) {
 	var j journal
 	effect := func(context.Context) error { j.add("effect"); return nil }

@@ -387,7 +387,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict
       return { signal: name, question, approvers, duration_ms: optionalMs(options.timeout, "timeout", true) };
     };
     const traits = { returnsUnread: question === undefined, mayWaitForever: options.timeout === undefined };
-    const plan = { ...this.#command("signal", "wait", fields, read), ...traits };
+    const plan = { ...this.#command("signal", "wait", fields, read), ...traits, isApproval: question !== undefined };
     const allowed = question === undefined ? ["timeout", "schema"] : ["timeout", "schema", "approvers"];
     return this.#open(name, options, allowed, () => plan);
   }

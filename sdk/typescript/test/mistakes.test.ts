@@ -66,6 +66,17 @@ test("reading a getter of a step's error after resuming logs a warning", async (
   assert.match(warnings.join(), /the field "status" .* was not saved/);
 });
 
+test("a name conflict with an approval names the approval", async () => {
+  const publish = app.task("publish", async (task) => {
+    await task.approval("publish", "Publish it?");
+    await task.step("publish", () => undefined);
+  });
+  const run = await publish.submit();
+  await reaches(run, "awaiting_approval");
+  await run.approve("publish");
+  await assert.rejects(run.result(), /already has an approval with that name/);
+});
+
 test("a failure handler captures logs if its task does", async (context) => {
   const logged = app.task("logged", { captureLogs: true }, () => assert.fail("broken"));
   let lines: unknown[] | undefined;

@@ -15,6 +15,8 @@ export interface SavedStep extends WireStep {
   isBusy?: boolean;
   /** Commands about the step carry the cleanup mark. */
   isCleanup?: boolean;
+  /** The handler has opened it as an approval, which the server reports as a signal. */
+  isApproval?: boolean;
 }
 
 const STEP_OVERHEAD = 200;

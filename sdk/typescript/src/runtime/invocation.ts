@@ -208,6 +208,7 @@ export class Invocation {
     const operation = new Operation(plan, steps as [SavedStep], isCleanup, this.#turn, this);
     operation.ordinal = this.#uses.get(operation.steps[0]) ?? 0;
     for (const step of steps) this.#uses.set(step, (this.#uses.get(step) ?? 0) + 1);
+    if (plan.isApproval) operation.steps[0].isApproval = true;
     this.cancellation?.applyRecord(operation);
     this.abortedSteps?.noteOpened(operation);
     this.pending.add(operation);
@@ -615,7 +616,8 @@ export class Invocation {
   #isNewStep(name: string, key: string, plan: Plan): boolean {
     const step = this.history.steps.get(stepId({ name, key }));
     if (step && step.kind !== plan.kind && step.state !== "withdrawn") {
-      throw new BadValue(name, `this run already has a ${step.kind} with that name`, "use a different name");
+      const existing = step.isApproval ? "an approval" : `a ${step.kind}`;
+      throw new BadValue(name, `this run already has ${existing} with that name`, "use a different name");
     }
     if (step && this.#uses.has(step) && (!plan.isShared || plan.isUnordered)) {
       const problem = `this step name was used twice${key && ` with the key "${key}"`}`;

@@ -5,6 +5,7 @@ import type { RunningStep } from "./running-steps.js";
 /** Describes something that a handler can wait for: a step, a wait, a charge or a group of children. */
 export interface Plan<T = unknown> {
   kind: "step" | "sleep" | "signal" | "child";
+  isApproval?: boolean;
   /** The key of each step. By default there is one step, whose key is the `key` option. */
   keys?: string[];
   /** Creates a step on the server, or makes an attempt. If it throws, the handler receives that error. */
