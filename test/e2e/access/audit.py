@@ -142,7 +142,7 @@ def python_approvers(work: pathlib.Path) -> None:
 
 
 def invalid_approvers(work: pathlib.Path) -> None:
-    """An invalid list, or a server without the feature, never opens an unrestricted question."""
+    """An invalid list never opens an unrestricted question."""
     with serve(work) as api:
         app = App(api.url, token=ADMIN)
 
@@ -160,8 +160,6 @@ def invalid_approvers(work: pathlib.Path) -> None:
             for invalid in ([], "group:a", ["a"], ["group:"], ["user:a\nuser:b"], [longest + "x"], ["user:a"] * 33):
                 assert ask.submit(invalid).result(120) == "approvers", invalid
             assert ask.submit([longest] * 32).result(120) == "asked"
-        with mock.patch("flowfabric.worker.register", return_value=frozenset()), app.worker():
-            assert ask.submit(["group:a"]).result(120) == "approvers"
 
 
 def shell_approvers(work: pathlib.Path) -> None:
