@@ -169,4 +169,6 @@ def python_replaces_a_busy_embedded_server(kind: str) -> None:
 
 
 obstacle = role_without_ownership if sys.argv[1] == "postgres" else engines_cannot_be_listed
-run_store_cases([older_engine, obstacle, commands_that_only_read, embedded_server, python_replaces_a_busy_embedded_server])
+run_store_cases(
+    [older_engine, obstacle, commands_that_only_read, embedded_server, python_replaces_a_busy_embedded_server]
+)
