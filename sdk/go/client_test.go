@@ -261,7 +261,7 @@ func TestTLSTokensAndOldServers(t *testing.T) {
 	check(os.WriteFile(authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
 	matches(t, open().Ping(t.Context()), nil, "Config.Token")
 	t.Setenv("FF_API_TOKEN", "secret\n")
-	matches(t, errorOf(open().StartWorker(t.Context(), workerFor(echo))), nil, "ff schema upgrade")
+	matches(t, errorOf(open().StartWorker(t.Context(), workerFor(echo))), nil, "upgrade the server")
 }
 
 func TestEmbeddedServerIsShared(t *testing.T) {
