@@ -105,7 +105,6 @@ func (inv *invocation) compareInputsDigest(op *operation) error {
 	i := slices.IndexFunc(op.steps, func(s *step) bool { return s.InputsDigest != "" })
 	if op.inputsDigest != "" && i >= 0 && op.steps[i].InputsDigest != op.inputsDigest {
 		inv.post(inv.commandOf(op, op.steps[i]), func(*commandResult) {})
-		return inv.checkStrictInputs(op.name, op.steps[i].InputsDigest, op.inputsDigest)
 	}
 	return nil
 }

@@ -26,8 +26,6 @@ func withScope(ctx context.Context, s scope) context.Context {
 	return context.WithValue(ctx, scopeKey{}, s)
 }
 
-func (s scope) isStrict() bool { return s.inv != nil && s.inv.worker.config.Strict > 0 }
-
 func (s scope) codec() codec {
 	if s.inv == nil {
 		return codec{}

@@ -183,7 +183,6 @@ func ExampleClient_StartWorker() {
 		defer stop()
 		worker, err := client.StartWorker(ctx, flowfabric.WorkerConfig{
 			Tasks:  []flowfabric.AnyTask{summarize},
-			Strict: 1,
 			Limits: []flowfabric.Limit{{Name: "llm", Running: 20, Per: map[time.Duration]int{time.Minute: 500}}},
 		})
 		if err != nil {

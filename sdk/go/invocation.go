@@ -68,7 +68,6 @@ type invocation struct {
 	isInBatch        bool           // the batch function is executing
 	failedRun        *failedHistory // set in a failure handler
 	provenKeys       []string       // the IDs of the encryption keys that have decrypted a value of the run
-	unkeyedTask      string         // in strict mode, the first task that it has submitted outside a step without a key
 	cutOffs          []cutOff
 	handledCutOffs   int // the first cut-offs, which need no further look
 	heldBack         int // goroutines in awaitCause

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,7 +17,7 @@ import (
 	"flowfabric/flowfabrictest"
 )
 
-func TestStrictJobsAndBatchesMaySubmitAndSnooze(t *testing.T) {
+func TestJobsAndBatchesMaySubmitAndSnooze(t *testing.T) {
 	env, options := flowfabrictest.New(t), ff.TaskOptions{Retries: 1}
 	var mails, calls, batches atomic.Int32
 	var j journal
@@ -32,7 +33,7 @@ func TestStrictJobsAndBatchesMaySubmitAndSnooze(t *testing.T) {
 			must(mail.Submit(ctx, env.Client, none{}, nil))
 			return items, ff.ItemErrors{outcomes[batches.Add(1)-1]}
 		})
-	env.StartWorker(ff.WorkerConfig{Tasks: []ff.AnyTask{mail, order, flush}, Strict: 1})
+	env.StartWorker(ff.WorkerConfig{Tasks: []ff.AnyTask{mail, order, flush}})
 	for _, task := range []*ff.Task[none, none]{order, flush} {
 		run := must(task.Submit(t.Context(), env.Client, none{}, nil))
 		env.Advance(time.Hour)
@@ -81,11 +82,11 @@ func TestInputAndFailureOfARunThatNeverStarted(t *testing.T) {
 	j.await(t, "true map[tenant:acme] map[]")
 }
 
-func TestStrictWorkerOfAnUnusedDefaultQueueWarns(t *testing.T) {
+func TestWorkerOfAnUnusedDefaultQueueWarns(t *testing.T) {
 	env, log := newLoggedEnv(t)
 	for _, queue := range []string{"default", ""} {
 		mail := job("mail"+queue, &ff.TaskOptions{Queue: queue}, func(context.Context) error { return nil })
-		env.StartWorker(ff.WorkerConfig{Tasks: []ff.AnyTask{mail}, Queues: []string{"default"}, Strict: 1})
+		env.StartWorker(ff.WorkerConfig{Tasks: []ff.AnyTask{mail}, Queues: []string{"default"}})
 		equal(t, strings.Contains(log.String(), "serves only the queue"), queue == "")
 	}
 }
@@ -113,5 +114,40 @@ func TestScheduleAcceptsADurationString(t *testing.T) {
 	equal(t, stored("dynamic"), "60m")
 	for _, interval := range []string{"1m0.5s", "-1h0m0s", "0s"} {
 		matches(t, schedule(interval), nil, interval)
+	}
+}
+
+func TestCancelResolvesAKey(t *testing.T) {
+	env := flowfabrictest.New(t)
+	order := job("order", nil, func(context.Context) error { return errors.New("down") })
+	env.StartWorker(workerFor(order))
+	options := &ff.SubmitOptions{Key: "7", UniqueUntil: ff.UntilResolved, OnConflict: ff.ConflictReject}
+	run := must(order.Submit(t.Context(), env.Client, none{}, options))
+	env.Advance(2 * day)
+	matches(t, errorOf(order.Submit(t.Context(), env.Client, none{}, options)), nil, "already has the key")
+	check(run.Cancel(t.Context(), "unwanted"))
+	must(order.Submit(t.Context(), env.Client, none{}, options))
+}
+
+func TestStrictAcceptsOnlyZeroAndOne(t *testing.T) {
+	env := flowfabrictest.New(t)
+	for level, isValid := range map[int]bool{-1: false, 0: true, 1: true, 2: false} {
+		_, err := env.Client.StartWorker(t.Context(), ff.WorkerConfig{Tasks: []ff.AnyTask{echo}, Strict: level})
+		equal(t, errors.Is(err, ff.ErrInvalid), !isValid)
+	}
+}
+
+func TestOneBadItemDoesNotFailItsBatch(t *testing.T) {
+	flush := ff.NewBatchTask("flush", ff.BatchOptions{Size: 3}, func(_ context.Context, items []int) ([]int, error) {
+		if slices.Contains(items, 2) {
+			return nil, errDeclined
+		}
+		return items, nil
+	})
+	env := flowfabrictest.New(t, flush)
+	runs := must(flush.SubmitMany(t.Context(), env.Client, []ff.Submission[int]{{Input: 1}, {Input: 2}, {Input: 3}}))
+	env.Advance(time.Hour)
+	for i, status := range []ff.Status{ff.StatusCompleted, ff.StatusFailed, ff.StatusCompleted} {
+		reaches(t, runs[i], status)
 	}
 }

@@ -88,9 +88,6 @@ func (inv *invocation) open(op *operation) error {
 	if err := op.ctx.Err(); err == context.Canceled && op.branch != nil {
 		return err
 	}
-	if err := inv.checkEarlierSubmissions(); err != nil {
-		return err
-	}
 	added := 0
 	for _, key := range op.keys {
 		if err := cmp.Or(checkText("name", op.name, 1, 128), checkText("key", key, 0, 256)); err != nil {

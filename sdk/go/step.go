@@ -151,7 +151,7 @@ func ContinueAsNew(ctx context.Context, input any) error {
 	if err := inv.enter(caller); err != nil {
 		return err
 	}
-	if failure := inv.failure; failure != nil && inv.worker.config.Strict > 0 {
+	if failure := inv.failure; failure != nil {
 		inv.mu.Unlock()
 		return failure
 	}

@@ -150,7 +150,6 @@ func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []
 		for i, item := range items {
 			options, startSignal := item.Options.withRequestKey()
 			body, err := encoder.encode(&item.Input, options)
-			err = cmp.Or(err, checkStrictSubmission(ctx, t.def.name, item.Options))
 			if errs[i] = err; err == nil {
 				s := &submission{ctx: ctx, index: i, body: body, key: orZero(item.Options).Key, done: make(chan struct{})}
 				s.startSignal = startSignal

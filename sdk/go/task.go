@@ -105,7 +105,6 @@ type wireTask struct {
 	NoHistory    bool              `json:"no_history,omitempty"`
 	On           []string          `json:"on,omitempty"`
 	CancelOn     []string          `json:"cancel_on,omitempty"`
-	Strict       int               `json:"strict,omitempty"`
 
 	FailureRetentionMS int64    `json:"failure_retention_ms,omitempty"`
 	ExpiresMS          int64    `json:"expires_ms,omitempty"`
@@ -149,9 +148,11 @@ type BatchOptions struct {
 // NewBatchTask defines a task whose function receives the inputs of several runs at once. It can't use steps.
 //
 // fn returns either no results or one for each input. To fail and retry only some of the runs, return [ItemErrors].
-// Any other error fails all of them.
+// Any other error fails the attempt of all of them. A batch task has at least one retry, so that one bad input doesn't
+// fail the other runs.
 func NewBatchTask[In, Out any](name string, options BatchOptions, fn func(context.Context, []In) ([]Out, error)) *Task[In, Out] {
 	batch := &wireBatch{options.Size, milliseconds(cmp.Or(options.Wait, time.Second))}
+	options.Retries = cmp.Or(options.Retries, 1) // The retry separates a bad item from the rest of its batch.
 	def := newDefinition[In](name, options.TaskOptions, batch)
 	def.callBatch = func(ctx context.Context, items []any) ([]json.RawMessage, ItemErrors, error) {
 		inputs := make([]In, len(items))

@@ -32,10 +32,9 @@ func (t *testTransactions) end(ctx context.Context, commit bool) error {
 }
 
 // afterFunction takes the context and error of a task or step function. If the function succeeded, its transactions
-// count as committed, so that one Advance runs a whole chain of jobs. That needs strict mode, because other tests
-// can call Rollback after the function has returned. The receiver is nil outside tests.
+// count as committed, so that one Advance runs a whole chain of jobs. The receiver is nil outside tests.
 func (t *testTransactions) afterFunction(ctx context.Context, err error) error {
-	if t == nil || err != nil || !scopeOf(ctx).isStrict() {
+	if t == nil || err != nil {
 		return err
 	}
 	s := scopeOf(ctx)

@@ -96,7 +96,7 @@ func (t *Task[In, Out]) submitInTx(ctx context.Context, client *Client, tx *Tx, 
 		for i, item := range items {
 			run := &Run[Out]{runRef{client: client, task: t.def}}
 			row := sqlSubmission{run: &run.r, reject: func(err error) { runs[i], errs[i] = nil, err }}
-			if errs[i] = row.prepare(ctx, &item.Input, item.Options, activity); errs[i] == nil {
+			if errs[i] = row.prepare(&item.Input, item.Options, activity); errs[i] == nil {
 				runs[i], rows = run, append(rows, row)
 			}
 		}
@@ -116,11 +116,8 @@ type sqlSubmission struct {
 	reject    func(error)
 }
 
-func (s *sqlSubmission) prepare(ctx context.Context, input any, options *SubmitOptions, activity *Activity) (err error) {
+func (s *sqlSubmission) prepare(input any, options *SubmitOptions, activity *Activity) (err error) {
 	client, task := s.run.client, s.run.task
-	if err = checkStrictSubmission(ctx, task.name, options); err != nil {
-		return err
-	}
 	if s.fields, err = client.prepareSubmission(task, input, orZero(options), activity); err != nil {
 		return err
 	}

@@ -24,8 +24,7 @@ const minStoreFormat = 11
 type WorkerConfig struct {
 	Tasks  []AnyTask
 	Limits []Limit
-	// Strict is the level of strict mode, which has safer defaults and turns common mistakes into errors. Use 1 in a new
-	// application, and the same level in all workers of a task.
+	// Strict has no effect. It must be 0 or 1.
 	Strict int
 	// Queues defaults to the queues of the tasks.
 	Queues []string
@@ -130,7 +129,6 @@ func (c *Client) StartWorker(ctx context.Context, config WorkerConfig) (*Worker,
 		w.probes.close()
 		return nil, ErrClosed
 	}
-	w.warnOfOmittedTasks(c.workers)
 	c.workers = append(c.workers, w)
 	w.probes.noteContact(nil)
 	w.probes.notePulse()
@@ -148,26 +146,11 @@ func (c *Client) StartWorker(ctx context.Context, config WorkerConfig) (*Worker,
 	return w, nil
 }
 
-// warnOfOmittedTasks reports the tasks of sibling workers that the server now treats as removed by a deploy.
-func (w *Worker) warnOfOmittedTasks(siblings []*Worker) {
-	for _, sibling := range siblings {
-		if w.config.App == "" || sibling.config.App != w.config.App {
-			continue
-		}
-		for name, task := range sibling.tasks {
-			if w.tasks[name] == nil && len(task.options.Schedules)+len(task.options.On) > 0 {
-				w.client.logger.Warn("a task loses its Schedules and On, because a newer worker of its app omits the task; "+
-					"give every worker all Tasks, and divide the work with Queues", "task", name, "app", w.config.App)
-			}
-		}
-	}
-}
-
 func (c *Client) newWorker(ctx context.Context, config WorkerConfig) (*Worker, error) {
 	config.Concurrency = cmp.Or(config.Concurrency, 100)
 	config.Lease, config.Grace = cmp.Or(config.Lease, 15*time.Second), cmp.Or(config.Grace, 30*time.Second)
 	tasks, err := definitionsOf(config.Tasks)
-	err = cmp.Or(err, checkRange("Concurrency", config.Concurrency, 1, 10_000), checkRange("Strict", config.Strict, 0, maxStrictLevel),
+	err = cmp.Or(err, checkRange("Concurrency", config.Concurrency, 1, 10_000), checkRange("Strict", config.Strict, 0, 1),
 		checkRange("Lease", config.Lease, time.Second, 24*time.Hour), checkDuration("Grace", config.Grace),
 		checkDuration("ExitWhenIdle", config.ExitWhenIdle))
 	if err != nil {
@@ -192,8 +175,6 @@ func (w *Worker) encodeRegistration(host string) ([]byte, error) {
 	for _, name := range slices.Sorted(maps.Keys(w.tasks)) {
 		task, err := w.tasks[name].registration()
 		task.Definition = w.client.codec.definitionHash(task.Definition)
-		task.Strict = w.config.Strict
-		err = cmp.Or(err, checkStrictTask(&task))
 		if len(task.On) > 0 && len(task.LimitBy) > 0 && w.client.codec.encrypts {
 			err = invalid("LimitBy", "the server cannot read a limit's key in an encrypted event; "+
 				"move LimitBy to another task, and start that task as a child")

@@ -284,7 +284,7 @@ func TestAdvanceRunsAChainOfTransactions(t *testing.T) {
 		}
 		return errors.Join(submit(ctx), errors.New("rolled back"))
 	})
-	env.StartWorker(ff.WorkerConfig{Strict: 1, Tasks: []ff.AnyTask{stage}})
+	env.StartWorker(ff.WorkerConfig{Tasks: []ff.AnyTask{stage}})
 	must(next.Submit(t.Context(), env.Client, 1, nil))
 	env.Advance(time.Hour)
 	env.Rollback()

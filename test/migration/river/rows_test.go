@@ -284,7 +284,7 @@ func TestRunOnStart(t *testing.T) {
 func TestPriority(t *testing.T) {
 	row(t, "`Priority`, where 1 starts first", func(s *system) {
 		s.config.Queues = map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: 1}}
-		s.options.Queue, s.workers = "default", []ff.WorkerConfig{{Strict: 1, Queues: []string{"default"}, Concurrency: 1}}
+		s.options.Queue, s.workers = "default", []ff.WorkerConfig{{Queues: []string{"default"}, Concurrency: 1}}
 		order := make(chan string, 3)
 		s.ourWork = func(_ context.Context, in args) error {
 			order <- in.Name

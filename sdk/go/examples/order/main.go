@@ -21,7 +21,7 @@ var forHours = &flowfabric.TaskOptions{Retries: 30, Backoff: flowfabric.Backoff{
 
 var orderTask = flowfabric.NewTask("order", forHours, processOrder).AfterFailure(refundOrder)
 
-var workerConfig = flowfabric.WorkerConfig{Tasks: []flowfabric.AnyTask{orderTask}, Strict: 1}
+var workerConfig = flowfabric.WorkerConfig{Tasks: []flowfabric.AnyTask{orderTask}}
 
 var errNotApproved = errors.New("the order was not approved")
 
