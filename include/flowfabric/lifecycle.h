@@ -598,11 +598,11 @@ struct ff_replay_execution_args {
   bool skip_replaced;
   size_t reserved; /* leave it 0 */
   /* Ignores max_replay_count, also in the children that the retry resumes. Outside a bulk retry, it also overrides a
-   * dismissal and the checks of strict mode. */
+   * dismissal and the checks of undone steps. */
   bool force;
   size_t reserved2;                   /* leave it 0 */
   bool failed_steps FF_OMIT_EMPTY;    /* clears only failed, interrupted and undone steps, also in children */
-  bool skip_abandoned FF_OMIT_EMPTY; /* also skip a child of a cancelled or dismissed run */
+  bool skip_abandoned FF_OMIT_EMPTY;  /* has no effect */
   size_t reserved3;                  /* leave it 0 */
   bool skip_expired FF_OMIT_EMPTY;   /* skip a run that expired before it started */
   bool keep_start FF_OMIT_EMPTY; /* a run that ended before its start time waits for that time again */

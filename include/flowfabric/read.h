@@ -62,6 +62,7 @@ struct ff_pending_approvals {
 struct ff_run_details {
   uint8_t status FF_ENUM(run_status);
   uint8_t dismissed FF_ENUM(dismissal); /* why its work is no longer wanted, or none */
+  uint32_t finished_child_count; /* of child_count; a detached child counts once it has started */
   struct ff_str key; /* its idempotency key */
   struct ff_id parent;
   struct ff_str queue; /* its task's queue if it was submitted without one, else its lane_id */

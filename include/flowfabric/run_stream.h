@@ -79,6 +79,7 @@ struct ff_read_run_stream_result {
   bool has_progress_percent;
   uint32_t progress_percent;
   struct ff_str progress_message;
+  uint32_t child_count, finished_child_count; /* as in ff_run_details */
 };
 FF_OPERATION(read_run_stream, .summary = "Reads the stream of a run, waiting for new events",
              .class = "wait", .scopes = "read", .required = "execution_id", .route = "run");

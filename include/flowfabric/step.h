@@ -345,7 +345,7 @@ FF_OPERATION(list_waits, .summary = "Lists steps that are waiting for a signal o
 
 /*
  * Finds the runs that were submitted with an idempotency key, in any queue. Pass execution_kind to find only the runs
- * of one task. If a run of that task was submitted with this key and key_by_kind (see submit), only that run is
+ * of one task. If a run of that task was submitted with this key, only that run is
  * returned. After the key has expired, the newest stored run of each task is returned.
  *
  * Errors: invalid_input.

@@ -44,7 +44,7 @@ struct ff_submit_args {
   /* Durations from now. They are alternatives to delay_until and deadline_at, which are points in time and are
    * affected by clock changes. */
   uint64_t delay_ms, deadline_ms;
-  bool key_by_kind;   /* scope idempotency_key to the task, across all queues; not for members of flows */
+  bool key_by_kind;   /* has no effect */
   bool offer_by_kind; /* without a lane_id, queue the run in "default" and also let workers claim it by task */
   struct ff_strs limits; /* at most 4 names, which replace the policy's limits (limit.h) */
   struct ff_str share;   /* the run's share for fair scheduling; absent = the policy's share */
@@ -55,7 +55,7 @@ struct ff_submit_args {
    * to 128 bytes. A version 7 UUID is the most efficient, because it becomes the ID of the new run. */
   struct ff_str request_id;
   bool with_status; /* also return `status`, and the public_state of a duplicate */
-  /* The remaining options need an idempotency_key, and imply key_by_kind. */
+  /* The remaining options need an idempotency_key. */
   uint8_t on_conflict;  /* enum ff_on_conflict: what to do if another run holds the key */
   uint8_t unique_until; /* enum ff_unique_until: when a run releases the key; none = use the run's policy */
   uint64_t unique_ms;   /* how long after its submission a run releases the key; implies `elapsed` */

@@ -59,9 +59,9 @@ struct ff_task_options_list {
   size_t count;
 };
 
-/* The strict level of the task definition at the same position. See doc/reference/guarantees.md. */
+/* Has no effect on new runs. */
 struct ff_strict_level {
-  uint32_t level; /* 1; 0 = not strict */
+  uint32_t level; /* 0 or 1 */
 };
 struct ff_strict_levels {
   const struct ff_strict_level *items;

@@ -60,7 +60,8 @@ extern "C" {
 #define FF_WORDS_command_type(X)                                                                                   \
   X(none) X(save_step) X(fail_step) X(acquire) X(wait) X(withdraw) X(start_child) X(take_signals) X(charge)        \
   X(log) X(emit) X(progress) X(suspend) X(finish) X(continue_as_new) X(release) X(reject)                            \
-  X(start_step) X(deliver_cancel) X(expose) X(take_request) X(reply) X(settle) X(confirm_failures) X(snooze)
+  X(start_step) X(deliver_cancel) X(expose) X(take_request) X(reply) X(settle) X(confirm_failures) X(snooze)        \
+  X(read_children)
 #define FF_WORDS_step_kind(X) X(step) X(sleep) X(signal) X(child)
 #define FF_WORDS_history_state(X)                                                                                  \
   X(ready) X(retrying) X(throttled) X(waiting) X(completed) X(failed) X(timed_out) X(withdrawn)                   \

@@ -288,6 +288,8 @@ static void send_object(struct connection *c, const void *result) {
     write_text(body, "status", ff_text(ff_word(FF_WORD_run_status, read->status)));
     run_write_progress(body, read->has_progress_percent, read->progress_percent,
                        read->progress_message);
+    write_number(body, "child_count", read->child_count);
+    write_number(body, "finished_child_count", read->finished_child_count);
   }
   buffer_append_char(body, '}');
   answer_begin(c, 200, buffer_text(body), NO_STORE);

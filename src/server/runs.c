@@ -189,7 +189,6 @@ static void preview_retry(struct connection *c) {
                                        .force = retry->force,
                                        .failed_steps = retry->failed_steps,
                                        .skip_replaced = retry->skip_replaced,
-                                       .skip_abandoned = retry->skip_abandoned,
                                        .skip_expired = retry->skip_expired,
                                        .keep_start = retry->keep_start};
   call(c, ACTING, "preview_retry", &args);

@@ -188,6 +188,7 @@ static void put_details(struct wanted *w, struct buffer *out) {
   buffer_append_c(
       out, ",\"cause\":" REF("run_error") ",\"step\":" REF("run_current_step")
       ",\"max_attempts\":" COUNT ",\"throttled_by\":" TEXT ",\"child_count\":" COUNT
+      ",\"finished_child_count\":" COUNT
       ",\"dismissed\":" TEXT ",\"dismiss_reason\":" TEXT
       ",\"expires_at\":" COUNT ",\"warnings\":" LIST_OF(REF("run_warning"))
       ",\"flow\":" TEXT ",\"priority\":" COUNT ",\"retained_until\":" COUNT ",\"share\":" TEXT

@@ -27,6 +27,9 @@
 #define SCHEMA_OF_U64 COUNT
 #define TASK_OPTION(type, name, flags, words) ",\"" #name "\":" SCHEMA_OF_##type
 #define TASK_OPTIONS RECORD_TASK_WORKER_OPTIONS(TASK_OPTION)
+#define CHILDREN \
+  "\"children\":" ARRAY(OBJECT("\"key\":" TEXT ",\"task\":" TEXT "," VALUE("input") \
+                               ",\"input_unknown\":" FLAG)) ",\"more\":" FLAG
 #define WARNINGS "\"warnings\":" ARRAY("{\"$ref\":\"" SCHEMAS "run_warning\"}")
 
 /* ---- requests ---- */
@@ -140,15 +143,16 @@ void openapi_worker_schemas(struct buffer *out) {
                                         ",\"cancel_requested\":" TEXT ",\"retried\":" COUNT
                                         ",\"created_at\":" COUNT ",\"replays_before\":" COUNT
                                         ",\"retries\":" COUNT ",\"retries_left\":" COUNT
-                                        ",\"from_event\":" FLAG ",\"definition\":" TEXT
-                                        ",\"current_definition\":" TEXT ",\"alone_ms\":" COUNT
-                                        ",\"timeout_ms\":" COUNT "," REDONE TASK_OPTIONS
+                                        ",\"lenient\":" FLAG ",\"from_event\":" FLAG
+                                        ",\"definition\":" TEXT ",\"current_definition\":" TEXT
+                                        ",\"alone_ms\":" COUNT ",\"timeout_ms\":" COUNT
+                                        "," REDONE TASK_OPTIONS
                                         ",\"history\":" OBJECT(HISTORY ",\"complete\":" FLAG)));
   buffer_append_c(
       out,
       ",\"worker_result\":" OBJECT(
           WARNINGS
-          ",\"stored_input\":{},"
+          "," CHILDREN ",\"stored_input\":{},"
           "\"paused\":" FLAG ","
           "\"error\":" OBJECT(
               "\"code\":" TEXT ",\"field\":" TEXT ",\"message\":" TEXT

@@ -543,7 +543,7 @@ static struct ff_str signal_request_id(const struct run_request *request, struct
 /* A key identifies one run of its task. A run without a queue goes to any worker that defines the task. */
 static bool choose_kind(const struct reading *r) {
   struct ff_submit_args *submit = r->out->args;
-  submit->key_by_kind = submit->offer_by_kind = submit->with_status = true;
+  submit->offer_by_kind = submit->with_status = true;
   if (r->out->signal_key.ptr) submit->request_id = signal_request_id(r->out, r->arena);
   if (run_request_apply_start(r->out, r->arena, r->error) != FF_OK) return false;
   if (run_request_apply_debounce(r->out, r->arena, r->error) != FF_OK) return false;

@@ -193,6 +193,7 @@ void run_write_details(struct buffer *out, const struct ff_execution *x,
   write_number(out, "max_attempts", details->max_attempts);
   write_text(out, "throttled_by", details->throttled_by);
   write_number(out, "child_count", details->child_count);
+  write_number(out, "finished_child_count", details->finished_child_count);
   write_text(out, "flow", ff_text(x->flow_id.text));
   write_number(out, "priority", x->priority > 0 ? (uint64_t)x->priority : 0);
 }

@@ -8,7 +8,7 @@
 #include "op/args/worker.h"
 #include "wire/json_reader.h"
 
-#define WORKER_PROTOCOL_VERSION 1
+#define WORKER_PROTOCOL_VERSION 2
 #define LEASE_LOST_MESSAGE "the worker no longer holds the run"
 
 enum worker_route {

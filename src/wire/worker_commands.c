@@ -123,6 +123,8 @@ OBJECT(received, false);
   X(struct ff_str, inputs_digest, READ_TEXT)                                                      \
   X(struct ff_str, compare_input, READ_TEXT)                                                      \
   X(struct ff_step_name, unusable, READ_OBJECT, .of = &worker_step_name_object)                   \
+  X(struct ff_step_names, compensations, READ_OBJECTS, .max = FF_STEPS_MAX,                       \
+    .of = &worker_step_name_object)                                                               \
   X(uint64_t, emitted, READ_U64)                                                                  \
   X(bool, clock, READ_BOOL)                                                                       \
   X(bool, reopens, READ_BOOL)                                                                     \
@@ -213,6 +215,7 @@ static const struct binding *const shapes[FF_command_type_COUNT] = {
           MAY(share, start_child.share), MAY(definition, start_child.definition),
           MAY(trace, start_child.trace), MAY(detached, start_child.detached),
           MAY(group_size, start_child.group_size), MAY(reopens, start_child.reopens)),
+    SHAPE(read_children, MUST(name, name), MAY(position, read_children.position)),
     SHAPE(take_signals, STEP, MUST(signal, take_signals.signal)),
     SHAPE(take_request, STEP, MUST(request, take_request.request),
           FLAGGED(duration_ms, take_request.duration.ms, take_request.duration.is_set)),
@@ -224,7 +227,7 @@ static const struct binding *const shapes[FF_command_type_COUNT] = {
     SHAPE(emit, NAMED_STEP, MAY(values, emit.values), MAY(position, emit.position),
           MAY(attempt, emit.attempt)),
     SHAPE(progress, FLAGGED(percent, progress.percent, progress.has_percent),
-          MAY(message, progress.message), MAY(blocked_ms, progress.blocked_ms)),
+          MAY(message, progress.message), MAY(blocked_ms, progress.blocked_ms), STARTED_AFTER),
     SHAPE(expose, MUST(value, expose.value), MUST(name, expose.name),
           MAY(value_types, expose.value_types), MAY(position, expose.position), STARTED_AFTER),
     SHAPE(suspend, RUNNING, MAY(after, suspend.after), MAY(children, suspend.children),
@@ -234,7 +237,7 @@ static const struct binding *const shapes[FF_command_type_COUNT] = {
           MAY(cancelled, finish.cancelled), MAY(final, finish.final),
           FLAGGED(retry_after_ms, finish.retry_after_ms, finish.has_retry_after_ms),
           MAY(unused, finish.unused), MAY(open, finish.open), MAY(unusable, finish.unusable),
-          MAY(emitted, finish.emitted)),
+          MAY(emitted, finish.emitted), MAY(compensations, finish.compensations)),
     SHAPE(continue_as_new, RUNNING, MAY(input, continue_as_new.input),
           MAY(input_types, continue_as_new.input_types),
           MAY(definition, continue_as_new.definition), MAY(emitted, continue_as_new.emitted)),
@@ -349,14 +352,15 @@ static enum ff_rc build_command(const struct command_body *b, struct arena *aren
   return HAS(b, undoes_all) ? merge_undoes(b, arena, &out->start_step.undoes, e) : FF_OK;
 }
 
-struct command_list worker_commands_build(struct command_bodies bodies, struct arena *arena,
-                                          struct buffer *notes) {
+struct command_list worker_commands_build(struct command_bodies bodies, uint32_t protocol,
+                                          struct arena *arena, struct buffer *notes) {
   struct command *commands = arena_alloc(arena, bodies.count * sizeof *commands);
   size_t count = 0;
   for (size_t i = 0; i < bodies.count; i++) {
     const struct command_body *b = &bodies.items[i];
     struct ff_error problem;
     if (!b->misfit && build_command(b, arena, &commands[count], &problem) == FF_OK) {
+      commands[count].protocol = protocol;
       buffer_append_char(notes, (char)commands[count++].type);
       continue;
     }

@@ -59,7 +59,7 @@ static const struct read_field task_fields[] = {
     {"limit_by", READ_PAIRS, AT(limit_by), .max = NAMES_MAX},
     {"on", READ_TEXTS, AT(on), .max = NAMES_MAX},
     {"cancel_on", READ_TEXTS, AT(cancel_on), .max = NAMES_MAX},
-    {"strict", READ_U32, AT(strict), .about = "The strict level: 1, or 0 for none."},
+    {"strict", READ_U32, AT(strict), .max = 1, .about = "Has no effect on new runs."},
 #ifdef FF_TEST_NEXT
     {"next_option", READ_TEXT, AT(record.next_option)},
 #endif
@@ -79,11 +79,10 @@ OBJECT(limit, false);
 
 struct register_body {
   struct worker_register_args args;
-  uint32_t protocol;
 };
 #define S struct register_body
 static const struct read_field register_fields[] = {
-    {"protocol", READ_U32, AT(protocol), .required = true, .about = "Must be 1."},
+    {"protocol", READ_U32, AT(args.protocol), 1, WORKER_PROTOCOL_VERSION, .required = true},
     WORKER_FIELD(args.worker_instance_id),
     {"host", READ_TEXT, AT(args.host)},
     {"pid", READ_U32, AT(args.pid)},
@@ -109,10 +108,11 @@ static enum read_outcome check_version(struct ff_str body, struct arena *arena,
   int64_t version;
   if (!json_parse_last_wins(body, arena, &object, &problem)) return otherwise;
   const struct json *field = json_member(object, "protocol");
-  if (!field || !json_i64(field, &version) || version == WORKER_PROTOCOL_VERSION) return otherwise;
+  if (!field || !json_i64(field, &version)) return otherwise;
+  if (version >= 1 && version <= WORKER_PROTOCOL_VERSION) return otherwise;
   (void)error_field(e, FF_CODE_invalid_input, "protocol",
-                    "this server supports version %d of the worker protocol, but the worker uses "
-                    "version %lld; upgrade the %s",
+                    "this server supports versions 1 to %d of the worker protocol, but the worker "
+                    "uses version %lld; upgrade the %s",
                     WORKER_PROTOCOL_VERSION, (long long)version,
                     version > WORKER_PROTOCOL_VERSION ? "server" : "worker");
   return READ_UNSUPPORTED;
@@ -122,8 +122,7 @@ static enum read_outcome read_register(struct ff_str text, struct arena *arena,
                                        struct worker_request *out, struct ff_error *e) {
   struct register_body body = {.args.size = sizeof body.args};
   enum read_outcome outcome = json_read(text, &register_object, &body, arena, e);
-  if (outcome != READ_OK || body.protocol != WORKER_PROTOCOL_VERSION)
-    return check_version(text, arena, outcome == READ_OK ? READ_MISFIT : outcome, e);
+  if (outcome != READ_OK) return check_version(text, arena, outcome, e);
   out->args.worker_register = body.args;
   return READ_OK;
 }
@@ -189,22 +188,24 @@ static enum read_outcome read_claim(struct ff_str text, struct arena *arena,
 struct commands_body {
   struct worker_commands_args args;
   struct command_bodies commands;
+  uint32_t protocol;
 };
 #define S struct commands_body
 static const struct read_field commands_fields[] = {
     WORKER_FIELD(args.worker_instance_id),
     {"commands", READ_OBJECTS, AT(commands), .max = FF_COMMANDS_MAX, .of = &worker_command_object},
     {"claim", READ_OBJECT, AT(args), .of = &next_claim_object},
+    {"protocol", READ_U32, AT(protocol), 1, WORKER_PROTOCOL_VERSION, .about = "The default is 1."},
 };
 OBJECT(commands, false);
 #undef S
 
 static enum read_outcome read_commands(struct ff_str text, struct arena *arena,
                                        struct worker_request *out, struct ff_error *e) {
-  struct commands_body body = {.args.size = sizeof body.args};
+  struct commands_body body = {.args.size = sizeof body.args, .protocol = 1};
   enum read_outcome outcome = json_read(text, &commands_object, &body, arena, e);
   if (outcome != READ_OK) return outcome;
-  body.args.commands = worker_commands_build(body.commands, arena, out->notes);
+  body.args.commands = worker_commands_build(body.commands, body.protocol, arena, out->notes);
   out->claims = body.args.lease_ttl_ms != 0;
   if (out->claims) finish_claim(&body.args, arena);
   out->args.worker_commands = body.args;

@@ -197,6 +197,7 @@ static void write_run(struct buffer *out, const struct claimed_run *run) {
     write_flag(out, "complete", run->history.complete);
     buffer_append_char(out, '}');
   }
+  write_flag(out, "lenient", run->lenient);
   write_flag(out, "from_event", run->from_event);
   write_text(out, "definition", run->definition);
   write_text(out, "current_definition", run->current_definition);
@@ -307,6 +308,21 @@ static void write_stored_input(struct buffer *out, struct ff_bytes input) {
   buffer_append_text(out, is_json ? json : TEXT_LIT("null"));
 }
 
+static void write_children(struct buffer *out, struct started_children children) {
+  write_open(out, "children", '[');
+  for (size_t i = 0; i < children.count; i++) {
+    const struct started_child *child = &children.items[i];
+    write_item(out);
+    buffer_append_char(out, '{');
+    write_text(out, "key", child->key);
+    write_text(out, "task", child->task);
+    write_value(out, &input_fields, child->input, child->input_encoding);
+    write_flag(out, "input_unknown", child->is_input_unknown);
+    buffer_append_char(out, '}');
+  }
+  buffer_append_char(out, ']');
+}
+
 static void write_result(struct buffer *out, int type, const struct command_result *r) {
   buffer_append_char(out, '{');
   if (r->step.name.len) {
@@ -323,6 +339,8 @@ static void write_result(struct buffer *out, int type, const struct command_resu
   write_flag(out, "stay", r->stay);
   write_flag(out, "confirmed", r->confirmed);
   if (type == FF_command_type_deliver_cancel) write_steps(out, r->steps);
+  if (type == FF_command_type_read_children) write_children(out, r->children);
+  write_flag(out, "more", r->more);
   write_number(out, "used", r->used);
   if (r->has_budget) {
     write_name(out, "budget");
@@ -403,7 +421,7 @@ static void write_heartbeat(struct buffer *out, const struct ff_renew_worker_res
 }
 
 static void write_registration(struct buffer *out, const struct worker_register_result *r) {
-  write_number(out, "protocol", WORKER_PROTOCOL_VERSION);
+  write_number(out, "protocol", r->protocol);
   if (r->features.count) write_texts(out, "features", r->features);
   write_texts(out, "warnings", r->warnings);
   write_open(out, "neighbors", '[');

@@ -26,7 +26,7 @@ struct command_bodies {
   size_t count;
 };
 /* Returns the well-formed commands, and appends to `notes` as struct worker_request describes. */
-struct command_list worker_commands_build(struct command_bodies, struct arena *,
+struct command_list worker_commands_build(struct command_bodies, uint32_t protocol, struct arena *,
                                           struct buffer *notes);
 
 #endif

@@ -118,7 +118,7 @@ static const char readme[] =
 static const char shop_py[] =
     "from flowfabric import App, Task\n"
     "\n"
-    "app = App(\"shop.db\", strict=1)  # a SQLite file, or the URL of a server\n"
+    "app = App(\"shop.db\")  # a SQLite file, or the URL of a server\n"
     "\n"
     "\n"
     "def charge(card: str, cents: int) -> str:\n"
@@ -140,7 +140,7 @@ static const char shop_py[] =
 static const char shop_mts[] =
     "import { App } from \"flowfabric\";\n"
     "\n"
-    "const app = new App(\"shop.db\", { strict: 1 }); // a SQLite file, or the URL of a server\n"
+    "const app = new App(\"shop.db\"); // a SQLite file, or the URL of a server\n"
     "\n"
     "type Order = { card: string; cents: number };\n"
     "\n"
@@ -175,7 +175,8 @@ static const char main_go[] =
     "\t\"fmt\"\n"
     "\t\"log\"\n"
     "\n"
-    "\t\"" FF_GO_MODULE "\"\n"
+    "\t\"" FF_GO_MODULE
+    "\"\n"
     ")\n"
     "\n"
     "type Order struct {\n"
@@ -200,7 +201,7 @@ static const char main_go[] =
     "\t}\n"
     "\tdefer client.Close() // finishes running tasks\n"
     "\n"
-    "\tconfig := flowfabric.WorkerConfig{Tasks: []flowfabric.AnyTask{orderTask}, Strict: 1}\n"
+    "\tconfig := flowfabric.WorkerConfig{Tasks: []flowfabric.AnyTask{orderTask}}\n"
     "\tif _, err := client.StartWorker(ctx, config); err != nil {\n"
     "\t\tlog.Fatal(err)\n"
     "\t}\n"

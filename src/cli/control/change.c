@@ -553,15 +553,17 @@ const struct cli_verb cli_verb_cancel = {
     .name = "cancel",
     .summary = "cancel unfinished runs",
     .usage = "cancel RUN... | --stdin | FILTER [--reason TEXT] [--ask] [--dry-run]",
-    .examples = "ff cancel RUN --reason 'wrong input'\n"
-                "ff cancel --queue images --older 2h --dry-run   list the matching runs\n"
-                "ff cancel --queue images --older 2h             confirm, then cancel them",
-    .notes = "Cancelling a run twice is harmless. If its task is strict, the run is also\n"
-             "dismissed, even if it has already failed. See `ff help dismiss`. Without\n"
-             "--status, a filter selects only unfinished runs.\n"
-             "\n"
-             "With --ask, the run's next step reports the cancellation, so the task can run\n"
-             "cleanup steps before it stops. See `ff help step`." BULK_NOTES,
+    .examples =
+        "ff cancel RUN --reason 'wrong input'\n"
+        "ff cancel --queue images --older 2h --dry-run   list the matching runs\n"
+        "ff cancel --queue images --older 2h             confirm, then cancel them",
+    .notes =
+        "Cancelling a run twice is harmless. The run of a registered task is also\n"
+        "dismissed, even if it has already failed. See `ff help dismiss`. Without\n"
+        "--status, a filter selects only unfinished runs.\n"
+        "\n"
+        "With --ask, the run's next step reports the cancellation, so the task can run\n"
+        "cleanup steps before it stops. See `ff help step`." BULK_NOTES,
     .options = end_options,
     .run = run_cancel,
 };

@@ -29,8 +29,10 @@ static const struct {
      "their after_failure handlers must complete first; retry those that failed, and then repeat "
      "this command"},
     {"blocked_child", "they would repeat an undone step while a child run is blocked"},
-    {"undeclared_undo", "their strict tasks have after_failure handlers without `undoes`"},
-    {"undo_key_mismatch", "their strict tasks have undos whose keys match no step"},
+    {"undeclared_undo", "their after_failure handlers have no `undoes`"},
+    {"undo_key_mismatch", "the keys of their undos match no step"},
+    {"unknown_undo", "their undos name steps that they don't have"},
+    {"retried_after_cleanup", "a cleanup step may have undone their earlier steps"},
     {"key_taken", "other unfinished runs have their keys"},
     {"expired", "they expired before they started, or their child runs did"},
     {"", "use `ff retry RUN --dry-run` to see why"},
@@ -82,7 +84,6 @@ static void count_selected(struct change *change, const struct ff_execution *exe
   selected.is_expired = is_expired;
   selected.is_handler = is_handler_task(execution->execution_kind);
   cli_spool_append(&retry->runs, &selected);
-  if (reason == FF_dismissal_parent && !retry->args.skip_abandoned) reason = FF_dismissal_none;
   if (reason) retry->dismissed[reason]++;
   else if (!is_expired || !retry->args.skip_expired) retry->selected[status]++;
   retry->selected_expired += is_expired && !reason;
@@ -166,12 +167,11 @@ static void print_summary(const struct change *change) {
 static enum ff_rc preview_run(struct change *change, size_t index, struct ff_error *error) {
   struct retry *retry = change->own;
   const struct ff_replay_execution_args *a = &retry->args;
-  struct ff_preview_retry_args args =
-      *FF_WITH(preview_retry, .execution_id = ff_text(cli_change_id(change, index)),
-               .from_step = a->from_step, .from_key = a->from_key, .fresh = a->fresh,
-               .keep = a->keep, .force = a->force, .failed_steps = a->failed_steps,
-               .skip_replaced = a->skip_replaced, .skip_abandoned = a->skip_abandoned,
-               .skip_expired = a->skip_expired, .keep_start = a->keep_start);
+  struct ff_preview_retry_args args = *FF_WITH(
+      preview_retry, .execution_id = ff_text(cli_change_id(change, index)),
+      .from_step = a->from_step, .from_key = a->from_key, .fresh = a->fresh, .keep = a->keep,
+      .force = a->force, .failed_steps = a->failed_steps, .skip_replaced = a->skip_replaced,
+      .skip_expired = a->skip_expired, .keep_start = a->keep_start);
   struct ff_preview_retry_result plan;
   enum ff_rc rc = ff_preview_retry(change->cli->engine, &args, &plan, error);
   if (rc != FF_OK) return rc;
@@ -300,12 +300,6 @@ static int take_option(struct change *change, const char *name, const char *valu
   return CLI_OK;
 }
 
-/* A script can restart the children of a cancelled run on purpose. */
-static bool asks_for_abandoned_runs(const struct cli_selection *selection) {
-  struct ff_str parent = selection->args.parent;
-  return (parent.len && !text_equal_c(parent, "none")) || cli_select_names_cancelled(selection);
-}
-
 static int check_options(struct change *change) {
   struct retry *retry = change->own;
   struct ff_replay_execution_args *a = &retry->args;
@@ -313,7 +307,6 @@ static int check_options(struct change *change) {
   change->cli->wide |= change->previews; /* no script expects the released words from ff retry */
   a->source_identity = ff_text(change->by);
   a->skip_replaced = selection->given != 0;
-  a->skip_abandoned = a->skip_replaced && !asks_for_abandoned_runs(selection);
   selection->args.with_details = !retry->ends_backoff;
   if (!retry->ends_backoff) return CLI_OK;
   if (a->from_step.ptr || a->from_key.ptr || a->fresh || a->keep)
@@ -370,7 +363,7 @@ static const struct cli_option retry_options[] = {
     [DRY_RUN] = {"dry-run", 0, NULL, "show which results would be kept and which steps repeat"},
     REPLAY_ROWS,
     {"failed-steps", 0, NULL, "repeat only failed, interrupted and undone steps"},
-    {"force", 0, NULL, "override the retry limit, a dismissal and strict mode"},
+    {"force", 0, NULL, "override the retry limit, a dismissal and the checks of undone steps"},
     {"skip-expired", 0, NULL, "leave out runs that expired unstarted, and their parents"},
     {"keep-start", 0, NULL, "keep a start time that is still in the future"},
     {"now", 0, NULL, "end the backoff of runs that are retrying"},

@@ -225,7 +225,6 @@ static enum ff_rc store(struct cli *cli, const struct submission *s,
   args.share = s->share;
   args.flow_id = ff_text(s->flow);
   args.join = s->flow != NULL;
-  args.key_by_kind = !s->flow;
   args.offer_by_kind = true;
   if (s->has_unique) return cli_submit_with_options(cli, &args, result, error);
   struct ff_id request_id;

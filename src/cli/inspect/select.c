@@ -153,12 +153,6 @@ bool cli_select_has_state(const struct cli_selection *selection, uint8_t public_
   return allows(selection->args.public_state, ff_word(FF_WORD_public_state, public_state));
 }
 
-bool cli_select_names_cancelled(const struct cli_selection *selection) {
-  if (selection->args.status.len) return allows(selection->args.status, "cancelled");
-  return selection->given & 1U << CLI_SELECT_STATE &&
-         allows(selection->args.public_state, "cancelled");
-}
-
 enum ff_rc cli_select_lost_status(struct cli *cli, const struct cli_selection *selection,
                                   const char *id, bool *lost, struct ff_error *error) {
   struct ff_describe_run_args args = {.size = FF_SIZES(describe_run), .execution_id = ff_text(id)};

@@ -64,8 +64,6 @@ int cli_select_option(struct cli *cli, struct cli_selection *selection, int opti
 void cli_select_fini(struct cli_selection *selection);
 /* Whether it has a filter that is about statuses, keys or families. */
 bool cli_select_needs_details(const struct ff_query_executions_args *);
-/* Whether --status or --state lists `cancelled`. */
-bool cli_select_names_cancelled(const struct cli_selection *selection);
 /* Sets *lost if the run's status is not one that the filter selects any more. */
 enum ff_rc cli_select_lost_status(struct cli *cli, const struct cli_selection *selection,
                                   const char *id, bool *lost, struct ff_error *error);

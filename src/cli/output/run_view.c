@@ -196,7 +196,8 @@ static void show_family(const struct ff_describe_run_result *run) {
              cli_line(a->task, task, sizeof task), cli_line(a->key, key, sizeof key));
     cli_show(stdout, i + 1 == run->ancestors.count ? "parent" : "ancestor", line);
   }
-  snprintf(line, sizeof line, "%" PRIu32 " (ff list --parent %s)", run->details.child_count,
+  snprintf(line, sizeof line, "%" PRIu32 " of %" PRIu32 " finished (ff list --parent %s)",
+           run->details.finished_child_count, run->details.child_count,
            cli_id(run->execution.execution_id.text, id));
   if (run->details.child_count) cli_show(stdout, "children", line);
 }

@@ -115,7 +115,7 @@ bool claim_suits(const struct call *call, const struct execution *x) {
 }
 
 /* Whether only SDK workers of `default` that have registered the task are waiting for the run. If one of them skips it
- * because of strict mode, so would the others. */
+ * because its task has another queue, so would the others. */
 static bool would_all_skip_alike(const struct engine *e, const struct execution *x) {
   if (!x->task_lane.len) return false;
   for (const struct call *c = executor_of(e)->waiters.claims.first; c; c = c->next) {
@@ -132,7 +132,7 @@ struct call *claims_choose_for(struct engine *e, const struct execution *x) {
   for (struct call *c = executor_of(e)->waiters.claims.first; c; c = c->next) {
     if (!claim_suits(c, x)) continue;
     const struct acquire_args *args = c->requests[0].args;
-    /* A worker of `default` skips the strict tasks of other queues. */
+    /* A worker of `default` skips the tasks of other queues. */
     bool may_skip = is_node_of_default || (x->kind_offer && args->kinds.count);
     bool is_best = !may_skip || names_task(args, x);
     if (is_best || !chosen) chosen = c;

@@ -120,6 +120,10 @@ struct start_child_command {
   bool detached, reopens;
 };
 
+struct read_children_command {
+  uint64_t position;
+};
+
 struct take_signals_command {
   struct ff_str signal;
 };
@@ -182,6 +186,8 @@ struct finish_command {
   uint64_t retry_after_ms, emitted;
   struct ff_step_names unused;
   struct ff_step_name unusable;
+  struct ff_step_names
+      compensations; /* the steps that ran while the task function was handling the error */
   struct ff_open_operations open; /* the withdrawn steps to reopen */
 };
 
@@ -225,6 +231,7 @@ struct command {
   uint8_t type FF_ENUM(command_type); /* first, because it selects the member of the union */
   bool cleanup;                       /* marks the command's step as cleanup */
   bool has_started_after;
+  uint32_t protocol; /* the version of the worker protocol; 0 = a public operation */
   struct ff_handle handle;
   struct ff_str name, key; /* the step that the command is about */
   uint64_t started_after;  /* the highest seq that the task function had received */
@@ -238,6 +245,7 @@ struct command {
     struct start_step_command start_step;
     struct wait_command wait;
     struct start_child_command start_child;
+    struct read_children_command read_children;
     struct take_signals_command take_signals;
     struct take_request_command take_request;
     struct reply_command reply;
@@ -262,10 +270,23 @@ struct command_list {
   size_t count;
 };
 
+/* A child with the task and the input that its parent started it with. */
+struct started_child {
+  struct ff_str key, task;
+  struct ff_bytes input;
+  struct ff_str input_encoding;
+  bool is_input_unknown;
+};
+struct started_children {
+  const struct started_child *items;
+  size_t count;
+};
+
 struct command_result {
   struct history_step step;      /* the current state of the command's step */
   struct history_steps steps;    /* deliver_cancel: the steps that it has changed or found */
   struct ff_bytes stored_input;  /* start_child: the earlier input that the worker must compare */
+  struct started_children children; /* read_children: a page */
   struct ff_run_warnings warnings; /* that the command has added to its run; at most one */
   struct ff_str cancel_requested;
   uint64_t used, budget; /* charge: the total after this charge, and its limit */
@@ -275,6 +296,7 @@ struct command_result {
   bool started;   /* start_step: the worker may call the step's function */
   bool stay;      /* start_child: the worker may keep the lease while it waits for the group */
   bool confirmed; /* confirm_failures: the worker may deliver the failures */
+  bool more;      /* read_children: another page follows */
   bool paused;    /* the worker should release the run instead of starting its next step or child */
   uint8_t public_state; /* of the run after the command */
   uint8_t action FF_ENUM(reject_action);
@@ -318,6 +340,7 @@ struct claimed_run {
   uint64_t timeout_ms;     /* the time left until the timeout or the deadline; 0 = it has neither */
   uint64_t exposed_after;  /* an expose command with a lower started_after is a replay */
   uint64_t replays_before; /* an earlier invocation has seen the outcomes below this seq; 0 = not resumed */
+  bool lenient;            /* see op/invocation/lenient.h */
   /* Set if the input may have been written for another definition than the worker's. */
   bool from_event; /* the input is the value of a published event */
   struct ff_str definition, current_definition; /* at submission, and now */
@@ -363,7 +386,7 @@ struct declared_task {
   struct ff_str cancellation; /* `all` (the default) or `once` */
   struct ff_pairs limit_by;
   struct ff_strs on, cancel_on, inherit_tags;
-  uint32_t strict;
+  uint32_t strict; /* from workers of 0.6.0 (op/invocation/lenient.h) */
   bool no_history;
 };
 struct declared_tasks {
@@ -383,6 +406,7 @@ struct worker_register_args {
   struct declared_tasks tasks;
   struct ff_limit_definitions limits;
   bool keep_schedules, keep_limits;
+  uint32_t protocol;
 };
 struct worker_register_result {
   struct ff_memory *memory;
@@ -390,6 +414,7 @@ struct worker_register_result {
   int64_t next_expiry_ms;
   struct ff_strs warnings, features;
   struct ff_neighbors neighbors;
+  uint32_t protocol;
 };
 
 /* ---- events of claimed runs ---- */

@@ -7,6 +7,7 @@
  */
 #include "op/child/child.h"
 #include "op/child/child_cancel.h"
+#include "op/execution/status.h"
 #include "op/step/descendants.h"
 #include "op/tx/commit_budget.h"
 #include "op/execution/read.h"
@@ -24,6 +25,11 @@ void child_end_step(struct tx *tx, struct execution *parent, struct step *s,
   s->category = failed ? x->failure_category : ff_text(ff_word(FF_WORD_terminal_outcome, outcome));
   s->reason = failed && text_nonempty(x->failure_reason) ? x->failure_reason : s->category;
   if (failed) s->details = x->failure_details;
+}
+
+struct ff_str children_explain(struct arena *arena, const struct execution *parent) {
+  return arena_printf(arena, "waiting for child runs (%u of %u finished)",
+                      execution_finished_child_count(parent), execution_child_count(parent));
 }
 
 static enum ff_rc notify_parent(struct tx *tx, const struct execution *x,
@@ -49,6 +55,8 @@ static enum ff_rc notify_parent(struct tx *tx, const struct execution *x,
       p->awaited_children &&
       (p->awaits_any || !text_nonempty(p->awaited_step) ||
        (text_equal(p->awaited_step, at.name) && text_equal(p->awaited_key, at.step_key)));
+  if (run_stored_status(p) == FF_run_status_awaiting_children)
+    p->blocking_detail = children_explain(tx_arena(tx), p);
   if (!awaited || --p->awaited_children) return FF_OK;
   step_wake_any(tx, p);
   p->awaited_step = p->awaited_key = (struct ff_str){NULL, 0};
@@ -124,8 +132,7 @@ static enum ff_rc await_run(struct tx *tx, const void *args, const void *prep, v
   x->awaited_children = more;
   x->awaited_step = a->name;
   x->awaited_key = text_nonempty(a->name) && !a->key.ptr ? TEXT_LIT("") : a->key;
-  x->blocking_detail =
-      arena_printf(tx_arena(tx), "waiting for %u of %u child runs", more, x->open_children);
+  x->blocking_detail = children_explain(tx_arena(tx), x);
   return FF_OK;
 }
 

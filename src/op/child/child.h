@@ -39,4 +39,7 @@ void child_end_step(struct tx *, struct execution *parent, struct step *,
 
 bool child_is_of_generation(const struct execution *child, const struct execution *parent);
 
+/* The blocking_detail of a run that waits for its children. */
+struct ff_str children_explain(struct arena *, const struct execution *parent);
+
 #endif

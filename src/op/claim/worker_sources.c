@@ -55,11 +55,9 @@ static enum ff_rc drop_if_unregistered(struct finder *f, uint64_t task, uint32_t
 
 /* For runs without a queue, if the claim doesn't serve their task's queue. An SDK worker of `default` would execute
  * them beyond that queue's concurrency. A failure handler can inherit `default` from its run, so it is exempt. */
-static enum ff_rc drop_if_strict(struct finder *f, const struct registered_task *task,
-                                 uint32_t *position) {
-  if (*position == NAME_ABSENT || !task || !task->strict_level ||
-      task_is_failure_handler(task->name))
-    return FF_OK;
+static enum ff_rc drop_other_queue(struct finder *f, const struct registered_task *task,
+                                   uint32_t *position) {
+  if (*position == NAME_ABSENT || !task || task_is_failure_handler(task->name)) return FF_OK;
   TRY(load_registration(f));
   if (!f->walk->known_tasks.entries) return FF_OK;
   f->walk->only_tasks = f->walk->registered; /* makes the engine wake another claim */
@@ -68,7 +66,7 @@ static enum ff_rc drop_if_strict(struct finder *f, const struct registered_task 
 }
 
 /* A node has only the hash of its task, so the name comes from the worker's registration. */
-static enum ff_rc drop_node_if_strict(struct finder *f, uint64_t hash, uint32_t *position) {
+static enum ff_rc drop_node_of_other_queue(struct finder *f, uint64_t hash, uint32_t *position) {
   const struct registered_task *task = NULL;
   if (*position == NAME_ABSENT) return FF_OK;
   TRY(load_registration(f));
@@ -77,7 +75,7 @@ static enum ff_rc drop_node_if_strict(struct finder *f, uint64_t hash, uint32_t 
     if (name_hash(name) == hash && task_find(f->tx, name, &task) == FF_MISS) return FF_MISS;
   }
   if (task && claim_scope_position(f->scope, task->lane_id) != NAME_ABSENT) return FF_OK;
-  return drop_if_strict(f, task, position);
+  return drop_other_queue(f, task, position);
 }
 
 /* ---- which queue ---- */
@@ -90,7 +88,7 @@ static enum ff_rc place_by_task(struct finder *f, struct ff_str name, uint32_t *
   if (own != NAME_ABSENT) *position = own;
   else if (names_task(f, name_hash(name))) *position = *position == NAME_ABSENT ? 0 : *position;
   else if (task && !access_sees_task(f->tx, task)) *position = NAME_ABSENT;
-  else return drop_if_strict(f, task, position);
+  else return drop_other_queue(f, task, position);
   return FF_OK;
 }
 
@@ -147,7 +145,7 @@ static enum ff_rc place_node(struct finder *f, const struct queue *node, struct 
     uint64_t inherited = part_queue_hash(node->place);
     if (own == NAME_ABSENT && inherited) own = name_table_find(f->scope->queues, inherited);
     if (own != NAME_ABSENT) s->position = own;
-    else TRY(drop_node_if_strict(f, task, &s->position));
+    else TRY(drop_node_of_other_queue(f, task, &s->position));
   }
   return drop_if_unregistered(f, task, &s->position);
 }

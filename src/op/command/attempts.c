@@ -14,6 +14,7 @@
 #include "op/stream/run_stream.h"
 
 enum { BACKOFF_MAX_BYTES = 4096, UNTIMED_BACKOFF_MAX_MS = 30000 };
+enum { UNDO_RETRIES = 30, UNDO_BACKOFF_MAX_MS = 15 * 60000 };
 
 static enum ff_rc check_input(struct command_check *k, struct ff_bytes given) {
   struct ff_str input = text_of(given.ptr, given.len), value;
@@ -78,6 +79,14 @@ static enum ff_rc fail_interrupted(struct command_call *c, struct step *s) {
   return run_stream_step_finished(c->tx, c->x, s);
 }
 
+/* A run that never started has had no effect, so the undo completes without a call. */
+static enum ff_rc skip_undo(struct command_call *c) {
+  const struct command *a = c->args;
+  step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
+  TRY(step_call_save(&c->step, (struct ff_bytes){0}, (struct ff_str){0}));
+  return command_report_step(c, a->name);
+}
+
 /* The result has no step if the handler has to read the failed run again. */
 static enum ff_rc start_undo(struct command_call *c) {
   const struct command *a = c->args;
@@ -90,6 +99,7 @@ static enum ff_rc start_undo(struct command_call *c) {
   enum ff_rc found =
       after_failure_find_run(c->tx, c->x, "undoes", &failed, needs_run ? c->e : NULL);
   if (needs_run || found == FF_MISS) TRY(found);
+  if (needs_run && !failed->total_attempt_count) return skip_undo(c);
   TRY(undo_is_ready(c->tx, tx_edit_execution(c->tx, c->x), failed, c->args->start_step.undoes,
                     a->key, a->start_step.after, &is_ready));
   if (!is_ready) return FF_OK;
@@ -224,11 +234,23 @@ static enum ff_rc fail_check(struct command_check *k) {
   return retry_policy_parse_strictly(json, k->arena, retry, &counts, k->e);
 }
 
+/* An undo that gives up leaves an effect standing, so it outlasts an outage of several hours. */
+static void extend_for_undo(const struct retry_policy *defaults, struct retry_policy *policy) {
+  uint32_t retries = policy->present ? policy->max_retries : 0;
+  if (!policy->present || !policy->names_backoff) {
+    *policy = *defaults;
+    policy->max_delay_ms = UNDO_BACKOFF_MAX_MS;
+  }
+  policy->max_retries = retries > UNDO_RETRIES ? retries : UNDO_RETRIES;
+}
+
 /* The run's retry policy, with what the command overrides. */
-static enum ff_rc choose_policy(struct command_call *c, struct retry_policy *out) {
+static enum ff_rc choose_policy(struct command_call *c, const struct step *s,
+                                struct retry_policy *out) {
   const struct fail_step_command *a = &c->args->fail_step;
   struct retry_policy of_run;
   TRY(execution_retry_policy(c->tx, c->x, &of_run, c->e));
+  if (s->undoes.len && !a->has_retries) extend_for_undo(c->prep->retry, &of_run);
   *out = of_run.present && !text_nonempty(a->backoff) ? of_run : *c->prep->retry;
   out->max_retries = a->has_retries ? a->retries : of_run.present ? of_run.max_retries : 0;
   out->retryable_categories = of_run.retryable_categories;
@@ -240,7 +262,7 @@ static enum ff_rc record_failure(struct command_call *c, struct step *s) {
   const struct fail_step_command *a = &c->args->fail_step;
   struct retry_policy retry;
   bool rate_limited;
-  enum ff_rc worst = choose_policy(c, &retry);
+  enum ff_rc worst = choose_policy(c, s, &retry);
   tx_note(step_retry_is_rate_limited(c->tx, c->x, &rate_limited), &worst);
   tx_note(step_slots_release(c->tx, c->x, s), &worst);
   TRY(worst);

@@ -6,6 +6,7 @@
 #include "base/json/json_scan.h"
 #include "op/command/requeue.h"
 #include "op/invocation/history.h"
+#include "op/invocation/lenient.h"
 #include "op/step/phase.h"
 #include "op/values/value_types.h"
 
@@ -36,6 +37,7 @@ static const struct command_code *const codes[FF_command_type_COUNT] = {
     [FF_command_type_reply] = &command_reply,
     [FF_command_type_settle] = &command_settle,
     [FF_command_type_snooze] = &command_snooze,
+    [FF_command_type_read_children] = &command_read_children,
 };
 
 /* ---- delegating ---- */
@@ -93,7 +95,7 @@ enum ff_rc command_begin(struct command_call *c) {
                        "the run has steps and was not claimed through the worker protocol; "
                        "release it and claim it again");
   c->x = tx_edit_execution(c->tx, read);
-  c->x->steps_tracked = 1;
+  run_note_protocol(c->x, c->args->protocol);
   read = c->x;
   return steps_fire_due_timers(c->tx, &read);
 }

@@ -49,7 +49,7 @@ extern const struct command_code command_save_step, command_fail_step, command_a
     command_log, command_emit, command_progress, command_start_step, command_deliver_cancel;
 extern const struct command_code command_expose, command_take_request, command_reply,
     command_settle;
-extern const struct command_code command_confirm_failures, command_snooze;
+extern const struct command_code command_confirm_failures, command_snooze, command_read_children;
 void command_declare_expose(struct declare *, const struct command *, struct exec_id);
 extern const struct command_code command_listen; /* a wait for a published event */
 extern const struct command_code command_receive; /* a wait for several messages */
@@ -89,6 +89,11 @@ void command_declare_received(struct declare *, struct ff_received_steps, struct
 enum ff_rc command_verify_received(struct command_call *) MUST_USE;
 /* Makes workers drop their cached histories, and rejects the late results of the current lease. */
 void command_invalidate_history(struct execution *);
+
+/* Marks the `compensations` of a failing finish as cleanup, and sets *found if the run must not be retried. */
+enum ff_rc command_check_compensations(struct command_check *) MUST_USE;
+enum ff_rc command_find_compensation(struct command_call *, const struct execution *,
+                                     bool *found) MUST_USE;
 
 /* Ends an open step that is not a child. */
 enum ff_rc command_withdraw_step(struct command_call *, struct step *) MUST_USE;

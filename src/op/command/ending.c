@@ -11,6 +11,7 @@
 #include "op/reclaim/reclaim.h"
 #include "op/retry/replay_steps.h"
 #include "op/step/race_warnings.h"
+#include "op/step/recorded_calls.h"
 #include "op/step/step_log.h"
 #include "op/stream/run_stream.h"
 #include "op/task/hold.h"
@@ -52,6 +53,7 @@ static enum ff_rc finish_check(struct command_check *k) {
   if (is_failure(a)) {
     TRY(command_check_failure(k, &a->error));
     TRY(command_check_reopened(k, a->open));
+    TRY(command_check_compensations(k));
     TRY(text_check(k->args->name, "name", FF_STEP_NAME_MAX, k->e));
     TRY(text_check(k->args->key, "key", FF_STEP_KEY_MAX, k->e));
     TRY(text_check(a->unusable.name, "unusable", FF_STEP_NAME_MAX, k->e));
@@ -103,22 +105,13 @@ static enum ff_rc clear_unusable(struct command_call *c, const struct execution 
   TRY(tx_get_step(c->tx, &key, &s));
   if (!s || s->state != FF_step_state_done || step_kind_of(s) != FF_step_kind_step) return FF_OK;
   for (uint32_t i = 0; i < steps.count; i++)
-    if (step_started_after(steps.items[i], s) && !step_is_charge(steps.items[i]->name))
+    if (step_started_after(steps.items[i], s) && !step_is_charge(steps.items[i]->name) &&
+        !step_is_recorded_calls(steps.items[i]->name))
       return FF_OK;
   struct execution *x = tx_edit_execution(c->tx, read);
   x->history_revision++;
   step_log_superseded(c->tx, x, s);
   return step_delete(c->tx, x, s);
-}
-
-static enum ff_rc warn_of_repeated_timeout(struct command_call *c, const struct execution *x) {
-  struct step_list steps;
-  if (x->retry_count < 2 || !text_equal_c(c->args->finish.error.type, "TimeoutError")) return FF_OK;
-  TRY(steps_load_all(c->tx, x, &steps));
-  for (uint32_t i = 0; i < steps.count; i++)
-    if (steps.items[i]->saved == x->steps_saved && steps.items[i]->state == FF_step_state_timed_out)
-      command_warn(c, x, WARNING_timeout_repeated, steps.items[i]);
-  return FF_OK;
 }
 
 /* The worker has logged the omission, so the response doesn't repeat it. */
@@ -134,9 +127,6 @@ static void warn_of_incomplete_result(struct command_call *c, const struct execu
 static enum ff_rc warn_of_failure(struct command_call *c, const struct execution *x) {
   struct step key = step_key_of(x, c->args->name, c->args->key);
   const struct step *wait = NULL;
-  TRY(warn_of_repeated_timeout(c, x));
-  if (x->lifecycle_phase != FF_lifecycle_phase_terminal && !text_nonempty(x->cancel_asked))
-    return command_warn_of_cleanup(c, x, WARNING_retried_after_cleanup, 0);
   if (key.name.len && text_equal_c(c->args->finish.error.type, "DecryptionFailed"))
     TRY(tx_get_step(c->tx, &key, &wait));
   if (wait && step_has_signal(wait)) command_warn(c, x, WARNING_undecryptable_value, wait);
@@ -216,6 +206,8 @@ static enum ff_rc finish_with_error(struct command_call *c, const struct executi
   struct ff_fail_result ignored;
   struct receipt_answer repeated;
   struct run_phase phase = {.cancel = CANCEL_PHASE_WORKING};
+  struct ff_fail_args fail = *(const struct ff_fail_args *)c->prep->delegate_args;
+  bool has_compensated = false;
   if (!a->final) TRY(run_phase_of(c->tx, x, &phase));
   if (phase.cancel != CANCEL_PHASE_WORKING && !phase.has_declined) {
     bool retries = true;
@@ -223,19 +215,13 @@ static enum ff_rc finish_with_error(struct command_call *c, const struct executi
     if (is_first) TRY(plan_cleanup_retry(c, x, &phase, &extras, &retries));
     if (!retries) return cancel_instead_of_retry(c, x);
   }
+  if (is_first && phase.cancel == CANCEL_PHASE_WORKING)
+    TRY(command_find_compensation(c, x, &has_compensated));
+  if (has_compensated) fail.failure_class = FF_failure_class_permanent;
   if (is_first && a->unusable.name.len) TRY(clear_unusable(c, x));
   extras.min_delay_ms = time_left_for_steps(c, x);
-  TRY(execution_fail(c->tx, c->prep->delegate_args, &c->prep->handle, extras, &ignored, c->e));
+  TRY(execution_fail(c->tx, &fail, &c->prep->handle, extras, &ignored, c->e));
   return is_first && a->has_retry_after_ms && !a->final ? keep_batch_size(c) : FF_OK;
-}
-
-static enum ff_rc warn_of_unknown_undo(struct command_call *c, const struct execution *x) {
-  struct ff_str name;
-  TRY(undone_steps_find_unknown(c->tx, x, &name));
-  if (name.len)
-    warning_add_unknown_name(tx_arena(c->tx), tx_edit_execution(c->tx, x), name,
-                             &c->result->warnings);
-  return FF_OK;
 }
 
 static enum ff_rc follow_up_finish(struct command_call *c) {
@@ -245,8 +231,6 @@ static enum ff_rc follow_up_finish(struct command_call *c) {
     children_begin_grace(c->tx, tx_edit_execution(c->tx, x));
   if (is_failure(&c->args->finish)) TRY(warn_of_failure(c, x));
   else warn_of_incomplete_result(c, x);
-  if (x->undone_count && x->terminal_outcome == FF_terminal_outcome_success)
-    TRY(warn_of_unknown_undo(c, x));
   /* A race warning can arise while no worker has the run, so the last worker logs it. */
   if (x->warnings.len && x->lifecycle_phase == FF_lifecycle_phase_terminal &&
       !c->result->warnings.count)

@@ -49,10 +49,18 @@ static enum ff_rc progress_check(struct command_check *k) {
   return command_delegate(k, OP_progress, progress);
 }
 
+/* A task function that hasn't received all finished steps repeats reports that the run has passed. */
+static bool is_outdated(const struct command *a, const struct execution *x) {
+  return a->has_started_after && a->started_after < x->steps_saved && a->progress.has_percent &&
+         a->progress.percent < x->progress_pct;
+}
+
 static enum ff_rc progress_run(struct command_call *c) {
   struct ff_progress_result updated = {0};
   const struct execution *x = NULL;
-  TRY(command_run_delegate(c, NULL, &updated));
+  TRY(execution_load(c->tx, c->prep->handle.execution, &x, c->e));
+  struct ff_progress_args unchanged = {.handle = c->args->handle};
+  TRY(command_run_delegate(c, is_outdated(c->args, x) ? &unchanged : NULL, &updated));
   TRY(execution_load(c->tx, c->prep->handle.execution, &x, c->e));
   uint64_t epoch = c->args->progress.blocked_ms ? x->current_lease_epoch : 0;
   if (x->blocked_epoch != epoch) tx_edit_execution(c->tx, x)->blocked_epoch = epoch;

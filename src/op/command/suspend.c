@@ -4,6 +4,7 @@
  * The check for news and the suspension are one transaction on the run's record, and everything that finishes a step or
  * makes it ready writes that record too. A wake-up therefore either is seen here or finds the run suspended.
  */
+#include "op/child/child.h"
 #include "op/command/command.h"
 #include "op/publish/wait_name.h"
 #include "op/step/cause.h"
@@ -79,8 +80,7 @@ static struct ff_str explain(struct arena *arena, const struct execution *x,
   if (p->rank == RANK_SIGNAL && s->listens) return awaited_event_explain(arena, s->signal);
   if (p->rank == RANK_SIGNAL)
     return arena_printf(arena, "waiting for signal \"" TEXT_FMT "\"", TEXT_ARG(s->signal));
-  if (p->children)
-    return arena_printf(arena, "waiting for %u of %u child runs", p->children, x->open_children);
+  if (p->children) return children_explain(arena, x);
   if (p->rank == RANK_RETRY)
     return arena_printf(arena, "waiting to retry after attempt %u failed", s->tries);
   if (p->rank == RANK_LIMIT)

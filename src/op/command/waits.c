@@ -112,21 +112,11 @@ static enum ff_rc child_check(struct command_check *k) {
   return command_delegate(k, OP_start_child, start);
 }
 
-/* Digests are comparable if the same key made them. Its ID comes before the last colon. */
-static struct ff_str key_id_of(struct ff_str digest) {
-  while (digest.len && digest.ptr[digest.len - 1] != ':') digest.len--;
-  return digest;
-}
-
-static enum ff_rc compare_digests(struct command_call *c) {
+static enum ff_rc store_digest(struct command_call *c) {
   struct step key = step_key_of(c->x, c->args->name, c->args->key);
-  struct ff_str digest = c->args->start_child.inputs_digest;
   const struct step *s = NULL;
   TRY(tx_get_step(c->tx, &key, &s));
-  if (!c->step.stored) tx_edit_step(c->tx, s)->inputs_digest = digest;
-  else if (s->inputs_digest.len && !text_equal(s->inputs_digest, digest) &&
-           text_equal(key_id_of(s->inputs_digest), key_id_of(digest)))
-    command_warn(c, c->x, WARNING_child_inputs_changed, s);
+  tx_edit_step(c->tx, s)->inputs_digest = c->args->start_child.inputs_digest;
   return FF_OK;
 }
 
@@ -161,7 +151,7 @@ static enum ff_rc child_run(struct command_call *c) {
   if (!c->step.stored) TRY(command_run_delegate(c, &start, &started));
   bool reopens = c->args->start_child.reopens && !c->step.stored;
   if (reopens) TRY(child_allow_reopening(c->tx, c->x, start.name, start.key));
-  if (c->args->start_child.inputs_digest.len) TRY(compare_digests(c));
+  if (c->args->start_child.inputs_digest.len && !c->step.stored) TRY(store_digest(c));
   if (c->args->start_child.group_size >= STAY_MIN_GROUP_SIZE) TRY(decide_stay(c));
   return command_report_step(c, start.name);
 }

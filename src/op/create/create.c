@@ -123,17 +123,13 @@ static struct key_name other_name(const struct op_config *config,
   return name_of_key(a, &other);
 }
 
-/* Such a key is found without the lane: it says where the execution is. */
-static enum ff_rc choose_key(const struct op_config *config, const struct ff_submit_args *a,
-                             struct create_prep *p, struct ff_error *e) {
-  bool by_kind = a->key_by_kind || submit_has_key_options(a);
-  p->key_by_kind = by_kind && text_nonempty(a->idempotency_key);
-  if (!p->key_by_kind) return FF_OK;
-  if (text_present(a->flow_id) || a->join)
-    return error_field(e, FF_CODE_invalid_input, "key_by_kind",
-                       "cannot be used for a run in a flow");
-  p->id.partition = key_partition(a->idempotency_key, config);
-  return FF_OK;
+/* A task's key is found without the lane, because it decides the run's partition. In a flow, the flow decides that. */
+static void choose_key(const struct op_config *config, const struct ff_submit_args *a,
+                       struct create_prep *p) {
+  bool has_task = a->execution_kind.len || submit_has_key_options(a);
+  bool is_in_flow = text_present(a->flow_id) || a->join;
+  p->key_by_kind = has_task && !is_in_flow && text_nonempty(a->idempotency_key);
+  if (p->key_by_kind) p->id.partition = key_partition(a->idempotency_key, config);
 }
 
 enum ff_rc submit_prepare(const struct op_config *config, const void *args, void *prep,
@@ -153,7 +149,7 @@ enum ff_rc submit_prepare(const struct op_config *config, const void *args, void
   p->create.delay_lasts = submit->delay_ms || submit->debounce_ms;
   p->create.deadline_lasts = submit->deadline_ms != 0;
   p->create.id.partition = partition_of_lane(p->create.lane, config->flow_partitions);
-  TRY(choose_key(config, submit, &p->create, e));
+  choose_key(config, submit, &p->create);
   if (!text_present(submit->flow_id) && !submit->join) {
     if (text_nonempty(a.idempotency_key)) p->key = name_of_key(&a, &p->create);
     /* The router has chosen the shard, so that one queue spreads over all of them. */

@@ -75,29 +75,40 @@ static bool is_moved_key(struct tx *tx, const struct key_name *n, const struct k
   return !n->of_kind && !config_owns(tx_config(tx), entry->run_partition);
 }
 
-enum ff_rc key_holds(struct tx *tx, const struct key_name *n, const struct key_entry *entry,
-                     bool *holds) {
+/* Without a window in its policy, a run holds its key until a day after it has finished. Otherwise, *until is 0. */
+static enum ff_rc find_default_end(struct tx *tx, const struct execution *x, int64_t *until) {
+  struct policy_facts policy;
+  bool is_finished = x->lifecycle_phase == FF_lifecycle_phase_terminal;
+  *until = add_saturating(is_finished ? x->completed_at : tx_now(tx), DEDUP_WINDOW_DEFAULT_MS);
+  if (*until <= tx_now(tx)) return FF_OK;
+  TRY(execution_policy(tx, x, &policy, NULL));
+  if (policy.dedup_window_ms > 0) *until = 0;
+  return FF_OK;
+}
+
+/* Also sets *until if the default rule holds the key after its first window. */
+static enum ff_rc check_key(struct tx *tx, const struct key_name *n, const struct key_entry *entry,
+                            bool *holds, int64_t *until) {
   struct execution key = {.partition = entry->run_partition, .id = entry->execution_id};
   const struct execution *x = NULL;
-  struct policy_facts policy;
   bool elapses = entry->unique_until == FF_unique_until_elapsed;
   *holds = is_moved_key(tx, n, entry);
   if (*holds) return FF_OK;
   *holds = tx_now(tx) < (elapses ? entry->unique_at : entry->expires_at);
-  /* The key of a queue has no field in which postpone_removal could note that its window is over. */
-  bool may_be_postponed = !n->of_kind && entry->expires_at - tx_now(tx) <= STILL_HELD_MS;
-  if (elapses || (*holds && !entry->unique_until && !may_be_postponed)) return FF_OK;
+  if (elapses || (*holds && !entry->unique_until)) return FF_OK;
   if (text_equal_c(n->namespace_, KEY_NAMESPACE_OF_REQUESTS)) return FF_OK;
   TRY(tx_get_execution(tx, &key, &x));
   if (entry->unique_until)
     return key_check_holder(tx, x, (enum ff_unique_until)entry->unique_until, holds);
-  if (!x) return FF_OK;
-  bool is_finished = x->lifecycle_phase == FF_lifecycle_phase_terminal;
-  if (is_finished && (!*holds || tx_now(tx) - x->created_at < DEDUP_WINDOW_DEFAULT_MS))
-    return FF_OK;
-  TRY(execution_policy(tx, x, &policy, NULL));
-  if (policy.dedup_window_ms <= 0) *holds = !is_finished;
+  if (x) TRY(find_default_end(tx, x, until));
+  *holds = *until > tx_now(tx);
   return FF_OK;
+}
+
+enum ff_rc key_holds(struct tx *tx, const struct key_name *n, const struct key_entry *entry,
+                     bool *holds) {
+  int64_t until = 0;
+  return check_key(tx, n, entry, holds, &until);
 }
 
 void key_put(struct tx *tx, const struct key_name *n, const struct key_entry *found,
@@ -162,11 +173,12 @@ static enum ff_rc drop_run(struct tx *tx, const void *args, const void *prep, vo
   struct drop_idempotency_result *r = result;
   struct key_entry entry;
   bool held = false;
+  int64_t until = 0;
   (void)prep, (void)e;
   TRY(key_find(tx, name, &entry));
   /* A run that has released its key is still found by it, for the window and until it finishes. */
   if (entry.unique_until) entry.unique_until = FF_unique_until_finished;
-  if (entry.record) TRY(key_holds(tx, name, &entry, &held));
+  if (entry.record) TRY(check_key(tx, name, &entry, &held, &until));
   held |= tx_now(tx) < entry.expires_at;
   if (entry.record && !held && name->of_kind &&
       !text_equal_c(name->namespace_, KEY_NAMESPACE_OF_REQUESTS))
@@ -175,7 +187,8 @@ static enum ff_rc drop_run(struct tx *tx, const void *args, const void *prep, vo
     r->outcome = FF_outcome_not_found;
   } else if (held) {
     r->outcome = FF_outcome_not_due;
-    if (entry.expires_at <= tx_now(tx)) TRY(postpone_removal(tx, name, &entry));
+    if (until > tx_now(tx)) key_put(tx, name, &entry, entry.execution_id, until);
+    else if (entry.expires_at <= tx_now(tx)) TRY(postpone_removal(tx, name, &entry));
   } else {
     tx_delete(tx, name->of_kind ? RECORD_KIND_kind_key : RECORD_KIND_idempotency, entry.record);
     r->outcome = FF_outcome_purged;

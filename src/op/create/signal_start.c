@@ -14,6 +14,7 @@
 #include "op/publish/cancel_on.h"
 #include "op/publish/listener.h"
 #include "op/publish/subject.h"
+#include "op/step/incomplete_undo.h"
 #include "op/step/phase.h"
 #include "op/step/unread.h"
 #include "op/values/values.h"
@@ -101,7 +102,7 @@ static struct ff_str encode_arguments(struct arena *arena, struct ff_submit_args
   later.signal_name = later.signal_encoding = later.signal_sender = (struct ff_str){0};
   later.request_id = (struct ff_str){0};
   later.delay_until = later.deadline_at = 0;
-  if (!later.unique_until) later.unique_until = FF_unique_until_finished;
+  if (!later.unique_until) later.unique_until = FF_unique_until_resolved;
   buffer_init(&json);
   values_json(op_infos[OP_submit].args, &later, &json);
   struct ff_str text = arena_text(arena, buffer_text(&json));
@@ -135,6 +136,7 @@ enum ff_rc signal_start_existing(const struct submit *s, struct exec_id holder) 
   if (request_key.len) TRY(send_request_to(s->tx, holder, signal, request_key, s->error));
   else TRY(send_to(s->tx, holder, &signal, signal_key, s->error));
   TRY(execution_load(s->tx, holder, &x, s->error));
+  if (x->terminal_outcome) TRY(stuck_signals_decide(s->tx, x));
   return save_restart(s->tx, tx_edit_execution(s->tx, x),
                       encode_arguments(tx_arena(s->tx), *s->args), s->args->input_payload);
 }

@@ -53,12 +53,12 @@ static enum ff_rc check_implied(const struct ff_submit_args *a, const char *opti
     return error_field(e, FF_CODE_invalid_input, "on_conflict",
                        "must be use_existing with %s, got %s", option,
                        ff_word(FF_WORD_on_conflict, a->on_conflict));
-  bool allows_resolved = implied == FF_unique_until_finished;
-  if (allows_resolved && p->unique_until == FF_unique_until_resolved) return FF_OK;
+  bool allows_finished = implied == FF_unique_until_resolved;
+  if (allows_finished && p->unique_until == FF_unique_until_finished) return FF_OK;
   if (p->unique_until && p->unique_until != implied)
     return error_field(
         e, FF_CODE_invalid_input, "unique_until", "must be %s with %s, got %s",
-        allows_resolved ? "finished or resolved" : ff_word(FF_WORD_unique_until, implied), option,
+        allows_finished ? "finished or resolved" : ff_word(FF_WORD_unique_until, implied), option,
         a->unique_ms ? "a duration" : ff_word(FF_WORD_unique_until, a->unique_until));
   p->unique_until = (uint8_t)implied;
   return FF_OK;
@@ -87,7 +87,7 @@ static enum ff_rc check_signal(const struct ff_submit_args *a, struct submit_pre
                        "%zu bytes exceeds the limit of %d; store the data elsewhere and send a "
                        "reference to it",
                        a->signal_payload.len, SIGNAL_PAYLOAD_MAX_BYTES);
-  return check_implied(a, "a signal", FF_unique_until_finished, p, e);
+  return check_implied(a, "a signal", FF_unique_until_resolved, p, e);
 }
 
 enum ff_rc submit_check_options(const struct ff_submit_args *a, struct submit_prep *p,

@@ -19,7 +19,7 @@
 #include "op/publish/subject.h"
 #include "op/step/incomplete_undo.h"
 #include "op/stream/run_stream.h"
-#include "op/task/strict.h"
+#include "op/execution/task_and_queue.h"
 
 /* ---- purge_execution ---- */
 
@@ -65,7 +65,7 @@ static int64_t handler_needs_ms(const struct tx *tx, const struct execution *x, 
 }
 
 /* Trimming repeats this for each member, so it reads only the first members of a large flow. */
-static enum ff_rc has_strict_failure(struct tx *tx, const struct flow *f, bool *found) {
+static enum ff_rc has_failure_of_task(struct tx *tx, const struct flow *f, bool *found) {
   enum { MEMBERS_MAX = 100 };
   struct flow_member from = {.partition = f->partition, .flow_id = f->flow_id};
   enum ff_rc worst = FF_OK;
@@ -82,10 +82,10 @@ static enum ff_rc has_strict_failure(struct tx *tx, const struct flow *f, bool *
       continue;
     struct execution key = {.partition = f->partition, .id = member->execution_id};
     const struct execution *run = NULL;
-    uint8_t strict_level = 0;
+    const struct registered_task *task = NULL;
     tx_note(tx_get_execution(tx, &key, &run), &worst);
-    if (run) tx_note(task_strict_level(tx, run, &strict_level), &worst);
-    *found = strict_level > 0;
+    if (run) tx_note(task_find(tx, run->execution_kind, &task), &worst);
+    *found = task != NULL;
   }
   return worst;
 }
@@ -99,7 +99,7 @@ static enum ff_rc is_in_failed_flow(struct tx *tx, const struct execution *x, in
   TRY(flow_get(tx, flow_of_member(x), &f));
   *needed = f && f->t_failed + f->t_expired &&
             add_saturating(f->last_member_end_at, failed_ms) > tx_now(tx);
-  return *needed && retention_ms >= 0 ? has_strict_failure(tx, f, needed) : FF_OK;
+  return *needed && retention_ms >= 0 ? has_failure_of_task(tx, f, needed) : FF_OK;
 }
 
 /* Whether the run is within its normal retention, and has a failure that is not dismissed. */
@@ -114,17 +114,17 @@ static enum ff_rc awaits_retry(struct tx *tx, const struct execution *x, bool *n
 }
 
 /* Whether retrying another execution that is still retained could need this one: a member of its
- * flow, or any of its ancestors. The caller's retention doesn't apply to a strict task's failures. */
+ * flow, or any of its ancestors. The caller's retention doesn't apply to a registered task's failures. */
 static enum ff_rc is_needed_by_retry(struct tx *tx, const struct execution *x, int64_t retention_ms,
                                      bool *needed) {
   enum { ANCESTORS_MAX = 16 }; /* each costs a load; deeper ones wait until the top is purged */
   enum ff_rc worst = FF_OK;
   for (int depth = 0; x && !*needed; depth++) {
-    uint8_t strict_level = 0;
-    if (retention_ms >= 0) TRY(task_strict_level(tx, x, &strict_level));
-    int64_t failure_ms = strict_level ? -1 : retention_ms;
+    const struct registered_task *task = NULL;
+    if (retention_ms >= 0) TRY(task_find(tx, x->execution_kind, &task));
+    int64_t failure_ms = task ? -1 : retention_ms;
     TRY(is_in_failed_flow(tx, x, failure_ms, needed));
-    if (strict_level) TRY(awaits_retry(tx, x, needed));
+    if (task) TRY(awaits_retry(tx, x, needed));
     TRY(child_reader(tx, x, &x));
     *needed |= x && (depth == ANCESTORS_MAX || !purge_due(tx, x, retention_ms));
     if (x && !*needed && failure_ms < 0) tx_note(incomplete_undo_retains(tx, x, needed), &worst);

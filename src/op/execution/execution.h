@@ -407,6 +407,23 @@ static inline enum ff_rc execution_payload_record(struct tx *tx, const struct ex
 }
 /* The stored input payload: inline, or the payload record (FF_MISS until loaded). */
 enum ff_rc view_payload(struct tx *, const struct execution *, struct ff_bytes *) MUST_USE;
+/* Early releases counted only unfinished children. */
+static inline uint32_t execution_child_count(const struct execution *x) {
+  return x->child_count > x->open_children ? x->child_count : x->open_children;
+}
+static inline uint32_t execution_finished_child_count(const struct execution *x) {
+  return execution_child_count(x) - x->open_children;
+}
+/* A newer debounced run has a later input, so another attempt of this job would write stale data. */
+static inline bool execution_is_superseded_job(const struct execution *x) {
+  return x->dismissal == FF_dismissal_superseded && !x->step_count;
+}
+/* For a run that starts from the beginning. A run with saved steps resumes, so it keeps its progress. */
+static inline void execution_clear_progress(struct execution *x) {
+  x->progress_pct = -1;
+  x->progress_message = (struct ff_str){0};
+  x->progress_updated_at = 0;
+}
 /* The next claim takes it over from a worker that died, or whose lease was revoked. */
 static inline bool execution_lost_its_worker(const struct execution *x) {
   return text_present(x->pending_reclaim_reason);

@@ -17,7 +17,8 @@ static enum ff_rc fail_now(struct tx *tx, const struct lease_holder *holder,
   x->failure_details = f->extras.details;
   TRY(cause_find(tx, x, f->extras.step_name, f->extras.step_key));
   if (f->class_ == FF_failure_class_timeout) tx_timed_out(tx);
-  bool ends = !retry_decide(retry, f->class_, f->category, x->retry_count);
+  bool ends = !retry_decide(retry, f->class_, f->category, x->retry_count) ||
+              execution_is_superseded_job(x);
   if (!ends) TRY(flow_refuses(tx, x, false, &ends)); /* FX-16 */
   if (!ends) {
     int64_t delay_ms = retry_backoff_ms(tx, retry, x->retry_count);

@@ -106,9 +106,7 @@ static void attempt_begin(struct tx *tx, struct execution *x, const struct fresh
   x->attempt_failure_category = absent;
   x->attempt_policy_json =
       claim->attempt_policy_json.len ? claim->attempt_policy_json : x->pending_attempt_policy_json;
-  x->progress_pct = -1;
-  x->progress_message = absent;
-  x->progress_updated_at = 0;
+  if (!x->step_count) execution_clear_progress(x);
   uint64_t timeout_ms = claim->attempt_timeout_ms ? claim->attempt_timeout_ms
                                                   : (uint64_t)x->policy_attempt_timeout_ms;
   x->attempt_timeout_at = timeout_ms ? after_ms(now, timeout_ms) : 0;

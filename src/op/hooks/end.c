@@ -51,5 +51,6 @@ enum ff_rc hook_run_ended(struct tx *tx, struct execution *x, const struct run_e
   TRY(after_failure_start(tx, x, &ending->handler));
   if ((x->mail_count || x->open_requests) && x->terminal_outcome == FF_terminal_outcome_success)
     TRY(race_check_unread_messages(tx, x));
-  return ending->hands_over ? signal_start_hand_over(tx, x) : FF_OK;
+  if (ending->hands_over) TRY(signal_start_hand_over(tx, x));
+  return stuck_signals_decide(tx, x);
 }

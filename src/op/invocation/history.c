@@ -68,9 +68,9 @@ static enum ff_rc view_value(struct history_reader *r, const struct step *s,
   return FF_OK;
 }
 
-/* After an undo, a group's inputs are expected to change. A digest that is comparable to no other makes a worker ask
- * for the warning, where a strict worker would otherwise fail the run. An edit gets no such exemption, because adding
- * or removing an item shifts the others onto the wrong children. */
+/* After an undo, a group's inputs are expected to change. A digest that is comparable to no other makes a worker match
+ * the children by index. An edit gets no such exemption, because adding or removing an item shifts the others onto the
+ * wrong children. */
 static struct ff_str view_inputs_digest(const struct execution *x, const struct step *s) {
   if (x->phase_flags & RUN_WAS_EDITED) return s->inputs_digest;
   bool may_change = x->undone_count || x->phase_flags & RUN_HAS_NEW_INPUT;

@@ -10,6 +10,7 @@
 #include "op/execution/task_and_queue.h"
 #include "op/invocation/details.h"
 #include "op/invocation/history.h"
+#include "op/invocation/lenient.h"
 #include "op/limit/queue.h"
 #include "op/publish/subject.h"
 #include "op/step/running.h"
@@ -111,6 +112,7 @@ void invocation_describe(struct tx *tx, const struct execution *x, const struct 
   out->emitted = x->emitted - x->emits_unconfirmed;
   out->limits = place_limits(x->place, tx_arena(tx));
   out->retried = x->replay_count;
+  out->lenient = run_may_be_lenient(x);
   out->cancel_requested = x->cancel_asked;
   out->task.lane_id = execution_queue(x);
   if (!uuid_is_nil(x->parent_id))
@@ -124,6 +126,15 @@ static uint64_t time_left_ms(const struct tx *tx, const struct execution *x) {
   return at > tx_now(tx) ? (uint64_t)(at - tx_now(tx)) : 1;
 }
 
+static enum ff_rc exempt_strict_run(struct tx *tx, const struct execution *x,
+                                    struct claimed_run *out) {
+  struct task_definition key = {.name = x->execution_kind, .definition = x->definition};
+  const struct task_definition *definition = NULL;
+  if (out->lenient && key.definition.len) TRY(tx_get_task_definition(tx, &key, &definition));
+  if (definition && definition->strict_level) out->lenient = false;
+  return FF_OK;
+}
+
 static enum ff_rc view_one(struct tx *tx, const struct execution *read, const struct ff_task *task,
                            struct claimed_run *out) {
   const struct execution *x = NULL;
@@ -133,11 +144,11 @@ static enum ff_rc view_one(struct tx *tx, const struct execution *read, const st
   invocation_describe(tx, x, task, out);
   out->batch = x->batch_number;
   out->history.complete = !x->step_count;
-  enum ff_rc rc = FF_OK;
+  enum ff_rc rc = exempt_strict_run(tx, x, out);
   if (x->step_count) {
     struct execution *staged = tx_edit_execution(tx, x);
     x = staged;
-    if (x->confirms_since) rc = children_note_claim(tx, staged);
+    if (x->confirms_since) tx_note(children_note_claim(tx, staged), &rc);
     tx_note(resume_steps(tx, read, staged, &out->history), &rc);
   }
   history_identify(tx, x, &out->history);

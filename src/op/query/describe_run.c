@@ -60,8 +60,8 @@ enum ff_rc run_view_details(struct tx *tx, const struct execution *x, struct ff_
       .key = x->idempotency_key, .definition = x->definition, .trace = x->trace};
   if (!uuid_is_nil(parent.uuid)) exec_id_format(parent, &out->parent);
   view_error(x, out);
-  /* Earlier releases counted only unfinished children. */
-  out->child_count = x->child_count ? x->child_count : x->open_children;
+  out->child_count = execution_child_count(x);
+  out->finished_child_count = execution_finished_child_count(x);
   if (x->place.len) {
     out->limits = place_limits(x->place, tx_arena(tx));
     out->share = place_share(x->place);

@@ -3,6 +3,7 @@
  */
 #include "op/execution/read.h"
 #include "op/step/approvers.h"
+#include "op/step/recorded_calls.h"
 #include "op/step/running.h"
 #include "op/step/undo.h"
 
@@ -114,6 +115,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
     TRY(tx_scan_next(&scan, &record));
     const struct step *s = record;
     if (!s || s->generation != x->generation) break;
+    if (step_is_recorded_calls(s->name)) continue;
     bool omits = a->omit.len && !s->question.len;
     bytes += (omits ? 0 : s->result.len) + s->details.len + s->approvers.len;
     r->more = count == limit || (count && bytes > PAGE_BYTES);

@@ -58,7 +58,7 @@ static enum ff_rc describe_handler(struct tx *tx, const struct execution *x,
 enum ff_rc mention_failure_handler(struct tx *tx, const struct execution *x,
                                    struct ff_str *sentence, struct ff_blocker *blocker) {
   if (after_failure_is_delayed(x)) return explain_delay(tx, x, sentence);
-  if (undo_is_incomplete(x))
+  if (undo_is_incomplete(x) && !run_has_stuck_signals(x))
     *sentence = arena_printf(tx_arena(tx),
                              TEXT_FMT "; an undo did not complete, so retry or dismiss this run",
                              TEXT_ARG(*sentence));

@@ -45,7 +45,7 @@ static enum ff_rc auto_run(struct tx *tx, const void *args, const void *prep, vo
   result->outcome = FF_outcome_not_due;
   if (due_at == INT64_MAX || tx_now(tx) < due_at) return FF_OK;
   struct execution *x = tx_edit_execution(tx, read);
-  uint32_t cap = reclaim_cap(x, false, 0);
+  uint32_t cap = execution_is_superseded_job(x) ? 0 : reclaim_cap(x, false, 0);
   if (x->lease_reclaim_count >= cap) {
     result->outcome = FF_outcome_reclaim_cap_exceeded;
     result->reclaim_count = cap;

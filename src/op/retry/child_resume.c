@@ -44,6 +44,10 @@ static bool has_own_input(const struct execution *child) {
                                      !(child->phase_flags & RUN_HAS_NEW_INPUT));
 }
 
+bool child_has_changed_input(const struct execution *x) {
+  return has_own_input(x) || x->phase_flags & RUN_WAS_EDITED;
+}
+
 enum ff_rc child_remember_input(struct tx *tx, struct execution *x) {
   struct ff_bytes input = {0};
   if (uuid_is_nil(x->parent_id) || has_own_input(x)) return FF_OK;

@@ -10,6 +10,8 @@
  * nearest ancestor whose parent has a handler or is the root. It is nil if that is true of the new child itself. */
 enum ff_rc child_set_branch(struct tx *, struct execution *child,
                             const struct execution *parent) MUST_USE;
+/* Whether the child no longer has the input that its parent passed. */
+bool child_has_changed_input(const struct execution *);
 /* Before a run continues as new, saves digests of the input that its parent passed in parent_input. */
 enum ff_rc child_remember_input(struct tx *, struct execution *) MUST_USE;
 /* For a step that a retry repeats: its child, if any, is resumed only if it has not completed and

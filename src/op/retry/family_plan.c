@@ -6,12 +6,12 @@
 #include "base/time/zone.h"
 #include "op/access/access.h"
 #include "op/execution/expiry.h"
+#include "op/execution/task_and_queue.h"
 #include "op/flow/cancel.h"
 #include "op/publish/cancel_on.h"
 #include "op/retry/child_resume.h"
 #include "op/retry/retry_key.h"
 #include "op/step/warnings.h"
-#include "op/task/strict.h"
 
 enum { RUNS_MAX = 1000, DEPTH_MAX = 16, FAMILY_STEPS_MAX = 100000 };
 
@@ -21,7 +21,6 @@ struct planner {
   const struct ff_replay_execution_args *args;
   struct family_plan *out;
   bool is_bulk;
-  uint8_t strict_level;
   struct run_dismissal dismissal;
   struct planned_run *last;
   uint32_t run_count, step_count;
@@ -47,9 +46,7 @@ static void report_hazard(struct planner *p, const char *reason, bool needs_forc
   struct ff_error error = {0};
   if (!p->is_bulk && (!needs_force || p->args->force)) return;
   (void)error_set(&error, FF_CODE_replay_not_allowed, TEXT_FMT ", so %s", TEXT_ARG(problem),
-                  p->is_bulk        ? "a bulk retry skips the run"
-                  : p->strict_level ? "a retry of this strict task needs force"
-                                    : "a retry needs force");
+                  p->is_bulk ? "a bulk retry skips the run" : "a retry needs force");
   set_outcome(p, p->is_bulk ? RETRY_SKIPPED : RETRY_REJECTED, reason, &error);
 }
 
@@ -79,18 +76,16 @@ static enum ff_rc check_dismissal(struct planner *p) {
   struct cancelling_events undelivered = {0};
   enum ff_dismissal *reason = &p->dismissal.reason;
   enum ff_rc worst = run_dismissal_of(p->tx, p->x, &p->dismissal);
-  tx_note(task_strict_level(p->tx, p->x, &p->strict_level), &worst);
+  const struct registered_task *task = NULL;
+  tx_note(task_find(p->tx, p->x->execution_kind, &task), &worst);
   if (p->x->has_subject_run) tx_note(cancel_on_find_pending(p->tx, p->x, &undelivered), &worst);
   TRY(worst);
   p->out->is_replaced = p->dismissal.is_replaced;
-  /* A filter may name the cancelled parent, and clients up to 0.4.0 don't report whether it does. */
-  if (*reason == FF_dismissal_parent && p->is_bulk && !p->args->skip_abandoned && !p->strict_level)
-    *reason = FF_dismissal_none;
   if (!*reason && undelivered.first) *reason = FF_dismissal_cancelled;
   if (!*reason && p->is_bulk && p->dismissal.is_replaced) *reason = FF_dismissal_superseded;
   if (*reason)
     report_hazard(p, ff_word(FF_WORD_dismissal, (int)*reason),
-                  p->strict_level || *reason == FF_dismissal_manual, ff_text(problems[*reason]));
+                  task || *reason == FF_dismissal_manual, ff_text(problems[*reason]));
   return FF_OK;
 }
 
@@ -152,8 +147,6 @@ static void add_root_warnings(struct planner *p) {
   if (p->dismissal.reason)
     warning_append_detail(tx_arena(p->tx), p->x, WARNING_dismissed_run,
                           ff_word(FF_WORD_dismissal, (int)p->dismissal.reason), warnings);
-  if (!uuid_is_nil(p->x->resubmitted_as))
-    warn_about_run(p, WARNING_resubmitted, p->x->resubmitted_as);
   warn_about_start_time(p);
 }
 
@@ -229,7 +222,7 @@ static void check_blocked_child(struct planner *p) {
   if (!p->redoes_step || !p->blocked_child) return;
   exec_id_format_plain(execution_id_of(p->blocked_child), &id);
   warn_about_run(p, WARNING_blocked_child, p->blocked_child->id);
-  report_hazard(p, "blocked_child", p->strict_level,
+  report_hazard(p, "blocked_child", true,
                 arena_printf(tx_arena(p->tx),
                              "an undone step would repeat while child run %s is blocked", id.text));
 }
@@ -237,7 +230,7 @@ static void check_blocked_child(struct planner *p) {
 /* The parent would only fail again, after the bulk retry has reported it and its children as retried. */
 static void check_child_handlers(struct planner *p) {
   struct ff_id id;
-  if (!p->strict_level || !p->child_awaiting_handler) return;
+  if (!p->child_awaiting_handler) return;
   exec_id_format_plain(execution_id_of(p->child_awaiting_handler), &id);
   report_hazard(
       p, "handler", false,
@@ -245,19 +238,24 @@ static void check_child_handlers(struct planner *p) {
                    id.text));
 }
 
-static void check_strict_undos(struct planner *p, const struct planned_run *run) {
-  static const char *const codes[] = {"undeclared_undo", "undo_key_mismatch"};
+/* The retry would keep the result of a step that may have been undone. */
+static void check_kept_steps(struct planner *p, const struct planned_run *run) {
+  static const struct {
+    const char *code, *before, *after;
+  } hazards[] = {
+      {"undeclared_undo", "an after_failure handler without `undoes` may have undone step", ""},
+      {"undo_key_mismatch", "an undo with another key may have undone step", ""},
+      {"unknown_undo", "`undoes` names step", ", which the run doesn't have"},
+      {"retried_after_cleanup", "the cleanup step", " may have undone earlier steps"}};
   enum { NAME_SHOWN_BYTES = 64 };
-  if (!p->strict_level && !run->plan.strict_level) return;
   for (size_t i = 0; i < run->plan.warnings.count; i++)
-    for (size_t k = 0; k < ARRAY_LEN(codes); k++) {
+    for (size_t k = 0; k < ARRAY_LEN(hazards); k++) {
       const struct ff_run_warning *warning = &run->plan.warnings.items[i];
-      if (!text_equal_c(warning->code, codes[k])) continue;
-      report_hazard(p, codes[k], true,
-                    arena_printf(tx_arena(p->tx),
-                                 "an after_failure handler may have undone step \"" TEXT_FMT
-                                 "\" without the `undoes` that strict mode requires",
-                                 TEXT_ARG(text_cut(warning->step, NAME_SHOWN_BYTES))));
+      if (!text_equal_c(warning->code, hazards[k].code)) continue;
+      report_hazard(
+          p, hazards[k].code, true,
+          arena_printf(tx_arena(p->tx), "%s \"" TEXT_FMT "\"%s", hazards[k].before,
+                       TEXT_ARG(text_cut(warning->step, NAME_SHOWN_BYTES)), hazards[k].after));
     }
 }
 
@@ -274,7 +272,7 @@ static enum ff_rc plan_family(struct planner *p, struct ff_error *e) {
   check_blocked_child(p);
   check_child_handlers(p);
   for (const struct planned_run *run = &p->out->root; run; run = run->next)
-    check_strict_undos(p, run);
+    check_kept_steps(p, run);
   return FF_OK;
 }
 

@@ -3,6 +3,7 @@
  */
 #include "op/execution/read.h"
 #include "op/retry/family_plan.h"
+#include "op/step/recorded_calls.h"
 
 #include "flowfabric/operate.h"
 
@@ -47,7 +48,7 @@ static void add_steps(struct preview *p, const struct planned_run *planned) {
   for (uint32_t i = 0; i < plan->steps.count; i++) {
     const struct step *s = plan->steps.items[i];
     enum step_fate fate = (enum step_fate)plan->fates[i];
-    if (planned->child_fates[i] == CHILD_RESUMES) continue;
+    if (planned->child_fates[i] == CHILD_RESUMES || step_is_recorded_calls(s->name)) continue;
     if (planned->child_fates[i] == CHILD_IS_KEPT) add_kept(p, s);
     else if (fate || (s->state == FF_step_state_trying && (s->tries || s->started_epoch)))
       add_repeated(p, s, fate);
@@ -108,7 +109,6 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
                                            .force = a->force,
                                            .failed_steps = a->failed_steps,
                                            .skip_replaced = a->skip_replaced,
-                                           .skip_abandoned = a->skip_abandoned,
                                            .skip_expired = a->skip_expired,
                                            .keep_start = a->keep_start};
   const struct execution *x = NULL;

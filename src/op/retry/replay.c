@@ -57,9 +57,7 @@ static void forget_outcome(struct tx *tx, struct execution *x) {
   x->children_grace_until = 0;
   x->children_asked = x->lease_was_lost = 0;
   x->after_failure_id = (struct uuid){{0}};
-  x->progress_pct = -1;
-  x->progress_message = absent;
-  x->progress_updated_at = 0;
+  if (!x->step_count) execution_clear_progress(x);
   x->retry_count = 0;
   x->lease_reclaim_count = 0;
   x->pending_retry_reason = absent;
@@ -127,8 +125,8 @@ static void delay_start(struct tx *tx, struct execution *x, int64_t start_at) {
 static void enter_next_phase(struct tx *tx, struct execution *x, const struct retry_plan *plan) {
   x->phase_flags = plan->phase_flags;
   x->retry_mode = plan->retry_mode;
-  /* A strict run that resumes its cleanup is dismissed when it finishes as cancelled. */
-  bool stays_cancelled = plan->keeps_request && plan->strict_level && uuid_is_nil(x->parent_id);
+  /* A task's run that resumes its cleanup is dismissed when it finishes as cancelled. */
+  bool stays_cancelled = plan->keeps_request && plan->has_task && uuid_is_nil(x->parent_id);
   x->dismissal = stays_cancelled ? FF_dismissal_cancelled : FF_dismissal_none;
   if (!plan->keeps_request) {
     x->cancel_asked = (struct ff_str){0};

@@ -163,6 +163,7 @@ enum ff_rc replay_steps(struct tx *tx, struct execution *x, const struct retry_p
     return carry_out(tx, x, plan);
   }
   x->warnings = (struct ff_str){NULL, 0};
+  execution_clear_progress(x);
   TRY(step_drop_mail(tx, x,
                      (struct ff_str){NULL, 0})); /* left-over answers were for other questions */
   TRY(run_stream_reset_generation(tx, x));

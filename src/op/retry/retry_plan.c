@@ -11,7 +11,9 @@
  * - A step that started after a failure may have compensated for it. A plain retry is then rejected with a suggestion.
  *   The exceptions are failed_steps, a cleanup that ended with its own failure, and a request that may retry just the
  *   step that ended the run (retries_cause).
- * - A step that the failure handler has undone is always cleared, even with `keep`.
+ * - A step that the failure handler has undone is always cleared, even with `keep`. So are later rejections
+ *   and timeouts.
+ * - A wait whose timeout failed the run counts as a failed step.
  * - A finished run can't be retried while its failure handler is unfinished.
  *
  * Costs: a plan loads all steps of the run and needs one byte for each. Most passes over the steps are linear. With
@@ -20,12 +22,13 @@
 #include "op/retry/retry_plan.h"
 
 #include "op/child/reopen_child.h"
+#include "op/execution/task_and_queue.h"
 #include "op/step/cause.h"
 #include "op/step/dismissal.h"
 #include "op/step/incomplete_undo.h"
 #include "op/step/running.h"
+#include "op/step/recorded_calls.h"
 #include "op/step/warnings.h"
-#include "op/task/strict.h"
 
 #include <stdlib.h>
 
@@ -263,7 +266,7 @@ static enum ff_rc plan_without_failures(struct tx *tx, const struct execution *x
       p->phase.cancel == CANCEL_PHASE_CLEANING && run_has_failed(x) && !p->request.revokes;
   for (uint32_t i = 0; i < p->steps.count; i++) {
     const struct step *s = p->steps.items[i];
-    if (s->state != FF_step_state_failed) continue;
+    if (s->state != FF_step_state_failed && !cause_is_timeout_of(x, s)) continue;
     if (p->keeps_request && !step_follows_delivery(&p->phase, s)) continue;
     p->fates[i] = STEP_RETRIED;
     if (!first || s->saved < first->saved) first = s;
@@ -308,16 +311,51 @@ static void clear_cancelled_waits(struct retry_plan *p) {
       p->fates[i] = STEP_RETRIED;
 }
 
+static bool is_rejected_or_timed_out(const struct step *s) {
+  if (s->state == FF_step_state_timed_out) return true;
+  return s->question.len && s->state == FF_step_state_done &&
+         text_equal_c(text_of(s->result.ptr, s->result.len), "no");
+}
+
+/* The run would otherwise redo the step only to fail on the same rejection or timeout. */
+static void clear_later_rejections(struct retry_plan *p, const struct step *redone) {
+  for (uint32_t i = 0; i < p->steps.count; i++) {
+    const struct step *s = p->steps.items[i];
+    if (!p->fates[i] && is_rejected_or_timed_out(s) && step_started_after(s, redone))
+      p->fates[i] = STEP_RETRIED;
+  }
+}
+
 /* A run that keeps its request must not redo a step. It therefore receives the request again, at that step. */
 static void clear_undone(struct retry_plan *p) {
+  const struct step *first = NULL;
   bool has_undone = false;
   for (uint32_t i = 0; i < p->steps.count; i++) {
-    if (!undone_steps_contain(p->phase.undone, p->steps.items[i])) continue;
+    const struct step *s = p->steps.items[i];
+    if (!undone_steps_contain(p->phase.undone, s)) continue;
     p->fates[i] = STEP_REDONE;
     has_undone = true;
+    if (s->saved && (!first || s->saved < first->saved)) first = s;
   }
+  if (first && !p->keeps_request) clear_later_rejections(p, first);
   for (uint32_t i = 0; i < p->steps.count && has_undone && p->keeps_request; i++)
     if (step_is_cancel_record(p->steps.items[i])) p->fates[i] = STEP_RETRIED;
+}
+
+/* The task makes a call again only if the retry repeats a completed step that preceded the call. The records come last,
+ * so that no other rule mistakes them for steps. */
+static void add_recorded_calls(struct retry_plan *p, struct step_list records) {
+  const struct step *first = NULL;
+  for (uint32_t i = 0; i < p->steps.count; i++) {
+    const struct step *s = p->steps.items[i];
+    if (p->fates[i] && s->state == FF_step_state_done && (!first || s->saved < first->saved))
+      first = s;
+  }
+  for (uint32_t i = 0; i < records.count; i++) {
+    bool repeats = p->request.args.fresh || (first && step_started_after(records.items[i], first));
+    p->fates[p->steps.count] = repeats ? STEP_REPEATED : STEP_STAYS;
+    p->steps.items[p->steps.count++] = records.items[i];
+  }
 }
 
 enum ff_rc retry_check_limit(const struct execution *x, bool force, struct ff_error *e) {
@@ -346,7 +384,7 @@ static enum ff_rc check_handler(struct tx *tx, const struct execution *x,
   if (undo_is_incomplete(handler) && !p->phase.incomplete && !p->request.args.force)
     rc = error_set(e, FF_CODE_replay_not_allowed,
                    "first retry the after_failure handler, run %s (or use force), because it has "
-                   "failed and the task is strict",
+                   "failed",
                    id.text);
   bool skips_undo = p->request.args.fresh && p->request.args.force;
   if (p->phase.handler == HANDLER_PHASE_UNDO_INCOMPLETE && !skips_undo)
@@ -375,19 +413,13 @@ static uint8_t mode_after_retry(const struct retry_request *request) {
 
 /* A request that the parent passed on is dropped together with the parent's own. */
 static enum ff_rc check_child_dismissal(struct tx *tx, const struct execution *x,
-                                        struct retry_plan *p, struct ff_error *e) {
+                                        const struct retry_plan *p, struct ff_error *e) {
   enum ff_dismissal reason;
   TRY(run_own_dismissal(tx, x, &reason));
   bool is_revoked = reason == FF_dismissal_cancelled && !x->dismissal && p->request.revokes;
   if (!reason || is_revoked) return FF_OK;
-  const char *reason_name = ff_word(FF_WORD_dismissal, (int)reason);
-  bool is_bulk_or_strict = p->request.retries_cause;
-  if (reason != FF_dismissal_cancelled || is_bulk_or_strict)
-    return error_set(e, FF_CODE_replay_not_allowed, "the child run was dismissed (%s)",
-                     reason_name);
-  /* Programs for 0.4.0 rely on a retry by ID to resume such a child. */
-  warning_append_detail(tx_arena(tx), x, WARNING_dismissed_run, reason_name, &p->warnings);
-  return FF_OK;
+  return error_set(e, FF_CODE_replay_not_allowed, "the child run was dismissed (%s)",
+                   ff_word(FF_WORD_dismissal, (int)reason));
 }
 
 static enum ff_rc check_options(const struct ff_replay_execution_args *a, struct ff_error *e) {
@@ -419,13 +451,16 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   if (is_retried && !request->by_parent)
     tx_note(child_retry_is_ignored(tx, x, &is_ignored), &worst);
   tx_note(run_phase_of(tx, x, &p->phase), &worst);
-  tx_note(task_strict_level(tx, x, &p->strict_level), &worst);
+  const struct registered_task *task = NULL;
+  tx_note(task_find(tx, x->execution_kind, &task), &worst);
   TRY(worst);
-  p->request.retries_cause |= p->strict_level > 0;
+  p->has_task = task != NULL;
+  p->request.retries_cause |= p->has_task;
+  struct step_list records = recorded_calls_remove(tx_arena(tx), &p->steps);
   p->retry_mode = mode_after_retry(&p->request);
   if (is_retried && request->by_parent) TRY(check_child_dismissal(tx, x, p, e));
   if (is_retried) TRY(check_handler(tx, x, p, e));
-  p->fates = arena_zalloc(tx_arena(tx), p->steps.count + 1);
+  p->fates = arena_zalloc(tx_arena(tx), p->steps.count + records.count + 1);
   if (a->fresh) memset(p->fates, STEP_REPEATED, p->steps.count);
   if (!a->fresh && !a->keep) {
     struct ff_step_name from = {a->from_step, a->from_key};
@@ -437,5 +472,6 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   if (is_ignored) warning_append(tx_arena(tx), x, WARNING_parent_keeps_failure, NULL, &p->warnings);
   p->phase_flags = flags_after_retry(x, p);
   if (is_retried) retry_plan_add_warnings(tx, x, p);
+  add_recorded_calls(p, records);
   return FF_OK;
 }

@@ -3,6 +3,7 @@
  */
 #include "op/execution/task_and_queue.h"
 #include "op/step/dismissal.h"
+#include "op/step/incomplete_undo.h"
 #include "op/step/phase.h"
 #include "op/step/warnings.h"
 
@@ -108,8 +109,7 @@ static enum ff_rc cancel_execution_run(struct tx *tx, const void *args, const vo
   const struct registered_task *task = NULL;
   if (task_find(tx, x->execution_kind, &task) == FF_MISS) return FF_MISS;
   /* A worker with a stale lease must not dismiss a finished run. */
-  bool dismisses = task && task->strict_level &&
-                   (privileged || !x->terminal_outcome || fence_is_absent(&a->fence));
+  bool dismisses = task && (privileged || !x->terminal_outcome || fence_is_absent(&a->fence));
   if (!privileged && !x->terminal_outcome) TRY(check_holder(tx, a, x, e));
   if (dismisses) TRY(dismissal_mark_cancelled(tx, x));
   result->public_state = FF_public_state_cancelled;
@@ -124,6 +124,7 @@ static enum ff_rc cancel_execution_run(struct tx *tx, const void *args, const vo
     TRY(execution_cancel(tx, x, a->reason, source,
                          privileged ? FF_revoked_by_operator : FF_revoked_by_backend));
   } else if (dismisses && run_has_failed(x)) {
+    if (run_has_stuck_signals(x)) TRY(incomplete_undo_dismiss(tx, x));
     result->public_state = (uint8_t)execution_public_state(x);
   } else if (x->terminal_outcome != FF_terminal_outcome_cancelled) {
     return reject_finished(x, e);

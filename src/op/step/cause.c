@@ -63,11 +63,13 @@ enum ff_rc cause_find(struct tx *tx, struct execution *x, struct ff_str step_nam
   const struct step *s = NULL;
   const struct execution *child = NULL;
   if (x->cause_step.ptr) cause_set(x, &(struct step){0});
-  if (!text_equal_c(x->failure_category, STEP_FAILED)) return FF_OK;
+  bool is_step_failure = text_equal_c(x->failure_category, STEP_FAILED);
+  if (!is_step_failure && !step_name.len) return FF_OK;
   enum ff_rc rc = find_failed_step(tx, x, step_name, step_key, &s);
   if (rc != FF_OK)
     return rc == FF_MISS ? rc : FF_OK; /* an unreadable step must not keep the run from failing */
-  if (!s || s->state != FF_step_state_failed) return FF_OK;
+  if (!s || s->state != (is_step_failure ? FF_step_state_failed : FF_step_state_timed_out))
+    return FF_OK;
   cause_set(x, s);
   if (uuid_is_nil(s->child_id) || !text_equal_c(s->category, STEP_FAILED)) return FF_OK;
   rc = tx_get_execution(tx, &(struct execution){.partition = s->partition, .id = s->child_id},
@@ -77,6 +79,12 @@ enum ff_rc cause_find(struct tx *tx, struct execution *x, struct ff_str step_nam
     x->cause_message = child->cause_message;
   }
   return rc == FF_MISS ? rc : FF_OK;
+}
+
+bool cause_is_timeout_of(const struct execution *x, const struct step *wait) {
+  return wait->state == FF_step_state_timed_out &&
+         x->terminal_outcome == FF_terminal_outcome_failed &&
+         text_equal(x->cause_step, wait->name) && text_equal(x->cause_key, wait->step_key);
 }
 
 bool cause_applies(const struct execution *x) {

@@ -14,6 +14,8 @@ struct ff_str error_summary(struct ff_str message);
 
 /* The run is suspended until this step's next attempt. */
 void cause_set(struct execution *, const struct step *);
+/* Whether the run failed because its task didn't catch the timeout of this wait. */
+bool cause_is_timeout_of(const struct execution *, const struct step *wait);
 /* Whether the cause_ fields explain the run's present status. */
 bool cause_applies(const struct execution *);
 

@@ -4,18 +4,33 @@
 #include "op/step/dismissal.h"
 
 #include "op/execution/status.h"
+#include "op/execution/task_and_queue.h"
 #include "op/step/phase.h"
 #include "op/step/warnings.h"
 
 enum { ANCESTORS_MAX = 16, BRANCHES_MAX = 8 }; /* each costs a load */
 
-/* What became of the cancellation request of a failed run. A declined request counts as none. */
-enum request_fate { REQUEST_NONE, REQUEST_UNFULFILLED, REQUEST_IN_CLEANUP };
+/* What became of the cancellation of a finished run that has no mark. A declined request counts as none. */
+enum request_fate { REQUEST_NONE, REQUEST_FULFILLED, REQUEST_UNFULFILLED, REQUEST_IN_CLEANUP };
+
+/* 0.6.0 marked a run that a call or an event cancelled only if its task was strict. */
+static bool lacks_cancel_mark(const struct execution *x) {
+  if (x->terminal_outcome != FF_terminal_outcome_cancelled || x->dismissal) return false;
+  if (text_equal_c(x->cancelled_by, "worker"))
+    return x->cancel_asked.len && uuid_is_nil(x->parent_id);
+  static const char *const internal[] = {"parent", "replace", "cancel_flow", "schedule"};
+  for (size_t i = 0; i < ARRAY_LEN(internal); i++)
+    if (text_equal_c(x->cancelled_by, internal[i])) return false;
+  return true;
+}
 
 static enum ff_rc find_request_fate(struct tx *tx, const struct execution *x,
                                     enum request_fate *out) {
   struct run_phase phase;
+  const struct registered_task *task = NULL;
   *out = REQUEST_NONE;
+  if (lacks_cancel_mark(x) && task_find(tx, x->execution_kind, &task) == FF_MISS) return FF_MISS;
+  if (task) *out = REQUEST_FULFILLED;
   if (!x->cancel_asked.len || !run_has_failed(x)) return FF_OK;
   enum ff_rc rc = run_phase_of(tx, x, &phase);
   if (rc == FF_OK && !phase.has_declined)
@@ -33,7 +48,8 @@ static enum ff_dismissal own_reason(const struct execution *x, enum request_fate
   if (is_replaced(x)) return FF_dismissal_superseded;
   if (request == REQUEST_IN_CLEANUP) return FF_dismissal_none;
   if (x->dismissal) return (enum ff_dismissal)x->dismissal;
-  return request == REQUEST_UNFULFILLED ? FF_dismissal_cancelled : FF_dismissal_none;
+  if (!uuid_is_nil(x->resubmitted_as)) return FF_dismissal_superseded; /* stored by 0.6.0 */
+  return request == REQUEST_NONE ? FF_dismissal_none : FF_dismissal_cancelled;
 }
 
 enum ff_rc run_own_dismissal(struct tx *tx, const struct execution *x, enum ff_dismissal *out) {

@@ -31,7 +31,7 @@ static inline bool run_is_unsuccessful(const struct execution *x) {
 
 /* Reads the run's ancestors. */
 enum ff_rc run_dismissal_of(struct tx *, const struct execution *, struct run_dismissal *) MUST_USE;
-/* Ignores the run's ancestors. It reads nothing unless the run failed with a cancellation request. */
+/* Ignores the run's ancestors. It reads nothing unless the run was cancelled or asked to cancel. */
 enum ff_rc run_own_dismissal(struct tx *, const struct execution *, enum ff_dismissal *) MUST_USE;
 
 /* Does nothing if the run already has a mark, or if the store's format has no dismissals. */

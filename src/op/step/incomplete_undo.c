@@ -4,6 +4,7 @@
 #include "op/step/incomplete_undo.h"
 
 #include "op/execution/task_and_queue.h"
+#include "op/step/dismissal.h"
 #include "op/step/phase.h"
 
 static enum ff_rc set_record(struct tx *tx, const struct execution *handler, bool is_wanted) {
@@ -34,14 +35,12 @@ static enum ff_rc update_alarm(struct tx *tx, const struct execution *handler, b
   struct execution key = {.partition = handler->partition, .id = handler->detached_from};
   const struct execution *failed = NULL;
   struct undone_steps undone = {0};
-  const struct registered_task *task = NULL;
   TRY(tx_get_execution(tx, &key, &failed));
   if (!failed || !uuid_equal(failed->after_failure_id, handler->id))
     return set_alarm(tx, handler, UNDO_ALARM_NONE);
   TRY(undone_steps_load_pending(tx, failed, &undone));
   bool undoes_nothing = !undone.count && failed->nothing_undone_in > failed->replay_count;
-  if (has_failed && !undoes_nothing) TRY(task_find(tx, failed->execution_kind, &task));
-  bool is_incomplete = (task && task->strict_level) || undone_steps_find_open(undone);
+  bool is_incomplete = (has_failed && !undoes_nothing) || undone_steps_find_open(undone);
   return set_alarm(tx, handler, is_incomplete ? UNDO_ALARM_OPEN : UNDO_ALARM_NONE);
 }
 
@@ -50,6 +49,18 @@ enum ff_rc incomplete_undo_decide(struct tx *tx, const struct execution *x,
   if (!task_is_failure_handler(x->execution_kind)) return FF_OK;
   enum ff_rc rc = update_alarm(tx, x, outcome == FF_terminal_outcome_failed);
   return rc == FF_UNREADABLE ? FF_OK : rc; /* a corrupt record must not keep the run from ending */
+}
+
+bool run_has_stuck_signals(const struct execution *x) {
+  return x->undo_alarm == UNDO_ALARM_OPEN && !task_is_failure_handler(x->execution_kind);
+}
+
+enum ff_rc stuck_signals_decide(struct tx *tx, const struct execution *x) {
+  bool is_stuck = x->mail_count && run_has_failed(x) && !x->dismissal && !x->replaced;
+  if (!is_stuck && !x->undo_alarm) return FF_OK;
+  if (task_is_failure_handler(x->execution_kind)) return FF_OK;
+  enum ff_rc rc = set_alarm(tx, x, is_stuck ? UNDO_ALARM_OPEN : UNDO_ALARM_NONE);
+  return rc == FF_UNREADABLE ? FF_OK : rc;
 }
 
 enum ff_rc incomplete_undo_dismiss(struct tx *tx, const struct execution *x) {

@@ -1,5 +1,5 @@
 /*
- * The alarm for a failure handler that has finished although one of its undos did not complete. In strict mode, it
+ * The alarm for a failure handler that has finished although one of its undos did not complete. It
  * also covers a handler that failed outside an undo, because the server can't know which undos would have followed.
  *
  * The handler's undo_alarm is decided whenever the handler finishes. While it is open, the handler has an
@@ -28,5 +28,10 @@ enum ff_rc incomplete_undo_delete(struct tx *, const struct execution *) MUST_US
 /* Whether the failed run is retained indefinitely because of its handler's alarm. */
 enum ff_rc incomplete_undo_retains(struct tx *, const struct execution *failed,
                                    bool *retains) MUST_USE;
+
+/* The same alarm, for a run that has failed with unread signals. Only its retry would act on them. Call when the run
+ * has finished, and when a finished run gets a signal. */
+enum ff_rc stuck_signals_decide(struct tx *, const struct execution *) MUST_USE;
+bool run_has_stuck_signals(const struct execution *);
 
 #endif

@@ -3,6 +3,7 @@
  */
 #include "op/step/phase.h"
 #include "op/execution/generation.h"
+#include "op/step/recorded_calls.h"
 
 /* The lowest seq of an ordinary step after this record, or 0. A worker that predates deliver_cancel saves its records
  * with fail_step, which sets max_attempts. Such a worker doesn't identify cleanup, so all its later steps count. */
@@ -10,17 +11,21 @@ static uint64_t first_ordinary_seq(const struct step *record) {
   return record->max_attempts ? record->saved + 1 : record->position;
 }
 
+static bool is_bookkeeping(const struct step *s) {
+  return step_is_cancel_record(s) || step_is_recorded_calls(s->name);
+}
+
 static bool has_ordinary_step(struct step_list steps, const struct step *record) {
   for (uint32_t i = 0; i < steps.count; i++) {
     const struct step *s = steps.items[i];
-    if (step_is_cancel_record(s) || s->state == FF_step_state_withdrawn) continue;
+    if (is_bookkeeping(s) || s->state == FF_step_state_withdrawn) continue;
     if (s->behind >= record->saved && s->saved >= first_ordinary_seq(record)) return true;
   }
   return false;
 }
 
 bool step_follows_delivery(const struct run_phase *phase, const struct step *s) {
-  if (!phase->delivery_seq || step_is_cancel_record(s) || s->state == FF_step_state_withdrawn)
+  if (!phase->delivery_seq || is_bookkeeping(s) || s->state == FF_step_state_withdrawn)
     return false;
   return s->behind >= phase->delivery_seq ||
          (s->is_cleanup && (!s->saved || s->saved > phase->delivery_seq));
@@ -85,6 +90,28 @@ enum ff_rc run_phase_of(struct tx *tx, const struct execution *x, struct run_pha
   if (text_nonempty(x->cancel_asked)) worst = find_cancel_phase(tx, x, out);
   if (!uuid_is_nil(x->after_failure_id)) tx_note(find_handler_phase(tx, x, out), &worst);
   return worst;
+}
+
+/* A reply is marked as cleanup only so that a cancellation doesn't stop it. */
+static bool may_compensate(const struct step *s) {
+  bool is_reply = text_equal_c(text_cut(s->name, sizeof "reply " - 1), "reply ");
+  return s->is_cleanup && step_has_effect(s) && !s->undoes.len && !is_reply &&
+         !step_is_charge(s->name);
+}
+
+const struct step *steps_find_compensation(struct step_list steps) {
+  const struct step *last = NULL;
+  bool follows_work = false;
+  for (uint32_t i = 0; i < steps.count; i++)
+    if (may_compensate(steps.items[i]) && (!last || steps.items[i]->saved > last->saved))
+      last = steps.items[i];
+  for (uint32_t i = 0; last && i < steps.count; i++) {
+    const struct step *s = steps.items[i];
+    if (s->is_cleanup || is_bookkeeping(s)) continue;
+    if (step_started_after(s, last)) return NULL;
+    follows_work |= step_has_effect(s);
+  }
+  return follows_work ? last : NULL;
 }
 
 bool run_has_nothing_to_undo(const struct execution *x) {

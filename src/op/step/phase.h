@@ -57,6 +57,8 @@ struct run_phase {
 enum ff_rc run_phase_of(struct tx *, const struct execution *, struct run_phase *) MUST_USE;
 /* Whether the step started after the delivery, or is marked as cleanup and was unfinished then. */
 bool step_follows_delivery(const struct run_phase *, const struct step *);
+/* The run's last step, if it is a completed cleanup step that follows a completed step of the task's own work. */
+const struct step *steps_find_compensation(struct step_list);
 /* Whether the run is waiting to retry a reported error, and no step can have started. */
 bool run_has_nothing_to_undo(const struct execution *);
 

@@ -23,6 +23,7 @@
 #include "op/step/cause.h"
 #include "op/step/open_steps.h"
 #include "op/step/race_warnings.h"
+#include "op/step/recorded_calls.h"
 #include "op/step/step_log.h"
 #include "op/step/undo.h"
 #include "op/values/value_types.h"
@@ -88,7 +89,9 @@ enum ff_rc step_call_read(struct step_call *c, struct ff_str name, struct ff_str
   struct step at = step_key_of(c->read, name, key);
   if (c->is_likely_new && at.generation) tx_expect_absent(c->tx, RECORD_KIND_step, &at);
   TRY(tx_get_step(c->tx, &at, &c->stored));
-  if (c->stored || c->read->step_count < STEPS_MAX) return FF_OK;
+  bool has_room = c->stored || c->read->step_count < STEPS_MAX;
+  if (!has_room) TRY(recorded_calls_leave_room(c->tx, c->read, name, &has_room));
+  if (has_room) return FF_OK;
   return error_field(e, FF_CODE_step_limit_exceeded, "name",
                      "the run already has %d steps, which is the limit; move work into child runs",
                      STEPS_MAX);
@@ -133,7 +136,7 @@ static unsigned metric_of(enum ff_step_state state) {
 }
 
 void step_end(struct tx *tx, struct execution *x, struct step *s, enum ff_step_state state) {
-  if (state != FF_step_state_withdrawn)
+  if (state != FF_step_state_withdrawn && !step_is_recorded_calls(s->name))
     tx_count(tx, METRIC_step_outcome, x->lane_id, metric_of(state), 1);
   if (child_is_open(s) && x->open_children) x->open_children--; /* also if save_step ends it */
   s->state = (uint8_t)state;

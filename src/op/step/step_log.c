@@ -6,7 +6,7 @@
 #include "op/values/encrypted.h"
 #include "op/execution/read.h"
 #include "op/step/cause.h"
-#include "op/step/open_steps.h"
+#include "op/step/recorded_calls.h"
 
 enum {
   LOG_MAX_BYTES = 32 << 20,
@@ -63,7 +63,7 @@ void step_log_failure(struct tx *tx, struct execution *x, const struct step *s, 
 }
 
 void step_log_superseded(struct tx *tx, struct execution *x, const struct step *s) {
-  if (!s->saved || s->state == FF_step_state_withdrawn) return;
+  if (!s->saved || s->state == FF_step_state_withdrawn || step_is_recorded_calls(s->name)) return;
   struct step_log *entry = append_outcome(tx, x, s);
   if (!entry) return;
   entry->state = (uint8_t)step_history_state(tx, x, s);

@@ -129,27 +129,6 @@ enum ff_rc undone_step_find_before(struct tx *tx, const struct execution *x,
   return worst;
 }
 
-/* Both lists are sorted by name. */
-enum ff_rc undone_steps_find_unknown(struct tx *tx, const struct execution *x,
-                                     struct ff_str *name) {
-  struct undone_steps undone;
-  struct step_list steps;
-  bool has_reused = false;
-  *name = (struct ff_str){0};
-  enum ff_rc worst = load_all(tx, x, &undone);
-  tx_note(steps_load_all(tx, x, &steps), &worst);
-  TRY(worst);
-  for (uint32_t i = 0; i < steps.count; i++)
-    has_reused |=
-        step_has_effect(steps.items[i]) && steps.items[i]->attempt_index < x->attempt_index;
-  for (uint32_t u = 0, i = 0; has_reused && u < undone.count && !name->len; u++) {
-    struct ff_str wanted = undone.items[u]->name;
-    while (i < steps.count && text_compare(steps.items[i]->name, wanted) < 0) i++;
-    if (i == steps.count || !text_equal(steps.items[i]->name, wanted)) *name = wanted;
-  }
-  return FF_OK;
-}
-
 static struct ff_str format_prefix(struct tx *tx, const struct execution *x, uint32_t redone_in) {
   struct ff_id id;
   exec_id_format(execution_id_of(x), &id);

@@ -53,9 +53,6 @@ const struct undone_step *undone_steps_find_open(struct undone_steps);
 /* Finds a completed step that the next retry will redo, and that finished before `later` started. */
 enum ff_rc undone_step_find_before(struct tx *, const struct execution *, const struct step *later,
                                    const struct step **) MUST_USE;
-/* Finds an undone name that no step of a completed run has, if the run has reused an earlier result. */
-enum ff_rc undone_steps_find_unknown(struct tx *, const struct execution *,
-                                     struct ff_str *name) MUST_USE;
 /* The idempotency prefixes for a claimed run. */
 enum ff_rc undone_steps_view(struct tx *, const struct execution *, struct redone_steps *) MUST_USE;
 /* For a new generation. The caller resets undone_count. */

@@ -26,11 +26,10 @@ static const struct {
     WARNING(undo_key_mismatch, "The retry keeps the result of step ",
             ", but an undo with a different key names that step and may have undone it.",
             USE_FRESH "Give each undo the key of its step, or use `undoes_all`.", false),
-    WARNING(unknown_undone_name, "An undo names the step ",
-            ", but the retried run completed without a step of that name.",
-            "If the step was renamed or misspelled, the run has reused a result that was undone. "
-            "Check its effects, and correct `undoes`.",
-            true),
+    WARNING(
+        unknown_undo, "An undo names the step ",
+        ", but the run has no step of that name, so the retry may keep a result that was undone.",
+        USE_FRESH "If the step was renamed or misspelled, correct `undoes`.", false),
     WARNING(handler_delayed, "The after_failure handler is waiting for step ",
             " to return, for at most the worker's grace period.",
             "To start the handler at once, set its option `immediate` (ImmediateAfterFailure in "
@@ -78,15 +77,9 @@ static const struct {
             "", "Retry the root run instead.", false),
     WARNING(dismissed_run, "The run is retried although it was dismissed (", ").",
             "Cancel the run if its work is no longer wanted.", true),
-    WARNING(resubmitted, "The newer run ",
-            " has the same key and input, so the retry may do the work twice.",
-            "If so, dismiss this run instead, or cancel it if this retry has started.", true),
     WARNING(blocked_child, "The retry repeats an undone step, but the child run ",
             " is blocked or dismissed, so the step may be undone again.",
             "Use --dry-run to see why, and resolve the child first.", true),
-    WARNING(child_inputs_changed, "The list of inputs changed after the child ",
-            " started. Children are matched by index, so inputs may be repeated or skipped.",
-            "Sort the inputs, or compute them in a step.", false),
     WARNING(parent_keeps_failure,
             "The parent run continues with this child's earlier failure, and will not receive the "
             "result of the retry.",
@@ -115,10 +108,6 @@ static const struct {
             "part fails.",
             "", "Return only values that JSON can hold, and rerun the run if you need the part.",
             true),
-    WARNING(timeout_repeated, "A retry failed with a timeout after the wait ",
-            " timed out. That outcome is saved, so every retry gets it again.",
-            "Catch the timeout in the task, and raise a non-retryable error to fail at once.",
-            true),
 };
 
 static struct ff_run_warning describe(struct arena *arena, const struct execution *x,
@@ -135,7 +124,6 @@ static struct ff_run_warning describe(struct arena *arena, const struct executio
                          key.len ? "\" with the key \"" : "", TEXT_ARG(key));
   w.message = arena_printf(arena, "%s" TEXT_FMT "%s", kinds[code].before, TEXT_ARG(label),
                            kinds[code].after);
-  if (code == WARNING_unknown_undone_name) w.code = ff_text(kinds[WARNING_undo_key_mismatch].code);
   if (code == WARNING_undecryptable_value)
     w.remedy = arena_printf(arena, "%s --from \"" TEXT_FMT "%s" TEXT_FMT "\".", kinds[code].remedy,
                             TEXT_ARG(step), key.len ? "\" --from-key \"" : "", TEXT_ARG(key));
@@ -194,13 +182,6 @@ bool warning_store(struct arena *arena, struct execution *x, const struct ff_run
     if (text_equal(stored.items[i].message, w->message)) return false;
   replace(arena, x, w->code, w);
   return true;
-}
-
-void warning_add_unknown_name(struct arena *arena, struct execution *x, struct ff_str name,
-                              struct ff_run_warnings *list) {
-  struct ff_run_warning w = describe(arena, x, WARNING_unknown_undone_name, name, TEXT_LIT(""));
-  replace(arena, x, ff_text(kinds[WARNING_unknown_undone_name].code), &w);
-  append(arena, w, list);
 }
 
 void warnings_forget_ending(struct arena *arena, struct execution *x) {

@@ -14,7 +14,7 @@ enum warning_code {
   WARNING_compensation_cleared,
   WARNING_cleanup_may_be_skipped,
   WARNING_undo_key_mismatch,
-  WARNING_unknown_undone_name, /* shown as undo_key_mismatch */
+  WARNING_unknown_undo,
   WARNING_handler_delayed,
   WARNING_consumed_wait_cleared,
   WARNING_deadline_removed,
@@ -28,9 +28,7 @@ enum warning_code {
   WARNING_invoked_for_request,
   WARNING_child_discarded,
   WARNING_dismissed_run,
-  WARNING_resubmitted,
   WARNING_blocked_child,
-  WARNING_child_inputs_changed,
   WARNING_message_overtaken,
   WARNING_message_taken_by_older_wait,
   WARNING_parent_keeps_failure,
@@ -38,7 +36,6 @@ enum warning_code {
   WARNING_child_outlasted_wait,
   WARNING_start_time_removed,
   WARNING_result_incomplete,
-  WARNING_timeout_repeated,
   WARNING_COUNT
 };
 
@@ -50,9 +47,6 @@ void warning_append_detail(struct arena *, const struct execution *, enum warnin
                            const char *detail, struct ff_run_warnings *);
 /* Replaces the run's warning with that code. Returns false if the run already had this warning. */
 bool warning_store(struct arena *, struct execution *, const struct ff_run_warning *);
-/* Stores the warning that no step has this undone name, and appends it to a list. */
-void warning_add_unknown_name(struct arena *, struct execution *, struct ff_str name,
-                              struct ff_run_warnings *);
 /* Removes the warnings that a retry makes obsolete, because they describe the last ending or the last retry. */
 void warnings_forget_ending(struct arena *, struct execution *);
 struct ff_run_warnings warnings_view(struct arena *, const struct execution *);

@@ -148,7 +148,11 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   r->truncated = r->ended && page.truncated;
   r->has_progress_percent = reads_progress && x->progress_pct >= 0;
   if (r->has_progress_percent) r->progress_percent = (uint32_t)x->progress_pct;
-  if (reads_progress) r->progress_message = x->progress_message;
+  if (reads_progress) {
+    r->progress_message = x->progress_message;
+    r->child_count = execution_child_count(x);
+    r->finished_child_count = execution_finished_child_count(x);
+  }
   return run_status(tx, x, &r->status);
 }
 

@@ -32,6 +32,8 @@ static const struct stuck_cause no_undoes = {
 static const struct stuck_cause undo_incomplete = {
     "undo_incomplete", 0, "an undo did not complete",
     "retry the handler's run, or undo the step yourself and dismiss that run"};
+static const struct stuck_cause unread_signals = {
+    "unread_signals", 0, "the run failed with unread signals", "retry or dismiss it"};
 static const struct stuck_cause no_slot = {"no_slot", STALL_MS,
                                            "the workers have started no run for 5 minutes",
                                            "restart them if they are hung, or add slots"};
@@ -177,7 +179,8 @@ enum ff_rc stuck_classify(struct stuck_classifier *c, const struct execution *x,
   *out = (struct stuck_finding){.since = x->last_transition_at};
   enum ff_rc worst = run_queue(tx, x, &out->queue);
   if (x->lifecycle_phase == FF_lifecycle_phase_terminal) {
-    if (undo_is_incomplete(x) && !x->erasing) out->cause = &undo_incomplete;
+    if (undo_is_incomplete(x) && !x->erasing)
+      out->cause = run_has_stuck_signals(x) ? &unread_signals : &undo_incomplete;
     return worst;
   }
   /* After an outage, a lease stays due while its worker has time to reconnect. */

@@ -145,6 +145,13 @@ enum ff_rc hold_recheck(struct tx *tx, struct ff_str task) {
   return FF_OK;
 }
 
+enum ff_rc hold_check_task_by(struct tx *tx, struct ff_str task, int64_t at) {
+  struct task_backlog *backlog;
+  TRY(edit_backlog(tx, task, &backlog));
+  check_by(backlog, at);
+  return FF_OK;
+}
+
 enum ff_rc hold_recheck_lane(struct tx *tx, const struct lane *lane) {
   enum ff_rc worst = FF_OK;
   for (struct ff_str rest = lane->tasks, name; lines_next(&rest, &name);)
@@ -152,7 +159,7 @@ enum ff_rc hold_recheck_lane(struct tx *tx, const struct lane *lane) {
   return worst;
 }
 
-/* ---- settle_task_backlog ---- */
+/* ---- releasing parked runs ---- */
 
 static enum ff_rc release_if_free(struct tx *tx, const struct roster *roster,
                                   const struct registered_task *task, const struct execution *x) {
@@ -192,29 +199,18 @@ static enum ff_rc release_page(struct tx *tx, const struct registered_task *task
   return FF_OK;
 }
 
-static void settle_declare(struct declare *d, const void *args, const void *prep) {
-  const struct settle_task_backlog_args *a = args;
-  (void)prep;
-  task_declare(d, a->name);
-  declare_get(d, RECORD_KIND_task_backlog, &(struct task_backlog){.name = a->name});
-}
-
-static enum ff_rc settle_run(struct tx *tx, const void *args, const void *prep, void *result,
-                             struct ff_error *e) {
-  const struct settle_task_backlog_args *a = args;
+enum ff_rc hold_check_backlog(struct tx *tx, struct ff_str name, bool *was_due) {
   const struct registered_task *task;
   const struct task_backlog *read;
-  (void)prep, (void)result, (void)e;
-  TRY(task_find(tx, a->name, &task));
-  TRY(tx_get_task_backlog(tx, &(struct task_backlog){.name = a->name}, &read));
-  if (!read || !read->check_at || read->check_at > tx_now(tx)) return FF_OK;
+  TRY(task_find(tx, name, &task));
+  TRY(tx_get_task_backlog(tx, &(struct task_backlog){.name = name}, &read));
+  *was_due = read && read->check_at && read->check_at <= tx_now(tx);
+  if (!*was_due) return FF_OK;
   struct task_backlog *backlog = tx_edit_task_backlog(tx, read);
   if (!task || !task->paused_at) return release_page(tx, task, backlog);
   backlog->check_at = 0;
   return FF_OK;
 }
-
-const struct op_code op_code_settle_task_backlog = {0, NULL, settle_declare, settle_run};
 
 /* ---- batches ---- */
 

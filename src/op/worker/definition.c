@@ -9,7 +9,6 @@
 #include "op/values/place.h"
 #include "op/publish/subscriptions.h"
 #include "op/task/limit_by.h"
-#include "op/task/strict.h"
 #include "op/task/task.h"
 #include "op/task/worker_options.h"
 
@@ -212,7 +211,7 @@ enum ff_rc definition_parse(const struct declared_task *in, struct arena *arena,
     return error_field(e, FF_CODE_invalid_input, "definition",
                        "must not contain white space or control characters");
   TRY(check_numbers(out, e));
-  TRY(check_at_most(in->strict, STRICT_LEVEL_MAX, "strict", e));
+  TRY(check_at_most(in->strict, 1, "strict", e));
   out->strict_level = (uint8_t)in->strict;
   out->schedules = join_schedules(arena, in->schedules);
   if (!text_present(out->lane_id)) out->lane_id = lane_of_name(arena, out->name);

@@ -220,7 +220,7 @@ static void make_current(struct tx *tx, struct registered_task *task,
 
 /* A task whose workers have merely stopped is not orphaned. It is if newer workers run without it. */
 static bool was_replaced(const struct deploy *d) {
-  if (d->after) return true;
+  if (d->after || !d->before) return true;
   for (size_t i = 0; i < d->roster.count; i++)
     if (d->roster.items[i].worker->registered_at_ms >= d->before->registered_at_ms) return true;
   return false;
@@ -256,6 +256,55 @@ static enum ff_rc add_schedules_of_other_apps(struct deploy *d, const struct reg
   return FF_OK;
 }
 
+/* Sets *moves if another task in the app's current version has taken over a trigger of an omitted task. Without a
+ * worker to compare with, that is decided only once, when the task is first omitted. */
+static enum ff_rc detect_takeover(struct deploy *d, const struct registered_task *task,
+                                  const struct current_app *app, bool *moves) {
+  struct arena *arena = tx_arena(d->tx);
+  struct roster_entry leaving = {.worker = d->before};
+  bool has_worker = false;
+  if (d->before) leaving.tasks = lines_split(arena, d->before->tasks);
+  for (size_t i = 0; i <= d->roster.version_count; i++) {
+    const struct roster_entry *other =
+        i < d->roster.version_count ? &d->roster.versions[i] : &leaving;
+    if (!other->worker || !text_equal(roster_entry_definition(other, task->name), task->definition))
+      continue;
+    has_worker = true;
+    TRY(detect_moved_trigger(d->tx, other, app->worker, task->name, moves));
+  }
+  if (has_worker || task->dropped) return FF_OK;
+  struct ff_str line =
+      arena_printf(arena, TEXT_FMT "\t" TEXT_FMT, TEXT_ARG(task->name), TEXT_ARG(task->definition));
+  return detect_moved_trigger(d->tx, &(struct roster_entry){.tasks = {&line, 1}}, app->worker,
+                              task->name, moves);
+}
+
+static enum ff_rc decide_drop(struct deploy *d, struct registered_task *task,
+                              const struct current_app *app, bool is_defined) {
+  bool is_taken_over = false;
+  if (!task->app.len || (app->worker && roster_entry_definition(app->worker, task->name).len)) {
+    task->dropped = TASK_IN_APP;
+    return FF_OK;
+  }
+  if (!app->worker) {
+    if (task->dropped == TASK_LINGERING) task->dropped = TASK_OMITTED;
+    return FF_OK;
+  }
+  TRY(detect_takeover(d, task, app, &is_taken_over));
+  if (is_taken_over || is_defined) {
+    task->dropped = is_taken_over ? TASK_DROPPED : TASK_OMITTED;
+  } else if (task->dropped == TASK_LINGERING) {
+    if (tx_now(d->tx) - task->updated_at >= TASK_LINGER_MS) task->dropped = TASK_DROPPED;
+  } else if (task->dropped != TASK_DROPPED) {
+    bool has_triggers = task->schedule_slots || task->subscriptions.len;
+    task->dropped = has_triggers ? TASK_LINGERING : TASK_DROPPED;
+    if (!has_triggers) return FF_OK;
+    task->updated_at = tx_now(d->tx);
+    return hold_check_task_by(d->tx, task->name, task->updated_at + TASK_LINGER_MS);
+  }
+  return FF_OK;
+}
+
 static enum ff_rc settle_task(struct deploy *d, struct ff_str name, struct current_app *app,
                               struct queue_moves *moves) {
   const struct registered_task *read;
@@ -272,21 +321,22 @@ static enum ff_rc settle_task(struct deploy *d, struct ff_str name, struct curre
   tx_note(forget_old_definitions(d, task), &worst);
   if (task->app.len) TRY(find_current_app(d, task->app, app));
   if (stays_in_app && !app->has_newer_version) is_fallback = false;
-  if (!task->app.len) task->dropped = 0;
-  else if (app->worker) task->dropped = !roster_entry_definition(app->worker, name).len;
   bool is_defined = roster_count(&d->roster, name, (struct ff_str){0}) > 0;
+  TRY(decide_drop(d, task, app, is_defined));
+  bool is_dropped = task->dropped == TASK_DROPPED;
   task->orphaned = !is_defined && !task->app.len && current->schedules.len &&
                    (task->orphaned || was_replaced(d));
-  if (current->keeps_schedules && !task->dropped) return worst;
-  struct ff_str wanted = task->dropped ? (struct ff_str){0} : current->schedules;
+  if (current->keeps_schedules && !is_dropped) return worst;
+  struct ff_str wanted = is_dropped ? (struct ff_str){0} : current->schedules;
   /* A dropped task keeps cancel_on for its unfinished runs. */
   struct arena *arena = tx_arena(d->tx);
   struct ff_str events = current->subscriptions;
-  if (task->dropped) events = subscriptions_with_option(arena, task->subscriptions, "cancel_on");
+  if (is_dropped) events = subscriptions_with_option(arena, task->subscriptions, "cancel_on");
   TRY(add_schedules_of_other_apps(d, task, &wanted, &events));
-  if (task->dropped) is_fallback = app->has_newer_version && !is_defined;
-  if (task->dropped && subscriptions_with_option(arena, events, "on").len <
-                           subscriptions_with_option(arena, task->subscriptions, "on").len)
+  if (is_dropped) is_fallback = app->has_newer_version && !is_defined;
+  if (is_dropped && is_defined &&
+      subscriptions_with_option(arena, events, "on").len <
+          subscriptions_with_option(arena, task->subscriptions, "on").len)
     d->unsubscribed = lines_prepend(arena, d->unsubscribed, name);
   tx_note(subscriptions_follow(d->tx, task, events, is_fallback, &d->gained_events), &worst);
   tx_note(schedules_move_runs(d->tx, &d->roster, task), &worst);
@@ -373,16 +423,9 @@ static enum ff_rc add_tasks_of(struct tx *tx, const struct worker *w, struct nam
   }
 }
 
-enum ff_rc deploy_settle(struct deploy *d) {
-  struct names names = {0};
+static enum ff_rc settle_tasks(struct deploy *d, struct ff_strs tasks) {
   struct current_app app = {0};
-  enum ff_rc worst = task_limits_settle(d);
-  if (d->after && d->after->app.len && !d->keeps_schedules)
-    tx_note(record_app_version(d->tx, d->after), &worst);
-  if (d->before) tx_note(add_tasks_of(d->tx, d->before, &names), &worst);
-  if (d->after) tx_note(add_tasks_of(d->tx, d->after, &names), &worst);
-  TRY(worst);
-  struct ff_strs tasks = names_sort_unique(names.items, names.count);
+  enum ff_rc worst = FF_OK;
   struct queue_moves moves = {
       .items = ARENA_ARRAY(tx_arena(d->tx), struct queue_move, 2 * tasks.count + 1)};
   for (size_t i = 0; i < tasks.count; i++)
@@ -391,6 +434,23 @@ enum ff_rc deploy_settle(struct deploy *d) {
   TRY(worst);
   TRY(schedules_mark_substitutes(d->tx, &d->schedule_changes));
   return subscriptions_settle(d->tx, d->gained_events, tasks);
+}
+
+enum ff_rc deploy_settle(struct deploy *d) {
+  struct names names = {0};
+  enum ff_rc worst = task_limits_settle(d);
+  if (d->after && d->after->app.len && !d->keeps_schedules)
+    tx_note(record_app_version(d->tx, d->after), &worst);
+  if (d->before) tx_note(add_tasks_of(d->tx, d->before, &names), &worst);
+  if (d->after) tx_note(add_tasks_of(d->tx, d->after, &names), &worst);
+  TRY(worst);
+  return settle_tasks(d, names_sort_unique(names.items, names.count));
+}
+
+enum ff_rc deploy_end_lingering(struct tx *tx, struct ff_str task, struct ff_error *e) {
+  struct deploy d = {.tx = tx, .error = e};
+  TRY(roster_load(tx, (struct ff_str){0}, &d.roster));
+  return settle_tasks(&d, (struct ff_strs){&task, 1});
 }
 
 enum ff_rc deploy_remove_worker(struct tx *tx, const struct worker *w, struct ff_error *e) {

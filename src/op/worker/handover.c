@@ -31,7 +31,7 @@ static enum ff_rc can_hand_over(struct tx *tx, const struct roster *others,
   if (!access_sees_run(tx, x) || !x->execution_kind.len) return FF_OK;
   /* A run that was submitted without a queue also goes to the workers of its task's queue. */
   if (text_equal_c(x->lane_id, "default")) TRY(task_find(tx, x->execution_kind, &task));
-  bool needs_task_queue = x->kind_offer && task && task->strict_level;
+  bool needs_task_queue = x->kind_offer && task;
   *can = (!needs_task_queue && has_successor(others, x->execution_kind, x->lane_id)) ||
          (task && has_successor(others, x->execution_kind, task->lane_id));
   return FF_OK;

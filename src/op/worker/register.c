@@ -289,37 +289,26 @@ static void report_name_clash(struct registration *r, const struct roster *other
   }
 }
 
-static void report_batch_without_retries(struct registration *r, const struct declared_task *task) {
-  if (task->record.batch_size < 2 || task->retries) return;
-  add_warning(r, arena_printf(tx_arena(r->tx),
-                              "the batch task \"" TEXT_FMT "\" has no retries, so an error that "
-                              "one item causes fails its whole batch; set retries to at least 1",
-                              TEXT_ARG(task->record.name)));
-}
-
 /* In other job queues, `default` is where every task goes unless it names a queue. */
 static void report_empty_default_queue(struct registration *r) {
   if (!r->args->tasks.count || !text_equal_c(r->prep->lanes, "default")) return;
-  for (size_t i = 0; i < r->args->tasks.count; i++) {
-    const struct task_definition *d = &r->prep->definitions[i];
-    if (!d->strict_level || text_equal_c(d->lane_id, "default")) return;
-  }
-  add_warning(r, TEXT_LIT("this strict worker serves only the queue \"default\", but none of its "
+  for (size_t i = 0; i < r->args->tasks.count; i++)
+    if (text_equal_c(r->prep->definitions[i].lane_id, "default")) return;
+  add_warning(r, TEXT_LIT("this worker serves only the queue \"default\", but none of its "
                           "tasks has that queue, so it skips their runs; set the queue of the "
                           "tasks to \"default\", or remove the worker's list of queues"));
 }
 
-/* A worker with only some of its app's tasks looks like a deploy that has removed the others. */
+/* Two services that share an app name and an event look like a deploy that has renamed a task. */
 static void report_unsubscribed(struct registration *r, struct ff_str tasks) {
   for (struct ff_str task; lines_next(&tasks, &task);)
     if (caller_allows_task(tx_caller(r->tx), task))
-      add_warning(r,
-                  arena_printf(tx_arena(r->tx),
-                               "the task \"" TEXT_FMT "\" is unsubscribed from its events, "
-                               "because the current version of its app doesn't define it; unless "
-                               "you removed the task, register it in every worker of the app, or "
-                               "give this service its own app name",
-                               TEXT_ARG(task)));
+      add_warning(r, arena_printf(tx_arena(r->tx),
+                                  "the task \"" TEXT_FMT "\" is unsubscribed from its events, "
+                                  "because another task has taken them over in the current version "
+                                  "of its app; unless you renamed the task, give this service its "
+                                  "own app name",
+                                  TEXT_ARG(task)));
 }
 
 static struct ff_neighbors list_neighbors(struct tx *tx, const struct roster *others,
@@ -348,6 +337,7 @@ static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep
   const struct schedule **schedules;
   size_t schedule_count = 0;
   r.result->warnings.items = r.warnings;
+  r.result->protocol = a->protocol;
   r.result->features = offered_features_list(tx);
   enum ff_rc worst = tx_get_worker(tx, &key, &d.before);
   tx_note(roster_load(tx, a->worker_instance_id, &d.roster), &worst);
@@ -359,10 +349,8 @@ static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep
     tx_note(create_limit(&r, &r.prep->limits[i], e), &worst);
   TRY(worst);
   r.result->neighbors = list_neighbors(tx, &d.roster, a->machine);
-  for (size_t i = 0; i < a->tasks.count; i++) {
+  for (size_t i = 0; i < a->tasks.count; i++)
     report_name_clash(&r, &d.roster, a->tasks.items[i].record.name);
-    report_batch_without_retries(&r, &a->tasks.items[i]);
-  }
   report_empty_default_queue(&r);
   d.after = store_worker(&r, d.before);
   roster_add(tx_arena(tx), &d.roster, d.after);

@@ -7,6 +7,7 @@
 #include "op/execution/task_and_queue.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
+#include "op/worker/deploy.h"
 #include "op/worker/definition.h"
 
 enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000 };
@@ -53,7 +54,7 @@ static enum ff_rc view_registered(struct tx *tx, const struct roster *roster,
       .orphaned = task->orphaned,
       .deployments = list_deployments(tx_arena(tx), roster, task)};
   if (!with_schema) out->current.input_schema = (struct ff_str){0};
-  if (task->dropped) out->current.schedules.count = 0;
+  if (task->dropped == TASK_DROPPED) out->current.schedules.count = 0;
   return FF_OK;
 }
 
