@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the Go SDK under the race detector. FF and FFSERVER name the programs.
-# usage: run.sh FOLDER build|lint|tests|integration|scenarios|[mixed_]programs|sagas|saga_recovery|behavior_tables|rules|counts|install [ARGS]
+# usage: run.sh FOLDER build|lint|tests|integration|scenarios|[mixed_]programs|sagas|saga_recovery|behavior_tables|default_rules|rules|counts|install [ARGS]
 set -eu
 SOURCE_DIR=$(cd "$(dirname "$0")/../.." && pwd)
 mkdir -p "$1"
@@ -73,7 +73,7 @@ case $part in
     mixed random_programs.py program_driver.py --mode suspended --mode faults --seed $((${FF_SEED:-0} + 20000)) "$@" ;;
   sagas) python3 "$conformance/saga_programs.py" "$@" "$driver" sagas ;;
   saga_recovery) python3 "$conformance/recovery_programs.py" "$@" "$driver" sagas ;;
-  behavior_tables) python3 "$conformance/behavior_tables.py" "$@" "$driver" sagas ;;
+  behavior_tables | default_rules) python3 "$conformance/$part.py" "$@" "$driver" sagas ;;
   # doc/guides/workers.md lists these differences.
   rules) python3 "$conformance/worker_rules.py" --without isolation --without freezing --without hung_slots \
     "$@" "$driver" rules ;;

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the TypeScript SDK in a copy that all parts share. FF and FFSERVER name the programs.
-# usage: run.sh FOLDER build|lint|tests|loopback|[client_]scenarios|programs|sagas|saga_recovery|behavior_tables|worker_rules|counts|package|stacks|frameworks|nextjs|orms|ai-releases|docs|release [ARGS]
+# usage: run.sh FOLDER build|lint|tests|loopback|[client_]scenarios|programs|sagas|saga_recovery|behavior_tables|default_rules|worker_rules|counts|package|stacks|frameworks|nextjs|orms|ai-releases|docs|release [ARGS]
 set -eu
 SOURCE_DIR=$(cd "$(dirname "$0")/../.." && pwd)
 source=$SOURCE_DIR/sdk/typescript conformance=$SOURCE_DIR/sdk/conformance part=$2
@@ -48,7 +48,7 @@ case $part in
     exec node --test --test-reporter=spec frameworks.test.js ;;
   sagas) exec python3 "$conformance/saga_programs.py" "$@" node out/test/drivers/sagas.js ;;
   saga_recovery) exec python3 "$conformance/recovery_programs.py" "$@" node out/test/drivers/sagas.js ;;
-  behavior_tables) exec python3 "$conformance/behavior_tables.py" "$@" node out/test/drivers/sagas.js ;;
+  behavior_tables | default_rules) exec python3 "$conformance/$part.py" "$@" node out/test/drivers/sagas.js ;;
   worker_rules) exec python3 "$conformance/worker_rules.py" "$@" node out/test/drivers/rules.js ;;
   counts)
     export PYTHONPATH="$SOURCE_DIR/bench"
