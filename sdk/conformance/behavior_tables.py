@@ -1,150 +1,14 @@
 #!/usr/bin/env python3
 """Checks each row of the behavior tables with each saga driver (README.md). Needs only Python and ff-server."""
 
-import argparse
 import asyncio
-import itertools
-import re
 import sys
-import tempfile
-import time
-from collections.abc import Awaitable, Callable
-from pathlib import Path
-from typing import Any
 
-from ledger import Ledger
-from run import split_commands
-from saga_generator import HASTY, Block, Node
-from saga_programs import FINAL_STATUSES, SLOTS, submission, wait_for_driver
-from seeded_options import PATIENCE_S
-from stage import RequestFailed, Stage
+from saga_generator import HASTY, Node
+from saga_play import BACKOFF_MS, Play, catch, check_drivers, child, effect, expect, parallel, row, saga, signal, throw
+from saga_programs import FINAL_STATUSES
 
 NOTICE_S = 2.5  # a worker hears of a request within two seconds; on a busy machine the check is only weaker
-BACKOFF_MS = 60_000  # more than any first retry delay
-
-
-def effect(name: str, **fields: Any) -> Node:
-    return {"op": "effect", "id": name, "ms": 0, "retries": 0, "failures": 0, "at_most_once": False, **fields}
-
-
-def saga(name: str, *body: Node, eager: bool = False) -> Node:
-    return {"op": "saga", "id": name, "eager": eager, "marked": False, "body": body}
-
-
-def signal(name: str, **fields: Any) -> Node:
-    return {"op": "signal", "id": name, "name": name, **fields}
-
-
-def parallel(*branches: Block, join: str = "fail_fast") -> Node:
-    return {"op": "parallel", "id": "parallel", "join": join, "branches": branches}
-
-
-def child(name: str, *body: Node) -> Node:
-    return {"op": "children", "id": name, "branches": [[saga(f"{name} saga", *body)]]}
-
-
-def catch(*body: Node) -> Node:
-    return {"op": "catch", "id": "catch", "body": body}
-
-
-def throw(attempts: int = 1) -> Node:
-    return {"op": "throw", "id": "throw", "attempts": attempts}
-
-
-class Mismatch(Exception):
-    pass
-
-
-def expect(actual: object, expected: object) -> None:
-    if actual != expected:
-        raise Mismatch(f"expected {expected!r}, got {actual!r}")
-
-
-class Play:
-    """One run of one row. The server's clock stands still unless the row moves it."""
-
-    def __init__(self, stage: Stage, ledger: Ledger, program: str, task: str, patience_s: float) -> None:
-        self.stage, self.program, self.task = stage, program, task
-        self.entries = ledger.entries[program]
-        self.run = ""
-        self._ledger = ledger
-        self._patience_s = patience_s
-
-    async def submit(self, *body: Node, holding: tuple[str, ...] = (), eager: bool = False, **fields: Any) -> None:
-        """The steps in `holding` don't return until they are released."""
-        for step in holding:
-            self._gate(step).touch()
-        run = submission(self.task, self.program, [saga("top", *body, eager=eager)]) | fields
-        self.run = (await self.stage.request("runs", run))["id"]
-
-    def release(self, step: str) -> None:
-        self._gate(step).unlink()
-
-    def _gate(self, step: str) -> Path:
-        return Path(f"{self._ledger.path}.{self.program}.{step}")
-
-    async def cancel(self) -> None:
-        await self.stage.request(f"runs/{self.run}/cancel", {"reason": "not needed", "ask": True})
-
-    async def signal(self, name: str) -> None:
-        await self.stage.request(f"runs/{self.run}/signals/{name}", 1)
-
-    def ids(self, event: str) -> list[str]:
-        self._ledger.read()
-        return [entry["id"] for entry in self.entries if entry["event"] == event]
-
-    def run_of(self, top: str) -> str:
-        return str(next(entry["run"] for entry in self.entries if entry["top"] == top))
-
-    async def status(self, run: str = "") -> str:
-        return str((await self.stage.request(f"runs/{run or self.run}"))["status"])
-
-    async def steps(self, run: str = "") -> dict[str, str]:
-        page = await self.stage.request(f"runs/{run or self.run}/steps")
-        return {step["name"]: step["status"] for step in page["steps"]}
-
-    async def until(self, description: str, condition: Callable[[], Awaitable[bool]]) -> None:
-        deadline, delay_s = time.monotonic() + self._patience_s, 0.01
-        while not await condition():
-            if time.monotonic() > deadline:
-                raise Mismatch(f"still waiting for {description}; the run is {await self.status()}")
-            await asyncio.sleep(delay_s)
-            delay_s = min(2 * delay_s, 0.3)
-
-    async def records(self, event: str, *ids: str) -> None:
-        async def has_entries() -> bool:
-            return set(ids) <= set(self.ids(event))
-
-        await self.until(f"{event} of {ids}", has_entries)
-
-    async def lists(self, step: str, status: str | None = None, run: str = "") -> None:
-        async def is_listed() -> bool:
-            steps = await self.steps(run)
-            return step in steps and status in (None, steps[step])
-
-        await self.until(f"the step {step} to be {status or 'listed'}", is_listed)
-
-    async def reaches(self, status: str, run: str = "") -> None:
-        async def has_settled() -> bool:
-            return await self.status(run) in (status, *FINAL_STATUSES)
-
-        await self.until(f"the status {status}", has_settled)
-        expect(await self.status(run), status)
-
-    async def ends(self, status: str, *calls: str) -> None:
-        """`calls` are all the calls of step functions, in any order."""
-        await self.reaches(status)
-        expect(sorted(self.ids("start")), sorted(calls))
-
-
-Check = Callable[[Play], Awaitable[None]]
-ROWS: list[tuple[Check, str, bool]] = []
-
-
-def row(only: str = "", prefix: str = "", moves_clock: bool = False) -> Callable[[Check], None]:
-    """Runs the check with each task whose name contains `only`. Rows that move the clock run one at a time."""
-    tasks = [f"{prefix}{style}_{rule}" for style in ("sequential", "concurrent") for rule in ("once", "all")]
-    return lambda check: ROWS.extend((check, task, moves_clock) for task in tasks if only in task)
 
 
 # ---- other branches, when the task function ends ----
@@ -424,44 +288,5 @@ async def a_later_step_runs_only_with_the_rule_once(play: Play) -> None:
     await (play.ends("completed", "remind") if play.task.endswith("once") else play.ends("cancelled"))
 
 
-async def check_rows(folder: Path, command: list[str], pattern: str, patience_s: float) -> bool:
-    ledger, programs = Ledger(folder / "ledger"), itertools.count()
-    rows = [each for each in ROWS if re.search(pattern, each[0].__name__)]
-
-    async def passes(check: Check, task: str) -> bool:
-        play = Play(stage, ledger, str(next(programs)), task, patience_s)
-        try:
-            await check(play)
-        except (Mismatch, RequestFailed) as error:
-            stage.check_processes()
-            entries = ", ".join(f"{entry['event']} {entry['id']}" for entry in play.entries)
-            print(f"failed {check.__name__} ({task}): {error}\n       ledger: {entries}", flush=True)
-            return False
-        return True
-
-    async with Stage(folder, [command], SLOTS) as stage:
-        await stage.start_driver(False, {"LEDGER": str(ledger.path)})
-        await wait_for_driver(stage, "concurrent_once")
-        results = await asyncio.gather(*(passes(check, task) for check, task, moves_clock in rows if not moves_clock))
-        results += [await passes(check, task) for check, task, moves_clock in rows if moves_clock]
-    print(f"{sum(results)} of {len(results)} checks pass with {' '.join(command)}")
-    return bool(results) and all(results)
-
-
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--name", default="", help="run only the rows whose names match this regular expression")
-    parser.add_argument("--patience", type=float, default=PATIENCE_S, help="seconds to wait for each expected event")
-    parser.add_argument("drivers", nargs=argparse.REMAINDER, metavar="DRIVER … [-- DRIVER …]")
-    options = parser.parse_args()
-    if not options.drivers:
-        parser.error("pass the command that starts a driver")
-    for command in split_commands(options.drivers):
-        with tempfile.TemporaryDirectory() as folder:
-            if not asyncio.run(check_rows(Path(folder), command, options.name, options.patience)):
-                return 1
-    return 0
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(check_drivers(__doc__))

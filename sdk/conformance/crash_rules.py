@@ -1,7 +1,7 @@
 """The rules for the runs of a crashed worker. worker_rules.py runs them."""
 
-from behavior_tables import expect
 from rule_case import Case, rule, step
+from saga_play import expect
 from stage import Driver
 
 

@@ -3,7 +3,7 @@
 import asyncio
 import itertools
 import json
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -23,7 +23,7 @@ class Ledger:
         self.entries: defaultdict[str, list[Entry]] = defaultdict(list)  # by program
         self.changed: defaultdict[str, asyncio.Event] = defaultdict(asyncio.Event)
         self.path = path
-        self.progress = 0  # counts entries other than `invoke`, which a run that waits can repeat forever
+        self.progress = 0  # counts entries other than those that every replay repeats
         self._offset = 0
         path.touch()
 
@@ -35,7 +35,7 @@ class Ledger:
                     break
                 self._offset += len(line)
                 entry = json.loads(line)
-                self.progress += entry["event"] != "invoke"
+                self.progress += entry["event"] not in ("invoke", "result")
                 self.entries[entry["program"]].append(entry)
                 self.changed[entry["program"]].set()
 
@@ -58,6 +58,12 @@ class Observation:
     retried_at: int = 0  # the number of entries at the last manual retry
     cancel_took_s: float = 0
     steps: dict[str, str] = field(default_factory=dict)  # the final status of each step of the run and its children
+
+    def sent_rows(self) -> list[str]:
+        return [entry["id"] for entry in self.entries if entry["event"] == "result" and entry["id"].startswith("send")]
+
+    def deliveries(self) -> Counter[str]:
+        return Counter(entry["id"] for entry in self.entries if entry["event"] == "deliver")
 
     def calls(self) -> defaultdict[str, list[Call]]:
         by_step: defaultdict[str, list[Call]] = defaultdict(list)
@@ -95,7 +101,7 @@ class Audit:
         for entry in seen.entries:
             if entry["event"] == "invoke":
                 self._last_invocation[entry["top"]] = []
-            self._last_invocation[entry["top"]].append(entry)
+            self._last_invocation.setdefault(entry["top"], []).append(entry)
 
     def violations(self) -> Iterator[Violation]:
         for name, status in self._seen.steps.items():
@@ -107,6 +113,29 @@ class Audit:
                 yield Violation("compensated twice", node["id"])
             if node["op"] == "effect" and self._calls[node["id"]] and not self._is_cut_off(parents):
                 yield from self._check_effect(node, parents)
+            if node["op"] == "send" and not self._is_cut_off(parents):
+                yield from self._check_mail(node, parents)
+            if self._seen.status == "completed" and self._is_required(node, parents):
+                self.counts["forgotten effects"] += parents[-1]["op"] == "forget"
+                if not any(call.outcome == "end" for call in self._calls[node["id"]]):
+                    yield Violation("completed without its effect", node["id"])
+
+    def _is_required(self, node: Node, parents: tuple[Node, ...]) -> bool:
+        """A step that lost a race may be left undone."""
+        is_contender = "patience_ms" in node or (parents[-1:] and parents[-1].get("join") == "first")
+        return node["op"] == "effect" and not is_contender
+
+    def _check_mail(self, node: Node, parents: tuple[Node, ...]) -> Iterator[Violation]:
+        count = self._seen.deliveries()[node["id"]]
+        self.counts["calls outside steps"] += count > 0
+        if count > 1 and not self._may_send_again(self._runs_of(parents)[-1]):
+            yield Violation("sent twice", node["id"])
+
+    def _may_send_again(self, run: str) -> bool:
+        """A job without steps stores no calls. A manual retry repeats the calls that follow a step that it clears."""
+        events = [entry["event"] for entry in self._seen.entries if entry["top"] == run]
+        has_failed_without_steps = "error" in events and "start" not in events[: events.index("error")]
+        return has_failed_without_steps or (self._seen.retried_at > 0 and "fail" in events)
 
     def _check_effect(self, node: Node, parents: tuple[Node, ...]) -> Iterator[Violation]:
         name, calls = node["id"], self._calls[node["id"]]

@@ -8,9 +8,9 @@ import socket
 import sys
 from collections.abc import AsyncIterator
 
-from behavior_tables import expect
 from proxy import Fault
 from rule_case import Case, rule, rule_for, step
+from saga_play import expect
 from stage import Driver
 
 

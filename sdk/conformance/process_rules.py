@@ -5,8 +5,8 @@ import os
 import signal
 from pathlib import Path
 
-from behavior_tables import expect
 from rule_case import HOUR_MS, Call, Case, branches, rule_for, step
+from saga_play import expect
 
 LEASE_S = 3  # a worker counts as frozen after this long
 TIMEOUT_MS = 3000  # leaves a call time to report itself

@@ -45,6 +45,7 @@ class Invocation:
         self.run = run
         self.program = program
         self.trace: Trace = []
+        self.is_asked = False
         self.children: dict[str, Any] = {}
 
     def start_step(self, step: str) -> Future[str]:
@@ -57,6 +58,9 @@ class Invocation:
         if "id" in node:
             report(program=self.program, run=self.run, index=len(self.trace), entry=[node["id"], outcome])
             self.trace.append([node["id"], outcome])
+
+    def is_cleanup(self, node: Node) -> bool:
+        return bool(node.get("cleanup", self.is_asked))
 
     def throw(self, node: Node, attempt: int) -> None:
         if attempt == 0:
@@ -71,6 +75,7 @@ class Invocation:
             self.record(node, "timeout")
         except (StepFailed, CancelAsked) as error:
             self.record(node, "failed" if isinstance(error, StepFailed) else "cancel requested")
+            self.is_asked |= isinstance(error, CancelAsked)
             raise
 
 
@@ -114,7 +119,7 @@ class Sequential(Invocation):
             self.block(node.get("finally", []))
 
     def leaf(self, node: Node) -> Any:
-        name, task = node["id"], self.task.options(cleanup=True) if node.get("cleanup") else self.task
+        name, task = node["id"], self.task.options(cleanup=True) if self.is_cleanup(node) else self.task
         if node["op"] == "step":
             return task.options(retries=node["retries"]).step(name, self.step, name)
         if node["op"] == "sleep":
@@ -197,7 +202,7 @@ class Concurrent(Invocation):
         return branches
 
     async def leaf(self, node: Node) -> Any:
-        name, task = node["id"], self.task.options(cleanup=True) if node.get("cleanup") else self.task
+        name, task = node["id"], self.task.options(cleanup=True) if self.is_cleanup(node) else self.task
         if node["op"] == "step":
             return await task.options(retries=node["retries"]).step(name, self.step, name)
         if node["op"] == "sleep":

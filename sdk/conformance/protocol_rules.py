@@ -3,9 +3,9 @@
 import re
 import threading
 
-from behavior_tables import expect
 from proxy import unchanged
 from rule_case import Case, Entry, branches, rule, step
+from saga_play import expect
 
 # ---- silent servers ----
 

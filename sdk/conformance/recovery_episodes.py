@@ -8,12 +8,12 @@ from typing import Any
 from ledger import Ledger, Violation
 from recovery_generator import AFTER_EDIT, FAULT, OUTAGES, SIGNAL, Episode, Program
 from recovery_rounds import TIME_LIMIT_MS, Rounds
+from saga_play import BULK_RETRY
 from saga_programs import FINAL_STATUSES, Stuck, submission
 from stage import RequestFailed, Stage
 
 Run = dict[str, Any]
 
-BULK: dict[str, object] = {"skip_replaced": True, "skip_abandoned": True}  # as from `ff retry` with a filter
 TIME_LIMITS = {
     "timeout": {"attempt_timeout_ms": TIME_LIMIT_MS},
     "deadline": {"execution_deadline_ms": TIME_LIMIT_MS},
@@ -133,7 +133,7 @@ class Operator:
     # ---- withdrawn work ----
 
     async def _apply_control(self, control: str) -> None:
-        if not control or (control == "cancel" and not self.program.is_strict):
+        if not control:
             return
         body = {}
         if control == "edit":
@@ -153,7 +153,7 @@ class Operator:
         if "ask" in self._accepted and self._status != "cancelled":
             # The task may have declined the request or begun its cleanup, which the ledger doesn't show.
             return "dismissed" in self._family[0]
-        return self.program.is_strict and bool(self._accepted & {"ask", "cancel"})
+        return bool(self._accepted & {"ask", "cancel"})
 
     async def _offer_withdrawn_runs(self) -> None:
         """Gives a bulk retry each run whose work is no longer wanted."""
@@ -163,17 +163,17 @@ class Operator:
         for run in runs:
             if not is_handler(run) and run["status"] != "completed":
                 self.counts["withdrawn runs"] += 1
-                if await self._try(run["id"], "retry", BULK):
+                if await self._try(run["id"], "retry", BULK_RETRY):
                     raise WrongResponse("withdrawn work revived", f"a bulk retry restarted {run}")
 
     async def _accepts_bulk_retry(self) -> bool:
-        preview = await self._try(self._id, "retry", BULK | {"dry_run": True}) or {"outcome": "skip"}
+        preview = await self._try(self._id, "retry", BULK_RETRY | {"dry_run": True}) or {"outcome": "skip"}
         if preview["outcome"] == "retry":
             return True
         has_obstacle = any(is_handler(run) and run["status"] != "completed" for run in self._family)
         if preview["outcome"] == "skip" and not has_obstacle:
             raise WrongResponse("wanted work skipped", str(preview))
-        if await self._try(self._id, "retry", BULK):
+        if await self._try(self._id, "retry", BULK_RETRY):
             raise WrongResponse("wrong preview", f"a bulk retry succeeded after {preview}")
         self.counts[f"bulk retries stopped by {preview.get('reason')}"] += 1
         return False
@@ -184,17 +184,30 @@ class Operator:
         await self._apply_control(episode.control)
         await self._is_finished()
         await self._offer_withdrawn_runs()
+        if self.program.omits_undoes:
+            return await self._prepare_fresh_retry()
         if episode.tries_bulk and not self._is_withdrawn() and await self._accepts_bulk_retry():
             self._note("bulk", "")
             self.counts["bulk retries"] += 1
-            return BULK
+            return BULK_RETRY
         if self.program.delegates:
             await self._repair_handler()
         options = await self._choose_options(episode)
-        needs_force = "dismiss" in self._accepted or (self.program.is_strict and self._is_withdrawn())
+        needs_force = self._is_withdrawn()
         if needs_force and await self._try(self._id, "retry", options | {"force": False}):
             raise WrongResponse("withdrawn work revived", f"a retry with {options} needed no force")
         return options | {"force": True} if needs_force else options
+
+    async def _prepare_fresh_retry(self) -> dict[str, object]:
+        """The server can't tell what the handler has undone, so it must reject every retry that keeps a step."""
+        await self._repair_handler()
+        steps = (await self._stage.request(f"runs/{self._id}/steps"))["steps"]
+        if any(step["name"].startswith("effect") and step["status"] == "completed" for step in steps):
+            self.counts["retries without undoes"] += 1
+            for options in {}, BULK_RETRY:
+                if await self._try(self._id, "retry", options):
+                    raise WrongResponse("undone work kept", f"a retry with {options} needed no force")
+        return {"fresh": True, "force": True}
 
     async def _choose_options(self, episode: Episode) -> dict[str, object]:
         """Returns options that the server accepts. If it rejects the episode's choice, this follows its advice."""
@@ -229,8 +242,7 @@ class Operator:
 
     async def _repair_handler(self) -> None:
         while handler := self._unsuccessful_handler():  # the server's limit on retries ends a hopeless loop
-            is_dismissed = self.program.is_strict and handler["status"] == "cancelled"
-            await self._stage.request(f"runs/{handler['id']}/retry", {"force": is_dismissed})
+            await self._stage.request(f"runs/{handler['id']}/retry", {"force": handler["status"] == "cancelled"})
             self.counts["handler retries"] += 1
             await self._record_outcome()
 

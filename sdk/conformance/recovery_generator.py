@@ -8,7 +8,6 @@ from typing import NamedTuple
 from saga_generator import Block, Node, walk
 
 UNDOING = "undoing_"  # starts the names of the tasks that have a handler with `undoes`
-STRICT = f"{UNDOING}strict_"
 AFTER_EDIT = "edited"  # the version of a node that no driver runs until an edit removes the version
 OUTAGES = ("", "expiry", "crash", "deploy", "")  # one for each round
 SIGNAL: Node = {"op": "signal", "id": "confirmed"}
@@ -41,10 +40,7 @@ class Program(NamedTuple):
     time_limit: str  # timeout, deadline or nothing
     loses_responses: bool  # whether the provider applies the calls that don't return successfully
     delegates: bool = False  # whether the last step is a child that only its own handler undoes
-
-    @property
-    def is_strict(self) -> bool:
-        return self.task.startswith(STRICT)
+    omits_undoes: bool = False  # whether the handlers' steps don't declare what they undo
 
     @property
     def has_undoes(self) -> bool:
@@ -94,7 +90,7 @@ class Generator:
         return Program(self._seed, UNDOING + self._task(), [top], episodes, "", self._happens(0.5), delegates=True)
 
     def add_controls(self, program: Program) -> Program:
-        """Adds strict mode, pauses, edits, dismissals and bulk retries."""
+        """Adds pauses, edits, dismissals, bulk retries and handlers without `undoes`."""
         episodes = [
             episode._replace(
                 actions=episode.actions + ("pause",) * self._happens(0.2 if "cancel" in episode.actions else 0.5),
@@ -107,8 +103,11 @@ class Generator:
             [top], added = program.body, self._saga_of([self._effect() | {"version": AFTER_EDIT}])
             top["body"][1:1] = added["body"]
             top["undos"] += added["undos"]
-        task = program.task.replace(UNDOING, STRICT) if self._happens(0.4) else program.task
-        return program._replace(task=task, episodes=episodes)
+        omits_undoes = not program.delegates and self._happens(0.15)
+        for node, _ in walk(program.body):
+            for undo in node.get("undos", []):
+                undo["undeclared"] = omits_undoes
+        return program._replace(episodes=episodes, omits_undoes=omits_undoes)
 
     def _task(self) -> str:
         return f"{'concurrent' if self._is_concurrent else 'sequential'}_{self._chance.choice(['once', 'all'])}"

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from behavior_tables import Mismatch, expect
 from proxy import unchanged
+from saga_play import Mismatch, expect
 from stage import Driver, Stage
 
 HOUR_MS = 3_600_000

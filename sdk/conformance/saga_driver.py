@@ -11,29 +11,36 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 from flowfabric import App, AsyncTask, CancelAsked, StepFailed, Task, current_step
+from saga_mail import Mail
 
 Node = dict[str, Any]
 Block = list[Node]
 
 VERSION = os.environ.get("CODE_VERSION", "")
-HAS_STRICT = bool(VERSION)  # only saga recovery needs it
 POLL_S = 0.01
 MAX_POLL_S = 0.3
 
-app = App(os.environ["FF_URL"])
+app = App(os.environ["FF_URL"], **json.loads(os.environ.get("APP_OPTIONS", "{}")))
 app.limit("single", each=True, running=1)
-strict_app = App(os.environ["FF_URL"], name="strict", strict=1) if HAS_STRICT else app
 tasks: dict[str, Any] = {}
 ledger = os.open(os.environ["LEDGER"], os.O_WRONLY | os.O_APPEND)
 call_numbers = itertools.count()
 calls: Counter[tuple[str, str]] = Counter()
 
 
-def deployed(block: Block) -> Block:
-    return [node for node in block if node.get("version", VERSION) == VERSION]
+def append_entry(**entry: Any) -> None:
+    os.write(ledger, json.dumps(entry).encode() + b"\n")
+
+
+mail = Mail(app, append_entry, has_batches=not VERSION)
+
+
+def ignoring_errors(node: Node) -> contextlib.suppress:
+    return contextlib.suppress(*[Exception] * node.get("ignores_errors", False))
 
 
 class Saga:
@@ -49,12 +56,22 @@ class Interpreter:
         self.program = program
         self.top = body[0]["id"]
         self.is_asked = False
+        self.forgotten: list[asyncio.Task[None]] = []
         self.has_handler = name.startswith("undoing_")
         self.note("invoke", self.top)
 
     def note(self, event: str, name: str, **fields: Any) -> None:
-        entry = {"program": self.program, "run": self.task.id, "top": self.top, "event": event, "id": name, **fields}
-        os.write(ledger, json.dumps(entry).encode() + b"\n")
+        append_entry(program=self.program, run=self.task.id, top=self.top, event=event, id=name, **fields)
+
+    def note_result(self, node: Node, value: Any) -> None:
+        if node["op"] in ("children", "send", "race"):
+            self.note("result", node["id"], value=value)
+
+    def deployed(self, block: Block) -> Iterator[Node]:
+        for node in block:
+            changes = json.loads(Path(self.file_of(f"{node['id']}.json")).read_text()) if node.get("varies") else {}
+            if (node | changes).get("version", VERSION) == VERSION:
+                yield node | changes
 
     @contextlib.contextmanager
     def recording_call(self, name: str, failures: int, fields: Node) -> Iterator[str]:
@@ -94,7 +111,8 @@ class Interpreter:
             undone, name = node["id"], f"undo {node['id']}"
             for key in failure.step_keys(undone) if node["op"] == "children" else [""]:
                 fields = {"failed_run": failure.run_id, "step_key": key, "receipt": failure.step_result(undone)}
-                task = self.task.options(undoes=[undone], key=key, retries=1)
+                undoes = None if node.get("undeclared") else node.get("undoes", [undone])
+                task = self.task.options(undoes=undoes, key=key, retries=None if node.get("default_retries") else 1)
                 yield task.step(name, self.function_of(node), name, 0, node["undo_failures"], **fields)
 
     @contextlib.contextmanager
@@ -114,7 +132,7 @@ class Interpreter:
     def undo(self, node: Node, is_marked: bool) -> Any:
         """With "once", a step in an exception handler needs no mark."""
         options: dict[str, Any] = {"retries": 1}
-        if is_marked or self.name.endswith("all"):
+        if is_marked or not (self.name.endswith("once") or node.get("unmarked")):
             options["cleanup"] = True
         name, task = f"undo {node['id']}", self.task.options(**options)
         return task.step(name, self.function_of(node), name, node.get("undo_ms", 0), node.get("undo_failures", 0))
@@ -128,13 +146,24 @@ class Interpreter:
             return task.options(**options).step(name, self.function_of(node), name, node["ms"], node["failures"])
         if node["op"] == "start":
             return task.start(name, tasks[self.name].call(self.program, node["body"]))
-        if node["op"] == "signal":
-            task = task.options(cleanup=True) if node.get("cleanup") else task
-            return task.options(key=name).signal(node.get("name", name))
-        if node["op"] == "approval":
-            return task.approval(name, "Proceed?")
         if node["op"] == "children":
-            return task.all(name, [tasks[self.name].call(self.program, body) for body in node["branches"]])
+            children = [tasks[self.name].call(self.program, body) for body in node["branches"]]
+            return task.all(name, children, concurrency=node.get("concurrency"))
+        return task.progress(node["percent"]) if node["op"] == "progress" else self.wait(node)
+
+    def wait(self, node: Node) -> Any:
+        name, task = node["id"], self.task.options(cleanup=True) if node.get("cleanup") else self.task
+        timeout = node["timeout_ms"] / 1000 if "timeout_ms" in node else None
+        if node["op"] in ("signal", "race"):
+            return task.options(key=name).signal(node.get("name", name), timeout=timeout)
+        if node["op"] == "approval":
+            return task.approval(name, "Proceed?", timeout=timeout)
+        if node["op"] == "listen":
+            return task.listen(name, subject=self.program, timeout=timeout)
+        if node["op"] == "request":
+            return task.request(name, timeout=timeout)
+        if node["op"] == "receive":
+            return task.receive(name, signals=[name], timeout=timeout)
         return task.sleep(name, node["ms"] / 1000)
 
     def throw(self, node: Node) -> None:
@@ -150,7 +179,7 @@ class Sequential(Interpreter):
     def saga(self, node: Node) -> None:
         saga = Saga(node)
         try:
-            for inner in deployed(node["body"]):
+            for inner in self.deployed(node["body"]):
                 self.node(inner, saga)
         except CancelAsked:
             for effect in reversed([] if self.has_handler else saga.effects):
@@ -163,8 +192,8 @@ class Sequential(Interpreter):
             self.saga(node)
             return
         if node["op"] == "catch":
-            with contextlib.suppress(StepFailed, CancelAsked):
-                for inner in deployed(node["body"]):
+            with contextlib.suppress(StepFailed, CancelAsked, TimeoutError):
+                for inner in self.deployed(node["body"]):
                     self.node(inner, saga)
             return
         if node.get("release"):
@@ -174,8 +203,19 @@ class Sequential(Interpreter):
         is_eager = node["op"] == "children" or (node["op"] == "effect" and saga.node["eager"])
         saga.effects += [node] * is_eager
         with self.recording_errors(node):
-            self.throw(node) if node["op"] in ("throw", "fault") else self.leaf(node)
+            self.perform(node)
         saga.effects += [node] * (node["op"] == "effect" and not is_eager)
+
+    def perform(self, node: Node) -> None:
+        if node["op"] in ("throw", "fault"):
+            self.throw(node)
+        elif node["op"] == "send":
+            with ignoring_errors(node):
+                self.note_result(node, mail.send(self.program, node))
+        elif node["op"] == "request":
+            self.leaf(node).reply("done")
+        else:
+            self.note_result(node, self.leaf(node))
 
     def effect_with_release(self, node: Node, saga: Saga) -> None:
         try:
@@ -207,13 +247,15 @@ class Concurrent(Interpreter):
         self.note("commit", node["id"], version=VERSION)
 
     async def block(self, block: Block, saga: Saga) -> None:
-        for node in deployed(block):
+        for node in self.deployed(block):
             if node["op"] == "saga":
                 await self.saga(node)
             elif node["op"] == "parallel":
                 await self.parallel(node, saga)
+            elif node["op"] == "forget":
+                self.forgotten.append(asyncio.create_task(self.block(node["body"], saga)))
             elif node["op"] == "catch":
-                with contextlib.suppress(StepFailed, CancelAsked):
+                with contextlib.suppress(StepFailed, CancelAsked, TimeoutError):
                     await self.block(node["body"], saga)
             else:
                 with self.recording_errors(node):
@@ -236,6 +278,13 @@ class Concurrent(Interpreter):
     async def node(self, node: Node, saga: Saga) -> None:
         if node["op"] in ("throw", "fault"):
             self.throw(node)
+        elif node["op"] == "send":
+            with ignoring_errors(node):
+                self.note_result(node, await mail.asend(self.program, node))
+        elif node["op"] == "request":
+            await (await self.leaf(node)).reply("done")
+        elif node["op"] == "race":
+            await self.race(node, saga)
         elif node.get("release"):
             await self.effect_with_release(node, saga)
         elif node["op"] == "effect":
@@ -244,12 +293,21 @@ class Concurrent(Interpreter):
             saga.effects += [node] * (not saga.node["eager"])
         else:
             try:
-                await self.leaf(node)
+                self.note_result(node, await self.leaf(node))
             except CancelAsked:
                 self.is_asked = True
                 if node["op"] == "children" and not self.has_handler:
                     await self.undo(node, saga.node["marked"])
                 raise
+
+    async def race(self, node: Node, saga: Saga) -> None:
+        signal = asyncio.create_task(self.wait(node))
+        timer = asyncio.create_task(self.task.sleep(f"timer {node['id']}", node["ms"] / 1000))
+        finished, _ = await asyncio.wait([signal, timer], return_when=asyncio.FIRST_COMPLETED)
+        self.note_result(node, signal.result() if signal in finished else timer.result())
+        await self.block(node.get("body", []), saga)
+        if node.get("reads_loser"):
+            self.note_result(node, await signal)
 
     async def effect_with_release(self, node: Node, saga: Saga) -> None:
         try:
@@ -279,36 +337,37 @@ async def undo_concurrent(task: AsyncTask, failure: Any) -> None:
         await step
 
 
-def define(prefix: str, cancellation: str) -> None:
-    def sequential(task: Task, program: str, body: Any) -> None:
-        Sequential(task, f"{prefix}sequential_{cancellation}", program, body).saga(body[0])
+def define(prefix: str, rule: str, interpreter: type[Sequential]) -> None:
+    def sequential(task: Task, program: str, body: Any) -> str:
+        interpreter(task, f"{prefix}sequential_{rule}", program, body).saga(body[0])
+        return str(body[0]["id"])
 
-    async def concurrent(task: AsyncTask, program: str, body: Any) -> None:
-        await Concurrent(task, f"{prefix}concurrent_{cancellation}", program, body).saga(body[0])
+    async def concurrent(task: AsyncTask, program: str, body: Any) -> str:
+        await Concurrent(task, f"{prefix}concurrent_{rule}", program, body).saga(body[0])
+        return str(body[0]["id"])
 
-    is_explicit = cancellation == "all" or prefix  # the option lets a request interrupt steps
-    options: dict[str, Any] = {"cancellation": cancellation} if is_explicit else {}
+    options: dict[str, Any] = {"cancellation": "once"} if rule == "once" else {}
     queue = "hasty_sagas" if prefix == "hasty_" else "sagas"
-    owner = strict_app if "strict" in prefix else app
     for function, handler in ((sequential, undo_sequential), (concurrent, undo_concurrent)):
-        name = f"{prefix}{function.__name__}_{cancellation}"
-        tasks[name] = owner.task(name=name, queue=queue, retries=1, backoff=["20ms"], **options)(function)
-        if prefix.startswith("undoing_"):
+        name = f"{prefix}{function.__name__}_{rule}"
+        tasks[name] = app.task(name=name, queue=queue, retries=1, backoff=["20ms"], **options)(function)
+        if prefix == "undoing_":
             tasks[name].after_failure(handler)
 
 
-if __name__ == "__main__":
+def main(interpreter: type[Sequential] = Sequential) -> None:
     logging.disable(logging.CRITICAL)  # many programs fail on purpose, and ignore the errors of their other branches
-    prefixes = ["", "hasty_", "undoing_", *["undoing_strict_"] * HAS_STRICT]
-    for variant in itertools.product(prefixes, ["once", "all"]):
-        define(*variant)
+    for prefix, rule in itertools.product(["", "hasty_", "undoing_"], ["once", "all"]):
+        define(prefix, rule, interpreter)
     settings: dict[str, Any] = {"threads": int(os.environ["SLOTS"]), "lease": int(os.environ["LEASE_S"])}
-    with contextlib.ExitStack() as stack:
-        apps = [strict_app] * HAS_STRICT + [app]  # the harness waits only for the last one
-        workers = [stack.enter_context(each.worker(queues=["sagas"], grace="1h", **settings)) for each in apps]
+    with app.worker(queues=["sagas"], grace="1h", **settings) as worker, contextlib.ExitStack() as stack:
         if not VERSION:
             stack.enter_context(app.worker(queues=["hasty_sagas"], grace="20ms", **settings))
-        for worker in workers if sys.stdin.readline() else ():
+        if sys.stdin.readline():
             threading.Thread(target=worker.stop).start()
         sys.stdin.read()
         os._exit(0)  # the harness is gone, so running steps would wait for the whole grace period
+
+
+if __name__ == "__main__":
+    main()

@@ -11,9 +11,9 @@ Block = list[Node]
 
 HASTY = "hasty_"  # starts the names of the tasks whose worker has a grace period of 20 ms instead of an hour
 MAX_DEPTH = 3
-LEAVES = {"effect": 12, "sleep": 2, "signal": 3, "throw": 1}
+LEAVES = {"effect": 12, "sleep": 2, "signal": 3, "send": 2.5, "throw": 1}
 SEQUENTIAL = {"saga": 2, "children": 1.5}
-CONCURRENT = SEQUENTIAL | {"parallel": 7}
+CONCURRENT = SEQUENTIAL | {"parallel": 7, "forget": 1.5, "race": 0.5}
 CANCEL = "cancel"
 
 
@@ -69,19 +69,31 @@ class Generator:
         if op == "saga":
             return self.saga(depth + 1)
         node = self._leaf(op)
-        if op == "sleep":
-            node["ms"] = chance.randint(1, 60)
+        if op in ("sleep", "race"):  # the signal of a race never arrives, so its wait loses and stays open
+            node |= {"ms": chance.randint(1, 60), "name": node["id"]}
+        if op == "send":
+            node |= {"via": chance.choice(["submit", "submit_many", "publish"]), "rows": [node["id"]]}
+            node |= {option: chance.random() < 0.3 for option in ("keyed", "stamped")}
+        if op == "forget":
+            node["body"] = self._plain_effects()
         if op == "children":
             node["branches"] = [[self.saga(depth + 1)] for _ in range(chance.choice([1, 1, 2]))]
         if op == "parallel":
             node["join"] = chance.choice(["fail_fast", "fail_fast", "settled", "group"])
             node["branches"] = [self._branch(depth + 1) for _ in range(chance.choice([2, 2, 3]))]
-            if self._has_failures and chance.random() < 0.5:  # a branch that fails while the others are in a step
+            if chance.random() < 0.15:  # a race whose losers keep running
+                node |= {"join": "first", "branches": [self._plain_effects() for _ in range(2)]}
+            elif self._has_failures and chance.random() < 0.5:  # a branch that fails while the others are in a step
                 node["branches"].append([self._leaf("effect"), self._leaf("throw")])
         return node
 
     def _leaf(self, op: str) -> Node:
         return {"op": op, "id": f"{op}{next(self._numbers)}", **(self._effect() if op == "effect" else {})}
+
+    def _plain_effects(self) -> Block:
+        """Returns steps that the program doesn't cancel or release."""
+        nodes = [self._leaf("effect") | {"release": False} for _ in range(self._chance.randint(1, 2))]
+        return [{field: value for field, value in node.items() if field != "patience_ms"} for node in nodes]
 
     def _branch(self, depth: int) -> Block:
         return [self.saga(depth)] if self._chance.random() < 0.4 else self._block(depth)

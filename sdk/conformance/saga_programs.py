@@ -57,6 +57,10 @@ async def wait_for_driver(stage: Stage, task: str) -> None:
         await asyncio.sleep(10 * POLL_S)
 
 
+async def is_mail_idle(stage: Stage) -> bool:
+    return not (await stage.request("runs?task=mail&status=queued,running&limit=1"))["runs"]
+
+
 class Performance:
     """Submits one saga, sends its events, retries it if it fails, and collects what the oracle needs."""
 
@@ -89,6 +93,10 @@ class Performance:
         if self._cancelled_at:
             seen.cancel_took_s = time.monotonic() - self._cancelled_at
         await self._wait_for(lambda: all(call.outcome for calls in seen.calls().values() for call in calls))
+        await self._wait_for(lambda: set(seen.sent_rows()) <= set(seen.deliveries()))
+        while seen.sent_rows() and not await is_mail_idle(self._stage):
+            await asyncio.sleep(POLL_S)
+        self._ledger.read()
         for run_id in {entry["run"] for entry in seen.entries if entry["event"] == "start"}:
             steps = (await self._stage.request(f"runs/{run_id}/steps"))["steps"]
             seen.steps |= {step["name"]: step["status"] for step in steps}

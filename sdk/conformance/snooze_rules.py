@@ -1,7 +1,7 @@
 """The rules of worker_rules.py for a task that postpones itself, from its function or from a step."""
 
-from behavior_tables import expect
 from rule_case import HOUR_MS, Case, Entry, branches, rule_for, step
+from saga_play import expect
 
 rule = rule_for("snooze")
 DAY_MS = 24 * HOUR_MS

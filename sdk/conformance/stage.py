@@ -68,7 +68,9 @@ class Driver:
 
 
 class Stage:
-    def __init__(self, folder: Path, commands: Sequence[list[str]], slots: int, has_test_clock: bool = True) -> None:
+    def __init__(
+        self, folder: Path, commands: Sequence[list[str]], slots: int, has_test_clock: bool = True, store_url: str = ""
+    ) -> None:
         self.listeners: dict[str, Callable[[Driver, Any], None]] = {}  # by program
         self.drivers: list[Driver] = []
         self.proxy = Proxy()
@@ -82,7 +84,7 @@ class Stage:
             settings["FF_TEST_CLOCK"] = "1"
         self.folder = folder
         self._log = folder / "log"
-        server = start_server(memory_store_url(), self._log, settings)
+        server = start_server(store_url or memory_store_url(), self._log, settings)
         self._server, self.proxy.server = server.process, server.port
         self._connections: asyncio.Queue[tuple[asyncio.StreamReader, asyncio.StreamWriter]] = asyncio.Queue()
         self._clock = asyncio.Lock()

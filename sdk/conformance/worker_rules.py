@@ -14,7 +14,6 @@ import probe_rules  # noqa: F401
 import process_rules  # noqa: F401
 import protocol_rules  # noqa: F401
 import snooze_rules  # noqa: F401
-from behavior_tables import Mismatch, expect
 from rule_case import (
     FEATURES,
     HOUR_MS,
@@ -29,6 +28,7 @@ from rule_case import (
     step,
 )
 from run import split_commands
+from saga_play import Mismatch, expect
 from seeded_options import PATIENCE_S
 from stage import RequestFailed, Stage
 

@@ -19,20 +19,26 @@ import (
 )
 
 type sagaNode struct {
-	Op, ID, Name, Join, Version     string
-	MS, Retries, Failures, Attempts int
-	Eager, Release, Cleanup         bool
-	Undos                           []sagaNode
-	Limits                          []string
-	Body                            json.RawMessage
-	Branches                        []json.RawMessage
-	AtMostOnce                      bool `json:"at_most_once"`
-	UndoMS                          int  `json:"undo_ms"`
-	UndoFailures                    int  `json:"undo_failures"`
-	PatienceMS                      int  `json:"patience_ms"`
+	Op, ID, Name, Join, Version, Via string
+	MS, Retries, Failures, Attempts  int
+	Concurrency, Percent             int
+	Eager, Release, Cleanup, Varies  bool
+	Keyed, Stamped, Undeclared       bool
+	Undos                            []sagaNode
+	Limits, Rows, Undoes             []string
+	Body                             json.RawMessage
+	Branches                         []json.RawMessage
+	AtMostOnce                       bool `json:"at_most_once"`
+	DefaultRetries                   bool `json:"default_retries"`
+	IgnoresErrors                    bool `json:"ignores_errors"`
+	ReadsLoser                       bool `json:"reads_loser"`
+	UndoMS                           int  `json:"undo_ms"`
+	UndoFailures                     int  `json:"undo_failures"`
+	PatienceMS                       int  `json:"patience_ms"`
+	TimeoutMS                        int  `json:"timeout_ms"`
 }
 
-type ledgerFields = map[string]string
+type ledgerFields = map[string]any
 
 type sagaInput = program[json.RawMessage]
 
@@ -48,22 +54,23 @@ func serveSagas() {
 	ctx, stop := context.WithCancel(context.Background())
 	for prefix, grace := range map[string]time.Duration{"": time.Hour, "hasty_": ms(20)} {
 		config := flowfabric.WorkerConfig{Grace: grace, Limits: []flowfabric.Limit{{Name: "single", Each: true, Running: 1}}}
-		strict := flowfabric.WorkerConfig{Grace: grace, Strict: 1}
+		must(0, json.Unmarshal([]byte(cmp.Or(os.Getenv("APP_OPTIONS"), "{}")), &config))
 		for _, style := range []string{"concurrent_", "sequential_"} {
 			for _, rule := range []string{"all", "once"} {
 				options := &flowfabric.TaskOptions{Queue: prefix + "sagas", Retries: 1, CancelOnce: rule == "once",
 					Backoff: flowfabric.Backoff{Delays: []time.Duration{ms(20)}}}
-				config.Tasks = append(config.Tasks, flowfabric.NewJob(prefix+style+rule, options, runSaga))
+				config.Tasks = append(config.Tasks, flowfabric.NewTask(prefix+style+rule, options, runSaga))
 				if prefix == "" {
-					undoing := flowfabric.NewJob("undoing_"+style+rule, options, runSaga).AfterFailure(runDeclaredUndos)
+					undoing := flowfabric.NewTask("undoing_"+style+rule, options, runSaga).AfterFailure(runDeclaredUndos)
 					config.Tasks = append(config.Tasks, undoing)
-					undoing = flowfabric.NewJob("undoing_strict_"+style+rule, options, runSaga).AfterFailure(runDeclaredUndos)
-					strict.Tasks = append(strict.Tasks, undoing)
 				}
 			}
 		}
-		if prefix == "" && codeVersion != "" { // only saga recovery needs strict tasks
-			startWorker(ctx, strict)
+		if prefix == "" {
+			config.Tasks = append(config.Tasks, mail, mailbox)
+		}
+		if prefix == "" && codeVersion == "" {
+			config.Tasks = append(config.Tasks, bulkMail)
 		}
 		startWorker(ctx, config)
 	}
@@ -96,9 +103,9 @@ func newSagaRun(ctx context.Context, input sagaInput) (*sagaRun, sagaNode) {
 	return run, top
 }
 
-func runSaga(ctx context.Context, input sagaInput) error {
+func runSaga(ctx context.Context, input sagaInput) (string, error) {
 	run, top := newSagaRun(ctx, input)
-	return run.saga(ctx, top)
+	return top.ID, run.saga(ctx, top)
 }
 
 func runDeclaredUndos(ctx context.Context, failed flowfabric.FailedRun) error {
@@ -118,13 +125,25 @@ func runDeclaredUndos(ctx context.Context, failed flowfabric.FailedRun) error {
 		}
 		for _, key := range keys {
 			undo := run.work(name, 0, n.UndoFailures, ledgerFields{"failed_run": failed.RunID, "step_key": key, "receipt": receipt})
-			_, err := flowfabric.Step(ctx, name, undo, flowfabric.Undoes(n.ID), flowfabric.WithKey(key), flowfabric.WithRetries(1))
-			if err != nil {
+			if _, err := flowfabric.Step(ctx, name, undo, append(n.undoOptions(), flowfabric.WithKey(key))...); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+func (n sagaNode) undoOptions() (options []flowfabric.Option) {
+	if n.Undoes == nil {
+		n.Undoes = []string{n.ID}
+	}
+	if !n.Undeclared {
+		options = append(options, flowfabric.Undoes(n.Undoes...))
+	}
+	if !n.DefaultRetries {
+		options = append(options, flowfabric.WithRetries(1))
+	}
+	return options
 }
 
 func (r *sagaRun) saga(ctx context.Context, n sagaNode) error {
@@ -144,6 +163,9 @@ func (r *sagaRun) saga(ctx context.Context, n sagaNode) error {
 
 func (s *saga) block(ctx context.Context, block json.RawMessage) (err error) {
 	for _, n := range parseBlock(block) {
+		if n.Varies {
+			must(0, json.Unmarshal(must(os.ReadFile(s.fileOf(n.ID+".json"))), &n))
+		}
 		if n.Version != "" && n.Version != codeVersion {
 			continue
 		}
@@ -152,8 +174,10 @@ func (s *saga) block(ctx context.Context, block json.RawMessage) (err error) {
 			err = s.saga(ctx, n)
 		case "parallel":
 			err = s.parallel(ctx, n)
+		case "forget":
+			flowfabric.Go(ctx, func(ctx context.Context) (any, error) { return nil, s.block(ctx, n.Body) })
 		case "catch":
-			if err = s.block(ctx, n.Body); isStepError(err) || isCancelRequest(err) {
+			if err = s.block(ctx, n.Body); isStepError(err) || isCancelRequest(err) || errors.Is(err, flowfabric.ErrTimeout) {
 				err = nil
 			}
 		default:
@@ -213,12 +237,15 @@ func (s *saga) leaf(ctx context.Context, n sagaNode) (err error) {
 		if os.Remove(s.fileOf(n.ID)) == nil {
 			err = errUnavailable
 		}
-	case "sleep":
-		err = flowfabric.Sleep(ctx, n.ID, ms(n.MS))
-	case "signal":
-		_, err = flowfabric.Signal[any](cmp.Or(n.Name, n.ID)).Wait(ctx, flowfabric.WithKey(n.ID))
-	case "approval":
-		_, err = flowfabric.Approval(ctx, n.ID, "Proceed?")
+	case "progress":
+		err = flowfabric.Progress(ctx, n.Percent, "")
+	case "send":
+		ids, sendErr := sendMail(ctx, s.program, n)
+		if err = s.noteResult(n, ids, sendErr); n.IgnoresErrors {
+			err = nil
+		}
+	case "race":
+		err = s.race(ctx, n)
 	case "start":
 		_, err = self.StartChild(ctx, n.ID, sagaInput{s.program, n.Body})
 	case "children":
@@ -226,7 +253,12 @@ func (s *saga) leaf(ctx context.Context, n sagaNode) (err error) {
 		for _, body := range n.Branches {
 			inputs = append(inputs, sagaInput{s.program, body})
 		}
-		_, err = self.RunChildren(ctx, n.ID, inputs)
+		var options []flowfabric.Option
+		if n.Concurrency > 0 {
+			options = append(options, flowfabric.WithConcurrency(n.Concurrency))
+		}
+		results, groupErr := self.RunChildren(ctx, n.ID, inputs, options...)
+		err = s.noteResult(n, append([]any{}, results...), groupErr)
 	case "effect":
 		if n.Release {
 			defer func() { err = cmp.Or(s.undo(ctx, n), err) }()
@@ -236,6 +268,59 @@ func (s *saga) leaf(ctx context.Context, n sagaNode) (err error) {
 		if err = s.effect(ctx, n); err == nil && !n.Release && !s.isEager {
 			s.effects = append(s.effects, n)
 		}
+	default:
+		_, err = s.wait(ctx, n)
+	}
+	return err
+}
+
+func (r *sagaRun) wait(ctx context.Context, n sagaNode) (any, error) {
+	var options []flowfabric.Option
+	if n.TimeoutMS > 0 {
+		options = append(options, flowfabric.WithTimeout(ms(n.TimeoutMS)))
+	}
+	switch n.Op {
+	case "signal", "race":
+		return flowfabric.Signal[any](cmp.Or(n.Name, n.ID)).Wait(ctx, append(options, flowfabric.WithKey(n.ID))...)
+	case "approval":
+		return flowfabric.Approval(ctx, n.ID, "Proceed?", options...)
+	case "listen":
+		return flowfabric.Event[any](n.ID).Listen(ctx, append(options, flowfabric.WithSubject(r.program))...)
+	case "receive":
+		return flowfabric.Receive(ctx, n.ID, []flowfabric.AnyMessage{flowfabric.Signal[any](n.ID)}, options...)
+	case "request":
+		request, err := flowfabric.Request[any, string](n.ID).Wait(ctx, options...)
+		if err != nil {
+			return nil, err
+		}
+		return nil, request.Reply(ctx, "done")
+	}
+	return nil, flowfabric.Sleep(ctx, n.ID, ms(n.MS))
+}
+
+func (s *saga) race(ctx context.Context, n sagaNode) error {
+	signal := flowfabric.Go(ctx, func(ctx context.Context) (any, error) { return s.wait(ctx, n) })
+	timer := flowfabric.Go(ctx, func(ctx context.Context) (any, error) {
+		return nil, flowfabric.Sleep(ctx, "timer "+n.ID, ms(n.MS))
+	})
+	first, err := flowfabric.Select(ctx, signal, timer)
+	if err != nil {
+		return err
+	}
+	value, err := []*flowfabric.Future[any]{signal, timer}[first].Wait(ctx)
+	if err = s.noteResult(n, value, err); err == nil && n.Body != nil {
+		err = s.block(ctx, n.Body)
+	}
+	if err != nil || !n.ReadsLoser {
+		return err
+	}
+	value, err = signal.Wait(ctx)
+	return s.noteResult(n, value, err)
+}
+
+func (r *sagaRun) noteResult(n sagaNode, value any, err error) error {
+	if err == nil {
+		r.note("result", n.ID, ledgerFields{"value": value})
 	}
 	return err
 }
