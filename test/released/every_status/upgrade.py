@@ -17,6 +17,7 @@ import uuid
 from collections import Counter
 from pathlib import Path
 
+from released.later_clock import later_clock
 from servers import FfServer, Postgres, Valkey, ff_output, run_cases, running
 from staging.machine import Machine
 from staging.releases import current_release, previous_release
@@ -148,14 +149,6 @@ def finish_runs(deployment, sdk):
         effects = deployment.count_effects()
         counts = [effects[f"{sdk}-{name} {step}"] for step in ("first", "work", "last")]
         assert counts == [1, 2 if name in ("running", "retrying", "failed") else 1, 1], (sdk, name, counts)
-
-
-def later_clock(folder):
-    """Returns the environment of a program whose clock is two hours ahead."""
-    library = folder / "clock.so"
-    subprocess.run(["cc", "-shared", "-fPIC", HERE.parent / "clock.c", "-o", library, "-ldl"], check=True)
-    sanitizer = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
-    return {"LD_PRELOAD": str(library), "CLOCK_OFFSET": "7200", "ASAN_OPTIONS": sanitizer}
 
 
 def upgrade(folder, database=None, raises_format=False):
