@@ -314,7 +314,7 @@ static void clear_cancelled_waits(struct retry_plan *p) {
 static bool is_rejected_or_timed_out(const struct step *s) {
   if (s->state == FF_step_state_timed_out) return true;
   return s->question.len && s->state == FF_step_state_done &&
-         text_equal_c(text_of(s->result.ptr, s->result.len), "no");
+         !text_is_yes(text_of(s->result.ptr, s->result.len));
 }
 
 /* The run would otherwise redo the step only to fail on the same rejection or timeout. */

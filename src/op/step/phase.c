@@ -94,7 +94,7 @@ enum ff_rc run_phase_of(struct tx *tx, const struct execution *x, struct run_pha
 
 /* A reply is marked as cleanup only so that a cancellation doesn't stop it. */
 static bool may_compensate(const struct step *s) {
-  bool is_reply = text_equal_c(text_cut(s->name, sizeof "reply " - 1), "reply ");
+  bool is_reply = text_starts_with(s->name, "reply ");
   return s->is_cleanup && step_has_effect(s) && !s->undoes.len && !is_reply &&
          !step_is_charge(s->name);
 }
