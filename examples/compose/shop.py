@@ -4,7 +4,7 @@ import os
 
 from flowfabric import App, Task
 
-app = App(os.environ["FF_URL"], strict=1)
+app = App(os.environ["FF_URL"])
 
 
 def charge(cents: int) -> str:

@@ -19,7 +19,7 @@ import os, time
 from pathlib import Path
 from flowfabric import App
 
-app, folder = App(os.environ["FF_URL"], strict=1), Path(__file__).parent
+app, folder = App(os.environ["FF_URL"]), Path(__file__).parent
 
 def perform(batch, number, step):
     with open(folder / f"{{batch}}.ledger", "a") as ledger:

@@ -19,7 +19,7 @@ from sqlalchemy.orm import Session, scoped_session, sessionmaker
 URL = sqlalchemy.make_url(os.environ["DATABASE_URL"])
 DATABASE = {"NAME": URL.database, "USER": URL.username, "HOST": URL.host, "PORT": URL.port}
 django.conf.settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", **DATABASE}})
-app = App(os.environ["STORE_URL"], strict=1)
+app = App(os.environ["STORE_URL"])
 
 Opened = tuple[Any, Callable[[str], Any]]  # the transaction, and a function that executes SQL and returns a cursor
 

@@ -22,7 +22,7 @@ class Application:
         self.url, self.completing = url, threading.Lock()
         self.failed_steps: set[tuple[str, str]] = set()
         self.values = itertools.count()
-        self.apps = {number: App(url, name=prefix + "app", strict=VERSIONS[number].strict) for number in VERSIONS}
+        self.apps = {number: App(url, name=prefix + "app") for number in VERSIONS}
         self.tasks = {number: self.define_tasks(number) for number in VERSIONS}
 
     def define_tasks(self, number: int) -> dict[str, Any]:

@@ -12,7 +12,7 @@ SERVER_URL = os.environ.get("FF_URL", "http://127.0.0.1:9090")
 TURNS_BEFORE_CONTINUING = 3  # low so that you can see it happen; a real agent would take hundreds
 REMEMBERED_MESSAGES = 40
 
-app = App(SERVER_URL, name="chat", strict=1)
+app = App(SERVER_URL, name="chat")
 
 
 @dataclass

@@ -10,7 +10,7 @@ from .models import Order, Product
 
 QUEUES = ("orders", "maintenance")
 
-app = App(settings.DATABASE_URL, strict=1)
+app = App(settings.DATABASE_URL)
 
 
 def reduce_stock(order_id: int) -> str:

@@ -9,7 +9,7 @@ from . import llm
 from .db import DATABASE_URL, Document, Session, Status
 
 # On PostgreSQL, the runs are stored in the application's database, so one commit saves a document and its run.
-app = App(DATABASE_URL if DATABASE_URL.startswith("postgres") else "runs.db", name="documents", strict=1)
+app = App(DATABASE_URL if DATABASE_URL.startswith("postgres") else "runs.db", name="documents")
 
 app.limit("llm", per={"1m": 100})  # requests to the model from all workers, including retries
 app.limit("tenant", each=True, running=2)  # documents of one tenant that are processed at once

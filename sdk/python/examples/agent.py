@@ -5,7 +5,7 @@ from itertools import count
 
 from flowfabric import App, BudgetExceeded, Task
 
-app = App("agent.db", strict=1)
+app = App("agent.db")
 
 
 @dataclass

@@ -4,7 +4,7 @@ import sqlite3
 
 from flowfabric import App, Task
 
-app = App("imports.db", strict=1)
+app = App("imports.db")
 CHUNK = 500
 
 

@@ -2,7 +2,7 @@
 
 from flowfabric import App, Task, TestApp
 
-app = App("reports.db", strict=1)
+app = App("reports.db")
 
 
 def collect() -> dict[str, int]:

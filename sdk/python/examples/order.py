@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from flowfabric import App, FailedRun, NonRetryable, Task, current_step
 
-app = App("shop.db", strict=1)
+app = App("shop.db")
 
 
 @dataclass

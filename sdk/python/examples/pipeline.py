@@ -5,7 +5,7 @@ from pathlib import Path
 
 from flowfabric import App, Task
 
-app = App("pipeline.db", strict=1)
+app = App("pipeline.db")
 
 
 @app.task(retries=3)

@@ -4,7 +4,7 @@ import asyncio
 
 from flowfabric import App, AsyncTask, StepFailed
 
-app = App("prices.db", strict=1)
+app = App("prices.db")
 PRICES = {"north": 19, "south": 17, "west": 23}
 requests: list[str] = []
 

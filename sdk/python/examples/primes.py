@@ -2,7 +2,7 @@
 
 from flowfabric import App, Task
 
-app = App("primes.db", strict=1)
+app = App("primes.db")
 CHUNK = 10_000
 
 

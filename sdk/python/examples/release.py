@@ -4,7 +4,7 @@ import asyncio
 
 from flowfabric import App, AsyncTask
 
-app = App("release.db", strict=1)
+app = App("release.db")
 
 
 async def build(version: str) -> str:

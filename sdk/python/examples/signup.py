@@ -2,7 +2,7 @@
 
 from flowfabric import App, Task, TestApp
 
-app = App("users.db", strict=1)
+app = App("users.db")
 
 
 def mail(address: str, text: str) -> None:

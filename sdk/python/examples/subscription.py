@@ -4,7 +4,7 @@ from itertools import count
 
 from flowfabric import App, Task, TestApp
 
-app = App("billing.db", strict=1)
+app = App("billing.db")
 
 
 def charge(customer: str, month: int) -> None:

@@ -6,7 +6,7 @@ Start it with: uvicorn webhooks:web
 from fastapi import FastAPI
 from flowfabric import App, Task
 
-app = App("hooks.db", strict=1)
+app = App("hooks.db")
 web = FastAPI(lifespan=app.lifespan)  # runs a worker in the same process
 
 

@@ -30,7 +30,6 @@ from ._definition.isolation import check_isolation, check_process_options
 from ._definition.limits import check_count, check_limit_by, check_limit_names, check_limit_parameters, limit_fields
 from ._definition.names import check_name, check_queue, choose_queue, choose_queues, lane_of
 from ._definition.registry import Tasks
-from ._definition.strict import check_strict_level, choose_retries, default_cancellation
 from ._definition.task_defaults import check_task_defaults, with_task_defaults
 from ._transport.client import Client
 from ._util.celery_habits import explain_celery_options
@@ -107,8 +106,6 @@ class App(AppClient):
         token: The API token for a URL. Defaults to the environment variable `FF_API_TOKEN`.
         name: Identifies the application among those that share a store. With a name, the schedules of tasks that you
             remove or rename are deleted on the next deploy.
-        strict: The level of strict mode, which has safer defaults for retries and cancellation, and turns common
-            mistakes into errors. Use 1 in a new app. Defaults to 0, which is off.
         task_defaults: Options of `task` for all tasks, such as `{"retries": 3}`. A task's own value replaces the
             default, even if it is 0 or `None`. Names, subscriptions and batch options cannot be defaults.
         encryption_keys: Keys of 64 hex digits by ID, such as `{"k2": new, "k1": old}`. The first key encrypts the
@@ -121,7 +118,7 @@ class App(AppClient):
 
     Raises:
         FlowFabricError: `store` is neither a file name nor a supported URL.
-        BadValue: An encryption key, `strict`, `task_defaults` or `outage_timeout` is invalid.
+        BadValue: An encryption key, `task_defaults` or `outage_timeout` is invalid.
     """
 
     stand_in: StandIn | None = None  # a TestApp, for one app or for the whole class
@@ -133,7 +130,7 @@ class App(AppClient):
         *,
         token: str | None = None,
         name: str | None = None,
-        strict: int = 0,
+        strict: int = 1,
         task_defaults: Mapping[str, Any] | None = None,
         encryption_keys: Mapping[str, str] | None = None,
         outage_timeout: Duration = "30s",
@@ -141,7 +138,8 @@ class App(AppClient):
         super().__init__(store, token=token, encryption_keys=encryption_keys)
         self.client.patience_s = positive_ms(outage_timeout, "outage_timeout") / 1000
         self.tasks = Tasks(None if name is None else check_app_name(name))
-        self._strict = check_strict_level(strict)
+        if type(strict) is not int or strict != 1:
+            raise BadValue("strict", f"expected 1, got {strict!r}", "remove the option, because it has no effect")
         if task_defaults is not None:
             self._task_defaults = check_task_defaults(task_defaults, self.task)
 
@@ -187,7 +185,7 @@ class App(AppClient):
         batch_wait: Duration | None = None,
         name: str | None = None,
         queue: str | None = None,
-        retries: int = 0,
+        retries: int = 1,
         backoff: Backoff | Sequence[Duration] | None = None,
         no_retry: Collection[type[BaseException]] = (),
         retry_on: Collection[type[BaseException]] | None = None,
@@ -254,7 +252,7 @@ class App(AppClient):
             queue: The queue in which runs wait for a worker, 1 to 64 printable ASCII characters. Defaults to the task's
                 name.
             retries: The number of attempts after the first, for each step and for the code outside steps. Defaults to
-                0. In strict mode, a batch task must set it.
+                0, or to 1 for a batch task, so that one bad item does not fail the others.
             backoff: The delays between attempts, as a `Backoff` or a list such as `["2s", "10s", "1m"]` whose last
                 entry repeats. Defaults to `Backoff()`, which doubles from 1 second to 1 minute.
             no_retry: Exception classes that fail a step or the run at once, such as `[ValueError]`.
@@ -271,12 +269,11 @@ class App(AppClient):
                 event's value are the run's arguments.
             cancel_on: The name of a published event, or up to 16 names. Each such event asks the task's earlier runs
                 with the same subject to cancel.
-            cancellation: Where `Run.cancel(ask=True)` raises `CancelAsked`. With `"once"`, the default, the oldest open
-                wait or the next step raises it, and later steps run. If that ends a branch, the other branches get it
-                too. A step that starts while an exception is being handled never raises it. With `"all"`, every open
-                wait and later step raises it, unless it has `cleanup=True`. Passing either value also interrupts a step
-                that outlasts the worker's `grace`. Passing `"once"` lets a child decline its parent's request.
-                In strict mode, the default is `"all"`.
+            cancellation: Where `Run.cancel(ask=True)` raises `CancelAsked`. With `"all"`, the default, every open wait
+                and later step raises it, unless it has `cleanup=True`. A step or child without that option fails the
+                run if it starts while the task is handling the request. With `"once"`, the task can decline: the oldest
+                open wait or the next step raises it, and later steps run. If that ends a branch, the other branches get
+                it too. A step that starts while an exception is being handled then never raises it.
             retention: How long finished runs are stored. Defaults to the server's setting.
             failure_retention: How long failed and timed-out runs are stored. Defaults to `retention`.
             expires: A run times out unless it starts within this duration after it is due. A run's own `expires` takes
@@ -309,7 +306,8 @@ class App(AppClient):
                 "task", f"expected a function, got {function!r}", "pass options by keyword, as in @app.task(name=…)"
             )
         queue = choose_queue(queue, lane)
-        retries = choose_retries(retries, is_batch=batch is not None, strict=self._strict)
+        if retries is None:
+            retries = 0 if batch is None else 1
         settings: dict[str, Any] = {
             "retry": RetryOptions().updated(check_retries(retries), backoff, no_retry, retry_on),
             "timeout_ms": positive_ms(timeout, "timeout"),
@@ -327,8 +325,7 @@ class App(AppClient):
             "share": check_share(share),
             "on": check_subscriptions(on, "on"),
             "cancel_on": check_subscriptions(cancel_on, "cancel_on"),
-            "cancellation": check_cancellation(cancellation) or default_cancellation(self._strict),
-            "strict": self._strict,
+            "cancellation": check_cancellation(cancellation),
             "version": check_version(version),
             "budget": check_budget(budget or {}),
             "batch_size": 0 if batch is None else check_count(batch, "batch", 100, MAX_BATCH),

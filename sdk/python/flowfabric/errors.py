@@ -208,8 +208,8 @@ class BudgetExceeded(FlowFabricError):
 class CancelAsked(FlowFabricError):
     """`Run.cancel(ask=True)` requested cancellation. The task's next new step or wait raises it.
 
-    Catch it to clean up, and then raise it again. If the task swallows it, the run continues. A cleanup step never
-    raises it, and the task's `cancellation` option decides which other steps and waits do.
+    Catch it to clean up in steps with `cleanup=True`, and then raise it again. If the task swallows it, every later
+    step and wait raises it too, unless the task has `cancellation="once"`.
     `except Exception` catches it too. `CancelRequested` is another name for this class.
 
     Attributes:

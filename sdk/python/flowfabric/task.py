@@ -119,7 +119,7 @@ class BaseTask:
                 cancelled. A sync function runs to its end, and its result is dropped. Defaults to no limit.
             limits: The names of up to four concurrency and rate limits. Each attempt waits for a slot in all of them.
             cleanup: If `True`, the step, wait or child run never raises `CancelAsked`, and keeps its retries after a
-                cancellation request. Use it for steps in `finally`.
+                cancellation request. Use it for steps in `finally` and in `except CancelRequested`.
             at_most_once: If `True`, the step's start is saved before its function is called, and the step is never
                 retried automatically. If it is interrupted, it raises `StepFailed` with the `error_type`
                 `"StepInterrupted"`. This costs one more write.
@@ -134,8 +134,6 @@ class BaseTask:
             BadValue: An option is invalid.
         """
         old = self._options
-        if cleanup is not None or at_most_once is not None:
-            self._calls.session.invocation.has_interrupting_option = True
         is_same_retry = retries is None and backoff is None and no_retry is None and retry_on is None
         changed = object.__new__(type(self))  # copy.copy takes longer than all the rest
         changed.__dict__.update(self.__dict__)

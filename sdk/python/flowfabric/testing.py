@@ -81,7 +81,6 @@ class TestApp(App):
         self, app: App | None = None, *, start: datetime.datetime | str | None = None, inline: bool = False
     ) -> None:
         self.tasks = app.tasks if app else Tasks()
-        self._strict = app._strict if app else 0
         self._task_defaults = app._task_defaults if app else {}
         self.client = Client(NotEntered())
         if app:

@@ -332,7 +332,7 @@ class Worker:
                 try:
                     self._register(self._link.request)
                 except FlowFabricError as problem:
-                    if not self._is_server_supported:  # each heartbeat leads to another check
+                    if not self._is_server_supported or problem.code == "old_server":  # each heartbeat checks again
                         log.error("the worker cannot start, so it takes no runs: %s", problem)
                         return
                     self._registered_version = version

@@ -14,7 +14,7 @@ JOBS = """
 import sys
 from flowfabric import App
 
-app = App("runs.db", strict=1)
+app = App("runs.db")
 
 def imported(task):
     return [name for name in ("books.tasks", "receivers") if name in sys.modules]

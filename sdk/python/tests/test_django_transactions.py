@@ -47,7 +47,7 @@ from django.db import transaction
 from flowfabric import App, FlowFabricError, TestApp
 
 settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "app.db"}})
-app = App("unused.db", strict=1)
+app = App("unused.db")
 
 @app.task
 def order(task):

@@ -12,7 +12,7 @@ GUIDE = Path(__file__).resolve().parents[3] / "doc/guides/web-services.md"
 
 
 def test_an_immediate_retry_does_not_commit_the_failed_attempts_rows() -> None:
-    app, flask_app = App("never-opened.db", strict=1), flask.Flask(__name__)
+    app, flask_app = App("never-opened.db"), flask.Flask(__name__)
     flask_app.config["SQLALCHEMY_DATABASE_URI"] = "sqlite://"
     db = flask_sqlalchemy.SQLAlchemy(flask_app)
     attempts = db.Table("attempts", db.Column("number", db.Integer))

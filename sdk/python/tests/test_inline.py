@@ -15,7 +15,7 @@ tenant = contextvars.ContextVar("tenant", default="")
 
 @pytest.fixture
 def app() -> Iterator[TestApp]:
-    with TestApp(App("unused.db", strict=1), inline=True) as test:
+    with TestApp(App("unused.db"), inline=True) as test:
         yield test
 
 

@@ -15,7 +15,7 @@ def test_an_invalid_delay_is_rejected() -> None:
 
 @pytest.mark.parametrize("inline", [False, True])
 def test_it_is_no_failure_for_middleware_checks_or_retry_options(inline: bool) -> None:
-    app, ready, outcomes = App("unused.db", strict=1), set[str](), list[str]()
+    app, ready, outcomes = App("unused.db"), set[str](), list[str]()
 
     @app.use
     def record(activity: Activity) -> Iterator[None]:
@@ -46,7 +46,7 @@ def test_it_is_no_failure_for_middleware_checks_or_retry_options(inline: bool) -
 
 @pytest.mark.parametrize("is_in_step", [False, True])
 def test_the_waits_of_other_branches_survive(is_in_step: bool) -> None:
-    app, delays = App("unused.db", strict=1), ["1h"]
+    app, delays = App("unused.db"), ["1h"]
 
     async def poll() -> None:
         if delays:
@@ -71,7 +71,7 @@ def test_the_waits_of_other_branches_survive(is_in_step: bool) -> None:
 
 
 def test_different_items_and_values_after_a_snooze_reach_readers() -> None:
-    app, states = App("unused.db", strict=1), iter(["pending", "pending", "done"])
+    app, states = App("unused.db"), iter(["pending", "pending", "done"])
 
     @app.task
     def export(task: Task) -> None:

@@ -6,7 +6,6 @@ from typing import Any, Generic, TypeVar
 
 from .._telemetry.tracing import current_traceparent
 from ..call import Call
-from ..context import running_step, running_task
 from ..errors import BadValue
 from ..hooks import Activity, Middleware, MiddlewareStack
 
@@ -25,10 +24,6 @@ class ObservedSubmission(Generic[R]):
 
     def __enter__(self) -> list[Call[R]]:
         calls = self._calls
-        if (running := running_task.get()) and not running_step.get():
-            for call in calls:
-                if not call.options.key:
-                    running.check_unkeyed_submission(call.task)
         if self._middleware:
             activity = Activity("submit", self._task)
             self._stack = MiddlewareStack(self._middleware, activity)

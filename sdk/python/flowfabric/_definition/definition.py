@@ -15,7 +15,6 @@ from ..call import is_list_of_strings
 from ..duration import Duration, milliseconds
 from ..errors import BadValue
 from ..retries import RetryOptions
-from .strict import default_cancellation
 
 MAX_SCHEDULES = 16
 MAX_INHERITED_TAGS = 16
@@ -43,11 +42,10 @@ class Definition:
     budget: Mapping[str, int] = dataclasses.field(default_factory=dict)
     batch_size: int = 0
     batch_wait_ms: int = 0
-    cancellation: str | None = None
+    cancellation: str = "all"
     limit_by: Mapping[str, str] = dataclasses.field(default_factory=dict)
     on: tuple[str, ...] = ()
     cancel_on: tuple[str, ...] = ()
-    strict: int = 0
     version: str = ""  # only changes the hash
     key_ids: tuple[str, ...] = ()  # part of the hash, so that the server can tell which workers lack a key
     record_inputs: bool = False  # only the worker needs it, so it is not part of the hash
@@ -68,8 +66,7 @@ class Definition:
         handler.record_inputs, handler.capture_logs = self.record_inputs, self.capture_logs
         handler.key_ids = self.key_ids
         handler.failure_retention_ms, handler.inherit_tags = self.failure_retention_ms, self.inherit_tags
-        handler.strict, handler.version = self.strict, self.version
-        handler.cancellation = default_cancellation(self.strict)
+        handler.version = self.version
         self.failure_handler, self._fields = handler, None
         self._is_handler_immediate = immediate
         return handler
@@ -135,7 +132,6 @@ class Definition:
                 "immediate_after_failure": self._is_handler_immediate,
                 "on": list(self.on),
                 "cancel_on": list(self.cancel_on),
-                "strict": self.strict,
                 "input_schema": self._input_schema(),
             }
             fields = {name: value for name, value in fields.items() if value}
@@ -191,10 +187,10 @@ def check_flag(value: object, field: str) -> bool:
     return value
 
 
-def check_cancellation(rule: str | None) -> str | None:
+def check_cancellation(rule: str | None) -> str:
     if rule not in (None, "all", "once"):
         raise BadValue("cancellation", f"{rule!r} is not valid", 'use "once" or "all"')
-    return rule
+    return rule or "all"
 
 
 def check_version(version: object) -> str:

@@ -1,4 +1,4 @@
-"""Warns of Django transactions that don't cover what they seem to cover. Django is used only if it is loaded."""
+"""Finds Django transactions that don't cover what they seem to cover. Django is used only if it is loaded."""
 
 import functools
 import logging
@@ -26,16 +26,6 @@ def note_outer_transactions() -> None:
 
 def is_in_task_transaction() -> bool:
     return count_atomic_blocks() > outer_blocks.get()
-
-
-@functools.lru_cache(maxsize=1024)
-def warn_of_step_in_transaction(task: str, step: str) -> None:
-    log.warning(
-        "step %r of task %s starts inside transaction.atomic(). If a retry, a wait or an error rolls the transaction "
-        "back, the step stays saved and its writes are lost. Open the transaction inside the step.",
-        step,
-        task,
-    )
 
 
 @functools.lru_cache(maxsize=1024)

@@ -43,7 +43,7 @@ def create_app(url: str, options: Mapping[str, Any]) -> App:
         raise ImproperlyConfigured(f"Invalid broker URL {url.rpartition('@')[2]!r}. {URL_ADVICE}")
     chosen = {name: options[name] for name in APP_OPTIONS if name in options}
     try:
-        return App(location.removeprefix("sqlite:"), strict=1, **chosen)
+        return App(location.removeprefix("sqlite:"), **chosen)
     except FlowFabricError as error:
         raise ImproperlyConfigured(f"Invalid broker_url or broker_transport_options: {error}") from error
 

@@ -54,9 +54,9 @@ def encode_result(task: Task, framework: Framework, returned: Any, where: str) -
 
 
 def execute(task: Task, enqueued: Enqueued, alias: str) -> Any:
+    task._calls.session.invocation.adapter_steps = STARTED_STEP, FAILED_STEP
     starts, failures = earlier_records(task, STARTED_STEP), earlier_records(task, FAILED_STEP)
     start, is_new = record_start(task)
-    task._calls.session.invocation.adapter_records = 2 * task.attempt + 1  # strict mode doesn't count them as steps
     where = f"result of {enqueued.path}"
     try:
         _, framework = import_task(enqueued.path)

@@ -51,7 +51,7 @@ class Project:
         try:
             self.app = App(
                 options["STORE"],
-                strict=options.get("STRICT", 0),
+                strict=options.get("STRICT", 1),
                 token=options.get("TOKEN"),
                 encryption_keys=options.get("ENCRYPTION_KEYS"),
             )
@@ -140,7 +140,8 @@ def check_names(options: object, valid: tuple[str, ...] | None, setting: str) ->
         raise ImproperlyConfigured(f"{setting} must be a dict, got {options!r}.")
     for name in options:
         if valid and name not in valid:
-            raise ImproperlyConfigured(f"{setting} has the unknown option {name!r}. Use {', '.join(valid)}.")
+            listed = [option for option in valid if option != "STRICT"]  # it has no effect
+            raise ImproperlyConfigured(f"{setting} has the unknown option {name!r}. Use {', '.join(listed)}.")
 
 
 def check_task_options(options: Mapping[str, Any], setting: str) -> None:

@@ -13,7 +13,6 @@ from .results import FAILED_STEP, STARTED_STEP, Record
 class SaveRecord(Request):
     """Receives no cancellation request and follows no step, so a retry doesn't mistake it for a compensation."""
 
-    is_adapter_record = True
     is_cleanup = True
     is_withdrawable = False
 

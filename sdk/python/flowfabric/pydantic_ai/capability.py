@@ -199,7 +199,7 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
     def _is_output_saved(self, context: OutputContext, output: object) -> bool:
         if self._saves_output is not None:
             return self._saves_output
-        return bool(async_task()._calls.session.definition.strict) and may_call_function(context, output)
+        return may_call_function(context, output)
 
     async def handle_deferred_tool_calls(
         self, ctx: RunContext[AgentDepsT], *, requests: DeferredToolRequests

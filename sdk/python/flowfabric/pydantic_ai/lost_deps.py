@@ -10,7 +10,7 @@ from typing import Any
 from .. import AsyncTask
 from .._agents.context_changes import Snapshot
 from .._agents.plain_objects import PlainObjects
-from .._agents.steps import async_task, fail_run
+from .._agents.steps import fail_run
 
 MAX_INSPECTED_MEMBERS = 2000
 MAX_INSPECTED_OBJECTS = 20
@@ -23,7 +23,7 @@ warned_invocations: weakref.WeakSet[AsyncTask] = weakref.WeakSet()
 
 async def report_changes(deps: object, step: str, execute: Callable[[], Awaitable[dict[str, Any]]]) -> dict[str, Any]:
     """Returns the result of `execute`, with a mark if `deps` has changed."""
-    is_strict = async_task()._calls.session.definition.strict
+    is_strict = True
     snapshot, objects = Snapshot(None), PlainObjects(())
     with contextlib.suppress(Exception):  # an object that can't be inspected must not fail the tool
         snapshot = Snapshot(deps, math.inf if is_strict else MAX_INSPECTED_MEMBERS)

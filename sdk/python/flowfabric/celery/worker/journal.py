@@ -31,7 +31,7 @@ class Journal:
             own = [step_id for step_id in steps if step_id[0] in (STARTED_STEP, RETRY_STEP)]
             for step_id in own:
                 invocation.replay(step_id, "step")  # or the run would warn of unused steps
-        invocation.adapter_records = len(own)
+        invocation.adapter_steps = STARTED_STEP, RETRY_STEP
         self._has_other_steps = len(steps) > len(own)
         self._retries = max((int(key) for name, key in own if name == RETRY_STEP), default=0)
         self._last: Fields = steps[RETRY_STEP, str(self._retries)].value(Any, RETRY_STEP) if self._retries else {}

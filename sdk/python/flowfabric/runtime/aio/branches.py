@@ -105,10 +105,11 @@ class Branches:
                 else:
                     self._due.append(execution)
 
-        self._session.check_earlier_submissions()
         operation.wake, operation.branch = wake, asyncio.current_task()
         with invocation.lock:
-            invocation.open(operation, is_repeatable=is_repeatable, handled=self.handled_error())
+            if (handled := self.handled_error()) is not None:
+                self._session.check_cleanup(operation, handled)
+            invocation.open(operation, is_repeatable=is_repeatable, handled=handled)
         if self._spared:
             self._resume_cancelling(operation)
         self._busy_since = None

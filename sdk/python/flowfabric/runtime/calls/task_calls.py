@@ -44,7 +44,6 @@ from ..machine.operations import (
 )
 from ..machine.stream_items import StreamItems
 from .progress import progress_fields
-from .strict import find_changed_inputs
 from .unscoped_children import child_key
 
 log = logging.getLogger("flowfabric")
@@ -236,7 +235,6 @@ class Calls:
         digest: Fields = {}
         if len(given) > 1 and not isinstance(calls, Mapping):
             digest["inputs_digest"] = digest_inputs(self.session.invocation, given.values())
-            self._check_child_inputs(name, keys.values(), digest["inputs_digest"])
         shared = digest | {"reopens": True}
         commands = {keys[key]: (self._child_fields(call) | shared, call.input) for key, call in given.items()}
         children = Children(name, commands, concurrency) if given else None
@@ -258,7 +256,8 @@ class Calls:
 
     def run(self, key: str, name: str, call: Call[Any], *, is_started: bool = False) -> Pending:
         self._check_child(name, key, call)
-        may_wait_again = is_started and self.session.definition.cancellation != "all"
+        may_decline = self.session.definition.cancellation == "once" or self.session.invocation.is_lenient()
+        may_wait_again = is_started and may_decline
         child = (ChildResult if may_wait_again else Children)(name, {key: (self._child_fields(call), call.input)})
 
         def read() -> Any:
@@ -407,12 +406,6 @@ class Calls:
         self._check_place(name, key)
         if not isinstance(call, Call):
             raise BadValue(name, f"expected a call, got {call!r}", "pass a value such as resize.call(photo)")
-
-    def _check_child_inputs(self, name: str, keys: Iterable[str], digest: str) -> None:
-        session = self.session
-        if session.definition.strict and (error := find_changed_inputs(session.invocation.history, name, keys, digest)):
-            session.violation = error
-            raise error
 
     def _warn_if_misspelled(self, unit: str) -> None:
         """This is no error, because a run may count a unit that it does not limit."""

@@ -9,12 +9,13 @@ from typing import Any, Protocol
 from ..._definition.definition import Definition
 from ..._transport.client import Client
 from ..._util.django_transactions import is_in_task_transaction
+from ...errors import BadValue
 from ...hooks import Hooks
-from ..calls.strict import step_in_transaction_error, unkeyed_submission_error
 from ..dispatch.claims import Slots
 from ..failures.reports import Reports
 from ..machine.history import Fields
 from ..machine.invocation import Invocation
+from ..machine.operations import Operation
 from ..machine.stream_items import StreamItems
 from .pool import Pool
 from .stragglers import Stragglers
@@ -48,8 +49,7 @@ class Session:
     """
 
     task: Any = None  # the first argument of the task function
-    violation: Exception | None = None  # of strict mode; it replaces the function's outcome
-    _unkeyed_task: str | None = None  # the first task that it has submitted outside a step without a key
+    violation: Exception | None = None  # fails the run, even if the function catches it
     sentry_scope: Any = None
     write_log: Callable[[str], None] | None = None
     streams: Sequence[StreamItems] = ()  # one for each run, once the function has emitted an item
@@ -85,23 +85,22 @@ class Session:
     def task_name(self) -> str:
         return self.definition.name
 
-    def check_unkeyed_submission(self, task: str) -> None:
-        """A background task can inherit the context and outlive the function, and is then no longer checked."""
-        if self.definition.strict and (self in self.running or not self.is_ended()):
-            self._unkeyed_task = self._unkeyed_task or task
-            if self.invocation.has_steps():
-                self.check_earlier_submissions()
+    def fail_run(self, error: Exception) -> Exception:
+        """Returns the error to raise."""
+        self.violation = self.violation or error
+        return self.violation
 
-    def check_earlier_submissions(self) -> None:
-        """Called before each step, wait or child. A job without those may submit without a key."""
-        if self._unkeyed_task:
-            self.violation = unkeyed_submission_error(self._unkeyed_task)
-            raise self.violation
+    def check_cleanup(self, operation: Operation, handled: BaseException) -> None:
+        """Called with the invocation's lock, before an operation opens while the function handles an error."""
+        if self.invocation.would_skip_cleanup(operation, handled):
+            problem = "it started while the task was handling a cancellation request, which would skip it"
+            advice = "if it is cleanup, add task.options(cleanup=True), and otherwise let CancelRequested propagate"
+            raise self.fail_run(BadValue(f"{operation.kind} {operation.id[0]}", problem, advice))
 
     def check_step_transaction(self, step: str) -> None:
-        if self.definition.strict and is_in_task_transaction():
-            self.violation = step_in_transaction_error(step)
-            raise self.violation
+        if is_in_task_transaction() and not self.invocation.is_lenient():
+            problem = "a step cannot start inside transaction.atomic(), because a rollback would lose its writes"
+            raise self.fail_run(BadValue(f"step {step}", problem, "open the transaction inside the step"))
 
     def lend_slot(self, is_lent: bool) -> None:
         self.services.lend_slot(self, is_lent)

@@ -184,14 +184,10 @@ class StepAttempt:
                 wait.note_failure(operation.id, delay_s)
                 session.services.extend_timeout(run, min(delay_s, MAX_BACKOFF_S))
 
-        def report() -> None:
-            if run.end_execution(operation):
-                operation.problem = problem
-                operation.fail(run, fields, recorded)
-
         run.recent_steps_ms.append(fields["took_ms"])
-        if not (self._timeout and run.cancellation and run.cancellation.defer_timeout(run, operation, report)):
-            report()
+        if run.end_execution(operation):
+            operation.problem = problem
+            operation.fail(run, fields, recorded)
 
     def drop_result(self) -> None:
         """A coroutine that is cancelled may return early, with a partial result."""

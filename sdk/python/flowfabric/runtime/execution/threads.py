@@ -10,7 +10,6 @@ from typing import Any
 
 from ..._codec.lazy_values import consume_lazy
 from ..._util.django_locale import bind_locale
-from ..._util.django_transactions import is_in_task_transaction, warn_of_step_in_transaction
 from ...errors import TaskEnded
 from ..machine.cancel_delivery import CancelDelivery
 from ..machine.cancellation import is_caused_by_request
@@ -68,8 +67,6 @@ class Threads:
         with invocation.lock:
             if self._grace_timer is not threading.current_thread() or not cancellation.is_blocked(invocation):
                 return
-            if not cancellation.may_interrupt_steps(invocation):
-                return
             for attempt in list(self._session.running):
                 if isinstance(attempt, StepAttempt):
                     attempt.drop_result()
@@ -107,13 +104,13 @@ class Threads:
         with invocation.lock:
             if invocation.is_ended:
                 raise TaskEnded
-            if not operation.is_adapter_record:
-                self._session.check_earlier_submissions()
+            if (handled := sys.exc_info()[1]) is not None:
+                self._session.check_cleanup(operation, handled)
             operation.branch = threading.get_ident()
             if operation.branch != self._main_thread:
                 self._has_other_threads = True
             operation.wake = self._wake
-            invocation.open(operation, is_repeatable=is_repeatable, handled=sys.exc_info()[1])
+            invocation.open(operation, is_repeatable=is_repeatable, handled=handled)
             self._wait(operation, call)
         while call and not operation.is_closed:
             self._execute(call)
@@ -171,8 +168,6 @@ class Threads:
             time.sleep(seconds)
         if not attempt.may_begin():
             return
-        if "django.db" in sys.modules and is_in_task_transaction():
-            warn_of_step_in_transaction(self._session.definition.name, attempt.info.name)
         if attempt.timeout_ms is None:
             call_function(attempt, call)
             return

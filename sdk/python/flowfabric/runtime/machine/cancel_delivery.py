@@ -3,23 +3,15 @@
 Everything here needs the invocation's lock.
 """
 
-import logging
 import threading
 from collections.abc import Callable, Collection
 
-from ..._telemetry.log_context import log_fields
 from .cancellation import ASK_CHILD_ORDINAL, CANCEL_STEP, Cancellable, Cancellation, cancel_step_id
 from .history import Fields, Step, StepId, read_step
-from .operations import ChildResult, FunctionStep, Operation
-from .step_interruption import allows_interruption
-
-log = logging.getLogger("flowfabric")
+from .operations import ChildResult, Operation
 
 
 class CancelDelivery(Cancellation):
-    _has_overdue_step = False  # a step has outlasted the grace period
-    _has_warned_of_cleanup = False
-
     # ---- calls from the drivers and from attempts ----
 
     def decline_before_restart(self, run: Cancellable) -> None:
@@ -43,35 +35,6 @@ class CancelDelivery(Cancellation):
             return False
         return run.executing.issubset(self.due_at(run.pending))
 
-    def may_interrupt_steps(self, run: Cancellable) -> bool:
-        """Called when executing steps have outlasted the grace period. Warns once if the request keeps waiting."""
-        if self.end_run is not None or self.is_group_exiting:
-            return True  # the task itself has stopped waiting for them
-        if not (self._has_overdue_step or run.has_interrupting_option):
-            self._has_overdue_step = True
-            run.has_interrupting_option = allows_interruption(run.definition)
-            if not run.has_interrupting_option:
-                log.warning(
-                    "run %s was asked to cancel, and is still waiting for step %r after %g s. Give the step a timeout, "
-                    "or set the task's cancellation option to interrupt it.",
-                    run.claim["run"],
-                    min(step.id[0] for step in run.executing),
-                    self._grace_s,
-                    extra=log_fields(run.claim),
-                )
-        return run.has_interrupting_option
-
-    def defer_timeout(self, run: Cancellable, step: FunctionStep, report: Callable[[], None]) -> bool:
-        """Returns True if the step has timed out after the grace period, so that the request interrupts it instead.
-
-        `report` is called if another operation receives the request.
-        """
-        if not self._has_overdue_step or run.drained:
-            return False
-        self.timeouts[step] = report
-        run.notify()
-        return True
-
     # ---- the decision ----
 
     def admit_unordered(self, run: Cancellable, unordered: list[Operation]) -> list[Operation] | None:
@@ -82,15 +45,8 @@ class CancelDelivery(Cancellation):
 
     def advance(self, run: Cancellable) -> float | None:
         """Replaces the last part of `Invocation.advance`, once there is no outcome to deliver."""
-        self._warn_if_held_off(run)
         due, is_complete = self.due_at(run.pending), self.is_complete(run.pending)
         grace_s = self.grace_left_s(bool(run.executing) and (is_complete or bool(due)))
-        for step in [one for one in self.timeouts if one not in due]:
-            self.timeouts.pop(step)()
-        if self.timeouts:
-            grace_s = 0  # a synchronous task's grace period has passed on its driver's timer
-        if not grace_s and not run.executing.isdisjoint(due) and not self.may_interrupt_steps(run):
-            due = [one for one in due if one not in run.executing or one in self.timeouts]
         if (due or is_complete) and not grace_s:
             if run.unanswered:
                 return None
@@ -188,20 +144,6 @@ class CancelDelivery(Cancellation):
         common = {"after": run.history.seen, "cancellation": self.rule, "running": run.running_entries()}
         self.note_delivery()
         run.send_request("deliver_cancel", common | fields, receive)
-
-    def _warn_if_held_off(self, run: Cancellable) -> None:
-        if self.is_raised or self._has_warned_of_cleanup or not all(one.is_cleanup for one in run.pending):
-            return
-        if step := next((one for one in run.pending if one.handles_timeout), None):
-            self._has_warned_of_cleanup = True
-            log.warning(
-                "run %s was asked to cancel, but its step %r continues, because a step that handles a TimeoutError "
-                'counts as cleanup. To let the request stop it, give the task cancellation="all". If the step is '
-                "cleanup, mark it with cleanup=True.",
-                run.claim["run"],
-                step.id[0],
-                extra=log_fields(run.claim),
-            )
 
 
 def unsaved_record(run: Cancellable) -> Step:

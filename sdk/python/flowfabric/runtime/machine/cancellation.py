@@ -9,7 +9,6 @@ import time
 from collections.abc import Callable, Collection, Mapping
 from typing import Protocol
 
-from ..._definition.definition import Definition
 from ..._encryption.keyring import Keyring
 from ...errors import CancelAsked, StepFailed
 from ..failures.failure import members_of
@@ -27,12 +26,9 @@ class Cancellable(Machine, Protocol):
     """The part of an invocation that the delivery of a request uses."""
 
     cancel_reason: str | None
-    claim: Fields
-    definition: Definition
     drained: threading.Event | None
     driver: Driver | None
     executing: set[FunctionStep]
-    has_interrupting_option: bool
     history: History
     is_ended: bool
     is_suspended: bool
@@ -69,19 +65,30 @@ class Cancellation:
         self._grace_end: float | None = None
         self._final_deliveries = self._late_deliveries = 0
         self.spared_children: set[StepId] = set()  # their `result()` has received the request
-        self.timeouts: dict[Operation, Callable[[], None]] = {}  # see `CancelDelivery.defer_timeout`
         # Branches, under the rule "once":
         self._first: Operation | None = None  # the first receiver, until its error ends its branch
         self._open: set[object] = set()  # had an open operation when the function last settled
         self.owed: set[object] = set()  # were open when that branch ended
         self._received: set[object] = set()
+        self._raised_at = 0.0  # the position of the first receiver
 
     def note_raised(self, operation: Operation, pending: Collection[Operation]) -> None:
-        if not self.is_raised and self.rule == "once":
+        if not self.is_raised:
+            self._raised_at = operation.position or 0
             self._first, self._open = operation, {other.branch for other in pending}
         self.is_raised = True
         self.owed.discard(operation.branch)
         self._received.add(operation.branch)
+
+    def follow_history(self, operation: Operation, step: Step | None) -> None:
+        """An unmarked step that started after the request shows that the run got the request under the rule "once".
+
+        The run keeps that rule, or it would lose the rest of its cleanup, or a declined request would take effect.
+        """
+        if not self.is_raised or step is None or step.state == "withdrawn" or operation.is_cleanup or operation.ordinal:
+            return
+        if not step.seq or step.seq > self._raised_at:
+            self.rule = "once"
 
     def note_settled(self, pending: Collection[Operation], driver: Driver) -> None:
         if self._first and driver.has_ended_branch(self._first):
@@ -109,7 +116,7 @@ class Cancellation:
 
     def handling_branch(self) -> object:
         """The branch that may still pass the request on, or None."""
-        return self._first and self._first.branch
+        return self._first.branch if self._first and self.rule == "once" else None
 
     def due_at(self, pending: Collection[Operation]) -> list[Operation]:
         """The operations to offer to the server, oldest first."""
@@ -167,23 +174,26 @@ class Cancellation:
 
 
 def is_compensation(operation: Operation) -> bool:
-    return operation.has_cleanup_option and (isinstance(operation, FunctionStep) or operation.kind == "child")
+    return operation.has_cleanup_option and has_effect(operation)
 
 
-def note_handled_error(operation: Operation, handled: BaseException, rule: str) -> None:
-    """The operation starts while the function handles an error. Under the rule "once", that can make it cleanup.
+def has_effect(operation: Operation) -> bool:
+    return isinstance(operation, FunctionStep) or operation.kind == "child"
+
+
+def note_handled_error(operation: Operation, handled: BaseException, implies_cleanup: bool) -> None:
+    """The operation starts while the function handles an error.
 
     A wait in `except TimeoutError` is ordinary work, which the request must still reach.
     """
-    members = members_of(handled)
-    operation.handles_saved_error = all(isinstance(member, StepFailed) for member in members)
-    if rule != "once":
+    operation.handles_error = True
+    operation.handles_saved_error = all(isinstance(member, StepFailed) for member in members_of(handled))
+    if not implies_cleanup:
         return
     if is_caused_by_request(handled):
         operation.is_cleanup = operation.is_marked = True
-    elif isinstance(operation, FunctionStep) and not operation.is_cleanup:
+    elif isinstance(operation, FunctionStep):
         operation.is_cleanup = True
-        operation.handles_timeout = any(isinstance(member, TimeoutError) for member in members)
 
 
 def is_caused_by_request(problem: BaseException | None) -> bool:

@@ -38,7 +38,7 @@ from ..failures.reports import Reports
 from ..protocol.commands import Command, Emit, StepEvents, error_of
 from .backoff_wait import BackoffWait
 from .cancel_delivery import CancelDelivery
-from .cancellation import CANCEL_STEP, cancel_step_id, note_handled_error
+from .cancellation import CANCEL_STEP, cancel_step_id, has_effect, is_caused_by_request, note_handled_error
 from .driver import Driver
 from .history import Fields, History, Step, StepId, UndecryptableStep, is_same_json, read_step, read_value
 from .interruptions import Interruptions
@@ -88,17 +88,16 @@ class Invocation:
     is_suspended = False
     is_cancel_raised = False
     has_returned = False
-    has_interrupting_option = False  # see step_interruption.py
     drained: threading.Event | None = None  # exists once an ending waits for the executing steps
     unread_signals: Collection[Operation] = ()  # waits that were delivered to a branch whose result was never read
     delivered = 0  # the highest seq that the function has received
     reported = 0  # the highest seq that an event has reported
     emitted = 0  # stream items outside steps
-    adapter_records = 0  # steps in the history that an adapter has saved for itself
+    adapter_steps: Collection[str] = ()  # the names of the steps that an adapter saves for itself
     snooze_ms = 0  # the longest delay that a step has asked for
 
     cancellation: CancelDelivery | None = None  # exists once it is requested
-    _cancellation_rule = "once"
+    _cancellation_rule = "all"
     definition: Definition
     _interruptions: Interruptions | None = None
     unanswered = 0  # requests whose results have not arrived
@@ -160,7 +159,7 @@ class Invocation:
     def set_definition(self, definition: Definition) -> None:
         """Called before the task function."""
         self.definition = definition
-        if definition.cancellation:
+        if definition.cancellation != self._cancellation_rule:
             self._cancellation_rule = definition.cancellation
             self._prepare_cancellation()
 
@@ -224,8 +223,10 @@ class Invocation:
         for step_id in operation.step_ids:
             used[step_id] = used.get(step_id, 0) + 1
         self.pending[operation] = None
+        if self.cancellation and cancel_step_id(operation) not in steps:
+            self.cancellation.follow_history(operation, steps.get(operation.id))
         if handled is not None:
-            note_handled_error(operation, handled, self._cancellation_rule)
+            note_handled_error(operation, handled, self._handlers_imply_cleanup())
         if operation.is_marked:
             self.marked = self.marked or set()
             self.marked.update(operation.step_ids)
@@ -242,6 +243,20 @@ class Invocation:
             if not (step and step.seq):
                 self._waiting_on.setdefault(step_id, []).append(operation)
             operation.update(self, step_id, step)
+
+    def is_lenient(self) -> bool:
+        """Whether a worker of protocol 1 has saved steps of this run, which must finish as it would have there."""
+        return "lenient" in self.claim
+
+    def _handlers_imply_cleanup(self) -> bool:
+        return (self.cancellation.rule if self.cancellation else self._cancellation_rule) == "once" or self.is_lenient()
+
+    def would_skip_cleanup(self, operation: Operation, handled: BaseException) -> bool:
+        """Whether this is new, unmarked work in a handler of the cancellation request, which it would raise again."""
+        if not self.is_cancel_raised or operation.is_cleanup or self._handlers_imply_cleanup():
+            return False
+        is_new = operation.id not in self.history.steps and cancel_step_id(operation) not in self.history.steps
+        return is_new and has_effect(operation) and is_caused_by_request(handled)
 
     def replay(self, step_id: StepId, kind: str) -> Step | None:
         """Delivers a completed step without an operation, if the function has settled and nothing else is open."""
@@ -294,7 +309,7 @@ class Invocation:
 
     def has_steps(self) -> bool:
         """Waits and children are steps too."""
-        return max(len(self._used), len(self.history.steps)) > self.adapter_records
+        return any(name not in self.adapter_steps for name, _ in itertools.chain(self._used, self.history.steps))
 
     def is_used(self, step_id: StepId) -> bool:
         return step_id in self._used
@@ -429,7 +444,7 @@ class Invocation:
         if self.is_paused and self._pauses_before(operation):
             return
         if isinstance(operation, FunctionStep):
-            if operation.is_cleanup:
+            if operation.is_cleanup or operation.handles_error:
                 self._has_started_cleanup = True
             if self._leaves_before_step():
                 return
@@ -437,8 +452,7 @@ class Invocation:
 
     def _pauses_before(self, operation: Operation) -> bool:
         """Cleanup continues, because the error that caused it may not occur again in the next invocation."""
-        has_effect = isinstance(operation, FunctionStep) or operation.kind == "child"
-        if not has_effect or operation.is_cleanup:
+        if not has_effect(operation) or operation.is_cleanup or (operation.handles_error and operation.kind == "step"):
             return False
         self.leave(0)
         return True

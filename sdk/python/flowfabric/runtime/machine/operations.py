@@ -35,10 +35,9 @@ class Operation:
     is_cleanup = False  # a cancellation request is never raised here
     has_cleanup_option = False
     is_marked = False  # it has that option or handles a cancellation request, so the server counts it as cleanup too
-    handles_timeout = False  # it is cleanup only because it started in the handler of a TimeoutError
+    handles_error = False  # it started while the function was handling an exception
     handles_saved_error = False  # it started in the handler of an error that every invocation raises
     is_withdrawable = True
-    is_adapter_record = False  # strict mode doesn't count it as a step
     is_ordered = True  # the outcome has a seq
     rival_names: Collection[str] = ()  # of the other waits that take the same messages
 

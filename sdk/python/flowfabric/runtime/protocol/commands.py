@@ -8,6 +8,7 @@ from typing import Any
 from ...errors import FlowFabricError
 from ..machine.history import Fields
 
+PROTOCOL = 2
 MAX_EVENTS = 1000  # in one command
 MAX_EVENTS_BYTES = 1 << 19  # well below nginx's default body limit
 MAX_LATE_EVENTS = 10_000

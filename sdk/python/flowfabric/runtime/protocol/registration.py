@@ -12,10 +12,10 @@ from ..._embedded.location import Place, Url, uses_join
 from ...errors import FlowFabricError
 from ...version import VERSION
 from ..machine.history import Fields
+from .commands import PROTOCOL
 
 log = logging.getLogger("flowfabric")
 
-PROTOCOL = 1
 FEATURES = ("compensation", "undoes_all", "child_reopening")
 MIN_STORE_FORMAT = 11  # such a store has every feature of the worker protocol
 
@@ -94,7 +94,13 @@ def register(
         "tasks": [task.definition.fields() for task in list(tasks.values())],
         "limits": list(tasks.limits.values()),
     }
-    response = request("register", {name: value for name, value in fields.items() if value})
+    try:
+        response = request("register", {name: value for name, value in fields.items() if value})
+    except FlowFabricError as problem:
+        if problem.field != "protocol":
+            raise
+        message = f"the server does not support version {PROTOCOL} of the worker protocol, which this worker needs"
+        raise FlowFabricError(message, code="old_server", advice="upgrade the servers before the workers") from None
     for warning in response.get("warnings", ()):
         log.warning("%s", warning)
     if not by_pid_only:  # otherwise the embedded server checks the neighbors, and is_dead works only on Linux

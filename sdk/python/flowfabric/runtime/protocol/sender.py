@@ -14,7 +14,7 @@ from ..._transport.responses import is_too_large
 from ...errors import FlowFabricError
 from ..dispatch.claims import Claim
 from ..machine.history import Fields
-from .commands import ENCODER, Command, Emit
+from .commands import ENCODER, PROTOCOL, Command, Emit
 from .link import Link
 
 log = logging.getLogger("flowfabric")
@@ -44,7 +44,7 @@ class Owner(Protocol):
 class Sender:
     def __init__(self, link: Link, worker_id: str, owner: Owner) -> None:
         self._link = link
-        self._head = f'{{"worker":{ENCODER.encode(worker_id)},"commands":['
+        self._head = f'{{"protocol":{PROTOCOL},"worker":{ENCODER.encode(worker_id)},"commands":['
         self._owner = owner
         self._queue: deque[Command] = deque()
         self._open_emits: dict[str, Emit] = {}  # by lease, if that is the run's latest command and is still queued
