@@ -1,9 +1,9 @@
 """The run and the step on whose behalf the current code executes. Context variables carry both into nested calls."""
 
 import contextlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 from .errors import FlowFabricError
 
@@ -49,11 +49,23 @@ class StepInfo:
         return hashlib.sha256(f"{self._idempotency_prefix}{self.name}\n{self.key}".encode()).hexdigest()[:32]
 
 
+OutgoingCall: TypeAlias = tuple[str, str | None, str]  # the target, the key and the input as JSON text
+
+
+class CallRecorder(Protocol):
+    """See runtime/machine/recorded_calls.py."""
+
+    def position(self) -> int: ...
+    def match(self, calls: Sequence[OutgoingCall], placeholder: object) -> dict[int, Any]: ...
+    def remember(self, calls: Sequence[OutgoingCall], results: Sequence[Any], after: int) -> None: ...
+
+
 class RunningTask(Protocol):
     task: Any  # the first argument of the task function
     write_log: Callable[[str], None] | None  # set if the task captures `print` and `logging`
 
     def lend_slot(self, is_lent: bool) -> None: ...
+    def call_recorder(self) -> CallRecorder | None: ...
     def encrypts_values(self) -> bool: ...
     def is_replaying(self) -> bool: ...
     def run_id(self) -> str | None: ...

@@ -15,6 +15,7 @@ import uuid
 from collections.abc import AsyncGenerator, Callable, Generator
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
+from ._client.recording import send_once
 from ._client.run_control import send_action, send_edit, send_start_now
 from ._client.run_messages import read_value, send_request
 from ._client.run_stream import StreamCursor, aread_stream, read_stream
@@ -717,6 +718,12 @@ class Run(Generic[R]):
             if not isinstance(text, str | None) or text == "":
                 raise BadValue(field, f"expected a non-empty string, got {text!r}", "pass a string or omit it")
         payload = dump_json(value, f"signal {name}")
+        call = f"signal {name!r} to {self.id}", key if isinstance(key, str) else None, payload
+        yield from send_once(call, self._send_signal(name, payload, is_answer, key, by, comment))
+
+    def _send_signal(
+        self, name: str, payload: str, is_answer: bool, key: object, by: object, comment: object
+    ) -> Exchange[None]:
         if not is_answer:  # the console and the audit log show the answer to an approval
             payload = self._client.keys.encrypt_message(payload, f"signal {name}")
         sent = yield from call_operation(

@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, Protocol, Ty
 
 from ._client.finding import find_run_id
 from ._client.observed_submission import ObservedSubmission
+from ._client.recorded_submission import RecordedSubmission
+from ._client.recording import as_part_of_call, current_recorder
 from ._client.request_start import StartRequest
 from ._client.shared_options import apply_shared_options
 from ._client.submission import submit_calls
@@ -243,7 +245,7 @@ class Submitter(Generic[P, R]):
             timeout: How long to wait for the reply. `None` means no limit.
         """
         refuse_to_block(f"{self.name}.request_with_start(…)", f"await {self.name}.arequest_with_start(…)")
-        request = StartRequest(name, value, request_key, kind, timeout)
+        request = StartRequest(f"{self.name} {self._options.key!r}", name, value, request_key, kind, timeout)
         [run] = self._submit([request.add_to(self._call_with_signal(name, None, call, None))])
         with run._waiter() as waiter:
             return run._client.perform(request.read_reply(run, waiter), waiter)
@@ -259,7 +261,7 @@ class Submitter(Generic[P, R]):
         timeout: Duration | None = "30s",
     ) -> Any:
         """The async form of `request_with_start`. Cancelling it does not withdraw the request."""
-        request = StartRequest(name, value, request_key, kind, timeout)
+        request = StartRequest(f"{self.name} {self._options.key!r}", name, value, request_key, kind, timeout)
         [run] = await self._asubmit([request.add_to(self._call_with_signal(name, None, call, None))])
         with run._waiter() as waiter:
             return await run._client.aperform(request.read_reply(run, waiter), waiter)
@@ -310,13 +312,31 @@ class Submitter(Generic[P, R]):
 
     def _submit(self, calls: list[Call[R]]) -> list[Run[R]]:
         client = self.app.connect()
-        with self._observe(calls) as observed:
-            return client.perform(submit_calls(client, observed, self._options.transaction))
+        if (recorder := current_recorder()) is None:
+            with self._observe(calls) as observed:
+                return client.perform(submit_calls(client, observed, self._options.transaction))
+        submission = RecordedSubmission(recorder, client, calls)
+        if not submission.unsent:
+            return submission.all_runs([])
+        with as_part_of_call(), self._observe(submission.unsent) as observed:
+            return submission.all_runs(client.perform(self._send_recorded(client, submission, observed)))
 
     async def _asubmit(self, calls: list[Call[R]]) -> list[Run[R]]:
         client = self.app.connect()
-        with self._observe(calls) as observed:
-            return await client.aperform(submit_calls(client, observed, self._options.transaction))
+        if (recorder := current_recorder()) is None:
+            with self._observe(calls) as observed:
+                return await client.aperform(submit_calls(client, observed, self._options.transaction))
+        submission = RecordedSubmission(recorder, client, calls)
+        if not submission.unsent:
+            return submission.all_runs([])
+        with as_part_of_call(), self._observe(submission.unsent) as observed:
+            return submission.all_runs(await client.aperform(self._send_recorded(client, submission, observed)))
+
+    def _send_recorded(
+        self, client: Client, submission: RecordedSubmission[R], calls: list[Call[R]]
+    ) -> Exchange[list[Run[R]]]:
+        transaction = self._options.transaction
+        return submission.record(submit_calls(client, calls, transaction), transaction)
 
     def _observe(self, calls: list[Call[R]]) -> ObservedSubmission[R]:
         middleware = self.app._middleware() if hasattr(self.app, "_middleware") else ()  # a Handler takes any connector

@@ -48,6 +48,7 @@ class ReplayedStep(Step):
 
 
 class Replay(Invocation):
+    is_live = False
     on_step: Callable[[StepId], None] | None = None  # called before the function receives a step's outcome
     on_end: Callable[[], object] | None = None
     ending = ""  # the command that would have released the lease

@@ -28,6 +28,7 @@ class UnobservedAttempt(Attempt):
 
     def __enter__(self) -> None:
         running_task.set(self._session)
+        self._session.is_in_function = True
 
     def __exit__(self, _kind: object, problem: BaseException | None, _traceback: object) -> None:
         cast(Replay, self._session.invocation).error = problem

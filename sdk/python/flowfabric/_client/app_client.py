@@ -83,7 +83,8 @@ class AppClient:
         """Publish an event, and return its ID as soon as it is stored. The event needs no receivers.
 
         It starts the tasks that name it in `on`, wakes the runs that wait for it in `Task.listen`, and cancels runs by
-        `cancel_on`. In a task, publish inside a step and pass `current_step().idempotency_key` as the key.
+        `cancel_on`. A replay of a task does not repeat the call. In a step, pass
+        `current_step().idempotency_key` as the key.
 
         Args:
             name: The event's name, such as `"user.created"`, at most 128 bytes.

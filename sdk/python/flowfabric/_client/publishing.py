@@ -10,6 +10,7 @@ from .._telemetry.tracing import current_traceparent
 from .._transport.connection import Request
 from .._transport.exchange import Exchange, json_body
 from ..context import running_task
+from .recording import send_once
 
 MAX_KEY_BYTES = 256
 
@@ -24,7 +25,14 @@ def publish_event(keys: Keyring, name: str, value: object, subject: str | None, 
         "trace": current_traceparent(),
         "run": task.run_id() if task else None,
     }
-    stored = keys.encrypt_message(dump_json(value, "value"), "value")
+    text = dump_json(value, "value")
+    stored = keys.encrypt_message(text, "value")
     encoded = check_size(stored, "value", "store the data elsewhere and publish a reference to it").encode()
-    response = yield Request("POST", "/v1/publish", b'%s,"value":%s}' % (json_body(fields)[:-1], encoded))
+    body = b'%s,"value":%s}' % (json_body(fields)[:-1], encoded)
+    target = f"publish {name!r}" + (f" about {subject!r}" if subject else "")
+    return send_once((target, key, text), send_event(body))
+
+
+def send_event(body: bytes) -> Exchange[str]:
+    response = yield Request("POST", "/v1/publish", body)
     return str(response["id"])

@@ -1,7 +1,6 @@
 """A request that is sent with a submission."""
 
 import dataclasses
-import uuid
 from typing import Any, TypeVar
 
 from .._codec.message import check_text, dump_message
@@ -11,6 +10,7 @@ from .._transport.long_polls import Waiter
 from ..call import Call
 from ..duration import Duration, milliseconds
 from ..run import Run
+from .recording import choose_request_key
 from .run_messages import send_request
 
 R = TypeVar("R")
@@ -19,12 +19,15 @@ R = TypeVar("R")
 class StartRequest:
     """Checks all arguments first, so that an invalid call starts nothing."""
 
-    def __init__(self, name: str, value: object, key: str | None, kind: Any, timeout: Duration | None) -> None:
+    def __init__(
+        self, receiver: str, name: str, value: object, key: str | None, kind: Any, timeout: Duration | None
+    ) -> None:
         if timeout is not None:
             milliseconds(timeout, "timeout")
         self._name = check_text(name, "name")
-        self._key = uuid.uuid4().hex if key is None else check_text(key, "request_key", MAX_KEY_BYTES)
         self._text = dump_message(value, f"request {name}")
+        key = choose_request_key(receiver, name, self._text) if key is None else key
+        self._key = check_text(key, "request_key", MAX_KEY_BYTES)
         self._value = value
         self._kind = kind
         self._timeout = timeout

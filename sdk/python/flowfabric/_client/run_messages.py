@@ -2,7 +2,6 @@
 
 import math
 import time
-import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
 from urllib.parse import quote
@@ -16,6 +15,7 @@ from .._transport.exchange import Exchange, call_operation
 from .._transport.long_polls import Waiter
 from ..duration import Duration, milliseconds
 from ..errors import BadValue, RequestRejected, RequestUnanswered
+from .recording import choose_request_key
 
 POLL_MS = 20_000
 
@@ -54,10 +54,12 @@ def send_request(
 ) -> Exchange[Any]:
     """Each poll sends the whole request, so it is stored again if a database failover has lost it."""
     check_text(name, "name")
-    key = uuid.uuid4().hex if key is None else check_text(key, "key", MAX_KEY_BYTES)
-    body = keys.encrypt_message(dump_message(value, f"request {name}"), f"request {name}").encode()
+    key = None if key is None else check_text(key, "key", MAX_KEY_BYTES)
+    text = dump_message(value, f"request {name}")
+    body = keys.encrypt_message(text, f"request {name}").encode()
     deadline = waiter.deadline = deadline_after(timeout)
     run_id = yield from find_run(deadline)
+    key = key or choose_request_key(run_id, name, text)
     for wait_ms in polls_until(deadline, waiter):
         path = f"/v1/runs/{run_id}/requests/{quote(name, safe='')}?key={quote(key, safe='')}&wait={wait_ms}ms"
         reply = yield Request("POST", path, body, wait_ms)

@@ -8,6 +8,7 @@ MAX_NAME_BYTES = 128
 MAX_KEY_BYTES = 256
 MAX_UNDONE_NAMES = 32
 MAX_STEPS = 10_000
+CALLS_STEP = "recorded calls"  # see runtime/machine/recorded_calls.py
 
 
 class InvalidStep(FlowFabricError):
@@ -22,6 +23,9 @@ def is_storable(text: str, max_bytes: int) -> bool:
 
 
 def check_name_and_key(name: str, key: str) -> None:
+    if name == CALLS_STEP:
+        problem = f"name: the step name {name!r} is reserved"
+        raise InvalidStep(problem, code="invalid_input", field="name", advice="use another name")
     if name and len(both := name + key) <= MAX_NAME_BYTES and both.isascii() and "\0" not in both:
         return
     if not name:

@@ -3,9 +3,11 @@
 from typing import Any
 
 import celery
+from kombu.serialization import dumps
 from kombu.transport import TRANSPORT_ALIASES
 from kombu.utils.objects import cached_property
 
+from .._client.recording import UNSENT_ID, as_part_of_call, current_recorder
 from .results.backend import Backend
 from .store import SCHEME, is_flowfabric_url
 from .transport import list_bindings
@@ -38,6 +40,23 @@ class Celery(celery.Celery):
     @_custom_task_cls_used.setter
     def _custom_task_cls_used(self, _assumed: bool) -> None:  # pyright: ignore[reportIncompatibleVariableOverride]
         pass
+
+    def send_task(self, name: str, args: Any = None, kwargs: Any = None, *more: Any, **options: Any) -> Any:
+        """A replay of a task with steps does not repeat the call, unless the caller has chosen the message's ID."""
+        has_id = len(more) > 2 or options.get("task_id")  # as in a canvas, whose caller would hold an unused ID
+        recorder = current_recorder() if not has_id and is_flowfabric_url(self.conf.broker_write_url) else None
+        if recorder is None:
+            return super().send_task(name, args, kwargs, *more, **options)
+        body = dumps([args, kwargs], options.get("serializer") or self.conf.task_serializer)[2]
+        calls, after = [(f"delay {name}", None, body if isinstance(body, str) else body.hex())], recorder.position()
+        if recorded := recorder.match(calls, UNSENT_ID):
+            result = (options.get("result_cls") or self.AsyncResult)(recorded[0])
+            result.ignored = options.get("ignore_result", False)
+            return result
+        with as_part_of_call():
+            result = super().send_task(name, args, kwargs, *more, **options)
+        recorder.remember(calls, [result.id], after)
+        return result
 
     def _connection(self, url: Any, *args: Any, **options: Any) -> Any:
         if is_flowfabric_url(url):  # kombu cannot parse every store's URL, so it travels as an option

@@ -17,7 +17,7 @@ class Delivery:
     expose_state: Callable[[Fields], None] | None = None  # None if the run has finished
     may_retry_in_place: bool = False
     retry: Message | None = None  # becomes the run's next attempt
-    sent_outside_step: str | None = None  # the name of such a task
+    sent_outside_step: str | None = None  # the name of such a task, if its ID was chosen in advance
     state: Fields | None = None  # the last that was stored for this task; it becomes the run's result
 
     def has_id(self, task_id: object) -> bool:

@@ -8,6 +8,7 @@ from typing import Any, NoReturn
 from celery.exceptions import ImproperlyConfigured
 from kombu.transport import virtual
 
+from .._client.recording import is_part_of_call
 from .._definition.names import check_queue
 from ..context import running_step
 from .delivery import delivery_from
@@ -83,7 +84,7 @@ class Channel(virtual.Channel):
             queues = [retried.queue]
         else:
             queues = self._find_queues(exchange, routing_key)
-        if delivery and not (retried or running_step.get()):
+        if delivery and not (retried or running_step.get() or is_part_of_call.get()):
             delivery.sent_outside_step = headers["task"]
         for queue in queues:
             outgoing = Message(headers, check_queue(queue, "queue"), priority, fields)

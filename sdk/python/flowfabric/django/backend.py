@@ -3,6 +3,7 @@
 import dataclasses
 import datetime
 import functools
+import json
 import re
 import secrets
 import time
@@ -14,6 +15,7 @@ from django.db import DEFAULT_DB_ALIAS, connections
 from django.db.backends.base.base import BaseDatabaseWrapper
 
 from .. import App, Run, RunNotFound
+from .._client.recording import UNSENT_ID, as_part_of_call, current_recorder
 from .frameworks import Framework, default_framework, framework_of_backend, framework_of_task
 from .project import get_project
 from .results import Enqueued, build_result, import_task, to_timestamp
@@ -91,9 +93,26 @@ class FlowFabricBackend(BaseTaskBackend):
             priority=int(task.priority),
             queue_name=task.queue_name,
             run_after=to_timestamp(task.run_after) if task.run_after else None,
-            enqueued_at=(now := time.time()),
+            enqueued_at=time.time(),
         )
-        connection = find_open_transaction()
+        if (recorder := current_recorder()) is None:
+            return self._submit(task, framework, enqueued)
+        calls = [(f"enqueue {enqueued.path}", None, json.dumps([enqueued.args, enqueued.kwargs]))]
+        after = recorder.position()
+        if recorded := recorder.match(calls, [UNSENT_ID, enqueued.enqueued_at]):
+            result_id, enqueued_at = recorded[0]
+            return build_result(self.alias, result_id, dataclasses.replace(enqueued, enqueued_at=enqueued_at), "READY")
+        with as_part_of_call():
+            result = self._submit(task, framework, enqueued)
+        remember = functools.partial(recorder.remember, calls, [[result.id, enqueued.enqueued_at]], after)
+        if connection := find_open_transaction():  # after a rollback, a replay must enqueue the task again
+            connection.on_commit(remember)
+        else:
+            remember()
+        return result
+
+    def _submit(self, task: Any, framework: Framework, enqueued: Enqueued) -> Any:
+        now, connection = time.time(), find_open_transaction()
         result_id = (IN_TRANSACTION if connection else "") + secrets.token_hex(16)
         result = build_result(self.alias, result_id, enqueued, "READY")
         handler = self._project.handler_for(enqueued.path).options(

@@ -5,7 +5,7 @@ from typing import Any
 from .. import Task
 from .._codec.values import dump_json
 from ..runtime.calls.task_calls import Pending
-from ..runtime.machine.cancellation import CANCEL_STEP
+from ..runtime.machine.invocation import INTERNAL_STEPS
 from ..runtime.machine.operations import Request
 from .results import FAILED_STEP, STARTED_STEP, Record
 
@@ -30,4 +30,4 @@ def save_record(task: Task, name: str, attempt: int, record: Record | None) -> A
 
 def has_own_steps(task: Task) -> bool:
     steps = task._calls.session.invocation.history.steps.copy()
-    return any(name not in (STARTED_STEP, FAILED_STEP, CANCEL_STEP) for name, _ in steps)
+    return any(name not in (STARTED_STEP, FAILED_STEP, *INTERNAL_STEPS) for name, _ in steps)

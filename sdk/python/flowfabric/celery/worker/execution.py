@@ -31,7 +31,7 @@ class LateAckTask(Task):
 
     def _wait(self, pending: Pending) -> Any:
         if (delivery := current_delivery.get()) and (sent := delivery.sent_outside_step):
-            problem = f"{sent} was sent outside a step, so it would be sent again whenever this task resumes"
+            problem = f"{sent} was sent outside a step in a canvas or with a task_id, so every replay would repeat it"
             advice = 'send it in a step, as in current_task().step("notify", lambda: notify.delay().id)'
             raise FlowFabricError(problem, code="config", advice=advice)
         return super()._wait(pending)

@@ -4,6 +4,7 @@ import itertools
 import queue
 from typing import Any
 
+from ..._definition.step_limits import CALLS_STEP
 from ...errors import TaskEnded
 from ...failed_run import FailedRun
 from ...runtime.protocol.commands import error_of
@@ -32,7 +33,7 @@ class Journal:
             for step_id in own:
                 invocation.replay(step_id, "step")  # or the run would warn of unused steps
         invocation.adapter_steps = STARTED_STEP, RETRY_STEP
-        self._has_other_steps = len(steps) > len(own)
+        self._has_other_steps = len(steps) - len(invocation.history.call_records) > len(own)
         self._retries = max((int(key) for name, key in own if name == RETRY_STEP), default=0)
         self._last: Fields = steps[RETRY_STEP, str(self._retries)].value(Any, RETRY_STEP) if self._retries else {}
         self.manual_retries: int = invocation.claim.get("retried", 0)
@@ -52,7 +53,9 @@ class Journal:
         """Whether the current attempt has already saved a step or finished a wait."""
         steps = self._invocation.history.steps
         retry = steps.get((RETRY_STEP, str(self._retries)))
-        return self._has_other_steps and not (retry and retry.seq == self._invocation.history.claimed)
+        if not (retry and self._has_other_steps):
+            return self._has_other_steps
+        return any(step.seq > retry.seq and step.id[0] != CALLS_STEP for step in list(steps.values()))
 
     def has_started(self) -> bool:
         return (STARTED_STEP, self._start_key) in self._invocation.history.steps

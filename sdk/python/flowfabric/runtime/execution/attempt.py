@@ -71,8 +71,10 @@ class Attempt:
             except BaseException as problem:
                 self.__exit__(None, problem, None)
                 raise
+        self._session.is_in_function = True
 
     def __exit__(self, _kind: object, problem: BaseException | None, _traceback: object) -> None:
+        self._session.is_in_function = False
         if self._observation and not isinstance(problem, GeneratorExit):
             self._observation.end(invocation_outcome(self._session, problem), problem)
         self._session.running.discard(self._session)

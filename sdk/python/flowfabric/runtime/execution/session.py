@@ -9,13 +9,14 @@ from typing import Any, Protocol
 from ..._definition.definition import Definition
 from ..._transport.client import Client
 from ..._util.django_transactions import is_in_task_transaction
-from ...errors import BadValue
+from ...errors import BadValue, TaskEnded
 from ...hooks import Hooks
 from ..dispatch.claims import Slots
 from ..failures.reports import Reports
 from ..machine.history import Fields
 from ..machine.invocation import Invocation
 from ..machine.operations import Operation
+from ..machine.recorded_calls import RecordedCalls
 from ..machine.stream_items import StreamItems
 from .pool import Pool
 from .stragglers import Stragglers
@@ -50,6 +51,7 @@ class Session:
 
     task: Any = None  # the first argument of the task function
     violation: Exception | None = None  # fails the run, even if the function catches it
+    is_in_function = False  # middleware, and background tasks that outlive the function, inherit its context too
     sentry_scope: Any = None
     write_log: Callable[[str], None] | None = None
     streams: Sequence[StreamItems] = ()  # one for each run, once the function has emitted an item
@@ -85,6 +87,19 @@ class Session:
     def task_name(self) -> str:
         return self.definition.name
 
+    def call_recorder(self) -> RecordedCalls | None:
+        """Like a step, a call does not start while the function unwinds, because the next invocation makes it."""
+        run = self.invocation
+        if not self.is_in_function or self.definition.batch_size:
+            return None
+        if self.violation:
+            raise self.violation
+        with run.lock:
+            if run.is_ended and run.has_steps():
+                raise TaskEnded
+            run.recorded_calls = run.recorded_calls or RecordedCalls(run, self.fail_run)
+            return run.recorded_calls
+
     def fail_run(self, error: Exception) -> Exception:
         """Returns the error to raise."""
         self.violation = self.violation or error
@@ -108,7 +123,7 @@ class Session:
     def break_cycles(self) -> None:
         """Called when the function has returned. Leaving these to the garbage collector slows down short runs."""
         if not self.running and not self.invocation.drained:  # other branches still need the driver to end them
-            self.task = self.invocation.driver = None
+            self.task = self.invocation.driver = self.invocation.recorded_calls = None
             for stream in self.streams:
                 stream.break_cycles()
 

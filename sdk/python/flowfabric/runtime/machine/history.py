@@ -14,6 +14,7 @@ from ..._codec.deep_json import loads
 from ..._codec.omissions import MARKER, MARKER_PREFIX, mark_listed_omissions
 from ..._codec.unsaved import UnsavedOfChild, load_partly
 from ..._codec.values import load_json, load_step
+from ..._definition.step_limits import CALLS_STEP
 from ..._encryption.keyring import Keyring, key_id_of
 from ..._encryption.responses import decrypt_step
 from ...errors import DecryptionFailed
@@ -118,6 +119,7 @@ def newest_with_digest(steps: Iterable[Step]) -> list[Step]:
 class History:
     claimed = 0  # the highest seq at the claim; a failover that loses those steps loses the lease too
     received: list[Step] | None = None  # later steps with digests, which the next command has the server verify
+    call_records: tuple[Step, ...] = ()  # they are in `steps` too, but are not steps of the function
 
     def __init__(self) -> None:
         self.id = ""  # the server changes it whenever it changes or deletes a finished step
@@ -136,6 +138,8 @@ class History:
         if step.seq:
             self.size += step.size()
             self.by_seq[step.seq] = step
+            if step.id[0] == CALLS_STEP:
+                self.call_records += (step,)
             if step.digest and step.seq > self.claimed:
                 self.received = self.received or []
                 self.received.append(step)

@@ -26,7 +26,7 @@ from types import MappingProxyType
 from typing import Any, Protocol
 
 from ..._definition.definition import Definition
-from ..._definition.step_limits import MAX_STEPS, check_name_and_key, check_step_count
+from ..._definition.step_limits import CALLS_STEP, MAX_STEPS, check_name_and_key, check_step_count
 from ..._encryption.commands import encrypt_command
 from ..._encryption.keyring import Keyring
 from ..._encryption.responses import decrypt_input
@@ -43,6 +43,7 @@ from .driver import Driver
 from .history import Fields, History, Step, StepId, UndecryptableStep, is_same_json, read_step, read_value
 from .interruptions import Interruptions
 from .operations import ChildResult, FunctionStep, Operation
+from .recorded_calls import RecordedCalls
 from .stop_notice import RECENT_STEPS, StopNotice
 
 log = logging.getLogger("flowfabric")
@@ -54,6 +55,7 @@ LINGER_MAX_S = 1.0
 STAY_CHECK_S = 0.25  # how often a parent that stays in its worker checks for a shutdown
 
 RUNNING_FIELDS = ("name", "key", "attempt", "started_after", "took_ms")
+INTERNAL_STEPS = (CANCEL_STEP, CALLS_STEP)  # the function never asks for them
 MARKED_COMMANDS = ("save_step", "fail_step", "acquire", "start_step", "wait", "start_child")
 
 # Read-only stand-ins for the containers that `Invocation._prepare_steps` creates.
@@ -84,6 +86,8 @@ class Host(Protocol):
 
 class Invocation:
     driver: Driver | None = None
+    is_live = True  # a check replays a run without a lease, and must send nothing
+    recorded_calls: RecordedCalls | None = None  # exists once the function has made such a call
     is_ended = False  # suspended, finished or lost; no more commands are accepted
     is_suspended = False
     is_cancel_raised = False
@@ -217,7 +221,7 @@ class Invocation:
             if step_id in used and not is_repeatable:
                 raise used_twice(*step_id)
         if new:
-            check_step_count(operation.id[0], len(steps) + self._new_steps + new)
+            check_step_count(operation.id[0], len(steps) - len(self.history.call_records) + self._new_steps + new)
             self._new_steps += new
         operation.ordinal = used.get(operation.id, 0)
         for step_id in operation.step_ids:
@@ -366,6 +370,8 @@ class Invocation:
         """Sends the command that ends the lease. Withdrawals that are still unsent are dropped, because a failure
         cancels the other branches of a TaskGroup, and the next attempt needs them.
         """
+        if self.recorded_calls and value is None:  # only a result or a restart has a value, and no replay follows those
+            self._save_calls(self.recorded_calls)
         self.is_ended = True
         if self.executing or self._abandoned_attempts:
             fields = {**(fields or {}), "running": self.note_unsaved(self.running_entries())}
@@ -374,6 +380,18 @@ class Invocation:
             fields = {**(fields or {}), "emitted": self.emitted}
         self.send_command(kind, fields, on_result or self.check_ending, value, is_last=True)
         self.notify()
+
+    def _save_calls(self, calls: RecordedCalls) -> None:
+        """A job without steps starts afresh in each attempt, so it stores nothing."""
+
+        def saved(result: Fields) -> None:
+            if "error" in result:
+                message = "cannot record the calls of run %s, so a replay will send them again: %s"
+                log.error(message, self.run_id, error_of(result), extra=log_fields(self.claim))
+
+        if calls.has_unsaved and self.has_steps():
+            for key, after, value in calls.take_unsaved():
+                self.send_request("save_step", {"name": CALLS_STEP, "key": key, "started_after": after}, saved, value)
 
     def note_unsaved(self, entries: list[Fields]) -> list[Fields]:
         self.unsaved = {**self.unsaved, **{(entry["name"], entry["key"]): entry for entry in entries}}
@@ -397,7 +415,7 @@ class Invocation:
         return [
             {"name": name, "key": key}
             for name, key in sorted(self.history.steps.keys() - self._used.keys())
-            if name != CANCEL_STEP
+            if name not in INTERNAL_STEPS
             and not (key and name.startswith("charge "))
             and self.history.steps[name, key].state != "withdrawn"
         ]
@@ -408,6 +426,8 @@ class Invocation:
         """Returns the seconds after which to call it again, even without `Driver.notify`. 0 means once settled."""
         if self.is_ended or self.drained:
             return None
+        if self.recorded_calls:
+            self._save_calls(self.recorded_calls)
         if self._withdrawals:
             self._send_withdrawals()
         unordered = self._unordered
@@ -525,7 +545,7 @@ class Invocation:
     def _skips_a_step(self, position: float) -> bool:
         """Whether an earlier outcome has not been asked for. A busy branch may be about to ask for it."""
         earlier = map(self.history.by_seq.get, range(self.delivered + 1, math.ceil(position)))
-        return any(step and step.id not in self._used and step.id[0] != CANCEL_STEP for step in earlier)
+        return any(step and step.id not in self._used and step.id[0] not in INTERNAL_STEPS for step in earlier)
 
     def _deliver(self, operation: Operation) -> None:
         self._close(operation)
