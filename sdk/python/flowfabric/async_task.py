@@ -246,7 +246,8 @@ class AsyncTask(BaseTask):
         Raises:
             StepFailed: A child failed, was cancelled or expired. It is raised after all children have finished.
         """
-        return await self._wait(self._calls.all(self._options.key, name, calls, concurrency, return_exceptions))
+        outcome = await self._wait(self._calls.all(self._options.key, name, calls, concurrency, return_exceptions))
+        return await self._wait(outcome) if isinstance(outcome, Pending) else outcome
 
     async def progress(self, percent: float | None = None, message: str | None = None) -> None:
         """Report the run's progress as a percentage, a message or both. See `Task.progress`."""

@@ -98,6 +98,8 @@ class RunDescription:
         expires_at: When the run times out unless it has started, or `None`.
         warnings: The run's `RunWarning` objects. It is empty in a `Run.snapshot`.
         dismissed: Why the run is no longer wanted: `"manual"`, `"cancelled"`, `"superseded"`, `"parent"` or `None`.
+        child_count: How many children the run has started.
+        finished_child_count: How many of those children have finished.
     """
 
     id: str
@@ -118,6 +120,8 @@ class RunDescription:
     expires_at: datetime.datetime | None = None
     warnings: list[RunWarning] = dataclasses.field(default_factory=list)
     dismissed: str | None = None
+    child_count: int = 0
+    finished_child_count: int = 0
 
 
 @dataclasses.dataclass(frozen=True)
@@ -287,6 +291,8 @@ def read_run(fields: dict[str, Any]) -> RunDescription:
         expires_at=read_time(fields, "expires_at"),
         warnings=read_warnings(fields),
         dismissed=fields.get("dismissed"),
+        child_count=fields.get("child_count", 0),
+        finished_child_count=fields.get("finished_child_count", 0),
     )
 
 

@@ -1,6 +1,7 @@
 """The first argument of a task function: steps, waits and child runs."""
 
 import datetime
+import sys
 import threading
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any, Generic, Literal, NoReturn, ParamSpec, TypeVar, cast, overload
@@ -125,8 +126,9 @@ class BaseTask:
                 `"StepInterrupted"`. This costs one more write.
             undoes: In an `after_failure` handler, the names of up to 32 steps or children of the failed run that this
                 step reverses. They have this step's key. A retry of the failed run executes them again, with new
-                idempotency keys. The function is always called, so it must do nothing if there is nothing to undo.
-                An empty list declares that the handler undoes nothing, so a retry doesn't warn about the handler.
+                idempotency keys. If the run never started, the step returns `None` without calling the function.
+                Otherwise, the function must do nothing if there is nothing to undo. Without `retries`, the step gets at
+                least 30. An empty list declares that a step in a handler or an `except` block undoes nothing.
             undoes_all: Like `undoes`, but for the steps or children of these names with any key, as in a loop or
                 `task.all`. The two options can have 32 names in total.
 
@@ -463,8 +465,9 @@ class Task(BaseTask):
         Args:
             name: Identifies this group of children within the run.
             calls: A dict of `Call` objects, such as `{photo: resize.call(photo) for photo in photos}`, or any other
-                iterable of them. The keys or positions identify the children, so they must be the same in every
-                invocation.
+                iterable of them. The keys of a dict identify its children, so they must be the same in every
+                invocation. Other children are matched by their inputs. A started child that a later invocation omits is
+                still awaited, and its failure is raised.
             concurrency: The maximum number of unfinished children at any time. Defaults to no limit.
             return_exceptions: If `True`, the entry of a failed child is its `StepFailed`, and nothing is raised.
 
@@ -473,12 +476,14 @@ class Task(BaseTask):
 
         Raises:
             StepFailed: A child failed, was cancelled or expired. It is raised after all children have finished.
-            BadValue: `calls` does not consist of `Call` objects, or two keys become the same string in JSON.
+            BadValue: `calls` does not consist of `Call` objects, or two keys become the same string in JSON. It also
+                fails the run if a new input replaces that of a started child.
         """
-        return self._wait(self._calls.all(self._options.key, name, calls, concurrency, return_exceptions))
+        outcome = self._wait(self._calls.all(self._options.key, name, calls, concurrency, return_exceptions))
+        return self._wait(outcome) if isinstance(outcome, Pending) else outcome
 
     def progress(self, percent: float | None = None, message: str | None = None) -> None:
-        """Report the run's progress, which `ff get` and the console show.
+        """Report the run's progress, which `ff get` and the console show. A replay never moves it backwards.
 
         Args:
             percent: A number from 0 to 100. A fraction is rounded down. A number outside that range is clamped, and NaN
@@ -520,7 +525,7 @@ class Task(BaseTask):
         """A shortcut for saved steps, which a long-lived run goes through in every invocation."""
         if "history" not in self._claim or type(name) is not str:
             return None
-        if threading.get_ident() != self._thread or running_step.get():
+        if threading.get_ident() != self._thread or running_step.get() or sys.exc_info()[1] is not None:
             return None
         invocation = self._calls.session.invocation
         with invocation.lock:

@@ -6,6 +6,7 @@ from typing import Any
 from ..._codec.message import check_text
 from ...duration import Duration, milliseconds
 from ...errors import BadValue
+from ..failures.failure import wait_timeout
 from ..machine.history import Fields, Step
 from ..machine.operations import Request
 from .requests import RequestSteps, request_label
@@ -43,7 +44,7 @@ class Inbox:
 
         def read() -> Step:
             if wait.step.state == "timed_out":
-                raise TimeoutError(f"timed out waiting for a message in {self._name!r}")
+                raise wait_timeout(wait.id, f"a message in {self._name!r}")
             return finished(wait.step)
 
         return Pending(wait, read)

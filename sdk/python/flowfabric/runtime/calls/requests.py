@@ -7,6 +7,7 @@ from ..._codec.message import MAX_VALUE_BYTES, check_text, dump_message
 from ..._definition.step_limits import MAX_NAME_BYTES
 from ...duration import Duration, milliseconds
 from ...errors import BadValue
+from ..failures.failure import wait_timeout
 from ..machine.ending import reject
 from ..machine.history import Fields, Step
 from ..machine.operations import Operation, Request
@@ -68,7 +69,7 @@ class RequestSteps:
 
         def read() -> Step:
             if wait.step.state == "timed_out":
-                raise TimeoutError(f"timed out waiting for the request {self._name!r}")
+                raise wait_timeout(wait.id, f"the request {self._name!r}")
             return finished(wait.step)
 
         return Pending(wait, read)

@@ -28,9 +28,9 @@ from ...retries import RetryOptions
 from ..execution.session import Session
 from ..execution.step_attempt import StepCall
 from ..failures.cause import SAVED_FIELDS, restore_cause
+from ..failures.failure import wait_timeout
 from ..machine.exposed_values import ExposedValues
 from ..machine.history import Fields, Step, StepId
-from ..machine.invocation import Invocation
 from ..machine.operations import (
     Charge,
     Children,
@@ -43,12 +43,14 @@ from ..machine.operations import (
     UndoStep,
 )
 from ..machine.stream_items import StreamItems
+from .child_lists import ChildList, ReadChildren
 from .progress import progress_fields
 from .unscoped_children import child_key
 
 log = logging.getLogger("flowfabric")
 
 YES = (True, "yes", "y", "ok", "true", "approve", "approved")
+REOPENS: Fields = {"reopens": True}
 LOG_PIECE = 16_000  # characters, because a log entry holds 64 KiB
 
 
@@ -77,7 +79,7 @@ class StepOptions(NamedTuple):
         return "undoes" if self.undoes_all is None else "undoes_all"
 
     def apply_to(self, operation: Operation) -> None:
-        if self.declares_undo() and not isinstance(operation, UndoStep):
+        if self.declares_undo() and not isinstance(operation, FunctionStep):
             problem = f"{operation.id[0]!r} is not a step with a function"
             raise BadValue(self.undo_option(), problem, "pass the option only to task.step")
         if self.cleanup:
@@ -162,7 +164,7 @@ class Calls:
 
         def read() -> Any:
             if wait.step.state == "timed_out":
-                raise TimeoutError(f"timed out waiting for the signal or approval {name!r}")
+                raise wait_timeout(wait.id, f"the signal or approval {name!r}")
             return signal_value(finished(wait.step), kind)
 
         return Pending(wait, read)
@@ -181,7 +183,7 @@ class Calls:
 
         def read() -> Any:
             if wait.step.state == "timed_out":
-                raise TimeoutError(f"timed out waiting for the event {name!r}")
+                raise wait_timeout(wait.id, f"the event {name!r}")
             return signal_value(finished(wait.step), kind, step_name)
 
         return Pending(wait, read)
@@ -218,6 +220,7 @@ class Calls:
         return Pending(request, read)
 
     def all(self, scope: str, name: str, calls: object, concurrency: int | None, return_exceptions: bool) -> Pending:
+        """If a list may have changed, the outcome is another `Pending` to wait for."""
         self._check_place(name, scope)
         if concurrency is not None:
             check_count(concurrency, "concurrency", 10)
@@ -227,30 +230,41 @@ class Calls:
         if not all(isinstance(call, Call) for call in given.values()):
             advice = "pass a value such as {photo: resize.call(photo) for photo in photos}"
             raise BadValue(name, "task.all expects a dict of calls or a list of calls", advice)
-        keys = {key: key_text(key, name) for key in given}
-        if len(set(keys.values())) < len(keys):
-            raise BadValue(name, "two keys become the same string in JSON", "use keys of one type")
-        if scope:
-            keys = {key: child_key(self.session, name, scope, text) for key, text in keys.items()}
-        digest: Fields = {}
-        if len(given) > 1 and not isinstance(calls, Mapping):
-            digest["inputs_digest"] = digest_inputs(self.session.invocation, given.values())
-        shared = digest | {"reopens": True}
-        commands = {keys[key]: (self._child_fields(call) | shared, call.input) for key, call in given.items()}
-        children = Children(name, commands, concurrency) if given else None
+        if isinstance(calls, Mapping):
+            keys = {key: key_text(key, name) for key in given}
+            if len(set(keys.values())) < len(keys):
+                raise BadValue(name, "two keys become the same string in JSON", "use keys of one type")
+            if scope:
+                keys = {key: child_key(self.session, name, scope, text) for key, text in keys.items()}
+            commands = {keys[key]: (self._child_fields(call) | REOPENS, call.input) for key, call in given.items()}
+            children = Children(name, commands, concurrency) if commands else None
+            return Pending(children, lambda: child_results(children, given, keys, return_exceptions))
+        items = ChildList(self.session, name, scope, list(given.values()))
+        if not items.may_have_changed():
+            return self._child_list(name, given, items, concurrency, return_exceptions)
+        started = ReadChildren(self.session.invocation, name)
 
-        def read() -> Any:
-            steps = {key: children.finished[keys[key]] for key in given} if children else {}
-            failures = {key: failure_of(f"{name}[{key!r}]", step) for key, step in steps.items() if has_failed(step)}
-            if failures and not return_exceptions:
-                raise next(iter(failures.values()))
-            results: dict[Any, Any] = {
-                key: failures.get(key) or child_result(step, given[key].returns(), f"{name}[{key!r}]")
-                for key, step in steps.items()
-            }
-            if return_exceptions:
-                results = {key: error_of_use(r) if type(r) is UnsavedOfChild else r for key, r in results.items()}
-            return results if isinstance(calls, Mapping) else list(results.values())
+        def match() -> Pending:
+            items.match(started.children)
+            return self._child_list(name, given, items, concurrency, return_exceptions)
+
+        return Pending(started, match)
+
+    def _child_list(
+        self, name: str, calls: dict[int, Call[Any]], items: ChildList, concurrency: int | None, return_exceptions: bool
+    ) -> Pending:
+        keys, shared = dict(enumerate(items.keys)), REOPENS | {"inputs_digest": items.digest}
+        commands = {keys[item]: (self._child_fields(call) | shared, call.input) for item, call in calls.items()}
+        for key, child in items.omitted.items():
+            commands[key] = {"task": child.task} | shared, child.input or "null"
+        children = Children(name, {key: commands[key] for key in items.all_keys()}, concurrency) if commands else None
+
+        def read() -> list[Any]:
+            if children and not (return_exceptions and self.session.invocation.is_lenient()):
+                for key in items.omitted:  # the result has no place for such a failure
+                    if has_failed(children.finished[key]):
+                        raise failure_of(f"{name}[{key}]", children.finished[key])
+            return list(child_results(children, calls, keys, return_exceptions).values())
 
         return Pending(children, read)
 
@@ -337,7 +351,12 @@ class Calls:
             run = self.session.invocation
             warning = "run %s reported the progress %.60r, which %s. Use a number from 0 to 100."
             log.warning(warning, run.run_id, percent, correction, extra=log_fields(run.claim))
-        self._post("progress", fields, on_sent)
+        if running_step.get() or self.session.definition.batch_size:
+            self._post("progress", fields, on_sent)
+        elif not self.session.is_replaying():
+            self._post("progress", fields | {"started_after": self.session.invocation.delivered}, on_sent)
+        elif on_sent:
+            on_sent()
 
     def _post(self, kind: str, fields: Fields, on_sent: Callable[[], None] | None = None) -> None:
         def check(result: Fields) -> None:
@@ -389,6 +408,10 @@ class Calls:
     def _undo_step(self, options: StepOptions, name: str) -> FunctionStep:
         invocation = self.session.invocation
         option = options.undo_option()
+        if not (invocation.failed_steps or options.undoes or options.undoes_all):
+            operation = FunctionStep(name, options.key, options.limits, options.at_most_once)
+            operation.undoes_nothing = True
+            return operation
         if not invocation.failed_steps:
             problem = f"the step {name!r} is not in an after_failure handler"
             raise BadValue(option, problem, "move it to the task's handler, or use cleanup=True instead")
@@ -434,6 +457,25 @@ def child_result(step: Step, kind: Any, field: str) -> Any:
         return step.value(kind, field)
 
 
+def child_results(
+    children: Children | None, calls: dict[Any, Call[Any]], keys: dict[Any, str], return_exceptions: bool
+) -> dict[Any, Any]:
+    """`keys` has the step key of each call."""
+    if children is None:
+        return {}
+    name, steps = children.id[0], {key: children.finished[keys[key]] for key in calls}
+    failures = {key: failure_of(f"{name}[{key!r}]", step) for key, step in steps.items() if has_failed(step)}
+    if failures and not return_exceptions:
+        raise next(iter(failures.values()))
+    results = {
+        key: failures.get(key) or child_result(step, calls[key].returns(), f"{name}[{key!r}]")
+        for key, step in steps.items()
+    }
+    if return_exceptions:
+        return {key: error_of_use(r) if type(r) is UnsavedOfChild else r for key, r in results.items()}
+    return results
+
+
 def signal_value(step: Step, kind: Any, field: str = "") -> Any:
     try:
         return step.value(kind, field or f"signal {step.id[0]}")
@@ -459,18 +501,6 @@ def failure_with_cause(name: str, step: Step, problem: BaseException | None) -> 
     failure = failure_of(name, step)
     failure.__cause__ = restore_cause(failure, step.error or {}) if problem is None else problem
     return failure
-
-
-def digest_inputs(run: Invocation, calls: Iterable[Call[Any]]) -> str:
-    """Children in a list are matched by index, so the server warns if this differs between invocations."""
-    import hashlib  # slow to import
-
-    digest = hashlib.sha256()
-    for call in calls:
-        digest.update(call.input.encode() + b"\n")
-    if run.keys.encrypts:  # a plain hash would let a reader confirm a guess
-        return run.keys.entries[0][0] + ":" + run.keys.digest(f"{run.run_id}\0{digest.hexdigest()}")[:16]
-    return f":{digest.hexdigest()[:16]}"
 
 
 def key_text(key: object, where: str) -> str:

@@ -16,6 +16,7 @@ from ...hooks import Outcome
 from ...retries import RetryAfter
 from ...task import Task
 from ..calls.task_calls import ContinueAsNew, undecodable_signal
+from ..failures.compensations import compensation_fields
 from ..failures.failure import (
     explain_missing_retries,
     failed_step_fields,
@@ -298,6 +299,8 @@ class Attempt:
         if is_shared and not session.violation:
             fields.pop("final", None)
         fields.update(failed_step_fields(problem) | unusable_step_fields(problem) | unused_fields(run))
+        if run.error_handlers:
+            fields.update(compensation_fields(problem, run.error_handlers, run.history.steps))
         try:
             run.end("finish", fields, None, recorded)
         except RecursionError:  # the details came from a child in another language

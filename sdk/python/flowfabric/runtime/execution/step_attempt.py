@@ -15,13 +15,14 @@ from ..failures.cause import saved_fields_line
 from ..failures.failure import failure_fields, snooze_ms_of
 from ..machine.backoff_wait import MAX_BACKOFF_S, BackoffWait, backoff_s
 from ..machine.history import Fields
-from ..machine.operations import FunctionStep
+from ..machine.operations import FunctionStep, UndoStep
 from ..machine.snooze import snooze_from_step
 from .observation import Observation, is_observed
 from .session import Session
 from .stragglers import POLL_S, Straggler
 
 NO_SLOT_DELAY_MS = 1000
+MIN_UNDO_RETRIES = 30  # the server applies this to an undo that sets no retries
 
 
 class StepCall(NamedTuple):
@@ -54,6 +55,8 @@ class StepAttempt:
         retries = 0 if operation.at_most_once else call.retry.retries
         if retries is None:
             retries = session.invocation.claim.get("retries", 0)
+            if type(operation) is UndoStep:
+                retries = max(retries, MIN_UNDO_RETRIES)
         self.info.retries_left = max(0, retries - operation.attempt)
         self.limits = operation.limits
         self.timeout_ms = None if session.services.supervise_step else call.timeout_ms  # for the driver to enforce

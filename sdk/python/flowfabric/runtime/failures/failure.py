@@ -7,7 +7,7 @@ from ..._definition.step_limits import InvalidStep
 from ...errors import BadValue, BudgetExceeded, FlowFabricError, StepFailed
 from ...failure_annotations import annotations_of
 from ...retries import NonRetryable, RetryAfter, Snooze
-from ..machine.history import Fields
+from ..machine.history import Fields, StepId
 
 PACKAGE_FOLDER = os.path.dirname(os.path.dirname(os.path.dirname(__file__)))
 REASON_MAX = 60_000  # bytes, of 64 KiB
@@ -55,10 +55,22 @@ def explain_missing_retries(error: Fields) -> None:
     error["message"] = f"{first} (the run has no retries; set retries= on its task){separator}{rest}"
 
 
+def wait_timeout(wait: StepId, awaited: str) -> TimeoutError:
+    """Another attempt would find the same timeout in the history, so the error names its wait."""
+    error = TimeoutError(f"timed out waiting for {awaited}")
+    vars(error)["_timed_out_wait"] = wait
+    return error
+
+
+def timed_out_wait(problem: BaseException) -> StepId | None:
+    wait: StepId | None = vars(problem).get("_timed_out_wait")
+    return wait
+
+
 def failed_step_fields(problem: BaseException) -> Fields:
     """Tells `finish` which step caused the failure, if any."""
     first = members_of(problem)[0]
-    step_id = first._step_id if isinstance(first, StepFailed) else None
+    step_id = first._step_id if isinstance(first, StepFailed) else timed_out_wait(first)
     return {"name": step_id[0], "key": step_id[1]} if step_id else {}
 
 
@@ -70,7 +82,9 @@ def unusable_step_fields(problem: BaseException) -> Fields:
 
 def is_final(problem: BaseException) -> bool:
     """Whether another attempt of the task function would raise the same error."""
-    return isinstance(problem, FINAL) or getattr(problem, "code", "") in ("config", "payload_too_large")
+    if isinstance(problem, FINAL) or timed_out_wait(problem):
+        return True
+    return getattr(problem, "code", "") in ("config", "payload_too_large")
 
 
 def members_of(problem: BaseException) -> list[BaseException]:

@@ -41,7 +41,7 @@ class Step:
 
     __slots__ = (
         "_scalar", "_text", "_types", "attempts", "child", "digest", "error", "id", "inputs_digest", "key_id", "kind",
-        "request", "seq", "signal", "state", "unconfirmed",
+        "lacks_value", "request", "seq", "signal", "state", "unconfirmed",
     )  # fmt: skip
 
     def __init__(self, fields: Fields, text: str | None = None) -> None:
@@ -60,6 +60,7 @@ class Step:
         self.key_id: str | None = None  # of the stored value, if that is encrypted
         self.error: Fields | None = fields.get("error")
         self._scalar = read_value(fields, "value") if text is None else None
+        self.lacks_value = text is None and self._scalar is None and "value" not in fields  # such as a skipped undo
         self._text = text
         self._types = fields.get("value_types")
         if type(self._scalar) in (dict, list):  # the task may modify its copy, and this one is cached
@@ -81,7 +82,7 @@ class Step:
             decode = load_partly if MARKER in text else from_json
             return decode(restore_decimals(loads(text), self._types), annotation, where)
         if self._text is None:
-            return self.value(annotation, where)
+            return None if self.lacks_value else self.value(annotation, where)
         if MARKER in self._text:
             return load_partly(loads(self._text), annotation, where)
         return load_step(self._text, annotation, where)

@@ -125,6 +125,7 @@ class Invocation:
     unsaved: dict[StepId, Fields] = EMPTY_DICT  # after the end, the running entries of attempts without an outcome
     _redone: dict[StepId | str, Fields] = EMPTY_DICT  # a name alone stands for every key
     marked: set[StepId] = EMPTY_SET  # steps whose commands have the cleanup mark
+    error_handlers: list[tuple[BaseException, Collection[StepId]]] = EMPTY_LIST  # each error, with steps that handle it
     recent_steps_ms: deque[int] = EMPTY_LIST  # how long the latest attempts took
 
     retrying: set[StepId] = EMPTY_SET  # steps that wait to become ready
@@ -231,6 +232,9 @@ class Invocation:
             self.cancellation.follow_history(operation, steps.get(operation.id))
         if handled is not None:
             note_handled_error(operation, handled, self._handlers_imply_cleanup())
+            if has_effect(operation) and not (operation.undoes_nothing or operation.ordinal):
+                self.error_handlers = self.error_handlers or []
+                self.error_handlers.append((handled, operation.step_ids))
         if operation.is_marked:
             self.marked = self.marked or set()
             self.marked.update(operation.step_ids)
@@ -242,6 +246,8 @@ class Invocation:
             return
         if not operation.is_ordered:
             self._unordered.append(operation)
+            if not operation.step_ids:
+                operation.update(self, operation.id, None)
         for step_id in operation.step_ids:
             step = steps.get(step_id)
             if not (step and step.seq):

@@ -37,6 +37,7 @@ class Operation:
     is_marked = False  # it has that option or handles a cancellation request, so the server counts it as cleanup too
     handles_error = False  # it started while the function was handling an exception
     handles_saved_error = False  # it started in the handler of an error that every invocation raises
+    undoes_nothing = False  # the task has passed `undoes=[]`
     is_withdrawable = True
     is_ordered = True  # the outcome has a seq
     rival_names: Collection[str] = ()  # of the other waits that take the same messages
@@ -135,7 +136,7 @@ class Children(Operation):
     """Starts children, at most `concurrency` at a time, and finishes when the last of them does."""
 
     is_withdrawable = False
-    _has_compared_inputs = _is_stay_granted = False
+    _is_stay_granted = False
 
     def __init__(self, name: str, calls: Mapping[str, tuple[Fields, str]], concurrency: int | None = None) -> None:
         """`calls` maps each step key to the fields and the input of its `start_child` command."""
@@ -147,8 +148,6 @@ class Children(Operation):
         self._unstarted: deque[StepId] = deque()
 
     def update(self, machine: Machine, step_id: StepId, step: Step | None) -> None:
-        if step and step.inputs_digest and not self._has_compared_inputs:
-            self._compare_inputs(machine, step)
         if step is None:
             self._unstarted.append(step_id)
         elif step.seq:
@@ -176,13 +175,6 @@ class Children(Operation):
 
     def children_needed(self) -> int:
         return 1 if self._unstarted else self._running()
-
-    def _compare_inputs(self, machine: Machine, step: Step) -> None:
-        """Repeating `start_child` starts nothing, but makes the server warn that the list has changed."""
-        self._has_compared_inputs = True
-        fields, input_text = self._calls[step.id[1]]
-        if fields.get("inputs_digest", step.inputs_digest) != step.inputs_digest:
-            machine.request("start_child", step.id, fields, lambda _result: None, input_text)
 
     def _running(self) -> int:
         return len(self._calls) - len(self.finished) - len(self._unstarted)
