@@ -14,7 +14,7 @@ from .message import AsyncTaskMessage
 from .request import AsyncTaskRequest
 from .runtime.aio.branches import Branches
 from .runtime.aio.signal_branch import signal_waits
-from .runtime.calls.awaited_answer import GuardedApproval
+from .runtime.calls.awaited_answer import GuardedCall
 from .runtime.calls.inbox import Inbox, MessageNames
 from .runtime.calls.requests import RequestSteps
 from .runtime.calls.task_calls import Pending, Withdrawn
@@ -62,10 +62,12 @@ class AsyncTask(BaseTask):
 
     Await every method except `options`, `emit`, `expose` and `continue_as_new`. Use `asyncio.gather`, `asyncio.wait` or
     a `TaskGroup` to run steps and waits concurrently. Cancelling a step or wait withdraws it, so later invocations do
-    not start it again.
+    not start it again. Before the run completes, it finishes the steps and children that you have neither awaited nor
+    cancelled. It fails if one of those fails, or if the coroutine of such a call was never started.
 
     The run is suspended when every branch is waiting. Suspending raises `asyncio.CancelledError` in the task, which you
-    must let propagate. Steps and waits in `finally` blocks do not start then.
+    must let propagate. Steps and waits in `finally` blocks do not start then. The timers of `asyncio.wait_for` and
+    `asyncio.timeout` are saved, so they keep running.
 
     Attributes:
         id: The run's ID. It is the same on every attempt.
@@ -111,11 +113,10 @@ class AsyncTask(BaseTask):
         """Wait for a signal with this name, and return its value converted to `kind`. See `Task.signal`.
 
         Raises:
-            TimeoutError: No signal arrived within `timeout`. Use this option instead of `asyncio.wait_for`, whose timer
-                is lost when the run is suspended.
+            TimeoutError: No signal arrived within `timeout`.
         """
-        pending = self._calls.signal(self._options.key, name, kind, timeout)
-        value = await self._wait(pending)
+        pending, _ = await self._receive(lambda key: self._calls.signal(key, name, kind, timeout))
+        value = self._read(pending)
         self._branches.note_signal(pending.operation)
         return value
 
@@ -137,9 +138,8 @@ class AsyncTask(BaseTask):
         Raises:
             TimeoutError: No event was published within `timeout`.
         """
-        pending = self._calls.listen(self._options.key, name, kind, subject, timeout)
-        self._branches.warn_of_race_loser(pending.operation)
-        value = await self._wait(pending)
+        pending, _ = await self._receive(lambda key: self._calls.listen(key, name, kind, subject, timeout))
+        value = self._read(pending)
         self._branches.note_signal(pending.operation)
         return value
 
@@ -167,9 +167,9 @@ class AsyncTask(BaseTask):
         Raises:
             TimeoutError: No request arrived within `timeout`.
         """
-        steps = RequestSteps(self._calls, name, self._options.key, kind)
-        pending = steps.take(timeout)
-        value = await self._wait(steps.decode(await self._wait(pending)))
+        pending, key = await self._receive(lambda key: RequestSteps(self._calls, name, key, kind).take(timeout))
+        steps = RequestSteps(self._calls, name, key, kind)
+        value = await self._wait(steps.decode(self._read(pending)))
         self._branches.note_signal(pending.operation)
         return AsyncTaskRequest(value, steps, self._wait)
 
@@ -182,8 +182,8 @@ class AsyncTask(BaseTask):
             TimeoutError: No message arrived within `timeout`.
         """
         inbox = Inbox(self._calls, name, self._options.key, signals, requests)
-        pending = inbox.take(timeout)
-        value = await self._wait(inbox.decode(await self._wait(pending)))
+        pending, _ = await self._receive(lambda key: inbox.with_key(key).take(timeout))
+        value = await self._wait(inbox.decode(self._read(pending)))
         self._branches.note_signal(pending.operation)
         return AsyncTaskMessage(value, inbox, self._wait)
 
@@ -270,6 +270,20 @@ class AsyncTask(BaseTask):
             if self._options.cleanup or self._options.declares_undo():
                 self._options.apply_to(pending.operation)
             await self._branches.perform(pending.operation, pending.call, is_repeatable=pending.is_repeatable)
+        return self._read(pending)
+
+    async def _receive(self, new_wait: Callable[[str], Pending]) -> tuple[Pending, str]:
+        """Waits for a message, and returns the finished wait with its key. See race_losers.py."""
+        key = self._options.key
+        while True:
+            pending = new_wait(key)
+            assert pending.operation
+            self._options.apply_to(pending.operation)
+            if await self._branches.receive(pending.operation):
+                return pending, key
+            key += "#again"
+
+    def _read(self, pending: Pending) -> Any:
         try:
             return pending.outcome()
         except Withdrawn as problem:
@@ -284,10 +298,19 @@ class AsyncTask(BaseTask):
             raise asyncio.CancelledError from None
 
 
-class GuardedAsyncTask(AsyncTask):
-    """The class that task functions receive. `AsyncTask.approval` stays a coroutine function, which mocks rely on."""
+def guarded(method: Callable[..., Any]) -> Any:
+    return functools.update_wrapper(GuardedCall(method), method)
 
-    approval = cast(Any, functools.update_wrapper(GuardedApproval(AsyncTask.approval), AsyncTask.approval))
+
+class GuardedAsyncTask(AsyncTask):
+    """The class that task functions receive. The methods of `AsyncTask` stay coroutine functions, as mocks expect."""
+
+    step = guarded(AsyncTask.step)
+    sleep = guarded(AsyncTask.sleep)
+    approval = guarded(AsyncTask.approval)
+    run = guarded(AsyncTask.run)
+    start = guarded(AsyncTask.start)
+    all = guarded(AsyncTask.all)
 
 
 signal_waits.add(AsyncTask.listen.__code__)

@@ -123,7 +123,7 @@ class Replay(Invocation):
         """A request that has no record yet is not part of the history."""
         return cancellation.finish(self) if cancellation.end_run else self.wait_for_outcomes()
 
-    def _withdraw(self, operation: Operation) -> None:
+    def withdraw(self, operation: Operation) -> None:
         pass
 
     def send_request(self, *_command: Any, **_options: Any) -> None:

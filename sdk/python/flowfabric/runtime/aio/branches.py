@@ -21,11 +21,13 @@ from ..calls.task_calls import undecodable_signal
 from ..execution.pool import django_cleanup
 from ..execution.session import Session
 from ..execution.step_attempt import StepCall
-from ..failures.failure import is_final, members_of
+from ..failures.failure import is_final, mark_as_timeout_of, members_of
 from ..machine.cancellation import is_caused_by_request
-from ..machine.ending import release
+from ..machine.ending import end_after_steps, release
 from ..machine.operations import FunctionStep, Listen, Operation
 from .event_loop import EventLoop, inherited_error, observer
+from .forgotten_work import ForgottenWork
+from .race_losers import RaceLosers
 from .signal_branch import SignalBranch
 from .step_execution import StepExecution
 from .task_groups import (
@@ -37,6 +39,7 @@ from .task_groups import (
     is_in_group_exit,
     shield_from_anyio,
 )
+from .timeouts import Timeouts
 
 log = logging.getLogger("flowfabric")
 
@@ -50,6 +53,9 @@ class Branches:
     is_finished = False  # the function has returned, and has left nothing behind to cancel
     _due: list[StepExecution] | None = None  # collects the steps to start while `advance` holds the lock
     _groups: TaskGroups | None = None
+    _timeouts: Timeouts | None = None
+    _losers: RaceLosers | None = None
+    _forgotten: ForgottenWork | None = None
     _listens: dict[tuple[str, str | None], Listen] | None = None  # the oldest open one, by name and subject
     _first_receiver: Operation | None = None  # of a cancellation request
     _unaware: set[object] | None = None  # the other branches at that time and their descendants, until they receive it
@@ -64,7 +70,6 @@ class Branches:
         self._waiting: dict[asyncio.Future[None], Operation] = {}
         self._spared: dict[Any, bool] = {}  # branches that outlast a TaskGroup's cancel; True if owed the request
         self._signals: dict[Operation, SignalBranch] = {}  # waits that have received their signals
-        self._timeouts: list[asyncio.TimerHandle] = []
         self._callbacks = 0  # how many the function has scheduled so far
         self._is_starting = True
         self._is_checking = False
@@ -109,7 +114,13 @@ class Branches:
         with invocation.lock:
             if (handled := self.handled_error()) is not None:
                 self._session.check_cleanup(operation, handled)
+            if self._losers and self._losers.displace(operation):
+                end_after_steps(invocation, invocation.restart)
             invocation.open(operation, is_repeatable=is_repeatable, handled=handled)
+        if type(operation) is Listen:
+            self._warn_of_race_loser(operation)
+        if operation.branch is not self._root:
+            self.forgotten_work().note_operation(operation)
         if self._spared:
             self._resume_cancelling(operation)
         self._busy_since = None
@@ -264,13 +275,22 @@ class Branches:
         if wait and isinstance(branch, SignalBranch) and not self._is_awaited(branch):
             self._signals[wait] = branch
 
-    def warn_of_race_loser(self, wait: Operation | None) -> None:
-        """The oldest open wait gets an event, even if the task function no longer awaits it."""
-        if not isinstance(wait, Listen):
-            return
+    async def receive(self, wait: Operation) -> bool:
+        """Performs a wait for a message. Returns False if it has given way to a later wait, and must be repeated."""
+        branch = asyncio.current_task()
+        if not isinstance(branch, SignalBranch):
+            await self.perform(wait)
+            return True
+        self._losers = losers = self._losers or RaceLosers(self._invocation, self._is_awaited)
+        losers.add(wait, branch)
+        await self.perform(wait)
+        return not await losers.must_wait_again(wait, branch)
+
+    def _warn_of_race_loser(self, wait: Listen) -> None:
+        """The oldest open wait gets an event. Only a branch that does nothing but listen is known to have lost."""
         self._listens = self._listens or {}
         oldest = self._listens.setdefault((wait.id[0], wait.subject), wait)
-        if oldest.is_closed:
+        if oldest.is_closed or (self._losers and self._losers.is_displaced(oldest)):
             self._listens[wait.id[0], wait.subject] = wait
         elif oldest.is_started and not (wait.id in self._invocation.history.steps or self._is_awaited(oldest.branch)):
             self._warn_once(
@@ -280,7 +300,7 @@ class Branches:
 
     def _is_awaited(self, branch: object) -> bool:
         callbacks = getattr(branch, "_callbacks", None) or ()
-        return branch is self._root or any(callback != self._branches.discard for callback, _ in callbacks)
+        return branch is self._root or any(callback != self._note_done for callback, _ in callbacks)
 
     # ---- telling when the function has settled ----
 
@@ -292,16 +312,23 @@ class Branches:
             if self._unaware and asyncio.current_task(self._loop.loop) in self._unaware:
                 self._unaware.add(branch)
             if self._callbacks > 1:  # the first callback starts the root, which `note_return` discards
-                branch.add_done_callback(self._branches.discard, context=contextvars.Context())
+                branch.add_done_callback(self._note_done, context=contextvars.Context())
         if not self._loop.loop.is_running():
             self._release_if_cancelled(branch)
         if not self._is_starting or self._invocation.is_ended:  # `perform` requests the first check
             self._check_soon()
 
-    def note_timeout(self, timer: asyncio.TimerHandle) -> None:
-        if len(self._timeouts) > 2 * len(self._branches):
-            self._timeouts = [other for other in self._timeouts if not other.cancelled()]
-        self._timeouts.append(timer)
+    def _note_done(self, branch: "asyncio.Task[Any]") -> None:
+        self._branches.discard(branch)
+        if self._forgotten:
+            self._forgotten.note_done(branch)
+
+    def note_timeout(self, timer: asyncio.TimerHandle, callback: Callable[..., object], args: Any) -> None:
+        self._timeouts = self._timeouts or Timeouts(self._invocation, self._loop.loop)
+        self._timeouts.add(timer, callback, args)
+
+    def save_timeouts(self) -> bool:
+        return bool(self._timeouts and self._timeouts.save())
 
     def notify(self) -> None:
         if not self.is_finished:
@@ -335,6 +362,10 @@ class Branches:
             self._groups.note_settled()
         due: list[StepExecution] = []
         with self._invocation.lock:
+            if self._timeouts and not self._invocation.is_ended:
+                self._timeouts.update(self._is_busy)
+            if self._forgotten and self._forgotten.returned and self._has_finished_forgotten_work(self._forgotten):
+                return
             self._due = due
             try:
                 delay_s = self._invocation.advance()
@@ -346,6 +377,8 @@ class Branches:
                 execution.start()
         finally:
             self._is_starting = False
+        if delay_s is None and self._forgotten and self._forgotten.returned:
+            delay_s = self.patience_s() or None
         self._timer = self._loop.call_later(delay_s, self._check_soon) if delay_s else None
         if delay_s == 0:
             self._check_soon()
@@ -361,6 +394,8 @@ class Branches:
         """Whether the branch awaits something outside the invocation, such as a socket or `asyncio.sleep`."""
         awaited = getattr(branch, "_fut_waiter", None)
         if awaited is None or awaited in self._waiting or awaited in self._branches:
+            return False
+        if self._forgotten and awaited is self._forgotten.returned:
             return False
         callbacks = [getattr(callback, "__qualname__", "") for callback, _ in getattr(awaited, "_callbacks", ()) or ()]
         if type(awaited).__name__ == "_GatheringFuture" or any(name.startswith("shield.") for name in callbacks):
@@ -390,11 +425,6 @@ class Branches:
         self._is_unwinding = True
         if self._timer:
             self._timer.cancel()
-        if self._invocation.is_suspended and not all(timer.cancelled() for timer in self._timeouts):
-            self._warn_once(
-                "was suspended inside asyncio.wait_for or asyncio.timeout, whose timer is lost and restarts when the "
-                "run resumes. Pass timeout= to the wait, or race it against task.sleep."
-            )
         if self._invocation.is_suspended and self._busy_since and any(map(self._is_busy, self._branches)):
             self._warn_once(
                 f"was suspended while a branch had been awaiting something other than task for {BUSY_S:g} s. "
@@ -403,16 +433,46 @@ class Branches:
         for outcome, operation in self._waiting.items():
             if not outcome.cancelled():
                 self._warn_if_dropped(operation)
-        for branch in dict.fromkeys([self._root, *(operation.branch for operation in self._waiting.values())]):
+        waiting = [operation.branch for operation in self._waiting.values()]
+        for branch in dict.fromkeys([self._root, *waiting, *(self._losers.parked if self._losers else ())]):
             if isinstance(branch, asyncio.Task):
                 branch.cancel()
 
     def _warn_if_dropped(self, operation: Operation) -> None:
         if self._invocation.has_returned and isinstance(operation, FunctionStep):
             self._warn_once(
-                f"returned before its step {operation.id[0]!r} had finished, so the step was abandoned. "
-                "Await the step, or cancel it if you don't need it."
+                f"had finished before a background branch reached its step {operation.id[0]!r}, so the step did not "
+                "run. Await the branch, or cancel it if you don't need it."
             )
+
+    def forgotten_work(self) -> ForgottenWork:
+        self._forgotten = self._forgotten or ForgottenWork(self._invocation)
+        return self._forgotten
+
+    async def finish_forgotten_work(self) -> None:
+        """The function has returned. Raises the error of a branch that it has not observed."""
+        if len(self._branches) > 1 and not self._invocation.is_ended:
+            returned = self.forgotten_work().returned = self._loop.loop.create_future()
+            self._check_soon()
+            await returned
+        if self._forgotten and not self._invocation.is_ended:
+            self._forgotten.raise_problem()
+
+    def _has_finished_forgotten_work(self, work: ForgottenWork) -> bool:
+        if not work.returned or work.returned.done() or self._invocation.is_ended:
+            return False
+        is_busy = any(map(self.patience_s, work.active_branches()))
+        if is_finished := work.advance(self._waiting.values(), is_busy):
+            work.returned.set_result(None)
+        return is_finished
+
+    def note_error(self, problem: BaseException) -> None:
+        """asyncio turns the cancellation by its timer into this error, which another attempt would raise again."""
+        saved = self._timeouts and self._timeouts.last_fired
+        for member in members_of(problem) if saved else ():
+            is_timeout = isinstance(member, TimeoutError | asyncio.TimeoutError)
+            if saved and is_timeout and isinstance(member.__cause__ or member.__context__, asyncio.CancelledError):
+                mark_as_timeout_of(member, saved)
 
     def note_return(self) -> None:
         """The function has returned, so only the branches that it left behind are cancelled."""

@@ -27,7 +27,7 @@ STOP_S = 0.1  # lets cancelled tasks unwind
 
 class Observer(Protocol):
     def note_callback(self, callback: Callable[..., object]) -> None: ...
-    def note_timeout(self, timer: asyncio.TimerHandle) -> None: ...
+    def note_timeout(self, timer: asyncio.TimerHandle, callback: Callable[..., object], args: Any) -> None: ...
     def note_task_group(self, group: object) -> None: ...
     def handled_error(self) -> BaseException | None: ...
 
@@ -78,7 +78,7 @@ def observe_timeouts(schedule: Callable[..., asyncio.TimerHandle]) -> Callable[.
         timer = schedule(when, callback, *args, **options)
         owner = observer.get()
         if owner and running_step.get() is None and getattr(callback, "__name__", "") in TIMEOUT_CALLBACKS:
-            owner.note_timeout(timer)
+            owner.note_timeout(timer, callback, args)
         return timer
 
     return observed

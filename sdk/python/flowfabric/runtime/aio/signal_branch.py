@@ -4,7 +4,7 @@ The loser of `asyncio.wait` stays open unless it is cancelled, so it can take a 
 """
 
 import asyncio
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from types import CodeType
 from typing import Any
 
@@ -15,6 +15,17 @@ class SignalBranch(asyncio.Task[Any]):
     """An asyncio task that only waits for a signal. Learning that the signal has arrived counts as reading it."""
 
     is_read = False
+    has_lost_race = False  # `asyncio.wait` has stopped waiting for it
+    awaited_again: asyncio.Event | None = None  # exists once its wait has given way to a later one
+
+    def remove_done_callback(self, fn: Callable[..., object], /) -> int:
+        self.has_lost_race |= not super().done()
+        return super().remove_done_callback(fn)
+
+    def add_done_callback(self, fn: Callable[..., object], /, **options: Any) -> None:
+        if self.awaited_again:
+            self.awaited_again.set()
+        super().add_done_callback(fn, **options)
 
     def done(self) -> bool:
         self.is_read |= super().done()

@@ -48,16 +48,17 @@ class AwaitedAnswer(Coroutine[Any, Any, bool]):
         self._coroutine.close()
 
 
-class GuardedApproval(functools.partial[Any]):
-    """A method that returns an `AwaitedAnswer`. It is a partial so that `inspect.iscoroutinefunction` sees the wrapped
+class GuardedCall(functools.partial[Any]):
+    """A method whose coroutine must be awaited. It is a partial so that `inspect.iscoroutinefunction` sees the wrapped
     coroutine function, because `inspect.markcoroutinefunction` needs Python 3.12.
     """
 
     def __get__(self, task: object, _owner: type | None = None) -> Any:
         return self if task is None else MethodType(self, task)
 
-    def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
-        task, *rest = args
-        base: Any = super(type(task), task)  # not `self.func`, because a test may have patched the method
-        coroutine = base.approval(*rest, **kwargs)
-        return AwaitedAnswer(rest[0] if rest else kwargs["name"], coroutine, sys._getframe(1))
+    def __call__(self, task: Any, /, *args: Any, **kwargs: Any) -> Any:
+        method = self.func.__name__
+        coroutine = getattr(super(type(task), task), method)(*args, **kwargs)  # a test may have patched the method
+        name = args[0] if args else kwargs.get("name", "")
+        task._branches.forgotten_work().note_call(coroutine, method, name)
+        return AwaitedAnswer(name, coroutine, sys._getframe(1)) if method == "approval" else coroutine

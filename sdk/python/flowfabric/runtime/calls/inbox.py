@@ -34,6 +34,10 @@ class Inbox:
         self._signals = kinds_by_name(signals, "signals")
         self._requests = kinds_by_name(requests, "requests")
 
+    def with_key(self, key: str) -> "Inbox":
+        self._key = key
+        return self
+
     def take(self, timeout: Duration | None) -> Pending:
         """The outcome is the completed wait, for `decode`."""
         fields: Fields = {"signals": list(self._signals), "requests": list(self._requests)}

@@ -161,6 +161,7 @@ class Calls:
             message = "run %s waits for signal %r without a timeout, because %r was passed as the type. Use timeout=%r."
             log.warning(message, self.session.invocation.run_id, name, kind, kind)
         wait = Request("signal", name, key, "wait", fields)
+        wait.is_approval = bool(asks)
 
         def read() -> Any:
             if wait.step.state == "timed_out":

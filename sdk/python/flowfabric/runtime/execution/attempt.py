@@ -112,10 +112,16 @@ class Attempt:
         session.task = new_task(Task(session, session.definition.budget), branches)
         try:
             with self:
-                result = await session.function(session.task, *self._args, **self._kwargs)
+                try:
+                    result = await session.function(session.task, *self._args, **self._kwargs)
+                except ContinueAsNew:
+                    await branches.finish_forgotten_work()
+                    raise
+                await branches.finish_forgotten_work()
         except GeneratorExit:  # the loop was closed
             raise
         except BaseException as problem:
+            branches.note_error(problem)
             branches.note_return()
             self._report_exception(problem)
         else:

@@ -76,6 +76,9 @@ class Threads:
     def has_other_branches(self) -> bool:
         return self._has_other_threads
 
+    def save_timeouts(self) -> bool:
+        return False
+
     def is_handling_request(self, owed: Collection[object]) -> bool:
         """A handler may pass its steps to other threads, which don't inherit its exception."""
         by_thread: dict[int, Any] = sys._current_exceptions()  # the values are tuples before Python 3.12

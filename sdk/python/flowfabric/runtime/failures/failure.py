@@ -58,8 +58,12 @@ def explain_missing_retries(error: Fields) -> None:
 def wait_timeout(wait: StepId, awaited: str) -> TimeoutError:
     """Another attempt would find the same timeout in the history, so the error names its wait."""
     error = TimeoutError(f"timed out waiting for {awaited}")
-    vars(error)["_timed_out_wait"] = wait
+    mark_as_timeout_of(error, wait)
     return error
+
+
+def mark_as_timeout_of(error: BaseException, wait: StepId) -> None:
+    vars(error)["_timed_out_wait"] = wait
 
 
 def timed_out_wait(problem: BaseException) -> StepId | None:

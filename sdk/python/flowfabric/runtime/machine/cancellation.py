@@ -151,7 +151,8 @@ class Cancellation:
     def held(self, pending: Collection[Operation], steps: Mapping[StepId, Step]) -> set[Operation]:
         """The operations that must not start. An effect that started during cleanup could end after its undoing."""
         held = set(self.due_at(pending))
-        if not self.is_raised or self.end_run is not None or any(operation.is_cleanup for operation in pending):
+        is_cleaning_up = any(operation.is_cleanup and not operation.is_timeout for operation in pending)
+        if not self.is_raised or self.end_run is not None or is_cleaning_up:
             held.update(one for one in pending if one.kind in ("step", "child") and not one.is_cleanup)
         if any(one.has_cancel_record and one.position is None for one in pending):  # its children are still cleaning up
             held.update(one for one in pending if one.kind in ("step", "child"))

@@ -286,7 +286,7 @@ class Invocation:
         """The function has cancelled the operation. Later invocations must not start it again."""
         self._note_abandoned_attempt(operation)
         self._close(operation)
-        self._withdraw(operation)
+        self.withdraw(operation)
         self._check_drained()
 
     def interrupt(self, operation: Operation, *, keeps_running: bool, is_final: bool) -> None:
@@ -414,7 +414,7 @@ class Invocation:
             if operation.kind == "signal":
                 self.abandon(operation)
         for operation in self.unread_signals:
-            self._withdraw(operation)
+            self.withdraw(operation)
         self._send_withdrawals()
 
     def unused_steps(self) -> list[Fields]:
@@ -563,7 +563,7 @@ class Invocation:
             if self.cancellation:
                 self.cancellation.note_raised(operation, self.pending)
             if operation.is_started:
-                self._withdraw(operation)
+                self.withdraw(operation)
         if operation.wake:
             operation.wake()
 
@@ -590,6 +590,8 @@ class Invocation:
         if delay_s:
             self.host.watch(self)
             return delay_s
+        if self.driver and self.is_live and self.driver.save_timeouts():
+            return 0
         if self._interruptions:
             self._withdraw_interrupted(self._interruptions.take_before_suspending())
         if self._withdrawals:
@@ -642,13 +644,21 @@ class Invocation:
     def _withdraw_interrupted(self, operations: list[Operation]) -> None:
         for operation in operations:
             if operation not in self.executing:
-                self._withdraw(operation)
+                self.withdraw(operation)
 
-    def _withdraw(self, operation: Operation) -> None:
+    def is_withdrawable(self, operation: Operation) -> bool:
         step = self.history.steps.get(operation.id)
         is_final = step and step.seq and (step.kind, step.state) != ("signal", "completed")
-        if operation.is_withdrawable and not is_final:
+        return operation.is_withdrawable and not is_final
+
+    def withdraw(self, operation: Operation) -> None:
+        if self.is_withdrawable(operation):
             self._withdrawals.append(operation.id)
+
+    def restart(self) -> None:
+        """Releases the run, so that the next invocation continues from the history with its withdrawals."""
+        self._send_withdrawals()
+        self.end("release", {"delay_ms": 0})
 
     def _send_withdrawals(self) -> None:
         def withdrawn(_result: Fields) -> None:

@@ -38,6 +38,8 @@ class Operation:
     handles_error = False  # it started while the function was handling an exception
     handles_saved_error = False  # it started in the handler of an error that every invocation raises
     undoes_nothing = False  # the task has passed `undoes=[]`
+    is_approval = False
+    is_timeout = False  # it stands for a timer of asyncio
     is_withdrawable = True
     is_ordered = True  # the outcome has a seq
     rival_names: Collection[str] = ()  # of the other waits that take the same messages
