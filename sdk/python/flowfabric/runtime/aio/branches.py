@@ -17,6 +17,7 @@ from typing import Any
 
 from ..._telemetry.log_context import log_fields
 from ...errors import CancelAsked
+from ...failure_annotations import blame_saved_result
 from ..calls.task_calls import undecodable_signal
 from ..execution.pool import django_cleanup
 from ..execution.session import Session
@@ -473,6 +474,7 @@ class Branches:
             is_timeout = isinstance(member, TimeoutError | asyncio.TimeoutError)
             if saved and is_timeout and isinstance(member.__cause__ or member.__context__, asyncio.CancelledError):
                 mark_as_timeout_of(member, saved)
+                blame_saved_result(member, saved)  # so that a manual retry waits again
 
     def note_return(self) -> None:
         """The function has returned, so only the branches that it left behind are cancelled."""

@@ -1,0 +1,143 @@
+"""Async tasks that forget work, use asyncio's timeouts or leave the loser of a race open."""
+
+import asyncio
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from flowfabric import App, AsyncTask, NonRetryable, RunFailed
+from flowfabric.testing import TestApp
+
+
+@pytest.fixture
+def app() -> App:
+    return App("unused.db")
+
+
+@pytest.fixture
+def clock(app: App) -> Iterator[TestApp]:
+    with TestApp(app) as test:
+        yield test
+
+
+def reject() -> None:
+    raise NonRetryable("rejected")
+
+
+def test_forgotten_branches_finish_and_race_losers_stop(app: App, clock: TestApp) -> None:
+    ledger, branches = list[str](), list[Any]()
+
+    @app.task
+    async def announce(task: AsyncTask) -> str:
+        async def step_after(name: str, delay: str) -> None:
+            await task.sleep(f"before {name}", delay)
+            await task.step(name, ledger.append, name)
+
+        branches.append(asyncio.create_task(step_after("remind", "2m")))
+        await task.sleep("pause", "1m")
+        branches.append(asyncio.create_task(step_after("mail", "1h")))
+        branches.append(asyncio.create_task(task.signal("stop")))
+        return "done"
+
+    run = announce.submit()
+    clock.advance("2h")
+    assert (run.result(), ledger) == ("done", ["mail"])
+
+
+@pytest.mark.parametrize("is_observed", [False, True])
+def test_an_unobserved_failure_fails_the_run(app: App, clock: TestApp, is_observed: bool) -> None:
+    @app.task
+    async def announce(task: AsyncTask) -> None:
+        branch = asyncio.create_task(task.step("mail", reject))
+        if is_observed:
+            await asyncio.gather(branch, return_exceptions=True)
+
+    run = announce.submit()
+    clock.advance("1m")
+    assert run.status == ("completed" if is_observed else "failed")
+
+
+def test_a_step_without_await_fails_the_run_unless_it_is_closed(app: App, clock: TestApp) -> None:
+    @app.task(retries=3)
+    async def order(task: AsyncTask, closes: bool) -> None:
+        shipping = task.step("ship", str)
+        if closes:
+            shipping.close()
+
+    order.run(True)
+    with pytest.raises(RunFailed, match=r"task.step\('ship'\) was never awaited"):
+        order.run(False)
+
+
+@pytest.mark.parametrize("is_paid", [False, True])
+def test_the_timer_of_wait_for_survives_suspensions(app: App, clock: TestApp, is_paid: bool) -> None:
+    @app.task
+    async def order(task: AsyncTask) -> str:
+        async def payment() -> str:
+            await task.sleep("pause", "40m")
+            return await task.signal("paid", str)
+
+        try:
+            outcome = await asyncio.wait_for(payment(), 3600)
+        except asyncio.TimeoutError:
+            outcome = "timed out"
+        await task.sleep("cool off", "1h")
+        return outcome
+
+    run = order.submit()
+    clock.advance("59m")
+    if is_paid:
+        run.signal("paid", "paid")
+    clock.advance("62m")
+    assert run.status == "completed"
+    assert run.result() == ("paid" if is_paid else "timed out")
+
+
+def test_an_uncaught_asyncio_timeout_is_final_and_a_retry_waits_again(app: App, clock: TestApp) -> None:
+    @app.task(retries=3)
+    async def order(task: AsyncTask) -> Any:
+        return await asyncio.wait_for(task.signal("paid"), 3600)
+
+    run = order.submit()
+    clock.advance("1d")
+    assert (run.status, run.describe().attempt) == ("failed", 0)
+    run.retry()
+    clock.advance("1m")
+    run.signal("paid", 7)
+    assert run.result() == 7
+
+
+@pytest.mark.parametrize("paid_after", ["90m", "150m"], ids=["between the rounds", "in the second round"])
+@pytest.mark.parametrize("reads_loser", [False, True])
+def test_a_race_loser_leaves_the_signal_to_the_next_wait(
+    app: App, clock: TestApp, paid_after: str, reads_loser: bool
+) -> None:
+    @app.task
+    async def invoice(task: AsyncTask) -> list[int]:
+        loser = asyncio.create_task(task.options(key=1).signal("paid", int))
+        await asyncio.wait([loser, asyncio.create_task(task.sleep("due", "1h"))], return_when=asyncio.FIRST_COMPLETED)
+        await task.sleep("remind", "1h")
+        payment = await task.options(key=2).signal("paid", int, timeout="1d")
+        await task.sleep("cool off", "1h")
+        return [payment, await loser] if reads_loser else [payment]
+
+    run = invoice.submit()
+    clock.advance(paid_after)
+    run.signal("paid", 1)
+    clock.advance("5h")
+    if reads_loser:
+        run.signal("paid", 2)
+    assert run.result() == ([1, 2] if reads_loser else [1])
+
+
+def test_waits_that_never_raced_keep_their_order(app: App, clock: TestApp) -> None:
+    @app.task
+    async def collect(task: AsyncTask) -> list[int]:
+        waits = [asyncio.create_task(task.options(key=key).signal("vote", int)) for key in range(3)]
+        return [await wait for wait in waits]
+
+    run = collect.submit()
+    for vote in range(3):
+        clock.advance("1m")
+        run.signal("vote", vote)
+    assert run.result() == [0, 1, 2]
