@@ -7,7 +7,7 @@ import { App } from "flowfabric";
 import { durable } from "flowfabric/ai";
 import { z } from "zod";
 
-export const app = new App(process.env.STORE ?? "agent.db", { strict: 1 });
+export const app = new App(process.env.STORE ?? "agent.db");
 
 /** Replace it with a provider's model. It asks for a refund, and then reports the tool's result. */
 export const model = new MockLanguageModelV4({

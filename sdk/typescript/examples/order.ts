@@ -4,7 +4,7 @@
 import { App, NonRetryable, TimeoutError } from "flowfabric";
 import { z } from "zod";
 
-export const app = new App(process.env.STORE ?? "shop.db", { strict: 1 });
+export const app = new App(process.env.STORE ?? "shop.db");
 
 const input = z.object({ card: z.string(), cents: z.number().int().positive() });
 

@@ -7,7 +7,7 @@ import { App } from "flowfabric";
 import { Hono } from "hono";
 import { streamSSE } from "hono/streaming";
 
-export const app = new App(process.env.STORE ?? "reports.db", { strict: 1 });
+export const app = new App(process.env.STORE ?? "reports.db");
 
 const report = app.task("report", { retries: 3 }, async (task, topic: string) => {
   for (const section of ["Summary", "Findings", "Outlook"]) {

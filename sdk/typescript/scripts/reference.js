@@ -28,13 +28,14 @@ const signature = (node) =>
     .getText()
     .replace(/^(export |declare )+/, "")
     .replace(/\s*\n\s*/g, " ");
+const withoutDeprecated = (node) => node.getText().replace(/ *\/\*\* @deprecated .*\n.*\n/g, "");
 const block = (text) => `\`\`\`typescript\n${text}\n\`\`\``;
 
 function describe(symbol) {
   const [node] = symbol.declarations;
   const parts = [`### ${symbol.name}`, summary(symbol)];
   if (ts.isFunctionDeclaration(node)) return [...parts, block(symbol.declarations.map(signature).join("\n"))];
-  if (!ts.isClassDeclaration(node)) return [...parts, block(node.getText().replace(/^export /, ""))];
+  if (!ts.isClassDeclaration(node)) return [...parts, block(withoutDeprecated(node).replace(/^export /, ""))];
   const base = node.heritageClauses?.[0].types[0].getText();
   if (base && base !== "Error") parts.push(`It extends [\`${base}\`](#${base.split("<")[0].toLowerCase()}).`);
   const members = new Map();

@@ -60,14 +60,14 @@ export class DefinedTask<
     if (typeof handler !== "function") {
       throw new BadValue("handler", "expected a function", "use a value such as async (task, failure) => {}");
     }
-    const { name, queue, options, strict } = this.#definition;
+    const { name, queue, options } = this.#definition;
     const { retries, backoff, noRetry, retention, values, version, captureLogs } = options;
     const { retryOn, failureRetention, inheritTags } = options;
     const call = (task: unknown, input: unknown) => handler(task as never, readFailure(input as WireFailure));
     const inherited = { queue, retries, backoff, noRetry, retention, values, version, captureLogs };
     Object.assign(inherited, { retryOn, failureRetention, inheritTags });
     this.#install({
-      ...define(`${name}.after_failure`, inherited, call, false, this.#keys, strict),
+      ...define(`${name}.after_failure`, inherited, call, false, this.#keys),
       isFailureHandler: true,
     });
     const definition = withAfterFailure(this.#definition, immediate);

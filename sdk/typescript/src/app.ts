@@ -16,14 +16,13 @@ import type { FailedAttempt } from "./client/hooks.js";
 import type { RunDefaults } from "./client/run-options.js";
 import { checkOptions, type Duration, encode, milliseconds, type Schema } from "./client/values.js";
 import type { Stored, ValueMode } from "./client/values.js";
-import { checkStrictLevel, checkTaskDefaults, defaultsOfBatch, define, type Definition } from "./definition.js";
+import { checkStrict, checkTaskDefaults, defaultsOfBatch, define, type Definition } from "./definition.js";
 import { serveIsolated } from "./isolation/host.js";
 import type { Channel } from "./isolation/messages.js";
 import { createLifespan, type Lifespan } from "./lifespan.js";
 import type { BatchOptions, LimitOptions, TaskDefaults, TaskOptions } from "./options.js";
 import { callingModule, Origins } from "./origins.js";
 import { scopes } from "./runtime/scope.js";
-import { checkUnkeyedSubmission } from "./runtime/strict.js";
 import { Server } from "./server.js";
 import type { BatchTask, Task } from "./task.js";
 import type { ClientCertificate } from "./tls.js";
@@ -33,8 +32,8 @@ import { type Catalog, createWorker, type Worker, type WorkerOptions } from "./w
 export interface AppOptions extends Pick<ClientOptions, "logger" | "encryptionKeys"> {
   /** Lets the server remove the schedules of tasks that this app no longer defines. */
   name?: string;
-  /** The level of strict mode, which has safer defaults and turns common mistakes into errors. Use 1 in a new app. */
-  strict?: 0 | 1;
+  /** @deprecated This option has no effect. */
+  strict?: 1;
   /** Options for all tasks. A task's own value replaces the default, even if it is 0 or `undefined`. */
   taskDefaults?: TaskDefaults;
   /** The API token for an `http(s)://` store. Defaults to `FF_API_TOKEN`. */
@@ -50,17 +49,13 @@ type Received<S, Input> = S extends Schema<unknown, infer Parsed> ? Parsed : Inp
 type Returned<S, Result, V> = S extends Schema<unknown, infer Parsed> ? Parsed : Stored<Awaited<Result>, V>;
 type Allowed<S> = S extends Schema<infer Raw, unknown> ? Raw | PromiseLike<Raw> : unknown;
 type Derived<Input> = { defaults?: (input: Input) => RunDefaults };
-type ContractHandler<I, R, S, E, V, Strict> = (
-  task: Task<S, SchemaInput<E>, V, Strict>,
-  input: SchemaOutput<I>,
-) => Allowed<R>;
+type ContractHandler<I, R, S, E, V> = (task: Task<S, SchemaInput<E>, V>, input: SchemaOutput<I>) => Allowed<R>;
 type ContractHandle<I, R, S, E, V> = DefinedTask<SchemaInput<I>, SchemaOutput<R>, S, SchemaOutput<E>, V>;
 type BatchHandler<Item, Result> = (task: BatchTask, items: Item[]) => Promise<Result[] | void> | Result[] | void;
 
 /** Defines tasks, submits runs and starts workers. It connects on first use, and keeps no process alive. */
-export class App<Strict extends 0 | 1 = 0 | 1> extends Client {
+export class App extends Client {
   readonly #catalog: Catalog;
-  readonly #strict: number;
   readonly #taskDefaults: TaskDefaults;
   readonly #origins = new Origins();
   readonly #workers = new Set<ReturnType<typeof createWorker>>();
@@ -68,14 +63,13 @@ export class App<Strict extends 0 | 1 = 0 | 1> extends Client {
   registered: Promise<unknown> = Promise.resolve();
 
   /** `store` is a SQLite file, a `postgres://` or `valkey://` URL, or the `http(s)://` URL of an ff-server. */
-  constructor(store: string, options: AppOptions & { strict?: Strict } = {}) {
+  constructor(store: string, options: AppOptions = {}) {
     checkOptions(options, ["name", "strict", "taskDefaults", "token", "clientCertificate", "logger", "encryptionKeys"]);
+    checkStrict(options.strict);
     super(new Server(store, options.token ?? process.env.FF_API_TOKEN, {}, options.clientCertificate), options);
     (this.connection.transport as Server).onWarning = (message) => this.connection.hooks.warn(message);
     this.#catalog = { app: options.name, tasks: new Map(), limits: new Map() };
-    this.#strict = checkStrictLevel(options.strict);
     this.#taskDefaults = options.taskDefaults ? checkTaskDefaults(options.taskDefaults, this.connection.keys) : {};
-    this.connection.checkUnkeyedSubmission = checkUnkeyedSubmission;
     this.connection.currentRunId = () => scopes.getStore()?.task.id;
     this.connection.whileWaiting = (wait) => {
       const run = scopes.getStore()?.run;
@@ -86,16 +80,16 @@ export class App<Strict extends 0 | 1 = 0 | 1> extends Client {
   /** Defines a task. The types of its input and result come from a contract, from schemas or from the handler. */
   task<I, R, S, E, V>(
     contract: Contract<I, R, S, E, V>,
-    handler: NoInfer<ContractHandler<I, R, S, E, V, Strict>>,
+    handler: NoInfer<ContractHandler<I, R, S, E, V>>,
   ): ContractHandle<I, R, S, E, V>;
   task<I, R, S, E, V>(
     contract: Contract<I, R, S, E, V>,
     options: TaskOptions,
-    handler: NoInfer<ContractHandler<I, R, S, E, V, Strict>>,
+    handler: NoInfer<ContractHandler<I, R, S, E, V>>,
   ): ContractHandle<I, R, S, E, V>;
   task<Input = void, Result = void>(
     name: string,
-    handler: (task: Task<AnySignals, unknown, "json", Strict>, input: Input) => Result,
+    handler: (task: Task, input: Input) => Result,
   ): DefinedTask<Unchanged<Input>, Stored<Awaited<Result>, "json">>;
   task<
     Input = void,
@@ -107,7 +101,7 @@ export class App<Strict extends 0 | 1 = 0 | 1> extends Client {
     name: string,
     options: TaskOptions & { input?: S; result?: R; values?: V } & Derived<Submitted<S, Input, NoInfer<V>>>,
     handler: (
-      task: Task<AnySignals, unknown, NoInfer<V>, Strict>,
+      task: Task<AnySignals, unknown, NoInfer<V>>,
       input: Received<S, Input>,
     ) => R extends Schema ? Allowed<R> : Result,
   ): DefinedTask<Submitted<S, Input, V>, Returned<R, Result, V>, AnySignals, unknown, V>;
@@ -223,7 +217,7 @@ export class App<Strict extends 0 | 1 = 0 | 1> extends Client {
     const { keys } = this.connection;
     const defaults = isBatch ? defaultsOfBatch(this.#taskDefaults) : this.#taskDefaults;
     const merged = { ...defaults, ...options, ...declared };
-    const definition = define(name, merged, handler as never, isBatch, keys, this.#strict);
+    const definition = define(name, merged, handler as never, isBatch, keys);
     // eslint-disable-next-line @typescript-eslint/unbound-method -- it only marks a stack frame
     const module = callingModule(App.prototype[isBatch ? "batch" : "task"]);
     const warning = this.#origins.record(name, module, String(handler), this.#workers.size > 0);

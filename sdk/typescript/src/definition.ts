@@ -30,14 +30,7 @@ const WORKER_OPTIONS = ["isolation", "captureLogs"];
 type AnyOptions = TaskOptions & Partial<BatchOptions> & ContractOptions;
 type WithJsonSchema = { jsonSchema?: { input(options: { target: string }): object } };
 
-export function define(
-  name: string,
-  options: AnyOptions,
-  handler: Handler,
-  isBatch: boolean,
-  keys: Keyring,
-  strict = 0,
-) {
+export function define(name: string, options: AnyOptions, handler: Handler, isBatch: boolean, keys: Keyring) {
   if (typeof name !== "string" || !name || typeof handler !== "function") {
     throw new BadValue("task", "expected a name and a handler", 'use a call such as app.task("order", handler)');
   }
@@ -56,10 +49,6 @@ export function define(
   const { queue = name, limits, share, budget, schedule = [], input: schema } = options;
   const batch = { size: options.size, wait_ms: milliseconds(options.wait ?? "1s", "wait") };
   if (isBatch) checkCount(batch.size, "size", 1);
-  if (isBatch && strict && options.retries === undefined) {
-    const problem = "strict mode requires this option for a batch task, because one item can fail its whole batch";
-    throw new BadValue("retries", problem, "use a value such as 3");
-  }
   encode(budget, "budget"); // rejects NaN, which would be sent as null
   if (options.history !== undefined && typeof options.history !== "boolean") {
     throw new BadValue("history", `"${String(options.history)}" is not a boolean`, "use true or false");
@@ -67,7 +56,8 @@ export function define(
   checkChoice(options.cancellation, "cancellation", ["all", "once"]);
   const fields = {
     ...{ name, queue, limits, share, budget },
-    ...retryFields({ ...options, retries: options.retries ?? 0 }),
+    // A retry handles the items of a failed batch separately, so one bad item doesn't fail the others.
+    ...retryFields({ ...options, retries: options.retries ?? (isBatch ? 1 : 0) }),
     timeout_ms: optionalMs(options.timeout, "timeout"),
     deadline_ms: optionalMs(options.deadline, "deadline"),
     retention_ms: optionalMs(options.retention, "retention"),
@@ -78,11 +68,10 @@ export function define(
     schedules: [schedule].flat().map((one) => (typeof one === "string" ? { cron: one } : one)),
     batch: isBatch ? batch : undefined,
     input_schema: jsonSchemaOf(schema),
-    cancellation: options.cancellation === "once" ? "once" : undefined, // the default stays out of the hash
+    cancellation: options.cancellation ?? "all",
     limit_by: limitByField(options.limitBy),
     on: subscriptions(options.on, "on"),
     cancel_on: subscriptions(options.cancelOn, "cancelOn"),
-    strict: strict || undefined,
     after_failure: undefined as true | undefined,
     immediate_after_failure: undefined as true | undefined,
   };
@@ -92,18 +81,8 @@ export function define(
   }
   const hash = sha256(JSON.stringify([fields, options.version, ...keys.ids])).slice(0, 24);
   const spec: TaskSpec = { ...options, name, hash };
-  const kind = { isBatch, isFailureHandler: false, strict };
+  const kind = { isBatch, isFailureHandler: false };
   return { name, queue, hash, spec, options, schema, ...kind, fields: { ...fields, definition: hash }, handler };
-}
-
-/**
- * Whether a cancellation request interrupts a step that outlasts the grace period. Release 0.2.0 promised to let the step
- * finish, and 0.3.0 promised to interrupt it. A task gets the later behavior only if it has an option that 0.2.0 lacked.
- */
-export function allowsInterruption({ options, fields, strict }: Definition): boolean {
-  if (strict) return true;
-  const { cancellation, isolation, cancelOn, on, limitBy } = options;
-  return [cancellation, isolation, cancelOn, on, limitBy, fields.no_history, fields.after_failure].some(Boolean);
 }
 
 /** The same task, registered so that the server starts its `afterFailure` handler. */
@@ -113,9 +92,13 @@ export function withAfterFailure(definition: Definition, immediate: boolean): De
   return { ...definition, hash, fields: { ...definition.fields, ...handler, definition: hash } };
 }
 
-export function checkStrictLevel(level: unknown = 0): number {
-  if (level === 0 || level === 1) return level;
-  throw new BadValue("strict", `${inspect(level)} is not a strict level`, "use 1, or 0 for none");
+export function checkStrict(level: unknown = 1): void {
+  if (level === 1) return;
+  throw new BadValue(
+    "strict",
+    `${inspect(level)} is not valid, because every app has the same behavior`,
+    "remove the option",
+  );
 }
 
 export function checkTaskDefaults(defaults: TaskDefaults, keys: Keyring): TaskDefaults {

@@ -22,7 +22,7 @@ export interface LogContext {
  */
 export const isReplaying = (): boolean => {
   const scope = scopes.getStore();
-  return !!scope && !scope.step && scope.run.delivered < (scope.run.claim.replays_before ?? 0);
+  return !!scope && !scope.step && scope.run.isReplaying;
 };
 
 /** Returns the fields to add to a log record, or an empty object outside a handler. It fits Pino's `mixin` option. */

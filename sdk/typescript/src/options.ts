@@ -9,7 +9,7 @@ export type Backoff =
 
 /** When a failed attempt is retried. A step's options default to those of its task. */
 export interface RetryOptions {
-  /** How often a failed attempt is retried. Defaults to 0. */
+  /** How often a failed attempt is retried. Defaults to 0, to 1 for a batch task, and to at least 30 for an undo. */
   retries?: number;
   backoff?: Backoff;
   /** Errors of these classes are not retried. */
@@ -57,7 +57,7 @@ export interface TaskOptions extends RetryOptions {
   /**
    * Where a cancellation request is thrown. With `"all"`, the default, every open wait and later step throws it, unless
    * it is marked `cleanup`. With `"once"`, the oldest one throws it, and the steps that its branch starts then run.
-   * Passing either value also interrupts a step that outlasts the worker's `grace`.
+   * In both cases, the request interrupts a step that outlasts the worker's `grace`.
    */
   cancellation?: "all" | "once";
   /**
@@ -120,7 +120,8 @@ export interface StepOptions extends WaitOptions, RetryOptions {
   /**
    * In an `afterFailure` handler, names the steps or children of the failed run that this step undoes. They must have this
    * step's `key`. A retry of the run redoes them with new idempotency keys. The function is called even if they have no
-   * result, so it must do nothing if there is nothing to undo. An empty array declares that the handler undoes nothing.
+   * result, so it must do nothing if there is nothing to undo. If the run never started, the function isn't called and the
+   * step returns undefined. An empty array declares that the step undoes nothing.
    */
   undoes?: readonly string[];
   /** Like `undoes`, but for the steps or children of these names with any key, as in a loop or `task.all`. */

@@ -27,7 +27,6 @@ import { planRequest, requestStepName, type TaskRequest } from "./runtime/reques
 import { NESTED_STEP, type Scope, scopes } from "./runtime/scope.js";
 import { warnIfItemIsNew } from "./runtime/skipped-items.js";
 import { planStep } from "./runtime/step-attempt.js";
-import { checkEarlierSubmissions } from "./runtime/strict.js";
 import { LIMIT_POINTERS } from "./runtime/worker-keys.js";
 
 /** A child run that has started. */
@@ -61,9 +60,7 @@ export const currentStep = (): Step | undefined => scopes.getStore()?.step;
  * The first argument of a handler. When the handler is waiting and no step is running, the run is suspended: the
  * pending promises never settle, and the handler is later called again with the saved outcomes.
  */
-export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict = 0 | 1> {
-  /** The app's strict level, only for the type checker. */
-  declare readonly "~strict"?: Strict;
+export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
   /** The run's ID. */
   readonly id: string;
   /** The key with which the run was submitted. */
@@ -343,9 +340,15 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict
     }
   }
 
-  /** Reports the run's progress as a percentage, a message or both. It clamps the percentage, and ignores NaN. */
+  /**
+   * Reports the run's progress as a percentage, a message or both. It clamps the percentage, and ignores NaN. A replay
+   * doesn't move the progress backwards.
+   */
   progress(percent?: number, message?: string): void {
-    this.#report(this.#runs, "progress", progressFields(this.#run, percent, message));
+    const fields = progressFields(this.#run, percent, message);
+    if (this.#currentScope().step) this.#report(this.#runs, "progress", fields);
+    else if (!this.#run.isReplaying)
+      this.#report(this.#runs, "progress", { ...fields, started_after: this.#run.delivered });
   }
 
   /** Reads the value of a signal or a published event. */
@@ -456,7 +459,6 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict
       }
       const plan = prepare(key);
       if (plan.keys?.length === 0) return Promise.resolve(plan.read(undefined!, []));
-      checkEarlierSubmissions(run);
       const operation = run.open(name, plan.keys ?? [key], plan, cleanup);
       const abandon = () => {
         (run.abortedSteps ??= new AbortedSteps()).noteAborted(operation, signal?.reason);
@@ -472,7 +474,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json", Strict
 
   #currentScope(): Scope {
     const scope = scopes.getStore();
-    return scope?.task === this ? scope : this.#scope;
+    return scope?.task === this && scope.step ? scope : this.#scope;
   }
 
   #count(what: string): number {

@@ -15,7 +15,7 @@ import { startHeartbeat } from "./runtime/heartbeat.js";
 import { IdleExit } from "./runtime/idle-exit.js";
 import { healthAddress, listenError } from "./runtime/probes.js";
 import { joinProcess } from "./runtime/process.js";
-import { type Call, type Registration, WAIT_MS } from "./runtime/protocol.js";
+import { type Call, PROTOCOL, type Registration, WAIT_MS } from "./runtime/protocol.js";
 import { type MemorySize, processLimits, Retirement, type Supervision } from "./runtime/recycling.js";
 import { WorkerKeys } from "./runtime/worker-keys.js";
 import type { Server } from "./server.js";
@@ -152,9 +152,21 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
   async function register(): Promise<void> {
     const origin = { host: hostname(), pid: process.pid, ...processIdentity(!server.url) };
     const catalog = { queues, tasks: [...tasks.values()].map((task) => task.fields), limits: [...limits.values()] };
-    const fields = { protocol: 1, app, sdk: `typescript/${VERSION}`, ...origin, ...catalog, slots, lease_ms: leaseMs };
+    const fields = {
+      protocol: PROTOCOL,
+      app,
+      sdk: `typescript/${VERSION}`,
+      ...origin,
+      ...catalog,
+      slots,
+      lease_ms: leaseMs,
+    };
     const registration = call<Registration>("register", { ...fields, features: FEATURES });
     const { warnings } = await registration.catch((error: FlowFabricError) => {
+      if (error.field === "protocol") {
+        const problem = `the server doesn't support version ${PROTOCOL} of the worker protocol`;
+        throw new FlowFabricError(problem, { code: "old_server", advice: "upgrade all servers before their workers" });
+      }
       const [, index, option] = /^tasks\[(\d+)\]\.(.+)/.exec(error.field) ?? [];
       const task = catalog.tasks[Number(index)];
       throw task ? new FlowFabricError(`${option} of task "${task.name}": ${error.message}`, error) : error;

@@ -166,13 +166,6 @@ await app.remote(Bill).submit(1n);
 
 const agentOptions = { model: { doGenerate: undefined } };
 const onFinish = () => undefined;
-const strictApp = new App("types.db", { strict: 1 });
-strictApp satisfies App;
-app.task("kept", (task) => void { onFinish, ...durable(task, agentOptions) });
-strictApp.task("helper", (task: Task) => task.id);
-// @ts-expect-error: a strict app's spread overwrites the callback
-strictApp.task("overwritten", (task) => void { onFinish, ...durable(task, agentOptions) });
-// @ts-expect-error: also with options
-strictApp.task("overwritten", { retries: 1 }, (task) => void { onFinish, ...durable(task, agentOptions) });
-// @ts-expect-error: also with a contract
-strictApp.task(Bill, (task) => void { onFinish, ...durable(task, agentOptions) });
+new App("types.db", { strict: 1 }) satisfies App;
+// @ts-expect-error: the spread overwrites the callback
+app.task("overwritten", (task) => void { onFinish, ...durable(task, agentOptions) });

@@ -23,7 +23,7 @@ class ChatState {
 }
 
 async function start(context, model, options = {}) {
-  const app = new App("unused.db", { strict: 1, logger: { warn() {} }, encryptionKeys: [["k1", "1a".repeat(32)]] });
+  const app = new App("unused.db", { logger: { warn() {} }, encryptionKeys: [["k1", "1a".repeat(32)]] });
   const reply = app.task("reply", { retries: 0 }, async (task, messages) => {
     const refund = ({ order }) => (task.emit({ type: "data-receipt", data: order }), `sent ${order}`);
     const tools = {

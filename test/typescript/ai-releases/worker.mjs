@@ -8,7 +8,7 @@ import { fakeModel } from "./support.mjs";
 
 const [store, mode] = process.argv.slice(2);
 const warn = (warning) => console.log(JSON.stringify({ warning }));
-const app = new App(store, { strict: 1, logger: { warn } });
+const app = new App(store, { logger: { warn } });
 
 const waitingBeforeSteps = (task) => ({
   approval: task.approval.bind(task),

@@ -76,7 +76,7 @@ async function step(input: Input): Promise<unknown> {
   return commit(input);
 }
 
-const app = new App(process.env.STORE_URL!, { strict: 1 });
+const app = new App(process.env.STORE_URL!);
 app.task("write", { retries: 2, values: "rich" }, async (task, input: Input) => {
   const effect = await (input.place === "step" ? task.step("write", () => step(input)) : commit(input));
   if (input.case === "empty") assert.equal(effect, undefined);

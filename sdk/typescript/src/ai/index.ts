@@ -63,8 +63,12 @@ type SavedResponse = Response & { discarded?: number; promptDigest?: string };
 type ShownCall = { chat?: ChatWriter; id: string; isRestricted?: true };
 type Options = DurableOptions<Model, Record<string, Tool>>;
 type Steps = Pick<Task, "step" | "approval" | "charge"> & { emit(text: never): void };
-/** Makes the compiler reject an `onFinish` that the spread would overwrite. */
-type StrictOptions<Strict> = 0 extends Strict ? unknown : { onFinish: (event: object) => Promise<void> };
+/** `onFinish` makes the compiler reject a callback that the spread would overwrite. */
+type SdkOptions<LanguageModel, Tools> = {
+  model: LanguageModel;
+  tools: Tools;
+  onFinish: (event: object) => Promise<void>;
+};
 
 const OPTIONS = `model tools name key stream approvals toolApproval approvalTimeout approvers approvalComments
   modelOptions toolOptions onFinish`.split(/\s+/);
@@ -81,19 +85,15 @@ const lateCallbacks = new WeakMap<object, LateCallbacks>();
  * Returns a model and tools for one conversation, whose calls are steps of `task`. Spread the result into the options
  * of `generateText`, `streamText` or `ToolLoopAgent`, before any other option.
  */
-export function durable<
-  LanguageModel extends { doGenerate: unknown },
-  Tools extends object = Record<never, never>,
-  Strict = 0 | 1,
->(
-  task: Steps & { "~strict"?: Strict },
+export function durable<LanguageModel extends { doGenerate: unknown }, Tools extends object = Record<never, never>>(
+  task: Steps,
   options: DurableOptions<LanguageModel, Tools>,
-): { model: NoInfer<LanguageModel>; tools: NoInfer<Tools> } & StrictOptions<Strict> {
+): SdkOptions<NoInfer<LanguageModel>, NoInfer<Tools>> {
   const conversation = new Conversation(task, options as unknown as Options);
   return {
     ...conversation.approvals.sdkOptions(),
     ...conversation.checks.sdkOptions(),
-    ...(conversation.sdkOptions() as StrictOptions<Strict> & object),
+    onFinish: (event) => conversation.finish(event),
     model: conversation.model() as LanguageModel,
     tools: conversation.tools() as Tools,
   };
@@ -141,17 +141,14 @@ class Conversation {
     this.#key = options.key === undefined ? String(counts.get(this.#name)) : `[${options.key}]`;
   }
 
-  /** A strict app always gets an `onFinish`, so that it notices if the AI SDK calls another one instead. */
-  sdkOptions(): object {
+  /** Every conversation has an `onFinish`, so that it notices if the AI SDK calls another one instead. */
+  async finish(event: { steps?: unknown[] }): Promise<void> {
     const callback = this.options.onFinish;
-    const onFinish = async (event: { steps?: unknown[] }) => {
-      const responses = event.steps?.length ?? 0;
-      this.#callbacks.noteFinish(this, responses !== this.#turn - this.#lastFinishedTurn);
-      this.#lastFinishedTurn = this.#turn;
-      this.checks.noteFinish(responses);
-      if (callback) await this.#callbacks.call(() => callback(event));
-    };
-    return callback || this.#run?.definition.strict ? { onFinish } : {};
+    const responses = event.steps?.length ?? 0;
+    this.#callbacks.noteFinish(this, responses !== this.#turn - this.#lastFinishedTurn);
+    this.#lastFinishedTurn = this.#turn;
+    this.checks.noteFinish(responses);
+    if (callback) await this.#callbacks.call(() => callback(event));
   }
 
   model(): unknown {
@@ -234,11 +231,11 @@ class Conversation {
     this.#problems.set(this.#fatal ?? error, { warning: `streamText had failed (${String(error)}). ${advice}` });
   }
 
-  /** A handler that iterates over the stream does receive the error, so only a strict app ends the attempt. */
+  /** Ends the attempt, because a handler that awaits `result.text` would hang. */
   #reportHang(error: unknown): void {
     const problem = "streamText has failed, and this release of the AI SDK never settles result.text after that";
     this.#warn(`${problem}. Install ai@${OLDEST_FOR_STREAM_ERRORS} or later.`);
-    if (this.#run?.definition.strict) void endWithError(this.#run, error);
+    if (this.#run) void endWithError(this.#run, error);
   }
 
   /** The handler may have passed the AI SDK's approval request to a client, so this isn't always a mistake. */

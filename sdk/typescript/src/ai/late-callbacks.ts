@@ -67,7 +67,7 @@ export class LateCallbacks {
     while ((this.#hasStreamed || this.#running.size > 0) && !run.outcome) {
       await new Promise((resolve) => nextTick(resolve)); // after the handler's microtasks, but before another outcome
       const open = [...this.#running];
-      if (open.length === 0 && run.definition.strict) open.push(...this.#checkOtherCallbacks(run));
+      if (open.length === 0) open.push(...this.#checkOtherCallbacks(run));
       if (open.length === 0) return;
       await Promise.allSettled(open);
     }
@@ -76,7 +76,7 @@ export class LateCallbacks {
   /** Returns the steps to wait for. `ToolLoopAgent.stream` can add a callback without replacing the adapter's. */
   #checkOtherCallbacks(run: Invocation): Promise<unknown>[] {
     if ([...this.#unfinished.values()].some(({ isAbandoned }) => !isAbandoned())) {
-      const problem = "strict mode must see each stream finish, but the AI SDK never called the onFinish of durable()";
+      const problem = "a stream may be unfinished, because the AI SDK never called the onFinish of durable()";
       const advice =
         "pass your onFinish or onEnd callback to durable() as onFinish, spread the whole result of durable() " +
         "into the options, and read the stream to its end or abort it";
@@ -86,7 +86,7 @@ export class LateCallbacks {
     // Work of an earlier turn may have lost a race, so its branch must not continue.
     const overtaken = open.find(({ turn }) => turn.isOver);
     if (overtaken) {
-      const problem = "strict mode forbids returning after streamText while this step is running";
+      const problem = "the task returned after streamText while this step is running";
       const advice = "pass onFinish to durable(), or abort the step with its signal option";
       throw new BadValue(overtaken.steps[0].name, problem, advice);
     }

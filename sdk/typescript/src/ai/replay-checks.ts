@@ -1,10 +1,10 @@
-// Reports conversations whose replay can go wrong. Correct programs can look the same, so only strict apps fail.
+// Fails a run whose conversations can go wrong in a replay.
 
 import { createHash } from "node:crypto";
 import { BadValue } from "../client/errors.js";
 import type { Invocation } from "../runtime/invocation.js";
 import { scopes } from "../runtime/scope.js";
-import { failRuns } from "../runtime/strict.js";
+import { failRuns } from "../runtime/ending.js";
 import type { Part, Response, ToolCall } from "./model.js";
 
 const PLAIN_MODEL_ADVICE = "In prepareStep, return the model of another durable() call, and don't override model";
@@ -31,7 +31,6 @@ export class ReplayChecks {
   /** The first prompts whose saved responses went to a conversation with another prompt. */
   readonly #replacedPrompts = new Set<string>();
   readonly #calls = new Map<unknown, (tool: string) => void>();
-  readonly #warnings = new Set<string>();
   /** The calls of durable models whose end the AI SDK has not reported. */
   #openModelCalls = 0;
   /** The responses of durable models that no `onFinish` event has listed. */
@@ -45,7 +44,7 @@ export class ReplayChecks {
       if (scopes.getStore()?.step || this.#openModelCalls-- > 0) return;
       this.#report("model", UNSAVED_RESPONSE, PLAIN_MODEL_ADVICE);
     };
-    return this.run?.definition.strict ? { experimental_onLanguageModelCallEnd: onEnd } : {};
+    return this.run ? { experimental_onLanguageModelCallEnd: onEnd } : {};
   }
 
   noteModelCall(): void {
@@ -84,10 +83,6 @@ export class ReplayChecks {
   }
 
   #report(field: string, problem: string, advice: string): void {
-    const { run } = this;
-    if (run?.definition.strict)
-      failRuns(run, new BadValue(field, `${problem}. This is an error in strict mode`, advice));
-    if (!this.#warnings.has(problem)) run?.host.hooks.warn(`in run ${run.claim.run}, ${problem}. ${advice}.`);
-    this.#warnings.add(problem);
+    if (this.run) throw failRuns(this.run, new BadValue(field, problem, advice));
   }
 }

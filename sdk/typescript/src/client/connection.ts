@@ -99,8 +99,6 @@ export class Connection {
   whileWaiting = <T>(wait: () => Promise<T>): Promise<T> => wait();
   /** The run whose handler is making the call. */
   currentRunId = (): string | undefined => undefined;
-  /** Throws if strict mode forbids the calling code to submit the task without a key. */
-  checkUnkeyedSubmission?: (task: string) => void;
   readonly longPolls = new LongPolls();
   #submissions = this.#newBatcher();
 

@@ -35,6 +35,10 @@ export interface RunDescription {
   /** The ID of the run that started this one. */
   parent?: string;
   progress?: { percent?: number; message?: string };
+  /** How many children the run has started. */
+  childCount?: number;
+  /** How many of those children have finished. */
+  finishedChildCount?: number;
   /** The last failure, with its stack trace. */
   error?: StoredError;
   approvals?: { name: string; key?: string; question: string; askedAt: Date; dueAt?: Date }[];
@@ -118,7 +122,7 @@ export type StreamEvent<T = unknown> = { id: number; step?: string; key?: string
 );
 
 const RUN_FIELDS = `id task status queue key tags attempt parent progress error approvals why reason dismissed warnings
-  created_at started_at finished_at resumes_at expires_at retained_until`.split(/\s+/);
+  child_count finished_child_count created_at started_at finished_at resumes_at expires_at retained_until`.split(/\s+/);
 const STEP_FIELDS =
   "name key kind status seq result attempts error by actor approvers comment child started_at finished_at due_at";
 const PREVIEW_FIELDS =

@@ -84,8 +84,9 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
   }
 
   /**
-   * Signals the unfinished run that has `key`. If there is none, the same commit starts one with `input`. For 7 days, a
-   * repeat with the same `signalKey` sends nothing and returns the first receiver, even if that run has finished.
+   * Signals the run that holds `key`. If there is none, the same commit starts one with `input`. By default, a failed run
+   * holds its key until it is retried or dismissed. For 7 days, a repeat with the same `signalKey` sends nothing and
+   * returns the first receiver, even if that run has finished.
    */
   async signalWithStart<Name extends SignalName<Signals>>(
     name: Name,
@@ -172,7 +173,6 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
       const options = spec.defaults ? withDefaults(spec.defaults(value), ownOptions) : ownOptions;
       checkOptions(options, transaction ? SQL_OPTIONS : SUBMIT_OPTIONS);
       checkKeyLength(options.key);
-      if (!options.key) this.#connection.checkUnkeyedSubmission?.(this.name);
       if (options.startAt && (options.delay || options.debounce)) {
         throw new BadValue("startAt", "cannot be combined with delay or debounce", "remove one of the options");
       }

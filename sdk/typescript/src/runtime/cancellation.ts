@@ -4,7 +4,6 @@
 // among the run's outcomes. An operation that has a record takes its outcome from the record alone, live and on replay.
 
 import { CancelRequested } from "../client/errors.js";
-import type { Hooks } from "../client/hooks.js";
 import { recordOf } from "./cancel-record.js";
 import { type SavedStep, stepId } from "./history.js";
 import { LegacyCancellation, type LegacyOwner } from "./legacy-cancellation.js";
@@ -18,10 +17,8 @@ const ASK_CHILD_ORDINAL = 1_000_000; // of the record that waits for a spared ch
 /** The invocation, as its cancellation sees it. */
 interface Owner extends LegacyOwner {
   readonly claim: ClaimedRun;
-  readonly host: { readonly hooks: Hooks };
   /** The handler has thrown, and only the cleanup of its other branches is left. */
   readonly isUnwinding: boolean;
-  readonly mayInterruptSteps: boolean;
   running(): object[] | undefined;
   post(type: string, fields: object): Promise<CommandResult>;
   receiveStep(step: WireStep): void;
@@ -47,9 +44,6 @@ export class Cancellation {
   readonly #legacy: LegacyCancellation;
   /** The children from `task.start` whose `result` has received the request. */
   readonly #sparedChildren = new Set<SavedStep>();
-  /** Steps that have timed out after the grace period, with the functions that would report their timeouts. */
-  readonly #timeouts = new Map<Operation, () => void>();
-  #hasWarned = false;
   #graceTimer?: NodeJS.Timeout;
   #isGraceOver = false;
   #roundsAfterThrow = 0;
@@ -65,7 +59,10 @@ export class Cancellation {
   /** If the operation has a record, the record becomes its outcome. Returns whether that is news. */
   applyRecord(operation: Operation): boolean {
     const record = operation.failure ? undefined : this.run.history.steps.get(stepId(recordOf(operation)));
-    if (!record) return false;
+    if (!record) {
+      if (this.#hasRunUnderOnce(operation)) this.rules.mode = "once";
+      return false;
+    }
     if (!record.seq) this.#openRecords.push(record);
     if (isChildResult(operation)) this.#sparedChildren.add(operation.steps[0]);
     operation.failure = {
@@ -123,15 +120,6 @@ export class Cancellation {
     return isSent || (pending.some((one) => isCompensation(one) && one.due.length > 0) && this.#askChildren());
   }
 
-  /** Returns true if the step has timed out after the grace period, so that the request interrupts it instead. */
-  deferTimeout(operation: Operation, report: () => void): boolean {
-    if (!this.#isGraceOver || this.run.mayInterruptSteps) return false;
-    if (!this.#mayReceive(operation)) return false;
-    this.#timeouts.set(operation, report);
-    this.run.notify();
-    return true;
-  }
-
   /** Continuing as new would cancel spared children without cleanup. Returns true if the run must wait for them. */
   askChildrenBeforeRestart(): boolean {
     return this.#askChildren() || this.#unfinishedChildren().length > 0;
@@ -147,6 +135,12 @@ export class Cancellation {
     return this.#roundsAfterThrow >= MAX_ROUNDS_AFTER_THROW;
   }
 
+  /** A worker of protocol 1 may have defaulted to "once". If it started an unmarked step after the request, that rule stays. */
+  #hasRunUnderOnce({ isCleanup, plan, turn, steps: [{ state }] }: Operation): boolean {
+    const hasStarted = state !== "absent" && state !== "withdrawn";
+    return !!this.run.claim.lenient && turn.followsCancel && hasStarted && !isCleanup && !plan.isShared;
+  }
+
   #isCleanup(operation: Operation): boolean {
     return operation.isCleanup || (this.rules.mode === "once" && operation.turn.followsCancel);
   }
@@ -160,24 +154,10 @@ export class Cancellation {
   #askServer(candidates: Operation[], pending: Operation[]): boolean {
     if (candidates.length === 0) this.stopGrace();
     if (candidates.length === 0 || this.#isWaitingFor(pending)) return false;
-    const receivers = this.run.mayInterruptSteps ? candidates : this.#withoutRunningSteps(candidates);
-    if (receivers.length === 0) return false;
-    if (receivers.length === candidates.length) this.stopGrace();
+    this.stopGrace();
     this.isSending = true;
-    this.run.holdBack(this.#deliverCancel(receivers).finally(() => (this.isSending = false)));
+    this.run.holdBack(this.#deliverCancel(candidates).finally(() => (this.isSending = false)));
     return true;
-  }
-
-  /** Warns once if a step has outlasted the grace period. */
-  #withoutRunningSteps(candidates: Operation[]): Operation[] {
-    const overdue = candidates.find(({ running }) => running)?.steps[0].name;
-    if (overdue && !this.#hasWarned) {
-      this.#hasWarned = true;
-      const problem = `run ${this.run.claim.run} was asked to cancel, and is still waiting for step "${overdue}"`;
-      const advice = "Give the step a timeout, or set the task's cancellation option to interrupt it.";
-      this.run.host.hooks.warn(`${problem} after ${this.rules.graceMs / 1000} s. ${advice}`);
-    }
-    return candidates.filter((one) => !one.isAttempting || this.#timeouts.has(one));
   }
 
   /** The spared children that a compensation must wait for. */

@@ -6,7 +6,6 @@ import { inValue } from "../client/encrypted-parts.js";
 import { decode } from "../client/values.js";
 import { type SavedStep, stepId } from "./history.js";
 import type { Invocation } from "./invocation.js";
-import { checkChildInputs } from "./strict.js";
 
 export type ChildRequest = readonly [fields: object, json: string | undefined];
 
@@ -39,7 +38,6 @@ export function prepareGroup(
   for (const key of inputs_digest ? requests.keys() : []) {
     const saved = run.history.steps.get(stepId({ name, key }))?.inputs_digest;
     if (!saved) continue;
-    checkChildInputs(run, name, saved, inputs_digest!);
     const [fields, json] = requestOf(key);
     if (saved !== inputs_digest) void run.post("start_child", { ...fields, name, key }, json);
     break;

@@ -7,10 +7,10 @@ import type { DecryptionFailed } from "../client/errors.js";
 import { describeError, failureFields, reportFailure, isUnlisted } from "./failure.js";
 import { packResult } from "./results.js";
 import { sendSnooze } from "./snooze.js";
-import { failedSteps } from "./history.js";
+import { failedSteps, timedOutWaits } from "./history.js";
 import type { Invocation } from "./invocation.js";
 import type { Operation } from "./operation.js";
-import type { WireStep } from "./protocol.js";
+import type { StepName, WireStep } from "./protocol.js";
 
 const unusedSteps = (run: Invocation) => (run.claim.history && !run.definition.isBatch ? run.unusedSteps() : undefined);
 
@@ -69,20 +69,37 @@ async function reportError(run: Invocation, error: unknown, isShared: boolean): 
   const open = run.cancellation ? undefined : run.abortedSteps?.toReopen(error);
   if (error instanceof Snooze) return sendSnooze(run, error, { unused, open });
   // Another attempt of the handler would throw these errors again.
-  const isFinal = [StepFailed, BadValue, BudgetExceeded].some((kind) => error instanceof kind);
+  const wait = findTimedOutWait(error);
+  const isFinal = !!wait || [StepFailed, BadValue, BudgetExceeded].some((kind) => error instanceof kind);
   const { noRetry, retryOn } = run.definition.options;
   const isExcluded = hasCode(error, "payload_too_large") || isUnlisted(error, retryOn);
   const fields = failureFields(error, noRetry, isFinal || isExcluded);
   if (error instanceof RetryAfter && !run.claim.retries) {
     fields.error.message = fields.error.message.replace(/$/m, " (the run has no retries; set retries on its task)");
   }
-  const step = error instanceof StepFailed ? failedSteps.get(error) : undefined;
+  const step = error instanceof StepFailed ? failedSteps.get(error) : wait;
   await fail(
     run,
     error,
     "finish",
     isShared ? { ...fields, final: false } : { ...fields, ...step, unused, unusable, open },
   );
+}
+
+/** `Promise.any` wraps the timeouts of its waits. */
+function findTimedOutWait(error: unknown): StepName | undefined {
+  const reasons: unknown[] = error instanceof AggregateError ? error.errors : [error];
+  const waits = reasons.map((reason) => timedOutWaits.get(reason as object));
+  return waits.every(Boolean) ? waits[0] : undefined;
+}
+
+/** Fails the runs of a handler permanently, even if the handler catches the error. */
+export function failRuns(first: Invocation, error: BadValue): BadValue {
+  for (const run of first.inHandler ?? [first]) {
+    run.violation ??= error;
+    void endWithError(run, error);
+  }
+  return error;
 }
 
 /** The input or a signal does not fit its schema. The server knows whether another definition might accept it. */

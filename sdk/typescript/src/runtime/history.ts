@@ -133,6 +133,9 @@ function storedValue(wire: WireStep): Pick<SavedStep, "json" | "deepValue"> {
 /** The step of each `StepFailed`, which `finish` reports as the cause of the run's failure. */
 export const failedSteps = new WeakMap<StepFailed, { name: string; key: string }>();
 
+/** The wait of each `TimeoutError`, which `finish` reports so that a manual retry waits again. */
+export const timedOutWaits = new WeakMap<object, { name: string; key: string }>();
+
 export function failureOf({ name, key, error }: SavedStep, options?: { cause: unknown }): StepFailed {
   const failure = new StepFailed(error, { code: "step_failed", field: name, ...options });
   failedSteps.set(failure, { name, key });
@@ -147,5 +150,7 @@ export function valueOf<T>(step: SavedStep, cause?: unknown): T {
   if (state === "completed") return (deepValue ?? read(decode(json), value_types, name, isChild)) as T;
   if (state === "failed") throw failureOf(step, { cause });
   const problem = state === "withdrawn" ? "was cancelled by an earlier invocation" : "timed out";
-  throw new TimeoutError(`"${name}" ${problem}`, { code: "timeout", field: name });
+  const timeout = new TimeoutError(`"${name}" ${problem}`, { code: "timeout", field: name });
+  if (state === "timed_out") timedOutWaits.set(timeout, { name, key: step.key });
+  throw timeout;
 }

@@ -19,7 +19,7 @@ import { BadValue, CancelRequested, DecryptionFailed, FlowFabricError, hasCode }
 import type { Hooks } from "../client/hooks.js";
 import type { Encrypted } from "../client/keyring.js";
 import { withField } from "../client/values.js";
-import { allowsInterruption, type Definition } from "../definition.js";
+import type { Definition } from "../definition.js";
 import type { AbortedSteps } from "./aborted-steps.js";
 import { CANCEL_STEP } from "./cancel-record.js";
 import { Cancellation } from "./cancellation.js";
@@ -88,10 +88,8 @@ export class Invocation {
   readonly unsaved = new Set<RunningStep>();
   abortedSteps?: AbortedSteps;
   hiddenProblems?: HiddenProblems;
-  /** The error of a rule of strict mode, which replaces the handler's outcome. */
+  /** An error that fails the run even if the handler catches it. */
   violation?: Error;
-  /** In strict mode, the first task that the handler has submitted outside a step without a key. */
-  unkeyedTask?: string;
   /** The longest delay that a `Snooze` has asked for, and the `running` entries of the steps that threw one. */
   snoozeMs?: number;
   snoozedSteps?: object[];
@@ -106,8 +104,6 @@ export class Invocation {
   isLost = false;
   /** The run stays in the worker, but only waits for the server. */
   isIdle = false;
-  /** The handler has passed a step option that has the effect described at `allowsInterruption`. */
-  hasInterruptingOption = false;
   /** Set when the invocation has finished. From then on its promises never settle. */
   outcome?: Outcome;
   /** What the handler threw, if the outcome is a failure. */
@@ -247,9 +243,9 @@ export class Invocation {
     return this.#onUnwound !== undefined;
   }
 
-  /** Whether a cancellation request interrupts steps after the grace period. */
-  get mayInterruptSteps(): boolean {
-    return this.isUnwinding || this.hasInterruptingOption || allowsInterruption(this.definition);
+  /** The handler is repeating code that it ran before its last wait. */
+  get isReplaying(): boolean {
+    return this.delivered < (this.claim.replays_before ?? 0);
   }
 
   /**

@@ -31,6 +31,8 @@ export interface ClaimedRun extends Pick<RunDescription, "task" | "key" | "tags"
   lease: string;
   queue?: string;
   retried?: number;
+  /** A worker of protocol 1 has saved steps of the run, under rules that allowed more. */
+  lenient?: boolean;
   created_at: number;
   retries?: number;
   retries_left?: number;
@@ -76,6 +78,7 @@ export interface CommandResult {
 /** Sends a request until the server has answered it, or until the signal is aborted. */
 export type Call = <T>(route: string, fields: object, signal?: AbortSignal, commands?: string) => Promise<T>;
 
+export const PROTOCOL = 2;
 /** As `after` in a request for events, it asks for no finished steps. */
 export const AFTER_ALL_STEPS = 2 ** 31 - 1;
 export const WAIT_MS = 20_000;

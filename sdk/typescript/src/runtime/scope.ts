@@ -16,7 +16,7 @@ export interface Scope {
   sent?: number;
   events?: StepEvents;
   isOver?: boolean;
-  /** An `onFailure` hook has inherited the scope of a strict task. */
+  /** A hook or middleware has inherited the handler's scope. */
   isHook?: true;
   hasWarned?: true;
 }
@@ -25,8 +25,8 @@ export interface Scope {
 const shared = globalThis as Record<symbol, AsyncLocalStorage<Scope> | undefined>;
 export const scopes = (shared[Symbol.for("flowfabric.scopes")] ??= new AsyncLocalStorage<Scope>());
 
-/** A hook is not replayed, so the rules of strict mode don't apply to it. */
+/** A hook is not replayed, so its calls are not recorded. */
 export function callAsHook<T>(hook: () => T): T {
   const scope = scopes.getStore();
-  return scope?.run.definition.strict && !scope.step ? scopes.run({ ...scope, isHook: true }, hook) : hook();
+  return scope && !scope.step ? scopes.run({ ...scope, isHook: true }, hook) : hook();
 }

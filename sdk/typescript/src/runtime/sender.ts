@@ -3,7 +3,7 @@ import { Batcher } from "../client/batcher.js";
 import { backoffMs, pause } from "../client/connection.js";
 import { FlowFabricError } from "../client/errors.js";
 import type { Command, Invocation } from "./invocation.js";
-import type { Call, ClaimedRun, CommandResult } from "./protocol.js";
+import { type Call, type ClaimedRun, type CommandResult, PROTOCOL } from "./protocol.js";
 import { setImmediate } from "./timers.js";
 
 export type Claim = { fields: object; accept(runs: ClaimedRun[], isCancelled?: boolean): void };
@@ -66,7 +66,7 @@ export class Sender extends Batcher<Command> {
     const commands = `[${batch.map(({ body }) => body).join()}]`;
     let response: { results: CommandResult[]; runs?: ClaimedRun[] };
     try {
-      response = await this.host.call("commands", { claim: claim?.fields }, undefined, commands);
+      response = await this.host.call("commands", { protocol: PROTOCOL, claim: claim?.fields }, undefined, commands);
     } catch (error) {
       claim?.accept([]);
       if (!(error instanceof FlowFabricError)) return; // the worker has stopped

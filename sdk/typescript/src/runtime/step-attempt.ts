@@ -17,7 +17,7 @@ import { type Scope, scopes } from "./scope.js";
 import { sendSnooze, snoozeFromStep } from "./snooze.js";
 import { StepArgument } from "./step-argument.js";
 import { clearTimeout, MAX_TIMER_MS, now, setTimeout } from "./timers.js";
-import { checkUndoes, declareUndo } from "./undo.js";
+import { checkUndoes, declareUndo, defaultRetries } from "./undo.js";
 import { abortAndWatch } from "./watched-abort.js";
 
 /** Checks the options of `task.step`, and returns a plan whose `perform` makes one attempt. */
@@ -30,7 +30,6 @@ export function planStep<T>(
   const { hooks, stragglers, runningSteps, settings } = run.host;
   const { noRetry = run.definition.options.noRetry, limits = [], atMostOnce = false, schema } = options;
   const { retryOn = run.definition.options.retryOn } = options;
-  const retries = atMostOnce ? 0 : (options.retries ?? run.claim.retries ?? 0);
   const timeoutMs = optionalMs(options.timeout, "timeout");
   const input = decode(encode(options.input, "input", 65_536));
   const retry = retryFields(options);
@@ -41,7 +40,7 @@ export function planStep<T>(
     throw new BadValue("schema", "this is not a schema", "pass a Standard Schema, such as one from Zod");
   }
   const undoes = checkUndoes(run, options);
-  if (options.atMostOnce !== undefined) run.hasInterruptingOption = true;
+  const retries = atMostOnce ? 0 : (options.retries ?? defaultRetries(run, undoes));
   const caller = new AsyncResource("flowfabric.step");
   let cause: unknown;
   let latest: Scope | undefined;
@@ -150,8 +149,7 @@ export function planStep<T>(
         const fields = { ...retry, ...failure, input, cleanup: operation.steps[0].isCleanup };
         run.host.enforceTimeout(call, fields, () => abandon(0, stepTimeoutError(name, timeoutMs)));
       } else if (timeoutMs !== undefined) {
-        const report = () => abandon(0, stepTimeoutError(name, timeoutMs));
-        const timeOut = () => run.cancellation?.deferTimeout(operation, report) || report();
+        const timeOut = () => abandon(0, stepTimeoutError(name, timeoutMs));
         timer = setTimeout(timeOut, Math.min(timeoutMs, MAX_TIMER_MS));
       }
       const running = scopes.run(scope, async () => finishStepResult(run, await work(step), name, controller));
@@ -192,7 +190,9 @@ export function planStep<T>(
   }
 
   function read(step: SavedStep): T | Promise<T> {
-    if (schema && step.state === "completed") return validate(schema, valueOf(step), step.name) as Promise<T>;
+    const isSkippedUndo = undoes && step.json === undefined; // the failed run never started
+    if (schema && step.state === "completed" && !isSkippedUndo)
+      return validate(schema, valueOf(step), step.name) as Promise<T>;
     if (step.state !== "failed" || cause !== undefined) return valueOf<T>(step, cause);
     const failure = failureOf(step);
     restoreCause(failure, step.error ?? {}, (message) => hooks.warn(message));

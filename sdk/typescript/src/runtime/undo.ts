@@ -7,6 +7,7 @@ import type { SavedStep } from "./history.js";
 import type { Invocation } from "./invocation.js";
 
 const MAX_UNDONE = 32;
+const MIN_UNDO_RETRIES = 30; // as on the server
 const NOT_READY_DELAY_MS = 1000;
 
 /** The fields of `start_step`. `undoes_all` makes the command an undo, even if it is empty. */
@@ -33,6 +34,11 @@ export function checkUndoes(
   const undoes = checkNames(run, "undoes", options.undoes);
   const undoes_all = checkNames(run, "undoesAll", options.undoesAll);
   return undoes.length > 0 && undoes_all.length === 0 ? { undoes } : { undoes, undoes_all };
+}
+
+/** The retries of a step that doesn't set its own. */
+export function defaultRetries({ claim: { retries = 0 } }: Invocation, names: UndoFields | undefined): number {
+  return names?.undoes.length || names?.undoes_all?.length ? Math.max(retries, MIN_UNDO_RETRIES) : retries;
 }
 
 /** Records the undo before its function is called. Returns whether the attempt may begin. */

@@ -1,44 +1,20 @@
-// Strict mode, and the other ways in which a failed run stays recoverable.
+// The ways in which a failed run stays recoverable.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { App, Snooze, TestApp } from "flowfabric";
 import { collect } from "./helpers.js";
 
-const strictApp = () => new App("unused.db", { strict: 1, logger: { warn: () => undefined } });
+const quietApp = () => new App("unused.db", { logger: { warn: () => undefined } });
 
-test("the level and a batch's retries are checked", () => {
-  for (const strict of [true, false, 2, "1"]) assert.throws(() => new App("unused.db", { strict } as never), /strict/);
-  assert.throws(() => strictApp().batch("flush", { size: 2 }, () => {}), /strict/);
-  strictApp().batch("flush", { size: 2, retries: 0 }, () => {});
-});
-
-test("a violation fails the run without a retry, even if it is caught", async (context) => {
-  const app = strictApp();
-  const mail = app.task("mail", (_task, value: number) => value);
-  const submit = async () => void (await mail.submit(1).catch(String));
-  const order = app.task("order", { retries: 3 }, (task) => task.sleep("pause", "1m").then(submit));
-  const parent = app.task("parent", { retries: 3 }, async (task) => {
-    await submit();
-    await task.run("child", mail, 2).catch(String);
-  });
-  const values = [1, 2];
-  const payroll = app.task("payroll", { retries: 3 }, async (task) => {
-    await task.all("pay", mail, values.reverse(), { concurrency: 1 }).catch(String);
-  });
-  const clock = await TestApp.start(app);
-  context.after(() => clock.close());
-  const runs = await Promise.all([order.submit(), parent.submit(), payroll.submit()]);
-  await clock.advance("1h");
-  for (const run of runs) {
-    await assert.rejects(run.result(), /strict/);
-    assert.equal((await run.describe()).attempt, 0);
-  }
-  assert.equal((await collect(app.runs({ task: "mail" }))).length, 2);
+test("the option strict accepts only 1", () => {
+  for (const strict of [true, false, 0, 2, "1"])
+    assert.throws(() => new App("unused.db", { strict } as never), /strict/);
+  new App("unused.db", { strict: 1 });
 });
 
 test("jobs and batches may submit and snooze", async (context) => {
-  const app = strictApp();
+  const app = quietApp();
   const mail = app.task("mail", () => {});
   const retriesLeft: unknown[] = [];
   const job = app.task("job", { retries: 1 }, async (task) => {
@@ -60,7 +36,7 @@ test("jobs and batches may submit and snooze", async (context) => {
 });
 
 test("a failure handler knows the tags, and whether the run started", async (context) => {
-  const app = strictApp();
+  const app = quietApp();
   const seen: unknown[] = [];
   const order = app.task("order", () => Promise.reject(new Error("down")));
   order.afterFailure((task, failure) => seen.push(failure.neverStarted, failure.tags.tenant, task.tags.tenant));
@@ -74,7 +50,7 @@ test("a failure handler knows the tags, and whether the run started", async (con
 });
 
 test("keys, steps and hooks may submit", async (context) => {
-  const app = strictApp();
+  const app = quietApp();
   const mail = app.task("mail", () => {});
   app.onFailure(() => mail.submit());
   const order = app.task("order", async (task) => {
@@ -90,7 +66,7 @@ test("keys, steps and hooks may submit", async (context) => {
 });
 
 test("a run holds its key until it is resolved", async (context) => {
-  const app = strictApp();
+  const app = quietApp();
   const order = app.task("order", () => Promise.reject(new Error("down")));
   const clock = await TestApp.start(app);
   context.after(() => clock.close());
@@ -104,7 +80,7 @@ test("a run holds its key until it is resolved", async (context) => {
 
 for (const moment of ["suspended", "invoked", "received"]) {
   test(`a group waits for a retried child until it has reported the failure: ${moment}`, async (context) => {
-    const app = strictApp();
+    const app = quietApp();
     const failed: string[] = [];
     const retryIf = async (now: string) => now === moment && failed.length > 0 && app.run(failed.pop()!).retry();
     const chunk = app.task("chunk", async (task, isSlow: boolean) => {
