@@ -168,8 +168,8 @@ export class App extends Client {
 
   /**
    * Replays the started, unfinished runs of this app's tasks, newest first, to learn which of them the local code would
-   * break. No step function, hook or middleware is called, and nothing is written. Code outside steps does run. For a
-   * run that has no steps, only the input is checked.
+   * break. No step function, hook or middleware is called, and nothing is written. Code outside steps does run, but its
+   * submissions, events and signals are not sent. For a run that has no steps, only the input is checked.
    */
   check(options: CheckOptions = {}): Promise<CheckResult[]> {
     return this.checker().check(options);

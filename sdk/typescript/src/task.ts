@@ -1,4 +1,5 @@
 import { checkApprovers } from "./approvers.js";
+import type { OutgoingCall } from "./client/call-recorder.js";
 import { type AnySignals, type IfDeclared, parseWith, type SchemaOutput, type SignalName } from "./client/contract.js";
 import { packFor, signalSchema, type TaskSpec } from "./client/contract.js";
 import { BadValue, BudgetExceeded, type StepFailed } from "./client/errors.js";
@@ -17,12 +18,13 @@ import { AbortedSteps } from "./runtime/aborted-steps.js";
 import { prepareGroup, startChild } from "./runtime/children.js";
 import { endSuccessfully, rejectWait, reportHiddenProblems } from "./runtime/ending.js";
 import { ExposedValues } from "./runtime/exposed-values.js";
-import { failureOf, type SavedStep, sha256, valueOf } from "./runtime/history.js";
+import { failureOf, RECORDED_CALLS, type SavedStep, sha256, valueOf } from "./runtime/history.js";
 import { type MessageNames, type MessageValues, planReceive, type TaskMessage } from "./runtime/inbox.js";
 import type { Invocation, Runs } from "./runtime/invocation.js";
 import { type Operation, type Plan, TaskPromise } from "./runtime/operation.js";
 import { progressFields } from "./runtime/progress.js";
 import { StepEvents } from "./runtime/recent-emits.js";
+import { RecordedCalls } from "./runtime/recorded-calls.js";
 import { planRequest, requestStepName, type TaskRequest } from "./runtime/requests.js";
 import { NESTED_STEP, type Scope, scopes } from "./runtime/scope.js";
 import { warnIfItemIsNew } from "./runtime/skipped-items.js";
@@ -85,6 +87,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     this.#runs = runs;
     this.#run = runs[0];
     this.#scope = { task: this, run: runs[0], emitted: 0 };
+    if (!runs[0].definition.isBatch) this.#scope.recorder = (call, send, placeholder) => this.#record(call, send, placeholder);
     const { run, key, tags = {}, attempt = 0, scheduled_for, created_at, retries_left = 0 } = runs[0].claim;
     [this.id, this.key, this.tags, this.attempt] = [run, key, tags, attempt];
     this.scheduledFor = scheduled_for ? new Date(scheduled_for) : undefined;
@@ -351,6 +354,12 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
       this.#report(this.#runs, "progress", { ...fields, started_after: this.#run.delivered });
   }
 
+  #record<T>(call: OutgoingCall, send: () => Promise<T>, placeholder: T): Promise<T> {
+    const run = this.#run;
+    if (run.outcome) return run.isDryRun ? never() : send();
+    return (run.calls ??= new RecordedCalls(run)).send(call, send, placeholder);
+  }
+
   /** Reads the value of a signal or a published event. */
   #readMessage<T>(name: string, step: SavedStep, schema: Schema<unknown, T> | undefined) {
     const reject = (error: unknown) => rejectWait(this.#run, error, step);
@@ -452,6 +461,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
       const key = String(options.key ?? "");
       signal?.throwIfAborted();
       checkText(name, "name", 1, 128);
+      if (name === RECORDED_CALLS) throw new BadValue("name", `"${name}" is reserved`, "use another name");
       checkText(key, "key", 0, 256);
       checkOptions(options, [...WAIT_OPTIONS, ...known]);
       if (this.#currentScope().step || run.definition.isBatch) {

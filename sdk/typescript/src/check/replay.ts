@@ -25,6 +25,7 @@ const HOST = {
 } as unknown as Host;
 
 export class Replay extends Invocation {
+  override readonly isDryRun = true;
   /** Called before the handler receives a step's outcome. */
   onStep?: (step: SavedStep) => void;
   /** What left the handler. */

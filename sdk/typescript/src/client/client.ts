@@ -110,7 +110,7 @@ export class Client {
 
   /**
    * Publishes an event, and resolves with its ID once it is stored. It starts, wakes and cancels runs through `on`,
-   * `task.listen` and `cancelOn`. In a handler, publish inside a step, with the step's `idempotencyKey` as `key`.
+   * `task.listen` and `cancelOn`. A replay of a handler doesn't publish the event again.
    */
   publish(name: string, value?: unknown, options: PublishOptions = {}): Promise<string> {
     return publish(this.connection, name, value, options);

@@ -1,8 +1,9 @@
 // Published events. The server has the same limits for their names and subjects.
 
+import { recordCall, UNSENT_ID } from "./call-recorder.js";
 import type { Connection } from "./connection.js";
 import { BadValue } from "./errors.js";
-import { pack } from "./stored-values.js";
+import { pack, type Packed } from "./stored-values.js";
 import { currentTraceparent } from "./tracing.js";
 import { checkChoice, checkCount, checkOptions, checkText, type ValueMode, withField } from "./values.js";
 
@@ -54,6 +55,12 @@ export async function publish(connection: Connection, name: string, value: unkno
   checkChoice(options.values, "values", ["json", "rich"]);
   if (options.key !== undefined) checkText(options.key, "key", 1, 256);
   const packed = pack(value, "value", { values: options.values, maxBytes: 65_536 });
+  const target = `publish ${name}${options.subject ? ` ${options.subject}` : ""}`;
+  const call = { target, key: options.key, json: packed.json };
+  return recordCall(call, () => sendEvent(connection, name, packed, options), UNSENT_ID);
+}
+
+async function sendEvent(connection: Connection, name: string, packed: Packed, options: PublishOptions) {
   const { json, types } = await connection.keys.encryptMessage(packed, "value");
   const fields = {
     name: checkEventName(name),

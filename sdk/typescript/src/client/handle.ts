@@ -1,5 +1,6 @@
 import type { Connection } from "./connection.js";
 import type { Activity } from "./activity.js";
+import { type CallRecorder, currentRecorder, type OutgoingCall, UNSENT_ID } from "./call-recorder.js";
 import { type AnySignals, type Contract, type SignalInput, type SignalName } from "./contract.js";
 import { packFor, signalSchema, specOf, type TaskSpec } from "./contract.js";
 import { withSubject } from "./events.js";
@@ -10,7 +11,7 @@ import { MAX_MESSAGE_BYTES } from "./run-messages.js";
 import { DEFAULT_OPTIONS, RUN_OPTIONS, type RunDefaults, type RunOptions, withDefaults } from "./run-options.js";
 import { BadValue, TimeoutError } from "./errors.js";
 import { type StartPolicy, startPolicy } from "./start-window.js";
-import { restore } from "./stored-values.js";
+import { type Packed, restore } from "./stored-values.js";
 import { currentTraceparent } from "./tracing.js";
 import { followTransaction, type ScopedDriver, submitInTransaction } from "./transaction.js";
 import {
@@ -33,7 +34,9 @@ export interface SubmitOptions extends RunDefaults {
   signal?: AbortSignal;
 }
 
-type StartMessage = { kind: "signal" | "request"; json: string };
+type StartMessage = { kind: "signal" | "request"; name: string; key?: string; value: Packed };
+type Prepared = { packed: Packed; options: SubmitOptions };
+type InOrder = (check: Promise<unknown>) => Promise<unknown>;
 
 const SQL_OPTIONS = [...RUN_OPTIONS, "key", "uniqueUntil", "delay", "transaction", "signal"];
 const SUBMIT_OPTIONS = [...DEFAULT_OPTIONS, "transaction", "signal"];
@@ -97,7 +100,7 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     if (signalKey !== undefined) checkText(signalKey, "signalKey", 1, 256);
     const [packed, schema] = [packFor(this.spec, value, "value"), signalSchema(this.spec, name)];
     if (schema) await validate(schema, restore(packed, "value"), "value");
-    return this.#submitWithMessage(input, rest, "signal", { name, key: signalKey }, packed);
+    return this.#submit(input, rest, { kind: "signal", name, key: signalKey, value: packed });
   }
 
   /**
@@ -122,7 +125,7 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     checkText(key, "requestKey", 1, 256);
     optionalMs(timeout, "timeout");
     const packed = packFor(this.spec, value, "value", MAX_MESSAGE_BYTES);
-    const run = await this.#submitWithMessage(input, rest, "request", { name, key }, packed);
+    const run = await this.#submit(input, rest, { kind: "request", name, key, value: packed });
     return run.request<Reply>(name, value, { key, timeout, signal: rest.signal }).catch((error: unknown) => {
       if (!(error instanceof TimeoutError)) throw error;
       const advice = `to keep waiting, repeat the call with the requestKey "${key}"`;
@@ -135,42 +138,73 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     return findRun(this.#connection, keyOrId, this.spec);
   }
 
-  async #submitWithMessage(
-    input: Input,
-    options: SubmitOptions,
-    kind: StartMessage["kind"],
-    fields: { name: string; key?: string },
-    value: ReturnType<typeof packFor>,
-  ): Promise<Run<Result, Signals, Event>> {
-    const stored = this.#connection.keys.encryptMessage(value, "value");
-    const { json, types } = "then" in stored ? await stored : stored;
-    const message = withField(JSON.stringify({ ...fields, value_types: types }), "value", json);
-    return this.#submit(input, options, { kind, json: message });
+  async #encodeMessage({ name, key, value }: StartMessage): Promise<string> {
+    const { json, types } = await this.#connection.keys.encryptMessage(value, "value");
+    return withField(JSON.stringify({ name, key, value_types: types }), "value", json);
+  }
+
+  #withDefaults(input: Input, options: SubmitOptions): SubmitOptions {
+    return this.spec.defaults ? withDefaults(this.spec.defaults(input), options) : options;
   }
 
   #submit(
     value: Input,
-    ownOptions: SubmitOptions,
+    options: SubmitOptions,
     message?: StartMessage,
-    inOrder?: (check: Promise<unknown>) => Promise<unknown>,
+    inOrder?: InOrder,
     driver?: ScopedDriver,
   ): Promise<Run<Result, Signals, Event>> {
-    if (ownOptions?.transaction && !driver) {
-      const submit = (driver: ScopedDriver) => this.#submit(value, ownOptions, message, inOrder, driver);
-      return followTransaction(this.#connection, ownOptions.transaction, submit);
+    if (options?.transaction && !driver) {
+      const submit = (driver: ScopedDriver) => this.#submit(value, options, message, inOrder, driver);
+      return followTransaction(this.#connection, options.transaction, submit);
     }
+    const recorder = message?.kind === "request" ? undefined : currentRecorder();
+    if (!recorder) return this.#send(value, options, message, inOrder, driver);
+    const send = (prepared?: Prepared) => this.#send(value, options, message, inOrder, driver, prepared);
+    if (!driver) return this.#submitOnce(recorder, value, options, message, send);
+    const unsent = new Run<Result, Signals, Event>(this.#connection, UNSENT_ID, { spec: this.spec });
+    return recorder({ target: this.name, isInTransaction: true }, send, unsent);
+  }
+
+  /** In a handler, a replay gets the run that the first invocation submitted. */
+  async #submitOnce(
+    recorder: CallRecorder,
+    value: Input,
+    options: SubmitOptions,
+    message: StartMessage | undefined,
+    send: (prepared: Prepared) => Promise<Pick<Run, "id" | "existed">>,
+  ): Promise<Run<Result, Signals, Event>> {
+    const prepared = { packed: packFor(this.spec, value, "input"), options: this.#withDefaults(value, options) };
+    const { key } = prepared.options;
+    const call: OutgoingCall = message
+      ? { target: `signal ${this.name} ${key} ${message.name}`, key: message.key, json: message.value.json }
+      : { target: `submit ${this.name}`, key, json: prepared.packed.json };
+    const submit = () => send(prepared).then(({ id, existed }) => ({ id, existed }));
+    const { id, existed } = await recorder(call, submit, { id: UNSENT_ID, existed: false });
+    return new Run<Result, Signals, Event>(this.#connection, id, { spec: this.spec, existed });
+  }
+
+  #send(
+    value: Input,
+    ownOptions: SubmitOptions,
+    message?: StartMessage,
+    inOrder?: InOrder,
+    driver?: ScopedDriver,
+    prepared?: Prepared,
+  ): Promise<Run<Result, Signals, Event>> {
     const { spec } = this;
     const activity: Activity = { kind: "submit", task: this.name, attempt: 0, tags: {} };
     return this.#connection.hooks.observe(activity, async () => {
       const { transaction, signal } = ownOptions;
-      const packed = packFor(spec, value, "input", transaction && MAX_SQL_INPUT_BYTES);
+      const packed = prepared?.packed ?? packFor(spec, value, "input", transaction && MAX_SQL_INPUT_BYTES);
       const requestId = newRequestId();
       const check = spec.input && validate(spec.input, restore(packed, "input"), "input");
       if (check) await (inOrder?.(check) ?? check);
       const { keys } = this.#connection;
+      const messageJson = message && (await this.#encodeMessage(message));
       const stored = keys.encrypts ? keys.encrypt(packed, limitPointers(spec)) : packed;
       const { json: input, types } = "then" in stored ? await stored : stored; // an await slows a bulk submission
-      const options = spec.defaults ? withDefaults(spec.defaults(value), ownOptions) : ownOptions;
+      const options = prepared?.options ?? this.#withDefaults(value, ownOptions);
       checkOptions(options, transaction ? SQL_OPTIONS : SUBMIT_OPTIONS);
       checkKeyLength(options.key);
       if (options.startAt && (options.delay || options.debounce)) {
@@ -193,7 +227,7 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
         input_types: types,
       });
       signal?.throwIfAborted();
-      const body = withField(withField(JSON.stringify(fields), message?.kind ?? "", message?.json), "input", input);
+      const body = withField(withField(JSON.stringify(fields), message?.kind ?? "", messageJson), "input", input);
       if (driver) return submitInTransaction(this.#connection, driver, { spec, fields, input, body });
       const request = options.subject ? withField(body, "subject", JSON.stringify(options.subject)) : body;
       const run = await this.#connection.submit(request, options.key, signal);

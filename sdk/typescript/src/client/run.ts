@@ -1,3 +1,4 @@
+import { recordCall } from "./call-recorder.js";
 import { backoffMs, type Chunks, type Connection, either, PATIENCE_MS, pause, toError } from "./connection.js";
 import { type Request, unlessAborted } from "./connection.js";
 import {
@@ -153,12 +154,15 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     const { spec } = this.#origin;
     const packed = packFor(spec, value, "value");
     const schema = spec && signalSchema(spec, name);
-    if (schema) await parseWith(schema, restore(packed, "value"), "value");
-    const { json, types } = await this.#connection.keys.encryptMessage(packed, "value");
-    const value_types = types ? JSON.stringify(types) : undefined;
-    const query = { key: options.key ?? crypto.randomUUID(), by: options.by, value_types };
-    const path = await this.#path(`/signals/${encodeURIComponent(name)}`, query);
-    await this.#connection.call({ path, body: json ?? "" });
+    const send = async () => {
+      if (schema) await parseWith(schema, restore(packed, "value"), "value");
+      const { json, types } = await this.#connection.keys.encryptMessage(packed, "value");
+      const value_types = types ? JSON.stringify(types) : undefined;
+      const query = { key: options.key ?? crypto.randomUUID(), by: options.by, value_types };
+      const path = await this.#path(`/signals/${encodeURIComponent(name)}`, query);
+      await this.#connection.call({ path, body: json ?? "" });
+    };
+    await recordCall({ target: `signal ${this.id} ${name}`, key: options.key, json: packed.json }, send, undefined);
   }
 
   /**

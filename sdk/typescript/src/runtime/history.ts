@@ -19,6 +19,9 @@ export interface SavedStep extends WireStep {
   isApproval?: boolean;
 }
 
+/** The name of the steps that hold the calls outside steps. Every SDK must use it. */
+export const RECORDED_CALLS = "recorded calls";
+
 const STEP_OVERHEAD = 200;
 const MIN_CACHED_SIZE = 16 << 10; // a claim includes a smaller history anyway
 const MAX_CACHE_SIZE = 16 << 20;

@@ -25,10 +25,11 @@ import { CANCEL_STEP } from "./cancel-record.js";
 import { Cancellation } from "./cancellation.js";
 import { FailedSteps } from "./failed-steps.js";
 import type { HiddenProblems } from "./hidden-problems.js";
-import { History, type HistoryCache, type SavedStep, stepId } from "./history.js";
+import { History, type HistoryCache, RECORDED_CALLS, type SavedStep, stepId } from "./history.js";
 import { Operation, type Plan, type Turn } from "./operation.js";
 import type { Call, ClaimedRun, CommandResult, LostEvent, StepName, StepPage, WireStep } from "./protocol.js";
 import { RecentEmits } from "./recent-emits.js";
+import type { RecordedCalls } from "./recorded-calls.js";
 import { runningEntry, type RunningStep, type StepTracker } from "./running-steps.js";
 import { Handover, type ShutdownNotice } from "./shutdown.js";
 import type { Stragglers } from "./stragglers.js";
@@ -87,6 +88,9 @@ export class Invocation {
   /** The calls that have begun and whose outcomes the server doesn't have. */
   readonly unsaved = new Set<RunningStep>();
   abortedSteps?: AbortedSteps;
+  calls?: RecordedCalls;
+  /** The invocation only replays a history, and must send nothing. */
+  readonly isDryRun: boolean = false;
   hiddenProblems?: HiddenProblems;
   /** An error that fails the run even if the handler catches it. */
   violation?: Error;
@@ -195,11 +199,7 @@ export class Invocation {
 
   /** Throws, before anything has had an effect, if one of the steps could not be saved. */
   open<T>(name: string, keys: string[], plan: Plan<T>, isCleanup: boolean): Operation<T> {
-    const count = this.history.steps.size + keys.filter((key) => this.#isNewStep(name, key, plan)).length;
-    if (count > Math.max(MAX_STEPS, this.history.steps.size)) {
-      const problem = `the run would have ${count} steps, and the limit is ${MAX_STEPS}`;
-      throw new BadValue(name, problem, "do more in each step, or use task.continueAsNew", "step_limit_exceeded");
-    }
+    this.#checkNewSteps(name, keys, plan);
     const steps = keys.map((key) => this.history.step(name, key, plan.kind));
     const operation = new Operation(plan, steps as [SavedStep], isCleanup, this.#turn, this);
     operation.ordinal = this.#uses.get(operation.steps[0]) ?? 0;
@@ -326,7 +326,7 @@ export class Invocation {
 
   unusedSteps(): object[] {
     const saved = [...this.history.steps.values()].filter(
-      (one) => one.name !== CANCEL_STEP && one.state !== "withdrawn",
+      (one) => one.name !== CANCEL_STEP && one.name !== RECORDED_CALLS && one.state !== "withdrawn",
     );
     return saved.filter((step) => !this.#uses.has(step)).map(({ name, key }) => ({ name, key }));
   }
@@ -372,6 +372,7 @@ export class Invocation {
 
   /** Sends the command that ends the lease. If the server rejects it, the run must not stay leased. */
   async end(outcome: Outcome, type: string, fields: object): Promise<CommandResult> {
+    if (!this.outcome && this.history.steps.size > 0) this.calls?.save();
     this.prepareEnding(outcome);
     const result = await this.post(type, { ...fields, running: this.running() });
     if (!result.error || type === "release") return result;
@@ -488,6 +489,10 @@ export class Invocation {
     this.#track(request, () => this.#barriers--);
   }
 
+  delaySuspensionUntil(work: Promise<unknown>): void {
+    this.#track(work);
+  }
+
   /** Closes the operation's open steps on the server, before anything else is started. */
   withdraw(operation: Operation): void {
     const isOpen = ({ seq, kind, state }: SavedStep) => !seq || (kind === "signal" && state === "completed");
@@ -533,6 +538,7 @@ export class Invocation {
     for (const step of operation.due) {
       if (operation.plan.kind === "child" && this.handover.pausesBefore(operation)) this.releaseAtBoundary();
       if (this.#ending) return;
+      this.calls?.save();
       step.isBusy = true;
       if (operation.isCleanup) step.isCleanup = true;
       this.#track(operation.plan.perform(step, operation).catch(fail), () => (step.isBusy = false));
@@ -540,11 +546,11 @@ export class Invocation {
   }
 
   /** Keeps the run from being suspended until `work` has settled. */
-  #track(work: Promise<unknown>, onSettled: () => void): void {
+  #track(work: Promise<unknown>, onSettled?: () => void): void {
     const finish = () => {
       if (--this.#outstanding === 0) this.#onNothingOutstanding?.forEach((resolve) => resolve());
       this.#activeAt = now();
-      onSettled();
+      onSettled?.();
       this.notify();
     };
     this.#outstanding++;
@@ -578,6 +584,7 @@ export class Invocation {
 
   #suspendOrWait(pending: Operation[]): void {
     if (!pending.some(({ isAwaited }) => isAwaited)) return; // the handler is busy with something else
+    if (this.calls?.save()) return;
     // A step that is held back although its retry is due would wake the run at once.
     if (this.cancellation && pending.some(({ due }) => due[0]?.state === "ready")) return this.host.watcher.watch(this);
     const retrying = pending.filter(({ steps }) => steps[0].state === "retrying");
@@ -607,6 +614,15 @@ export class Invocation {
     clearTimeout(this.#suspendTimer);
     this.#suspendTimer = setTimeout(() => this.notify(), Math.min(ms, MAX_TIMER_MS));
     this.host.watcher.watch(this);
+  }
+
+  #checkNewSteps(name: string, keys: string[], plan: Plan): void {
+    const added = keys.filter((key) => this.#isNewStep(name, key, plan)).length;
+    if (added === 0 || this.history.steps.size + added <= MAX_STEPS) return;
+    const count = added + [...this.history.steps.values()].filter((step) => step.name !== RECORDED_CALLS).length;
+    if (count <= MAX_STEPS) return;
+    const problem = `the run would have ${count} steps, and the limit is ${MAX_STEPS}`;
+    throw new BadValue(name, problem, "do more in each step, or use task.continueAsNew", "step_limit_exceeded");
   }
 
   #isNewStep(name: string, key: string, plan: Plan): boolean {

@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
+import type { CallRecorder } from "../client/call-recorder.js";
 import type { Step } from "../options.js";
 import type { Invocation } from "./invocation.js";
 import type { StepEvents } from "./recent-emits.js";
@@ -16,8 +17,8 @@ export interface Scope {
   sent?: number;
   events?: StepEvents;
   isOver?: boolean;
-  /** A hook or middleware has inherited the handler's scope. */
-  isHook?: true;
+  /** Only the handler's own code has one. */
+  recorder?: CallRecorder;
   hasWarned?: true;
 }
 
@@ -25,8 +26,8 @@ export interface Scope {
 const shared = globalThis as Record<symbol, AsyncLocalStorage<Scope> | undefined>;
 export const scopes = (shared[Symbol.for("flowfabric.scopes")] ??= new AsyncLocalStorage<Scope>());
 
-/** A hook is not replayed, so its calls are not recorded. */
+/** Hooks and middleware are not replayed, so their calls are not recorded. */
 export function callAsHook<T>(hook: () => T): T {
   const scope = scopes.getStore();
-  return scope && !scope.step ? scopes.run({ ...scope, isHook: true }, hook) : hook();
+  return scope?.recorder ? scopes.run({ ...scope, recorder: undefined }, hook) : hook();
 }

@@ -13,7 +13,7 @@ import { failureOf, type SavedStep, stepId, valueOf } from "./history.js";
 import type { Operation, Plan } from "./operation.js";
 import { finishStepResult } from "./results.js";
 import { clock, type RunningStep } from "./running-steps.js";
-import { type Scope, scopes } from "./scope.js";
+import { callAsHook, type Scope, scopes } from "./scope.js";
 import { sendSnooze, snoozeFromStep } from "./snooze.js";
 import { StepArgument } from "./step-argument.js";
 import { clearTimeout, MAX_TIMER_MS, now, setTimeout } from "./timers.js";
@@ -202,7 +202,10 @@ export function planStep<T>(
   return {
     kind: "step",
     isFunction: true,
-    perform: (step, operation) => caller.runInAsyncScope(makeAttempt, null, step, operation),
+    perform: (step, operation) =>
+      hooks.middleware.length > 0
+        ? caller.runInAsyncScope(() => callAsHook(() => makeAttempt(step, operation)))
+        : caller.runInAsyncScope(makeAttempt, null, step, operation),
     read,
   };
 }
