@@ -8,6 +8,7 @@ import { childFields, childSpec, type ChildTask } from "./client/handle.js";
 import { markHandled } from "./client/hooks.js";
 import { limitPointers } from "./client/limit-keys.js";
 import { RUN_OPTIONS, type RunOptions } from "./client/run-options.js";
+import { unpack } from "./client/stored-values.js";
 import { checkCount, checkOptions, checkText, encode, milliseconds, optionalMs, validate } from "./client/values.js";
 import type { Duration, Schema, Stored } from "./client/values.js";
 import { RETRY_OPTIONS } from "./definition.js";
@@ -15,7 +16,8 @@ import type { ApprovalOptions } from "./options.js";
 import type { ChildOptions, GroupOptions, ListenOptions, SignalOptions, StartOptions } from "./options.js";
 import type { Step, StepOptions, WaitOptions } from "./options.js";
 import { AbortedSteps } from "./runtime/aborted-steps.js";
-import { prepareGroup, startChild } from "./runtime/children.js";
+import { ChildGroup } from "./runtime/child-group.js";
+import { startChild } from "./runtime/children.js";
 import { endSuccessfully, rejectWait, reportHiddenProblems } from "./runtime/ending.js";
 import { ExposedValues } from "./runtime/exposed-values.js";
 import { failureOf, RECORDED_CALLS, type SavedStep, sha256, valueOf } from "./runtime/history.js";
@@ -23,6 +25,7 @@ import { type MessageNames, type MessageValues, planReceive, type TaskMessage } 
 import type { Invocation, Runs } from "./runtime/invocation.js";
 import { type Operation, type Plan, TaskPromise } from "./runtime/operation.js";
 import { progressFields } from "./runtime/progress.js";
+import type { WireChild } from "./runtime/protocol.js";
 import { StepEvents } from "./runtime/recent-emits.js";
 import { RecordedCalls } from "./runtime/recorded-calls.js";
 import { planRequest, requestStepName, type TaskRequest } from "./runtime/requests.js";
@@ -250,7 +253,11 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     });
   }
 
-  /** Runs a child for each input and returns the results in order. It throws only after all have finished. */
+  /**
+   * Runs a child for each input and returns the results in order. It throws only after all have finished. A replay
+   * matches the inputs to the started children in any order. It also waits for a started child whose input is missing,
+   * and throws that child's failure. If a new input has replaced that of a started child, the run fails.
+   */
   all<I, R>(name: string, child: ChildTask<I, R>, inputs: Inputs<I>, options?: GroupOptions): Promise<R[]> {
     return this.#children(name, child, inputs, options, resultOf<R>);
   }
@@ -430,16 +437,24 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
         const fields = shared ?? this.#childFields(spec, input, options);
         return [types ? { ...fields, input_types: types } : fields, json] as const;
       };
-      const requests = new Map([...inputs].map((input, at) => [childKey(key, at), prepare(input, at)]));
+      const fieldsOfOmitted = ({ task, input, input_types }: WireChild) => {
+        const own = task === spec.name ? spec : { name: task! };
+        return { ...this.#childFields(own, unpack(structuredClone(input), input_types, "input"), options), input_types };
+      };
+      const concurrency = checkCount(options.concurrency ?? 10_000, "concurrency", 1);
+      const group = new ChildGroup(this.#run, { name, scope: key, concurrency }, [...inputs].map(prepare), fieldsOfOmitted);
       return {
         kind: "child",
-        keys: [...requests.keys()],
-        concurrency: checkCount(options.concurrency ?? 10_000, "concurrency", 1),
-        perform: prepareGroup(this.#run, name, requests, options.concurrency),
-        read: (_, steps) =>
-          spec.result
-            ? Promise.all(steps.map(async (step) => read(step, spec)))
-            : steps.map((step) => read(step, spec) as T),
+        keys: group.keys,
+        concurrency,
+        onOpen: (operation) => group.attach(operation),
+        perform: (step) => group.start(step),
+        read: (_, steps) => {
+          const [listed, omitted] = group.split(steps);
+          for (const step of omitted) if (step.state !== "completed") throw failureOf(step);
+          if (spec.result) return Promise.all(listed.map(async (step) => read(step, spec)));
+          return listed.map((step) => read(step, spec) as T);
+        },
       };
     });
   }
@@ -470,6 +485,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
       const plan = prepare(key);
       if (plan.keys?.length === 0) return Promise.resolve(plan.read(undefined!, []));
       const operation = run.open(name, plan.keys ?? [key], plan, cleanup);
+      plan.onOpen?.(operation);
       const abandon = () => {
         (run.abortedSteps ??= new AbortedSteps()).noteAborted(operation, signal?.reason);
         run.abandon(operation, signal?.reason);
@@ -502,10 +518,4 @@ const resultOf = <R>(step: SavedStep, spec: TaskSpec) => parseWith<R>(spec.resul
 /** Every SDK must use this format. */
 function listenStepName(event: string): string {
   return `event ${Buffer.byteLength(`event ${event}`) > MAX_EVENT_NAME_BYTES ? sha256(event) : event}`;
-}
-
-/** The step key of a child of `task.all`. Every SDK must use this format. */
-function childKey(scope: string, index: number): string {
-  const key = scope ? JSON.stringify([scope, String(index)]) : String(index);
-  return Buffer.byteLength(key) > 256 ? sha256(key) : key;
 }

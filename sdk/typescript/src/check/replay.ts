@@ -88,6 +88,11 @@ export class Replay extends Invocation {
     return operation;
   }
 
+  override replaceSteps(operation: Operation, keys: string[]): void {
+    super.replaceSteps(operation, keys);
+    for (const step of operation.steps) this.reached.set(step, operation.plan);
+  }
+
   override send(type: string, fields: { name?: string }, json?: string): Promise<CommandResult> {
     if (type === "reject") this.undecodable ??= { step: fields.name, error: this.failure };
     if (type === "finish" || type === "continue_as_new") this.result = json;

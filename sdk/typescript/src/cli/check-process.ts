@@ -6,6 +6,7 @@ import type { Checker } from "../check/checker.js";
 import type { Replay } from "../check/replay.js";
 import { labelOf, resultOf } from "../check/verdicts.js";
 import { FlowFabricError } from "../client/errors.js";
+import { stringifyJson } from "../client/json.js";
 import { describeError } from "../runtime/failure.js";
 import type { SavedStep } from "../runtime/history.js";
 import { readValue } from "../runtime/protocol.js";
@@ -64,7 +65,7 @@ async function debug(checker: Checker, run: string): Promise<CheckReport> {
   const replay = await checker.prepare(run, job.task);
   const { stored } = replay;
   show(`run ${stored.run} of ${stored.task} is ${stored.status}`);
-  show(`input ${shorten(JSON.stringify(readValue(stored, "input") ?? null))}`);
+  show(`input ${shorten(stringifyJson(readValue(stored, "input") ?? null))}`);
   replay.onStep = (step) => show(describeStep(replay, step));
   await replay.play();
   if (replay.thrown || replay.failure) show(`raised ${describeError(replay.thrown?.error ?? replay.failure)}`);

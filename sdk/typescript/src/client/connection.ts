@@ -9,6 +9,7 @@ import {
   ServerAway,
 } from "./errors.js";
 import type { Hooks } from "./hooks.js";
+import { parseJson } from "./json.js";
 import type { Keyring } from "./keyring.js";
 import { LongPolls, type Turn } from "./long-polls.js";
 import { namesShard, withOfferedId } from "./placement.js";
@@ -259,7 +260,7 @@ function isTemporary(status: number, { code, error }: ErrorBody, request: Reques
 
 function parse(text: string): object | undefined {
   try {
-    return JSON.parse(text) as object;
+    return parseJson(text) as object;
   } catch {
     return undefined;
   }

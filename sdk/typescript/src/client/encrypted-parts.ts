@@ -1,6 +1,7 @@
 // Finds the encrypted parts of the server's responses. A keyring then replaces them in place.
 
 import { DecryptionFailed, type StoredError } from "./errors.js";
+import { parseJson } from "./json.js";
 import type { Encrypted, Keyring } from "./keyring.js";
 
 type Fields = Record<string, unknown>;
@@ -12,7 +13,7 @@ const STACK_START = /\n(?: {2}File "| {4}at |caused by: |while handling: |also: 
 function inField(holder: object, name: string, field: string): Encrypted[] {
   const stored = (holder as Fields)[name] as Fields | undefined;
   if (typeof stored?.$jwe !== "string" || Object.keys(stored).length > 1) return [];
-  return [{ field, compact: stored.$jwe, replace: (json) => ((holder as Fields)[name] = JSON.parse(json) as unknown) }];
+  return [{ field, compact: stored.$jwe, replace: (json) => ((holder as Fields)[name] = parseJson(json)) }];
 }
 
 /** A value, and the types beside it. */

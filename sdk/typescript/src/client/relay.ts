@@ -3,6 +3,7 @@
 import type { Chunks, Connection } from "./connection.js";
 import { queryString } from "./descriptions.js";
 import { inValue } from "./encrypted-parts.js";
+import { stringifyJson } from "./json.js";
 import type { Keyring } from "./keyring.js";
 
 const TOKEN_ROUTE = /\/v1\/runs\/\d+\.[\da-f-]{36}(\/stream)?$/;
@@ -41,7 +42,7 @@ async function* decryptEvents(chunks: Chunks, keys: Keyring): Chunks {
     const event = line.startsWith("data: ") ? (JSON.parse(line.slice(6)) as object) : {};
     const parts = inValue(event, "value", "event");
     await keys.decrypt(parts).catch(() => undefined);
-    return parts.length > 0 ? `data: ${JSON.stringify(event)}\n` : `${line}\n`;
+    return parts.length > 0 ? `data: ${stringifyJson(event)}\n` : `${line}\n`;
   };
   const decoder = new TextDecoder();
   let incomplete = "";

@@ -14,6 +14,7 @@ import { describePreview, describeRun, describeStep, fromWire, queryString, warn
 import type { RetryPreview, RunDescription, RunWarning, StepDescription, StreamEvent } from "./descriptions.js";
 import { decryptDescription, inFailure, inInput, inStep, inValue } from "./encrypted-parts.js";
 import { BadValue, FlowFabricError, hasCode, RunFailed, RunNotFound, ServerAway, TimeoutError } from "./errors.js";
+import { parseJson } from "./json.js";
 import { restore, unpack, unpackResult } from "./stored-values.js";
 import { editBody, type EditOptions } from "./run-edit.js";
 import {
@@ -469,7 +470,7 @@ export async function* serverSentEvents(chunks: Chunks) {
       unread = blocks.pop() ?? "";
       for (const block of blocks) {
         const [, id, type, data] = /(?:^|\n)(?:id: (\S+)\n)?(?:event: (\w+)\n)?data: ([^\n]+)/.exec(block) ?? [];
-        if (data) yield { id, type, data: JSON.parse(data) as object };
+        if (data) yield { id, type, data: parseJson(data) as object };
       }
     }
   } catch (error) {

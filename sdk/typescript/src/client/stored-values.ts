@@ -2,6 +2,7 @@
 // of paths and types beside it says what to restore.
 
 import { BadValue, markAsStepFailure } from "./errors.js";
+import { isLargeInteger } from "./json.js";
 import { checkIsContainer, circularReference, convertedByToJson, decode, encode, pathPart } from "./values.js";
 import type { ValueMode } from "./values.js";
 
@@ -160,6 +161,7 @@ class Converter {
       this.types.push([path, "undefined"]);
       return null;
     }
+    if (this.options.values !== "rich" && isLargeInteger(value)) return value;
     if (this.options.resolved?.has(value)) return this.#convertValue(this.options.resolved.get(value), path, place);
     if (this.#ancestors.has(value)) {
       this.#cycles++;

@@ -2,6 +2,7 @@
 
 import { withDates } from "./dates.js";
 import { BadValue } from "./errors.js";
+import { isLargeInteger, parseJson, stringifyJson } from "./json.js";
 
 type Scalar = string | number | boolean | null | undefined | void;
 type Plain = Scalar | readonly Plain[] | { readonly [name: string]: Plain };
@@ -83,7 +84,7 @@ type Visitor = (object: object, path: string) => void;
 /** Like `JSON.stringify`, but rejects values that it would change. Returns undefined for undefined. */
 export function encode(value: unknown, field: string, maxBytes = Infinity, visit?: Visitor): string | undefined {
   check(value, field, [], visit);
-  const text = JSON.stringify(value) as string | undefined;
+  const text = stringifyJson(value);
   if (text && text.length * 3 > maxBytes && byteLength(text) > maxBytes) {
     const problem = `the value is ${byteLength(text)} bytes of JSON, and the limit is ${maxBytes}`;
     throw new BadValue(field, problem, "store large data elsewhere, and pass its location");
@@ -92,7 +93,7 @@ export function encode(value: unknown, field: string, maxBytes = Infinity, visit
 }
 
 export function decode(text: string | undefined): unknown {
-  return text === undefined ? undefined : JSON.parse(text);
+  return text === undefined ? undefined : parseJson(text);
 }
 
 /** Adds a field whose value is JSON text already to the text of an object that is not empty. */
@@ -121,6 +122,7 @@ export function checkKeyLength(key: unknown): void {
 function check(value: unknown, path: string, parents: unknown[], visit?: Visitor): void {
   if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value)) return;
   if (value === undefined && !Array.isArray(parents.at(-1))) return;
+  if (isLargeInteger(value)) return;
   if (parents.includes(value)) throw circularReference(path);
   const converted = convertedByToJson(value);
   if (!Object.is(converted, value)) return check(converted, path, [value, ...parents], visit);

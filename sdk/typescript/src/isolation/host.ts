@@ -3,6 +3,7 @@
 
 import { AsyncResource } from "node:async_hooks";
 import type { Hooks } from "../client/hooks.js";
+import { parseJson } from "../client/json.js";
 import type { Definition } from "../definition.js";
 import { endUndecryptable } from "../runtime/ending.js";
 import { HistoryCache, stepId } from "../runtime/history.js";
@@ -27,7 +28,8 @@ export function serveIsolated(channel: Channel, hooks: Hooks, tasks: ReadonlyMap
   const host = new IsolatedHost(channel, hooks, tasks);
   containRejections();
   return new Promise((exit) => {
-    process.on("message", (order: Order) => {
+    process.on("message", (text: string) => {
+      const order = parseJson(text) as Order;
       if (order.type === "run") void host.execute(order);
       else if (order.type === "result") host.receive(order);
       else if (order.type === "shutdown") host.held.forEach((run) => run.noteShutdown(order.notice));

@@ -2,6 +2,7 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Readable } from "node:stream";
+import { parseJson, stringifyJson } from "../client/json.js";
 import { reportFailure, stepTimeoutError } from "../runtime/failure.js";
 import { stepId } from "../runtime/history.js";
 import type { Host } from "../runtime/invocation.js";
@@ -64,7 +65,7 @@ export class IsolatedProcess {
     this.#child.on("error", (error) => (this.failure ??= error.message));
     this.#child.on("exit", () => this.job && killTree(this.#child.pid!)); // subprocesses must not overlap with a retry
     readLines(this.#child.stdio?.[REPORT_FD] as Readable | undefined, (line) =>
-      this.#handle(JSON.parse(line) as Report),
+      this.#handle(parseJson(line) as Report),
     );
     this.exited = new Promise((resolve) => {
       this.#child.on("close", (status, signal) => {
@@ -117,7 +118,7 @@ export class IsolatedProcess {
 
   #send(order: Order): void {
     try {
-      if (this.#child.connected) this.#child.send(order, () => undefined);
+      if (this.#child.connected) this.#child.send(stringifyJson(order), () => undefined);
     } catch (error) {
       // A value can be nested too deeply for JSON.stringify. The run must fail in the end, so this counts as a crash.
       this.host.hooks.warn(`cannot pass a value to an isolated process: ${String(error)}`);

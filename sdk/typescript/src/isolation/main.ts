@@ -7,6 +7,7 @@ import { importApp } from "../app-module.js";
 import type { App } from "../app.js";
 import { FlowFabricError } from "../client/errors.js";
 import { flushSentry } from "../sentry.js";
+import { stringifyJson } from "../client/json.js";
 import { IS_IMPORTING, type Report, REPORT_FD, type Terms } from "./messages.js";
 import { killTree } from "./process-tree.js";
 
@@ -14,7 +15,7 @@ const terms = JSON.parse(process.argv.splice(2)[0]!) as Terms;
 const watchdog = new Thread(require.resolve("./watchdog.js"), { workerData: terms.workerPid, execArgv: [], env: {} });
 
 function report(message: Report): void {
-  const line = Buffer.from(`${JSON.stringify(message)}\n`);
+  const line = Buffer.from(`${stringifyJson(message)}\n`);
   for (let written = 0; written < line.length;) {
     try {
       written += writeSync(REPORT_FD, line, written);

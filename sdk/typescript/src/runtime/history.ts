@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { StepFailed, TimeoutError } from "../client/errors.js";
+import { stringifyJson } from "../client/json.js";
 import { unpack, unpackResult } from "../client/stored-values.js";
 import { decode } from "../client/values.js";
 import { readValue, type WireStep } from "./protocol.js";
@@ -127,7 +128,7 @@ function newestWithDigest(steps: SavedStep[]): SavedStep[] {
 function storedValue(wire: WireStep): Pick<SavedStep, "json" | "deepValue"> {
   const value = readValue(wire, "value");
   try {
-    return { json: JSON.stringify(value) };
+    return { json: stringifyJson(value) };
   } catch {
     return { deepValue: value };
   }

@@ -17,6 +17,7 @@ import { warningText } from "../client/descriptions.js";
 import { inStep } from "../client/encrypted-parts.js";
 import { BadValue, CancelRequested, DecryptionFailed, FlowFabricError, hasCode } from "../client/errors.js";
 import type { Hooks } from "../client/hooks.js";
+import { stringifyJson } from "../client/json.js";
 import type { Encrypted } from "../client/keyring.js";
 import { withField } from "../client/values.js";
 import type { Definition } from "../definition.js";
@@ -146,6 +147,7 @@ export class Invocation {
   #keyPrefixes?: Map<string, string>;
   #suspendTimer?: NodeJS.Timeout;
   #barriers = 0; // requests that must be answered before new work starts
+  #pauses = 0; // requests that must be answered before anything is delivered
   #isAdvanceDue = false;
   #isStayGranted = false;
   #isStaying = false;
@@ -211,6 +213,16 @@ export class Invocation {
     if (plan.returnsUnread) this.#signalWaits.push(operation);
     this.notify();
     return operation;
+  }
+
+  /** Gives a group of children its keys, once its inputs have been matched. It keeps its first step. */
+  replaceSteps(operation: Operation, keys: string[]): void {
+    const { name, key: first } = operation.steps[0];
+    this.#checkNewSteps(name, keys.filter((key) => key !== first), operation.plan);
+    const steps = keys.map((key) => this.history.step(name, key, "child"));
+    for (const step of steps) this.#uses.set(step, 1);
+    operation.replaceSteps(steps);
+    this.cancellation?.applyRecord(operation);
   }
 
   /** The handler has cancelled the operation. Later invocations must not start it again. */
@@ -342,7 +354,7 @@ export class Invocation {
       fields = { ...fields, emitted: this.emitted };
     }
     const field = type === "start_child" || type === "continue_as_new" ? "input" : type === "emit" ? "values" : "value";
-    const body = withField(JSON.stringify({ type, lease, ...fields }), field, json);
+    const body = withField(stringifyJson({ type, lease, ...fields }), field, json);
     return new Promise((resolve) => (this.sender ?? this.host.sender).add({ body, lease, ends, resolve }));
   }
 
@@ -489,6 +501,12 @@ export class Invocation {
     this.#track(request, () => this.#barriers--);
   }
 
+  /** Delivers and starts nothing until the request has been answered. */
+  pauseUntil(request: Promise<unknown>): void {
+    this.#pauses++;
+    this.#track(request, () => this.#pauses--);
+  }
+
   delaySuspensionUntil(work: Promise<unknown>): void {
     this.#track(work);
   }
@@ -514,6 +532,7 @@ export class Invocation {
 
   #advance(pending: Operation[]): void {
     if (this.#ending) return this.endAtBoundary(this.#ending.end);
+    if (this.#pauses > 0) return;
     this.#sendWithdrawals();
     const { cancellation } = this;
     if (cancellation?.isSending) return;

@@ -8,6 +8,7 @@ export interface Plan<T = unknown> {
   isApproval?: boolean;
   /** The key of each step. By default there is one step, whose key is the `key` option. */
   keys?: string[];
+  onOpen?(operation: Operation): void;
   /** Creates a step on the server, or makes an attempt. If it throws, the handler receives that error. */
   perform(step: SavedStep, operation: Operation): Promise<unknown>;
   /** Returns the outcome, once all the steps have finished. */
@@ -75,7 +76,7 @@ export class Operation<T = unknown> {
 
   constructor(
     readonly plan: Plan<T>,
-    readonly steps: [SavedStep, ...SavedStep[]],
+    public steps: [SavedStep, ...SavedStep[]],
     readonly isCleanup: boolean,
     readonly turn: Turn,
     readonly owner: { notify(): void; abandon(operation: Operation, reason: unknown): void },
@@ -104,6 +105,11 @@ export class Operation<T = unknown> {
     Error.captureStackTrace(error);
     void markHandled(this.promise);
     throw error;
+  }
+
+  replaceSteps(steps: SavedStep[]): void {
+    this.#unfinished = steps;
+    if (steps.length > 0) this.steps = steps as [SavedStep];
   }
 
   get unfinished(): SavedStep[] {

@@ -18,6 +18,8 @@ export type WireStep = StepFields & {
   signal?: string;
   request?: string;
 };
+/** A child that `read_children` lists. */
+export type WireChild = { key: string; task?: string; input?: unknown; input_types?: unknown; input_unknown?: boolean };
 export type StepPage = { last?: number; steps?: WireStep[]; more?: boolean };
 
 export type StepName = { name: string; key?: string };
@@ -72,6 +74,8 @@ export interface CommandResult {
   state?: string;
   action?: string;
   stored_input?: unknown;
+  children?: WireChild[];
+  more?: boolean;
   warnings?: RunWarning[];
 }
 

@@ -1,6 +1,7 @@
 // Encrypts a worker's commands and decrypts its runs, without waiting.
 
 import type { StoredError } from "../client/errors.js";
+import { stringifyJson } from "../client/json.js";
 import { type Encrypted, type EncryptionKeys, Keyring, toEnvelope } from "../client/keyring.js";
 import { limitKeys } from "../client/limit-keys.js";
 import { NodeCipher } from "../node-cipher.js";
@@ -96,12 +97,12 @@ export class WorkerKeys extends Keyring<NodeCipher> {
   }
 
   #encryptField(value: unknown): object {
-    return { $jwe: this.firstCipher.encrypt(this.header(), JSON.stringify(value)) };
+    return { $jwe: this.firstCipher.encrypt(this.header(), stringifyJson(value)!) };
   }
 
   /** The size of details or of a recorded input must not keep the outcome from being saved. */
   #encryptAttachment(value: unknown): object {
-    const size = Buffer.byteLength(JSON.stringify(value));
+    const size = Buffer.byteLength(stringifyJson(value)!);
     return this.#encryptField(size > MAX_TEXT_BYTES ? `<${size} bytes>` : value);
   }
 
