@@ -6,7 +6,7 @@ import { BadValue, DecryptionFailed } from "./client/errors.js";
 import { TaskHandle } from "./client/handle.js";
 import type { Encrypted, Keyring } from "./client/keyring.js";
 import { unpack } from "./client/stored-values.js";
-import { checkOptions, checkText } from "./client/values.js";
+import { checkOptions, checkText, type Schema, validate } from "./client/values.js";
 import { define, type Definition, withAfterFailure } from "./definition.js";
 import type { FailedRun, FailedRunWithSteps } from "./options.js";
 import type { Invocation } from "./runtime/invocation.js";
@@ -60,10 +60,14 @@ export class DefinedTask<
     if (typeof handler !== "function") {
       throw new BadValue("handler", "expected a function", "use a value such as async (task, failure) => {}");
     }
-    const { name, queue, options } = this.#definition;
+    const { name, queue, options, schema } = this.#definition;
     const { retries, backoff, noRetry, retention, values, version, captureLogs } = options;
     const { retryOn, failureRetention, inheritTags } = options;
-    const call = (task: unknown, input: unknown) => handler(task as never, readFailure(input as WireFailure));
+    const call = async (task: unknown, input: unknown) => {
+      const failure = readFailure(input as WireFailure);
+      if (schema) Object.assign(failure, { input: await withSchemaDefaults(schema, failure.input) });
+      return handler(task as never, failure);
+    };
     const inherited = { queue, retries, backoff, noRetry, retention, values, version, captureLogs };
     Object.assign(inherited, { retryOn, failureRetention, inheritTags });
     this.#install({
@@ -96,6 +100,27 @@ function readFailure({
   const facts = { neverStarted: { value: never_started }, tags: { value: tags } };
   return Object.defineProperties(failure, { ...readers, ...facts }) as Required<FailedRunWithSteps>;
 }
+
+/** Adds the fields that the task received from its schema's defaults. Stored fields and invalid inputs stay as they are. */
+async function withSchemaDefaults(schema: Schema, input: unknown): Promise<unknown> {
+  return validate(schema, input, "input").then(
+    (parsed) => addMissing(input, parsed),
+    () => input,
+  );
+}
+
+function addMissing(stored: unknown, parsed: unknown): unknown {
+  if (stored === undefined) return parsed;
+  if (Array.isArray(stored) && Array.isArray(parsed) && stored.length === parsed.length) {
+    return stored.map((item, index) => addMissing(item, parsed[index]));
+  }
+  if (!isPlainObject(stored) || !isPlainObject(parsed)) return stored;
+  const fields = Object.entries(parsed).map(([name, value]) => [name, addMissing(stored[name], value)] as const);
+  return { ...stored, ...Object.fromEntries(fields) };
+}
+
+const isPlainObject = (value: unknown): value is Record<string, unknown> =>
+  Object.prototype.toString.call(value) === "[object Object]";
 
 function stepReaders(handler: Invocation) {
   const decrypt = (parts: Encrypted[]) => {

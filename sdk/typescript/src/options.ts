@@ -153,7 +153,10 @@ export interface FailedRun {
   readonly runId: string;
   readonly key: string | undefined;
   readonly status: "failed" | "timed_out" | "cancelled";
-  /** The run's input as it is stored. No schema has checked it, because an invalid input also fails a run. */
+  /**
+   * The run's stored input, with the defaults of the task's schema. It may not fit that schema, because an invalid input
+   * also fails a run.
+   */
   readonly input: unknown;
   /** The class name of the error, if there is one. */
   readonly errorType: string | undefined;

@@ -18,12 +18,12 @@ import type { Step, StepOptions, WaitOptions } from "./options.js";
 import { AbortedSteps } from "./runtime/aborted-steps.js";
 import { ChildGroup } from "./runtime/child-group.js";
 import { startChild } from "./runtime/children.js";
-import { endSuccessfully, rejectWait, reportHiddenProblems } from "./runtime/ending.js";
+import { endSuccessfully, endWithError, rejectWait, reportHiddenProblems } from "./runtime/ending.js";
 import { ExposedValues } from "./runtime/exposed-values.js";
 import { failureOf, RECORDED_CALLS, type SavedStep, sha256, valueOf } from "./runtime/history.js";
 import { type MessageNames, type MessageValues, planReceive, type TaskMessage } from "./runtime/inbox.js";
 import type { Invocation, Runs } from "./runtime/invocation.js";
-import { type Operation, type Plan, TaskPromise } from "./runtime/operation.js";
+import type { Operation, Plan } from "./runtime/operation.js";
 import { progressFields } from "./runtime/progress.js";
 import type { WireChild } from "./runtime/protocol.js";
 import { StepEvents } from "./runtime/recent-emits.js";
@@ -32,6 +32,7 @@ import { planRequest, requestStepName, type TaskRequest } from "./runtime/reques
 import { NESTED_STEP, type Scope, scopes } from "./runtime/scope.js";
 import { warnIfItemIsNew } from "./runtime/skipped-items.js";
 import { planStep } from "./runtime/step-attempt.js";
+import { TaskPromise } from "./runtime/task-promise.js";
 import { LIMIT_POINTERS } from "./runtime/worker-keys.js";
 
 /** A child run that has started. */
@@ -90,7 +91,8 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     this.#runs = runs;
     this.#run = runs[0];
     this.#scope = { task: this, run: runs[0], emitted: 0 };
-    if (!runs[0].definition.isBatch) this.#scope.recorder = (call, send, placeholder) => this.#record(call, send, placeholder);
+    if (!runs[0].definition.isBatch)
+      this.#scope.recorder = (call, send, placeholder) => this.#record(call, send, placeholder);
     const { run, key, tags = {}, attempt = 0, scheduled_for, created_at, retries_left = 0 } = runs[0].claim;
     [this.id, this.key, this.tags, this.attempt] = [run, key, tags, attempt];
     this.scheduledFor = scheduled_for ? new Date(scheduled_for) : undefined;
@@ -301,8 +303,14 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
       const { hash, spec } = this.#run.definition;
       const { json, types } = packFor(spec, input, "input");
       const fields = { definition: hash, input_types: types, [LIMIT_POINTERS]: limitPointers(spec) };
-      if (this.#run.cancellation?.askChildrenBeforeRestart()) this.#run.suspendBeforeRestart();
-      else void endSuccessfully(this.#run, "continue_as_new", fields, json);
+      const restart = () => {
+        if (this.#run.outcome) return;
+        if (this.#run.cancellation?.askChildrenBeforeRestart()) this.#run.suspendBeforeRestart();
+        else void endSuccessfully(this.#run, "continue_as_new", fields, json);
+      };
+      const finishing = this.#run.finishForgottenWork();
+      if (finishing) finishing.then(restart, (error) => endWithError(this.#run, error));
+      else restart();
       return { kind: "step", keys: [], perform: never, read: never };
     });
   }
@@ -439,10 +447,18 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
       };
       const fieldsOfOmitted = ({ task, input, input_types }: WireChild) => {
         const own = task === spec.name ? spec : { name: task! };
-        return { ...this.#childFields(own, unpack(structuredClone(input), input_types, "input"), options), input_types };
+        return {
+          ...this.#childFields(own, unpack(structuredClone(input), input_types, "input"), options),
+          input_types,
+        };
       };
       const concurrency = checkCount(options.concurrency ?? 10_000, "concurrency", 1);
-      const group = new ChildGroup(this.#run, { name, scope: key, concurrency }, [...inputs].map(prepare), fieldsOfOmitted);
+      const group = new ChildGroup(
+        this.#run,
+        { name, scope: key, concurrency },
+        [...inputs].map(prepare),
+        fieldsOfOmitted,
+      );
       return {
         kind: "child",
         keys: group.keys,
@@ -486,6 +502,8 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
       if (plan.keys?.length === 0) return Promise.resolve(plan.read(undefined!, []));
       const operation = run.open(name, plan.keys ?? [key], plan, cleanup);
       plan.onOpen?.(operation);
+      if (plan.returnsUnread)
+        operation.reopen = () => this.#open(name, { ...options, key: repeatKey(key) }, known, prepare);
       const abandon = () => {
         (run.abortedSteps ??= new AbortedSteps()).noteAborted(operation, signal?.reason);
         run.abandon(operation, signal?.reason);
@@ -494,7 +512,10 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
       operation.onClose = () => signal?.removeEventListener("abort", abandon);
       return operation.promise;
     } catch (error) {
-      return markHandled(Promise.reject(error as Error));
+      const rejected = new TaskPromise<T>((_, reject) => reject(error as Error));
+      rejected.markHandled();
+      if (!options?.signal?.aborted) run.noteUnobserved(rejected, error);
+      return rejected;
     }
   }
 
@@ -514,6 +535,11 @@ type Read<T> = (step: SavedStep) => T | PromiseLike<T>;
 type ReadChild<T> = (step: SavedStep, spec: TaskSpec) => T | PromiseLike<T>;
 
 const resultOf = <R>(step: SavedStep, spec: TaskSpec) => parseWith<R>(spec.result, valueOf(step), "result");
+
+/** The key of a wait that had lost a race, and that the handler reads after all. Every SDK must use this format. */
+function repeatKey(key: string): string {
+  return Buffer.byteLength(`${key}#again`) > 256 ? sha256(`${key}#again`) : `${key}#again`;
+}
 
 /** Every SDK must use this format. */
 function listenStepName(event: string): string {

@@ -110,6 +110,7 @@ class Conversation {
   readonly #name: string;
   readonly #key: string;
   #turn = 0;
+  #firstPrompt: unknown;
   #isModelBusy = false;
   #runningTools = 0;
   #lastFinishedTurn = 0;
@@ -142,12 +143,13 @@ class Conversation {
   }
 
   /** Every conversation has an `onFinish`, so that it notices if the AI SDK calls another one instead. */
-  async finish(event: { steps?: unknown[] }): Promise<void> {
+  async finish(event: { steps?: { content?: Part[] }[] }): Promise<void> {
     const callback = this.options.onFinish;
     const responses = event.steps?.length ?? 0;
     this.#callbacks.noteFinish(this, responses !== this.#turn - this.#lastFinishedTurn);
     this.#lastFinishedTurn = this.#turn;
     this.checks.noteFinish(responses);
+    this.#checkOutsideCalls(event.steps?.at(-1)?.content);
     if (callback) await this.#callbacks.call(() => callback(event));
   }
 
@@ -225,10 +227,19 @@ class Conversation {
     throw error;
   }
 
-  /** `result.text` itself calls `consumeStream()`, so a handler that catches the error looks like one that loses it. */
+  /**
+   * `result.text` itself calls `consumeStream()`, so a handler that catches the error looks like one that loses it. Only
+   * a response to the same prompt, as from a fallback model, shows that the handler has recovered.
+   */
   #noteFailedStream(error: unknown): void {
-    const advice = "If the task doesn't handle this error, await result.text. consumeStream() and onError miss it.";
-    this.#problems.set(this.#fatal ?? error, { warning: `streamText had failed (${String(error)}). ${advice}` });
+    const advice =
+      "streamText hides this error from consumeStream(), so it fails the run. To catch it, use generateText";
+    const key = this.#fatal ?? this.#failedStreamKey();
+    this.#problems.set(key, { error, warning: `${advice} with the option stream of durable().` });
+  }
+
+  #failedStreamKey(): string {
+    return `stream ${digestPrompt(this.#firstPrompt)}`;
   }
 
   /** Ends the attempt, because a handler that awaits `result.text` would hang. */
@@ -238,12 +249,27 @@ class Conversation {
     if (this.#run) void endWithError(this.#run, error);
   }
 
-  /** The handler may have passed the AI SDK's approval request to a client, so this isn't always a mistake. */
   #setSkippedTools(names: string[]): void {
     this.#skippedTools = names;
     if (names.length === 0) return void this.#problems.delete(this);
-    const advice = "If the call needs approval, pass toolApproval to durable() instead of the AI SDK.";
-    this.#problems.set(this, { warning: `the model's call of tool "${names[0]}" was never executed. ${advice}` });
+    const advice = "if the call needs approval, pass toolApproval to durable() instead of the AI SDK";
+    this.#problems.set(this, {
+      error: new BadValue(`tools.${names[0]}`, "the model's call was never executed", advice),
+    });
+  }
+
+  /** The AI SDK's last step shows what has become of the calls of tools outside `durable`. */
+  #checkOutsideCalls(content: Part[] = []): void {
+    if (!this.#problems.delete(this.#outsideCallKey)) return;
+    const isAnswered = ({ approvalId }: Part) =>
+      content.some((part) => part.type === "tool-approval-response" && part.approvalId === approvalId);
+    const request = content.find((part) => part.type === "tool-approval-request" && !isAnswered(part));
+    if (!request) return;
+    const tool = `tools.${(request.toolCall as { toolName: string }).toolName}`;
+    const advice = "call task.approval in the tool's execute function instead of using needsApproval";
+    this.#problems.set(this.#outsideCallKey, {
+      error: new BadValue(tool, "the model's call was never executed", advice),
+    });
   }
 
   #noteExecuted(tool: string): void {
@@ -274,6 +300,7 @@ class Conversation {
     const { model, modelOptions } = this.options;
     const [name, key] = [`${this.#name}.model`, `${this.#key}.${++this.#turn}`];
     const callId = `${this.#name}:${key}`;
+    this.#firstPrompt ??= call.prompt;
     const promptDigest = this.#turn === 1 && this.options.key === undefined ? digestPrompt(call.prompt) : undefined;
     const work = async (step: Step): Promise<unknown> => {
       const abortSignal = step.signal;
@@ -298,6 +325,7 @@ class Conversation {
       for (let count = 0; count <= discarded; count++) {
         await this.task.charge("tokens", count < discarded ? 0 : countTokens(saved), { key: chargeKey(callId, count) });
       }
+      if (this.#problems.size > 0) this.#problems.delete(this.#failedStreamKey());
       noteResponse({ name, key }, saved);
       this.checks.noteResponse(saved, (tool) => this.#noteExecuted(tool));
       this.#chat?.finishResponse(saved);

@@ -8,7 +8,8 @@ const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const isRounded = (literal: string) => /^-?\d{16,}$/.test(literal) && String(Number(literal)) !== literal;
 
 /** Whether the value is a BigInt that `parseJson` would return. */
-export const isLargeInteger = (value: unknown): value is bigint => typeof value === "bigint" && isRounded(String(value));
+export const isLargeInteger = (value: unknown): value is bigint =>
+  typeof value === "bigint" && isRounded(String(value));
 
 export function parseJson(text: string): unknown {
   if (!LONG_DIGITS.test(text) || !LONG_INTEGER.test(text)) return JSON.parse(text);

@@ -47,7 +47,8 @@ export class ChildGroup {
     this.#findSavedChildren();
     const digests = [...this.#saved.values()];
     const mayHaveCleared = !!run.claim.retried && this.#saved.size < Math.max(items.length, 1);
-    this.#needsMatching = !digests.includes(MAY_CHANGE) && (mayHaveCleared || digests.some((one) => one !== this.#digest));
+    this.#needsMatching =
+      !digests.includes(MAY_CHANGE) && (mayHaveCleared || digests.some((one) => one !== this.#digest));
     this.keys = this.#needsMatching ? [this.#keyOf(0)] : this.#itemKeys;
   }
 
@@ -83,7 +84,11 @@ export class ChildGroup {
 
   /** A child without a digest is a single child with the same name, unless release 0.6.0 started it as a list of one. */
   #findSavedChildren(): void {
-    for (let index = 0; index <= Math.max(this.items.length, this.#originalSize) || this.#saved.has(index - 1); index++) {
+    for (
+      let index = 0;
+      index <= Math.max(this.items.length, this.#originalSize) || this.#saved.has(index - 1);
+      index++
+    ) {
       const key = this.#itemKeys[index] ?? this.#keyOf(index);
       const step = this.run.history.steps.get(stepId({ name: this.group.name, key }));
       if (step?.kind !== "child" || step.state === "absent" || (index > 0 && !step.inputs_digest)) continue;
@@ -133,11 +138,12 @@ export class ChildGroup {
     const { run } = this;
     const { name } = this.group;
     const all = new Map<string, WireChild>();
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const page = await run.post("read_children", { name, position: all.size });
       if (page.error) run.releaseAtBoundary(RELEASE_DELAY_MS);
       const { children = [] } = page;
-      if (page.error || run.outcome || !run.decrypt(children.flatMap((child) => inValue(child, "input")))) return undefined;
+      if (page.error || run.outcome || !run.decrypt(children.flatMap((child) => inValue(child, "input"))))
+        return undefined;
       for (const child of children) all.set(child.key, child);
       more = page.more ?? false;
     }

@@ -17,4 +17,3 @@ export async function startChild(run: Invocation, step: SavedStep, [fields, json
   if (result.step || run.outcome || !run.decrypt(inValue(stored, "input"))) return result;
   return send(isDeepStrictEqual(stored.input, decode(json) ?? null) ? "same" : "different");
 }
-

@@ -9,7 +9,6 @@ import { packResult } from "./results.js";
 import { sendSnooze } from "./snooze.js";
 import { failedSteps, timedOutWaits } from "./history.js";
 import type { Invocation } from "./invocation.js";
-import type { Operation } from "./operation.js";
 import type { StepName, WireStep } from "./protocol.js";
 
 const unusedSteps = (run: Invocation) => (run.claim.history && !run.definition.isBatch ? run.unusedSteps() : undefined);
@@ -31,20 +30,9 @@ export function reportHiddenProblems({ hiddenProblems, host, claim }: Invocation
   hiddenProblems?.report((text) => host.hooks.warn(`task ${claim.task} returned in run ${claim.run}, but ${text}`));
 }
 
-/** Work that only a forgotten branch awaits, as in `forEach(async …)`. Work of an earlier turn may have lost a race. */
-const isDroppedWork = ({ plan, turn }: Operation) => (!!plan.isFunction || plan.kind === "child") && !turn.isOver;
-
 /** If the server rejects the value, for example for its size, the run fails permanently. */
 export async function endSuccessfully(run: Invocation, type: string, fields: object, json?: string): Promise<void> {
   if (run.violation) return endWithError(run, run.violation);
-  const pending = [...run.pending];
-  const forgotten = pending.find(({ isAwaited }) => !isAwaited) ?? pending.find(isDroppedWork);
-  if (forgotten) {
-    const { name } = forgotten.steps[0];
-    const problem = `task ${run.claim.task} returned without awaiting "${name}" in run ${run.claim.run}`;
-    const advice = forgotten.isAwaited ? "Await its branch with Promise.all, or cancel it." : "Add await.";
-    run.host.hooks.warn(`${problem}, so that step or wait was abandoned. ${advice}`);
-  }
   run.withdrawSignalWaits();
   run.prepareEnding(type === "finish" ? "completed" : "continued");
   const { error } = await run.post(type, { ...fields, running: run.running() }, json);

@@ -1,7 +1,7 @@
 import { CancelRequested } from "../client/errors.js";
 
-/** A problem is only a warning if the handler may have dealt with it. */
-export type HiddenProblem = { error: unknown } | { warning: string };
+/** A problem without an error may be harmless. With an error, the warning explains why the run fails. */
+export type HiddenProblem = { error: unknown; warning?: string } | { warning: string };
 
 /** The problems that a library, such as an agent framework, has kept from the handler. Each has a key of its own. */
 export class HiddenProblems extends Map<unknown, HiddenProblem> {
@@ -16,7 +16,7 @@ export class HiddenProblems extends Map<unknown, HiddenProblem> {
   report(warn: (text: string) => void): void {
     const problems = [...this.values()];
     this.clear();
+    for (const { warning } of problems) if (warning) warn(warning);
     for (const problem of problems) if ("error" in problem) throw problem.error;
-    for (const problem of problems) if ("warning" in problem) warn(problem.warning);
   }
 }

@@ -10,7 +10,7 @@
 // 4. It suspends the run, if no step is executing and no response is outstanding.
 //
 // Every ending that the worker chooses goes through `endAtBoundary`, which first lets the executing steps be saved. Only
-// a lost lease, the end of a shutdown's grace period and a handler that returns without awaiting a step cut steps off.
+// a lost lease, the end of a shutdown's grace period and a handler that returns after a step has lost a race cut steps off.
 
 import type { Outcome } from "../client/activity.js";
 import { warningText } from "../client/descriptions.js";
@@ -25,10 +25,12 @@ import type { AbortedSteps } from "./aborted-steps.js";
 import { CANCEL_STEP } from "./cancel-record.js";
 import { Cancellation } from "./cancellation.js";
 import { FailedSteps } from "./failed-steps.js";
+import { ForgottenWork } from "./forgotten-work.js";
 import type { HiddenProblems } from "./hidden-problems.js";
 import { History, type HistoryCache, RECORDED_CALLS, type SavedStep, stepId } from "./history.js";
 import { Operation, type Plan, type Turn } from "./operation.js";
 import type { Call, ClaimedRun, CommandResult, LostEvent, StepName, StepPage, WireStep } from "./protocol.js";
+import { RaceLosers } from "./race-losers.js";
 import { RecentEmits } from "./recent-emits.js";
 import type { RecordedCalls } from "./recorded-calls.js";
 import { runningEntry, type RunningStep, type StepTracker } from "./running-steps.js";
@@ -148,6 +150,8 @@ export class Invocation {
   #suspendTimer?: NodeJS.Timeout;
   #barriers = 0; // requests that must be answered before new work starts
   #pauses = 0; // requests that must be answered before anything is delivered
+  #forgottenWork?: ForgottenWork;
+  #raceLosers?: RaceLosers;
   #isAdvanceDue = false;
   #isStayGranted = false;
   #isStaying = false;
@@ -207,10 +211,12 @@ export class Invocation {
     operation.ordinal = this.#uses.get(operation.steps[0]) ?? 0;
     for (const step of steps) this.#uses.set(step, (this.#uses.get(step) ?? 0) + 1);
     if (plan.isApproval) operation.steps[0].isApproval = true;
+    if (plan.isApproval) this.#forgotten.approvals.push(operation);
     this.cancellation?.applyRecord(operation);
     this.abortedSteps?.noteOpened(operation);
     this.pending.add(operation);
     if (plan.returnsUnread) this.#signalWaits.push(operation);
+    if (plan.returnsUnread) this.#raceLosers?.noteOpened(operation);
     this.notify();
     return operation;
   }
@@ -218,7 +224,11 @@ export class Invocation {
   /** Gives a group of children its keys, once its inputs have been matched. It keeps its first step. */
   replaceSteps(operation: Operation, keys: string[]): void {
     const { name, key: first } = operation.steps[0];
-    this.#checkNewSteps(name, keys.filter((key) => key !== first), operation.plan);
+    this.#checkNewSteps(
+      name,
+      keys.filter((key) => key !== first),
+      operation.plan,
+    );
     const steps = keys.map((key) => this.history.step(name, key, "child"));
     for (const step of steps) this.#uses.set(step, 1);
     operation.replaceSteps(steps);
@@ -230,8 +240,34 @@ export class Invocation {
     if (!this.pending.has(operation)) return;
     const hasRecord = this.cancellation?.hasWithdrawn(operation);
     operation.failure = { error, position: 0 };
+    operation.promise.isAwaited = true;
     if (!hasRecord) this.withdraw(operation);
     this.#settle(operation);
+  }
+
+  /** Withdraws an operation that the handler has left behind. Its promise doesn't settle. */
+  drop(operation: Operation): void {
+    if (!this.cancellation?.hasWithdrawn(operation)) this.withdraw(operation);
+    operation.failure ??= { error: undefined, position: Infinity };
+    this.#close(operation);
+  }
+
+  noteRace(wait: Operation): void {
+    (this.#raceLosers ??= new RaceLosers(this)).noteRace(wait, this.#turn);
+  }
+
+  /** Returns whether the error fails the run unless the handler observes it later. */
+  noteUnobserved(promise: Promise<unknown>, error: unknown): boolean {
+    return this.#forgotten.noteRejection(promise, error);
+  }
+
+  /** Call it when the handler returns or continues as new. Returns a promise, or throws, if the run can't end yet. */
+  finishForgottenWork(): Promise<void> | undefined {
+    return !this.outcome && (this.#forgottenWork || this.pending.size > 0) ? this.#forgotten.finish() : undefined;
+  }
+
+  get #forgotten(): ForgottenWork {
+    return (this.#forgottenWork ??= new ForgottenWork(this));
   }
 
   /** The handler has returned, so signals that it has not read go back to the mailbox. */
@@ -491,6 +527,7 @@ export class Invocation {
     this.#isAdvanceDue = true;
     setImmediate(() => {
       this.#isAdvanceDue = false;
+      if (!this.outcome && !this.#ending) this.#raceLosers?.withdrawRivals();
       if (!this.outcome) this.#advance([...this.pending]);
     });
   }
@@ -547,6 +584,10 @@ export class Invocation {
     if (first < Infinity) return this.#deliver(pending[positions.indexOf(first)]!, Math.floor(first));
     if (this.#barriers > 0 || cancellation?.send(pending)) return;
     if (this.#onUnwound && !cancellation?.hasCleanup(pending)) return this.#onUnwound();
+    const forgotten = this.#forgottenWork;
+    if (forgotten?.onFinished && this.#outstanding === 0 && !pending.some((one) => forgotten.isUnfinished(one))) {
+      return forgotten.onFinished();
+    }
     for (const operation of pending) if (!cancellation?.holds(operation)) this.#start(operation);
     if (this.#outstanding === 0) return this.#suspendOrWait(pending);
     if (pending.some(isAttempting) && !pending.every(isAttempting)) this.host.watcher.watch(this);
@@ -602,7 +643,8 @@ export class Invocation {
   }
 
   #suspendOrWait(pending: Operation[]): void {
-    if (!pending.some(({ isAwaited }) => isAwaited)) return; // the handler is busy with something else
+    const isWaiting = this.#forgottenWork?.onFinished ?? pending.some(({ isAwaited }) => isAwaited);
+    if (!isWaiting) return; // the handler is busy with something else
     if (this.calls?.save()) return;
     // A step that is held back although its retry is due would wake the run at once.
     if (this.cancellation && pending.some(({ due }) => due[0]?.state === "ready")) return this.host.watcher.watch(this);

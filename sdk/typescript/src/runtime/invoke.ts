@@ -92,6 +92,8 @@ export async function callHandler(all: Runs): Promise<void> {
       first.inHandler = runs as Runs;
       result = await new Task(runs as Runs).call(handler, isBatch ? items : items[0]);
       if (first.awaitLateCallbacks) await first.awaitLateCallbacks();
+      const finishing = first.finishForgottenWork();
+      if (finishing) await finishing;
     } finally {
       first.inHandler = undefined;
       first.onHandlerStopped?.();

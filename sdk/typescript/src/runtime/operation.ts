@@ -1,6 +1,6 @@
-import { markHandled } from "../client/hooks.js";
 import type { SavedStep } from "./history.js";
 import type { RunningStep } from "./running-steps.js";
+import { SignalPromise, TaskPromise } from "./task-promise.js";
 
 /** Describes something that a handler can wait for: a step, a wait, a charge or a group of children. */
 export interface Plan<T = unknown> {
@@ -52,6 +52,14 @@ export interface Turn {
   hasLedToThrow?: boolean;
 }
 
+/** The invocation, as its operations see it. */
+interface Owner {
+  notify(): void;
+  abandon(operation: Operation, reason: unknown): void;
+  noteRace(wait: Operation): void;
+  noteUnobserved(promise: TaskPromise<unknown>, error: unknown): void;
+}
+
 /** A plan in progress, and its promise. It notices when it is awaited, and never causes an unhandled rejection. */
 export class Operation<T = unknown> {
   readonly promise: TaskPromise<T>;
@@ -59,9 +67,14 @@ export class Operation<T = unknown> {
   failure?: { error: unknown; readonly position: number };
   /** Counts the earlier operations on the same step. */
   ordinal = 0;
-  isAwaited = false;
   /** For a wait for a signal: the handler has received the value, or will receive it. */
   isRead = false;
+  /** For a wait for a signal: how many uses of its promise don't end in a race. */
+  readers = 0;
+  /** Opens the same wait under another key. */
+  reopen?: () => Promise<T>;
+  /** Set once the wait was withdrawn because it had lost a race. Returns the wait that replaces it. */
+  repeat?: () => Promise<T>;
   /** The attempt whose function is executing. */
   running?: RunningStep;
   /** Aborts the attempt that is executing. Its signal is aborted after `delayMs`. */
@@ -71,6 +84,8 @@ export class Operation<T = unknown> {
   /** Called once the operation has been delivered or abandoned, or its invocation has finished. */
   onClose?: () => void;
   settle!: () => void;
+  /** Gives the promise the outcome of another one. */
+  follow!: (other: Promise<unknown>) => void;
   #unfinished: SavedStep[];
   #lastSeq = 0;
 
@@ -79,14 +94,15 @@ export class Operation<T = unknown> {
     public steps: [SavedStep, ...SavedStep[]],
     readonly isCleanup: boolean,
     readonly turn: Turn,
-    readonly owner: { notify(): void; abandon(operation: Operation, reason: unknown): void },
+    readonly owner: Owner,
   ) {
     this.#unfinished = steps;
     this.promise = new (plan.returnsUnread ? SignalPromise : TaskPromise)<T>((resolve, reject) => {
+      this.follow = resolve as never;
       this.settle = () => {
         try {
           if (!this.failure) return resolve(plan.read(steps[0], steps));
-          void markHandled(this.promise);
+          this.#noteRejection(this.failure.error);
           reject(this.failure.error);
         } catch (error) {
           resolve(this.#throwInHandler(error as Error));
@@ -103,8 +119,22 @@ export class Operation<T = unknown> {
   async #throwInHandler(error: Error): Promise<never> {
     await Promise.resolve().then(); // by then `promise` follows this function's promise
     Error.captureStackTrace(error);
-    void markHandled(this.promise);
+    this.#noteRejection(error);
     throw error;
+  }
+
+  #noteRejection(error: unknown): void {
+    this.promise.markHandled();
+    if (!this.isAwaited && this.isWork) this.owner.noteUnobserved(this.promise, error);
+  }
+
+  get isAwaited(): boolean {
+    return this.promise.isAwaited;
+  }
+
+  /** It is a step or a child, and not a wait. */
+  get isWork(): boolean {
+    return this.plan.kind === "step" || this.plan.kind === "child";
   }
 
   replaceSteps(steps: SavedStep[]): void {
@@ -164,55 +194,3 @@ export class Operation<T = unknown> {
 
 const isUnstarted = (step: SavedStep) => step.state === "absent" && !step.isBusy;
 const isReady = (step: SavedStep) => step.state === "ready" && !step.isBusy;
-
-export class TaskPromise<T> extends Promise<T> {
-  static override readonly [Symbol.species] = Promise;
-  operation?: Operation;
-
-  override then<A = T, B = never>(
-    onValue?: ((value: T) => A | PromiseLike<A>) | null,
-    onError?: ((reason: unknown) => B | PromiseLike<B>) | null,
-  ): Promise<A | B> {
-    if (this.operation) this.operation.isAwaited = true;
-    this.operation?.owner.notify();
-    return super.then(onValue, onError);
-  }
-}
-
-/**
- * Notices whether the handler receives the signal. The loser of a `Promise.race` stays open, so it can take a signal that
- * the race then discards. Every other use of the promise counts as reading it.
- */
-class SignalPromise<T> extends TaskPromise<T> {
-  #isEnteringRace = false;
-
-  // A race wraps a promise unless its constructor is Promise, and `then` could not tell that wrapper from an `await`.
-  static {
-    void Object.defineProperty(this.prototype, "constructor", {
-      get(this: object) {
-        if (!(#isEnteringRace in this)) return SignalPromise;
-        this.#isEnteringRace = CALLED_BY_RACE.test(new Error().stack ?? "");
-        return this.#isEnteringRace ? Promise : SignalPromise;
-      },
-    });
-  }
-
-  override then<A = T, B = never>(
-    onValue?: ((value: T) => A | PromiseLike<A>) | null,
-    onError?: ((reason: unknown) => B | PromiseLike<B>) | null,
-  ): Promise<A | B> {
-    const markRead = () => this.operation && (this.operation.isRead = true);
-    if (!this.#isEnteringRace) {
-      markRead();
-      return super.then(onValue, onError);
-    }
-    this.#isEnteringRace = false;
-    // The same wrapper keeps the timing that decides the winner. A race that has settled ignores the thenable.
-    const wrapper = Promise.resolve({ then: super.then.bind(this) } as PromiseLike<T>);
-    const probe = (value: T) => ({ then: (resolve: (value: T) => void) => (markRead(), resolve(value)) });
-    return wrapper.then((value) => onValue!(probe(value) as T), onError);
-  }
-}
-
-/** The getter's frame, perhaps that of `Promise.resolve`, and then the built-in. On other stacks, a signal counts as read. */
-const CALLED_BY_RACE = /^.*\n.*\n(?:.*resolve \(<anonymous>\)\n)?.*\.(?:race|any) \(<anonymous>\)/;

@@ -1,6 +1,7 @@
 // What all workers of a process share. It is kept on globalThis, so that it survives a hot reload of this module.
 
 import { describeError } from "./failure.js";
+import { handledLate } from "./forgotten-work.js";
 import { scopes } from "./scope.js";
 import { MAX_TIMER_MS, now, setTimeout } from "./timers.js";
 
@@ -53,17 +54,20 @@ export function joinProcess(member: Member): () => void {
   };
 }
 
-/** Logs the unhandled rejections of handlers. Others end the process, as they do by default. */
+/** An unhandled rejection of a handler fails its run or is logged. Others end the process, as they do by default. */
 export function containRejections(): () => void {
-  const onRejection = markAsOurs((reason: unknown) => {
-    const run = scopes.getStore()?.run;
+  const onRejection = markAsOurs((reason: unknown, promise: Promise<unknown>) => {
+    const scope = scopes.getStore();
+    if (scope?.recorder && scope.run.noteUnobserved(promise, reason)) return;
+    const run = scope?.run;
     const listeners = process.listeners("unhandledRejection");
     if (listeners.at(-1) !== onRejection) return;
     if (run) run.host.hooks.warn(`unhandled rejection in run ${run.claim.run}: ${describeError(reason)}`);
     else if (listeners.every(isOurs)) throw reason;
   });
-  process.on("unhandledRejection", onRejection);
-  return () => process.off("unhandledRejection", onRejection);
+  const onHandled = (promise: Promise<unknown>) => void handledLate.add(promise);
+  process.on("unhandledRejection", onRejection).on("rejectionHandled", onHandled);
+  return () => process.off("unhandledRejection", onRejection).off("rejectionHandled", onHandled);
 }
 
 /**

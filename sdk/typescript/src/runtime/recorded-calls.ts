@@ -110,7 +110,8 @@ export class RecordedCalls {
 }
 
 const placeOf = ({ target, after }: CallRecord) => `${target}\0${after}`;
-const exactLabel = ({ target, key, digest }: CallRecord) => (key ? `key\0${target}\0${key}` : `input\0${target}\0${digest}`);
+const exactLabel = ({ target, key, digest }: CallRecord) =>
+  key ? `key\0${target}\0${key}` : `input\0${target}\0${digest}`;
 const timelessLabel = (record: CallRecord) => `timeless\0${placeOf(record)}\0${record.timeless_digest}`;
 const digestOf = (json: string) => sha256(json).slice(0, 32);
 
@@ -121,7 +122,13 @@ function append<Key>(lists: Map<Key, CallRecord[]>, key: Key, record: CallRecord
 function describeCall({ target, key, json = "null" }: OutgoingCall, after: number): CallRecord {
   const timeless = json.replace(TIMES, (text) => (isCurrentTime(text) ? "" : text));
   const digest = digestOf(json);
-  return { target, key: key || undefined, digest, timeless_digest: timeless === json ? digest : digestOf(timeless), after };
+  return {
+    target,
+    key: key || undefined,
+    digest,
+    timeless_digest: timeless === json ? digest : digestOf(timeless),
+    after,
+  };
 }
 
 /** `text` is an ISO date and time, which may lack its zone, or a number of seconds, ms, µs or ns since 1970. */

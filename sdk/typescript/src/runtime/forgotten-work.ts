@@ -1,0 +1,68 @@
+// Finishes the steps, children and branches that a handler has not awaited, before its run completes.
+
+import { BadValue, CancelRequested, FlowFabricError } from "../client/errors.js";
+import type { Invocation } from "./invocation.js";
+import type { Operation } from "./operation.js";
+
+/** The promises that got a handler after Node had reported their rejection. */
+export const handledLate = new WeakSet<object>();
+
+export class ForgottenWork {
+  /** Set while the handler has returned and its work continues. */
+  onFinished?: () => void;
+  readonly approvals: Operation[] = [];
+  /** The errors of promises that had no handler when they were rejected. */
+  readonly #errors = new Map<Promise<unknown> & { isAwaited?: boolean }, unknown>();
+  #hasReturned = false;
+
+  constructor(private readonly run: Invocation) {}
+
+  /**
+   * Returns whether the error fails the run unless the handler observes it. Before the handler returns, other errors may
+   * come from calls that are unrelated to its steps, and the handler gets a cancellation request itself.
+   */
+  noteRejection(promise: Promise<unknown>, error: unknown): boolean {
+    const isOfSteps = error instanceof FlowFabricError && !(error instanceof CancelRequested);
+    const isSpared = this.run.claim.lenient && !(error instanceof CancelRequested);
+    if (this.run.outcome || isSpared || !(isOfSteps || this.#hasReturned)) return false;
+    this.#errors.set(promise, error);
+    return true;
+  }
+
+  /** Call it when the handler returns or continues as new. Returns a promise, or throws, if the run can't end yet. */
+  finish(): Promise<void> | undefined {
+    if (this.#hasReturned) return new Promise(() => undefined); // the first ending wins
+    this.#checkWaits();
+    this.#hasReturned = true;
+    const pending = [...this.run.pending];
+    // An awaited operation of an earlier turn may have lost a race.
+    const isForgotten = (one: Operation) => this.isUnfinished(one) && (!one.isAwaited || !one.turn.isOver);
+    if (this.#errors.size === 0 && !pending.some(isForgotten)) return undefined;
+    for (const operation of pending) if (!isForgotten(operation)) this.run.drop(operation);
+    this.run.notify();
+    return new Promise<void>((resolve) => (this.onFinished = resolve)).then(() => {
+      this.onFinished = undefined;
+      this.#checkWaits();
+      for (const [promise, error] of this.#errors) if (!promise.isAwaited && !handledLate.has(promise)) throw error;
+    });
+  }
+
+  /** A wait for a message doesn't count, because a listener in the background would keep the run open forever. */
+  isUnfinished({ isWork, isAwaited, plan, turn }: Operation): boolean {
+    if (isWork) return true;
+    return isAwaited && !this.run.claim.lenient && (plan.kind === "sleep" || (!!plan.isApproval && !turn.hasSlept));
+  }
+
+  #checkWaits(): void {
+    const { claim, host, pending } = this.run;
+    const approval = this.approvals.find(({ isAwaited }) => !isAwaited);
+    if (approval && !claim.lenient) {
+      const problem = "the task returned without awaiting this approval, whose promise is truthy without an answer";
+      throw new BadValue(approval.steps[0].name, problem, "add await, or withdraw the approval with its signal option");
+    }
+    const wait = [...pending].find(({ isAwaited, isWork }) => !isAwaited && !isWork);
+    if (!wait) return;
+    const problem = `task ${claim.task} returned without awaiting "${wait.steps[0].name}" in run ${claim.run}`;
+    host.hooks.warn(`${problem}, so that wait was withdrawn. Add await.`);
+  }
+}
