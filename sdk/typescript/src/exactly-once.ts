@@ -42,9 +42,11 @@ export async function exactlyOnce<T, Values extends ValueMode = "json">(
   write: () => T | PromiseLike<T>,
 ): Promise<Stored<T, Values>> {
   const scope = scopes.getStore();
-  if (!scope || scope.isHook) throw misuse(FIELD, "it was called outside a task", "call it from a handler or a step");
+  if (scope?.run.definition.isBatch)
+    throw misuse(FIELD, "it is not available in a batch task", "use a unique constraint");
+  if (!scope?.step && !scope?.recorder)
+    throw misuse(FIELD, "it was called outside a task", "call it from a handler or a step");
   const { run, step } = scope;
-  if (run.definition.isBatch) throw misuse(FIELD, "it is not available in a batch task", "use a unique constraint");
   if (typeof write !== "function") throw misuse("write", "expected a function", "pass () => write()");
   const driver = failPermanently(() => driverOf(transaction, new TransactionScope()));
   const key = step?.idempotencyKey ?? sha256(`${run.claim.idempotency_prefix}\n`).slice(0, 32);

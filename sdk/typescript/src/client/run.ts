@@ -246,9 +246,6 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
 
   /** Starts a finished run again. By default, it reuses the completed steps that were not undone. It logs any warnings. */
   async retry(options: RunRetryOptions = {}): Promise<void> {
-    for (const name of Object.keys(options).filter((name) => !RETRY_OPTIONS.includes(name))) {
-      this.#connection.hooks.warn(`retry ignores the unknown option "${name}"; use ${RETRY_OPTIONS.join(", ")}`);
-    }
     const { warnings = [] } = await this.#act<{ warnings?: RunWarning[] }>("/retry", retryFields(options));
     for (const warning of warnings) this.#connection.hooks.warn(warningText(warning, this.id));
   }
@@ -433,7 +430,9 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
 
 const RETRY_OPTIONS = ["fromStep", "fromKey", "fresh", "keep", "force", "failedSteps", "keepStart"];
 
-function retryFields({ fromStep, fromKey, fresh, keep, force, failedSteps, keepStart }: RunRetryOptions): object {
+function retryFields(options: RunRetryOptions): object {
+  checkOptions(options, RETRY_OPTIONS);
+  const { fromStep, fromKey, fresh, keep, force, failedSteps, keepStart } = options;
   return {
     from_step: fromStep,
     from_key: fromKey,

@@ -51,15 +51,13 @@ function warnOfHiddenLimitKey({ claim, host }: Invocation): void {
 }
 
 /** Most schemas strip unknown fields. During a deploy, those may be fields that the newer code needs. */
-function warnOfDroppedFields({ claim, definition, host }: Invocation, given: unknown, parsed: unknown): void {
+function checkDroppedFields({ claim, definition }: Invocation, given: unknown, parsed: unknown): void {
   if ((claim.current_definition ?? definition.hash) === definition.hash || claim.history) return;
   if (claim.definition === definition.hash || !isRecord(given) || !isRecord(parsed)) return;
   const dropped = Object.keys(given).filter((name) => !(name in parsed));
   if (dropped.length === 0) return;
   const problem = `this worker has an outdated definition of task ${claim.task}, whose schema drops ${dropped.join(", ")}`;
-  host.hooks.warn(
-    `${problem} from the input of run ${claim.run}. Use a strict schema to leave such runs to newer workers.`,
-  );
+  throw new BadValue("input", problem, "keep a worker with the current definition running");
 }
 
 const isRecord = (value: unknown): value is object => typeof value === "object" && !!value && !Array.isArray(value);
@@ -78,9 +76,8 @@ export async function callHandler(all: Runs): Promise<void> {
   const inputs = all.map(({ claim }) => unpack(readValue(claim, "input"), claim.input_types, "input"));
   for (let at = 0; schema && at < all.length; at++) {
     const reject = (error: unknown) => rejectValue(all[at]!, error);
-    const parsed = await validate(schema, inputs[at], "input").catch(reject);
-    warnOfDroppedFields(all[at]!, inputs[at], parsed);
-    inputs[at] = parsed;
+    const accept = (parsed: unknown) => (checkDroppedFields(all[at]!, inputs[at], parsed), parsed);
+    inputs[at] = await validate(schema, inputs[at], "input").then(accept).catch(reject);
   }
   const runs = all.filter(({ outcome }) => !outcome);
   if (runs.length === 0) return;
