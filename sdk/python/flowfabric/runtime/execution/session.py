@@ -12,6 +12,7 @@ from ..._util.django_transactions import is_in_task_transaction
 from ...errors import BadValue, TaskEnded
 from ...hooks import Hooks
 from ..dispatch.claims import Slots
+from ..failures.failure import failure_fields
 from ..failures.reports import Reports
 from ..machine.history import Fields
 from ..machine.invocation import Invocation
@@ -20,6 +21,8 @@ from ..machine.recorded_calls import RecordedCalls
 from ..machine.stream_items import StreamItems
 from .pool import Pool
 from .stragglers import Stragglers
+
+UNMARKED_STEP = "unmarked cleanup"
 
 
 class StepTracker(Protocol):
@@ -107,10 +110,16 @@ class Session:
 
     def check_cleanup(self, operation: Operation, handled: BaseException) -> None:
         """Called with the invocation's lock, before an operation opens while the function handles an error."""
-        if self.invocation.would_skip_cleanup(operation, handled):
-            problem = "it started while the task was handling a cancellation request, which would skip it"
-            advice = "if it is cleanup, add task.options(cleanup=True), and otherwise let CancelRequested propagate"
-            raise self.fail_run(BadValue(f"{operation.kind} {operation.id[0]}", problem, advice))
+        run = self.invocation
+        if not run.would_skip_cleanup(operation, handled):
+            return
+        problem = "it started while the task was handling a cancellation request, which would skip it"
+        advice = "if it is cleanup, add task.options(cleanup=True), and otherwise let CancelRequested propagate"
+        error = BadValue(f"{operation.kind} {operation.id[0]}", problem, advice)
+        if not self.violation:  # a retry resumes the cleanup only if a cleanup step has failed
+            step = {"name": UNMARKED_STEP, "key": operation.id[0], "started_after": run.delivered, "cleanup": True}
+            run.post("fail_step", step | failure_fields(error, (), is_permanent=True), lambda _result: None)
+        raise self.fail_run(error)
 
     def check_step_transaction(self, step: str) -> None:
         if is_in_task_transaction() and not self.invocation.is_lenient():
