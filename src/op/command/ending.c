@@ -103,7 +103,8 @@ static enum ff_rc clear_unusable(struct command_call *c, const struct execution 
   struct step_list steps;
   TRY(steps_load_all(c->tx, read, &steps));
   TRY(tx_get_step(c->tx, &key, &s));
-  if (!s || s->state != FF_step_state_done || step_kind_of(s) != FF_step_kind_step) return FF_OK;
+  if (!s || s->state != FF_step_state_done) return FF_OK;
+  if (step_kind_of(s) != FF_step_kind_step && step_kind_of(s) != FF_step_kind_sleep) return FF_OK;
   for (uint32_t i = 0; i < steps.count; i++)
     if (step_started_after(steps.items[i], s) && !step_is_charge(steps.items[i]->name) &&
         !step_is_recorded_calls(steps.items[i]->name))
