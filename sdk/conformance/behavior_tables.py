@@ -78,12 +78,14 @@ async def catching_the_error_lets_other_branches_continue(play: Play) -> None:
 
 
 @row("concurrent")
-async def returning_abandons_other_branches(play: Play) -> None:
-    await play.submit(parallel([effect("charge"), effect("ship")], [signal("go")], join="first"), holding=("charge",))
+async def returning_saves_running_steps_and_withdraws_waits(play: Play) -> None:
+    await play.submit(parallel([effect("charge")], [signal("paid")], [signal("go")], join="first"), holding=("charge",))
     await play.records("start", "charge")
     await play.signal("go")
+    await play.records("commit", "top")
+    play.release("charge")
     await play.ends("completed", "charge")
-    expect((await play.steps()).get("charge"), "interrupted")
+    expect((await play.steps()).get("charge"), "completed")
 
 
 @row("concurrent", moves_clock=True)

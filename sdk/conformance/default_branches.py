@@ -3,7 +3,7 @@
 from typing import Any
 
 from saga_generator import Node
-from saga_play import HOUR_MS, Play, effect, expect, row, saga, signal
+from saga_play import HOUR_MS, Play, child, effect, expect, row, signal
 
 
 def forget(*body: Node) -> Node:
@@ -42,12 +42,12 @@ async def a_forgotten_step_keeps_its_retries(play: Play) -> None:
     expect(sorted(play.ids("end")), ["charge", "thank"])
 
 
-@row("_all", each=("completed", "failed"))
+@row("concurrent_all", each=("completed", "failed"))
 async def a_forgotten_child_decides_whether_the_run_is(play: Play, status: str) -> None:
-    body = [saga("parcel saga", effect("pack", failures=int(status == "failed")), effect("label"))]
-    await play.submit({"op": "start", "id": "parcel", "body": body}, holding=["pack"])
+    parcel = child("parcel", effect("pack", failures=int(status == "failed")), effect("label"))
+    await play.submit(forget(parcel), effect("thank"), holding=["pack"])
     await release_after_return(play, "pack")
-    await play.ends(status, "pack", *["label"] * (status == "completed"))
+    await play.ends(status, "thank", "pack", *["label"] * (status == "completed"))
 
 
 @row("concurrent_all")

@@ -115,6 +115,13 @@ async def an_automatic_retry_repeats_no_call(play: Play) -> None:
     await play.delivers("before", "after")
 
 
+@row("concurrent_all", moves_clock=True)
+async def a_call_that_is_in_flight_when_a_sibling_fails_is_sent_once(play: Play) -> None:
+    await play.submit(effect("charge"), parallel([send("a")], [throw()]))
+    await play.elapses_until("completed")
+    await play.delivers("a")
+
+
 @row("_all", each=("plain", "from_step", "fresh"))
 async def a_manual_retry_repeats_only_the_calls_after_a_cleared_step(play: Play, kind: str) -> None:
     await play.submit(effect("reserve"), send("a"), effect("charge"), send("b"), effect("ship", failures=1))

@@ -10,7 +10,7 @@ def failing_b(name: str) -> Block:
 
 async def change_while_waiting(play: Play, children: Node, branches: list[Block]) -> None:
     """Child "b" finishes after the change, and the run is replayed once more after that."""
-    await play.submit(children, signal("done"), holding=["b"])
+    await play.submit(effect("book"), children, signal("done"), holding=["b"])
     await play.records("start", "b")
     await play.reaches("awaiting_children")
     play.change(children, branches=branches)
@@ -20,7 +20,7 @@ async def change_while_waiting(play: Play, children: Node, branches: list[Block]
 async def check_change(play: Play, before: str, after: str, started: str) -> None:
     await change_while_waiting(play, children := group(branches_of(*before)), branches_of(*after))
     await play.resume("done")
-    await play.ends("completed", *started)
+    await play.ends("completed", "book", *started)
     expect(play.results(children)[-2:], [list(after)] * 2)
 
 
@@ -55,7 +55,7 @@ async def the_failure_of_an_omitted_child_is_raised(play: Play, change: str) -> 
 @row("_all")
 async def an_input_that_replaces_a_started_child_fails_the_run(play: Play) -> None:
     await change_while_waiting(play, group(branches_of(*"ab")), branches_of(*"ac"))
-    await play.ends("failed", "a", "b")
+    await play.ends("failed", "book", "a", "b")
 
 
 @row("_all")
