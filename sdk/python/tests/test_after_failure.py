@@ -68,7 +68,7 @@ def test_it_has_the_retries_of_its_task_and_blocks_a_retry(app: TestApp) -> None
     assert caught.value.code == "replay_not_allowed"
     app.advance("9h")
     assert attempts == [0, 1]
-    run.retry()
+    run.retry(force=True)
     app.advance()
     assert attempts == [0, 1, 0]
 
@@ -118,6 +118,6 @@ def test_it_knows_the_tags_and_whether_the_run_started(app: TestApp) -> None:
     run = order.options(tags=tags, delay="1h").submit()
     run.cancel()
     app.advance("1m")
-    run.retry()
+    run.retry(force=True)
     app.advance("2h")
     assert seen == [(True, tags, False), (False, tags, False)]

@@ -157,8 +157,8 @@ async def cleans_up(task: AsyncTask) -> None:
     try:
         await asyncio.gather(task.sleep("rest", "9d"), task.signal("shipped"), task.step("charge", note, "charge"))
     except CancelAsked as asked:
-        await task.sleep("think", "1h")
-        await task.step("refund", note, f"refund: {asked.reason}")
+        await task.options(cleanup=True).sleep("think", "1h")
+        await task.options(cleanup=True).step("refund", note, f"refund: {asked.reason}")
         raise
 
 

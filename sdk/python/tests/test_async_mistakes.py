@@ -71,12 +71,16 @@ def test_an_approval_is_still_a_coroutine(app):
     assert run.result(120) == [True, False, True]
 
 
-@pytest.mark.parametrize("cancels", [False, True])
-def test_a_listen_that_is_left_from_a_race_is_reported(app, caplog, cancels):
-    @app.task(name=f"reminds-{cancels}")
+@pytest.mark.parametrize(("cancels", "is_nested"), [(False, False), (False, True), (True, True)])
+def test_a_listen_that_a_race_has_left_in_a_coroutine_is_reported(app, caplog, cancels, is_nested):
+    async def nested(wait):
+        return await wait
+
+    @app.task(name=f"reminds-{cancels}-{is_nested}")
     async def reminds(task):
         for day in range(2):
-            paid = asyncio.create_task(task.options(key=day).listen("paid"))
+            wait = task.options(key=day).listen("paid")
+            paid = asyncio.create_task(nested(wait) if is_nested else wait)
             timer = asyncio.create_task(task.options(key=day).sleep("wait", "1m"))
             await asyncio.wait([paid, timer], return_when=asyncio.FIRST_COMPLETED)
             if cancels:
@@ -84,7 +88,7 @@ def test_a_listen_that_is_left_from_a_race_is_reported(app, caplog, cancels):
 
     run = reminds.submit()
     app.advance("2m")
-    assert (run.status, "earlier listen" in caplog.text) == ("completed", not cancels)
+    assert (run.status, "earlier listen" in caplog.text) == ("completed", is_nested and not cancels)
 
 
 def test_aadvance_leaves_the_loop_to_the_runs(app, caplog):

@@ -73,8 +73,8 @@ def test_whatever_is_waiting_raises_without_another_attempt(app: TestApp, effect
                 task.options(limits=["hourly"]).step("first", effects.append, "try")
                 task.options(limits=["hourly"]).step("wait", effects.append, "second")
         except CancelAsked:
-            task.sleep("resume", "2h")
-            task.step("undo", effects.append, "undo")
+            task.options(cleanup=True).sleep("resume", "2h")
+            task.options(cleanup=True).step("undo", effects.append, "undo")
             raise
 
     cancel(app, waits.submit(), "2h")
@@ -119,12 +119,12 @@ def test_a_retry_resets_a_step_that_was_cancelled_between_attempts(app: TestApp,
     run = notify_once_more.submit()
     app.advance()
     run.cancel()
-    run.retry()
+    run.retry(force=True)
     app.advance()
     assert (run.status, effects) == ("retrying", ["call", "call"])
 
 
-@pytest.mark.parametrize(("rule", "expected"), [("once", ["handler", "later", "marked"]), ("all", ["marked"])])
+@pytest.mark.parametrize(("rule", "expected"), [("once", ["handler", "later", "marked"]), ("all", ["handler", "marked"])])
 def test_the_rule_decides_which_later_steps_run(
     app: TestApp, effects: list[str], rule: Any, expected: list[str]
 ) -> None:
@@ -134,7 +134,7 @@ def test_the_rule_decides_which_later_steps_run(
             try:
                 task.signal("paid")
             except CancelAsked:
-                task.step("handler", effects.append, "handler")
+                task.options(cleanup=rule == "all").step("handler", effects.append, "handler")
             task.step("later", effects.append, "later")
             raise CancelAsked("unwanted")
         finally:
@@ -151,7 +151,7 @@ def test_a_cleanup_step_keeps_its_retries(app: TestApp, effects: list[str]) -> N
         if len(effects) < 3:
             fail()
 
-    @app.task
+    @app.task(cancellation="once")
     def trip(task: Task) -> None:
         try:
             task.step("book", fail)
@@ -210,7 +210,7 @@ def test_the_sibling_in_a_group_can_catch_cancelled_error(app: TestApp, effects:
             try:
                 await task.signal("second")
             except asyncio.CancelledError:
-                await task.step("release", effects.append, "release")
+                await task.options(cleanup=True).step("release", effects.append, "release")
                 raise
 
         async with asyncio.TaskGroup() as group:
@@ -236,7 +236,7 @@ def test_every_thread_gets_the_request(app: TestApp, effects: list[str], late: s
             try:
                 task.signal(what)
             except CancelAsked:
-                task.options(key=what).step("refund", effects.append, what)
+                task.options(cleanup=True, key=what).step("refund", effects.append, what)
                 raise
 
         with ThreadPoolExecutor(2) as pool:
@@ -247,7 +247,7 @@ def test_every_thread_gets_the_request(app: TestApp, effects: list[str], late: s
 
 
 def test_a_branch_that_swallows_the_request_leaves_the_others_waiting(app: TestApp) -> None:
-    @app.task
+    @app.task(cancellation="once")
     async def stubborn(task: AsyncTask) -> list[str]:
         async def listen(name: str) -> str:
             try:
@@ -266,7 +266,7 @@ def test_a_branch_that_swallows_the_request_leaves_the_others_waiting(app: TestA
 
 
 def test_no_step_starts_beside_cleanup(app: TestApp, effects: list[str]) -> None:
-    @app.task
+    @app.task(cancellation="once")
     async def pair(task: AsyncTask) -> None:
         async def first() -> None:
             try:
@@ -293,8 +293,8 @@ def test_children_are_asked_too(app: TestApp, effects: list[str], how: str) -> N
         try:
             task.run("inner", booking.call(depth - 1)) if depth else task.signal("confirmed")
         except CancelAsked:
-            task.sleep("bank", "5s")
-            task.step("refund", effects.append, f"child {depth}")
+            task.options(cleanup=True).sleep("bank", "5s")
+            task.options(cleanup=True).step("refund", effects.append, f"child {depth}")
             raise
 
     @app.task(name=f"parent_with_{how}")
@@ -308,7 +308,7 @@ def test_children_are_asked_too(app: TestApp, effects: list[str], how: str) -> N
                 task.start("hotel", booking.call(1))
                 task.signal("paid")
         except CancelAsked:
-            task.step("refund", effects.append, "parent")
+            task.options(cleanup=True).step("refund", effects.append, "parent")
             raise
 
     cancel(app, parent.submit(), "20s")
@@ -325,7 +325,7 @@ def test_a_parent_waits_30_seconds_for_its_child(app: TestApp, effects: list[str
         try:
             await asyncio.gather(task.signal("paid"), task.run("child", slow_child.call()))
         except CancelAsked:
-            await task.step("refund", effects.append, "refund")
+            await task.options(cleanup=True).step("refund", effects.append, "refund")
             raise
 
     run = impatient_parent.submit()
@@ -351,7 +351,7 @@ def test_a_running_step_is_saved_before_the_wait_beside_it_raises(tmp_path: Path
         try:
             await asyncio.gather(task.signal("stock"), task.step("charge", charge))
         except CancelAsked:
-            await task.step("refund", effects.append, "refund")
+            await task.options(cleanup=True).step("refund", effects.append, "refund")
             raise
 
     with app.worker(grace="1h"):
@@ -425,44 +425,6 @@ def test_a_sync_step_that_outlasts_the_grace_period_is_interrupted(tmp_path: Pat
     assert (run.preview_retry().fresh, run.preview_retry().from_step) == (True, None)
 
 
-@pytest.mark.parametrize("is_async", [False, True])
-def test_without_newer_options_a_step_may_outlast_the_grace_period(
-    tmp_path: Path, effects: list[str], caplog: pytest.LogCaptureFixture, is_async: bool
-) -> None:
-    app, may_return = App(tmp_path / "runs.db"), threading.Event()
-
-    def create(cleanup: bool) -> None:
-        effects.append("creating")
-        may_return.wait(120)
-        effects.append("created")
-
-    @app.task
-    def provision(task: Task) -> None:
-        try:
-            task.options(retries=0).step("create", create, cleanup=True)  # an argument, and not the option
-            task.signal("accepted")
-        finally:
-            task.step("delete", effects.append, "deleted")
-
-    @app.task
-    async def provision_async(task: AsyncTask) -> None:
-        try:
-            await task.step("create", create, True)
-            await task.signal("accepted")
-        finally:
-            await task.step("delete", effects.append, "deleted")
-
-    with app.worker(grace="50ms"):
-        run = provision_async.submit() if is_async else provision.submit()
-        until(lambda: effects)
-        run.cancel(ask=True)
-        until(lambda: "still waiting for step 'create'" in caplog.text or "deleted" in effects)
-        may_return.set()
-        with pytest.raises(RunCancelled):
-            run.result(timeout=120)
-    assert (effects, statuses(run)["create"]) == (["creating", "created", "deleted"], "completed")
-
-
 @pytest.mark.parametrize("join", ["gather", pytest.param("group", marks=needs_task_groups)])
 def test_a_wait_beside_an_endless_step_raises_after_the_grace_period(tmp_path: Path, join: str) -> None:
     app = App(tmp_path / "runs.db")
@@ -534,7 +496,7 @@ def test_a_retry_reopens_the_wait_that_received_the_request(app: TestApp) -> Non
     run.cancel(ask=True)
     with pytest.raises(RunCancelled):
         run.result()
-    run.retry()
+    run.retry(force=True)
     run.signal("go", 7)
     assert (run.result(), calls) == (7, [1])
 
@@ -547,7 +509,7 @@ def test_a_wait_that_times_out_after_the_request_still_raises_it(tmp_path: Path,
         try:
             task.signal("shipped", timeout="1h")
         except CancelAsked:
-            task.step("refund", effects.append, "refund")
+            task.options(cleanup=True).step("refund", effects.append, "refund")
             raise
 
     with TestApp(app) as test:
@@ -562,7 +524,7 @@ def test_a_wait_that_times_out_after_the_request_still_raises_it(tmp_path: Path,
 
 
 def test_a_branch_of_a_childs_cleanup_can_wait_after_its_own_error(app: TestApp, effects: list[str]) -> None:
-    @app.task
+    @app.task(cancellation="once")
     async def refunding_child(task: AsyncTask) -> None:
         async def refund() -> None:
             try:

@@ -49,7 +49,7 @@ def test_a_child_that_swallows_the_request_cleans_up_and_stops(app: TestApp, rul
         try:
             task.signal("go")
         except Exception:
-            task.step("undo", effects.append, "undo")
+            task.options(cleanup=True).step("undo", effects.append, "undo")
         if work == "step":
             task.step("mail", effects.append, "mail")
         else:
@@ -79,7 +79,7 @@ def test_a_child_can_clean_up_on_other_threads(app: TestApp) -> None:
             task.signal("go")
         finally:
             with ThreadPoolExecutor(1) as pool:
-                pool.submit(task.step, "undo", undone.append, "undo").result()
+                pool.submit(task.options(cleanup=True).step, "undo", undone.append, "undo").result()
 
     assert (cancel_parent_of(app, threaded), undone) == ("cancelled", ["undo"])
 
@@ -96,7 +96,7 @@ def test_the_queued_branches_of_a_child_get_the_request_before_its_cleanup(app: 
         try:
             first.result()
         finally:
-            task.step("undo", effects.append, "undo")
+            task.options(cleanup=True).step("undo", effects.append, "undo")
 
     async def with_lock(task: AsyncTask) -> None:
         lock = asyncio.Lock()
@@ -110,8 +110,8 @@ def test_the_queued_branches_of_a_child_get_the_request_before_its_cleanup(app: 
             await asyncio.gather(*branches)
         except CancelAsked:
             await asyncio.wait(branches)
-            await task.sleep("replay", "1s")
-            await task.step("undo", effects.append, "undo")
+            await task.options(cleanup=True).sleep("replay", "1s")
+            await task.options(cleanup=True).step("undo", effects.append, "undo")
             raise
 
     child = app.task(with_lock) if is_async else app.task(with_pool)
@@ -127,8 +127,8 @@ def test_the_handler_of_a_child_can_wait_for_another_branch(app: TestApp, is_asy
             try:
                 task.signal("go")
             except CancelAsked:
-                pool.submit(task.step, "flush", effects.append, "flush").result()
-                task.step("undo", effects.append, "undo")
+                pool.submit(task.options(cleanup=True).step, "flush", effects.append, "flush").result()
+                task.options(cleanup=True).step("undo", effects.append, "undo")
                 raise
 
         with ThreadPoolExecutor(2) as pool:
@@ -139,7 +139,7 @@ def test_the_handler_of_a_child_can_wait_for_another_branch(app: TestApp, is_asy
 
         async def flush() -> None:
             await stopping.wait()
-            await task.step("flush", effects.append, "flush")
+            await task.options(cleanup=True).step("flush", effects.append, "flush")
 
         writer = asyncio.create_task(flush())
         try:
@@ -147,17 +147,20 @@ def test_the_handler_of_a_child_can_wait_for_another_branch(app: TestApp, is_asy
         finally:
             stopping.set()
             await writer
-            await task.step("undo", effects.append, "undo")
+            await task.options(cleanup=True).step("undo", effects.append, "undo")
 
     child = app.task(joins_branch) if is_async else app.task(joins_thread)
     assert (cancel_parent_of(app, child), effects) == ("cancelled", ["flush", "undo"])
 
 
-@pytest.mark.parametrize(("in_handler", "status"), [(False, "cancelled"), (True, "completed")])
-def test_a_child_can_continue_as_new_only_in_its_handler(app: TestApp, in_handler: bool, status: str) -> None:
-    @app.task(name=f"restarts_{status}")
+@pytest.mark.parametrize("in_handler", [False, True])
+def test_a_child_cannot_escape_the_request_by_continuing_as_new(app: TestApp, in_handler: bool) -> None:
+    effects: list[str] = []
+
+    @app.task(name=f"restarts_{in_handler}")
     def child(task: Task, is_restarted: bool = False) -> None:
         if is_restarted:
+            task.step("ship", effects.append, "ship")
             return
         try:
             task.signal("go")
@@ -166,7 +169,7 @@ def test_a_child_can_continue_as_new_only_in_its_handler(app: TestApp, in_handle
                 task.continue_as_new(True)
         task.continue_as_new(True)
 
-    assert cancel_parent_of(app, child) == status
+    assert (cancel_parent_of(app, child), effects) == ("cancelled", [])
 
 
 def test_a_parent_waits_for_the_child_that_its_own_child_has_started(app: TestApp) -> None:
@@ -177,8 +180,8 @@ def test_a_parent_waits_for_the_child_that_its_own_child_has_started(app: TestAp
         try:
             task.signal("confirmed")
         finally:
-            task.sleep("bank", "1s")
-            task.step("refund", refunds.append, "room")
+            task.options(cleanup=True).sleep("bank", "1s")
+            task.options(cleanup=True).step("refund", refunds.append, "room")
 
     @app.task
     def stay(task: Task) -> None:
@@ -189,7 +192,7 @@ def test_a_parent_waits_for_the_child_that_its_own_child_has_started(app: TestAp
         try:
             task.run("stay", stay.call())
         finally:
-            task.step("refund", refunds.append, "holiday")
+            task.options(cleanup=True).step("refund", refunds.append, "holiday")
 
     assert (ask(app, holiday.submit(), "1m").status, refunds) == ("cancelled", ["room", "holiday"])
 
@@ -215,7 +218,8 @@ def test_a_parent_can_wait_again_for_a_started_child(app: TestApp, is_async: boo
             await shipment.result()
         return await shipment.result()
 
-    parent = app.task(order_async) if is_async else app.task(order)
+    define = app.task(cancellation="once")
+    parent = define(order_async) if is_async else define(order)
     assert ask(app, parent.submit(), "1h").result(timeout=120) == "delivered"
 
 
@@ -247,10 +251,10 @@ def test_a_marked_step_waits_for_a_started_child(app: TestApp, cleanup: bool, ch
         try:
             task.signal("confirmed")
         finally:
-            task.sleep("bank", child_s)
-            task.step("refund", refunds.append, "child")
+            task.options(cleanup=True).sleep("bank", child_s)
+            task.options(cleanup=True).step("refund", refunds.append, "child")
 
-    @app.task(name=f"trip_{child_s}")
+    @app.task(name=f"trip_{child_s}", cancellation="once")
     def trip(task: Task) -> None:
         try:
             task.start("hotel", hotel.call()).result()
@@ -263,7 +267,7 @@ def test_a_marked_step_waits_for_a_started_child(app: TestApp, cleanup: bool, ch
 
 @pytest.mark.parametrize(("cleanup", "status"), [(False, "completed"), (True, "cancelled")])
 def test_only_an_ordinary_step_restores_the_retries(app: TestApp, cleanup: bool, status: str) -> None:
-    @app.task(name=f"subscription_{status}", retries=2, backoff=["1m"])
+    @app.task(name=f"subscription_{status}", retries=2, backoff=["1m"], cancellation="once")
     async def subscription(task: AsyncTask) -> None:
         if task.attempt == 1:
             raise ConnectionError("before the replay reaches the request")
@@ -287,10 +291,10 @@ def test_a_started_child_cleans_up_before_a_failure_handler_or_a_restart(app: Te
         try:
             task.signal("confirmed")
         finally:
-            task.sleep("bank", "1s")
-            task.step("refund", effects.append, "child")
+            task.options(cleanup=True).sleep("bank", "1s")
+            task.options(cleanup=True).step("refund", effects.append, "child")
 
-    @app.task(name=f"flight_{ending}")
+    @app.task(name=f"flight_{ending}", cancellation="once")
     def flight(task: Task, is_restarted: bool = False) -> None:
         if is_restarted:
             effects.append(ending)
@@ -313,7 +317,7 @@ def test_a_started_child_cleans_up_before_a_failure_handler_or_a_restart(app: Te
 
 @pytest.mark.parametrize(("then", "code"), [("ask", "ignored"), ("publish", "ignored"), ("continue", "repeated")])
 def test_a_run_that_has_declined_warns_about_further_requests(app: TestApp, then: str, code: str) -> None:
-    @app.task(name=f"declines_{then}", cancel_on="stop")
+    @app.task(name=f"declines_{then}", cancel_on="stop", cancellation="once")
     def declines(task: Task, is_restarted: bool = False) -> None:
         if is_restarted:
             return

@@ -18,8 +18,6 @@ app = App("unused.db")
 @app.task
 def order(task):
     task.step("safe", transaction.atomic(lambda: None))
-    with transaction.atomic():
-        task.step("unsafe", int)
 
 with TestApp(app, inline=INLINE) as test:
     order.run()
@@ -32,15 +30,14 @@ with TestApp(app, inline=INLINE) as test:
 
 
 @pytest.mark.parametrize("is_inline", [False, True])
-def test_each_misplaced_transaction_is_reported_once(start: Start, is_inline: bool) -> None:
+def test_a_submission_in_the_transaction_of_a_test_is_reported_once(start: Start, is_inline: bool) -> None:
     program = start(PROGRAM.replace("INLINE", str(is_inline)))
-    step, marker, *others = program.communicate()[0].splitlines()
+    marker, *others = program.communicate()[0].splitlines()
     assert (program.returncode, marker) == (0, "without transaction=")
-    assert step.startswith("step 'unsafe' of task order starts inside transaction.atomic()")
     assert ["inline=True" in line for line in others] == ([] if is_inline else [True])
 
 
-STRICT_PROGRAM = """
+ATOMIC_PROGRAM = """
 import pytest
 from django.conf import settings
 from django.db import transaction
@@ -55,12 +52,12 @@ def order(task):
     with transaction.atomic():
         task.step("unsafe", print, "unsafe")
 
-with TestApp(app, inline=INLINE), transaction.atomic(), pytest.raises(FlowFabricError, match="unsafe: strict"):
+with TestApp(app, inline=INLINE), transaction.atomic(), pytest.raises(FlowFabricError, match="unsafe: a step"):
     order.run()
 """
 
 
 @pytest.mark.parametrize("is_inline", [False, True])
-def test_strict_mode_rejects_a_step_in_the_tasks_own_transaction(start: Start, is_inline: bool) -> None:
-    program = start(STRICT_PROGRAM.replace("INLINE", str(is_inline)))
+def test_a_step_in_the_tasks_own_transaction_fails_the_run(start: Start, is_inline: bool) -> None:
+    program = start(ATOMIC_PROGRAM.replace("INLINE", str(is_inline)))
     assert (program.communicate()[0], program.returncode) == ("safe\n", 0)

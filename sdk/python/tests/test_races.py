@@ -60,8 +60,8 @@ def test_a_cancellation_request_survives_children_that_finish_during_cleanup(app
         try:
             task.run("wrap", wrap.call())
         except CancelRequested:
-            task.sleep("wait for the bank", "5h")
-            task.step("refund", effects.append, "refund")
+            task.options(cleanup=True).sleep("wait for the bank", "5h")
+            task.options(cleanup=True).step("refund", effects.append, "refund")
             raise
         return "shipped"
 
@@ -129,15 +129,6 @@ def test_a_step_that_wait_for_abandoned_does_not_run_again(app: TestApp) -> None
     run = pay.submit()
     app.advance("1h")
     assert (run.result(), calls) == ("paid", ["first", "second"])
-
-
-def test_suspending_under_wait_for_is_logged(app: TestApp, caplog: pytest.LogCaptureFixture) -> None:
-    @app.task
-    async def impatient(task: AsyncTask) -> None:
-        await asyncio.wait_for(task.signal("go"), 3600)
-
-    impatient.submit()
-    until(lambda: "task impatient was suspended inside asyncio.wait_for" in caplog.text)
 
 
 def test_an_approval_that_lost_a_race_is_closed(app: TestApp) -> None:

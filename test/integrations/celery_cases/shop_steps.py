@@ -34,12 +34,10 @@ def step_without_late_ack(name: str) -> None:
 
 
 @app.task(name="shop.send_and_sleep", acks_late=True)
-def send_and_sleep(name: str, in_step: bool) -> None:
-    if in_step:
-        current_task().step("notify", lambda: note.delay(1, name).id)
-    else:
-        note.delay(1, name)
+def send_and_sleep(name: str, task_id: str | None) -> str:
+    sent = note.apply_async((1, name), task_id=task_id)
     current_task().sleep("pause", 0.1)
+    return str(sent.id)
 
 
 @app.task(name="shop.retry_in_step", bind=True, acks_late=True)

@@ -47,9 +47,15 @@ def test_a_step_has_only_its_own_retries(shop: Deployment, system: str) -> None:
 
 def test_code_that_would_repeat_is_rejected(shop: Deployment) -> None:
     assert "set acks_late=True" in str(get(shop.send("step_without_late_ack", "early"), propagate=False))
-    assert "outside a step" in str(get(shop.send("send_and_sleep", "before", False), propagate=False))
-    get(shop.send("send_and_sleep", "inside", True))
-    assert (shop.ledger.read("early"), shop.await_entries("before"), shop.await_entries("inside")) == ([], [1], [1])
+    assert "outside a step" in str(get(shop.send("send_and_sleep", "with ID", "id-7"), propagate=False))
+    assert (shop.ledger.read("early"), shop.await_entries("with ID")) == ([], [1])
+
+
+def test_a_replay_does_not_repeat_delay(shop: Deployment) -> None:
+    sent_id = get(shop.send("send_and_sleep", "replayed", None))
+    get(shop.app.AsyncResult(sent_id))
+    get(shop.send("note", 2, "replayed"))
+    assert sorted(shop.ledger.read("replayed")) == [1, 2]
 
 
 def test_a_retry_inside_a_step_creates_no_run_that_repeats_saved_steps(shop: Deployment) -> None:
@@ -75,12 +81,13 @@ def test_sentry_reports_a_snooze_only_if_it_fails_the_task(deploy: Callable[...,
     assert shop.ledger.read("sentry") == [["Snooze", "shop.snooze"]]
 
 
-def test_the_adapters_records_are_not_steps_in_strict_mode(shop: Deployment) -> None:
+def test_the_adapters_records_do_not_make_a_job_record_its_calls(shop: Deployment) -> None:
     result = shop.send("submit_runs", shop.queue, False)
     assert get(result) == "submitted"
     assert {step.name for step in shop.store.find(result.id).steps()} == {"celery.started", "celery.retry"}
     assert (len(list(shop.store.runs(task=shop.queue))), sorted(shop.await_entries(shop.queue, 2))) == (2, [0, 1])
-    assert "strict mode" in str(get(shop.send("submit_runs_late", "with a step", True), propagate=False))
+    assert get(shop.send("submit_runs_late", "with-a-step", True)) == "submitted"
+    assert (len(list(shop.store.runs(task="with-a-step"))), sorted(shop.await_entries("with-a-step", 2))) == (1, [0, 1])
 
 
 @pytest.mark.parametrize(("task", "failures", "calls"), [("flaky", 4, [0, 1, 2, 0, 1]), ("crash", 1, [None, None])])

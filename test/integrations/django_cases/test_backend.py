@@ -112,12 +112,15 @@ def test_a_snooze_is_not_an_error() -> None:
     assert (result.attempts, [error.exception_class for error in result.errors]) == (1, [tasks.OutOfStock])
 
 
-def test_the_backends_records_are_not_steps_in_strict_mode(tmp_path: Path) -> None:
-    options = with_options(STORE=tmp_path / "strict.db", STRICT=1, TASK_DEFAULTS={"retries": 1, "backoff": ["1ms"]})
+def test_only_a_task_with_its_own_steps_records_its_calls(tmp_path: Path) -> None:
+    options = with_options(STORE=tmp_path / "calls.db", STRICT=1, TASK_DEFAULTS={"retries": 1, "backoff": ["1ms"]})
     with options, backend.create_worker_app().worker(queues=["default"]):
-        job, workflow = (finish(tasks.submit_a_run.enqueue(has_step)) for has_step in (False, True))
-    assert (job.status, [error.exception_class for error in job.errors]) == ("SUCCESSFUL", [tasks.OutOfStock])
-    assert "strict mode forbids" in workflow.errors[-1].traceback
+        for name, has_step, count in ("job", False, 2), ("workflow", True, 1):
+            result = finish(tasks.send_work.enqueue(has_step, name))
+            assert finish(backend.get_result(result.return_value)).status == "SUCCESSFUL"
+            sent = [run.input()["args"] for run in backend.app.runs(task=tasks.echo.module_path)]
+            assert (sent.count([name]), sent.count([f"{name} in a transaction"])) == (count, 1)
+            assert len(list(backend.app.runs(task=name))) == count
 
 
 def test_a_failure_and_a_manual_retry(sent: Sent) -> None:

@@ -4,7 +4,7 @@ import signal
 import sys
 import threading
 
-from django.db import connection
+from django.db import connection, transaction
 from flowfabric import CancelAsked, NonRetryable, RetryAfter, Snooze, current_task
 
 from . import framework
@@ -45,12 +45,17 @@ def snooze_and_fail() -> None:
 
 
 @framework.task()
-def submit_a_run(has_step: bool) -> None:
+def send_work(has_step: bool, name: str) -> str:
     if has_step:
         current_task().step("first", int)
-    framework.default_task_backend.app.remote("not-django").submit()
+    framework.default_task_backend.app.remote(name).submit()
+    result = echo.enqueue(name)
+    with transaction.atomic():
+        echo.enqueue(f"{name} in a transaction")
+        transaction.set_rollback(current_task().attempt == 0)
     if current_task().attempt == 0:
         raise OutOfStock
+    return result.id
 
 
 @framework.task()

@@ -79,7 +79,7 @@ class CancelDelivery(Cancellation):
         is_repeat = is_first and any(name == CANCEL_STEP for name, _ in steps)  # the receiver was cancelled, or is gone
         if is_repeat and (delay_s := run.patience_s()):
             return delay_s
-        if is_first and (delay_s := run.replay_patience_s()):  # a wait that opened later would miss the request
+        if not (self.is_raised or self.end_run) and (delay_s := run.replay_patience_s()):  # a wait may yet open
             return delay_s
         offered = operations[:1] if is_repeat else operations
 

@@ -81,7 +81,7 @@ class Cancellation:
         self._received.add(operation.branch)
 
     def follow_history(self, operation: Operation, step: Step | None) -> None:
-        """An unmarked step that started after the request shows that the run got the request under the rule "once".
+        """An unmarked step that started after the request shows that an older worker applied the rule "once".
 
         The run keeps that rule, or it would lose the rest of its cleanup, or a declined request would take effect.
         """

@@ -228,7 +228,7 @@ class Invocation:
         for step_id in operation.step_ids:
             used[step_id] = used.get(step_id, 0) + 1
         self.pending[operation] = None
-        if self.cancellation and cancel_step_id(operation) not in steps:
+        if self.cancellation and self.is_lenient() and cancel_step_id(operation) not in steps:
             self.cancellation.follow_history(operation, steps.get(operation.id))
         if handled is not None:
             note_handled_error(operation, handled, self._handlers_imply_cleanup())
@@ -266,7 +266,7 @@ class Invocation:
         if not self.is_cancel_raised or operation.is_cleanup or self._handlers_imply_cleanup():
             return False
         is_new = operation.id not in self.history.steps and cancel_step_id(operation) not in self.history.steps
-        return is_new and has_effect(operation) and is_caused_by_request(handled)
+        return is_new and is_caused_by_request(handled)
 
     def replay(self, step_id: StepId, kind: str) -> Step | None:
         """Delivers a completed step without an operation, if the function has settled and nothing else is open."""
