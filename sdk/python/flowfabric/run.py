@@ -15,7 +15,7 @@ import uuid
 from collections.abc import AsyncGenerator, Callable, Generator
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
-from ._client.recording import send_once
+from ._client.recording import outlast_cancellation, send_once
 from ._client.run_control import send_action, send_edit, send_start_now
 from ._client.run_messages import read_value, send_request
 from ._client.run_stream import StreamCursor, aread_stream, read_stream
@@ -190,7 +190,7 @@ class Run(Generic[R]):
 
     async def asignal(self, name: str, value: Any = None, *, key: str | None = None) -> None:
         """The async form of `signal`."""
-        await self._aperform(self._signal(name, value, key=key))
+        await outlast_cancellation(self._aperform(self._signal(name, value, key=key)))
 
     def value(self, name: str, kind: Any = Any, timeout: Duration | None = None) -> Any:
         """Return the value that the task last set with `Task.expose`, or `None` if it is not set. No worker is needed.

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, Protocol, Ty
 from ._client.finding import find_run_id
 from ._client.observed_submission import ObservedSubmission
 from ._client.recorded_submission import RecordedSubmission
-from ._client.recording import as_part_of_call, current_recorder
+from ._client.recording import as_part_of_call, current_recorder, outlast_cancellation
 from ._client.request_start import StartRequest
 from ._client.shared_options import apply_shared_options
 from ._client.submission import submit_calls
@@ -330,7 +330,8 @@ class Submitter(Generic[P, R]):
         if not submission.unsent:
             return submission.all_runs([])
         with as_part_of_call(), self._observe(submission.unsent) as observed:
-            return submission.all_runs(await client.aperform(self._send_recorded(client, submission, observed)))
+            send = client.aperform(self._send_recorded(client, submission, observed))
+            return submission.all_runs(await (outlast_cancellation(send) if self._options.transaction is None else send))
 
     def _send_recorded(
         self, client: Client, submission: RecordedSubmission[R], calls: list[Call[R]]

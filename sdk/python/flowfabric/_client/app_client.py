@@ -24,6 +24,7 @@ from ..submitter import Submitter
 from .finding import RunPages, find_run_id
 from .pausing import choose_target, read_paused, set_paused
 from .publishing import publish_event
+from .recording import outlast_cancellation
 
 if TYPE_CHECKING:
     from ..descriptions import RunDescription
@@ -103,7 +104,7 @@ class AppClient:
     ) -> str:
         """The async form of `publish`."""
         client = self._connect_to_publish()
-        return await client.aperform(publish_event(client.keys, name, value, subject, key))
+        return await outlast_cancellation(client.aperform(publish_event(client.keys, name, value, subject, key)))
 
     def _connect_to_publish(self) -> Client:
         return self.connect()

@@ -28,6 +28,10 @@ class RecordedSubmission(Generic[R]):
 
     def record(self, submit: Exchange[list[Run[R]]], transaction: object) -> Exchange[list[Run[R]]]:
         """`submit` sends the unsent calls."""
+        with self._recorder.sending():
+            return (yield from self._send_and_remember(submit, transaction))
+
+    def _send_and_remember(self, submit: Exchange[list[Run[R]]], transaction: object) -> Exchange[list[Run[R]]]:
         runs = yield from submit
 
         def remember() -> Exchange[None]:

@@ -2,7 +2,7 @@
 
 import contextlib
 import uuid
-from collections.abc import Iterator
+from collections.abc import Awaitable, Iterator
 from contextvars import ContextVar
 from typing import Any, TypeVar
 
@@ -34,6 +34,16 @@ def as_part_of_call() -> Iterator[None]:
         is_part_of_call.reset(token)
 
 
+def outlast_cancellation(call: Awaitable[T]) -> Awaitable[T]:
+    """A call that is cancelled in flight may have been delivered, so it finishes in the background and is recorded."""
+    running = running_task.get()
+    if running is None or running_step.get() or not running.may_interrupt_call():
+        return call
+    import asyncio  # slow to import
+
+    return asyncio.shield(call)
+
+
 def send_once(call: OutgoingCall, send: Exchange[T]) -> Exchange[T]:
     """The result of `send` must be a string or None."""
     if (recorder := current_recorder()) is None:
@@ -41,8 +51,9 @@ def send_once(call: OutgoingCall, send: Exchange[T]) -> Exchange[T]:
     after = recorder.position()
     recorded: dict[int, Any] = recorder.match([call], UNSENT_ID)
     if not recorded:
-        recorded[0] = yield from send
-        recorder.remember([call], [recorded[0]], after)
+        with recorder.sending():
+            recorded[0] = yield from send
+            recorder.remember([call], [recorded[0]], after)
     result: T = recorded[0]
     return result
 

@@ -78,6 +78,7 @@ class Attempt:
         self._session.is_in_function = False
         if self._observation and not isinstance(problem, GeneratorExit):
             self._observation.end(invocation_outcome(self._session, problem), problem)
+        self._session.has_left_function = True
         self._session.running.discard(self._session)
 
     def run(self) -> None:

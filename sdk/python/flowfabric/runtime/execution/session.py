@@ -54,7 +54,7 @@ class Session:
 
     task: Any = None  # the first argument of the task function
     violation: Exception | None = None  # fails the run, even if the function catches it
-    is_in_function = False  # middleware, and background tasks that outlive the function, inherit its context too
+    is_in_function = has_left_function = False  # both are false in middleware, which has the same context
     sentry_scope: Any = None
     write_log: Callable[[str], None] | None = None
     streams: Sequence[StreamItems] = ()  # one for each run, once the function has emitted an item
@@ -93,15 +93,21 @@ class Session:
     def call_recorder(self) -> RecordedCalls | None:
         """Like a step, a call does not start while the function unwinds, because the next invocation makes it."""
         run = self.invocation
-        if not self.is_in_function or self.definition.batch_size:
+        is_in_branch = self.has_left_function and not run.is_ended  # a background task can also outlive the run
+        if not (self.is_in_function or is_in_branch) or self.definition.batch_size:
             return None
-        if self.violation:
+        if self.violation and self.is_in_function:
             raise self.violation
         with run.lock:
-            if run.is_ended and run.has_steps():
+            if run.is_ended and self.is_in_function and run.has_steps():
                 raise TaskEnded
             run.recorded_calls = run.recorded_calls or RecordedCalls(run, self.fail_run)
             return run.recorded_calls
+
+    def may_interrupt_call(self) -> bool:
+        """Whether the failure of another branch can cancel a call that a retry would then repeat."""
+        with self.invocation.lock:
+            return self.invocation.has_steps()
 
     def fail_run(self, error: Exception) -> Exception:
         """Returns the error to raise."""

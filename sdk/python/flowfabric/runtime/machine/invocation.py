@@ -88,6 +88,7 @@ class Invocation:
     driver: Driver | None = None
     is_live = True  # a check replays a run without a lease, and must send nothing
     recorded_calls: RecordedCalls | None = None  # exists once the function has made such a call
+    _calls_in_flight = 0
     is_ended = False  # suspended, finished or lost; no more commands are accepted
     is_suspended = False
     is_cancel_raised = False
@@ -352,7 +353,8 @@ class Invocation:
         """If steps are executing, nothing more is started or delivered, and the returned event is set once they have
         reported their outcomes.
         """
-        if self.executing and not self.is_ended and not self.drained:
+        is_busy = self.executing or (self._calls_in_flight and self.has_steps())
+        if is_busy and not self.is_ended and not self.drained:
             self.drained = threading.Event()
         return self.drained
 
@@ -492,7 +494,7 @@ class Invocation:
     def wait_for_outcomes(self) -> float | None:
         if self.executing and (len(self.pending) > len(self.executing) or self._interruptions):
             self.host.watch(self)
-        if self.executing or self.unanswered or not self.pending:
+        if self.executing or self.unanswered or self._calls_in_flight or not self.pending:
             return None
         if self._release_delay_ms is not None:
             self.end("release", {"delay_ms": self._release_delay_ms})
@@ -844,6 +846,12 @@ class Invocation:
                 self.reported_ready |= {step.id for step in steps if step.state == "ready"}
             self.notify()
 
+    def count_call_in_flight(self, change: int) -> None:
+        with self.lock:
+            self._calls_in_flight += change
+            if not self._calls_in_flight and (self.pending or self.drained):
+                self.notify()
+
     def receive_cancel(self, reason: str) -> None:
         with self.lock:
             self.is_only_waiting = False
@@ -910,7 +918,7 @@ class Invocation:
                     self.push_outcome(operation, step.seq)
 
     def _check_drained(self) -> None:
-        if self.drained and (self.is_ended or not self.executing):
+        if self.drained and (self.is_ended or not (self.executing or self._calls_in_flight)):
             self.drained.set()
 
     def notify(self) -> None:

@@ -4,6 +4,7 @@ They are saved in steps of a reserved name, which the function never receives. A
 returns the recorded result instead of being sent again. The format of the records must not change.
 """
 
+import contextlib
 import datetime
 import re
 import threading
@@ -34,6 +35,8 @@ class Progress(Protocol):
     history: History
     is_live: bool
 
+    def count_call_in_flight(self, change: int) -> None: ...
+
 
 class SentCalls(NamedTuple):
     calls: Sequence[OutgoingCall]
@@ -43,7 +46,7 @@ class SentCalls(NamedTuple):
 
 
 class RecordedCalls:
-    """Thread-safe. It takes no other lock, so the invocation may call it with its own."""
+    """Thread-safe. The invocation may call `take_unsaved` with its own lock."""
 
     def __init__(self, run: Progress, fail_run: Callable[[Exception], Exception]) -> None:
         """`fail_run` returns the error to raise."""
@@ -65,6 +68,15 @@ class RecordedCalls:
     def position(self) -> int:
         """The highest seq that the function has received."""
         return self._run.delivered
+
+    @contextlib.contextmanager
+    def sending(self) -> Iterator[None]:
+        """Surrounds sending and remembering a call, so that another branch doesn't end the invocation in between."""
+        self._run.count_call_in_flight(1)
+        try:
+            yield
+        finally:
+            self._run.count_call_in_flight(-1)
 
     def match(self, calls: Sequence[OutgoingCall], placeholder: object) -> dict[int, Any]:
         """Returns the recorded results by the index of their calls. The caller must send the other calls.
