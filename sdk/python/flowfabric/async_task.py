@@ -272,12 +272,6 @@ class AsyncTask(BaseTask):
             await self._branches.perform(pending.operation, pending.call, is_repeatable=pending.is_repeatable)
         return self._read(pending)
 
-    async def _finish_forgotten_work(self) -> None:
-        await self._branches.finish_forgotten_work()
-        if self._calls.unawaited_children:
-            for pending in self._calls.forgotten_children():
-                await self._wait(pending)
-
     async def _receive(self, new_wait: Callable[[str], Pending]) -> tuple[Pending, str]:
         """Waits for a message, and returns the finished wait with its key. See race_losers.py."""
         key = self._options.key

@@ -424,8 +424,7 @@ class Task(BaseTask):
             name: Identifies the child within the run. Later invocations reuse the child instead of starting another.
             call: The child's task and arguments, such as `resize.call(photo)`.
             detached: If `True`, the child continues when this run finishes or is cancelled, and you cannot wait for its
-                result. By default, this run completes only after the child, and fails if the child fails unobserved.
-                An unfinished child is cancelled if this run fails or is cancelled.
+                result. By default, an unfinished child is cancelled then.
         """
         key, calls = self._options.key, self._calls
         run_id = self._wait(calls.start(key, name, call, detached))
@@ -521,10 +520,6 @@ class Task(BaseTask):
         return int(
             self._wait(self._calls.charge(self._options.key, unit, amount, threading.get_ident() != self._thread))
         )
-
-    def _await_forgotten_children(self) -> None:
-        for pending in self._calls.forgotten_children():
-            self._wait(pending)
 
     def _replay(self, name: str, kind: str) -> Step | None:
         """A shortcut for saved steps, which a long-lived run goes through in every invocation."""

@@ -122,23 +122,3 @@ def test_inputs_may_change_after_an_undo_or_an_edit(app: App, clock: TestApp) ->
     for run in (edited, nested):
         run.retry()
         assert run.result() == [1, 5]
-
-
-@pytest.mark.parametrize(("name", "cancels", "status"), [("a", False, "completed"), ("!", False, "failed"), ("!", True, "completed")])
-def test_a_parent_waits_for_a_child_that_it_has_not_cancelled(
-    app: App, clock: TestApp, send: Handler[[str], str], sent: list[str], name: str, cancels: bool, status: str
-) -> None:
-    @app.task
-    def slow_send(task: Task) -> None:
-        task.sleep("pause", "1h")
-        task.run("send", send.call(name))
-
-    @app.task
-    def parent(task: Task) -> None:
-        child = task.start("send", slow_send.call())
-        if cancels:
-            task.step("cancel", app.find(child.id).cancel)
-
-    run = parent.submit()
-    clock.advance("2h")
-    assert (run.status, sent) == (status, [] if cancels else [name])

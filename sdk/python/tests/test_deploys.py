@@ -117,6 +117,8 @@ def test_schedules_follow_the_deployed_code(test: TestApp) -> None:
     with worker_of(second), worker_of(first):  # the old code restarts
         assert schedules_of(test) == ["0 10 * * *"]
     with worker_of(renamed):
+        assert schedules_of(test) == ["0 10 * * *"]  # another service of the app may still have the task
+        test.advance("11m")
         assert schedules_of(test) == []
 
 

@@ -1,7 +1,6 @@
 """The calls that `Task` and `AsyncTask` share. Each checks its arguments and returns the operation to wait for."""
 
 import datetime
-import functools
 import logging
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -103,7 +102,6 @@ class Pending(NamedTuple):
 
 class Calls:
     _exposed_values: ExposedValues | None = None
-    unawaited_children: dict[StepId, Call[Any]] | None = None  # from `start`, until `result` is called
 
     def __init__(self, session: Session, budget: Mapping[str, int]) -> None:
         self.session = session
@@ -288,31 +286,12 @@ class Calls:
         """The outcome is the child's ID."""
         self._check_child(name, key, call)
         start = ChildStart(name, key, {**self._child_fields(call), "detached": bool(detached)}, call.input)
-
-        def read() -> str:
-            if not detached:
-                with self.session.invocation.lock:
-                    self.unawaited_children = self.unawaited_children or {}
-                    self.unawaited_children[name, key] = call
-            return start.step.child
-
-        return Pending(start, read)
-
-    def forgotten_children(self) -> Iterator[Pending]:
-        """The function has returned. Completing the run would cancel these children, or hide their failures."""
-        run = self.session.invocation
-        while self.unawaited_children and not (run.is_lenient() or run.is_cancel_raised or self.session.violation):
-            name, key = step_id = next(iter(self.unawaited_children))
-            call = self.unawaited_children.pop(step_id)
-            child = Children(name, {key: (self._child_fields(call), call.input)})
-            yield Pending(child, functools.partial(raise_unless_cancelled, child), is_repeatable=True)
+        return Pending(start, lambda: start.step.child)
 
     def child_result(self, key: str, name: str, call: Call[Any], detached: bool) -> Pending:
         if detached:
             advice = "start it without detached=True, or look it up with app.find(child.id)"
             raise FlowFabricError(f"cannot wait for the detached child {name!r}", code="config", advice=advice)
-        if self.unawaited_children:
-            self.unawaited_children.pop((name, key), None)
         return self.run(key, name, call, is_started=True)
 
     def charge(self, key: str, unit: str, amount: int, is_in_branch: bool) -> Pending:
@@ -496,13 +475,6 @@ def child_results(
     if return_exceptions:
         return {key: error_of_use(r) if type(r) is UnsavedOfChild else r for key, r in results.items()}
     return results
-
-
-def raise_unless_cancelled(child: Children) -> None:
-    """Cancelling a child is how a task shows that it doesn't need the child."""
-    [step] = child.finished.values()
-    if has_failed(step) and (step.error or {}).get("type") != "cancelled":
-        raise failure_of(step.id[0], step)
 
 
 def signal_value(step: Step, kind: Any, field: str = "") -> Any:

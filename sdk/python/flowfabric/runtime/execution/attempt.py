@@ -86,16 +86,10 @@ class Attempt:
         threading.current_thread().name = session.definition.name
         if not self._decode_input():
             return
-        task = session.task = Task(session, session.definition.budget)
+        session.task = Task(session, session.definition.budget)
         try:
             with self:
-                try:
-                    result = session.function(task, *self._args, **self._kwargs)
-                except ContinueAsNew:
-                    task._await_forgotten_children()
-                    raise
-                if task._calls.unawaited_children:
-                    task._await_forgotten_children()
+                result = session.function(session.task, *self._args, **self._kwargs)
         except BaseException as problem:
             self._report_exception(problem)
         else:
@@ -116,15 +110,15 @@ class Attempt:
         if not self._decode_input():
             return
         new_task, _ = load_async_classes()
-        task = session.task = new_task(Task(session, session.definition.budget), branches)
+        session.task = new_task(Task(session, session.definition.budget), branches)
         try:
             with self:
                 try:
-                    result = await session.function(task, *self._args, **self._kwargs)
+                    result = await session.function(session.task, *self._args, **self._kwargs)
                 except ContinueAsNew:
-                    await task._finish_forgotten_work()
+                    await branches.finish_forgotten_work()
                     raise
-                await task._finish_forgotten_work()
+                await branches.finish_forgotten_work()
         except GeneratorExit:  # the loop was closed
             raise
         except BaseException as problem:
