@@ -35,7 +35,7 @@ struct ff_submit_args {
   struct ff_bytes input_payload;
   struct ff_str payload_encoding;
   int32_t priority;
-  struct ff_str creator_identity, idempotency_key;
+  struct ff_str creator_identity, idempotency_key; /* the key belongs to the task, or to the flow of a member */
   struct ff_pairs tags;
   struct ff_str policy FF_POLICY;
   int64_t delay_until, deadline_at;
@@ -63,7 +63,7 @@ struct ff_submit_args {
    * debounce_max_ms (0 = no limit) after the first. It also replaces the options that it sets. A priority of 0
    * counts as not set, so pass -1 to reset the priority. */
   uint64_t debounce_ms, debounce_max_ms;
-  /* Sends this signal to the unfinished run that has the key, or else to a new run, in the same commit. */
+  /* Sends this signal to the unfinished or failed run that has the key, or else to a new run, in the same commit. */
   struct ff_str signal_name;
   struct ff_bytes signal_payload;
   struct ff_str signal_encoding, signal_sender;

@@ -129,7 +129,7 @@ struct ff_register_tasks_args {
   struct ff_str host, sdk;          /* at most 256 bytes each, as are machine, process_start and app */
   uint32_t pid, slots;
   struct ff_str machine, process_start;
-  struct ff_str app;                  /* schedules of tasks that this app has dropped are deleted */
+  struct ff_str app;                  /* the schedules of tasks that this app omits end after a while */
   struct ff_strs lanes;               /* at most 10,000; empty = the queues of the tasks */
   struct ff_task_definitions tasks;   /* at most 10,000 */
   struct ff_limit_definitions limits; /* at most 1,000 */

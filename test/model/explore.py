@@ -23,7 +23,7 @@ FEATURES = (
     *("signal", "stream", "value", "request", "continue_as_new"),
     *("retry", "rerun", "fresh", "bulk_retry", "cancel", "pause", "deploy", "retention", "check", "event"),
     *("burst", "drain", "subscriber", "handler", "default_worker"),
-    *("dismiss", "withdrawn", "force", "strict", "pause_run", "edit"),
+    *("dismiss", "withdrawn", "force", "pause_run", "edit"),
     *(*SQL_ROUTES, "rollback"),
 )
 HISTORIES_PER_STORE = 100  # the names of tasks, queues and limits are never deleted

@@ -119,7 +119,7 @@ class BulkRetry(Action):
 class Dismiss(Action):
     target: int = 0
     route: str = "http"
-    by_cancelling: bool = False  # which only a strict task accepts
+    by_cancelling: bool = False
 
 
 @dataclass(frozen=True)

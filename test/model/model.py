@@ -143,7 +143,6 @@ class Run:
     invocations: int = 0
     is_discarded: bool = False
     dismissal: str | None = None  # counts only after an unsuccessful ending
-    resumes_cancelled_children: bool = False  # its last retry was by ID, outside strict mode
     may_be_superseded: bool = False  # Exception: guides/unique-runs.md#holding-a-key
     is_replaced: bool = False  # the next submission of its key had on_conflict="replace"
     is_paused: bool = False
@@ -194,7 +193,7 @@ class Run:
         """Whether the run would hold its key if it were unfinished."""
         until = unique_until(self.request.action)
         has_key = bool(self.request.key) and self.shares_key
-        return has_key and (until in (None, "finished") or (until == "started" and not self.has_started))
+        return has_key and (until in (None, "finished", "resolved") or (until == "started" and not self.has_started))
 
     def awaits_handler(self) -> bool:
         return bool(self.handler and not self.handler.outcome)
@@ -217,10 +216,16 @@ class Key:
                 return not self.run.has_started and not self.run.outcome
             case "finished":
                 return not self.run.outcome
+            case "resolved":
+                return not self.run.outcome or (self.run.outcome in FAILED and not self.run.dismissal)
             case int(hours):
                 return now < self.run.created_at + hours * HOUR
             case _:
-                return not self.run.outcome or now < self.window_end
+                return not self.run.outcome or now < max(self.window_end, self.default_end())
+
+    def default_end(self) -> int:
+        """Without `until`, the key lasts for a day after its run has finished."""
+        return 0 if self.until or self.run.is_deleted else self.run.finished_at + KEY_WINDOW
 
     def return_to(self, run: Run, now: int) -> None:
         """A retry neither restarts nor shortens a window."""
@@ -425,7 +430,7 @@ class Model:
             run.dismiss("cancelled")
         for run in self.stopped_by(action):
             self.features.add("event")
-            self.dismiss_if_strict(run)
+            run.dismiss("cancelled")
             run.is_asked, run.unread_when_asked = True, tuple(run.unread)
             if not run.has_started:
                 self.finish(run, "cancelled")
@@ -479,14 +484,6 @@ class Model:
         if run.task == "batch" and outcome != "completed":
             run.handler = self.create(Request(Submit(task=HANDLER), run.request.label, ()))
 
-    def dismiss_if_strict(self, run: Run) -> None:
-        if self.fleet.is_strict(run.task):
-            self.features.add("strict")
-            run.dismiss("cancelled")
-
-    def needs_force(self, run: Run) -> bool:
-        return run.is_dismissed() and (run.dismissal == "manual" or self.fleet.is_strict(run.task))
-
     def can_edit(self, run: Run, delay: int | None) -> bool:
         is_waiting = not run.has_started and not run.outcome
         if delay is None:
@@ -516,7 +513,7 @@ class Model:
             return holder
         return None if "started" in (unique_until(run.request.action), unique_until(holder.request.action)) else holder
 
-    def retry(self, run: Run, fresh: bool = False, is_bulk: bool = False) -> None:
+    def retry(self, run: Run, fresh: bool = False) -> None:
         require(not self.rival(run), "one-holder", f"{run} was retried while {self.rival(run)} has its key")
         require(not run.awaits_handler(), "handler", f"{run} was retried before its handler finished")
         if run.needs_key():
@@ -530,17 +527,15 @@ class Model:
             run.news, run.unheard = [event for event in run.news if event is not run.unheard], None
             run.conversation.restart(is_fresh_retry=True)
         run.resumes_with_parent = False
-        run.resumes_cancelled_children = not is_bulk and not self.fleet.is_strict(run.task)
         for child in self.runs:
             if child.parent is run:
                 child.resumes_with_parent = child in run.saved.values() and child.outcome != "completed"
 
     def resume_child(self, child: Run) -> None:
-        """A child with its own dismissal is blocked, and fails its parent again, unless the retry overrides it."""
+        """A child with its own dismissal is blocked, and fails its parent again."""
         if not child.resumes_with_parent:
             return
-        overrides = child.parent.resumes_cancelled_children and not self.fleet.is_strict(child.task)
-        if not child.dismissal or (child.dismissal == "cancelled" and overrides):
+        if not child.dismissal:
             self.retry(child)
             child.edited_label = child.parent.label
 
@@ -563,7 +558,7 @@ class Model:
         for run in sorted(runs, key=lambda run: (not run.needs_key(), unique_until(run.request.action) == "started")):
             if listing[run.id]["status"] not in FINISHED:
                 self.features.add("bulk_retry")
-                self.retry(run, is_bulk=True)
+                self.retry(run)
         for run in runs:
             has_reason = run.awaits_handler() or self.last_holder(run)
             require(not run.outcome or has_reason, "operator", f"a bulk retry skipped {run}")
@@ -743,7 +738,7 @@ class Model:
             successor.next_start = successor.next_start or latest
             if not holder and messages[-1] in stopped and latest.action.subject == run.request.action.subject:
                 self.finish(successor, "cancelled")
-                self.dismiss_if_strict(successor)
+                successor.dismiss("cancelled")
 
     # ---- the state in which the workers have nothing to do ----
 
@@ -860,7 +855,7 @@ class Model:
 
 
 def unique_until(action: Submit) -> str | int | None:
-    return "started" if action.debounce else "finished" if action.signal else action.unique_until
+    return "started" if action.debounce else "resolved" if action.signal else action.unique_until
 
 
 def apply_resets(events: list[Any]) -> list[Any]:

@@ -325,7 +325,7 @@ class Player:
             with must_succeed(run):
                 self.routes[action.route].control(run.id, "cancel")
             self.model.finish(run, "cancelled")
-            self.model.dismiss_if_strict(run)
+            run.dismiss("cancelled")
             self.model.features.add("cancel")
 
     @perform.register
@@ -334,9 +334,9 @@ class Player:
         if not (run := choose([run for run in self.model.stored() if run.outcome in outcomes], action.target)):
             return
         if action.by_cancelling:
-            with must_succeed(run) if self.model.fleet.is_strict(run.task) else must_fail(run, "dismiss"):
+            with must_succeed(run):
                 self.routes[action.route].control(run.id, "cancel")
-            self.model.dismiss_if_strict(run)
+            run.dismiss("cancelled")
         else:
             with must_succeed(run):
                 self.routes[action.route].control(run.id, "dismiss")
@@ -372,7 +372,7 @@ class Player:
         runs = [run for run in self.model.stored() if run.task in ("job", "batch") and not run.parent]
         if run := choose([run for run in runs if run.outcome in outcomes], action.target):
             is_blocked = self.model.last_holder(run) or run.awaits_handler()
-            if force := self.model.needs_force(run):
+            if force := run.is_dismissed():
                 self.model.features.add("force")
                 with must_fail(run, "" if is_blocked else "needs force"):
                     self.routes[action.route].retry(run.id, action.fresh, force=False)
@@ -415,7 +415,7 @@ class Player:
 
     @perform.register
     def _(self, action: history.ToggleWorker) -> None:
-        # The model doesn't predict a run that version 1 leaves to a strict worker which doesn't poll the run's queue.
+        # The model doesn't predict a run that version 1 leaves to a worker which doesn't poll the run's queue.
         may_get_new_field = action.version == 2 and any(run.task == "mail" for run in self.model.unfinished())
         only_default = action.only_default and not may_get_new_field
         if worker := self.workers.pop(action.version, None):

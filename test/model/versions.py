@@ -12,7 +12,6 @@ class Version(NamedTuple):
     max_open: int
     history: bool
     subscriptions: dict[str, tuple[str, ...]]  # the events that start each task
-    strict: int = 0
 
     def defines(self, task: str) -> bool:
         return task in ("batch", HANDLER, *self.subscriptions)
@@ -21,10 +20,10 @@ class Version(NamedTuple):
         return {task for task, events in self.subscriptions.items() if event in events}
 
 
-# Version 2 renames `ship` and subscribes to `refund`. It is strict, and its subscribers have a new parameter.
+# Version 2 renames `ship` and subscribes to `refund`. Its subscribers have a new parameter.
 VERSIONS = {
     1: Version("old", 6, 2, True, {"job": ("start",), "mail": ("order",), "ship": ("order",)}),
-    2: Version("new", 12, 1, False, {"job": ("start",), "mail": ("order", "refund"), "send": ("order", "refund")}, 1),
+    2: Version("new", 12, 1, False, {"job": ("start",), "mail": ("order", "refund"), "send": ("order", "refund")}),
 }
 
 
@@ -52,13 +51,10 @@ class Fleet:
     def queue_of(self, task: str) -> str:
         return VERSIONS[self.version_of(task)].queue
 
-    def is_strict(self, task: str) -> bool:
-        return bool(VERSIONS[self.version_of(task)].strict)
-
     def serves(self, task: str, names_queue: bool) -> bool:
         if not any(VERSIONS[number].defines(task) for number in self.workers):
             return False
-        skips_default = names_queue or (self.is_strict(task) and task != HANDLER)
+        skips_default = names_queue or task != HANDLER
         versions = [number for number, only_default in self.workers.items() if not (only_default and skips_default)]
         return any(VERSIONS[number].defines(task) for number in versions)
 

@@ -23,7 +23,6 @@ export interface RetryOptions {
   failed_steps?: boolean;
   /** Marks a bulk retry, in which the server skips runs that are no longer wanted. */
   skip_replaced?: boolean;
-  skip_abandoned?: boolean;
   skip_expired?: boolean;
   keep_start?: boolean;
 }

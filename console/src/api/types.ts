@@ -27,6 +27,7 @@ export interface Run extends RunName {
   attempt: number;
   max_attempts?: number;
   child_count?: number;
+  finished_child_count?: number;
   throttled_by?: string;
   step?: { name: string; key?: string; attempts?: number; max_attempts?: number };
   error?: Failure;

@@ -12,9 +12,6 @@ from e2e.support.stores import empty_store
 from e2e.workers.step_lifecycle import ask
 from servers import until
 
-STRICT = {"strict": 1}
-MODES: list[dict[str, int]] = [{}, STRICT]
-
 
 def steps(server: Server, run: str) -> set[str]:
     return {step["name"] + step.get("key", "") for step in server.ok("GET", f"/v1/runs/{run}/steps")["steps"]}
@@ -44,7 +41,7 @@ def attempt(server: Server, run: str, **options: Any) -> str:
 
 
 def bulk(server: Server, run: str, **options: Any) -> str:
-    return attempt(server, run, **{"skip_replaced": True, "skip_abandoned": True, **options})
+    return attempt(server, run, **{"skip_replaced": True, **options})
 
 
 def dismissed(server: Server, run: str) -> Any:
@@ -55,12 +52,11 @@ def cancel(server: Server, run: str) -> Any:
     return server.request("POST", f"/v1/runs/{run}/cancel", {})
 
 
-def check_hazard(server: Server, run: str, reason: str, needs_force: object, warning: str = "dismissed_run") -> None:
+def check_hazard(server: Server, run: str, reason: str, warning: str = "dismissed_run") -> None:
     assert dismissed(server, run) == (reason if warning == "dismissed_run" else None)
     assert bulk(server, run) == bulk(server, run, force=True) == f"skip {reason}"
-    if needs_force:
-        assert attempt(server, run) == f"reject {reason}"
-    assert attempt(server, run, force=bool(needs_force)) == f"retry {warning}"
+    assert attempt(server, run) == f"reject {reason}"
+    assert attempt(server, run, force=True) == f"retry {warning}"
 
 
 def a_caller_dismisses_a_run(server: Server) -> None:
@@ -69,7 +65,6 @@ def a_caller_dismisses_a_run(server: Server) -> None:
     for ineligible in shop.begin(DONE), shop.begin():
         response = server.request("POST", f"/v1/runs/{ineligible}/dismiss", {})
         assert response.problem[:2] == (409, "execution_not_eligible")
-    assert "dismiss" in cancel(server, run).json["detail"]
     path = f"/v1/runs/{run}/dismiss"
     assert server.request("POST", path, {}, "read").status == 403
     assert server.request("POST", path, {"reason": "x" * 1025}).problem == (400, "invalid_input", "reason")
@@ -83,90 +78,91 @@ def a_caller_dismisses_a_run(server: Server) -> None:
     overview = server.ok("GET", "/v1/overview")  # the first case, so no earlier overview is cached
     assert [one["count"] for one in overview["incidents"] if one["cause"] == "failed"] == [1]
     assert [one["count"] for one in overview["attention"]["failed"]] == [1]
-    check_hazard(server, run, "manual", needs_force=True)
+    check_hazard(server, run, "manual")
     shop.resume(ERROR)
     assert bulk(server, run) == "retry"
 
 
 def an_event_dismisses_a_failed_run(server: Server) -> None:
-    for mode in MODES:
-        shop = Shop(server, cancel_on=["withdrawn"], **mode)
-        other, run = shop.begin(ERROR, subject="other"), shop.begin(ERROR, subject=shop.name)
-        queued = server.submit(shop.name, subject=shop.name)
-        server.operation("publish_event", name="withdrawn", subject=shop.name)
-        until(lambda: dismissed(server, run) and get(server, queued)["status"] == "cancelled")  # noqa: B023
-        check_hazard(server, run, "cancelled", mode)
-        assert bulk(server, other) == "retry"
-        assert bulk(server, queued) == ("skip cancelled" if mode else "retry")
+    shop = Shop(server, cancel_on=["withdrawn"])
+    other, run = shop.begin(ERROR, subject="other"), shop.begin(ERROR, subject=shop.name)
+    queued = server.submit(shop.name, subject=shop.name)
+    server.operation("publish_event", name="withdrawn", subject=shop.name)
+    until(lambda: dismissed(server, run) and get(server, queued)["status"] == "cancelled")
+    check_hazard(server, run, "cancelled")
+    assert bulk(server, other) == "retry"
+    assert bulk(server, queued) == "skip cancelled"
 
 
 def an_unfulfilled_request_dismisses_a_failed_run(server: Server) -> None:
-    for mode in MODES:
-        shop = Shop(server, **mode)
-        run = shop.begin()
-        ask(server, run)
-        shop.do(fail("label"), raised("label"))
-        check_hazard(server, run, "cancelled", mode)
-        shop.resume(PAID)
-        shop.receive_request()
-        shop.do(fail("refund", cleanup=True, started_after=3), raised("refund"))
-        assert bulk(server, run) == "retry", "the cleanup is still wanted"
-        shop.resume(CANCELLED)
-        assert dismissed(server, run) == ("cancelled" if mode else None)
+    shop = Shop(server)
+    run = shop.begin()
+    ask(server, run)
+    shop.do(fail("label"), raised("label"))
+    check_hazard(server, run, "cancelled")
+    shop.resume(PAID)
+    shop.receive_request()
+    shop.do(fail("refund", cleanup=True, started_after=3), raised("refund"))
+    assert bulk(server, run) == "retry", "the cleanup is still wanted"
+    shop.resume(CANCELLED)
+    assert dismissed(server, run) == "cancelled"
 
 
-def a_strict_cancel_dismisses_a_run(server: Server) -> None:
-    shop = Shop(server, **STRICT)
+def a_cancel_dismisses_a_run(server: Server) -> None:
+    shop = Shop(server)
     failed, running, asked = shop.begin(ERROR), shop.begin(), shop.begin()
     ask(server, asked)
     assert not dismissed(server, asked)
     shop.do(CANCELLED)
     assert [cancel(server, run).json["status"] for run in (failed, running)] == ["failed", "cancelled"]
-    assert "strict" in server.request("POST", f"/v1/runs/{failed}/retry", {}).json["detail"]
+    assert "force" in server.request("POST", f"/v1/runs/{failed}/retry", {}).json["detail"]
     for run in failed, running, asked:
-        check_hazard(server, run, "cancelled", needs_force=True)
+        check_hazard(server, run, "cancelled")
 
 
 def a_later_submission_supersedes_a_run(server: Server) -> None:
     lock, large = {"unique_until": "finished"}, "a" * 1000
-    for mode, later, expected in [
-        ({}, {"debounce": "1h"}, "skip superseded"),
-        ({}, {"on_conflict": "replace"}, "skip superseded"),
-        ({}, {"input": large, **lock}, "retry resubmitted"),
-        (STRICT, {"input": large, **lock}, "skip superseded"),
-        (STRICT, {"input": "b", **lock}, "retry"),
-        (STRICT, {"input": large, "signal": {"name": "paid"}}, "retry"),
+    for later, expected in [
+        ({"debounce": "1h"}, "skip superseded"),
+        ({"on_conflict": "replace"}, "skip superseded"),
+        ({"input": large, **lock}, "skip superseded"),
+        ({"input": "b", **lock}, "retry"),
+        ({"input": large, "signal": {"name": "paid"}}, "retry"),
     ]:
-        shop = Shop(server, **mode)
+        shop = Shop(server)
         run = shop.begin(ERROR, key=shop.name, input=large, **lock)
         newer = server.submit(shop.name, key=shop.name, **later)
         assert bulk(server, run) == (expected if "skip" in expected else "skip key_taken")
         cancel(server, newer)
         assert bulk(server, run) == expected, later
-        assert (newer in json.dumps(get(server, run))) == ("resubmitted" in expected)
 
 
-def the_automatic_retry_of_a_superseded_run_warns(server: Server) -> None:
-    for ending, expected in (DONE, []), (ERROR, ["dismissed_run"]):
+def a_superseded_job_is_not_retried(server: Server) -> None:
+    for before, after, status in ([], [DONE], "completed"), ([], [ERROR], "failed"), ([ERROR], [], "cancelled"):
         shop = Shop(server, **HOURLY)
-        run = shop.begin(key=shop.name, debounce="1ms")
+        run = shop.begin(*before, key=shop.name, debounce="1ms")
         server.submit(shop.name, key=shop.name, debounce="1h")
-        shop.do(ending)
-        assert codes(get(server, run), run) == expected
+        for ending in after:
+            shop.do(ending)
+        assert get(server, run)["status"] == status
+    shop = Shop(server, **HOURLY)
+    run = shop.begin(save("reserve"), key=shop.name, debounce="1ms")
+    server.submit(shop.name, key=shop.name, debounce="1h")
+    shop.do(ERROR)
+    assert (get(server, run)["status"], codes(get(server, run), run)) == ("retrying", ["dismissed_run"])
 
 
 def a_cancelled_parent_dismisses_its_children(server: Server) -> None:
-    for mode in MODES:
-        shop, depot = Shop(server, after_failure=True), Shop(server, **mode)
-        run = shop.begin(child("a", depot), child("b", depot))
-        first, second = (depot.resume(ERROR)["run"] for _ in "ab")
-        shop.do(child("mail", depot, detached=True))
-        detached = depot.resume(ERROR)["run"]
-        cancel(server, run)
-        shop.do({"type": "settle", "final": True})
-        assert bulk(server, detached) == bulk(server, shop.handle(ERROR)["run"]) == "retry"
-        check_hazard(server, first, "parent", mode)
-        assert bulk(server, second, skip_abandoned=False) == ("skip parent" if mode else "retry")
+    shop, depot = Shop(server, after_failure=True), Shop(server)
+    run = shop.begin(child("a", depot), child("b", depot))
+    first, second = (depot.resume(ERROR)["run"] for _ in "ab")
+    shop.do(child("mail", depot, detached=True))
+    detached = depot.resume(ERROR)["run"]
+    cancel(server, run)
+    shop.do({"type": "settle", "final": True})
+    assert bulk(server, detached) == bulk(server, shop.handle(ERROR)["run"]) == "retry"
+    check_hazard(server, first, "parent")
+    assert bulk(server, second, skip_abandoned=False) == "skip parent"
 
 
 def a_parent_does_not_resume_a_dismissed_child(server: Server) -> None:
@@ -181,14 +177,9 @@ def a_parent_does_not_resume_a_dismissed_child(server: Server) -> None:
     assert dismissed(server, depot.run) == "manual"
 
 
-def a_retry_by_id_resumes_a_child_that_an_event_dismissed(server: Server) -> None:
-    for retry, parent_mode, child_mode in (
-        (attempt, {}, {}),
-        (attempt, STRICT, {}),
-        (attempt, {}, STRICT),
-        (bulk, {}, {}),
-    ):
-        shop, depot = Shop(server, **parent_mode), Shop(server, cancel_on=["withdrawn"], **child_mode)
+def no_retry_resumes_a_child_that_an_event_dismissed(server: Server) -> None:
+    for retry in attempt, bulk:
+        shop, depot = Shop(server), Shop(server, cancel_on=["withdrawn"])
         ship = child("ship", depot, tags={"ff.subject": depot.name})
         run = shop.begin(ship)
         depot.resume(ERROR)
@@ -197,36 +188,51 @@ def a_retry_by_id_resumes_a_child_that_an_event_dismissed(server: Server) -> Non
         until(lambda: dismissed(server, depot.run))  # noqa: B023
         assert retry(server, run) == "retry"
         shop.resume(ship)
-        if retry is bulk or parent_mode or child_mode:
-            assert dismissed(server, depot.run) == "cancelled"
-        else:
-            resumed = get(server, depot.run)
-            assert resumed["status"] == "queued", resumed
-            assert [warning["code"] for warning in resumed["warnings"]] == ["dismissed_run"]
+        assert dismissed(server, depot.run) == "cancelled"
 
 
 def a_blocked_child_prevents_a_second_charge(server: Server) -> None:
-    for mode in MODES:
-        shop, depot = Shop(server, after_failure=True, **mode), Shop(server, after_failure=True)
-        run = shop.begin(save("charge"), child("ship", depot, started_after=1))
-        depot.resume(save("reserve"), ERROR)
-        depot.handle(undo("reserve"), fail("refund"), raised("refund"))
-        shop.do(raised("ship"))
-        assert bulk(server, run) == "skip handler"
-        shop.handle(undo("charge"), save("refund"), DONE)
-        check_hazard(server, run, "blocked_child", mode, warning="blocked_child")
+    shop, depot = Shop(server, after_failure=True), Shop(server, after_failure=True)
+    run = shop.begin(save("charge"), child("ship", depot, started_after=1))
+    depot.resume(save("reserve"), ERROR)
+    depot.handle(undo("reserve"), fail("refund"), raised("refund"))
+    shop.do(raised("ship"))
+    assert bulk(server, run) == "skip handler"
+    shop.handle(undo("charge"), save("refund"), DONE)
+    check_hazard(server, run, "blocked_child", warning="blocked_child")
 
 
-def strict_mode_requires_declared_undos(server: Server) -> None:
-    for code, handler in ("undeclared_undo", []), ("undo_key_mismatch", [undo("charge")]):
-        for mode in MODES:
-            shop = Shop(server, after_failure=True, **mode)
-            run = shop.begin(save("charge", key="1"), ERROR)
-            shop.handle(*handler, save("refund"), DONE)
-            if mode:
-                check_hazard(server, run, code, needs_force=True, warning=code)
-            else:
-                assert bulk(server, run) == f"retry {code}"
+def a_retry_needs_declared_undos(server: Server) -> None:
+    for code, handler in [
+        ("undeclared_undo", []),
+        ("undo_key_mismatch", [undo("charge")]),
+        ("unknown_undo", [undo("pay")]),
+        ("unknown_undo", [undo("reserve", "chrage")]),
+    ]:
+        shop = Shop(server, after_failure=True)
+        run = shop.begin(save("reserve"), save("charge", key="1"), ERROR)
+        shop.handle(*handler, save("refund"), DONE)
+        check_hazard(server, run, code, warning=code)
+    shop = Shop(server, after_failure=True)
+    run = shop.begin(save("validate"), save("reserve"), ERROR)
+    shop.handle(undo("reserve", "charge"), save("refund"), DONE)
+    assert bulk(server, run) == "retry", "an undo may name a step that the run has not reached"
+
+
+def a_compensation_ends_the_retries(server: Server) -> None:
+    refund, listed = save("refund", started_after=1), {**ERROR, "compensations": [{"name": "refund"}]}
+    for commands in [{**refund, "cleanup": True}, ERROR], [refund, listed]:
+        run = Shop(server, **HOURLY).begin(save("charge"), *commands)
+        assert get(server, run)["status"] == "failed"
+        check_hazard(server, run, "retried_after_cleanup", warning="retried_after_cleanup")
+    unlock = save("unlock", cleanup=True, started_after=1)
+    for commands in [
+        [save("refund"), listed],
+        [save("charge"), refund, ERROR],
+        [save("lock"), unlock, save("ship", started_after=2), ERROR],
+        [save("add"), save("reply add", cleanup=True, started_after=1), ERROR],
+    ]:
+        assert get(server, Shop(server, **HOURLY).begin(*commands))["status"] == "retrying", commands
 
 
 HANDLED = [fail("card"), save("invoice", started_after=1), fail("mail", started_after=2), raised("mail")]
@@ -234,11 +240,10 @@ LOOP = [fail("bill", key="1"), save("bill", key="2", started_after=1), save("mai
 
 
 def a_handled_failure_stays_saved(server: Server) -> None:
-    run, strict_run = Shop(server).begin(*HANDLED), Shop(server, **STRICT).begin(*HANDLED)
-    assert attempt(server, run) == "reject needs_option"
-    assert bulk(server, run) == attempt(server, strict_run) == "retry"
-    assert steps(server, run) == steps(server, strict_run) == {"card", "invoice"}
-    refunded = Shop(server, **STRICT).begin(fail("ship"), save("refund", started_after=1), raised("ship"))
+    run, by_id = Shop(server).begin(*HANDLED), Shop(server).begin(*HANDLED)
+    assert bulk(server, run) == attempt(server, by_id) == "retry"
+    assert steps(server, run) == steps(server, by_id) == {"card", "invoice"}
+    refunded = Shop(server).begin(fail("ship"), save("refund", started_after=1), raised("ship"))
     assert bulk(server, refunded) == "reject needs_option"
     assert "failed_steps" not in server.ok("POST", f"/v1/runs/{refunded}/retry", {"dry_run": True})
 
@@ -286,31 +291,29 @@ def ff_counts_by_status_and_reason(server: Server) -> None:
     assert server.ff("dismiss", run, "--reason", "by hand").returncode == 0
     assert "by hand" in server.ff("get", run).stdout
     assert json.loads(server.ff("list", task, "--dismissed=yes", "-o", "jsonl").stdout)["dismissed"] == "manual"
-    assert len(server.ff("list", task, "--dismissed=no", "-o", "jsonl").stdout.splitlines()) == 2
+    assert len(server.ff("list", task, "--dismissed=no", "-o", "jsonl").stdout.splitlines()) == 1
     assert "--force" in server.ff("retry", run).stderr and "--force" in server.ff("retry", run, "--dry-run").stdout
     question = server.ff("retry", task).stderr
-    assert "(1 failed, 1 cancelled; skipped as dismissed: 1 manual; add --status failed" in question
-    for option, total in ("--dry-run", "2 would be retried"), ("--yes", "2 of 3 retried"):
+    assert "skipped as dismissed: 1 manual, 1 cancelled" in question, question
+    for option, total in ("--dry-run", "1 would be retried"), ("--yes", "1 of 3 retried"):
         result = server.ff("retry", task, option)
-        notes = total, "1 failed, 1 cancelled; add --status failed", "1 skipped: they were dismissed"
+        notes = total, "1 skipped: a cancellation has dismissed them", "1 skipped: they were dismissed"
         assert result.returncode == 0 and all(note in result.stderr for note in notes), result
 
 
-def ff_restarts_cancelled_children_on_request(server: Server) -> None:
-    for mode in MODES:
-        for option in "--status=cancelled", "--state=failed,cancelled":
-            shop, depot = Shop(server), Shop(server, **mode)
-            parent = shop.begin(child("ship", depot))
-            shipment = depot.resume({"type": "release"})["run"]
-            for run in shipment, parent:
-                cancel(server, run)
-            for options, status in ([], "cancelled"), ([option], "cancelled" if mode else "queued"):
-                assert server.ff("retry", f"--task={depot.name}", "--yes", *options).returncode == 0
-                assert get(server, shipment)["status"] == status
+def ff_does_not_restart_cancelled_children(server: Server) -> None:
+    shop, depot = Shop(server), Shop(server)
+    parent = shop.begin(child("ship", depot))
+    shipment = depot.resume({"type": "release"})["run"]
+    cancel(server, parent)
+    until(lambda: get(server, shipment)["status"] == "cancelled")
+    for options in [], ["--status=cancelled"], [f"--parent={parent}"]:
+        assert server.ff("retry", f"--task={depot.name}", "--yes", *options).returncode == 0
+        assert get(server, shipment)["status"] == "cancelled"
 
 
 def ff_cancel_reports_the_failed_runs_of_a_tag(server: Server) -> None:
-    run, selection = Shop(server, **STRICT).begin(ERROR, tags={"customer": "ann"}), ("--tag=customer=ann", "--yes")
+    run, selection = Shop(server).begin(ERROR, tags={"customer": "ann"}), ("--tag=customer=ann", "--yes")
     assert "ff dismiss" in server.ff("cancel", *selection).stderr
     assert server.ff("dismiss", *selection).returncode == 0
     assert "ff dismiss" not in server.ff("cancel", *selection).stderr
@@ -321,14 +324,15 @@ CASES = [
     a_caller_dismisses_a_run,
     an_event_dismisses_a_failed_run,
     an_unfulfilled_request_dismisses_a_failed_run,
-    a_strict_cancel_dismisses_a_run,
+    a_cancel_dismisses_a_run,
     a_later_submission_supersedes_a_run,
-    the_automatic_retry_of_a_superseded_run_warns,
+    a_superseded_job_is_not_retried,
     a_cancelled_parent_dismisses_its_children,
     a_parent_does_not_resume_a_dismissed_child,
-    a_retry_by_id_resumes_a_child_that_an_event_dismissed,
+    no_retry_resumes_a_child_that_an_event_dismissed,
     a_blocked_child_prevents_a_second_charge,
-    strict_mode_requires_declared_undos,
+    a_retry_needs_declared_undos,
+    a_compensation_ends_the_retries,
     a_handled_failure_stays_saved,
     children_are_retried_like_their_parent,
     a_run_in_the_middle_of_a_deep_family_is_retried,
@@ -337,7 +341,7 @@ CASES = [
 if __name__ == "__main__":
     with serving() as started:
         run_cases(started, [*CASES, ff_suggests_failed_steps, ff_counts_by_status_and_reason])
-        run_cases(started, [ff_cancel_reports_the_failed_runs_of_a_tag, ff_restarts_cancelled_children_on_request])
+        run_cases(started, [ff_cancel_reports_the_failed_runs_of_a_tag, ff_does_not_restart_cancelled_children])
     with serving("memory:?shards=3", FF_DEV_MODE="1") as started:
         run_cases(started, CASES)
     for kind in "postgres", "valkey":

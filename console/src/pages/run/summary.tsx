@@ -192,6 +192,7 @@ export function Summary({ data }: { data: RunData }) {
         </>
       ),
     ],
+    ['Children', run.child_count && `${count(run.finished_child_count ?? 0)} of ${count(run.child_count)} finished`],
     ...useCosts(run),
     [
       'Tags',

@@ -48,9 +48,8 @@ interface BulkAction {
 
 export type BulkActionName = 'retry' | 'rerun' | 'retryNow' | 'dismiss' | 'pause' | 'unpause' | 'priority' | 'cancel';
 
-const retryOptionsOf = ({ filter, parent = filter?.parent, withExpired }: Target): RetryOptions => ({
+const retryOptionsOf = ({ withExpired }: Target): RetryOptions => ({
   skip_replaced: true,
-  skip_abandoned: !parent || parent === 'none',
   skip_expired: !withExpired,
   keep_start: true,
 });
@@ -67,6 +66,8 @@ const SKIP_REASONS: Record<string, string> = {
   blocked_child: "a child run can't resume",
   undeclared_undo: "the failure handler didn't declare what it undid",
   undo_key_mismatch: 'an undo matched no step',
+  unknown_undo: "an undo names a step that the run doesn't have",
+  retried_after_cleanup: 'a cleanup step may have undone earlier steps',
   handler: 'the failure handler must complete first',
   key_taken: 'another unfinished run has the key',
   ancestor: 'the parent must be retried instead',
@@ -147,9 +148,7 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
   },
 };
 
-/** `parent` is the filter of the list from which the runs were selected. */
 type Target = ({ filter: Filter; runs?: undefined } | { runs: Run[]; filter?: undefined }) & {
-  parent?: string;
   withExpired?: boolean;
 };
 

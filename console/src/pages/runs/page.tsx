@@ -96,13 +96,7 @@ function SelectableRuns({ page, filter, counted }: { page: RunPage; filter: Filt
               <DialogButton
                 key={name}
                 scope={BULK_ACTIONS[name].scope}
-                dialog={
-                  <BulkDialog
-                    action={name}
-                    target={allMatching ? { filter } : { runs, parent: filter.parent }}
-                    onDone={clear}
-                  />
-                }
+                dialog={<BulkDialog action={name} target={allMatching ? { filter } : { runs }} onDone={clear} />}
               >
                 {BULK_ACTIONS[name].button}
               </DialogButton>
