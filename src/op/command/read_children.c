@@ -28,7 +28,7 @@ static enum ff_rc find_children_with_steps(struct tx *tx, const struct execution
   struct step from = step_key_of(parent, name, TEXT_LIT(""));
   struct tx_scan scan;
   if (!parent->step_count) return FF_OK;
-  TRY(tx_scan_open(tx, INDEX_step_by_execution, &from, false, STEPS_EXPECTED, &scan));
+  TRY(tx_scan_open(tx, INDEX_step_by_execution, &from, true, STEPS_EXPECTED, &scan));
   for (;;) {
     const void *record = NULL;
     TRY(tx_scan_next(&scan, &record));

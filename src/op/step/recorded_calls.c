@@ -14,7 +14,7 @@ enum ff_rc recorded_calls_leave_room(struct tx *tx, const struct execution *x, s
   const void *record = NULL;
   *has_room = x->step_count < STEPS_AND_RECORDS_MAX;
   if (!*has_room || step_is_recorded_calls(name)) return FF_OK;
-  TRY(tx_scan_open(tx, INDEX_step_by_execution, &from, false, 1, &scan));
+  TRY(tx_scan_open(tx, INDEX_step_by_execution, &from, true, 1, &scan));
   TRY(tx_scan_next(&scan, &record));
   const struct step *next = record;
   *has_room = next && next->generation == x->generation && step_is_recorded_calls(next->name);

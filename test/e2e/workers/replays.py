@@ -59,18 +59,18 @@ def records_leave_room_for_all_steps(server: Server) -> None:
     shop = CurrentShop(server)
     shop.begin()
     for first in range(0, 10_000, 1000):
-        shop.do(*(save("row", key=str(key)) for key in range(first, first + (1000 if first < 9000 else 999))))
+        shop.do(*(save("load", key=str(key)) for key in range(first, first + (1000 if first < 9000 else 999))))
     shop.do(save(RECORD, key="0"), save("last"), save(RECORD, key="1"))
     shop.begin()
     for first in range(0, 10_000, 1000):
-        shop.do(*(save("row", key=str(key)) for key in range(first, first + 1000)))
+        shop.do(*(save("load", key=str(key)) for key in range(first, first + 1000)))
     assert problem(shop.apply(shop.lease, save("extra"))[0])
 
 
 def children_are_listed_with_their_inputs(server: Server) -> None:
     shop, depot = CurrentShop(server), CurrentShop(server)
     starts = [child("send", depot, key=str(index), input=name) for index, name in enumerate(["ann", "bob", "cy"])]
-    run = shop.begin(*starts, child("sender", depot, detached=True, queue="unserved"))
+    run = shop.begin(save("charge"), *starts, child("sender", depot, detached=True, queue="unserved"))
     listed = [{"key": one["key"], "task": depot.name, "input": one["input"]} for one in starts]
     assert read_children(shop, "send") == {"children": listed}
     assert read_children(shop, "send", 2) == {"children": listed[2:]}
