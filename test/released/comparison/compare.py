@@ -18,10 +18,23 @@ ONCE, ALL = MARKED._replace(cancellation="once"), MARKED._replace(cancellation="
 OPTIONS = {"python": [PLAIN, MARKED, ONCE, ALL], "typescript": [MARKED, ONCE], "go": [MARKED, ONCE]}
 
 
+def equivalent_options(options: Options, new: Setup) -> tuple[Options, Options]:
+    """Returns the options for the last release and for the new setup.
+
+    CHANGELOG.md: Python's default is "all", and a task whose cleanup has no marks needs `cancellation="once"`.
+    """
+    if options.cancellation or (new.language, new.sdk) != ("python", CURRENT):
+        return options, options
+    once = options._replace(cancellation="once")
+    return (ALL, options) if options.has_marks else (once, once)
+
+
 def compare_sagas(old, new, options, seeds):
     """Returns the differences, with those of the shortest logs first."""
     found, identical = [], 0
-    for (saga, before), (_, now) in zip(run_sagas(old, options, seeds), run_sagas(new, options, seeds), strict=True):
+    old_options, new_options = equivalent_options(options, new)
+    logs = run_sagas(old, old_options, seeds), run_sagas(new, new_options, seeds)
+    for (saga, before), (_, now) in zip(*logs, strict=True):
         differences = find_differences(saga, (before, now))
         identical += not differences
         found += differences

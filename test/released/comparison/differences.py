@@ -1,9 +1,10 @@
 """Finds where two logs of a saga diverge."""
 
+import itertools
 from dataclasses import dataclass
 
 from lockstep import Entry
-from sagas import Saga
+from sagas import TOP, Saga
 
 END = Entry("", "end")
 
@@ -36,8 +37,23 @@ class Difference:
         return "\n".join(lines)
 
 
+def count_comparable_entries(saga: Saga, log: list[Entry]) -> int | None:
+    """Returns where this release's log may leave the last release's, if the run fails directly after a cleanup step.
+
+    CHANGELOG.md: an automatic retry never follows a compensation, because it would continue the undone work.
+    """
+    if Entry(TOP, "status", value="failed") not in log:
+        return None
+    outcomes = [entry for entry in log if (entry.run, entry.kind) == (TOP, "outcome")]
+    for cleanup, throw in itertools.pairwise(outcomes):
+        if throw.value == "thrown" and cleanup.value == "done" and saga.places[cleanup.node].node["cleanup"]:
+            return log.index(throw) + 1
+    return None
+
+
 def find_differences(saga, logs):
     """Returns the first difference of each run, or else the first in the order between the runs."""
+    logs = [log[: count_comparable_entries(saga, logs[1])] for log in logs]
 
     def first_of(run):
         indexes = ([i for i, entry in enumerate(log) if run in ("", entry.run)] + [len(log)] for log in logs)
