@@ -194,7 +194,7 @@ class AsyncTask(BaseTask):
 
         Raises:
             TimeoutError: No answer arrived within `timeout`.
-            FlowFabricError: The call is used only as a condition, without `await`.
+            FlowFabricError: The call is used as a condition, without `await`.
         """
         return bool(await self._wait(self._calls.approval(self._options.key, name, question, timeout, approvers)))
 

@@ -465,9 +465,8 @@ class Task(BaseTask):
         Args:
             name: Identifies this group of children within the run.
             calls: A dict of `Call` objects, such as `{photo: resize.call(photo) for photo in photos}`, or any other
-                iterable of them. The keys of a dict identify its children, so they must be the same in every
-                invocation. Other children are matched by their inputs. A started child that a later invocation omits is
-                still awaited, and its failure is raised.
+                iterable of them. The keys of a dict identify its children, and other children are matched by their
+                inputs. A started child that a later invocation omits is still awaited, and its failure is raised.
             concurrency: The maximum number of unfinished children at any time. Defaults to no limit.
             return_exceptions: If `True`, the entry of a failed child is its `StepFailed`, and nothing is raised.
 

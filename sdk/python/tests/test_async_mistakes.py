@@ -43,11 +43,11 @@ def test_approval_is_a_coroutine_function(app):
     assert list(inspects.submit().result(120)) == [True, "approval"]
 
 
-def test_an_approval_can_be_tested_before_it_is_awaited(app, caplog):
+def test_an_approval_can_be_tested_before_it_is_awaited(app):
     @app.task
     async def asks_later(task):
         pending = task.approval("review", "Refund?")
-        if pending:
+        if pending is not None:
             await task.step("notify", int)
             return await pending
 
@@ -55,7 +55,6 @@ def test_an_approval_can_be_tested_before_it_is_awaited(app, caplog):
     app.advance()
     run.reject("review")
     assert run.result(120) is False
-    assert "is not None" in caplog.text
 
 
 def test_an_approval_is_still_a_coroutine(app):

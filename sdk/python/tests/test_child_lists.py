@@ -122,3 +122,25 @@ def test_inputs_may_change_after_an_undo_or_an_edit(app: App, clock: TestApp) ->
     for run in (edited, nested):
         run.retry()
         assert run.result() == [1, 5]
+
+
+def test_an_emptied_dict_does_not_hide_a_failure(app: App, clock: TestApp, send: Handler[[str], str]) -> None:
+    lists = iter(["a!", ""])
+
+    @app.task
+    def parent(task: Task) -> None:
+        task.all("send", {name: send.call(name) for name in next(lists)})
+
+    with pytest.raises(RunFailed, match="rejected"):
+        parent.run()
+
+
+def test_dicts_may_share_a_name_and_trade_keys(
+    app: App, clock: TestApp, send: Handler[[str], str], sent: list[str]
+) -> None:
+    @app.task
+    def parent(task: Task) -> list[dict[str, str]]:
+        pages = ["a", "bc"] if sent else ["ab", "c"]
+        return [task.all("send", {name: send.call(name) for name in page}) for page in pages]
+
+    assert (parent.run(), sorted(sent)) == ([{"a": "A"}, {"b": "B", "c": "C"}], list("abc"))

@@ -1,11 +1,12 @@
 """Cancellation, timeouts and compensation in tasks that set no options."""
 
 import contextlib
+import threading
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from flowfabric import App, BadValue, CancelRequested, FailedRun, RunFailed, Task
+from flowfabric import App, BadValue, CancelRequested, FailedRun, RunFailed, Task, TaskEnded
 from flowfabric.testing import TestApp
 
 
@@ -144,6 +145,29 @@ def test_a_replay_does_not_move_progress_backwards(app: App, clock: TestApp) -> 
     run.result()
     assert seen == sorted(seen) and seen[-1] == 30
     assert (run.describe().child_count, run.describe().finished_child_count) == (3, 3)
+
+
+def test_a_run_finishes_the_work_of_a_thread_that_it_has_not_joined(app: App, clock: TestApp) -> None:
+    has_started, ledger = threading.Event(), list[str]()
+
+    @app.task
+    def mail(task: Task) -> None:
+        has_started.set()
+        task.sleep("pause", "1h")
+        ledger.append("mail")
+
+    @app.task
+    def order(task: Task) -> None:
+        def send() -> None:
+            with contextlib.suppress(TaskEnded):
+                task.run("mail", mail.call())
+
+        threading.Thread(target=send).start()
+        has_started.wait()
+
+    run = order.submit()
+    clock.advance("2h")
+    assert (run.status, ledger) == ("completed", ["mail"])
 
 
 def test_version_changes_the_definitions_of_a_task_and_its_handler() -> None:

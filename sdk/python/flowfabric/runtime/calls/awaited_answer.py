@@ -1,33 +1,23 @@
 """The coroutine of an approval. A native coroutine is true, so a missing `await` would count as a yes."""
 
 import functools
-import logging
-import sys
 from collections.abc import Coroutine, Generator
-from types import FrameType, MethodType
+from types import MethodType
 from typing import Any
 
 from ...errors import FlowFabricError
-from .call_site import call_sites, is_only_tested
-
-log = logging.getLogger("flowfabric")
 
 
 class AwaitedAnswer(Coroutine[Any, Any, bool]):
-    def __init__(self, name: str, coroutine: Coroutine[Any, Any, bool], caller: FrameType) -> None:
+    def __init__(self, name: str, coroutine: Coroutine[Any, Any, bool]) -> None:
         self._name = name
         self._coroutine = coroutine
-        self._sites = call_sites(caller)
 
     def __bool__(self) -> bool:
-        """Raises only if the caller can never await the approval, because `if pending: await pending` is correct."""
+        self.close()
         problem = f"the approval {self._name!r} was used as a condition without await"
-        advice = "write `if await task.approval(…)` in an async function"
-        if is_only_tested(self._sites):
-            self.close()
-            raise FlowFabricError(problem, code="config", field="approval", advice=advice)
-        log.warning("%s, which is always true; %s, or test a stored call with `is not None`", problem, advice)
-        return True
+        advice = "write `if await task.approval(…)` in an async function, or test a stored call with `is not None`"
+        raise FlowFabricError(problem, code="config", field="approval", advice=advice)
 
     def __getattribute__(self, name: str) -> Any:
         """Libraries that use `inspect.iscoroutine` or read a coroutine's frame see the native coroutine."""
@@ -61,4 +51,4 @@ class GuardedCall(functools.partial[Any]):
         coroutine = getattr(super(type(task), task), method)(*args, **kwargs)  # a test may have patched the method
         name = args[0] if args else kwargs.get("name", "")
         task._branches.forgotten_work().note_call(coroutine, method, name)
-        return AwaitedAnswer(name, coroutine, sys._getframe(1)) if method == "approval" else coroutine
+        return AwaitedAnswer(name, coroutine) if method == "approval" else coroutine

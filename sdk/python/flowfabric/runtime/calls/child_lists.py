@@ -18,6 +18,7 @@ from ..execution.session import Session
 from ..machine.history import Fields, Step, StepId, read_value
 from ..machine.invocation import Invocation
 from ..machine.operations import Machine, Operation
+from .child_dicts import TAG_PREFIX
 from .unscoped_children import child_key, scoped_key
 
 MAY_CHANGE = "may change:"  # the server's digest after a retry that may have changed the inputs
@@ -151,7 +152,8 @@ class ChildList:
         step = self._run.history.steps.get((self._name, self._key(index)))
         if step is None or step.kind != "child" or self._run.is_used(step.id):
             return None
-        return step if step.inputs_digest or index < len(self._calls) else None
+        is_of_list = step.inputs_digest and not step.inputs_digest.startswith(TAG_PREFIX)
+        return step if is_of_list or index < len(self._calls) else None
 
     def _is_cleared(self, index: int) -> bool:
         """A retry deletes the step of a child that has not completed."""

@@ -43,6 +43,7 @@ from ..machine.operations import (
     UndoStep,
 )
 from ..machine.stream_items import StreamItems
+from .child_dicts import ChildDicts
 from .child_lists import ChildList, ReadChildren
 from .progress import progress_fields
 from .unscoped_children import child_key
@@ -102,6 +103,7 @@ class Pending(NamedTuple):
 
 class Calls:
     _exposed_values: ExposedValues | None = None
+    _child_dicts: ChildDicts | None = None
 
     def __init__(self, session: Session, budget: Mapping[str, int]) -> None:
         self.session = session
@@ -158,8 +160,7 @@ class Calls:
         if is_new and timeout is not None:
             fields["duration_ms"] = milliseconds(timeout, "timeout", may_be_negative=True)
         elif is_new and isinstance(kind, str | int | float | datetime.timedelta):
-            message = "run %s waits for signal %r without a timeout, because %r was passed as the type. Use timeout=%r."
-            log.warning(message, self.session.invocation.run_id, name, kind, kind)
+            raise BadValue("kind", f"expected a type, got {kind!r}", f"to limit the wait, pass timeout={kind!r}")
         wait = Request("signal", name, key, "wait", fields)
         wait.is_approval = bool(asks)
 
@@ -232,14 +233,7 @@ class Calls:
             advice = "pass a value such as {photo: resize.call(photo) for photo in photos}"
             raise BadValue(name, "task.all expects a dict of calls or a list of calls", advice)
         if isinstance(calls, Mapping):
-            keys = {key: key_text(key, name) for key in given}
-            if len(set(keys.values())) < len(keys):
-                raise BadValue(name, "two keys become the same string in JSON", "use keys of one type")
-            if scope:
-                keys = {key: child_key(self.session, name, scope, text) for key, text in keys.items()}
-            commands = {keys[key]: (self._child_fields(call) | REOPENS, call.input) for key, call in given.items()}
-            children = Children(name, commands, concurrency) if commands else None
-            return Pending(children, lambda: child_results(children, given, keys, return_exceptions))
+            return self._child_dict(scope, name, given, concurrency, return_exceptions)
         items = ChildList(self.session, name, scope, list(given.values()))
         if not items.may_have_changed():
             return self._child_list(name, given, items, concurrency, return_exceptions)
@@ -251,6 +245,30 @@ class Calls:
 
         return Pending(started, match)
 
+    def _child_dict(
+        self, scope: str, name: str, calls: dict[Any, Call[Any]], concurrency: int | None, return_exceptions: bool
+    ) -> Pending:
+        keys = {key: key_text(key, name) for key in calls}
+        if len(set(keys.values())) < len(keys):
+            raise BadValue(name, "two keys become the same string in JSON", "use keys of one type")
+        if scope:
+            keys = {key: child_key(self.session, name, scope, text) for key, text in keys.items()}
+        with self.session.invocation.lock:
+            dicts = self._child_dicts = self._child_dicts or ChildDicts(self.session.invocation)
+            tag = dicts.next_tag(name, scope)
+            was_adopted = bool(dicts.adopted) and any((name, key) in dicts.adopted for key in keys.values())
+            omitted = dicts.adopt_omitted(name, tag, set(keys.values()))
+        shared = REOPENS | {"inputs_digest": tag}
+        commands = {keys[key]: (self._child_fields(call) | shared, call.input) for key, call in calls.items()}
+        commands |= dict.fromkeys(omitted, (shared, "null"))  # never sent, because their steps exist
+        children = Children(name, commands, concurrency) if commands else None
+
+        def read() -> dict[Any, Any]:
+            raise_omitted_failure(children, omitted)
+            return child_results(children, calls, keys, return_exceptions)
+
+        return Pending(children, read, is_repeatable=was_adopted)
+
     def _child_list(
         self, name: str, calls: dict[int, Call[Any]], items: ChildList, concurrency: int | None, return_exceptions: bool
     ) -> Pending:
@@ -261,10 +279,8 @@ class Calls:
         children = Children(name, {key: commands[key] for key in items.all_keys()}, concurrency) if commands else None
 
         def read() -> list[Any]:
-            if children and not (return_exceptions and self.session.invocation.is_lenient()):
-                for key in items.omitted:  # the result has no place for such a failure
-                    if has_failed(children.finished[key]):
-                        raise failure_of(f"{name}[{key}]", children.finished[key])
+            if not (return_exceptions and self.session.invocation.is_lenient()):
+                raise_omitted_failure(children, items.omitted)
             return list(child_results(children, calls, keys, return_exceptions).values())
 
         return Pending(children, read)
@@ -456,6 +472,13 @@ def finished(step: Step) -> Step:
 def child_result(step: Step, kind: Any, field: str) -> Any:
     with null_as_empty():
         return step.value(kind, field)
+
+
+def raise_omitted_failure(children: Children | None, omitted: Iterable[str]) -> None:
+    """The result of `task.all` has no place for such a failure."""
+    for key in omitted:
+        if children and has_failed(step := children.finished[key]):
+            raise failure_of(f"{step.id[0]}[{key}]", step)
 
 
 def child_results(

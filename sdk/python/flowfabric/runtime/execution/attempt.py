@@ -90,6 +90,8 @@ class Attempt:
         try:
             with self:
                 result = session.function(session.task, *self._args, **self._kwargs)
+                if session.invocation.pending and isinstance(session.invocation.driver, Threads):
+                    session.invocation.driver.finish_forgotten_work()
         except BaseException as problem:
             self._report_exception(problem)
         else:

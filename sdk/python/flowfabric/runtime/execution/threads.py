@@ -12,7 +12,7 @@ from ..._codec.lazy_values import consume_lazy
 from ..._util.django_locale import bind_locale
 from ...errors import TaskEnded
 from ..machine.cancel_delivery import CancelDelivery
-from ..machine.cancellation import is_caused_by_request
+from ..machine.cancellation import has_effect, is_caused_by_request
 from ..machine.operations import Operation
 from .session import Session
 from .step_attempt import StepAttempt, StepCall
@@ -119,6 +119,17 @@ class Threads:
             self._execute(call)
             with invocation.lock:
                 self._wait(operation, call)
+
+    def finish_forgotten_work(self) -> None:
+        """The function has returned. Blocks until the steps and children of its other threads have finished."""
+        invocation = self._session.invocation
+        with invocation.lock:
+            if invocation.is_ended or not any(map(has_effect, invocation.pending)):
+                return
+            while not invocation.is_ended and (any(map(has_effect, invocation.pending)) or self.patience_s()):
+                self._wait_for_change(self.patience_s() or None)
+            if invocation.is_ended:
+                raise TaskEnded
 
     def wind_down(self) -> None:
         """The function has raised a cancellation request. Blocks until its other threads have cleaned up."""
