@@ -36,6 +36,7 @@ type attempt struct {
 
 	// The invocation's lock guards these.
 	startedAt   time.Time
+	goroutineID string // empty if no other call was in progress, which is true of at most one of the calls
 	isRunning   bool   // the function is executing, and its outcome is still wanted
 	isSaving    bool   // its result is on the way to the server
 	isReported  bool   // a heartbeat has listed it
@@ -91,6 +92,9 @@ func (a *attempt) prepare(ctx context.Context) bool {
 	}
 	a.isRunning, a.startedAt = mayStart && !a.op.isClosed, time.Now()
 	if a.isRunning {
+		if len(inv.calls) > 0 {
+			a.goroutineID = goroutineID()
+		}
 		inv.calls = append(inv.calls, a)
 	}
 	return a.isRunning

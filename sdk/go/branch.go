@@ -17,6 +17,12 @@ type branch struct {
 	cutOffsSeen   int       // how many cut-offs preceded its start or its last wait for another branch
 	isAwaited     bool
 	hasLostRace   bool // Select returned another branch
+	hasWaited     bool // it has opened a sleep or a wait for a message while the task function was executing
+
+	parent        *branch // nil for the task function
+	ctx           context.Context
+	lastOperation *operation
+	err           error // set if the branch is in failedBranches
 }
 
 // A join is a branch that waits for the first of some other branches.
@@ -29,7 +35,7 @@ type join struct {
 // spawn adds a branch, which starts once the current one waits. onReturn is called with the lock held.
 func (inv *invocation) spawn(fn func() error, onReturn func(error)) *branch {
 	b := &branch{wake: make(chan bool, 1), followsCancel: inv.current != nil && inv.current.followsCancel}
-	b.cutOffsSeen = len(inv.cutOffs)
+	b.parent, b.cutOffsSeen = inv.current, len(inv.cutOffs)
 	b.main = func() {
 		protect(fn, func(err error) {
 			inv.update(func() {
@@ -58,6 +64,15 @@ func (inv *invocation) finishBranch(b *branch) {
 	b.finishedAs = inv.finishedBranches
 	inv.branches = remove(inv.branches, b)
 	inv.resumeJoins(func(j *join) bool { return slices.Contains(j.targets, b) })
+}
+
+func (inv *invocation) waitersOf(b *branch) (waiters []*branch) {
+	for _, j := range inv.joins {
+		if slices.Contains(j.targets, b) {
+			waiters = append(waiters, j.waiter)
+		}
+	}
+	return waiters
 }
 
 func (inv *invocation) resumeJoins(isOver func(*join) bool) {
@@ -144,9 +159,11 @@ func (inv *invocation) awaitFirst(ctx context.Context, targets []*branch) (int, 
 			}
 		}
 		if first >= 0 {
-			for _, b := range targets {
-				b.hasLostRace = b.finishedAs == 0
+			for i, b := range targets {
+				b.hasLostRace = i != first
 			}
+			inv.hasLosers = inv.hasLosers || len(targets) > 1
+			inv.unreadWaits = remove(inv.unreadWaits, targets[first].lastOperation)
 			inv.current.followsCancel = inv.current.followsCancel || targets[first].followsCancel
 			inv.mu.Unlock()
 			return first, nil

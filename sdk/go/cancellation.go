@@ -93,7 +93,7 @@ func (c *cancellation) holds(op *operation) bool {
 		return false
 	case c.mayReceive(op):
 		return true
-	case op.kind == "sleep" || op.kind == "signal":
+	case op.isWait():
 		return false
 	case !op.isUnordered && c.hasOpenRecord():
 		return true // A compensation must not overtake the effect of a child.

@@ -3,9 +3,8 @@ package flowfabric
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
+	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -59,54 +58,57 @@ func (c *Child[Out]) Result(ctx context.Context) (result Out, err error) {
 // complete, it returns the other results together with [ItemErrors]. The options are [WithKey], [WithRunOptions] and
 // [WithConcurrency].
 //
-// Children are matched to inputs by index, so every invocation must pass the same order. Sort the keys of a map.
+// A replay matches the started children to their inputs, so the order may differ between invocations. If the list then
+// omits a started child, RunChildren still waits for that child and returns its error. If a new input replaces a started
+// one, the run fails.
 func (t *Task[In, Out]) RunChildren(ctx context.Context, name string, inputs []In, options ...Option) ([]Out, error) {
 	o, err := applyOptions(options, "WithRunOptions", "WithConcurrency")
-	if err = cmp.Or(err, checkText("key", o.key, 0, 256)); err != nil {
+	if err = cmp.Or(err, checkText("name", name, 1, 128), checkText("key", o.key, 0, 256)); err != nil {
 		return nil, err
 	}
-	commands := make(map[string]*command, len(inputs))
-	op := &operation{kind: "child", name: name, concurrency: o.concurrency}
-	op.commandFor = func(s *step) *command { return commands[s.Key] }
-	digest := sha256.New()
+	group, scope := &childGroup{name: name, scope: o.key, items: make([]*command, len(inputs))}, scopeOf(ctx)
 	for i, input := range inputs {
-		op.keys = append(op.keys, childKey(o.key, i))
-		if commands[op.keys[i]], err = t.childCommand(ctx, fmt.Sprintf("inputs[%d]", i), input, &o); err != nil {
+		if group.items[i], err = t.childCommand(ctx, fmt.Sprintf("inputs[%d]", i), input, &o); err != nil {
 			return nil, err
 		}
-		commands[op.keys[i]].Reopens = true
-		digest.Write(commands[op.keys[i]].input)
-		digest.Write([]byte{'\n'})
+		group.items[i].Reopens = true
 	}
-	if inv := scopeOf(ctx).inv; inv != nil && len(inputs) > 1 {
-		op.inputsDigest = scopeOf(ctx).codec().inputsDigest(inv.claim.Run, digest.Sum(nil))
+	if err := scope.checkInTask(name, currentGoroutine()); err != nil {
+		return nil, err
 	}
-	if len(inputs) > 0 {
+	if err := scope.inv.matchChildren(ctx, group); err != nil {
+		return nil, err
+	}
+	op := &operation{kind: "child", name: name, keys: group.orderedKeys(), concurrency: o.concurrency, inputsDigest: group.digest}
+	op.commandFor = func(s *step) *command { return group.commands[s.Key] }
+	if len(op.keys) > 0 {
 		if err := op.perform(ctx); err != nil {
 			return nil, err
 		}
 	}
-	results, errs := make([]Out, len(inputs)), make(ItemErrors, len(inputs))
+	outcomes := make(map[string]*wireStep, len(op.outcomes))
 	for i := range op.outcomes {
-		errs[i] = readOutcome(ctx, &op.outcomes[i], &results[i])
+		outcomes[op.outcomes[i].Key] = &op.outcomes[i]
+	}
+	results, errs := make([]Out, len(inputs)), make(ItemErrors, len(inputs))
+	for i, key := range group.keys {
+		if i < len(inputs) {
+			errs[i] = readOutcome(ctx, outcomes[key], &results[i])
+		} else if outcomes[key].State != "completed" {
+			err = errors.Join(err, readOutcome(ctx, outcomes[key], nil))
+		}
+	}
+	if err != nil {
+		return results, errors.Join(err, errs.orNil())
 	}
 	return results, errs.orNil()
 }
 
 func (t *Task[In, Out]) childCommand(ctx context.Context, field string, input In, o *callOptions) (*command, error) {
-	data, err := scopeOf(ctx).codec().encode(field, &input, maxValueBytes)
+	data, err := scopeOf(ctx).codec().encodeIntact(field, &input, maxValueBytes)
 	fields, problem := o.run.fields(t.def)
 	cmd := &command{Type: "start_child", runFields: fields, Detached: o.detached, input: data, limitBy: t.def.options.LimitBy}
 	return cmd, cmp.Or(err, problem)
-}
-
-// compareInputsDigest repeats the start of a child if the group's inputs have changed, so that the server adds a warning.
-func (inv *invocation) compareInputsDigest(op *operation) error {
-	i := slices.IndexFunc(op.steps, func(s *step) bool { return s.InputsDigest != "" })
-	if op.inputsDigest != "" && i >= 0 && op.steps[i].InputsDigest != op.inputsDigest {
-		inv.post(inv.commandOf(op, op.steps[i]), func(*commandResult) {})
-	}
-	return nil
 }
 
 // confirmFailures reports whether the outcomes of a group are final, and otherwise asks the server to make them so. If

@@ -3,6 +3,8 @@ package flowfabric_test
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,4 +41,59 @@ func TestGroupWaitsForARetriedChildUntilItHasReportedTheFailure(t *testing.T) {
 		env.Advance(day)
 		equal(t, must(run.Result(t.Context())), moment == "received")
 	}
+}
+
+// runWithLists runs a parent whose list of children is first in its first invocation, and later in the others.
+func runWithLists(t *testing.T, first, later []int, options ...ff.Option) (results []int, started string, err error) {
+	var j journal
+	var invocations atomic.Int32
+	square := ff.NewTask("square", nil, func(ctx context.Context, n int) (int, error) {
+		check(ff.Do(ctx, "start", func(context.Context) error { j.add(n); return nil }))
+		if check(ff.Sleep(ctx, "work", time.Hour)); n < 0 {
+			return 0, errDeclined
+		}
+		return n * n, nil
+	})
+	parent := ff.NewTask("parent", &ff.TaskOptions{Retries: 3}, func(ctx context.Context, _ none) ([]int, error) {
+		if invocations.Add(1) == 1 {
+			return square.RunChildren(ctx, "squares", first, options...)
+		}
+		return square.RunChildren(ctx, "squares", later, options...)
+	})
+	env := flowfabrictest.New(t, square, parent)
+	run := must(parent.Submit(t.Context(), env.Client, none{}, nil))
+	env.Advance(day)
+	results, err = run.Result(t.Context())
+	d := must(run.Describe(t.Context()))
+	equal(t, []int{d.Attempt, d.ChildCount, d.FinishedChildCount}, []int{0, len(j.entries), len(j.entries)})
+	slices.Sort(j.entries)
+	return results, j.String(), err
+}
+
+func TestChildrenAreMatchedByInput(t *testing.T) {
+	for _, c := range []struct {
+		first, later, results []int
+		concurrency           int
+		started               string
+	}{
+		{[]int{1, 2, 3}, []int{3, 1, 2}, []int{9, 1, 4}, 3, "1, 2, 3"},
+		{[]int{1, 2, 3}, []int{3, 2, 1}, []int{9, 4, 1}, 1, "1, 2, 3"},
+		{[]int{1, 2, 2}, []int{2, 4, 1, 2}, []int{4, 16, 1, 4}, 9, "1, 2, 2, 4"},
+		{[]int{1, 2, 3}, []int{2, 3}, []int{4, 9}, 1, "1, 2, 3"},
+		{[]int{1, 2}, []int{2}, []int{4}, 2, "1, 2"},
+	} {
+		results, started, err := runWithLists(t, c.first, c.later, ff.WithConcurrency(c.concurrency))
+		equal(t, []any{results, started, err}, []any{c.results, c.started, nil})
+	}
+}
+
+func TestOmittedChildStillFailsItsParent(t *testing.T) {
+	_, _, err := runWithLists(t, []int{1, -2}, nil)
+	matches(t, err, errDeclined, "declined")
+}
+
+func TestInputThatReplacesAStartedOneFailsTheRun(t *testing.T) {
+	_, started, err := runWithLists(t, []int{1, 2}, []int{1, 3})
+	matches(t, err, nil, "compute the inputs in a step")
+	equal(t, started, "1, 2")
 }

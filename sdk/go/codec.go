@@ -23,11 +23,20 @@ const (
 type codec struct{ keyring }
 
 func (c codec) encodeStored(field string, value any, maxBytes int, limitBy map[string]string) (json.RawMessage, error) {
-	data, err := c.encode(field, value, maxBytes)
-	if reason := describeHiddenData(data, value); reason != "" {
-		return nil, invalid(field, "%s, so its data would be lost; export its fields", reason)
+	data, err := c.encodeIntact(field, value, maxBytes)
+	if err != nil {
+		return nil, err
 	}
-	return c.encrypt(data, hints{limitBy: limitBy}), err
+	return c.encrypt(data, hints{limitBy: limitBy}), nil
+}
+
+// encodeIntact rejects a value whose reader would silently get other data.
+func (c codec) encodeIntact(field string, value any, maxBytes int) (json.RawMessage, error) {
+	data, err := c.encode(field, value, maxBytes)
+	if reason := describeLostData(data, value); reason != "" {
+		return nil, invalid(field, "%s, so data would be lost; use exported fields, and []byte for binary data", reason)
+	}
+	return data, err
 }
 
 func (c codec) decodeStored(field string, stored json.RawMessage, target any) error {
@@ -81,7 +90,7 @@ func (codec) decode(field string, data json.RawMessage, target any) error {
 	if _, isIgnored := target.(*struct{}); isIgnored || len(data) == 0 {
 		return nil
 	}
-	if err := json.Unmarshal(data, target); err != nil {
+	if err := unmarshalExactly(data, target); err != nil {
 		if mismatch := (*json.UnmarshalTypeError)(nil); errors.As(err, &mismatch) && mismatch.Type != nil && mismatch.Type.Kind() == reflect.Interface {
 			err = fmt.Errorf("%w; give the field a concrete type and retry the run, which repeats no completed step; "+
 				"for new values, %s", err, protojsonAdvice)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"slices"
 	"time"
 )
 
@@ -86,8 +87,8 @@ type StepInfo struct {
 	RetriesLeft    int    // 0 in the last attempt
 }
 
-// CurrentStep describes the step whose function received ctx. If that function passes the task's context instead, its
-// step is found only while no other step of the run is executing. Outside a step, the result is zero.
+// CurrentStep describes the step whose function received ctx. That function may also pass the task's context, but its
+// goroutines may not. Outside a step, the result is zero.
 func CurrentStep(ctx context.Context) StepInfo {
 	s := scopeOf(ctx)
 	a := s.attempt
@@ -102,14 +103,19 @@ func CurrentStep(ctx context.Context) StepInfo {
 
 // findCallingStep takes the lock.
 func (inv *invocation) findCallingStep() *attempt {
-	if _, isLogged := inv.worker.misusedTasks.LoadOrStore(inv.claim.Task, true); !isLogged {
-		inv.logger().Warn("CurrentStep was called with the task's context, so its idempotency key can be empty; " +
-			"pass the context that the step function receives, or use CurrentRun in a job without steps")
+	if currentGoroutine() != stepGoroutine {
+		if _, isLogged := inv.worker.misusedTasks.LoadOrStore(inv.claim.Task, true); !isLogged {
+			inv.logger().Warn("CurrentStep was called outside a step's function, so its idempotency key is empty; " +
+				"pass the context that the step function receives, or use CurrentRun in a job without steps")
+		}
+		return nil
 	}
 	inv.mu.Lock()
 	defer inv.mu.Unlock()
-	if len(inv.calls) == 1 && currentGoroutine() == stepGoroutine {
-		return inv.calls[0]
+	for _, id := range []string{goroutineID(), ""} {
+		if i := slices.IndexFunc(inv.calls, func(a *attempt) bool { return a.goroutineID == id }); i >= 0 {
+			return inv.calls[i]
+		}
 	}
 	return nil
 }

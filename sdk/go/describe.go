@@ -58,6 +58,9 @@ type RunDescription struct {
 
 	CreatedAt, StartedAt, FinishedAt, ResumesAt time.Time
 
+	ChildCount         int `json:"child_count"` // how many children the run has started
+	FinishedChildCount int `json:"finished_child_count"`
+
 	Dismissed string // why an unsuccessful run is no longer wanted: "manual", "cancelled", "superseded" or "parent"
 }
 

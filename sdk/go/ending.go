@@ -4,7 +4,6 @@ package flowfabric
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -22,40 +21,9 @@ func (inv *invocation) finish(result json.RawMessage, err error) {
 		inv.beginFailure(err)
 		return
 	}
-	if slices.ContainsFunc(inv.branches, func(b *branch) bool { return !b.isAwaited }) {
-		inv.warnOnce("the task function returned without waiting for a branch, so the branch was abandoned")
-	}
-	if slices.ContainsFunc(inv.failedBranches, func(b *branch) bool { return !b.isAwaited }) {
-		inv.warnOnce("the task function returned without waiting for a branch that had failed; call Wait on its future")
-	}
-	isDropped := func(op *operation) bool { return op.branch == nil && op.kind != "signal" && op.ctx.Err() == nil }
-	if slices.ContainsFunc(inv.pending, isDropped) {
-		inv.warnOnce(abandonedGoroutine)
-	}
-	inv.endSuccessfully(OutcomeCompleted, &command{Type: "finish", value: result, Unused: inv.unusedIDs()})
-}
-
-const abandonedGoroutine = "the task function returned without waiting for a goroutine, so its step or wait was abandoned"
-
-// warnOfDroppedWork ignores branches that only wait, because the continued run can start them again.
-func (inv *invocation) warnOfDroppedWork() {
-	isUnstarted := func(b *branch) bool { return b.main != nil && !b.isAwaited }
-	isDropped := func(op *operation) bool {
-		return op.function != nil && op.ctx.Err() == nil && (op.branch == nil || !op.branch.isAwaited)
-	}
-	if slices.ContainsFunc(inv.branches, isUnstarted) || slices.ContainsFunc(inv.pending, isDropped) {
-		inv.warnOnce("ContinueAsNew abandoned the work of another branch or goroutine; wait for that work first")
-	}
-}
-
-// warnOfLateOperation ignores an operation that the task has cancelled. It takes the lock.
-func (inv *invocation) warnOfLateOperation(ctx context.Context, op *operation) {
-	isCancelled := ctx.Err() != nil && context.Cause(ctx) != ErrInterrupted
-	inv.mu.Lock()
-	defer inv.mu.Unlock()
-	if inv.outcome == OutcomeCompleted && op.kind != "signal" && !isCancelled {
-		inv.warnOnce(abandonedGoroutine)
-	}
+	inv.completeAfterForgottenWork(true, func() {
+		inv.endSuccessfully(OutcomeCompleted, &command{Type: "finish", value: result, Unused: inv.unusedIDs()})
+	})
 }
 
 func (inv *invocation) unusedIDs() (ids []stepID) {
@@ -67,7 +35,7 @@ func (inv *invocation) unusedIDs() (ids []stepID) {
 
 func (inv *invocation) unusedSteps() (unused []*step) {
 	for _, s := range inv.history.steps {
-		if s.uses == 0 && s.Name != cancelRecordName && s.State != "withdrawn" {
+		if s.uses == 0 && !s.isRecord() && s.State != "withdrawn" {
 			unused = append(unused, s)
 		}
 	}
@@ -134,10 +102,15 @@ func (inv *invocation) reportFailure() {
 }
 
 func (inv *invocation) failureCommand(err error) *command {
-	// Another attempt would find the same failed step, or make the same mistake.
+	// Another attempt would find the same failed step or timeout, or make the same mistake.
 	var step *StepError
 	wouldRepeat := errors.As(err, &step) || errors.Is(err, ErrInvalid) || errors.Is(err, ErrBudgetExceeded) ||
 		hasCode(err, "replay_not_allowed") && inv.failedRun != nil
+	wait := timedOutWait(err)
+	if advice := (*retryAdvice)(nil); errors.As(err, &advice) && !advice.isFinal {
+		wait = nil // The task has asked for a retry.
+	}
+	wouldRepeat = wouldRepeat || wait != nil
 	cmd := describeFailure(err)
 	if cmd.RetryAfterMS != nil && inv.claim.Retries == 0 {
 		cmd.Error.Message = storable(cmd.Error.Message+" (the run has no retries; set Retries on its task)", maxMessageBytes)
@@ -145,6 +118,8 @@ func (inv *invocation) failureCommand(err error) *command {
 	cmd.Type, cmd.Final = "finish", (cmd.Final || wouldRepeat || inv.isExcludedFromRetry(&cmd, err)) && !inv.sharesFailure
 	if step != nil && inv.history.steps[stepID{step.Step, step.Key}] != nil {
 		cmd.stepID = stepID{step.Step, step.Key}
+	} else if wait != nil {
+		cmd.stepID = wait.stepID
 	}
 	return &cmd
 }
@@ -164,6 +139,7 @@ func (inv *invocation) end(outcome Outcome, cmd *command) {
 		if cmd.Type == "finish" || cmd.Type == "continue_as_new" {
 			cmd.Emitted = inv.output.counts["emit"]
 		}
+		inv.saveCallsBeforeEnding(outcome)
 		inv.stop(outcome)
 		inv.sendEnding(cmd)
 	}

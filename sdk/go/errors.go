@@ -26,7 +26,8 @@ var (
 	// ErrAlreadyAnswered means that an approval has been answered or has timed out.
 	ErrAlreadyAnswered = errors.New("flowfabric: approval already answered")
 	// ErrTimeout means that a wait, or the last attempt of a step, exceeded [WithTimeout]. The OnFailure hook also
-	// receives it for a task's Timeout and Deadline.
+	// receives it for a task's Timeout and Deadline. If the task function returns the timeout of a wait, wrapped or not,
+	// the run fails without further attempts.
 	ErrTimeout = errors.New("flowfabric: timed out")
 	// ErrBudgetExceeded means that [Charge] took the run over its task's budget.
 	ErrBudgetExceeded = errors.New("flowfabric: budget exceeded")
@@ -88,6 +89,17 @@ type StepError struct {
 }
 
 func (e *StepError) Error() string { return fmt.Sprintf("step %q failed: %s", e.Step, e.Message) }
+
+// waitTimeout is the ErrTimeout of a wait. It names the wait, so that a manual retry of the run can wait again.
+type waitTimeout struct{ stepID }
+
+func (e *waitTimeout) Error() string { return fmt.Sprintf("%v waiting for %q", ErrTimeout, e.Name) }
+func (e *waitTimeout) Unwrap() error { return ErrTimeout }
+
+func timedOutWait(err error) (timeout *waitTimeout) {
+	errors.As(err, &timeout)
+	return timeout
+}
 
 // RunError reports that a run finished without completing.
 type RunError struct {

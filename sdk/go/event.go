@@ -33,8 +33,8 @@ type PublishOptions struct {
 	Key     string // publishing the same name, subject and key again returns the first event
 }
 
-// Publish stores an event and returns its ID, whether or not it has receivers. The options may be nil. In a task,
-// publish inside a step, and use the step's idempotency key as the Key.
+// Publish stores an event and returns its ID, whether or not it has receivers. The options may be nil. In a step,
+// use the step's idempotency key as the Key.
 func (e Event[T]) Publish(ctx context.Context, client *Client, value T, options *PublishOptions) (id string, err error) {
 	o := orZero(options)
 	data, err := client.codec.encodeStored("value", &value, maxMessageValue, nil)
@@ -47,14 +47,16 @@ func (e Event[T]) Publish(ctx context.Context, client *Client, value T, options 
 	if inv := scopeOf(ctx).inv; inv != nil && inv.worker.client == client {
 		fields["run"] = inv.claim.Run
 	}
-	var response struct{ ID string }
-	activity := &Activity{Kind: ActivitySubmit, Event: string(e)}
-	err = client.observe(ctx, activity, func(ctx context.Context) error {
-		fields["trace"] = cmp.Or(activity.TraceParents...)
-		body := withField(marshalFields(fields), "value", data)
-		return client.call(ctx, request{path: "/v1/publish", body: body}, &response)
+	result, err := sendOnce(ctx, "publish "+string(e)+" "+o.Subject, o.Key, &value, func() (result callResult, err error) {
+		activity := &Activity{Kind: ActivitySubmit, Event: string(e)}
+		err = client.observe(ctx, activity, func(ctx context.Context) error {
+			fields["trace"] = cmp.Or(activity.TraceParents...)
+			body := withField(marshalFields(fields), "value", data)
+			return client.call(ctx, request{path: "/v1/publish", body: body}, &result)
+		})
+		return result, err
 	})
-	return response.ID, err
+	return result.ID, err
 }
 
 // Listen returns the oldest event with this name and the run's subject that the run hasn't taken yet, and waits for one
@@ -81,18 +83,4 @@ func WithSubject(subject string) Option {
 // listenSubject returns the subject that a Listen waits for, which defaults to that of the run.
 func (inv *invocation) listenSubject(op *operation) string {
 	return *cmp.Or(op.commandFor(op.steps[0]).Subject, pointer(subjectOf(inv.claim.Tags)))
-}
-
-// warnOfOpenListen warns because the oldest open wait gets an event, even if nothing reads its result.
-func (inv *invocation) warnOfOpenListen(op *operation) {
-	if op.kind != "signal" || !op.steps[0].isUnstarted() || op.commandFor(nil).Event == "" {
-		return
-	}
-	for _, other := range inv.pending {
-		isLoser := other.branch != nil && other.branch.hasLostRace && other.ctx.Err() == nil
-		if isLoser && other.kind == op.kind && other.name == op.name && inv.listenSubject(other) == inv.listenSubject(op) {
-			inv.warnOnce("a Listen that lost an earlier Select is still open, and gets the event before this Listen; "+
-				"cancel or reuse its future, or use flowfabric.Race", "step", op.name)
-		}
-	}
 }

@@ -241,7 +241,7 @@ func appendCauses(causes []savedCause, err error) []savedCause {
 	switch err := err.(type) {
 	case interface{ causes() []savedCause }:
 		return append(causes, err.causes()...)
-	case *retryAdvice, ItemErrors:
+	case *retryAdvice, *waitTimeout, ItemErrors:
 	default:
 		index, causes = len(causes), append(causes, saveCause(err))
 	}

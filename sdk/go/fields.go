@@ -79,7 +79,7 @@ func (inv *invocation) decodeResult(s *wireStep, target any) error {
 		return codec.decode(s.Name, data, target)
 	}
 	strict := json.NewDecoder(bytes.NewReader(data))
-	if strict.DisallowUnknownFields(); strict.Decode(target) == nil {
+	if strict.DisallowUnknownFields(); !mayHaveLargeInteger(data) && strict.Decode(target) == nil {
 		return nil
 	}
 	if m := compareFields(data, schemaOf(reflect.TypeOf(target))); m.renamedFrom != "" {

@@ -27,8 +27,12 @@ type futureState struct {
 
 func (f *Future[T]) future() *futureState { return &f.state }
 
-// Go calls fn in a new branch of the run. The branch starts when the caller next waits, and is abandoned if the task
-// function returns first. A panic in the branch fails the run's attempt.
+// Go calls fn in a new branch of the run. The branch starts when the caller next waits. A panic in the branch fails
+// the run's attempt.
+//
+// If the task function succeeds without having waited for the future or cancelled it, the branch's steps and children
+// still finish, and its error fails the run. The branch is stopped where it waits for a signal, a request or an event.
+// If it has waited or slept before the task function returned, as a reminder does, it is also stopped where it sleeps.
 //
 // The steps of different branches execute in parallel. The code between steps executes in one branch at a time, and in
 // the same order in every invocation. Branches can therefore share variables without locks, but they must not wait
@@ -58,13 +62,14 @@ func Go[T any](ctx context.Context, fn func(context.Context) (T, error)) *Future
 	f.state.inv = inv
 	f.state.branch = inv.spawn(call, func(err error) {
 		settle(err)
-		if b := f.state.branch; !b.isAwaited && ctx.Err() == nil && errors.As(err, new(*StepError)) {
-			inv.failedBranches = append(inv.failedBranches, b)
-		}
+		_, isEmpty := any(f.value).(struct{})
+		inv.noteUnreadWait(f.state.branch, !isEmpty)
+		inv.noteBranchError(f.state.branch, err)
 		if _, isPanic := err.(*PanicError); isPanic {
 			inv.beginFailure(err)
 		}
 	})
+	f.state.branch.ctx = ctx
 	return f
 }
 
@@ -84,6 +89,9 @@ func (f *Future[T]) Cancel() { f.state.cancel() }
 
 // Select waits until one of the futures has finished, and returns the index of the one that finished first. The others
 // continue. It returns an error only if ctx ends or there are no futures.
+//
+// If a loser waits for a signal, a request or an event and you start a new wait for the same name, the new wait gets the
+// message, even if the loser has already returned it. The loser waits again if you wait for its future later.
 func Select(ctx context.Context, futures ...AnyFuture) (int, error) {
 	if len(futures) == 0 {
 		return -1, invalid("futures", "there is nothing to wait for; pass at least one")

@@ -1,6 +1,9 @@
 package flowfabric
 
-import "runtime"
+import (
+	"runtime"
+	"strings"
+)
 
 // A context can't show which goroutine uses it, because closures capture contexts. The SDK therefore recognizes its own
 // goroutines by the function at the bottom of their stacks.
@@ -60,4 +63,11 @@ func currentGoroutine() goroutineKind {
 			return userGoroutine
 		}
 	}
+}
+
+// goroutineID reads the header of a stack trace, as in "goroutine 7 [running]:".
+func goroutineID() string {
+	var header [32]byte
+	id, _, _ := strings.Cut(string(header[:runtime.Stack(header[:], false)]), "[")
+	return id
 }

@@ -21,6 +21,9 @@ type step struct {
 	isApproval bool // the server reports an approval as a signal
 }
 
+// isRecord reports whether the SDK saved the step for its own use.
+func (s *step) isRecord() bool { return s.Name == cancelRecordName || s.Name == callRecordName }
+
 func (s *step) isUnstarted() bool { return s.State == "" && !s.isBusy }
 func (s *step) isWithdrawn() bool { return s.State == "withdrawn" }
 func (s *step) isDue() bool       { return (s.State == "" || s.State == "ready") && !s.isBusy }
@@ -30,6 +33,8 @@ type history struct {
 	seen  int          // every finished step up to this seq is known
 	ahead map[int]bool // the known seqs above seen
 	bytes int
+
+	callRecords int // how many of the steps are records of calls
 
 	claimed  int            // the highest seq at the claim; a failover that loses those steps loses the lease too
 	received []receivedStep // later steps with digests, which the next command has the server verify
@@ -42,6 +47,9 @@ func (h *history) step(id stepID, kind string) *step {
 	}
 	if h.steps[id] == nil {
 		h.steps[id] = &step{wireStep: wireStep{stepID: id, Kind: kind}}
+		if id.Name == callRecordName {
+			h.callRecords++
+		}
 	}
 	return h.steps[id]
 }

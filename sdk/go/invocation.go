@@ -50,8 +50,10 @@ type invocation struct {
 	pending          []*operation // not delivered yet, oldest first
 	withdrawals      []*command   // not sent yet, so that a failing attempt leaves its waits open for the next one
 	cancellation     *cancellation
-	branches         []*branch // unfinished, oldest first
-	failedBranches   []*branch // that failed before any other branch waited for them
+	branches         []*branch    // unfinished, oldest first
+	root             *branch      // of the task function
+	hasLosers        bool         // a Select has left a branch behind
+	unreadWaits      []*operation // see noteUnreadWait
 	runnable         []*branch
 	current          *branch // the branch that is executing
 	joins            []*join
@@ -71,6 +73,8 @@ type invocation struct {
 	cutOffs          []cutOff
 	handledCutOffs   int // the first cut-offs, which need no further look
 	heldBack         int // goroutines in awaitCause
+	callLog
+	forgottenWork
 	ending
 	boundary
 	lostLease
@@ -116,6 +120,9 @@ func (inv *invocation) advanceOnce() bool {
 	if inv.abandonCancelled(ops, isSettled) {
 		return true
 	}
+	if isSettled && (inv.holdOperations() || inv.completeIfIdle()) {
+		return true
+	}
 	if isSettled || slices.ContainsFunc(ops, func(op *operation) bool { return op.ctx.Err() == nil }) {
 		inv.sendWithdrawals()
 	}
@@ -159,7 +166,7 @@ func (inv *invocation) advanceOnce() bool {
 // nextOutcome returns the operation that must be delivered before any other, if that is known.
 func (inv *invocation) nextOutcome(ops []*operation) (next *operation) {
 	for _, op := range ops {
-		if op.isUnordered && op.err == nil && (!op.steps[0].isUnstarted() || inv.mayStart(op)) {
+		if op.isUnordered && !op.isHeld && op.err == nil && (!op.steps[0].isUnstarted() || inv.mayStart(op)) {
 			inv.start(op)
 			if next == nil {
 				next = op
@@ -224,7 +231,7 @@ func (inv *invocation) close(op *operation) {
 
 // mayStart is asked again just before a function is called, because its attempt may have waited for a slot.
 func (inv *invocation) mayStart(op *operation) bool {
-	return !op.isClosed && op.err == nil && op.ctx.Err() == nil &&
+	return !op.isClosed && !op.isHeld && op.err == nil && op.ctx.Err() == nil &&
 		inv.atBoundary == nil && inv.replay == nil && !inv.cancellation.holds(op) && !inv.awaitsOverdueCall(op)
 }
 
@@ -236,6 +243,7 @@ func (inv *invocation) start(op *operation) {
 		if op.function != nil && (inv.leavesBefore(op) || !inv.becomeActive()) {
 			return
 		}
+		inv.saveCalls()
 		s.isBusy = true
 		inv.outstanding++
 		if op.function != nil {
@@ -294,7 +302,7 @@ func (inv *invocation) suspendOrWatch(ops []*operation, isSettled bool) {
 		}
 		return
 	}
-	if inv.stayForChildren() {
+	if inv.saveCalls(); inv.outstanding > 0 || inv.stayForChildren() {
 		return
 	}
 	children := maxSteps

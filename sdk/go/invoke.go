@@ -116,7 +116,7 @@ func (inv *invocation) callFunction(ctx context.Context, input any) {
 	}
 	inv.update(func() {
 		if inv.outcome == "" {
-			inv.spawn(call, func(err error) { inv.finish(result, err) })
+			inv.root = inv.spawn(call, func(err error) { inv.finish(result, err) })
 		}
 	})
 }

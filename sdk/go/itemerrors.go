@@ -4,20 +4,15 @@ package flowfabric
 
 import (
 	"cmp"
-	"context"
 	"errors"
 )
 
-// splitBatchError merges the ItemErrors that err wraps. It returns nil if the whole batch has failed.
-func splitBatchError(ctx context.Context, err error, size int) ItemErrors {
+// splitBatchError merges the ItemErrors that err wraps. It returns nil if the whole batch has failed, which includes an
+// error that belongs to no item, such as that of a commit.
+func splitBatchError(err error, size int) ItemErrors {
 	merged := make(ItemErrors, size)
-	if other := merged.collect(err, nil); other != nil {
-		if merged.orNil() == nil {
-			return nil
-		}
-		// The other error may only describe the items' errors, as in fmt.Errorf("%w: %w", errPartial, items).
-		Logger(ctx).Warn("the batch function joined ItemErrors with another error, which fails no item; "+
-			"return that error alone to fail the whole batch", "error", other)
+	if merged.collect(err, nil) != nil {
+		return nil
 	}
 	return merged
 }

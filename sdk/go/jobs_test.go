@@ -151,3 +151,66 @@ func TestOneBadItemDoesNotFailItsBatch(t *testing.T) {
 		reaches(t, runs[i], status)
 	}
 }
+
+func TestErrorThatBelongsToNoItemFailsTheBatch(t *testing.T) {
+	for _, isFromSubmission := range []bool{false, true} {
+		env := flowfabrictest.New(t)
+		flush := ff.NewBatchTask("flush", ff.BatchOptions{Size: 2}, func(ctx context.Context, items []int) ([]int, error) {
+			if isFromSubmission {
+				return nil, errorOf(ff.Remote[any, int]("notify").SubmitMany(ctx, env.Client, []ff.Submission[any]{{Input: succeed}, {Input: 1}}))
+			}
+			return nil, errors.Join(append(ff.ItemErrors{errDeclined}, make([]error, len(items)-1)...), errors.New("the commit failed"))
+		})
+		env.StartWorker(workerFor(flush))
+		runs := must(flush.SubmitMany(t.Context(), env.Client, []ff.Submission[int]{{Input: 1}, {Input: 2}}))
+		env.Advance(time.Hour)
+		reaches(t, runs[1], ff.StatusFailed)
+	}
+}
+
+func TestReplayDoesNotMoveProgressBackwards(t *testing.T) {
+	env, run := start(t, nil, func(ctx context.Context) error {
+		check(ff.Progress(ctx, 10, "loading"))
+		check(ff.Do(ctx, "load", func(ctx context.Context) error { return ff.Progress(ctx, 60, "checking") }))
+		check(ff.Sleep(ctx, "check", time.Hour))
+		return ff.Sleep(ctx, "rest", day)
+	})
+	env.Advance(2 * time.Hour)
+	equal(t, must(run.Describe(t.Context())).Progress.Percent, 60)
+}
+
+func TestUncaughtTimeoutOfAWaitIsFinalAndAManualRetryWaitsAgain(t *testing.T) {
+	env, run := start(t, &ff.TaskOptions{Retries: 5}, func(ctx context.Context) error {
+		if _, err := proceed.Wait(ctx, ff.WithTimeout(time.Hour)); err != nil {
+			return fmt.Errorf("no answer: %w", err)
+		}
+		return nil
+	})
+	env.Advance(time.Hour)
+	equal(t, must(run.Describe(t.Context())).Status, ff.StatusFailed)
+	matches(t, errorOf(run.Result(t.Context())), ff.ErrTimeout, "no answer")
+	check(run.Retry(t.Context(), nil))
+	reaches(t, run, ff.StatusAwaitingSignal)
+}
+
+func TestUndoIsRetriedAndSkippedIfTheRunNeverStarted(t *testing.T) {
+	var j journal
+	order := job("order", nil, func(context.Context) error { return errDeclined })
+	order.AfterFailure(func(ctx context.Context, _ ff.FailedRun) error {
+		refunded, err := ff.Step(ctx, "refund", func(ctx context.Context) (int, error) {
+			if step := ff.CurrentStep(ctx); step.Attempt == 0 {
+				j.add("retries: ", step.RetriesLeft)
+				return 0, errors.New("down")
+			}
+			return 42, nil
+		}, ff.Undoes("charge"))
+		j.add(refunded)
+		return err
+	})
+	env := flowfabrictest.New(t, order)
+	check(must(order.Submit(t.Context(), env.Client, none{}, &ff.SubmitOptions{Delay: day})).Cancel(t.Context(), "unwanted"))
+	env.Advance(time.Hour)
+	must(order.Submit(t.Context(), env.Client, none{}, nil))
+	env.Advance(time.Hour)
+	equal(t, j.String(), "0, retries: 30, 42")
+}

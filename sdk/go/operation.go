@@ -43,6 +43,9 @@ type operation struct {
 	errAfter      int      // the seq after which err is delivered
 	record        *step    // the record of a cancellation request, whose seq replaces errAfter
 	isClosed      bool
+	isHeld        bool       // it is neither started nor delivered; see holdOperations
+	hasYielded    bool       // a newer wait gets its message
+	mustRepeat    bool       // it has yielded, and its branch is awaited again
 	outcomes      []wireStep // copies for the waiting goroutine
 }
 
@@ -61,13 +64,16 @@ func (op *operation) perform(ctx context.Context) error {
 	op.ctx, op.isCleanup, op.isMarked = ctx, op.isCleanup || scope.isCleanup, scope.isCleanup
 	if caller == branchGoroutine {
 		op.branch = inv.current
+		op.branch.lastOperation, op.branch.hasWaited = op, op.branch.hasWaited || op.isWait() && inv.complete == nil
 	}
 	if err := inv.open(op); err != nil {
 		inv.mu.Unlock()
 		return err
 	}
 	if op.branch != nil {
-		inv.park()
+		if inv.park(); op.mustRepeat {
+			return op.repeat(ctx)
+		}
 	} else {
 		op.done, inv.activeAt = make(chan struct{}), time.Now()
 		inv.becomeActive()
@@ -87,6 +93,9 @@ func (op *operation) perform(ctx context.Context) error {
 func (inv *invocation) open(op *operation) error {
 	if err := op.ctx.Err(); err == context.Canceled && op.branch != nil {
 		return err
+	}
+	if op.name == callRecordName {
+		return invalid("name", "%q is reserved; use a different name", op.name)
 	}
 	added := 0
 	for _, key := range op.keys {
@@ -109,7 +118,7 @@ func (inv *invocation) open(op *operation) error {
 			return invalid(op.name, "this name was used twice with the key %q; give each call its own WithKey", key)
 		}
 	}
-	if count := len(inv.history.steps) + added; added > 0 && count > maxSteps {
+	if count := len(inv.history.steps) - inv.history.callRecords + added; added > 0 && count > maxSteps {
 		return invalid(op.name, "the run would have %d steps, and the limit is %d; use ContinueAsNew", count, maxSteps)
 	}
 	for _, key := range op.keys {
@@ -120,10 +129,7 @@ func (inv *invocation) open(op *operation) error {
 	}
 	op.ordinal, op.unfinished = op.steps[0].uses-1, slices.Clone(op.steps)
 	inv.compareSubject(op)
-	if err := inv.compareInputsDigest(op); err != nil {
-		return err
-	}
-	inv.warnOfOpenListen(op)
+	inv.yieldTo(op)
 	inv.noteContinuation(op)
 	inv.cancellation.applyRecord(op)
 	inv.pending = append(inv.pending, op)
@@ -141,6 +147,8 @@ func (op *operation) position() int {
 		return cmp.Or(2*op.record.Seq, unknownPosition)
 	case op.err != nil:
 		return 2*op.errAfter + 1
+	case op.isHeld:
+		return unknownPosition
 	case op.isUnordered && op.steps[0].State != "":
 		return 0
 	case len(op.unfinished) > 0:
@@ -151,7 +159,7 @@ func (op *operation) position() int {
 
 // dueSteps returns the steps to start now.
 func (op *operation) dueSteps() []*step {
-	if op.position() != unknownPosition || op.err != nil {
+	if op.position() != unknownPosition || op.err != nil || op.isHeld {
 		return nil
 	}
 	var due []*step
@@ -171,6 +179,8 @@ func (op *operation) neededSteps() int {
 	}
 	return len(op.unfinished)
 }
+
+func (op *operation) isWait() bool { return op.kind == "sleep" || op.kind == "signal" }
 
 func (op *operation) isAttempting() bool { return op.attempt != nil }
 
@@ -206,7 +216,7 @@ func readOutcome(ctx context.Context, s *wireStep, target any) error {
 	case "failed":
 		return &StepError{s.Name, s.Key, s.Error.failure().loggingTo(scopeOf(ctx).inv.logger())}
 	case "timed_out":
-		return fmt.Errorf("%w waiting for %q", ErrTimeout, s.Name)
+		return &waitTimeout{s.stepID}
 	case "withdrawn":
 		return withdrawalError(ctx)
 	}

@@ -125,14 +125,21 @@ func Log(ctx context.Context, line string) error {
 }
 
 // Progress reports how far the run is, as a percentage and an optional message. A percentage outside 0 to 100 is
-// clamped, with a warning.
+// clamped, with a warning. A replay doesn't move the progress backwards.
 func Progress(ctx context.Context, percent int, message string) error {
-	return withOutput(ctx, "Progress", false, func(inv *invocation, _ *attempt) {
+	return withOutput(ctx, "Progress", false, func(inv *invocation, a *attempt) {
+		if a == nil && inv.isReplaying() {
+			return
+		}
 		clamped := min(max(percent, 0), 100)
 		if clamped != percent {
 			inv.warnOnce("the progress was clamped; use a number from 0 to 100", "percent", percent)
 		}
-		inv.post(&command{Type: "progress", Percent: &clamped, Message: storable(message, math.MaxInt)}, inv.warnIfRejected)
+		cmd := &command{Type: "progress", Percent: &clamped, Message: storable(message, math.MaxInt)}
+		if a == nil && currentGoroutine() != stepGoroutine {
+			cmd.StartedAfter = pointer(inv.delivered)
+		}
+		inv.post(cmd, inv.warnIfRejected)
 	})
 }
 

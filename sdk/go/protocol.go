@@ -10,7 +10,10 @@ import (
 	"time"
 )
 
-const longPoll = 20 * time.Second
+const (
+	protocolVersion = 2
+	longPoll        = 20 * time.Second
+)
 
 type stepID struct {
 	Name string `json:"name,omitempty"`
@@ -96,6 +99,7 @@ type claimedRun struct {
 	Definition        string            `json:"definition"`
 	CurrentDefinition string            `json:"current_definition"`
 	FromEvent         bool              `json:"from_event"`
+	Lenient           bool              `json:"lenient"` // a worker of protocol 1 has saved steps under its looser rules
 	Redone            []redoneStep      `json:"redone"`
 }
 
@@ -255,6 +259,8 @@ type commandResult struct {
 	Error           *commandError   `json:"error"`
 	Step            *wireStep       `json:"step"`
 	Steps           []wireStep      `json:"steps"`
+	Children        []startedChild  `json:"children"`
+	More            bool            `json:"more"`
 	Saved           bool            `json:"saved"`
 	Acquired        bool            `json:"acquired"`
 	Stay            bool            `json:"stay"`

@@ -36,7 +36,15 @@ func (r Request[In, Out]) Send(ctx context.Context, run AnyRun, value In, option
 		Status, Reason string
 		Value          json.RawMessage
 	}
-	path := "/requests/" + url.PathEscape(string(r)) + queryString("key", cmp.Or(o.Key, newRequestID()), "by", o.By)
+	if o.Key == "" { // A replay must use the same key, so that it gets the same reply.
+		newKey := func() (callResult, error) { return callResult{RequestKey: newRequestID()}, nil }
+		sent, err := sendOnce(ctx, "request "+run.ID()+" "+string(r), "", &value, newKey)
+		if err != nil {
+			return reply, err
+		}
+		o.Key = cmp.Or(sent.RequestKey, newRequestID())
+	}
+	path := "/requests/" + url.PathEscape(string(r)) + queryString("key", o.Key, "by", o.By)
 	err = ref.client.poll(ctx, func(wait time.Duration) (bool, error) {
 		req := request{path: fmt.Sprintf("%s&wait=%dms", path, milliseconds(wait)), body: body, wait: wait}
 		err := ref.call(ctx, req, &response)
@@ -70,17 +78,17 @@ func (r Request[In, Out]) Wait(ctx context.Context, options ...Option) (*Receive
 		return nil, err
 	}
 	cmd := &command{Type: "take_request", Request: string(r), DurationMS: o.timeoutMS()}
-	wait := stepID{requestStep("request", string(r)), o.key}
-	value, err := await[In](ctx, commandOperation("signal", wait.Name, wait.Key, cmd))
+	op := commandOperation("signal", requestStep("request", string(r)), o.key, cmd)
+	value, err := await[In](ctx, op)
 	if err != nil {
 		return nil, err
 	}
-	return &ReceivedRequest[In, Out]{value, wait, requestStep("reply", string(r))}, nil
+	return &ReceivedRequest[In, Out]{value, op.outcomes[0].stepID, requestStep("reply", string(r))}, nil
 }
 
 // Reply saves a reply of up to 64 KiB as a step, and returns it to the sender.
 func (r *ReceivedRequest[In, Out]) Reply(ctx context.Context, reply Out) error {
-	data, err := scopeOf(ctx).codec().encode("reply", &reply, maxMessageValue)
+	data, err := scopeOf(ctx).codec().encodeIntact("reply", &reply, maxMessageValue)
 	if err != nil {
 		return err
 	}

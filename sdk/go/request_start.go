@@ -1,6 +1,9 @@
 package flowfabric
 
-import "context"
+import (
+	"cmp"
+	"context"
+)
 
 // With returns the request and a value as the Signal of [SubmitOptions]. Its Key is the key of the request, and is
 // random by default. Call [Request.Result] for the reply.
@@ -20,14 +23,12 @@ func (r Request[In, Out]) Result(ctx context.Context, run AnyRun) (reply Out, er
 }
 
 // withRequestKey copies options that have a request, because callers may reuse them for other submissions.
-func (o *SubmitOptions) withRequestKey() (*SubmitOptions, *StartSignal) {
+func (o *SubmitOptions) withRequestKey(savedKey string) (*SubmitOptions, *StartSignal) {
 	if o == nil || o.Signal == nil || !o.Signal.isRequest {
 		return o, nil
 	}
 	options, message := *o, *o.Signal
-	if message.Key == "" {
-		message.Key = newRequestID()
-	}
+	message.Key = cmp.Or(message.Key, savedKey, newRequestID())
 	options.Signal = &message
 	return &options, &message
 }

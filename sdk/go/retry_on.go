@@ -23,6 +23,8 @@ func (a *attempt) retriesLeft() int {
 		return 0
 	case function.retries != nil:
 		return max(0, *function.retries-a.number)
+	case function.isUndo:
+		return max(0, max(minUndoRetries, claim.Retries)-a.number)
 	}
 	return max(0, claim.Retries-a.number)
 }

@@ -95,7 +95,7 @@ func (w *Worker) sendBatch(batch []*queuedCommand, claim *claimRequest, isRetry 
 		for i, cmd := range batch {
 			bodies[i] = cmd.body
 		}
-		body := withField(marshal(map[string]any{"worker": w.id, "claim": claim}), "commands", jsonArray(bodies))
+		body := withField(marshal(map[string]any{"protocol": protocolVersion, "worker": w.id, "claim": claim}), "commands", jsonArray(bodies))
 		response := workerResponse{size: len(batch)}
 		req := request{path: "/v1/worker/commands", body: body, persist: true, hasResults: true}
 		err := w.client.call(w.alive, req, &response)

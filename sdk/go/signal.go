@@ -68,7 +68,10 @@ func (s Signal[T]) Send(ctx context.Context, run AnyRun, value T, options *Signa
 		return err
 	}
 	query := queryString("key", cmp.Or(o.Key, newRequestID()), "by", o.By)
-	return r.call(ctx, request{path: "/signals/" + url.PathEscape(string(s)) + query, body: body}, nil)
+	_, err = sendOnce(ctx, "signal "+run.ID()+" "+string(s), o.Key, &value, func() (callResult, error) {
+		return callResult{}, r.call(ctx, request{path: "/signals/" + url.PathEscape(string(s)) + query, body: body}, nil)
+	})
+	return err
 }
 
 // StartSignal is the signal or request of a submission. See [SubmitOptions].

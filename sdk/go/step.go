@@ -52,7 +52,7 @@ func encodeResult[T any](ctx context.Context, field string, result T) (json.RawM
 	codec := scopeOf(ctx).codec()
 	data, err := codec.encode(field, &result, maxValueBytes)
 	if err == nil {
-		if reason := describeHiddenData(data, &result); reason != "" {
+		if reason := describeLostData(data, &result); reason != "" {
 			return encodeJSON(omissionMarker(reason))
 		}
 		return data, nil
@@ -132,12 +132,13 @@ func Charge(ctx context.Context, unit string, amount int64, options ...Option) (
 }
 
 // ContinueAsNew restarts the run with new input and no saved steps. The run keeps its ID, key, stream and unread
-// signals, and its attached children are cancelled.
+// signals, and its attached children are cancelled. The steps and children of branches that the task has neither waited
+// for nor cancelled finish first.
 //
 // It returns only if it fails. Otherwise the invocation ends as it does in a suspension, so deferred steps don't run.
 func ContinueAsNew(ctx context.Context, input any) error {
 	scope, caller := scopeOf(ctx), currentGoroutine()
-	data, err := scope.codec().encode("input", input, maxValueBytes)
+	data, err := scope.codec().encodeIntact("input", input, maxValueBytes)
 	if err = cmp.Or(scope.checkInTask("ContinueAsNew", caller), err); err != nil {
 		return err
 	}
@@ -157,8 +158,7 @@ func ContinueAsNew(ctx context.Context, input any) error {
 	}
 	cmd := &command{Type: "continue_as_new", runFields: runFields{Definition: inv.task.hash}, input: data}
 	cmd.limitBy = inv.task.options.LimitBy
-	inv.warnOfDroppedWork()
-	inv.endSuccessfully(OutcomeContinued, cmd)
-	inv.mu.Unlock()
-	return inv.enter(caller)
+	inv.completeAfterForgottenWork(false, func() { inv.endSuccessfully(OutcomeContinued, cmd) })
+	inv.park() // The branch is resumed only to exit.
+	return ErrInterrupted
 }

@@ -65,7 +65,8 @@ type SubmitOptions struct {
 	Delay time.Duration
 	// OnConflict decides what happens if another run holds the key.
 	OnConflict Conflict
-	// UniqueUntil is when the run releases its key. By default it holds the key for 24 hours, and until it finishes.
+	// UniqueUntil is when the run releases its key. By default it holds the key until 24 hours after it has finished.
+	// With a Signal, the default is UntilResolved.
 	UniqueUntil UniqueUntil
 	// Debounce delays the run. Until it starts, each submission with its key replaces the input and restarts the delay.
 	// The run keeps the options that a submission leaves at their zero value, except for the expiry.
@@ -122,6 +123,9 @@ type wireSubmission struct {
 // Submit creates a run, and returns once the run is stored. The options may be nil. Concurrent calls share a commit.
 //
 // If ctx ends or the error is [ErrUnavailable], the run may still have been created. Set a Key to retry safely.
+//
+// In a task function, pass the task's context. The call is then saved with the run's next step, wait or child, and a
+// replay returns the same run without submitting again. The same applies to [Event.Publish] and [Signal.Send].
 func (t *Task[In, Out]) Submit(ctx context.Context, client *Client, input In, options *SubmitOptions) (*Run[Out], error) {
 	runs, err := t.SubmitMany(ctx, client, []Submission[In]{{input, options}})
 	if items, ok := err.(ItemErrors); ok {
@@ -142,13 +146,35 @@ func (t *Task[In, Out]) Run(ctx context.Context, client *Client, input In, optio
 // SubmitMany submits any number of runs in batches, and returns them in order. Each submission succeeds or fails on its
 // own. If some fail, their runs are nil and the error is [ItemErrors].
 func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []Submission[In]) ([]*Run[Out], error) {
-	runs, activity := make([]*Run[Out], len(items)), &Activity{Kind: ActivitySubmit, Task: t.def.name}
+	runs, recorder := make([]*Run[Out], len(items)), recorderFor(ctx)
+	calls := make([]*recordedCall, len(items))
+	if recorder.inv != nil && len(items) > 0 {
+		for i := range items {
+			calls[i] = items[i].call(t.def.name)
+		}
+		if err := recorder.match(calls...); err != nil {
+			return runs, err
+		}
+		for i, call := range calls {
+			if call.isRepeat {
+				_, request := items[i].Options.withRequestKey(call.Result.RequestKey)
+				runs[i] = &Run[Out]{runRef{client: client, task: t.def, id: call.Result.ID, isDuplicate: call.Result.Existed, startSignal: request}}
+			}
+		}
+		if !slices.Contains(runs, nil) {
+			return runs, nil
+		}
+	}
+	activity := &Activity{Kind: ActivitySubmit, Task: t.def.name}
 	return runs, client.observe(ctx, activity, func(ctx context.Context) error {
 		errs := newSubmissionErrors(len(items))
 		queued := make([]*submission, 0, len(items))
 		encoder := submissionEncoder{client: client, task: t.def, activity: activity}
 		for i, item := range items {
-			options, startSignal := item.Options.withRequestKey()
+			if runs[i] != nil {
+				continue
+			}
+			options, startSignal := item.Options.withRequestKey("")
 			body, err := encoder.encode(&item.Input, options)
 			if errs[i] = err; err == nil {
 				s := &submission{ctx: ctx, index: i, body: body, key: orZero(item.Options).Key, done: make(chan struct{})}
@@ -163,11 +189,21 @@ func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []
 		for _, s := range queued {
 			if errs[s.index] = s.wait(); errs[s.index] == nil {
 				client.warnOfDeletedRun(t.def.name, s)
+				recorder.remember(calls[s.index], callResult{s.id, s.isDuplicate, orZero(s.startSignal).Key})
 				runs[s.index] = &Run[Out]{runRef{client: client, task: t.def, id: s.id, isDuplicate: s.isDuplicate, startSignal: s.startSignal}}
 			}
 		}
 		return errs.orNil()
 	})
+}
+
+// call distinguishes the signals to one key by their own keys or values.
+func (s *Submission[In]) call(task string) *recordedCall {
+	o := orZero(s.Options)
+	if o.Signal != nil {
+		return newCall("submit "+task+" "+o.Key+" "+o.Signal.name, o.Signal.Key, []any{&s.Input, o.Signal.value})
+	}
+	return newCall("submit "+task, o.Key, &s.Input)
 }
 
 // A submissionEncoder checks and encodes the options only once for consecutive items that share them.

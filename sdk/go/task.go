@@ -164,18 +164,14 @@ func NewBatchTask[In, Out any](name string, options BatchOptions, fn func(contex
 		if err != nil && !errors.As(err, &errs) {
 			return nil, nil, err
 		}
-		if errs.isFromSubmitMany() {
-			if len(errs) != len(items) {
-				return nil, nil, err
-			}
-			Logger(ctx).Warn("the batch function returned the error of SubmitMany, so only the items whose submissions failed " +
-				"are failed; format the error with %v to fail the whole batch, or return your own ItemErrors")
+		if errs.isFromSubmitMany() { // It describes the submissions, and the function may have left other work undone.
+			return nil, nil, err
 		}
 		if len(errs) != len(items) || (len(results) != 0 && len(results) != len(items)) {
 			return nil, nil, invalid("result", "the batch has %d items; return one result or error for each", len(items))
 		}
 		if err != nil {
-			if errs = splitBatchError(ctx, err, len(items)); errs == nil {
+			if errs = splitBatchError(err, len(items)); errs == nil {
 				return nil, nil, err
 			}
 		}

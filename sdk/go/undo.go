@@ -10,15 +10,20 @@ import (
 	"time"
 )
 
-const handlerSuffix = ".after_failure"
+const (
+	handlerSuffix  = ".after_failure"
+	minUndoRetries = 30 // that the server grants
+)
 
 // Undoes declares that a step of a [Task.AfterFailure] handler reverses these steps or children of the failed run. They
 // must have the same key as this step. A retry of the run then executes them again, with new idempotency keys.
 //
-// The step's function is always called, because a crash can hide that a step has started. It must do nothing if there is
-// nothing to undo.
+// If the run has started, the step's function is always called, because a crash can hide that a step has started. It
+// must do nothing if there is nothing to undo. If the run never started, the step returns the zero value without a call.
 //
-// Without names, it declares that the handler undoes nothing, so a retry doesn't warn about the handler.
+// Unless you set [WithRetries] or [WithBackoff], the step gets at least 30 retries, with a backoff of up to 15 minutes.
+//
+// Without names, it declares that the handler undoes nothing, so that the run can be retried without Force.
 func Undoes(names ...string) Option {
 	return Option{"Undoes", func(o *callOptions) error {
 		o.isUndo, o.undoes = true, append(o.undoes, names...)

@@ -20,7 +20,7 @@ type exposure struct{ after, count int }
 // again never brings back an older value. A run can expose 100 names.
 func (v Value[T]) Expose(ctx context.Context, value T) error {
 	name := string(v)
-	data, err := scopeOf(ctx).codec().encode(name, &value, maxMessageValue)
+	data, err := scopeOf(ctx).codec().encodeIntact(name, &value, maxMessageValue)
 	if err = cmp.Or(err, checkText("name", name, 1, 128)); err != nil {
 		return err
 	}

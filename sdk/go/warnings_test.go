@@ -1,6 +1,6 @@
 package flowfabric_test
 
-// These mistakes can't be rejected without breaking correct programs, so the worker warns about them.
+// The worker can't tell these mistakes from correct programs, or notices them too late, so it warns about them.
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -91,56 +90,24 @@ func TestErrorIsRestoredFromItsOwnFormOrReportedAsIncomplete(t *testing.T) {
 
 func TestIdempotencyKeysFromTheTasksContext(t *testing.T) {
 	task := ff.NewTask("job", nil, func(ctx context.Context, _ int) (string, error) {
-		return ff.CurrentRun(ctx).IdempotencyKey, ff.Do(ctx, "insert", func(inner context.Context) error {
-			equal(t, ff.CurrentStep(ctx), ff.CurrentStep(inner))
-			return nil
-		})
+		var running sync.WaitGroup
+		running.Add(3)
+		insert := func(key int) func(context.Context) error {
+			return func(ctx context.Context) error {
+				return ff.Do(ctx, "insert", func(inner context.Context) error {
+					running.Done()
+					running.Wait()
+					equal(t, ff.CurrentStep(ctx), ff.CurrentStep(inner))
+					return nil
+				}, ff.WithKey(key))
+			}
+		}
+		equal(t, ff.CurrentStep(ctx), ff.StepInfo{})
+		return ff.CurrentRun(ctx).IdempotencyKey, ff.Parallel(ctx, insert(0), insert(1), insert(2))
 	})
 	env, log := newLoggedEnv(t, task)
 	equal(t, must(task.Run(t.Context(), env.Client, 0, nil)) != must(task.Run(t.Context(), env.Client, 1, nil)), true)
 	equal(t, strings.Count(log.String(), "CurrentStep"), 1)
-}
-
-func TestBatchThatReturnsTheErrorOfSubmitManyIsReported(t *testing.T) {
-	env, log := newLoggedEnv(t)
-	task := ff.NewBatchTask("batch", ff.BatchOptions{Size: 1}, func(ctx context.Context, _ []int) ([]int, error) {
-		_, err := ff.Remote[any, int]("notify").SubmitMany(ctx, env.Client, []ff.Submission[any]{{Input: succeed}})
-		return nil, fmt.Errorf("notify: %w", err)
-	})
-	env.StartWorker(workerFor(task))
-	must(task.Submit(t.Context(), env.Client, 0, nil))
-	log.await(t, "the error of SubmitMany")
-}
-
-func TestListenAfterAnOpenLoserIsReported(t *testing.T) {
-	const paid = ff.Event[int]("paid")
-	task := ff.NewJob("remind", nil, func(ctx context.Context, cancels bool) error {
-		loser := ff.Go(ctx, func(ctx context.Context) (int, error) { return paid.Listen(ctx) })
-		must(ff.Select(ctx, loser, ff.Go(ctx, func(ctx context.Context) (int, error) { return 0, ff.Sleep(ctx, "nap", 0) })))
-		if cancels {
-			loser.Cancel()
-		}
-		return errorOf(paid.Listen(ctx, ff.WithKey(1)))
-	})
-	env, log := newLoggedEnv(t, task)
-	for _, cancels := range []bool{true, false} {
-		must(task.Submit(t.Context(), env.Client, cancels, nil))
-		env.Advance(0)
-		equal(t, strings.Contains(log.String(), "earlier Select"), !cancels)
-	}
-}
-
-func TestReorderedInputsOfChildrenAreReported(t *testing.T) {
-	child := ff.NewJob("child", nil, func(ctx context.Context, _ int64) error { return ff.Sleep(ctx, "nap", time.Hour) })
-	for _, c := range []struct{ concurrency, warnings int }{{1, 0}, {1, 1}, {2, 1}} {
-		var invocations atomic.Int64
-		env, run := start(t, nil, func(ctx context.Context) error {
-			first := invocations.Add(int64(c.warnings)) % 2
-			return errorOf(child.RunChildren(ctx, "pay", []int64{first, 1 - first}, ff.WithConcurrency(c.concurrency)))
-		}, child)
-		env.Advance(day)
-		equal(t, len(reaches(t, run, ff.StatusCompleted).Warnings), c.warnings)
-	}
 }
 
 func TestBlockedBranchIsExplained(t *testing.T) {
@@ -163,43 +130,19 @@ func TestBlockedBranchIsExplained(t *testing.T) {
 	eventually(t, "the end of the block", func() bool { return !isBlocked() })
 }
 
-func TestForgottenGoroutineIsReported(t *testing.T) {
-	for _, startsLate := range []bool{false, true} {
-		started, finished := make(chan none), make(chan none)
-		task := job("hasty", nil, func(ctx context.Context) error {
-			go func() {
-				if startsLate {
-					close(started)
-					<-finished
-				}
-				_ = ff.Do(ctx, "mail", func(context.Context) error { close(started); <-finished; return nil })
-			}()
-			<-started
-			return nil
-		})
-		env, log := newLoggedEnv(t, task)
-		must(must(task.Submit(t.Context(), env.Client, none{}, nil)).Result(t.Context()))
-		close(finished)
-		log.await(t, "without waiting for a goroutine")
-	}
-}
-
-func TestDroppedWorkIsReported(t *testing.T) {
-	task := ff.NewJob("hasty", nil, func(ctx context.Context, hasContinued bool) error {
-		ff.Go(ctx, func(ctx context.Context) (int, error) {
-			return 0, ff.Do(ctx, "mail", func(context.Context) error { return errDeclined })
-		})
-		if !hasContinued {
-			return ff.ContinueAsNew(ctx, true)
-		}
-		return ff.Sleep(ctx, "nap", time.Minute)
+func TestStepAfterTheEndOfTheRunIsReported(t *testing.T) {
+	finished := make(chan none)
+	task := job("hasty", nil, func(ctx context.Context) error {
+		go func() {
+			<-finished
+			_ = ff.Do(ctx, "mail", succeed)
+		}()
+		return nil
 	})
 	env, log := newLoggedEnv(t, task)
-	must(task.Submit(t.Context(), env.Client, false, nil))
-	env.Advance(time.Hour)
-	for _, warning := range []string{"ContinueAsNew abandoned", "a branch that had failed"} {
-		log.await(t, warning)
-	}
+	must(task.Run(t.Context(), env.Client, none{}, nil))
+	close(finished)
+	log.await(t, "after its run had completed")
 }
 
 func TestLosersAndCancelledGoroutinesAreNotReported(t *testing.T) {

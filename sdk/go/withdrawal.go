@@ -49,20 +49,26 @@ func (inv *invocation) abandon(op *operation) {
 
 // expire lets the server decide between a deadline and an outcome that is being saved.
 func (inv *invocation) expire(op *operation) {
+	inv.withdrawNow(op)
+	if op.attempt != nil {
+		op.attempt.isOverdue = op.attempt.isRunning
+		op.attempt.abandon()
+	}
+}
+
+// withdrawNow delivers nothing until the server has reported the states of the operation's steps.
+func (inv *invocation) withdrawNow(op *operation) {
+	inv.saveCalls()
 	for _, cmd := range inv.withdrawalsOf(op) {
 		inv.revisions++
 		inv.post(cmd, func(result *commandResult) {
 			inv.revisions--
-			if result.Step == nil {
-				op.fail(context.DeadlineExceeded, inv.history.seen)
-			} else {
+			if result.Step != nil {
 				inv.history.steps[cmd.stepID].State = result.Step.State // It may have returned a signal.
+			} else if op.ctx.Err() != nil {
+				op.fail(context.DeadlineExceeded, inv.history.seen)
 			}
 		})
-	}
-	if op.attempt != nil {
-		op.attempt.isOverdue = op.attempt.isRunning
-		op.attempt.abandon()
 	}
 }
 
@@ -78,6 +84,7 @@ func (inv *invocation) withdrawalsOf(op *operation) (commands []*command) {
 
 func (inv *invocation) sendWithdrawals() {
 	for _, cmd := range inv.withdrawals {
+		inv.saveCalls()
 		resume := inv.holdBack()
 		inv.post(cmd, func(*commandResult) { resume() })
 	}
@@ -109,7 +116,7 @@ func (inv *invocation) noteWithdrawnOutcome(op *operation) {
 	}
 	for _, s := range inv.history.steps {
 		switch {
-		case s.Seq == 0 || s.Seq > op.steps[i].Seq || s.isWithdrawn() || s.Name == cancelRecordName:
+		case s.Seq == 0 || s.Seq > op.steps[i].Seq || s.isWithdrawn() || s.isRecord():
 		case s.uses == 0 && s.State != "completed":
 			op.causePatience = max(op.causePatience, inv.worker.config.Grace, time.Second)
 		case s.uses == 0 || s.State != "completed":

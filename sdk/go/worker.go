@@ -190,7 +190,7 @@ func (w *Worker) encodeRegistration(host string) ([]byte, error) {
 	}
 	machine, processStart := embedded.ProcessIdentity(w.client.embedded != nil)
 	return marshalFields(map[string]any{
-		"protocol": 1, "worker": w.id, "sdk": "go/" + Version, "app": w.config.App,
+		"protocol": protocolVersion, "worker": w.id, "sdk": "go/" + Version, "app": w.config.App,
 		"host": host, "pid": os.Getpid(), "machine": machine, "process_start": processStart,
 		"slots": w.config.Concurrency, "lease_ms": milliseconds(w.config.Lease),
 		"queues": w.config.Queues, "tasks": tasks, "limits": limits,
@@ -213,6 +213,10 @@ func (w *Worker) register(ctx context.Context) error {
 	var response struct{ Warnings []string }
 	err := w.client.call(ctx, request{path: "/v1/worker/register", body: w.registration}, &response)
 	if rejection := (*Error)(nil); errors.As(err, &rejection) {
+		if rejection.Field == "protocol" {
+			return &Error{Code: "old_server", Message: fmt.Sprintf("the server doesn't support version %d of the worker "+
+				"protocol; upgrade the servers before the workers", protocolVersion)}
+		}
 		var index uint
 		if _, problem := fmt.Sscanf(rejection.Field, "tasks[%d]", &index); problem == nil && index < uint(len(w.tasks)) {
 			return fmt.Errorf("task %q: %w", slices.Sorted(maps.Keys(w.tasks))[index], err)

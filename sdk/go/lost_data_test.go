@@ -2,14 +2,19 @@ package flowfabric_test
 
 import (
 	"context"
+	"encoding/json"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	ff "flowfabric"
+	"flowfabric/flowfabrictest"
 )
 
 type opaquePrice struct{ cents int }
+
+type opaqueMetadata struct{ values map[string]int }
 
 type emptyMessage struct{ state int }
 
@@ -26,6 +31,10 @@ func TestValueWithOnlyUnexportedFieldsIsAnError(t *testing.T) {
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error { return stepReturning(ctx, "struct", price) },
 		func(ctx context.Context) error { return stepReturning(ctx, "slice", []*opaquePrice{nil, {}, &price}) },
+		func(ctx context.Context) error {
+			return stepReturning(ctx, "field", struct{ Total opaquePrice }{price})
+		},
+		func(ctx context.Context) error { return stepReturning[any](ctx, "untyped", price) },
 		func(ctx context.Context) error {
 			return stepReturning(ctx, "map", map[string]opaquePrice{"tea": price})
 		},
@@ -45,15 +54,43 @@ func TestValueWithOnlyUnexportedFieldsIsAnError(t *testing.T) {
 func TestValuesThatLoseNothingReadableAreSaved(t *testing.T) {
 	type response struct {
 		ID       int
-		Metadata opaquePrice
+		Metadata opaqueMetadata
+		Lock     *sync.Mutex
 	}
+	locked := new(sync.Mutex)
+	locked.Lock()
 	_, run := start(t, nil, func(ctx context.Context) error {
 		check(stepReturning(ctx, "zero", opaquePrice{}))
 		check(stepReturning(ctx, "set", map[string]struct{}{"tea": {}}))
 		check(stepReturning(ctx, "own encoding", []map[string]time.Time{{}, {"now": time.Now()}}))
-		check(stepReturning(ctx, "opaque field", response{7, opaquePrice{1}}))
+		check(stepReturning(ctx, "opaque field", response{7, opaqueMetadata{map[string]int{"attempts": 1}}, locked}))
 		check(stepReturning(ctx, "protobuf", &emptyMessage{state: 1}))
-		return stepReturning[any](ctx, "untyped", opaquePrice{1})
+		return stepReturning(ctx, "truncated text", "5 €"[:4])
 	})
 	must(run.Result(t.Context()))
+}
+
+func TestBinaryDataInAStringIsAnError(t *testing.T) {
+	const digest = "\xff\xfe\x00a"
+	_, run := start(t, nil, func(ctx context.Context) error {
+		matches(t, errorOf(ff.Remote[string, none]("store").RunChild(ctx, "store", digest)), ff.ErrInvalid, "not valid UTF-8")
+		return stepReturning(ctx, "hash", []string{digest})
+	})
+	matches(t, errorOf(run.Result(t.Context())), nil, "not valid UTF-8")
+}
+
+func TestLargeIntegersInInterfacesAreExact(t *testing.T) {
+	type event struct {
+		Fields map[string]any
+		Text   json.Number
+	}
+	want := event{map[string]any{"id": int64(1<<62 + 1), "list": []any{uint64(1<<63 + 1), 7.0, 0.1, 1.7e18}}, "1"}
+	forward := ff.NewTask("forward", nil, func(ctx context.Context, input event) (event, error) {
+		saved := must(ff.Step(ctx, "read", func(context.Context) (event, error) { return input, nil }))
+		return saved, ff.Sleep(ctx, "nap", day)
+	})
+	env := flowfabrictest.New(t, forward)
+	run := must(forward.Submit(t.Context(), env.Client, want, nil))
+	env.Advance(day)
+	equal(t, must(run.Result(t.Context())), want)
 }

@@ -1,0 +1,78 @@
+package flowfabric
+
+// This file finishes the work that a task has started and not waited for, before the run completes or continues as new.
+
+import (
+	"context"
+	"errors"
+	"slices"
+)
+
+type forgottenWork struct {
+	complete       func() // ends the invocation; set once the task function is done
+	mayAwaitTimers bool
+	failedBranches []*branch // that failed before any other branch waited for them
+}
+
+// completeAfterForgottenWork calls complete at once if nothing was forgotten.
+func (inv *invocation) completeAfterForgottenWork(mayAwaitTimers bool, complete func()) {
+	if inv.complete != nil {
+		return
+	}
+	inv.complete, inv.mayAwaitTimers = complete, mayAwaitTimers && !inv.claim.Lenient
+	if !slices.ContainsFunc(inv.branches, (*branch).isForgotten) {
+		inv.completeIfIdle()
+	}
+}
+
+// completeIfIdle is called when all forgotten branches are waiting. It returns true if the invocation is ending.
+func (inv *invocation) completeIfIdle() bool {
+	if inv.complete == nil || inv.failure != nil || slices.ContainsFunc(inv.pending, inv.isForgottenWork) {
+		return false
+	}
+	if i := slices.IndexFunc(inv.failedBranches, (*branch).isForgotten); i >= 0 && !inv.claim.Lenient {
+		inv.beginFailure(inv.failedBranches[i].err)
+	} else {
+		inv.complete()
+	}
+	return true
+}
+
+// isForgottenWork excludes listeners, reminders and polling loops, which would keep the run open after it is over.
+func (inv *invocation) isForgottenWork(op *operation) bool {
+	switch {
+	case op.ctx.Err() != nil || op.kind == "signal" && !op.isApproval:
+		return false
+	case op.branch == nil:
+		return !op.isWait()
+	case op.isWait() && (!inv.mayAwaitTimers || op.branch.hasWaited):
+		return false
+	}
+	for b := op.branch; b.parent != nil && b.finishedAs == 0; b = b.parent {
+		if b.isForgotten() || slices.ContainsFunc(inv.waitersOf(b), func(waiter *branch) bool { return waiter != b.parent }) {
+			return true
+		}
+	}
+	return false
+}
+
+func (b *branch) isForgotten() bool { return b.parent != nil && !b.isAwaited && b.ctx.Err() == nil }
+
+// noteBranchError ignores the errors with which a listener ends.
+func (inv *invocation) noteBranchError(b *branch, err error) {
+	isStopped := errors.Is(err, ErrCancelRequested) && (b.hasWaited || inv.root.followsCancel) ||
+		errors.Is(err, context.Canceled) && !errors.As(err, new(*StepError))
+	if err != nil && b.isForgotten() && !isStopped && timedOutWait(err) == nil {
+		b.err, inv.failedBranches = err, append(inv.failedBranches, b)
+	}
+}
+
+// warnOfLateOperation ignores an operation that the task has cancelled. It takes the lock.
+func (inv *invocation) warnOfLateOperation(ctx context.Context, op *operation) {
+	isCancelled := ctx.Err() != nil && context.Cause(ctx) != ErrInterrupted
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	if inv.outcome == OutcomeCompleted && op.kind != "signal" && !isCancelled {
+		inv.warnOnce("a goroutine reached a step after its run had completed; wait for the goroutine, or use flowfabric.Go")
+	}
+}
