@@ -4,7 +4,6 @@ A library's test supplies `turn(task, question, stopped)`, whose model follows `
 """
 
 import asyncio
-import itertools
 import re
 import threading
 import time
@@ -12,21 +11,12 @@ from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 from flowfabric import App, RetryAfter
+from flowfabric._agents.stopped_questions import stopped_questions  # each library exports it
 
 TIMEOUT_S = 120
 MOMENTS = ["endless text", "before a tool", "beside a tool", "after a tool", "suspended", "queued"]
 QUESTION, NEXT_QUESTION = "Mail me the offers.", "What have you done?"
 QUEUED_QUESTIONS = ["Are you there?", "Is it raining?"]
-GUIDES = Path(__file__).parents[2] / "doc/guides"
-
-
-def load_stopped_turns(app: App) -> Callable:
-    """Returns the function that all three guides show."""
-    guides = [(GUIDES / f"{name}.md").read_text() for name in ("agents", "openai-agents", "langgraph")]
-    [source] = {guide[guide.index("def stopped_turns") :].partition("\n\n\n")[0] for guide in guides}
-    names = {**vars(itertools), "app": app}
-    exec(source, names)
-    return names["stopped_turns"]
 
 
 def wait_until(condition: Callable[[], object]) -> None:
@@ -83,12 +73,12 @@ class Chat:
                 self.has_ended.set()
 
     def check_stop(self, folder: Path, turn: Callable, has_mail_result: Callable[[], bool]) -> None:
-        app, has_unwound = App(str(folder / "runs.db"), strict=1), threading.Event()
+        app, has_unwound = App(str(folder / "runs.db")), threading.Event()
 
         @app.task(retries=int(self.moment == "suspended"))
         async def reply(task, question: str) -> None:
             try:
-                await turn(task, question, await task.step("stopped turns", load_stopped_turns(app), "ada", task.id))
+                await turn(task, question, await stopped_questions(tag="chat", argument="question"))
             finally:
                 has_unwound.set()
 

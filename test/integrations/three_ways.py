@@ -80,7 +80,7 @@ def run_three_ways(function: Callable, *, answer: Callable | None = approve, **t
 
 
 def run_one_way(way: str, function: Callable, *, answer: Callable | None = approve, **task_options: Any) -> Outcome:
-    app = App("never-opened.db", strict=1)
+    app = App("never-opened.db")
     with tempfile.TemporaryDirectory() as path, TestApp(app) as test:
         current.update(way=way, folder=Path(path))
         (folder() / "effects").touch()
@@ -117,7 +117,7 @@ def run_one_way(way: str, function: Callable, *, answer: Callable | None = appro
 
 def submit(test: TestApp, task_options: dict[str, Any]) -> Run:
     """The default policy would fail the run at its sixth crash. A task of `test` would start a worker here."""
-    client, policy = App("never-opened.db", strict=1), Definition.policy
+    client, policy = App("never-opened.db"), Definition.policy
     client.client = test.client
     with mock.patch.object(Definition, "policy", lambda self: policy(self) | {"max_reclaim_count": 100}):
         return client.task(name="idiom", **task_options)(lambda task: None).submit()

@@ -28,7 +28,7 @@ def test_stop(moment, tmp_path):
         async with AsyncSqliteSaver.from_conn_string(path) as saver:
             agent = create_agent(Model(), chat.tools, middleware=[FlowFabricMiddleware()], checkpointer=saver)
             messages = [HumanMessage(text, id=turn) for turn, text in {**stopped, task.id: question}.items()]
-            await durable(agent, stream=True, keep_stopped_turns=True).ainvoke({"messages": messages}, THREAD)
+            await durable(agent, stream=True).ainvoke({"messages": messages}, THREAD)
 
     with SqliteSaver.from_conn_string(path) as reader:
         chat.check_stop(tmp_path, turn, lambda: "mail sent" in str(reader.get(THREAD)))

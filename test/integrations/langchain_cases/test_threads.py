@@ -17,7 +17,6 @@ from scripted import REFUND, ScriptedModel, agent_with, calls, converse, refund,
 from three_ways import crash_once, folder, record, request_cancellation, run_one_way, run_three_ways
 
 THREAD = {"configurable": {"thread_id": "chat"}}
-OPTIONS = [{}, {"keep_stopped_turns": True}]
 
 
 class CrashingSaver(AsyncSqliteSaver):
@@ -47,21 +46,20 @@ def test_a_thread_has_each_message_once():
     assert result_and_effects(run_three_ways(chat)) == (stored, [*["model"] * 3, "refund 7"])
 
 
-@pytest.mark.parametrize("options", OPTIONS, ids=str)
 @pytest.mark.parametrize("last_turn", [ConnectionError("down"), calls("ship")], ids=["model", "tool"])
-def test_a_failed_turn_keeps_its_finished_tool_calls(last_turn, options):
+def test_a_failed_turn_keeps_its_finished_tool_calls(last_turn):
     def ship() -> str:
         """Ships a replacement."""
         raise ConnectionError("down")
 
     async def chat(task):
         async with open_saver() as saver:
-            agent = durable(agent_with(REFUND, last_turn, tools=[refund, ship], checkpointer=saver), **options)
+            agent = durable(agent_with(REFUND, last_turn, tools=[refund, ship], checkpointer=saver))
             with pytest.raises(ConnectionError):
                 await reply(agent, "Hi", THREAD)
             return [message.content for message in (await agent.aget_state(THREAD)).values["messages"]]
 
-    failed_call = [] if isinstance(last_turn, Exception) or not options else ["", UNKNOWN_OUTCOME]
+    failed_call = [] if isinstance(last_turn, Exception) else ["", UNKNOWN_OUTCOME]
     for way in "undisturbed", "killed":
         assert run_one_way(way, chat).result == ["Hi", "", "refunded 7", *failed_call]
 
@@ -81,14 +79,13 @@ def test_by_default_the_thread_is_unchanged_until_a_round_is_complete():
     assert run_one_way("undisturbed", chat).result == ["Hi", "", "unchanged", "Done."]
 
 
-@pytest.mark.parametrize("options", OPTIONS, ids=str)
 @pytest.mark.parametrize("earlier", [[], ["Hi", "Hello."]], ids=["first turn", "later turn"])
-def test_an_app_can_ask_again_after_a_failed_model_call(earlier, options):
+def test_an_app_can_ask_again_after_a_failed_model_call(earlier):
     async def chat(task):
         async with open_saver() as saver:
             if earlier:
                 await reply(durable(agent_with("Hello.", checkpointer=saver)), "Hi", THREAD)
-            failing = durable(agent_with(*[ConnectionError("down")] * 2, checkpointer=saver), **options)
+            failing = durable(agent_with(*[ConnectionError("down")] * 2, checkpointer=saver))
             with pytest.raises(ConnectionError):
                 await reply(failing, "Help", THREAD)
             fallback = durable(agent_with("Sure.", "Sure.", checkpointer=saver))

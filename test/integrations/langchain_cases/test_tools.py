@@ -256,7 +256,7 @@ def test_a_retry_repeats_only_the_failed_one_of_two_parallel_tools(flowfabric_ap
     model = Model(turns=[calls("pay", {"order": 7}, {"order": 8})])
     agent = durable(create_agent(model, [pay], middleware=[FlowFabricMiddleware()]))
 
-    @App("never-opened.db", strict=1).task
+    @App("never-opened.db").task
     async def ask(task):
         return await reply(agent, context=context)
 

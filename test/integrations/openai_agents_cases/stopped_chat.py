@@ -7,11 +7,11 @@ from pathlib import Path
 from agents import Agent, SQLiteSession, function_tool, set_tracing_disabled
 from agents.testing import ScriptedModel, assistant_message, function_call
 from flowfabric import App
-from flowfabric.openai_agents import DurableRunner, recover_stopped_turns
-from stopping import NEXT_QUESTION, load_stopped_turns
+from flowfabric.openai_agents import DurableRunner, recover_stopped_turns, stopped_questions
+from stopping import NEXT_QUESTION
 
 set_tracing_disabled(True)
-app = App("chat.db", strict=1)
+app = App("chat.db")
 
 
 @function_tool
@@ -36,8 +36,8 @@ class Model(ScriptedModel):
 @app.task(isolation=os.environ.get("CHAT_ISOLATION") or None)
 async def reply(task, question: str) -> None:
     session = SQLiteSession("chat", "history.db")
-    stopped = await task.step("stopped turns", load_stopped_turns(app), "ada", task.id)
+    stopped = await stopped_questions(tag="chat", argument="question")
     unsaved = await task.step("recover", recover_stopped_turns, session, stopped)
     agent = Agent("chat", model=Model([]), tools=[send_mail, search])
-    runner = DurableRunner(keep_stopped_turns=True)
+    runner = DurableRunner()
     await runner.run(agent, [*unsaved, {"role": "user", "content": question}], session=session)

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from agents import Agent, SQLiteSession, ToolGuardrailFunctionOutput, function_tool, tool_output_guardrail
 from agents.testing import ScriptedModel, assistant_message, function_call
-from flowfabric import App, TestApp
+from flowfabric import App, BadValue, TestApp
 from flowfabric._agents.steps import UNKNOWN_OUTCOME
 from flowfabric.openai_agents import DurableRunner, recover_stopped_turns
 from openai.types.responses import ResponseTextDeltaEvent
@@ -45,15 +45,15 @@ def test_stop(moment, stream, tmp_path):
         agent, session = Agent("chat", model=Model([]), tools=tools), SQLiteSession("chat", tmp_path / "chats.db")
         unsaved = await task.step("recover", recover_stopped_turns, session, stopped)
         messages = [*unsaved, {"role": "user", "content": question}]
-        await DurableRunner(stream=stream, keep_stopped_turns=True).run(agent, messages, session=session)
+        await DurableRunner(stream=stream).run(agent, messages, session=session)
 
     chat.check_stop(tmp_path, turn, lambda: "send_mail" in chat.started)
 
 
 @pytest.mark.parametrize("stream", [False, True])
-@pytest.mark.parametrize(("keeps", "has_later_turn"), [(False, False), (True, False), (True, True)])
-def test_a_retry_stores_a_stopped_call_once(keeps, has_later_turn, stream, tmp_path):
-    app, session = App(str(tmp_path / "runs.db"), strict=1), SQLiteSession("chat", tmp_path / "chats.db")
+@pytest.mark.parametrize("has_later_turn", [False, True])
+def test_a_retry_stores_a_stopped_call_once(has_later_turn, stream, tmp_path):
+    app, session = App(str(tmp_path / "runs.db")), SQLiteSession("chat", tmp_path / "chats.db")
     has_started, has_unwound = threading.Event(), threading.Event()
 
     @function_tool
@@ -65,7 +65,7 @@ def test_a_retry_stores_a_stopped_call_once(keeps, has_later_turn, stream, tmp_p
     async def reply(task) -> None:
         agent = Agent("chat", model=scripted_response("Done." if has_unwound.is_set() else ["refund"]), tools=[refund])
         try:
-            await DurableRunner(stream=stream, keep_stopped_turns=keeps).run(agent, QUESTION, session=session)
+            await DurableRunner(stream=stream).run(agent, QUESTION, session=session)
         finally:
             has_unwound.set()
 
@@ -78,7 +78,7 @@ def test_a_retry_stores_a_stopped_call_once(keeps, has_later_turn, stream, tmp_p
         assert has_started.wait(TIMEOUT_S)
         run.cancel()
         assert has_unwound.wait(TIMEOUT_S)
-        stopped = ["user", "refund", UNKNOWN_OUTCOME] if keeps else ["user"]
+        stopped = ["user", "refund", UNKNOWN_OUTCOME]
         assert stored() == stopped
         if has_later_turn:
             reply.submit().result(TIMEOUT_S)
@@ -118,7 +118,7 @@ def test_stop_when_the_worker_cannot_write(situation, tmp_path):
 
 
 def test_recovery_omits_guarded_outputs_and_calls_that_await_approval(tmp_path):
-    app, session = App("unused.db", strict=1), SQLiteSession("chat", tmp_path / "chats.db")
+    app, session = App("unused.db"), SQLiteSession("chat", tmp_path / "chats.db")
     allow = tool_output_guardrail(lambda data: ToolGuardrailFunctionOutput.allow())
     tools = [
         function_tool(lambda: "secret", name_override="read", tool_output_guardrails=[allow]),
@@ -141,3 +141,40 @@ def test_recovery_omits_guarded_outputs_and_calls_that_await_approval(tmp_path):
         run.cancel()
         call, output = recover.submit({run.id: QUESTION}).result(TIMEOUT_S)
     assert (call["name"], output["call_id"]) == ("read", "read") and "withheld" in output["output"]
+
+
+@pytest.mark.parametrize("is_suspended", [False, True])
+def test_a_stopped_call_is_stored_although_earlier_calls_look_the_same(is_suspended, tmp_path):
+    app, session = App(str(tmp_path / "runs.db")), SQLiteSession("chat", tmp_path / "chats.db")
+    mail, is_searching = function_call("send_mail", {}, call_id="send_mail:0"), threading.Event()
+    search_call = function_call("search", {}, call_id="search:1")
+    model = ScriptedModel([[mail], [assistant_message("Done.")], [mail, search_call], [assistant_message("Bye.")]])
+    numbers = iter(range(9))
+
+    @function_tool(needs_approval=is_suspended)
+    async def search() -> str:
+        is_searching.set()
+        return await asyncio.Future()
+
+    tools = [function_tool(lambda: f"mail {next(numbers)}", name_override="send_mail"), search]
+
+    @app.task
+    async def reply(task, stopped: dict[str, str]) -> None:
+        await task.step("recover", recover_stopped_turns, session, stopped)
+        await DurableRunner().run(Agent("chat", model=model, tools=tools), QUESTION, session=session)
+
+    with app.worker():
+        reply.submit({}).result(TIMEOUT_S)
+        run = reply.submit({})
+        wait_until(lambda: any(step.name == "chat.tool.send_mail" and step.finished_at for step in run.steps()))
+        wait_until(lambda: is_searching.is_set() or run.describe().approvals)
+        run.cancel()
+        reply.submit({run.id: QUESTION}).result(TIMEOUT_S)
+    outputs = [item["output"] for item in asyncio.run(session.get_items()) if "output" in item]
+    assert outputs == ["mail 0", "mail 1", *([] if is_suspended else [UNKNOWN_OUTCOME])]
+
+
+def test_stopped_turns_cannot_be_dropped():
+    DurableRunner(keep_stopped_turns=True)
+    with pytest.raises(BadValue, match="keep_stopped_turns"):
+        DurableRunner(keep_stopped_turns=False)

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 import pytest
-from flowfabric import App
+from flowfabric import current_step
 from flowfabric.pydantic_ai import FlowFabricDurability
 from pydantic_ai import (
     Agent,
@@ -46,7 +46,7 @@ def refund(ctx: RunContext[Customer]) -> str:
 
 @pytest.mark.parametrize(("answer", "effects"), [(approve, ["find", "refund 7"]), (reject, ["find"])])
 def test_saved_deps_survive_an_approval(answer, effects):
-    agent = durable(find, refund, save_deps=True)
+    agent = durable(find, refund)
 
     async def converse(task):
         return (await agent.run("Hi", deps=Customer())).output
@@ -57,56 +57,37 @@ def test_saved_deps_survive_an_approval(answer, effects):
 
 def test_a_handoff_from_an_output_function_shares_deps():
     async def hand_off(ctx: RunContext[Customer]) -> str:
-        return (await durable(find, refund, save_deps=True, name="billing").run("Hi", deps=ctx.deps)).output
+        return (await durable(find, refund, name="billing").run("Hi", deps=ctx.deps)).output
 
     async def converse(task):
-        agent = durable(save_deps=True, save_output=False)
+        agent = durable(save_output=False)
         return (await agent.run("Hi", deps=Customer(), output_type=hand_off)).output
 
     outcome = run_three_ways(converse)
     assert (outcome.error, outcome.effects) == (None, ["find", "refund 7"])
 
 
-@pytest.mark.parametrize("save_deps", [None, False])
-def test_a_lost_change_to_deps_fails_a_strict_app(save_deps):
+def test_save_deps_false_ignores_a_change():
     async def converse(task):
-        await durable(find, save_deps=save_deps).run("Hi", deps=Customer())
+        await durable(find, save_deps=False).run("Hi", deps=(customer := Customer()))
+        await task.sleep("pause", "1h")
+        return customer.order
 
-    outcome = run_three_ways(converse, retries=1)
-    assert "save_deps=True" in outcome.error if save_deps is None else outcome.error is None
-    assert outcome.effects == ["find"]
+    outcome = run_one_way("suspended", converse)
+    assert (outcome.error, outcome.result, outcome.effects) == (None, None, ["find"])
 
 
-def test_a_change_to_deps_in_a_failed_attempt_fails_a_strict_app():
+def test_a_failed_attempt_leaves_deps_unchanged():
     def remember(ctx: RunContext[Customer]) -> None:
-        if not ctx.deps.order:
+        if not current_step().attempt:
             ctx.deps.order = 7
             raise OSError
 
     async def converse(task):
-        await durable(remember).run("Hi", deps=Customer())
+        await durable(remember).run("Hi", deps=(customer := Customer()))
+        return [customer.order]
 
-    assert "save_deps=True" in run_one_way("undisturbed", converse).error
-
-
-def test_a_lost_change_to_deps_is_a_warning_in_other_apps(flowfabric_app, caplog):
-    class Cart:
-        total = 0
-
-    def remember(ctx: RunContext[dict]) -> None:
-        ctx.deps["carts"][0].total = 7
-
-    @App("never-opened.db").task
-    async def converse(task):
-        await durable(remember).run("Hi", deps={"catalog": list(range(5000)), "carts": [Cart()]})
-        await task.sleep("pause", "1h")
-
-    for _ in range(2):
-        run = converse.submit()
-        flowfabric_app.advance("2h")
-        run.result(60)
-        assert f"run {run.id} resumed without the change" in caplog.text
-    assert caplog.text.count("the change is lost when the run resumes") == 1
+    assert run_one_way("undisturbed", converse, retries=1).result == [None]
 
 
 def test_an_event_handler_and_a_validator_change_deps():
@@ -114,9 +95,9 @@ def test_an_event_handler_and_a_validator_change_deps():
         ctx.deps.extend([event.event_kind async for event in events])
 
     async def converse(task):
-        await durable(save_deps=True, event_stream_handler=note).run("Hi", deps=(kinds := []))
+        await durable(event_stream_handler=note).run("Hi", deps=(kinds := []))
         checked = Tool(lambda: None, name="send", args_validator=lambda ctx: ctx.deps.append("validated"))
-        await durable(checked, save_deps=True).run("Hi", deps=kinds)
+        await durable(checked).run("Hi", deps=kinds)
         return kinds
 
     assert {"part_start", "validated"} <= set(run_three_ways(converse).result)
@@ -132,7 +113,7 @@ def test_hooks_and_parallel_tools_change_the_same_list():
         ctx.deps.append(ctx.tool_name)
 
     tools = [Tool(note, name=name) for name in "abc"]
-    agent = Agent(TestModel(), name="bot", tools=tools, capabilities=[Audit(), FlowFabricDurability(save_deps=True)])
+    agent = Agent(TestModel(), name="bot", tools=tools, capabilities=[Audit(), FlowFabricDurability()])
 
     async def converse(task):
         await agent.run("Hi", deps=(notes := []))

@@ -76,7 +76,7 @@ def test_feedback_deps_and_usage_match_a_plain_agent(kind):
         return result.output, deps, result.usage.requests, feedback
 
     async def converse(task):
-        capability = FlowFabricDurability(save_deps=True, save_output=True if kind == "validator" else None)
+        capability = FlowFabricDurability(save_output=True if kind == "validator" else None)
         summary = await summarize("durable", capability)
         await task.sleep("pause", "1h")
         return summary, await summarize("plain")

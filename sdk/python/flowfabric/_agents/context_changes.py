@@ -10,7 +10,6 @@ it to other values than the step saw.
 
 import asyncio
 import functools
-import math
 import numbers
 import weakref
 import zlib
@@ -90,18 +89,14 @@ def checksum(change: dict[str, Any], old: dict[Any, Any], lengths: dict[int, int
 
 
 class Snapshot:
-    def __init__(self, context: Any, max_members: float = math.inf) -> None:
+    def __init__(self, context: Any) -> None:
         self.paths: dict[int, list[Any]] = {id(context): []}
         self.mutable: list[tuple[Any, dict[Any, Any]]] = []
         self.untracked: list[object] = []
         pending = deque([context])
         while pending:
             holder = pending.popleft()
-            if isinstance(holder, (dict, *SEQUENCES)) and len(holder) > max_members:
-                continue
             members = members_of(holder)
-            if (max_members := max_members - len(members)) < 0:
-                break
             if is_mutable(holder):
                 self.mutable.append((holder, members))
             for key, member in () if isinstance(holder, set) else members.items():

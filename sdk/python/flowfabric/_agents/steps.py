@@ -3,7 +3,7 @@
 from collections.abc import Collection, Sequence
 from typing import TypedDict, cast
 
-from .. import AsyncTask, Backoff, Duration, FlowFabricError, NonRetryable, current_task
+from .. import AsyncTask, Backoff, BadValue, Duration, FlowFabricError, NonRetryable, current_task
 from ..context import running_step, running_task
 
 DEFAULT_MODEL_RETRIES = 3
@@ -27,6 +27,11 @@ def check_options(options: object, owner: str, error_class: type[Exception]) -> 
         keys = ", ".join(StepOptions.__annotations__)
         raise error_class(f"Invalid step options for {owner}: {options!r}. Use a dict with any of these keys: {keys}.")
     return cast(StepOptions, options)
+
+
+def check_keep_stopped_turns(value: object) -> None:
+    if value is not True:
+        raise BadValue("keep_stopped_turns", f"{value!r} is not supported", "remove it, because stopped turns are kept")
 
 
 def is_in_step() -> bool:

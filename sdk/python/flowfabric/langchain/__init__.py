@@ -6,8 +6,9 @@ require_package("langchain", at_least="1.3", tested="1.7", extra="langchain")
 require_package("langgraph", at_least="1.2", tested="1.3", extra="langchain")
 
 from .._agents.steps import StepOptions  # noqa: E402
+from .._agents.stopped_questions import stopped_questions  # noqa: E402
 from .graph import DurableGraph, durable  # noqa: E402
 from .middleware import FlowFabricMiddleware  # noqa: E402
 from .nodes import as_step  # noqa: E402
 
-__all__ = ["DurableGraph", "FlowFabricMiddleware", "StepOptions", "as_step", "durable"]
+__all__ = ["DurableGraph", "FlowFabricMiddleware", "StepOptions", "as_step", "durable", "stopped_questions"]

@@ -1,8 +1,8 @@
 """Lets a graph that is replayed from the top use a checkpointer.
 
 One step reads the thread, so every invocation starts from the same checkpoint. New checkpoints stay in memory until a
-round of tool calls or the graph has finished, or with `keep_stopped_turns`, until a step executes. If an invocation
-ends after writing some, the next one writes a newer branch from the same checkpoint.
+step executes or the graph has finished. If an invocation ends after writing some, the next one writes a newer branch
+from the same checkpoint.
 """
 
 # LangGraph always sets "configurable" in a config.
@@ -26,15 +26,7 @@ from .._agents.names import MAX_NAME_BYTES, shorten, step_key
 from .._agents.steps import is_in_step
 from .graph_run import GraphRun
 from .graph_types import decode, encode
-from .open_rounds import (
-    awaits_model,
-    close_round,
-    ends_with_round,
-    has_only_question,
-    messages_of,
-    open_calls,
-    restore_after,
-)
+from .open_rounds import awaits_model, close_round, has_only_question, messages_of, open_calls, restore_after
 from .steps import NOT_A_STEP
 
 ADDRESS_FIELDS = "thread_id", "checkpoint_ns", "checkpoint_id"
@@ -44,14 +36,11 @@ log = logging.getLogger("flowfabric")
 
 
 class BufferedCheckpointer(BaseCheckpointSaver[Any]):
-    def __init__(
-        self, run: GraphRun, target: BaseCheckpointSaver[Any] | None, *, is_fork: bool, keeps_stopped_turns: bool
-    ) -> None:
+    def __init__(self, run: GraphRun, target: BaseCheckpointSaver[Any] | None, *, is_fork: bool) -> None:
         super().__init__(serde=target.serde if target else None)
         self._run = run
         self._target = target
         self._is_fork = is_fork
-        self._keeps_stopped_turns = keeps_stopped_turns
         self._writer = f"{run.task.id}/{run.name}/{run.position}"
         self._memory = InMemorySaver(serde=self.serde)
         self._loaded: dict[str, RunnableConfig] = {}  # by namespace
@@ -164,8 +153,6 @@ class BufferedCheckpointer(BaseCheckpointSaver[Any]):
                 latest = self._memory.get_tuple(address(config, checkpoint_id=None))
                 if not latest or self._run.task._calls.session.invocation.is_lost:  # the next turn may have started
                     return
-                if not self._keeps_stopped_turns and not ends_with_round(latest):
-                    return
                 if is_tool and open_calls(messages_of(latest)):
                     self._open_round = latest.checkpoint["id"]
                 if self._open_round == latest.checkpoint["id"]:
@@ -177,7 +164,7 @@ class BufferedCheckpointer(BaseCheckpointSaver[Any]):
 
     async def withdraw_question(self, config: RunnableConfig) -> None:
         """Restores the thread after a failure that preceded every tool call, because the app may ask again."""
-        if not (target := self._target) or not self._checkpoints or not self._keeps_stopped_turns:
+        if not (target := self._target) or not self._checkpoints:
             return
         try:
             async with self._run.invocation.thread_lock:

@@ -16,6 +16,7 @@ from langgraph.types import Command, GraphOutput
 
 from .. import CancelRequested, Duration
 from .._agents.conversations import Conversation
+from .._agents.steps import check_keep_stopped_turns
 from .callbacks import GraphObserver
 from .checkpoints import BufferedCheckpointer
 from .graph_run import CONFIG_KEY, GraphRun, can_start_steps, enclosing_run, reject_in_task
@@ -32,7 +33,7 @@ def durable(
     stream: bool = False,
     approval_timeout: Duration | None = None,
     on_interrupt: InterruptHandler | None = None,
-    keep_stopped_turns: bool = False,
+    keep_stopped_turns: bool = True,
 ) -> "DurableGraph":
     """Wrap an agent or a compiled graph for use in async tasks. Outside a task, it works as before.
 
@@ -43,31 +44,23 @@ def durable(
         approval_timeout: How long to wait for an approval before the tool call is rejected. Defaults to no limit.
         on_interrupt: An async function that answers all interrupts. It receives a unique name for a wait and the
             interrupt's value, and returns the value to resume with.
-        keep_stopped_turns: Whether a turn that doesn't finish leaves its question and its started tool calls in the
-            thread. By default, it leaves only complete rounds of tool calls.
+        keep_stopped_turns: Has no effect, and must be `True`.
     """
     if not isinstance(graph, Pregel):
         raise TypeError(f"durable() got a {type(graph).__name__}. Pass an agent or a compiled graph.")
+    check_keep_stopped_turns(keep_stopped_turns)
     name = name or (graph.name if graph.name and graph.name != "LangGraph" else "agent")
-    return DurableGraph(graph, name, stream, InterruptPolicy(on_interrupt, approval_timeout), keep_stopped_turns)
+    return DurableGraph(graph, name, stream, InterruptPolicy(on_interrupt, approval_timeout))
 
 
 class DurableGraph(Runnable[Any, Any]):
     """The result of `durable`. In a task, use `ainvoke`, `astream`, `aget_state` and `aupdate_state`."""
 
-    def __init__(
-        self,
-        graph: Pregel[Any, Any, Any, Any],
-        name: str,
-        stream: bool,
-        policy: InterruptPolicy,
-        keep_stopped_turns: bool = False,
-    ) -> None:
+    def __init__(self, graph: Pregel[Any, Any, Any, Any], name: str, stream: bool, policy: InterruptPolicy) -> None:
         self.name = name
         self._graph: Any = graph
         self._emits_text = stream
         self._policy = policy
-        self._keeps_stopped_turns = keep_stopped_turns
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
@@ -143,7 +136,7 @@ class DurableGraph(Runnable[Any, Any]):
             raise run.fail('The graph has a checkpointer. Pass the config {"configurable": {"thread_id": …}}.')
         config["configurable"]["thread_id"] = str(config["configurable"]["thread_id"])
         is_fork = bool(config["configurable"].get("checkpoint_id"))
-        checkpointer = BufferedCheckpointer(run, target, is_fork=is_fork, keeps_stopped_turns=self._keeps_stopped_turns)
+        checkpointer = BufferedCheckpointer(run, target, is_fork=is_fork)
         run.save_progress = lambda is_tool: checkpointer.save_progress(config, is_tool=is_tool)
         # A cache would skip different nodes in each invocation.
         graph = self._graph.copy({"checkpointer": checkpointer, "config": None, "cache": None})

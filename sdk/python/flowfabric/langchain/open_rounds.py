@@ -35,10 +35,6 @@ def awaits_model(saved: CheckpointTuple) -> bool:
     return bool(messages) and isinstance(messages[-1], HumanMessage | ToolMessage) and not open_calls(messages)
 
 
-def ends_with_round(saved: CheckpointTuple) -> bool:
-    return awaits_model(saved) and isinstance(messages_of(saved)[-1], ToolMessage)
-
-
 def close_round(latest: CheckpointTuple, start: CheckpointTuple, version: Any, number: int) -> Checkpoint:
     """Returns `start`, which precedes the round's model call, with a result for each call of `latest`."""
     results = {

@@ -3,7 +3,7 @@
 import inspect
 import weakref
 from collections import Counter
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
@@ -18,6 +18,7 @@ from .._agents.steps import StepOptions, async_task
 from .._agents.typed_values import encode
 
 Saved = dict[str, Any]
+Call = tuple[str | None, ...]  # the ID, name and arguments of a tool call; some providers reuse IDs
 
 calling_tool: ContextVar[str] = ContextVar("flowfabric.openai_calling_tool", default="")  # set in plain tools
 counts_by_invocation: weakref.WeakKeyDictionary[AsyncTask, Counter[tuple[str, str]]] = weakref.WeakKeyDictionary()
@@ -30,7 +31,6 @@ class Settings:
     approval_timeout: Duration | None
     plain_tools: Collection[str]
     handoff_targets: Mapping[str, Agent[Any]]
-    keeps_stopped_turns: bool
 
 
 class AgentRun:
@@ -40,8 +40,9 @@ class AgentRun:
         self.invocation = self.task._calls.session.invocation
         self.agent = agent  # changes with a handoff
         self.turn = 0
-        self.session: Session | None = None  # only with `keep_stopped_turns`
+        self.session: Session | None = None
         self.round: dict[str, tuple[ToolContext[Any], Any]] = {}  # the turn's started calls and their outputs, by ID
+        self.earlier_calls: Counter[Call] = Counter()  # the calls before that round, including those of earlier turns
         self.error: FlowFabricError | None = None  # the latest one, which the library may wrap in a UserError
         self.delayed_cancellation: CancelRequested | None = None  # the next step raises it
         self._counts = counts_by_invocation.setdefault(self.task, Counter())
@@ -54,6 +55,12 @@ class AgentRun:
 
     def position(self, call_id: str | None = None) -> str:
         return f"{self.label}.{self.turn}.{call_id}" if call_id else f"{self.label}.{self.turn}"
+
+    def start_turn(self) -> None:
+        calls = (context.tool_call for context, _ in self.round.values())
+        self.earlier_calls += count_calls(call.model_dump() for call in calls if call)
+        self.round.clear()
+        self.turn += 1
 
     async def step(
         self,
@@ -87,6 +94,14 @@ class AgentRun:
         self._counts[name, position] += 1
         count = self._counts[name, position]
         return position if count == 1 else f"{position}#{count}"
+
+
+def identify_call(item: Any) -> Call:
+    return item.get("call_id"), item.get("name"), item.get("arguments")
+
+
+def count_calls(items: Iterable[Any]) -> Counter[Call]:
+    return Counter(identify_call(item) for item in items if item.get("type") == "function_call")
 
 
 def usage_error(message: str) -> UserError:

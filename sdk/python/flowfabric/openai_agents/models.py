@@ -97,6 +97,5 @@ async def run_model_step(run: AgentRun, request: Callable[[], Awaitable[Saved]],
             annotate_failure(error, retryable=False)
             raise
 
-    run.turn += 1
-    run.round.clear()
+    run.start_turn()
     return await run.step(model_step_name(run.agent), run.position(), execute, options=run.settings.model_options)

@@ -3,6 +3,7 @@
 import asyncio
 import base64
 import json
+from collections import Counter
 from collections.abc import Mapping
 from typing import Any
 
@@ -13,6 +14,7 @@ from .. import Run, StepDescription
 from .._agents.names import step_key
 from .._agents.steps import UNKNOWN_OUTCOME, async_task
 from .._agents.typed_values import decode
+from .agent_run import Call, count_calls
 from .stopped_turns import add_missing_calls
 from .tools import WITHHELD
 
@@ -33,7 +35,8 @@ async def recover_stopped_turns(session: Session, questions: Mapping[str, str]) 
         steps = await run.asteps()
         if write := next((step for step in steps if is_completed(step, ".session.add_items")), None):
             # That turn has recovered the earlier ones.
-            await add_missing_calls(session, await asyncio.to_thread(read_last_round, run, steps, write))
+            calls = await asyncio.to_thread(read_last_round, run, steps, write)
+            await add_missing_calls(session, calls, await asyncio.to_thread(count_earlier_calls, run, steps, write))
             break
         lost[:0] = ItemHelpers.input_to_new_input_list(question)
     # A run can be cancelled between a write and the saving of its step.
@@ -46,12 +49,27 @@ def is_completed(step: StepDescription, suffix: str) -> bool:
     return step.status == "completed" and step.name.endswith(suffix)
 
 
+def list_responses(steps: list[StepDescription], write: StepDescription) -> list[StepDescription]:
+    """`write` identifies the session's conversation."""
+    label = write.key.rpartition(".")[0]
+    return [step for step in steps if is_completed(step, ".model") and step.key.rpartition(".")[0] == label]
+
+
+def count_earlier_calls(run: Run[Any], steps: list[StepDescription], write: StepDescription) -> Counter[Call]:
+    """Counts the calls that precede the last round, in the history that the turn has read and in the turn itself."""
+    first_position = f"{write.key.rpartition('.')[0]}.0"
+    reads = [step for step in steps if is_completed(step, ".session.get_items") and step.key == first_position]
+    items = [item for step in reads for item in read_result(run, step)["result"]]
+    for response in list_responses(steps, write)[:-1]:
+        items += read_result(run, response)["result"]["output"]
+    return count_calls(items)
+
+
 def read_last_round(
     run: Run[Any], steps: list[StepDescription], write: StepDescription
 ) -> list[tuple[ResponseFunctionToolCall, Any]]:
-    """Each earlier round was written before the next model call. `write` identifies the session's conversation."""
-    label = write.key.rpartition(".")[0]
-    responses = [step for step in steps if is_completed(step, ".model") and step.key.rpartition(".")[0] == label]
+    """Each earlier round was written before the next model call."""
+    responses = list_responses(steps, write)
     saved_at, stopped_at = responses[-1].finished_at if responses else None, run.describe().finished_at
     if not saved_at or (stopped_at and saved_at > stopped_at):  # a late response starts no tools
         return []

@@ -29,7 +29,14 @@ from .._agents.context_changes import Snapshot
 from .._agents.conversations import Conversation
 from .._agents.names import model_step_name, step_key
 from .._agents.saved_errors import decode_error
-from .._agents.steps import DEFAULT_MODEL_RETRIES, StepOptions, check_options, is_in_step, is_in_task
+from .._agents.steps import (
+    DEFAULT_MODEL_RETRIES,
+    StepOptions,
+    check_keep_stopped_turns,
+    check_options,
+    is_in_step,
+    is_in_task,
+)
 from ..failure_annotations import blame_saved_result
 from .agent_copies import AgentCopies, original_of
 from .agent_run import AgentRun, Settings, calling_tool, usage_error
@@ -55,8 +62,7 @@ class DurableRunner:
         approval_timeout: How long to wait for an approval before the tool call is rejected. Defaults to no limit.
         plain_tools: The names of async tools that aren't steps, and can therefore contain steps and waits.
         handoff_targets: The agents that you pass to `agents.handoff`.
-        keep_stopped_turns: Whether a cancelled run adds its started tool calls to the session. By default, the session
-            gets only complete rounds of tool calls.
+        keep_stopped_turns: Has no effect, and must be `True`.
     """
 
     def __init__(
@@ -68,8 +74,9 @@ class DurableRunner:
         approval_timeout: Duration | None = None,
         plain_tools: Collection[str] = (),
         handoff_targets: Collection[Agent[Any]] = (),
-        keep_stopped_turns: bool = False,
+        keep_stopped_turns: bool = True,
     ) -> None:
+        check_keep_stopped_turns(keep_stopped_turns)
         if approval_timeout is not None:  # fails now, not in the first run that needs an approval
             milliseconds(approval_timeout, "approval_timeout")
         if isinstance(plain_tools, str) or not all(isinstance(name, str) for name in plain_tools):
@@ -85,7 +92,6 @@ class DurableRunner:
             approval_timeout,
             frozenset(plain_tools),
             targets,
-            keep_stopped_turns,
         )
 
     async def run(
@@ -150,7 +156,7 @@ class DurableResult:
         self._options: dict[str, Any] = {**options, "run_config": config}
         if options.get("session") is not None:
             self._options["session"] = DurableSession(run, options["session"])
-            run.session = options["session"] if run.settings.keeps_stopped_turns else None
+            run.session = options["session"]
 
     def __getattr__(self, name: str) -> Any:
         value = getattr(self._latest, name)

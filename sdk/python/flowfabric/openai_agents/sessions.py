@@ -7,7 +7,7 @@ from typing import Any
 from agents import Session, SQLiteSession
 
 from .. import CancelRequested, current_step
-from .agent_run import AgentRun, Saved, usage_error
+from .agent_run import AgentRun, Saved, count_calls, usage_error
 from .stopped_turns import replace_stopped_calls
 
 METHODS = ("get_items", "add_items", "pop_item", "clear_session", "run_compaction")
@@ -31,7 +31,7 @@ class SessionSteps:
 
         name, position = f"{self._run.agent}.session.{method}", self._run.position()
         try:
-            return (await self._run.step(name, position, execute))["result"]
+            result = (await self._run.step(name, position, execute))["result"]
         except CancelRequested as request:
             if method == "get_items" and self._run.turn:  # after an approval, the library reads before it writes
                 self._run.delayed_cancellation = request
@@ -39,6 +39,9 @@ class SessionSteps:
             if method == "add_items":
                 await self._save_tool_results(*args, **kwargs)
             raise
+        if method == "get_items" and not self._run.turn:
+            self._run.earlier_calls |= count_calls(result)
+        return result
 
     async def _save_tool_results(self, items: list[Any], **kwargs: Any) -> None:
         """This isn't a cleanup step, after which a retry would have to be fresh and would repeat the tools."""

@@ -5,13 +5,16 @@ import contextlib
 import inspect
 import logging
 import weakref
+from collections import Counter
 from collections.abc import AsyncGenerator
 from typing import Any
 
 from agents import ItemHelpers
 from openai.types.responses import ResponseFunctionToolCall
 
-from .agent_run import AgentRun
+from .agent_run import AgentRun, Call, identify_call
+
+CALL_TYPES = "function_call", "function_call_output"
 
 log = logging.getLogger("flowfabric")
 
@@ -47,18 +50,23 @@ async def save_round(run: AgentRun, session: Any) -> None:
     calls = list(run.round.values())
     options = {"wrapper": calls[0][0]} if "wrapper" in inspect.signature(session.add_items).parameters else {}
     started = [(context.tool_call, output) for context, output in calls if context.tool_call]
-    await add_missing_calls(session, started, **options)
+    await add_missing_calls(session, started, run.earlier_calls, **options)
 
 
-async def add_missing_calls(session: Any, calls: list[tuple[ResponseFunctionToolCall, Any]], **options: Any) -> None:
+async def add_missing_calls(
+    session: Any, calls: list[tuple[ResponseFunctionToolCall, Any]], earlier_calls: Counter[Call], **options: Any
+) -> None:
     """Each call is paired with its output."""
+    if not calls:
+        return
     # With its item ID, the provider would also require the reasoning item before the call.
     items: list[Any] = [call.model_dump(exclude_unset=True, exclude={"id"}) for call, _ in calls]
     items += [ItemHelpers.tool_call_output_item(call, output) for call, output in calls]
     async with write_locks.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
         # The library writes a part of the round before an approval.
-        stored = {identify(item) for item in await session.get_items(**options)}
-        if missing := [item for item in items if identify(item) not in stored]:
+        stored = set(identify_items(await session.get_items(**options), earlier_calls))
+        identities = identify_items(items, Counter())
+        if missing := [item for item, identity in zip(items, identities, strict=True) if identity not in stored]:
             await session.add_items(missing, **options)
 
 
@@ -66,9 +74,13 @@ async def replace_stopped_calls(run: AgentRun, items: list[Any], **options: Any)
     """Writes a round that a retry has finished. Returns False if the session has none of the round's calls."""
     if run.session is None or not run.invocation.claim.get("retried"):
         return False
-    calls = {identify(item): item for item in items if item.get("type") in ("function_call", "function_call_output")}
+    if not any(item.get("type") in CALL_TYPES for item in items):
+        return False
     async with write_locks.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
-        stored = [identify(item) for item in await run.session.get_items(**options)] if calls else []
+        stored_items = await run.session.get_items(**options)
+        stored = identify_items(stored_items, run.earlier_calls)
+        identities = identify_items([*stored_items, *items], Counter())[len(stored_items) :]
+        calls = {identity: item for identity, item in zip(identities, items, strict=True) if identity}
         if calls.keys().isdisjoint(stored):
             return False
         while stored and stored[-1] in calls:
@@ -82,5 +94,15 @@ async def replace_stopped_calls(run: AgentRun, items: list[Any], **options: Any)
     return True
 
 
-def identify(item: Any) -> tuple[str | None, str | None]:
-    return item.get("type"), item.get("call_id")
+def identify_items(items: list[Any], earlier_calls: Counter[Call]) -> list[tuple[str, Call] | None]:
+    """Returns the type and the call of each call and output. It returns None for other items and for earlier calls."""
+    seen: Counter[Call] = Counter()
+    latest: dict[str | None, Call | None] = {}  # by ID
+    identities: list[tuple[str, Call] | None] = []
+    for item in items:
+        if item.get("type") == "function_call":
+            seen[own := identify_call(item)] += 1
+            latest[item.get("call_id")] = own if seen[own] > earlier_calls[own] else None
+        call = latest.get(item.get("call_id")) if item.get("type") in CALL_TYPES else None
+        identities.append((item["type"], call) if call else None)
+    return identities

@@ -25,7 +25,6 @@ from .. import AsyncTask, BadValue, FlowFabricError, StepFailed, annotate_failur
 from .._agents.context_changes import ContextChanges
 from .._agents.names import MAX_NAME_BYTES, charge_key, model_step_name, shorten, step_key, tool_step_name
 from .._agents.steps import MAX_RETRY_AFTER_S, StepOptions, async_task, check_options, is_nesting_error
-from .lost_deps import report_changes, report_lost_change
 from .saved_errors import decode_error, encode_error
 from .step_keys import keys_of
 from .tool_usage import ToolUsage, add_saved_usage
@@ -45,7 +44,7 @@ class StepBackend(DurableOperationBackend[StepOptions]):
     model_options: StepOptions
     tool_options: StepOptions
     has_event_handler: bool
-    saves_deps: bool | None
+    saves_deps: bool
 
     def bind(self, operation: DurableOperation[Any, Any, Any]) -> "BoundStep":
         return BoundStep(self, operation)
@@ -66,17 +65,14 @@ class StepBackend(DurableOperationBackend[StepOptions]):
     async def run_step(
         self, name: str, key: str, options: StepOptions, deps: object, function: Callable[[], Awaitable[dict[str, Any]]]
     ) -> dict[str, Any]:
-        """Saves or reports the step's changes to `deps`, and raises Pydantic AI's errors with their class."""
+        """Saves the step's changes to `deps`, and raises Pydantic AI's errors with their class."""
         changes = ContextChanges(deps)
         was_executed = False
 
         async def execute() -> Any:
             nonlocal was_executed
             was_executed = True
-            if self.saves_deps:
-                return await changes.record(function)
-            watched = deps if self.saves_deps is None else None
-            return await report_changes(watched, name, function)
+            return await (changes.record(function) if self.saves_deps else function())
 
         try:
             saved: dict[str, Any] = await async_task().options(key=step_key(key), **options).step(name, execute)
@@ -89,8 +85,6 @@ class StepBackend(DurableOperationBackend[StepOptions]):
             raise
         record_durable_unit(executed=was_executed)
         changes.restore(saved)
-        if not was_executed and self.saves_deps is not False:
-            report_lost_change(saved, name)
         return saved
 
 

@@ -66,11 +66,11 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         tool_options: The step options of tool calls. A tool's `metadata={"flowfabric": {…}}` overrides them.
         approvals: If `False`, tool calls that need approval don't become approvals of the run.
         approval_timeout: How long to wait for an approval before the tool call is denied. Defaults to no limit.
-        save_deps: If `True`, a tool's changes to `deps` are saved with its step. By default, they fail the run in
-            a strict app, and cause a warning otherwise.
+        save_deps: Whether a tool's changes to `deps` are saved with its step. Use `False` if `deps` has only caches
+            and clients, whose changes may be lost when the run resumes.
         save_output: Whether the output function and the validators of a final output run as one step, with
-            `tool_options`. By default, they do in a strict app if the output has a function. Use `False` if a function
-            waits, uses steps or runs another durable agent.
+            `tool_options`. By default, they do if the output has a function. Use `False` if a function waits, uses
+            steps or runs another durable agent.
         models: Other model instances that the agent may use, by an ID of your choice.
         event_stream_handler: Receives the agent's events inside steps, so it isn't called again for saved steps.
         name: The prefix of the step names. Defaults to the agent's name.
@@ -94,7 +94,7 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         tool_options: StepOptions | None = None,
         approvals: bool = True,
         approval_timeout: Duration | None = None,
-        save_deps: bool | None = None,
+        save_deps: bool = True,
         save_output: bool | None = None,
         models: Mapping[str, Model] | None = None,
         event_stream_handler: EventStreamHandler[AgentDepsT] | None = None,
@@ -109,7 +109,7 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
         if approval_timeout is not None:  # fails now, not in the first run that needs an approval
             milliseconds(approval_timeout, "approval_timeout")
         self._approval_timeout = approval_timeout
-        self._saves_deps = save_deps
+        self._saves_deps = save_deps is not False
         self._saves_output = save_output
         self._user_event_handler = event_stream_handler
 
@@ -199,7 +199,9 @@ class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
     def _is_output_saved(self, context: OutputContext, output: object) -> bool:
         if self._saves_output is not None:
             return self._saves_output
-        return may_call_function(context, output)
+        # A run that began with unsaved output functions may have steps or waits inside them.
+        is_lenient = async_task()._calls.session.invocation.claim.get("lenient")
+        return not is_lenient and may_call_function(context, output)
 
     async def handle_deferred_tool_calls(
         self, ctx: RunContext[AgentDepsT], *, requests: DeferredToolRequests
