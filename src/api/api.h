@@ -27,6 +27,9 @@ enum ff_rc api_refuse_forked(struct ff_error *) MUST_USE;
 /* A call: through the layers when there are some, then in this process or over HTTP. done NULL: blocks. */
 enum ff_rc api_dispatch(struct ff_engine *, enum op_id, const void *args, void *result,
                         engine_done_fn *done, void *user, struct ff_error *error) MUST_USE;
+/* Takes the place of api_dispatch for this thread's blocking public calls, unless it is NULL. */
+extern _Thread_local enum ff_rc (*api_interceptor)(struct ff_engine *, enum op_id, const void *args,
+                                                   void *result, struct ff_error *);
 /* Is this thread one that calls back, in a callback? */
 bool api_in_callback(void);
 /* Once *stop is true, a call of this thread does not wait for a server that is away. NULL: every call does. */

@@ -142,6 +142,9 @@ static enum ff_rc reject_unsized_result(enum op_id op, void *result, struct ff_e
                      op_infos[op].name);
 }
 
+_Thread_local enum ff_rc (*api_interceptor)(struct ff_engine *, enum op_id, const void *args,
+                                            void *result, struct ff_error *);
+
 /* Arguments of this library's own size are used where they lie; any others are brought to it first. */
 static enum ff_rc call_sized(struct ff_engine *engine, enum op_id op, const void *args,
                              void *result, engine_done_fn *done, void *user,
@@ -159,7 +162,9 @@ static enum ff_rc call_sized(struct ff_engine *engine, enum op_id op, const void
   if (rc == FF_OK && op < OP_COUNT) rc = check_spans(info->args, args, error);
   if (rc == FF_OK) rc = check_room(info->args, args, error);
   if (rc == FF_OK && api_is_left_behind(engine)) rc = api_refuse_forked(error);
-  if (rc == FF_OK)
+  if (rc == FF_OK && !done && api_interceptor)
+    rc = api_interceptor(engine, op, args, result, error);
+  else if (rc == FF_OK)
     rc = api_dispatch(engine, op, args, result, done, user, error);
   else if (result)
     memset(result, 0, info->result_size);
