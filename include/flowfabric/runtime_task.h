@@ -1,9 +1,12 @@
 /*
  * Tasks for the worker runtime (runtime.h). A task is a handler together with its queue, retries, timeouts and failure
- * handler. The worker registers this definition, so a submitter needs only the task's name. Tasks have strict level 1.
+ * handler. The worker registers this definition, so a submitter needs only the task's name.
  *
  * The runtime ends an invocation when the run suspends, is paused or loses its lease, and when the worker hands the run
  * over at shutdown. Every later step and wait then returns false, and the handler's return value is ignored.
+ *
+ * If the handler calls ff_submit, ff_submit_many, ff_publish_event or ff_send_signal outside a step, the call is saved
+ * with the run's next step, wait or child. A later invocation gets the same ID and the outcome `duplicate` instead.
  *
  * A cancellation request cancels the run at its next step or wait. Put cleanup in `after_failure`.
  */
@@ -67,7 +70,7 @@ FF_API bool ff_job_approval(struct ff_job *job, const char *name, const char *qu
 
 /*
  * In an after_failure handler, returns true if the failed run was cancelled or timed out before any worker claimed it.
- * Such a run has had no effects, so check this before you undo anything.
+ * Such a run has had no effects, so ff_job_undo skips its undos, which are then `done` with an empty result.
  */
 FF_API bool ff_job_never_started(const struct ff_job *job);
 
@@ -87,7 +90,7 @@ FF_API bool ff_job_failed_step(struct ff_job *job, const char *name, const char 
  *
  * `undoes` has up to 32 names of steps, waits or children, followed by NULL. Each name refers to the step with this
  * call's `key`. To cover every key, append FF_ALL_KEYS (invocation.h), as in "upload" FF_ALL_KEYS. An empty list or
- * NULL declares that the handler undoes nothing.
+ * NULL declares that the handler undoes nothing. An undo has at least 30 retries.
  */
 FF_API bool ff_job_undo(struct ff_job *job, const char *name, const char *key,
                         const char *const *undoes, struct ff_step_run **step);

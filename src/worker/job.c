@@ -148,7 +148,9 @@ static void run_handler(struct ff_job *job) {
   }
   if (job->invocation && !task_begin_invocation(job)) return;
   atomic_store(&job->at_work, true);
+  if (job->invocation) task_set_current_job(job);
   int code = handler->fn(job, handler->user);
+  task_set_current_job(NULL);
   atomic_store(&job->at_work, false);
   job_end_steps(job, code);
   if (code != 0 && job->end == JOB_RETURNED)
@@ -214,6 +216,8 @@ enum ff_rc ff_job_progress(struct ff_job *job, uint32_t percent, const char *mes
   args.has_percent = true;
   args.percent = percent < 100 ? percent : 100;
   args.message = ff_text(message);
+  if (task_is_outside_steps(job) && job->steps && job->steps->task.own.count)
+    return task_report_progress(job, &args, error);
   TRY(ff_progress(job->runtime->engine, &args, &result, error));
   ff_clear(&result);
   return FF_OK;

@@ -118,7 +118,7 @@ static struct run *begin(struct ff_job *job, struct ff_str name, struct ff_str k
   struct job_steps *s = job_steps_of(job);
   struct run *run = arena_alloc(&s->arena, sizeof *run);
   struct ff_error error;
-  *run = (struct run){.job = job, .next = s->runs, .kind = kind, .given_name = name.ptr};
+  *run = (struct run){.job = job, .next = s->runs, .kind = kind, .given_name = name.ptr, .given_key = key.ptr};
   run->name = arena_text(&s->arena, name);
   run->key = arena_text(&s->arena, key);
   if (job->invocation) effect_key_make(task_idempotency_prefix(run), name, key, run->effect_key);
@@ -145,23 +145,25 @@ static struct run *begin(struct ff_job *job, struct ff_str name, struct ff_str k
   return run;
 }
 
-/* Whether a call refers to the step that its variable already holds. The body of a step's loop may overwrite the
- * buffers of the name and the key, so they can't identify the step until the loop is over. */
+/* Whether a call refers to the step that its variable already holds. If the caller has overwritten the buffer of the
+ * name or the key, that can have happened either in the step's loop or after a `break`, so the run fails. */
 static bool continues_step(const struct run *run, struct ff_str name, struct ff_str key,
                            enum ff_step_kind kind) {
-  const struct ff_job *job = run->job;
+  struct ff_job *job = run->job;
   bool has_same_name = text_equal(run->name, name);
   bool is_same = has_same_name && text_equal(run->key, key);
   if (!run->is_in_loop)
     return is_same && !job->invocation; /* a task gets the error for a repeated key */
   if (kind != FF_step_kind_step) return false;
   if (is_same) return true;
-  if (job->invocation && !has_same_name && name.ptr != run->given_name) return false;
-  runtime_log(job->runtime, FF_LOG_WARN,
-              "%s: the name or key of step \"" TEXT_FMT
-              "\" changed before ff_job_step returned false, so no new step begins; to begin one, "
-              "set the step's variable to NULL",
-              job->task->execution_id.text, TEXT_ARG(run->name));
+  if (has_same_name ? key.ptr != run->given_key : name.ptr != run->given_name) return false;
+  struct ff_error error;
+  (void)error_field(&error, FF_CODE_invalid_input, "key",
+                    "the name or key of step \"" TEXT_FMT
+                    "\" changed before ff_job_step returned false; don't overwrite it in the "
+                    "step's loop, and set the step's variable to NULL after `break` or `if`",
+                    TEXT_ARG(run->name));
+  job_reject_step(job, &error);
   return true;
 }
 
@@ -184,7 +186,12 @@ struct run *run_select(struct ff_job *job, struct ff_str name, struct ff_str key
 }
 
 bool run_may_start(struct run *run) {
+  struct ff_error error;
   if (run->ended || !job_may_continue(run->job)) return false;
+  if (run->job->steps->task.unsaved_calls.first && task_save_calls(run->job, &error) != FF_OK) {
+    task_abort(run->job, &error);
+    return false;
+  }
   run->behind = run->job->steps->saved;
   run->began_us = clock_monotonic_us();
   return true;
@@ -320,6 +327,17 @@ static bool may_have_returned_early(const struct ff_job *job) {
          (job->cancel_fd >= 0 && ff_job_cancelled(job));
 }
 
+static void end_task_steps(struct ff_job *job, int code) {
+  const struct job_steps *s = job->steps;
+  struct ff_error ignored; /* the next invocation then repeats the calls, as it does after a crash */
+  task_check_unfinished_work(job, code);
+  /* Another attempt would find the same timeout. */
+  if (code && job->end == JOB_RETURNED && s->runs && s->runs->has_timed_out)
+    task_fail_for_timeout(s->runs);
+  bool may_replay = job->end == JOB_RETURNED ? code != 0 : job->end != JOB_SUSPENDED;
+  if (may_replay && s->count) (void)!task_save_calls(job, &ignored);
+}
+
 void job_end_steps(struct ff_job *job, int code) {
   if (job->invocation && may_have_returned_early(job)) task_release(job, 0);
   const char *asked = ff_job_cancel_asked(job);
@@ -327,6 +345,7 @@ void job_end_steps(struct ff_job *job, int code) {
   if (code == 0 && !asked && !job_is_over(job) && !job->invocation) kept_report_unused(job);
   const struct job_steps *s = job->steps;
   if (s && job->end == JOB_CHILDREN) join_started_children(job);
+  if (s && job->invocation) end_task_steps(job, code);
   if (!s || code == 0 || !s->failed || job->end != JOB_RETURNED) return;
   if (job->invocation) task_fail_for_step(s->failed);
   else

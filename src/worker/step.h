@@ -19,12 +19,14 @@ struct run {
   enum ff_step_kind kind;
   bool ended, is_child;
   bool is_in_loop;        /* the last call began an attempt, so the next one is the same loop's condition */
-  const char *given_name; /* the caller's pointer, which is only compared */
+  const char *given_name, *given_key; /* the caller's pointers, which are only compared */
 
   /* Only for tasks. */
   bool is_stored;
   bool is_blocked; /* the step is open, and has to wait */
+  bool has_timed_out;
   struct ff_str failure_type;
+  struct ff_str inputs_digest; /* of a child that an earlier invocation started */
 };
 
 enum { RUN_BUCKETS = 512 };

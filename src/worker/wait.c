@@ -82,6 +82,7 @@ bool ff_job_start(struct ff_job *job, const struct ff_start_child_args *child,
       child->size & 0xffff; /* smaller in a program that was built against an older release */
   memcpy(&args, child, size && size < sizeof args ? size : sizeof args);
   struct run *run = run_select(job, args.name, args.key, FF_step_kind_child, step);
+  if (job->invocation && !task_check_child_input(run, &args)) return false;
   if (!run_may_start(run)) return job_may_continue(job);
   return job->invocation ? task_start_child(run, &args) : run_start_child(run, &args);
 }
@@ -129,6 +130,8 @@ void ff_job_again(struct ff_job *job, struct ff_bytes input) {
   struct ff_begin_again_result answer;
   struct ff_error error;
   if (!job_may_continue(job) || (job->invocation && !task_may_wait(job, NULL))) return;
+  if (job->invocation && job->steps) task_check_unfinished_work(job, 0);
+  if (!job_may_continue(job)) return;
   if (job->invocation && input.ptr) {
     task_continue_as_new(job, input);
     return;

@@ -14,7 +14,7 @@ python_effects: list[str] = []
 
 
 def create_app(url: str) -> App:
-    app = App(url, strict=1)
+    app = App(url)
 
     @app.task(name="python_parent")
     def python_parent(task: Task, name: str) -> Any:

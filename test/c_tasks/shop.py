@@ -49,7 +49,7 @@ class Shop:
         assert self.describe(run)["status"] not in set(FINISHED) - set(wanted), self.ff("get", run)
 
     def retry(self, run: str) -> None:
-        """Strict mode dismisses a cancelled run. No other retry may need force."""
+        """A cancelled run is dismissed. No other retry may need force."""
         is_cancelled = self.describe(run)["status"] == "cancelled"
         self.ff("retry", run, *(["--force"] if is_cancelled else []))
 

@@ -319,7 +319,6 @@ static int reuses_its_variable(struct ff_job *job, void *user) {
     char key[] = {*item, '\0'};
     while (ff_job_step(job, "upload", key, &step)) {
       append(effects, key);
-      key[0] = 'x';
       ff_step_save(step, bytes(""));
     }
     if (!step->done) return 1;

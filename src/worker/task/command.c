@@ -100,7 +100,7 @@ static enum ff_rc call_engine(struct ff_engine *engine, const struct ff_apply_co
 
 enum ff_rc task_send(struct ff_job *job, struct task_call *call, struct ff_error *error) {
   struct ff_apply_commands_args args = FF_ARGS(apply_commands);
-  struct ff_command_extras extras = {.undoes = call->undoes};
+  struct ff_command_extras extras = {.undoes = call->undoes, .inputs_digest = call->inputs_digest};
   const struct task_steps *steps = job->steps ? &job->steps->task : NULL;
   int64_t failing_since_us = 0;
   if (steps && steps->received.name.len)
@@ -110,7 +110,7 @@ enum ff_rc task_send(struct ff_job *job, struct task_call *call, struct ff_error
   call->command.handle = job->task->handle;
   args.commands = (struct ff_commands){&call->command, 1};
   if (call->options) args.options = (struct ff_command_options_list){call->options, 1};
-  if (extras.undoes.count || extras.received.count || extras.known_steps)
+  if (extras.undoes.count || extras.received.count || extras.known_steps || extras.inputs_digest.len)
     args.extras = (struct ff_command_extras_list){&extras, 1};
   if (call->claims) add_claim(job, &args);
   for (int64_t pause = 50;; pause = pause < PAUSE_MAX_MS / 2 ? 2 * pause : PAUSE_MAX_MS) {

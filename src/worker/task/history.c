@@ -12,11 +12,6 @@ struct history_page {
   struct ff_read_history_result result;
 };
 
-struct history_entry {
-  const struct ff_history_step *step;
-  bool is_used;
-};
-
 static int compare_entries(const void *left, const void *right) {
   const struct ff_history_step *a = ((const struct history_entry *)left)->step;
   const struct ff_history_step *b = ((const struct history_entry *)right)->step;
@@ -61,6 +56,16 @@ static bool read_pages(struct ff_job *job, struct task_history *h, bool failed_r
   return true;
 }
 
+static void load_call_records(struct job_steps *s) {
+  for (size_t i = 0; i < s->task.own.count; i++) {
+    struct history_entry *entry = &s->task.own.entries[i];
+    if (!text_equal_c(entry->step->name, CALL_RECORD_NAME)) continue;
+    task_load_calls(s, entry->step);
+    entry->is_used = true;
+    s->count--;
+  }
+}
+
 bool task_load_history(struct ff_job *job) {
   struct ff_read_history_result claimed = {.history = job->invocation->history};
   /* An earlier invocation in this process may have saved its step just after the claim. */
@@ -73,6 +78,7 @@ bool task_load_history(struct ff_job *job) {
   build_index(&s->arena, &s->task.own);
   s->task.seen = s->task.own.last;
   s->task.stored_count = s->count = (uint32_t)s->task.own.count;
+  load_call_records(s);
   return true;
 }
 

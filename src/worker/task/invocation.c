@@ -3,6 +3,7 @@
  */
 #include "worker/task/task.h"
 
+#define TIMED_OUT "TimeoutError"
 #define STEP_FAILED "StepFailed" /* the error type for which the engine shows the step as the cause */
 
 /* ---- endings that the runtime chooses ---- */
@@ -91,7 +92,27 @@ void task_fail_for_step(const struct run *run) {
               type.len ? ": " : "", reason);
 }
 
+void task_fail_for_timeout(const struct run *run) {
+  run->job->steps->failed = run;
+  ff_job_fail(run->job, FF_failure_class_permanent, TIMED_OUT,
+              TIMED_OUT ": timed out waiting for \"" TEXT_FMT "\"", TEXT_ARG(run->name));
+}
+
 /* ---- reporting ---- */
+
+enum ff_rc task_report_progress(struct ff_job *job, const struct ff_progress_args *progress,
+                                struct ff_error *error) {
+  struct ff_error ignored;
+  struct task_call call = {.command = {.type = FF_command_type_progress,
+                                       .has_percent = true,
+                                       .percent = progress->percent,
+                                       .text = progress->message,
+                                       .has_started_after = true,
+                                       .started_after = job->steps->saved}};
+  enum ff_rc rc = task_send(job, &call, error ? error : &ignored);
+  ff_clear(&call.result);
+  return rc;
+}
 
 bool task_ends_with_command(const struct ff_job *job) {
   if (job->end == JOB_RETURNED) return !job->has_result || is_json_encoding(ff_text(job->encoding));
@@ -107,7 +128,8 @@ static void describe_failure(const struct ff_job *job, struct ff_command *comman
                             : ff_text(ff_word(FF_WORD_failure_class, job->failure_class));
   command->final = job->failure_class == FF_failure_class_permanent ||
                    job->failure_class == FF_failure_class_cancelled;
-  if (!step || !text_equal_c(command->error.type, STEP_FAILED)) return;
+  if (!step || !text_equal_c(command->error.type, step->has_timed_out ? TIMED_OUT : STEP_FAILED))
+    return;
   command->name = step->name;
   command->key = step->key;
 }

@@ -146,8 +146,6 @@ enum ff_rc task_register(struct ff_runtime *r, struct ff_error *error) {
   struct process_identity self;
   char host[256] = "";
   uint32_t count = r->tasks.count;
-  struct ff_strict_level *strict = heap_alloc(count * sizeof *strict);
-  for (uint32_t i = 0; i < count; i++) strict[i].level = 1;
   if (gethostname(host, sizeof host - 1) == 0) args.host = ff_text(host);
   if (process_identify_self(&self)) {
     args.machine = ff_text(self.machine);
@@ -162,10 +160,7 @@ enum ff_rc task_register(struct ff_runtime *r, struct ff_error *error) {
   args.features = (struct ff_strs){features, ARRAY_LEN(features)};
   args.tasks = (struct ff_task_definitions){r->tasks.definitions, count};
   args.options = (struct ff_task_options_list){r->tasks.options, count};
-  args.strict = (struct ff_strict_levels){strict, count};
-  enum ff_rc rc = api_register_as_worker(r->engine, &args, &result, error);
-  free(strict);
-  TRY(rc);
+  TRY(api_register_as_worker(r->engine, &args, &result, error));
   for (size_t i = 0; i < result.warnings.count; i++)
     runtime_log(r, FF_LOG_WARN, TEXT_FMT, TEXT_ARG(result.warnings.items[i]));
   retire_dead_neighbors(r, result.neighbors);

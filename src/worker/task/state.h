@@ -37,11 +37,21 @@ struct job_commands {
   int64_t lost_at_us; /* when the heartbeat noticed the lost lease; 0 = it hasn't */
 };
 
+struct history_entry {
+  const struct ff_history_step *step;
+  bool is_used;
+};
+
 struct task_history {
   struct history_page *pages;
   struct history_entry *entries; /* sorted by name and key; NULL = not loaded */
   size_t count;
   uint64_t last; /* the highest seq */
+};
+
+struct call_list {
+  struct recorded_call *first, *last;
+  struct recorded_call *first_unused; /* NULL = start at the first */
 };
 
 enum { TIMED_ATTEMPTS = 5 };
@@ -53,6 +63,9 @@ struct task_steps {
   /* The started_after of children. It omits siblings that weren't joined, so that a retry treats them as concurrent. */
   uint64_t children_after;
   uint32_t open_children;
+  const struct run *joined; /* the newest step before the last ff_job_join */
+  struct call_list saved_calls, unsaved_calls;
+  uint64_t last_call_record; /* the highest key */
   struct ff_received_step received; /* the last signal wait that finished in this invocation */
   uint64_t attempts_ms[TIMED_ATTEMPTS];
   uint32_t attempt_count;

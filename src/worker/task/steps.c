@@ -29,6 +29,7 @@ static void copy_state(struct run *run, const struct ff_history_step *step) {
   run->ended = step->seq != 0;
   run->is_blocked = !run->ended && step->state != FF_history_state_ready;
   run->is_child = step->kind == FF_step_kind_child;
+  run->has_timed_out = step->state == FF_history_state_timed_out;
   run->shown.tries = step->attempts;
   run->shown.done = step->state == FF_history_state_completed;
   if (step->seq > s->saved) s->saved = step->seq;
@@ -46,6 +47,9 @@ static struct ff_bytes or_empty(struct ff_bytes value) {
 }
 
 enum ff_rc task_restore_step(struct run *run, struct ff_error *error) {
+  if (text_equal_c(run->name, CALL_RECORD_NAME))
+    return error_field(error, FF_CODE_invalid_input, "name",
+                       "\"" CALL_RECORD_NAME "\" is reserved; use another name");
   const struct ff_history_step *step =
       task_history_find(&run->job->steps->task.own, run->name, run->key);
   if (!step) return kept_count_new(run->job, error);
@@ -58,6 +62,7 @@ enum ff_rc task_restore_step(struct run *run, struct ff_error *error) {
                        TEXT_ARG(run->name), ff_word(FF_WORD_step_kind, step->kind),
                        ff_word(FF_WORD_step_kind, run->kind));
   copy_state(run, step);
+  if (run->is_child) run->inputs_digest = step->limit;
   if (run->shown.done) run->shown.result = or_empty(step->value);
   return FF_OK;
 }

@@ -35,6 +35,7 @@ struct task_call {
   struct ff_command command; /* task_send adds the handle */
   const struct ff_command_options *options;
   struct ff_strs undoes;
+  struct ff_str inputs_digest;
   bool claims; /* also claim the next run */
   struct ff_apply_commands_result result;
 };
@@ -56,6 +57,26 @@ const struct ff_history_step *task_history_find(struct task_history *, struct ff
 struct ff_step_names task_list_unused(struct job_steps *);
 void task_history_free(struct task_history *);
 
+/* ---- digest.c ---- */
+struct input_digests {
+  char exact[EFFECT_KEY_LEN + 1];
+  char timeless[EFFECT_KEY_LEN + 1]; /* without what looks like a reading of the clock */
+};
+void task_digest_input(struct ff_bytes input, struct input_digests *out);
+
+/* ---- calls.c ---- */
+#define CALL_RECORD_NAME "recorded calls"
+/* Records the calls of this thread for the job, until this function is called with NULL. */
+void task_set_current_job(struct ff_job *);
+/* Whether this thread is in the handler of the task, and not in an attempt of a step. */
+bool task_is_outside_steps(const struct ff_job *);
+void task_load_calls(struct job_steps *, const struct ff_history_step *record);
+enum ff_rc task_save_calls(struct ff_job *, struct ff_error *) MUST_USE;
+
+/* ---- unfinished.c ---- */
+/* May replace the ending of a handler that has returned `code`. */
+void task_check_unfinished_work(struct ff_job *, int code);
+
 /* ---- steps.c ---- */
 struct ff_str task_idempotency_prefix(const struct run *);
 /* Copies the step's state from the history, or counts a new step. */
@@ -69,6 +90,8 @@ void task_fail_step(struct run *, struct ff_str category, struct ff_str reason);
 
 /* ---- waits.c: these return false if the invocation is over ---- */
 bool task_await_step(struct run *, const struct ff_await_step_args *);
+/* Fails the run if the key belongs to a child with another input, whose result the handler would get. */
+bool task_check_child_input(struct run *, const struct ff_start_child_args *);
 bool task_start_child(struct run *, const struct ff_start_child_args *);
 bool task_join(struct ff_job *, uint32_t open);
 void task_continue_as_new(struct ff_job *, struct ff_bytes input);
@@ -85,6 +108,11 @@ void task_suspend_run(struct ff_job *, uint32_t children);
 void task_release(struct ff_job *, uint32_t delay_ms);
 /* Fails the run because of a step that has failed permanently. */
 void task_fail_for_step(const struct run *);
+/* Fails the run because the handler has not handled the timeout of a wait. */
+void task_fail_for_timeout(const struct run *);
+/* Sends progress that the engine ignores if a replay repeats it. */
+enum ff_rc task_report_progress(struct ff_job *, const struct ff_progress_args *,
+                                struct ff_error *) MUST_USE;
 /* False for the endings that only a low-level operation can express. */
 bool task_ends_with_command(const struct ff_job *);
 enum ff_rc task_send_ending(struct ff_job *, bool may_claim, struct ff_job_ending *) MUST_USE;

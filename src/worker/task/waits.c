@@ -46,6 +46,37 @@ static bool enable_commands(struct ff_job *job) {
   return is_sent;
 }
 
+#define CHILD_DIGEST_PREFIX "c:" /* the digests of other SDKs are not comparable */
+enum { PREFIX_LEN = sizeof CHILD_DIGEST_PREFIX - 1, HALF_LEN = 16 };
+enum { CHILD_DIGEST_LEN = PREFIX_LEN + 2 * HALF_LEN };
+
+static struct ff_str digest_child(const struct ff_start_child_args *child,
+                                  char out[CHILD_DIGEST_LEN + 1]) {
+  struct input_digests digests;
+  task_digest_input(child->input_payload, &digests);
+  snprintf(out, CHILD_DIGEST_LEN + 1, CHILD_DIGEST_PREFIX "%.*s%.*s", HALF_LEN, digests.exact,
+           HALF_LEN, digests.timeless);
+  return ff_text(out);
+}
+
+bool task_check_child_input(struct run *run, const struct ff_start_child_args *child) {
+  char digest[CHILD_DIGEST_LEN + 1];
+  const char *saved = run->inputs_digest.ptr;
+  if (run->inputs_digest.len != CHILD_DIGEST_LEN || memcmp(saved, CHILD_DIGEST_PREFIX, PREFIX_LEN) != 0)
+    return true;
+  (void)digest_child(child, digest);
+  for (size_t at = PREFIX_LEN; at < CHILD_DIGEST_LEN; at += HALF_LEN)
+    if (memcmp(saved + at, digest + at, HALF_LEN) == 0) return true;
+  struct ff_error error;
+  (void)error_field(&error, FF_CODE_invalid_input, "input_payload",
+                    "the child \"" TEXT_FMT "\" with the key \"" TEXT_FMT
+                    "\" was started with another input; use a key that identifies the item, and "
+                    "compute an input that can change in a step",
+                    TEXT_ARG(run->name), TEXT_ARG(run->key));
+  job_reject_step(run->job, &error);
+  return false;
+}
+
 static bool send_child(struct run *run, const struct ff_start_child_args *child) {
   run->behind = run->job->steps->task.children_after;
   if (!is_json_encoding(child->payload_encoding)) { /* a command can't carry another encoding */
@@ -66,6 +97,8 @@ static bool send_child(struct run *run, const struct ff_start_child_args *child)
                                        .share = child->share,
                                        .definition = child->definition,
                                        .trace = child->trace}};
+  char digest[CHILD_DIGEST_LEN + 1];
+  if (run->key.len) call.inputs_digest = digest_child(child, digest);
   return task_send_for_step(run, &call);
 }
 
@@ -79,6 +112,7 @@ bool task_join(struct ff_job *job, uint32_t open) {
   struct job_steps *s = job_steps_of(job);
   /* A partial join only limits concurrency. A retry must not treat later children as dependent on a failed one. */
   if (!open) s->task.children_after = s->saved;
+  s->task.joined = s->runs;
   if (s->task.open_children <= open) return true;
   if (task_may_wait(job, NULL)) task_suspend_run(job, s->task.open_children - open);
   return false;
