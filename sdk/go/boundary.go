@@ -42,7 +42,7 @@ func (inv *invocation) isEnding() bool { return inv.outcome != "" || inv.atBound
 
 // isAtBoundary also waits for abandoned calls if the failure handler could otherwise overtake them.
 func (inv *invocation) isAtBoundary() bool {
-	return !slices.ContainsFunc(inv.pending, (*operation).isAttempting) &&
+	return inv.sendingCalls == 0 && !slices.ContainsFunc(inv.pending, (*operation).isAttempting) &&
 		!(inv.failure != nil && inv.task.afterFailure != nil && inv.hasOverdueCall())
 }
 

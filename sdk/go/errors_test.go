@@ -8,12 +8,12 @@ import (
 	"io/fs"
 	"net"
 	"net/url"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	ff "flowfabric"
+	"flowfabric/flowfabrictest"
 )
 
 type codedError struct {
@@ -60,29 +60,26 @@ func TestOmittedErrorFieldDoesNotMatchZero(t *testing.T) {
 }
 
 func TestWrappedItemErrors(t *testing.T) {
-	env, log := newLoggedEnv(t)
+	env := flowfabrictest.New(t)
 	first, second := ff.ItemErrors{errDeclined, nil}, ff.ItemErrors{nil, errDeclined}
 	for i, c := range []struct {
-		err             error
-		retries, failed int
+		err              error
+		failed, retrying int
 	}{
 		{errors.Join(first, second), 0, 2},
 		{errors.Join(ff.ItemErrors{nil, nil}, io.EOF), 0, 2},
-		{ff.NonRetryable(first), 1, 1},
-		{fmt.Errorf("%w: %w", io.EOF, first), 0, 1},
+		{ff.NonRetryable(first), 1, 0},
+		{fmt.Errorf("flush: %w", first), 0, 1},
+		{fmt.Errorf("%w: %w", io.EOF, first), 0, 2},
 	} {
-		equal(t, strings.Contains(log.String(), "joined ItemErrors"), false)
-		options := ff.BatchOptions{Size: 2, Wait: time.Hour, TaskOptions: ff.TaskOptions{Retries: c.retries}}
+		options := ff.BatchOptions{Size: 2, Wait: time.Hour}
 		task := ff.NewBatchTask(fmt.Sprint("batch", i), options, func(context.Context, []int) ([]int, error) { return nil, c.err })
 		env.StartWorker(workerFor(task))
-		runs, failed := must(task.SubmitMany(t.Context(), env.Client, make([]ff.Submission[int], 2))), 0
+		runs, counts := must(task.SubmitMany(t.Context(), env.Client, make([]ff.Submission[int], 2))), map[ff.Status]int{}
 		env.Advance(0)
 		for _, run := range runs {
-			if must(run.Describe(t.Context())).Status == ff.StatusFailed {
-				failed++
-			}
+			counts[must(run.Describe(t.Context())).Status]++
 		}
-		equal(t, failed, c.failed)
+		equal(t, []int{counts[ff.StatusFailed], counts[ff.StatusRetrying]}, []int{c.failed, c.retrying})
 	}
-	log.await(t, "joined ItemErrors")
 }

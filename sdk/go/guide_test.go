@@ -12,7 +12,7 @@ import (
 
 // doc/guides/go.md quotes these tests, which need a test clock.
 
-func TestTimeoutOfAnApprovalUsesRetriesUnlessNonRetryable(t *testing.T) {
+func TestTimeoutOfAnApprovalUsesNoRetries(t *testing.T) {
 	var timeouts journal
 	options := &flowfabric.TaskOptions{Retries: 2}
 	review := func(ctx context.Context) (bool, error) {
@@ -38,7 +38,7 @@ func TestTimeoutOfAnApprovalUsesRetriesUnlessNonRetryable(t *testing.T) {
 		env.Advance(day + time.Hour)
 		reaches(t, run, flowfabric.StatusFailed)
 	}
-	equal(t, timeouts.String(), "wrapped, unchanged, unchanged, unchanged")
+	equal(t, timeouts.String(), "wrapped, unchanged")
 }
 
 func TestEachCustomerHasItsOwnLimit(t *testing.T) {

@@ -1,6 +1,7 @@
 package flowfabric_test
 
 import (
+	"bytes"
 	"io"
 	"net/http"
 	"strings"
@@ -19,6 +20,17 @@ func TestAFieldThatTheServerLacksGetsAdviceToUpgrade(t *testing.T) {
 	})
 	_, err := ff.Remote[int, int]("job").Submit(t.Context(), client, 1, nil)
 	matches(t, err, ff.ErrInvalid, "upgrade ff-server")
+}
+
+func TestAWorkerDoesNotStartWithAServerOfAnOlderProtocol(t *testing.T) {
+	client := openThrough(t, func(req *http.Request, send transport) (*http.Response, error) {
+		if req.URL.Path == "/v1/worker/register" {
+			body := bytes.Replace(must(io.ReadAll(req.Body)), []byte(`"protocol":2`), []byte(`"protocol":9`), 1)
+			req.Body = io.NopCloser(bytes.NewReader(body))
+		}
+		return send(req)
+	})
+	matches(t, errorOf(client.StartWorker(t.Context(), workerFor(echo))), nil, "upgrade the servers before the workers")
 }
 
 func TestAWorkerChecksTheStoreFormatOnce(t *testing.T) {

@@ -38,6 +38,7 @@ type recordedCall struct {
 
 type callLog struct {
 	savedCalls     map[callIndex][]*recordedCall // nil until the first call
+	sendingCalls   int                           // a failure or a release waits for them, so that they are saved
 	unsavedCalls   []*recordedCall
 	lastCallRecord int // the highest key of a record
 }
@@ -51,7 +52,8 @@ type callIndex struct {
 // A callRecorder serves one call of the client. Its zero value records nothing.
 type callRecorder struct{ inv *invocation }
 
-// recorderFor allows for a step, or a goroutine of a step, that passes the task's context. It takes the lock.
+// recorderFor allows for a step, or a goroutine of a step, that passes the task's context. Close the recorder when the
+// call is over. Both functions take the lock.
 func recorderFor(ctx context.Context) callRecorder {
 	s := scopeOf(ctx)
 	if s.inv == nil || s.attempt != nil || s.inv.task.batch != nil {
@@ -63,7 +65,14 @@ func recorderFor(ctx context.Context) callRecorder {
 	if caller == stepGoroutine || caller == userGoroutine && len(s.inv.calls) > 0 {
 		return callRecorder{}
 	}
+	s.inv.sendingCalls++
 	return callRecorder{s.inv}
+}
+
+func (r callRecorder) close() {
+	if r.inv != nil {
+		r.inv.update(func() { r.inv.sendingCalls-- })
+	}
 }
 
 func newCall(target, key string, input any) *recordedCall {
@@ -99,7 +108,6 @@ func (r callRecorder) match(calls ...*recordedCall) error {
 			err := invalid("input", "the call %q has another input than in an earlier invocation of this run, so it may "+
 				"be either a repeat or a new call; give the call a Key, or move it into a step", call.Target)
 			inv.beginFailure(err)
-			inv.advance()
 			return err
 		}
 		call.isRepeat = call.isRepeat || inv.replay != nil // A check sends nothing.
@@ -128,6 +136,7 @@ func (r callRecorder) remember(call *recordedCall, result callResult) {
 // sendOnce calls send unless an earlier invocation of the context's run has made this call.
 func sendOnce(ctx context.Context, target, key string, input any, send func() (callResult, error)) (callResult, error) {
 	recorder := recorderFor(ctx)
+	defer recorder.close()
 	if recorder.inv == nil {
 		return send()
 	}

@@ -7,7 +7,7 @@ type RetryOptions struct {
 	FromStep, FromKey string // repeats this step and the steps that started after it
 	Fresh             bool   // repeats all steps
 	Keep              bool   // also keeps failed steps, so that the task function handles the same errors again
-	Force             bool   // overrides a dismissal and the limit of ten retries; with Fresh, also skips a failed undo
+	Force             bool   // overrides a dismissal, a risky retry and the limit of ten retries; with Fresh, also skips a failed undo
 	FailedSteps       bool   // repeats only the failed, interrupted and undone steps, and keeps the steps after them
 	KeepStart         bool   // waits for the start time again if it is still in the future
 }

@@ -351,7 +351,7 @@ func TestLateResultIsSavedWithItsEvents(t *testing.T) {
 	j.await(t, "emitted")
 	check(run.Cancel(t.Context(), ""))
 	eventually(t, "the late result", func() bool { return stepStatuses(t, run)["answer"] == "completed" })
-	check(run.Retry(t.Context(), nil))
+	check(run.Retry(t.Context(), &ff.RetryOptions{Force: true}))
 	var values []int
 	for event, err := range ff.Stream[int](t.Context(), run, 0) {
 		if values = append(values, must(event, err).Value); event.Reset {

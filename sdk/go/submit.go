@@ -147,6 +147,7 @@ func (t *Task[In, Out]) Run(ctx context.Context, client *Client, input In, optio
 // own. If some fail, their runs are nil and the error is [ItemErrors].
 func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []Submission[In]) ([]*Run[Out], error) {
 	runs, recorder := make([]*Run[Out], len(items)), recorderFor(ctx)
+	defer recorder.close()
 	calls := make([]*recordedCall, len(items))
 	if recorder.inv != nil && len(items) > 0 {
 		for i := range items {

@@ -181,9 +181,11 @@ func TestRetryOptionsAndWarnings(t *testing.T) {
 	}).AfterFailure(func(ctx context.Context, _ ff.FailedRun) error { return ff.Do(ctx, "refund", succeed) })
 	env, log := newLoggedEnv(t, task)
 	run := must(task.Submit(t.Context(), env.Client, none{}, nil))
+	env.Advance(0)
+	matches(t, run.Retry(t.Context(), nil), nil, "needs force")
 	for range 10 {
 		env.Advance(0)
-		check(run.Retry(t.Context(), &ff.RetryOptions{Keep: true}))
+		check(run.Retry(t.Context(), &ff.RetryOptions{Keep: true, Force: true}))
 	}
 	env.Advance(0)
 	equal(t, j.String(), "ship")

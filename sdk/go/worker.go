@@ -47,7 +47,7 @@ type WorkerConfig struct {
 	// OmitReplayedLogs makes Logger drop its records while IsReplaying is true.
 	OmitReplayedLogs bool
 	// App names the application, so that the server can remove the schedules of tasks that it no longer defines.
-	// Give every worker of the application all of its Tasks, and divide the work with Queues.
+	// A task that a newer worker omits keeps its Schedules and On until ten minutes after its last worker has stopped.
 	App string
 	// OnFailure is called in a new goroutine after each failed attempt of a step or a run.
 	OnFailure func(context.Context, FailedAttempt)

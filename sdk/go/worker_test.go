@@ -292,14 +292,16 @@ func TestAdvanceRunsAChainOfTransactions(t *testing.T) {
 	equal(t, j.String(), "1, 2, 3")
 }
 
-func TestRollbackDiscardsTheSubmissionOfACompletedRun(t *testing.T) {
+func TestRollbackInATaskDiscardsItsSubmission(t *testing.T) {
 	var j journal
 	env := flowfabrictest.New(t)
 	mail := job("mail", nil, func(context.Context) error { j.add("mail"); return nil })
-	signUp := job("sign-up", nil, func(ctx context.Context) error { return errorOf(mail.SubmitTx(ctx, env.Client, nil, none{}, nil)) })
+	signUp := job("sign-up", nil, func(ctx context.Context) error {
+		defer env.Rollback()
+		return errorOf(mail.SubmitTx(ctx, env.Client, nil, none{}, nil))
+	})
 	env.StartWorker(workerFor(mail, signUp))
 	must(signUp.Run(t.Context(), env.Client, none{}, nil))
-	env.Rollback()
 	env.Advance(0)
 	equal(t, j.String(), "")
 }
@@ -319,13 +321,15 @@ func TestWorkersShareTheirProbes(t *testing.T) {
 	check(must(net.Listen("tcp", config.HealthAddr)).Close())
 }
 
-func TestWorkerWarnsIfItOmitsAScheduledTaskOfItsApp(t *testing.T) {
-	env, log := newLoggedEnv(t)
-	mail, report := job("mail", nil, succeed), job("report", &ff.TaskOptions{Schedules: []ff.Schedule{{Cron: "@daily"}}}, succeed)
-	for _, queue := range []string{"report", "mail"} {
-		env.StartWorker(ff.WorkerConfig{App: "shop", Tasks: []ff.AnyTask{mail, report}, Queues: []string{queue}})
+func TestLiveWorkerKeepsTheSubscriptionThatASiblingOmits(t *testing.T) {
+	var j journal
+	env := flowfabrictest.New(t)
+	report := job("report", &ff.TaskOptions{On: []string{"closed"}}, func(context.Context) error { j.add("report"); return nil })
+	for _, task := range []ff.AnyTask{report, job("mail", nil, succeed)} {
+		env.StartWorker(ff.WorkerConfig{App: "shop", Tasks: []ff.AnyTask{task}})
+		env.Advance(time.Second)
 	}
-	equal(t, log.String(), "")
-	env.StartWorker(ff.WorkerConfig{App: "shop", Tasks: []ff.AnyTask{mail}})
-	equal(t, strings.Contains(log.String(), "task=report"), true)
+	must(ff.Event[none]("closed").Publish(t.Context(), env.Client, none{}, nil))
+	env.Advance(time.Second)
+	equal(t, j.String(), "report")
 }
