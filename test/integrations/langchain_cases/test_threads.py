@@ -64,19 +64,20 @@ def test_a_failed_turn_keeps_its_finished_tool_calls(last_turn):
         assert run_one_way(way, chat).result == ["Hi", "", "refunded 7", *failed_call]
 
 
-def test_by_default_the_thread_is_unchanged_until_a_round_is_complete():
+def test_the_thread_has_the_question_and_the_call_while_a_tool_runs():
     async def chat(task):
         async with open_saver() as saver:
+            seen = []
 
             async def look() -> str:
                 """Reads the thread."""
-                return "changed" if await saver.aget_tuple(THREAD) else "unchanged"
+                seen.extend((await saver.aget_tuple(THREAD)).checkpoint["channel_values"]["messages"])
+                return "seen"
 
-            agent = durable(agent_with(calls("look"), "Done.", tools=[look], checkpointer=saver))
-            await reply(agent, "Hi", THREAD)
-            return [message.content for message in (await agent.aget_state(THREAD)).values["messages"]]
+            await reply(durable(agent_with(calls("look"), "Done.", tools=[look], checkpointer=saver)), "Hi", THREAD)
+            return [message.content for message in seen]
 
-    assert run_one_way("undisturbed", chat).result == ["Hi", "", "unchanged", "Done."]
+    assert run_one_way("undisturbed", chat).result == ["Hi", "", UNKNOWN_OUTCOME]
 
 
 @pytest.mark.parametrize("earlier", [[], ["Hi", "Hello."]], ids=["first turn", "later turn"])
