@@ -27,7 +27,9 @@ func (inv *invocation) completeAfterForgottenWork(mayAwaitTimers bool, complete 
 
 // completeIfIdle is called when all forgotten branches are waiting. It returns true if the invocation is ending.
 func (inv *invocation) completeIfIdle() bool {
-	if inv.complete == nil || inv.failure != nil || slices.ContainsFunc(inv.pending, inv.isForgottenWork) {
+	// The running step of a race's loser is saved too, because it may be having its effect.
+	isUnfinished := func(op *operation) bool { return inv.isForgottenWork(op) || op.isAttempting() && op.ctx.Err() == nil }
+	if inv.complete == nil || inv.failure != nil || slices.ContainsFunc(inv.pending, isUnfinished) {
 		return false
 	}
 	if i := slices.IndexFunc(inv.failedBranches, (*branch).isForgotten); i >= 0 && !inv.claim.Lenient {

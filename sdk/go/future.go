@@ -88,7 +88,8 @@ func (f *Future[T]) Wait(ctx context.Context) (T, error) {
 func (f *Future[T]) Cancel() { f.state.cancel() }
 
 // Select waits until one of the futures has finished, and returns the index of the one that finished first. The others
-// continue. It returns an error only if ctx ends or there are no futures.
+// continue until the task function returns, which lets their running steps finish. Select returns an error only if ctx
+// ends or there are no futures.
 //
 // If a loser waits for a signal, a request or an event and you start a new wait for the same name, the new wait gets the
 // message, even if the loser has already returned it. The loser waits again if you wait for its future later.

@@ -118,7 +118,8 @@ static struct run *begin(struct ff_job *job, struct ff_str name, struct ff_str k
   struct job_steps *s = job_steps_of(job);
   struct run *run = arena_alloc(&s->arena, sizeof *run);
   struct ff_error error;
-  *run = (struct run){.job = job, .next = s->runs, .kind = kind, .given_name = name.ptr, .given_key = key.ptr};
+  *run = (struct run){
+      .job = job, .next = s->runs, .kind = kind, .given_name = name.ptr, .given_key = key.ptr};
   run->name = arena_text(&s->arena, name);
   run->key = arena_text(&s->arena, key);
   if (job->invocation) effect_key_make(task_idempotency_prefix(run), name, key, run->effect_key);
@@ -329,7 +330,8 @@ static bool may_have_returned_early(const struct ff_job *job) {
 
 static void end_task_steps(struct ff_job *job, int code) {
   const struct job_steps *s = job->steps;
-  struct ff_error ignored; /* the next invocation then repeats the calls, as it does after a crash */
+  struct ff_error
+      ignored; /* the next invocation then repeats the calls, as it does after a crash */
   task_check_unfinished_work(job, code);
   /* Another attempt would find the same timeout. */
   if (code && job->end == JOB_RETURNED && s->runs && s->runs->has_timed_out)

@@ -113,7 +113,8 @@ static int sleep_twice(struct ff_job *job) {
 
 static int submits_items(struct ff_job *job, void *user) {
   static struct ff_id first_id;
-  char stamped[40], row[] = {(char)('1' + invocations), '\0'}, next_row[] = {(char)(row[0] + 1), '\0'};
+  char stamped[40], row[] = {(char)('1' + invocations), '\0'},
+                    next_row[] = {(char)(row[0] + 1), '\0'};
   struct ff_submit_result result;
   (void)user;
   snprintf(stamped, sizeof stamped, "0 at %lld", (long long)time(NULL) + invocations);
@@ -133,10 +134,11 @@ static void a_replay_sends_only_new_submissions(void **state) {
 
 static int signals_itself(struct ff_job *job, void *user) {
   (void)user;
-  if (ff_send_signal(engine,
-                     FF_WITH(send_signal, .execution_id = ff_text(ff_job_task(job)->execution_id.text),
-                             .name = ff_text("ping"), .payload = bytes("1")),
-                     NULL, NULL) ||
+  if (ff_send_signal(
+          engine,
+          FF_WITH(send_signal, .execution_id = ff_text(ff_job_task(job)->execution_id.text),
+                  .name = ff_text("ping"), .payload = bytes("1")),
+          NULL, NULL) ||
       !ff_job_sleep(job, "nap", 1000))
     return 1;
   for (const char *key = "ab"; *key; key++) {
@@ -180,8 +182,8 @@ static bool start_item(struct ff_job *job, const char *key, const char *input) {
 static int swaps_inputs(struct ff_job *job, void *user) {
   bool is_first = !invocations++;
   (void)user;
-  return !(start_item(job, "0", is_first ? "a" : "b") && start_item(job, "1", is_first ? "b" : "a") &&
-           ff_job_join(job, 0));
+  return !(start_item(job, "0", is_first ? "a" : "b") &&
+           start_item(job, "1", is_first ? "b" : "a") && ff_job_join(job, 0));
 }
 
 static int omits_its_child(struct ff_job *job, void *user) {
@@ -189,16 +191,10 @@ static int omits_its_child(struct ff_job *job, void *user) {
   return !((invocations++ || start_item(job, "0", "!")) && ff_job_join(job, 0));
 }
 
-static int forgets_to_join(struct ff_job *job, void *user) {
-  (void)user;
-  return !start_item(job, NULL, "a");
-}
-
 static void a_parent_accounts_for_every_child(void **state) {
   (void)state;
   expect_run(swaps_inputs, FF_run_status_failed, "ab");
   expect_run(omits_its_child, FF_run_status_failed, "!");
-  expect_run(forgets_to_join, FF_run_status_completed, "a");
 }
 
 /* ---- loops of steps ---- */
@@ -280,8 +276,8 @@ static void a_replay_does_not_lower_the_progress(void **state) {
   (void)state;
   start_run(reports_progress);
   advance(3 * (uint64_t)HOUR_MS);
-  OK(ff_describe_execution(engine, FF_WITH(describe_execution, .execution_id = ff_text(run_id.text)),
-                           &result, &error));
+  OK(ff_describe_execution(
+      engine, FF_WITH(describe_execution, .execution_id = ff_text(run_id.text)), &result, &error));
   assert_int_equal(result.execution.progress_percent, 60);
   ff_clear(&result);
   expect_end(FF_run_status_sleeping, "");

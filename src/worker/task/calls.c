@@ -41,7 +41,7 @@ void task_load_calls(struct job_steps *s, const struct ff_history_step *record) 
   uint64_t number = strtoull(text, NULL, 10);
   if (number > s->task.last_call_record) s->task.last_call_record = number;
   if (record->value.len) memcpy(text, record->value.ptr, record->value.len);
-  for (char *at = strchr(text, '{'), *end; at && (end = strchr(at, '}')); at = strchr(end + 1, '{')) {
+  for (char *at = text, *end; (at = strchr(at, '{')) && (end = strstr(at, "\"}")); at = end + 1) {
     struct recorded_call call = {0};
     char after[21];
     *end = '\0'; /* sscanf would otherwise measure the whole record for each call */
@@ -188,7 +188,8 @@ static enum ff_rc submit_many_once(struct ff_job *job, struct ff_engine *engine,
   for (size_t i = 0; i < count && rc == FF_OK; i++) {
     struct ff_submit_slot slot = {.outcome = FF_outcome_duplicate, .execution_id = calls[i].id};
     if (!calls[i].is_used) slot = *sent++;
-    if (!calls[i].is_used && slot.error.rc == FF_OK) remember_call(job, &calls[i], slot.execution_id);
+    if (!calls[i].is_used && slot.error.rc == FF_OK)
+      remember_call(job, &calls[i], slot.execution_id);
     if (merged) merged[i] = slot;
   }
   free(calls);

@@ -110,7 +110,8 @@ enum ff_rc task_send(struct ff_job *job, struct task_call *call, struct ff_error
   call->command.handle = job->task->handle;
   args.commands = (struct ff_commands){&call->command, 1};
   if (call->options) args.options = (struct ff_command_options_list){call->options, 1};
-  if (extras.undoes.count || extras.received.count || extras.known_steps || extras.inputs_digest.len)
+  if (extras.undoes.count || extras.received.count || extras.known_steps ||
+      extras.inputs_digest.len)
     args.extras = (struct ff_command_extras_list){&extras, 1};
   if (call->claims) add_claim(job, &args);
   for (int64_t pause = 50;; pause = pause < PAUSE_MAX_MS / 2 ? 2 * pause : PAUSE_MAX_MS) {

@@ -63,7 +63,6 @@ struct task_steps {
   /* The started_after of children. It omits siblings that weren't joined, so that a retry treats them as concurrent. */
   uint64_t children_after;
   uint32_t open_children;
-  const struct run *joined; /* the newest step before the last ff_job_join */
   struct call_list saved_calls, unsaved_calls;
   uint64_t last_call_record; /* the highest key */
   struct ff_received_step received; /* the last signal wait that finished in this invocation */

@@ -28,13 +28,13 @@ static void restore_omitted_children(struct ff_job *job) {
   }
 }
 
-static void await_unjoined_children(struct ff_job *job) {
-  const struct run *failed = NULL;
+static void await_omitted_children(struct ff_job *job) {
+  const struct run *failed = NULL, *last_call = job->steps->runs;
   bool has_open_child = false;
   restore_omitted_children(job);
-  for (const struct run *run = job->steps->runs; run != job->steps->task.joined; run = run->next) {
-    has_open_child = has_open_child || (run->is_child && !run->ended);
-    if (run->is_child && run->shown.failure) failed = run;
+  for (const struct run *run = job->steps->runs; run != last_call; run = run->next) {
+    has_open_child = has_open_child || !run->ended;
+    if (run->shown.failure) failed = run;
   }
   if (has_open_child) {
     if (task_may_wait(job, NULL)) task_suspend_run(job, 1);
@@ -46,5 +46,5 @@ static void await_unjoined_children(struct ff_job *job) {
 
 void task_check_unfinished_work(struct ff_job *job, int code) {
   if (job->end == JOB_WAITING || (job->end == JOB_RETURNED && !code)) reject_abandoned_step(job);
-  if (job->end == JOB_RETURNED && !code) await_unjoined_children(job);
+  if (job->end == JOB_RETURNED && !code) await_omitted_children(job);
 }

@@ -62,7 +62,8 @@ static struct ff_str digest_child(const struct ff_start_child_args *child,
 bool task_check_child_input(struct run *run, const struct ff_start_child_args *child) {
   char digest[CHILD_DIGEST_LEN + 1];
   const char *saved = run->inputs_digest.ptr;
-  if (run->inputs_digest.len != CHILD_DIGEST_LEN || memcmp(saved, CHILD_DIGEST_PREFIX, PREFIX_LEN) != 0)
+  if (run->inputs_digest.len != CHILD_DIGEST_LEN ||
+      memcmp(saved, CHILD_DIGEST_PREFIX, PREFIX_LEN) != 0)
     return true;
   (void)digest_child(child, digest);
   for (size_t at = PREFIX_LEN; at < CHILD_DIGEST_LEN; at += HALF_LEN)
@@ -112,7 +113,6 @@ bool task_join(struct ff_job *job, uint32_t open) {
   struct job_steps *s = job_steps_of(job);
   /* A partial join only limits concurrency. A retry must not treat later children as dependent on a failed one. */
   if (!open) s->task.children_after = s->saved;
-  s->task.joined = s->runs;
   if (s->task.open_children <= open) return true;
   if (task_may_wait(job, NULL)) task_suspend_run(job, s->task.open_children - open);
   return false;

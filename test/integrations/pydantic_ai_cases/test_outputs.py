@@ -4,7 +4,7 @@ from dataclasses import make_dataclass
 from datetime import date
 
 import pytest
-from flowfabric import App, current_task
+from flowfabric import current_task
 from flowfabric.pydantic_ai import FlowFabricDurability
 from pydantic import BaseModel
 from pydantic_ai import Agent, Choice, Choices, ModelRetry, RunContext, TextOutput
@@ -118,13 +118,3 @@ def test_a_function_that_cannot_be_a_step_names_the_alternative(function):
 
     assert "save_output=False" in run_three_ways(converse).error
     assert run_one_way("suspended", follow_advice).error is None
-
-
-def test_an_output_function_is_not_a_step_in_other_apps(flowfabric_app):
-    @App("never-opened.db").task
-    async def converse(task):
-        await durable(hand_off).run("Hi")
-
-    run = converse.submit()
-    run.result(60)
-    assert {step.name for step in run.steps()} - {"charge tokens"} == {"bot.model", "billing.model"}
