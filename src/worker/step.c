@@ -330,8 +330,7 @@ static bool may_have_returned_early(const struct ff_job *job) {
 
 static void end_task_steps(struct ff_job *job, int code) {
   const struct job_steps *s = job->steps;
-  struct ff_error
-      ignored; /* the next invocation then repeats the calls, as it does after a crash */
+  struct ff_error ignored; /* the calls then repeat, as they do after a crash */
   task_check_unfinished_work(job, code);
   /* Another attempt would find the same timeout. */
   if (code && job->end == JOB_RETURNED && s->runs && s->runs->has_timed_out)

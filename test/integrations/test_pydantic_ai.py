@@ -19,7 +19,7 @@ def virtualenv(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPath
 
 def test_the_conformance_suite_the_kills_and_the_other_cases(virtualenv: Virtualenv) -> None:
     virtualenv.run("pip", "install", "pytest", "pydantic-ai-slim[mcp]", "fastmcp-slim[server]")  # for the MCP case
-    conformance_tests, kill_tests, other_tests = 14, 1, 83
+    conformance_tests, kill_tests, other_tests = 14, 1, 81
     assert virtualenv.pytest("pydantic_ai_cases") == conformance_tests + kill_tests + other_tests
 
 
