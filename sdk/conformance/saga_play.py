@@ -85,6 +85,10 @@ def expect(actual: object, expected: object) -> None:
         raise Mismatch(f"expected {expected!r}, got {actual!r}")
 
 
+def summarize(run: dict[str, Any]) -> str:
+    return f"{run['status']} {run.get('reason') or run.get('error', '')}".rstrip()
+
+
 class Play:
     """One run of one row. The server's clock stands still unless the row moves it."""
 
@@ -184,7 +188,7 @@ class Play:
         deadline, delay_s = time.monotonic() + self._patience_s, 0.01
         while not await condition():
             if time.monotonic() > deadline:
-                raise Mismatch(f"still waiting for {description}; the run is {await self.status()}")
+                raise Mismatch(f"still waiting for {description}; the run is {summarize(await self.describe())}")
             await asyncio.sleep(delay_s)
             delay_s = min(2 * delay_s, 0.3)
 
@@ -211,7 +215,7 @@ class Play:
     async def _expect_status(self, status: str, run: str) -> None:
         description = await self.describe(run)
         if description["status"] != status:
-            raise Mismatch(f"expected {status!r}, got {description['status']!r} {description.get('reason', '')}")
+            raise Mismatch(f"expected {status!r}, but the run is {summarize(description)}")
 
     async def pass_hours(self, hours: int) -> None:
         """Keeps the workers registered, because their own heartbeats follow the real clock and are hours away."""
