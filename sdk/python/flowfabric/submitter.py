@@ -331,7 +331,8 @@ class Submitter(Generic[P, R]):
             return submission.all_runs([])
         with as_part_of_call(), self._observe(submission.unsent) as observed:
             send = client.aperform(self._send_recorded(client, submission, observed))
-            return submission.all_runs(await (outlast_cancellation(send) if self._options.transaction is None else send))
+            runs = await (outlast_cancellation(send) if self._options.transaction is None else send)
+            return submission.all_runs(runs)
 
     def _send_recorded(
         self, client: Client, submission: RecordedSubmission[R], calls: list[Call[R]]

@@ -124,7 +124,9 @@ def test_a_retry_resets_a_step_that_was_cancelled_between_attempts(app: TestApp,
     assert (run.status, effects) == ("retrying", ["call", "call"])
 
 
-@pytest.mark.parametrize(("rule", "expected"), [("once", ["handler", "later", "marked"]), ("all", ["handler", "marked"])])
+@pytest.mark.parametrize(
+    ("rule", "expected"), [("once", ["handler", "later", "marked"]), ("all", ["handler", "marked"])]
+)
 def test_the_rule_decides_which_later_steps_run(
     app: TestApp, effects: list[str], rule: Any, expected: list[str]
 ) -> None:

@@ -116,10 +116,10 @@ def test_schedules_follow_the_deployed_code(test: TestApp) -> None:
         assert schedules_of(test) == ["0 9 * * *", "30 17 * * *"]
     with worker_of(second), worker_of(first):  # the old code restarts
         assert schedules_of(test) == ["0 10 * * *"]
-    with worker_of(renamed):
+    with renamed.worker(threads=2, lease="1h"):
         assert schedules_of(test) == ["0 10 * * *"]  # another service of the app may still have the task
         test.advance("11m")
-        assert schedules_of(test) == []
+        until(lambda: schedules_of(test) == [])
 
 
 def test_schedules_fire_without_a_call_and_when_defined_late(flowfabric_app: TestApp) -> None:

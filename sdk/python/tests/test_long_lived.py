@@ -159,7 +159,7 @@ def test_a_batch_retries_only_its_failed_items(app: TestApp) -> None:
     ("mistake", "message"), [("raises", "no database"), ("short", "a list of 1"), ("step", "cannot have steps")]
 )
 def test_a_mistake_fails_every_item_of_a_batch(app: TestApp, mistake: str, message: str) -> None:
-    @app.task(name=mistake, batch=2)
+    @app.task(name=mistake, batch=2, retries=0)
     async def flush(task: AsyncTask, items: list[int]) -> list[int]:
         if mistake == "raises":
             raise OSError("no database")

@@ -120,7 +120,7 @@ def test_cancel_on_asks_only_earlier_runs_of_the_task_with_the_subject(app: App)
         try:
             task.listen("order.placed")
         except CancelRequested:
-            task.step("undo", undone.append, task.subject)
+            task.options(cleanup=True).step("undo", undone.append, task.subject)
             raise
 
     @app.task
@@ -183,7 +183,7 @@ def test_the_position_survives_continue_as_new_and_a_retry(app: App) -> None:
         run.cancel()
         app.publish("n", 3)
         test.advance()
-        run.retry()
+        run.retry(force=True)
         assert run.result(120) == [1, 2, 3]
 
 

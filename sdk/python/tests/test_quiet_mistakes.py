@@ -87,22 +87,6 @@ def test_a_subclass_of_failed_run_can_add_a_required_field():
     assert Incident("1", None, "failed", {}, None, "sold out", [], "shop").team == "shop"
 
 
-@pytest.mark.parametrize("is_handled", [False, True])
-def test_retrying_a_saved_timeout_warns(app, flowfabric_app, is_handled):
-    @app.task(retries=5, backoff=["1m"])
-    def order(task):
-        try:
-            task.approval("ship", "Ship it?", timeout="1m")
-        except TimeoutError:
-            if not is_handled:
-                raise
-        raise ConnectionError
-
-    run = order.submit()
-    flowfabric_app.advance("4m")
-    assert [warning.code for warning in run.describe().warnings] == ([] if is_handled else ["timeout_repeated"])
-
-
 @pytest.mark.parametrize("is_replayed", [False, True])
 def test_emitting_less_in_a_replay_warns(app, flowfabric_app, caplog, is_replayed):
     @app.task

@@ -95,7 +95,9 @@ def test_an_uncaught_timeout_is_final_and_a_retry_waits_again(app: App, clock: T
 
 
 @pytest.mark.parametrize(("undoes", "status", "last"), [(None, "failed", "react"), ([], "completed", "ship")])
-def test_no_automatic_retry_follows_a_compensation(app: App, clock: TestApp, undoes: Any, status: str, last: str) -> None:
+def test_no_automatic_retry_follows_a_compensation(
+    app: App, clock: TestApp, undoes: Any, status: str, last: str
+) -> None:
     ledger = list[str]()
 
     @app.task(retries=3)

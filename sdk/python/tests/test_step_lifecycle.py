@@ -102,22 +102,21 @@ async def hang(started: asyncio.Event) -> None:
     await asyncio.Event().wait()
 
 
-def test_a_step_that_is_never_awaited_is_reported(test_app: TestApp, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_step_that_is_never_awaited_finishes_unless_it_is_cancelled(test_app: TestApp) -> None:
     @test_app.task
     async def forgetful(task: AsyncTask) -> None:
-        started, other_started = asyncio.Event(), asyncio.Event()
-        branches = [asyncio.ensure_future(task.step("forgotten", hang, started))]
-        branches.append(asyncio.ensure_future(task.step("cancelled", hang, other_started)))
+        started, has_returned = asyncio.Event(), asyncio.Event()
+        branches = [asyncio.ensure_future(task.step("forgotten", has_returned.wait))]
+        branches.append(asyncio.ensure_future(task.step("cancelled", hang, started)))
         await task.step("wait", started.wait)
-        await task.step("wait again", other_started.wait)
         branches[1].cancel()
         branches.append(asyncio.ensure_future(task.step("last minute", print)))
+        has_returned.set()
 
     run = forgetful.submit()
     run.result(timeout=120)
-    until(lambda: "its step 'forgotten'" in caplog.text and "its step 'last minute'" in caplog.text)
-    assert "'cancelled'" not in caplog.text
-    assert (statuses(run)["forgotten"], statuses(run)["cancelled"]) == ("interrupted", "interrupted")
+    outcomes = [statuses(run)[name] for name in ("forgotten", "last minute", "cancelled")]
+    assert outcomes == ["completed", "completed", "interrupted"]
 
 
 @needs_task_groups
@@ -147,7 +146,7 @@ def test_the_next_attempt_reopens_what_a_group_interrupted(test_app: TestApp, cu
                 await (check() if culprit == "block" else group.create_task(check()))
         finally:
             await task.options(key=task.attempt).sleep("pause", "1m")
-            await task.options(key=task.attempt).step("audit", lambda: None)
+            await task.options(key=task.attempt, undoes=[]).step("audit", lambda: None)
 
     run = audited.submit()
     test_app.advance("4h")
@@ -220,7 +219,7 @@ def test_an_interrupted_step_is_previewed_until_its_late_result_arrives(app: App
         charge.may_return.set()
         until(lambda: statuses(run) == {"charge": "completed"})
         assert (run.preview_retry().kept, run.preview_retry().repeated) == (1, 0)
-        run.retry()
+        run.retry(force=True)
         assert (run.result(timeout=120), charge.calls) == ("receipt", 1)
 
 
@@ -247,7 +246,7 @@ def test_a_late_result_includes_the_events_of_its_step(app: App) -> None:
         run.cancel()
         charge.may_return.set()
         until(lambda: has_returned.is_set() and statuses(run) == {"write": "completed"})
-        run.retry()
+        run.retry(force=True)
         run.result(timeout=120)
     shown: list[int] = []
     for event in run.stream():

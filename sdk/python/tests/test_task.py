@@ -468,8 +468,8 @@ def cleans_up(task: Task) -> None:
     try:
         task.signal("shipped")
     except CancelAsked as asked:
-        task.sleep("think", "1h")
-        task.step("refund", note, f"refund: {asked.reason}")
+        task.options(cleanup=True).sleep("think", "1h")
+        task.options(cleanup=True).step("refund", note, f"refund: {asked.reason}")
         raise
 
 

@@ -203,7 +203,7 @@ def test_a_retry_resumes_a_cancelled_task() -> None:
     wait_until(lambda: run.status not in ("queued", "running"))
     run.cancel(ask=True)
     finish(result)
-    run.retry()
+    run.retry(force=True)
     run.signal("confirm")
     assert (finish(result).status, tasks.calls.count("book attic")) == ("SUCCESSFUL", 1)
     assert not run.describe().warnings

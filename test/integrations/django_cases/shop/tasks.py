@@ -101,7 +101,7 @@ def book(room: str, is_refundable: bool) -> None:
         task.signal("confirm")
     except CancelAsked:
         if is_refundable:
-            task.step("refund", calls.append, f"refund {room}")
+            task.options(cleanup=True).step("refund", calls.append, f"refund {room}")
         raise
 
 

@@ -69,7 +69,7 @@ class ReadChildren(Operation):
 
 
 class ChildList:
-    """`keys` has the step key of each item, `omitted` the children without an item, and `digest` is for new children."""
+    """`keys` has each item's step key, `omitted` the children without an item, and `digest` is for new children."""
 
     def __init__(self, session: Session, name: str, scope: str, calls: Sequence[Call[Any]]) -> None:
         self._session = session
@@ -79,7 +79,7 @@ class ChildList:
         self._calls = calls
         self._prefix, self._hash = digest_inputs(self._run, calls)
         self.digest = f"{self._prefix}:{len(calls)}.{self._hash}"
-        self.keys = [child_key(session, name, scope, str(index)) if scope else str(index) for index in range(len(calls))]
+        self.keys = [child_key(session, name, scope, key) if scope else key for key in map(str, range(len(calls)))]
         self.omitted: dict[str, StartedChild] = {}
         self._index_keys = self.keys
 
@@ -108,7 +108,7 @@ class ChildList:
         omitted = sorted(started.keys() - places.values())
         if new and omitted and len(new) > size - len(started):
             if not (self._run.is_lenient() or all(map(self._is_cleared, omitted))):
-                problem = f"item {new[0]} has a new input, and the list lacks the input of the started child {omitted[0]}"
+                problem = f"item {new[0]} has a new input, and no item has the input of child {omitted[0]}"
                 raise self._session.fail_run(BadValue(self._name, problem, "compute the inputs in a step"))
             places.update(zip(new, omitted, strict=False))
             new, omitted = new[len(omitted) :], omitted[len(new) :]

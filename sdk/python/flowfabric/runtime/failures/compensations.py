@@ -1,6 +1,6 @@
 """Finds the steps that a task function ran while it handled the error that then failed its attempt.
 
-Such a step may have undone an earlier one. The error may not occur again, so a retry could continue without that effect.
+Such a step may have undone an earlier one. The error may not recur, so a retry could continue without that effect.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -26,7 +26,7 @@ def compensation_fields(
 
 
 def errors_behind(problem: BaseException) -> Iterator[BaseException]:
-    """A saved error leads every attempt into the same handler, so an unrelated error in that handler is safe to retry."""
+    """A saved error leads every attempt into the same handler, so another error in that handler is safe to retry."""
     unvisited, seen = members_of(problem), set[int]()
     while unvisited:
         error = unvisited.pop()
