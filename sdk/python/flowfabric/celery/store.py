@@ -73,7 +73,7 @@ class Store:
             policy["stream_policy"] = {"retention_ttl_ms": round(retention_s * 1000)}
         call |= {"task": task, "input": to_text(value), "options": options, "policy": policy, "definition": None}
         with translating_outages():
-            return self.client.perform(submit_calls(self.client, [Call[Any](**call)]))[0]
+            return self.client.perform(submit_calls(self.client, [Call[Any](returns=lambda: Any, **call)]))[0]
 
     def list_runs(self, **query: object) -> Iterator[Fields]:
         """Newest first."""
