@@ -75,33 +75,33 @@ static bool is_moved_key(struct tx *tx, const struct key_name *n, const struct k
   return !n->of_kind && !config_owns(tx_config(tx), entry->run_partition);
 }
 
-/* Without a window in its policy, a run holds its key until a day after it has finished. Otherwise, *until is 0. */
-static enum ff_rc find_default_end(struct tx *tx, const struct execution *x, int64_t *until) {
-  struct policy_facts policy;
-  bool is_finished = x->lifecycle_phase == FF_lifecycle_phase_terminal;
-  *until = add_saturating(is_finished ? x->completed_at : tx_now(tx), DEDUP_WINDOW_DEFAULT_MS);
-  if (*until <= tx_now(tx)) return FF_OK;
-  TRY(execution_policy(tx, x, &policy, NULL));
-  if (policy.dedup_window_ms > 0) *until = 0;
-  return FF_OK;
-}
-
-/* Also sets *until if the default rule holds the key after its first window. */
+/* Also sets *until if the key of a task outlasts its first window. */
 static enum ff_rc check_key(struct tx *tx, const struct key_name *n, const struct key_entry *entry,
                             bool *holds, int64_t *until) {
   struct execution key = {.partition = entry->run_partition, .id = entry->execution_id};
   const struct execution *x = NULL;
+  struct policy_facts policy;
   bool elapses = entry->unique_until == FF_unique_until_elapsed;
   *holds = is_moved_key(tx, n, entry);
   if (*holds) return FF_OK;
   *holds = tx_now(tx) < (elapses ? entry->unique_at : entry->expires_at);
-  if (elapses || (*holds && !entry->unique_until)) return FF_OK;
+  /* The key of a queue has no field in which postpone_removal could note that its window is over. */
+  bool may_be_postponed = !n->of_kind && entry->expires_at - tx_now(tx) <= STILL_HELD_MS;
+  if (elapses || (*holds && !entry->unique_until && !may_be_postponed)) return FF_OK;
   if (text_equal_c(n->namespace_, KEY_NAMESPACE_OF_REQUESTS)) return FF_OK;
   TRY(tx_get_execution(tx, &key, &x));
   if (entry->unique_until)
     return key_check_holder(tx, x, (enum ff_unique_until)entry->unique_until, holds);
-  if (x) TRY(find_default_end(tx, x, until));
-  *holds = *until > tx_now(tx);
+  if (!x) return FF_OK;
+  bool is_finished = x->lifecycle_phase == FF_lifecycle_phase_terminal;
+  int64_t day_after =
+      add_saturating(is_finished ? x->completed_at : tx_now(tx), DEDUP_WINDOW_DEFAULT_MS);
+  bool lasts = n->of_kind ? tx_now(tx) < day_after : !is_finished;
+  if (!lasts && (!*holds || tx_now(tx) - x->created_at < DEDUP_WINDOW_DEFAULT_MS)) return FF_OK;
+  TRY(execution_policy(tx, x, &policy, NULL));
+  if (policy.dedup_window_ms > 0) return FF_OK;
+  *holds = lasts;
+  if (n->of_kind) *until = day_after;
   return FF_OK;
 }
 

@@ -32,7 +32,7 @@ uint16_t key_partition(struct ff_str key, const struct op_config *);
 void key_declare(struct declare *, const struct key_name *);
 enum ff_rc key_find(struct tx *, const struct key_name *, struct key_entry *) MUST_USE;
 /* Whether the key is still in force. It holds for its window and, if the policy sets no window,
- * until a day after its run has finished. */
+ * until its run finishes. The key of a task then holds for another day. */
 enum ff_rc key_holds(struct tx *, const struct key_name *, const struct key_entry *,
                      bool *holds) MUST_USE;
 /* `found` is the result of key_find. An expired entry is overwritten, so that one operation never

@@ -131,7 +131,9 @@ static enum ff_rc exempt_strict_run(struct tx *tx, const struct execution *x,
   struct task_definition key = {.name = x->execution_kind, .definition = x->definition};
   const struct task_definition *definition = NULL;
   if (out->lenient && key.definition.len) TRY(tx_get_task_definition(tx, &key, &definition));
-  if (definition && definition->strict_level) out->lenient = false;
+  if (!definition || !definition->strict_level) return FF_OK;
+  out->lenient = false;
+  tx_edit_execution(tx, x)->steps_tracked = TRACKED_WITH_PROTOCOL_2; /* it may continue as new */
   return FF_OK;
 }
 

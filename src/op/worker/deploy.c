@@ -291,8 +291,11 @@ static enum ff_rc decide_drop(struct deploy *d, struct registered_task *task,
     return FF_OK;
   }
   TRY(detect_takeover(d, task, app, &is_taken_over));
-  if (is_taken_over || is_defined) {
-    task->dropped = is_taken_over ? TASK_DROPPED : TASK_OMITTED;
+  bool is_rollback = app->has_newer_version && !is_defined; /* which has its own grace period */
+  if (is_taken_over || is_rollback) {
+    task->dropped = TASK_DROPPED;
+  } else if (is_defined) {
+    task->dropped = TASK_OMITTED;
   } else if (task->dropped == TASK_LINGERING) {
     if (tx_now(d->tx) - task->updated_at >= TASK_LINGER_MS) task->dropped = TASK_DROPPED;
   } else if (task->dropped != TASK_DROPPED) {

@@ -127,7 +127,7 @@ def a_later_submission_supersedes_a_run(server: Server) -> None:
         ({"on_conflict": "replace"}, "skip superseded"),
         ({"input": large, **lock}, "skip superseded"),
         ({"input": "b", **lock}, "retry"),
-        ({"input": large, "signal": {"name": "paid"}}, "retry"),
+        ({"input": large, "signal": {"name": "paid"}, **lock}, "retry"),
     ]:
         shop = Shop(server)
         run = shop.begin(ERROR, key=shop.name, input=large, **lock)
@@ -290,7 +290,8 @@ def ff_counts_by_status_and_reason(server: Server) -> None:
     run, task = shop.begin(ERROR), f"--task={shop.name}"
     assert server.ff("dismiss", run, "--reason", "by hand").returncode == 0
     assert "by hand" in server.ff("get", run).stdout
-    assert json.loads(server.ff("list", task, "--dismissed=yes", "-o", "jsonl").stdout)["dismissed"] == "manual"
+    lines = server.ff("list", task, "--dismissed=yes", "-o", "jsonl").stdout.splitlines()
+    assert {json.loads(line)["dismissed"] for line in lines} == {"manual", "cancelled"}
     assert len(server.ff("list", task, "--dismissed=no", "-o", "jsonl").stdout.splitlines()) == 1
     assert "--force" in server.ff("retry", run).stderr and "--force" in server.ff("retry", run, "--dry-run").stdout
     question = server.ff("retry", task).stderr
