@@ -167,6 +167,8 @@ if os.environ.get("FF_SOAK"):
         steps = [effect(str(number)) for number in range(MAX_STEPS - 2)]
         await play.submit(send("a"), *steps, send("b"), signal("first"), send("c"), signal("second"))
         await play.signal("first")
+        for step in steps[::500]:  # the patience applies to each stretch
+            await play.records("end", step["id"])
         await play.records("result", "send c")
         await play.reaches("awaiting_signal")
         await play.signal("second")

@@ -86,6 +86,16 @@ async def a_retry_resumes_the_failed_child_with_the_inputs(play: Play, names: st
 
 
 @row("_all")
+async def a_retry_starts_a_corrected_input_instead_of_the_failed_child(play: Play) -> None:
+    await play.submit(children := group(branches_of(*"ab", inner=failing_b)))
+    await play.reaches("failed")
+    play.change(children, branches=branches_of(*"ac"))
+    await play.post("retry", {})
+    await play.ends("completed", *"abc")
+    expect(play.results(children)[-1], ["a", "c"])
+
+
+@row("_all")
 async def a_parent_counts_its_finished_children(play: Play) -> None:
     async def has_counts(finished: int) -> bool:
         [listed] = (await play.stage.request(f"runs?key={play.program}"))["runs"]

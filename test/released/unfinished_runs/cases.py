@@ -90,7 +90,9 @@ async def a_throttled_step_and_the_step_that_holds_its_slot_run(play: Upgrading)
 
 async def change_children(play: Upgrading, names: str) -> Node:
     children = group(branches_of("a", "b", inner=lambda name: [effect(name), sleep("nap")]))
-    await play.submit(effect("charge"), children, *ENDING, undos=[undo("charge")])
+    [task] = (await play.stage.request("ops/list_tasks", {"name": play.task}))["tasks"]
+    definition = task["current"]["definition"]  # an SDK's submission has it, and it shows whether the run is strict
+    await play.submit(effect("charge"), children, *ENDING, undos=[undo("charge")], definition=definition)
     await play.reaches("awaiting_children")
     for name in "ab":
         await play.records("end", name)
