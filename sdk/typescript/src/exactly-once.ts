@@ -2,6 +2,7 @@
 
 import { inStep } from "./client/encrypted-parts.js";
 import { BadValue } from "./client/errors.js";
+import { stringifyJson } from "./client/json.js";
 import { type Driver, driverOf, type OrmTransaction, type Transaction } from "./client/orms.js";
 import { pack, unpack } from "./client/stored-values.js";
 import { TransactionScope } from "./client/transaction-statements.js";
@@ -93,10 +94,13 @@ function encodeResult({ run, task }: Scope, result: unknown): string {
   const { hooks, keys } = run.host;
   const omitted: Error[] = [];
   const { values } = run.definition.options;
-  const warn = (message: string) => hooks.warn(message);
-  const { json, types } = pack(result, FIELD, { values, warn, onOmit: (error) => void omitted.push(error) });
-  if (omitted[0]) warn(`a write of run ${task.id} is saved without a part of its result. ${omitted[0].message}`);
-  const text = json === undefined || types ? JSON.stringify({ [TYPES]: types ?? [], value: decode(json) }) : json;
+  const { json, types } = pack(result, FIELD, {
+    values,
+    guardsGetters: true,
+    onOmit: (error) => void omitted.push(error),
+  });
+  if (omitted[0]) hooks.warn(`a write of run ${task.id} is saved without a part of its result. ${omitted[0].message}`);
+  const text = json === undefined || types ? stringifyJson({ [TYPES]: types ?? [], value: decode(json) }) : json;
   return keys.encrypts ? keys.encryptCommand(task.id, "save_step", {}, text)[1]! : text;
 }
 

@@ -124,14 +124,18 @@ for (const [name, version] of Object.entries({ ai6: "v3", ai: "v4" })) {
       assert.deepEqual(await run.result(), ["sent"]);
     });
 
-    test("a failed stream can be caught, and is reported in case it wasn't", async (context) => {
-      const { run, warnings } = await submit(context, async (task) => {
-        const result = ai.streamText({ ...durable(task, { model: scriptedModel(version, [apiError(401)]) }), prompt });
-        await result.consumeStream();
-        return result.text.then(undefined, () => "fallback");
-      });
-      assert.equal(await run.result(), "fallback");
-      assert.match(warnings.join(), /streamText had failed .*status 401.*await result\.text/);
+    test("a failed stream fails the run, unless another model answers its prompt", async (context) => {
+      const converse = (secondPrompt: string) =>
+        submit(context, async (task) => {
+          const failing = durable(task, { model: scriptedModel(version, [apiError(401)]) });
+          await ai.streamText({ ...failing, prompt }).consumeStream();
+          const second = durable(task, { model: scriptedModel(version, [says("fallback")]) });
+          return ai.streamText({ ...second, prompt: secondPrompt }).text;
+        });
+      assert.equal(await (await converse(prompt)).run.result(), "fallback");
+      const { run, warnings } = await converse("Summarize the chat.");
+      await assert.rejects(run.result(), /status 401/);
+      assert.match(warnings.join(), /To catch it, use generateText/);
     });
 
     test("a streamed response reaches the AI SDK as an unstreamed one would", async (context) => {
@@ -278,14 +282,14 @@ for (const [name, version] of Object.entries({ ai6: "v3", ai: "v4" })) {
   }
 
   for (const needsApproval of [true, false]) {
-    test(`a tool outside durable warns only if it ends the conversation: ${needsApproval}`, async (context) => {
+    test(`a tool outside durable fails the run only if it needs approval: ${needsApproval}`, async (context) => {
       const model = scriptedModel(version, [[calls("refund", { order: 1 })], says("Done.")]);
       const tools = { refund: ai.tool({ inputSchema, needsApproval, execute: () => "sent" }) };
       const { run, warnings } = await submit(context, async (task) => {
         await ai.generateText({ ...durable(task, { model }), tools, prompt, stopWhen });
       });
-      await run.result();
-      assert.match(warnings.join(), needsApproval ? /"refund", which is outside durable.*task\.approval/ : /^$/);
+      if (needsApproval) await assert.rejects(run.result(), /refund.*never executed.*task\.approval/);
+      else assert.deepEqual([await run.result(), warnings], [undefined, []]);
     });
   }
 
@@ -296,9 +300,8 @@ for (const [name, version] of Object.entries({ ai6: "v3", ai: "v4" })) {
         const model = scriptedModel(version, [[calls("refund", { order: 1 })]]);
         await ai.generateText({ ...durable(task, { model, tools, ...ours }), prompt, ...theirs });
       });
-    const { run, warnings } = await converse({}, { toolApproval: { refund: "user-approval" } });
-    await run.result();
-    assert.match(warnings.join(), /"refund" was never executed.*pass toolApproval to durable/);
+    const { run } = await converse({}, { toolApproval: { refund: "user-approval" } });
+    await assert.rejects(run.result(), /refund.*never executed.*pass toolApproval to durable/);
     await assert.rejects((await converse({ toolApproval: { refund: true } }, {})).run.result(), /invalid status true/);
     const outside = await converse({ tools: {}, toolApproval: () => "user-approval" }, { tools });
     await assert.rejects(outside.run.result(), /"refund".*Call task\.approval/);
@@ -410,15 +413,15 @@ for (const [name, version] of Object.entries({ ai6: "v3", ai: "v4" })) {
   });
 
   for (const prompts of ["ABBA", "ABCD", "AAAA"]) {
-    test(`conversations without keys warn only if they swap prompts: ${prompts}`, async (context) => {
+    test(`conversations without keys fail only if they swap prompts: ${prompts}`, async (context) => {
       const [model, unused] = [scriptedModel(version, [says("one"), says("two")]), [...prompts]];
       const { run, store, warnings } = await submit(context, async (task) => {
         for (const prompt of unused.splice(0, 2)) await ai.generateText({ ...durable(task, { model }), prompt });
         await task.sleep("pause", "1h");
       });
       await store.advance("1h");
-      await run.result();
-      assert.match(warnings.join(), prompts === "ABBA" ? /Pass a key to each call of durable/ : /^$/);
+      if (prompts === "ABBA") await assert.rejects(run.result(), /Pass a key to each call of durable/);
+      else assert.deepEqual([await run.result(), warnings], [undefined, []]);
     });
   }
 
@@ -430,14 +433,13 @@ for (const [name, version] of Object.entries({ ai6: "v3", ai: "v4" })) {
     assert.match(warnings.join(), /Set modelOptions\.retries/);
   });
 
-  test("a plain model from prepareStep is reported when it calls a tool", async (context) => {
+  test("a plain model from prepareStep fails the run when it calls a tool", async (context) => {
     const model = scriptedModel(version, [[calls("find", { order: 1 })]]);
     const tools = { find: ai.tool({ inputSchema, execute: () => "found" }) };
-    const { run, warnings } = await submit(context, async (task) => {
+    const { run } = await submit(context, async (task) => {
       await ai.generateText({ ...durable(task, { model, tools }), prompt, prepareStep: () => ({ model }) });
     });
-    await run.result();
-    assert.match(warnings.join(), /return the model of another durable/);
+    await assert.rejects(run.result(), /return the model of another durable/);
   });
 
   test("each invocation closes its clients, even if a callback throws", async (context) => {

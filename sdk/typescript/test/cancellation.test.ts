@@ -101,12 +101,12 @@ test("a step that outlasts the grace period is interrupted, unless it is cleanup
   assert.deepEqual([charge, release], ["interrupted", "completed"]);
 });
 
-test("without newer options, a step may outlast the grace period unless the handler throws", async (context) => {
-  const [effects, warnings, mayCharge] = [[] as string[], [] as string[], gate()];
-  const hasty = new App("unused.db", { logger: { warn: (line) => warnings.push(line) } });
+test("a request interrupts a step that outlasts the grace period", async (context) => {
+  const effects: string[] = [];
+  const hasty = new App("unused.db", { logger: { warn: () => undefined } });
   const order = hasty.task("order", (task) =>
     orRefund(task, effects, "card", async () => {
-      await task.step("charge", () => mayCharge.opened.then(() => effects.push("charge")));
+      await task.step("charge", () => gate().opened);
       await task.signal("go");
     }),
   );
@@ -118,10 +118,8 @@ test("without newer options, a step may outlast the grace period unless the hand
   const [run, endless] = [await order.submit(), await monitor.submit()];
   await stepReaches(run, "charge", "running").then(() => ask(run));
   await stepReaches(endless, "poll", "running").then(() => ask(endless));
-  await until(() => effects.length > 0 || warnings.some((line) => line.includes('still waiting for step "charge"')));
-  mayCharge.open();
   await Promise.all([run, endless].map(isCancelled));
-  assert.deepEqual(effects, ["charge", "refund card"]);
+  assert.deepEqual(effects, ["refund card"]);
 });
 
 test("a started child continues after its result throws the request, until a cleanup step starts", async () => {

@@ -132,8 +132,8 @@ test("a stopping worker warns about a step that it abandons", async (context) =>
   assert.match(warnings.join(), /without the result of a step/);
 });
 
-test("a run stays for the backoff of its cleanup, and a retry after cleanup has a warning", async (context) => {
-  const { app, clock, warnedSteps } = await setUp(context);
+test("a run stays for the backoff of its cleanup, and is not retried after that cleanup", async (context) => {
+  const { app, clock } = await setUp(context);
   const calls: string[] = [];
   const order = app.task("order", { retries: 1, timeout: "20s" }, async (task) => {
     await task.step("charge", () => calls.push("charge"));
@@ -145,23 +145,12 @@ test("a run stays for the backoff of its cleanup, and a retry after cleanup has 
   await clock.advance();
   const run = await order.submit();
   await clock.advance("1m");
-  await run.result();
-  assert.deepEqual([calls, [...new Set(await warnedSteps(run))]], [["charge", "refund", "refund"], ["refund"]]);
+  await assert.rejects(run.result(), /declined/);
+  assert.deepEqual([calls, (await run.describe()).attempt], [["charge", "refund", "refund"], 0]);
 });
 
-test("reordered children, and a cancellation that skips saved steps, have warnings", async (context) => {
+test("a cancellation that skips saved steps has a warning", async (context) => {
   const { app, clock, warnedSteps } = await setUp(context);
-  const pay = app.task("pay", (_, account: number) => account);
-  const accounts = [1, 2];
-  const payAll = app.task("pay all", (task, reorders: boolean) =>
-    task.all("pay", pay, reorders ? accounts.reverse() : [1, 2]),
-  );
-  for (const reorders of [false, true]) {
-    const run = await payAll.submit(reorders);
-    await run.result();
-    assert.deepEqual(await warnedSteps(run), reorders ? ["pay"] : []);
-  }
-
   let isDeployed = false;
   const order = app.task("order", async (task) => {
     if (isDeployed) await task.step("check", () => 1);
@@ -206,11 +195,11 @@ test("retry takes keep and force, and logs the warnings of its preview", async (
   const run = await order.submit();
   await clock.advance();
   const [warning] = (await run.previewRetry()).warnings!;
-  for (let count = 0; count < 10; count++) await run.retry({ keep: true }).then(() => clock.advance());
+  await assert.rejects(run.retry({ keep: true }), /needs force/);
+  await run.retry({ keep: true, force: true }).then(() => clock.advance());
   assert.ok(warnings.some((line) => line.includes(warning!.remedy)));
-  await assert.rejects(run.retry());
-  await run.retry({ force: true, from: "charge" } as { force: boolean });
-  assert.ok(warnings.some((line) => line.includes('unknown option "from"')));
+  await assert.rejects(run.retry({ force: true, from: "charge" } as { force: boolean }), { field: "from" });
+  await run.retry({ force: true });
   await clock.advance();
   assert.equal(calls, 2);
 });

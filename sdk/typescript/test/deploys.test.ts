@@ -6,7 +6,7 @@ import { App, TestApp } from "flowfabric";
 import { z } from "zod";
 import { until } from "./helpers.js";
 
-test("an outdated worker warns of an event's dropped field, or leaves the run if its schema is strict", async (context) => {
+test("an outdated worker leaves a run whose input has a field that its schema drops or rejects", async (context) => {
   const warnings: string[] = [];
   const older = new App("unused.db", { logger: { warn: (line) => warnings.push(line) } });
   const newer = new App("unused.db");
@@ -19,5 +19,5 @@ test("an outdated worker warns of an event's dropped field, or leaves the run if
   await older.publish("paid", { cents: 5 });
   await until(() => warnings.length >= 2);
   assert.match(warnings.join(), /task lax, whose schema drops cents/);
-  assert.match(warnings.join(), /cannot decode a value \(deferred\)/);
+  for (const warning of warnings) assert.match(warning, /cannot decode a value \(deferred\)/);
 });

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { TestContext } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import type { Run } from "flowfabric";
+import { App, type AppOptions, type Run, TestApp } from "flowfabric";
 
 export async function until(condition: () => unknown): Promise<void> {
   const deadline = Date.now() + 600_000;
@@ -79,4 +79,13 @@ export async function startProxy(forward: (request: IncomingMessage, signal: Abo
   });
   await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
   return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+}
+
+/** An app on an in-memory store with a test clock. Tasks can be defined after it has started. */
+export async function startApp(context: TestContext, options: AppOptions = {}) {
+  const warnings: string[] = [];
+  const app = new App("unused.db", { logger: { warn: (text) => warnings.push(text) }, ...options });
+  const clock = await TestApp.start(app);
+  context.after(() => clock.close());
+  return { app, clock, warnings };
 }

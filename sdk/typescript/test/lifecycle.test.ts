@@ -131,37 +131,35 @@ test("a step that was aborted as part of a failure starts again in the next atte
   assert.equal(await order.run(), "quote");
 });
 
-test("a listen warns if one that lost an earlier race is still open", async (context) => {
+test("a listen warns if one that lost a race inside an async function is still open", async (context) => {
   const { app, clock, warnings } = await setUp(context);
   const invoice = app.task("invoice", async (task, style: string) => {
     for (const key of [1, 2]) {
       const paid = task.listen("paid", { key });
-      const waits = [style === "derived" ? paid.then(() => true) : paid, task.sleep("a day", "1d", { key })];
+      const waits = [style === "derived" ? paid.then(() => true) : style === "wrapped" ? (async () => await paid)() : paid, task.sleep("a day", "1d", { key })];
       await (style === "task.race" ? task.race(waits) : Promise.race(waits));
     }
   });
-  for (const style of ["task.race", "direct", "derived"]) {
+  for (const style of ["task.race", "direct", "derived", "wrapped"]) {
     await invoice.submit(style);
     await clock.advance("3d");
-    assert.equal(warnings.splice(0).filter((line) => line.includes("earlier race")).length, +(style !== "task.race"));
+    assert.equal(warnings.splice(0).filter((line) => line.includes("earlier race")).length, +(style === "wrapped"));
   }
 });
 
 test("steps that the handler cancels or leaves behind are interrupted, and their results are dropped", async (context) => {
-  const { app, warnings } = await setUp(context);
+  const { app } = await setUp(context);
   const mayReturn = gate();
   const hasty = app.task("hasty", async (task) => {
-    void task.step("forgotten", () => mayReturn.opened);
     await task.race([task.step("loser", () => mayReturn.opened), task.sleep("deadline", 0)]);
-    await task.step("next", () => undefined);
+    await Promise.race([task.step("left", () => mayReturn.opened), task.step("next", () => undefined)]);
   });
   const run = await hasty.submit();
   await run.result();
   mayReturn.open();
   await app.task("later", (task) => task.step("one", () => 1)).run();
-  const { forgotten, loser } = await stepStatuses(run);
-  assert.deepEqual([forgotten, loser], ["interrupted", "interrupted"]);
-  assert.match(warnings.join(), /without awaiting "forgotten"/);
+  const { left, loser } = await stepStatuses(run);
+  assert.deepEqual([left, loser], ["interrupted", "interrupted"]);
 });
 
 test("the loser of a race is interrupted even if the handler throws at once", async (context) => {

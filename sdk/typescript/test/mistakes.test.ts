@@ -32,11 +32,6 @@ test("a wait that is not awaited logs a warning, unlike the loser of a race", as
   assert.match(warnings.filter((warning) => warning.includes("hasty")).join(), /without awaiting "forgotten"/);
 });
 
-test("a step of a branch that is not awaited logs a warning", async () => {
-  await app.task("each", (task) => void task.step("mail", () => 1).then(String)).run();
-  assert.match(warnings.join(), /without awaiting "mail".*Promise\.all/);
-});
-
 test("a step that loses a race logs no warning", async () => {
   const hedged = app.task("hedged", (task) =>
     Promise.race([task.step("slow", () => once(task.abortSignal, "abort").then(String)), task.step("fast", () => "")]),

@@ -2,8 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { App, Snooze, TestApp } from "flowfabric";
-import { collect } from "./helpers.js";
+import { App, Snooze, type Step, TestApp } from "flowfabric";
+import { z } from "zod";
+import { collect, startApp } from "./helpers.js";
 
 const quietApp = () => new App("unused.db", { logger: { warn: () => undefined } });
 
@@ -106,3 +107,58 @@ for (const moment of ["suspended", "invoked", "received"]) {
     assert.equal(await run.result(), moment === "received" ? "rejected" : "fulfilled");
   });
 }
+
+test("one bad item doesn't fail its batch", async (context) => {
+  const { app, clock } = await startApp(context);
+  const flush = app.batch<string>("flush", { size: 2 }, (_task, items) => assert.ok(!items.includes("bad")));
+  const [good, bad] = await flush.submitMany([{ input: "good" }, { input: "bad" }]);
+  await clock.advance("1h");
+  assert.deepEqual([(await good!.describe()).status, (await bad!.describe()).status], ["completed", "failed"]);
+});
+
+test("an uncaught timeout is final, and a retry waits again", async (context) => {
+  const { app, clock } = await startApp(context);
+  const order = app.task("order", { retries: 5 }, (task) =>
+    Promise.any([task.approval("ship", "Ship?", { timeout: "1h" })]),
+  );
+  const run = await order.submit();
+  await clock.advance("1d");
+  const { status, attempt } = await run.describe();
+  assert.deepEqual([status, attempt], ["failed", 0]);
+  await run.retry();
+  await clock.advance("1m");
+  await run.approve("ship");
+  assert.equal(await run.result(), true);
+});
+
+test("an undo is retried, gets the input's defaults, and is skipped if the run never started", async (context) => {
+  const { app, clock } = await startApp(context);
+  const input = z.object({ cents: z.number().default(100) });
+  const [refunds, results] = [[] as unknown[], [] as unknown[]];
+  const order = app.task("order", { input }, (task) => task.step("charge", () => Promise.reject(new Error("down"))));
+  order.afterFailure(async (task, failure) => {
+    const refund = ({ attempt, retriesLeft }: Step) => {
+      assert.ok(attempt > 0, "the provider is unavailable");
+      return refunds.push([failure.input, retriesLeft]);
+    };
+    results.push(await task.step("refund", refund, { undoes: ["charge"], schema: z.number() }));
+  });
+  await order.submit({});
+  await clock.advance("1h");
+  await (await order.submit({}, { delay: "1h" })).cancel();
+  await clock.advance("1h");
+  assert.deepEqual([refunds, results], [[[{ cents: 100 }, 29]], [1, undefined]]);
+});
+
+test("a replay doesn't move the progress backwards", async (context) => {
+  const { app, clock } = await startApp(context);
+  const work = app.task("work", async (task) => {
+    task.progress(10);
+    await task.step("import", () => task.progress(80));
+    await task.sleep("pause", "1m");
+    await task.signal("done");
+  });
+  const run = await work.submit();
+  await clock.advance("1h");
+  assert.equal((await run.describe()).progress?.percent, 80);
+});

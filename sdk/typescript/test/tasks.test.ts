@@ -340,7 +340,7 @@ test("a signal that only the loser of a race received is carried over", async ()
 
 test("a batch has one outcome for each item", async () => {
   const sizes: number[] = [];
-  const flush = app.batch("flush", { size: 3, wait: "1h", input: z.number() }, (_task, items) => {
+  const flush = app.batch("flush", { retries: 0, size: 3, wait: "1h", input: z.number() }, (_task, items) => {
     sizes.push(items.length);
     return items.map((item) => (item === 2 ? new Error("bad item") : -item));
   });

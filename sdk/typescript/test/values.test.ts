@@ -80,12 +80,17 @@ test("a step's schema parses the saved result, and a mismatch doesn't repeat the
   assert.equal(calls, 2);
 });
 
-test("a getter that is not stored causes a warning", async () => {
+test("reading a getter that is not stored throws, and the other fields are usable", async () => {
   class Money {
+    dollars = 2;
     get cents() {
-      return 5;
+      return this.dollars * 100;
     }
   }
-  await app.task("price", async (task) => void (await task.step("price", () => new Money()))).run();
-  assert.match(warnings.at(-1)!, /price: the getters of Money \(cents\) are not stored/);
+  const price = app.task("price", async (task, readsGetter: boolean) => {
+    const prices = await task.step("prices", () => [new Money(), new Money()]);
+    return readsGetter ? prices[1]!.cents : prices.map((one) => ({ ...one }));
+  });
+  assert.deepEqual(await price.run(false), [{ dollars: 2 }, { dollars: 2 }]);
+  await assert.rejects(price.run(true), { errorType: "BadValue", message: /cents: a class's getter is not stored/ });
 });

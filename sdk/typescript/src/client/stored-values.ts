@@ -14,7 +14,8 @@ export type Packed = { json?: string; types?: ValueTypes };
 export interface PackOptions {
   values?: ValueMode;
   maxBytes?: number;
-  warn?(message: string): void;
+  /** Makes reading a class's getter throw in the restored value, which lacks it. */
+  guardsGetters?: boolean;
   /** If this is set, the parts that cannot be stored are reported to it and left out, instead of causing an error. */
   onOmit?(error: Error): void;
   /** What to store in place of each promise or iterator. It needs `onOmit`. */
@@ -24,6 +25,7 @@ export interface PackOptions {
 const MAX_TYPES_BYTES = 60_000;
 const MAX_CYCLES = 1000; // a graph with many cycles has too many paths to walk
 const OMITTED = "omitted";
+const GETTER = "getter";
 
 const REVIVERS = new Map<string, (stored: never) => unknown>([
   ["Date", (text: string) => new Date(text)],
@@ -39,20 +41,24 @@ const REVIVERS = new Map<string, (stored: never) => unknown>([
 
 /** Converts a value to JSON text, and lists what `unpack` needs to restore it. */
 export function pack(value: unknown, field: string, options: PackOptions = {}): Packed {
-  const onInstance = (instance: object, path: string) => warnOfGetters(instance, path, options);
+  let hasGetters = false;
+  const onInstance = (instance: object) => void (hasGetters ||= gettersOf(instance).length > 0);
   if (options.values !== "rich") {
     try {
-      return { json: encode(value, field, options.maxBytes, onInstance) };
+      const json = encode(value, field, options.maxBytes, options.guardsGetters ? onInstance : undefined);
+      if (!hasGetters) return { json };
     } catch (error) {
       if (!options.onOmit) throw error;
     }
   }
-  const converter = new Converter(options, onInstance);
+  const converter = new Converter(options);
   const plain = converter.convert(() => value, [], field);
   const json = encode(plain, field, options.maxBytes);
   if (converter.types.length === 0) return { json };
-  const types = shorten(converter.types, plain);
-  const bytes = new TextEncoder().encode(JSON.stringify(types)).length;
+  const bytesOf = (types: ValueTypes) => new TextEncoder().encode(JSON.stringify(types)).length;
+  let types = shorten(converter.types, plain);
+  if (bytesOf(types) > MAX_TYPES_BYTES) types = types.filter(([, type]) => type !== GETTER); // the data matters more
+  const bytes = bytesOf(types);
   if (bytes <= MAX_TYPES_BYTES) return { json, types };
   const problem = `the list of the value's types is ${bytes} bytes, and the limit is ${MAX_TYPES_BYTES}`;
   const error = new BadValue(field, problem, "put similar items in an array, or store large data elsewhere");
@@ -71,10 +77,12 @@ export function unpack(value: unknown, types: unknown, field: string, isOfChild 
   const entries = (types as ValueTypes).filter((entry) => Array.isArray(entry) && Array.isArray(entry[0]));
   // The contents of a Map or a Set are restored while it is still an array.
   for (const [path, type, reason] of entries.sort(([a], [b]) => b.length - a.length)) {
-    const reject = () => notStored(field + path.map((part) => pathPart(part ?? "*")).join(""), reason, isOfChild);
+    const place = () => field + path.map((part) => pathPart(part ?? "*")).join("");
+    const reject = () => notStored(place(), reason, isOfChild);
     if (type === OMITTED && path.length === 0) return unreadable(reject);
     for (const [parent, name] of placesOf(root, path, type)) {
       if (type === OMITTED) makeUnreadable(parent, name, reject);
+      else if (type === GETTER) makeUnreadable(parent, name, () => getterNotStored(place()), false);
       else revive(parent, name, type);
     }
   }
@@ -131,10 +139,7 @@ class Converter {
   readonly #ancestors = new Set<unknown>();
   #cycles = 0;
 
-  constructor(
-    private readonly options: PackOptions,
-    private readonly onInstance: (instance: object, place: string) => void,
-  ) {}
+  constructor(private readonly options: PackOptions) {}
 
   /** `read` may call a getter, which can throw. */
   convert(read: () => unknown, path: Path, place: string): unknown {
@@ -185,7 +190,7 @@ class Converter {
     if (typeof value.pipe === "function") throw new BadValue(place, "a stream cannot be stored as JSON", "");
     const convert = (name: string | number) => this.convert(() => value[name], [...path, name], place + pathPart(name));
     if (Array.isArray(value)) return Array.from(value.keys(), convert);
-    this.onInstance(value, place);
+    if (this.options.guardsGetters) for (const name of gettersOf(value)) this.types.push([[...path, name], GETTER]);
     return Object.fromEntries(Object.keys(value).map((name) => [name, convert(name)]));
   }
 }
@@ -251,7 +256,7 @@ function placesOf(root: { value: unknown }, path: Path, type: string): [parent: 
       return names.map((name): [Fields, string | number] => [parent, name]);
     });
   }
-  const isLeftOut = type === OMITTED || type === "undefined";
+  const isLeftOut = type === OMITTED || type === GETTER || type === "undefined";
   return places.filter((place) => ((valueAt(place) ?? null) === null) === isLeftOut);
 }
 
@@ -266,29 +271,36 @@ function unreadable(reject: () => never): object {
   return new Proxy({}, { get: (_, name) => (name === "then" ? undefined : reject()), has: reject, ownKeys: reject });
 }
 
-function makeUnreadable(parent: Fields, name: string | number, reject: () => never): void {
+function makeUnreadable(parent: Fields, name: string | number, reject: () => never, enumerable = true): void {
   const shape = { enumerable: true, configurable: true };
   const set = (value: unknown) => Object.defineProperty(parent, name, { ...shape, value, writable: true });
-  Object.defineProperty(parent, name, { ...shape, get: reject, set });
+  Object.defineProperty(parent, name, { ...shape, enumerable, get: reject, set });
 }
 
-const checkedClasses = new WeakSet<object>();
+function getterNotStored(place: string): never {
+  throw new BadValue(
+    place,
+    "a class's getter is not stored",
+    "return a plain object, or give the class a toJSON method",
+  );
+}
 
-/** The compiler takes a getter for a field, but JSON has only an object's own fields. Each class is checked once. */
-function warnOfGetters(instance: object, place: string, options: PackOptions): void {
+const classGetters = new WeakMap<object, string[]>();
+
+/** The compiler takes a getter for a field, but JSON has only an object's own fields. */
+function gettersOf(instance: object): string[] {
   const first = Object.getPrototypeOf(instance) as object | null;
-  if (!first || !options.warn || checkedClasses.has(first)) return;
-  checkedClasses.add(first);
-  const getters: string[] = [];
-  for (let kind = first; Object.getPrototypeOf(kind); kind = Object.getPrototypeOf(kind) as object) {
-    const members = Object.entries(Object.getOwnPropertyDescriptors(kind));
-    getters.push(
-      ...members.filter(([name, member]) => "get" in member && !Object.hasOwn(instance, name)).map(([name]) => name),
-    );
+  if (!first) return [];
+  let getters = classGetters.get(first);
+  if (!getters) {
+    const names = new Set<string>();
+    for (let kind = first; Object.getPrototypeOf(kind); kind = Object.getPrototypeOf(kind) as object) {
+      for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(kind)))
+        if ("get" in member) names.add(name);
+    }
+    classGetters.set(first, (getters = [...names]));
   }
-  if (getters.length === 0) return;
-  const problem = `${place}: the getters of ${first.constructor.name} (${getters.join(", ")}) are not stored`;
-  options.warn(`${problem}, so they read as undefined. Use a plain object, or give the class a toJSON method.`);
+  return getters.length === 0 ? getters : getters.filter((name) => !Object.hasOwn(instance, name));
 }
 
 export function toBase64(bytes: Uint8Array): string {

@@ -79,7 +79,7 @@ export async function validate<T>(schema: Schema<unknown, T>, value: unknown, fi
   throw new BadValue(field + place, message, "pass a value that fits the schema");
 }
 
-type Visitor = (object: object, path: string) => void;
+type Visitor = (object: object) => void;
 
 /** Like `JSON.stringify`, but rejects values that it would change. Returns undefined for undefined. */
 export function encode(value: unknown, field: string, maxBytes = Infinity, visit?: Visitor): string | undefined {
@@ -127,7 +127,7 @@ function check(value: unknown, path: string, parents: unknown[], visit?: Visitor
   const converted = convertedByToJson(value);
   if (!Object.is(converted, value)) return check(converted, path, [value, ...parents], visit);
   checkIsContainer(value, path);
-  if (!Array.isArray(value)) visit?.(value, path);
+  if (!Array.isArray(value)) visit?.(value);
   const names = Array.isArray(value) ? value.keys() : Object.keys(value);
   const ancestors = [...parents, value];
   for (const name of names) check(value[name], path + pathPart(name), ancestors, visit);

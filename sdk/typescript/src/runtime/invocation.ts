@@ -297,13 +297,14 @@ export class Invocation {
   }
 
   /**
-   * Calls `end` once no step is executing or being saved, or after `atMostMs`. Until then, nothing is started or
+   * Calls `end` once no step or recorded call is in progress, or after `atMostMs`. Until then, nothing is started or
    * delivered. The first ending wins, and none is called if the invocation finishes in another way.
    */
   endAtBoundary(end: () => unknown, atMostMs = Infinity): void {
     if (this.outcome) return;
     const ending = (this.#ending ??= { end, timers: [] });
-    if (![...this.pending].some(isAttempting)) ending.end();
+    const hasUnsavedCalls = this.calls?.inFlight && this.history.steps.size > 0;
+    if (!hasUnsavedCalls && ![...this.pending].some(isAttempting)) ending.end();
     else if (atMostMs <= MAX_TIMER_MS) ending.timers.push(setTimeout(ending.end, atMostMs));
   }
 

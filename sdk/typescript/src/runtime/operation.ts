@@ -101,7 +101,7 @@ export class Operation<T = unknown> {
       this.follow = resolve as never;
       this.settle = () => {
         try {
-          if (!this.failure) return resolve(plan.read(steps[0], steps));
+          if (!this.failure) return resolve(plan.read(this.steps[0], this.steps));
           this.#noteRejection(this.failure.error);
           reject(this.failure.error);
         } catch (error) {

@@ -31,6 +31,8 @@ export class RecordedCalls {
   /** By their `after`. */
   readonly #unsaved = new Map<number, CallRecord[]>();
   #lastKey = 0;
+  /** How many calls are waiting for their response. */
+  inFlight = 0;
 
   constructor(private readonly run: Invocation) {
     const steps = [...run.history.steps.values()].filter(({ name }) => name === RECORDED_CALLS);
@@ -57,7 +59,8 @@ export class RecordedCalls {
       append(this.#unsaved, record.after, Object.assign(record, { result }));
       return result;
     });
-    run.delaySuspensionUntil(sent);
+    this.inFlight++;
+    run.delaySuspensionUntil(sent.finally(() => this.inFlight--));
     return sent;
   }
 

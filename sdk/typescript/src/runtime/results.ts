@@ -14,10 +14,7 @@ const LAZY = /(instance of|\[object) (Promise|\w*Generator)/;
  */
 export function finishStepResult(run: Invocation, value: unknown, step: string, controller: AbortController) {
   try {
-    const packed = pack(value, step, {
-      values: run.definition.options.values,
-      warn: (text) => run.host.hooks.warn(text),
-    });
+    const packed = pack(value, step, { values: run.definition.options.values, guardsGetters: true });
     return () => packed;
   } catch {
     const resolving = resolveLazyValues(value, step, controller.signal);
@@ -34,13 +31,17 @@ export function packResult(
 ): Packed {
   const omitted: Error[] = [];
   const onOmit = (error: Error) => void omitted.push(error);
-  const warn = (text: string) => host.hooks.warn(text);
-  const packed = pack(value, step ?? "result", { values: definition.options.values, warn, onOmit, resolved });
+  const packed = pack(value, step ?? "result", {
+    values: definition.options.values,
+    guardsGetters: true,
+    onOmit,
+    resolved,
+  });
   if (omitted.length === 0) return packed;
   if (!step && omitted.some(({ message }) => LAZY.test(message))) rejectUnfinishedWork(value, "result", new Set());
   const parts = omitted.length > 1 ? `${omitted.length} parts` : "a part";
   const { message } = omitted[0]!;
-  warn(`${step ? "a step of " : ""}run ${claim.run} is saved without ${parts} of its result. ${message}`);
+  host.hooks.warn(`${step ? "a step of " : ""}run ${claim.run} is saved without ${parts} of its result. ${message}`);
   return packed;
 }
 

@@ -1,4 +1,4 @@
-// A strict app fails where a conversation could otherwise complete wrongly. Other apps keep their released behavior.
+// A run fails where a conversation could otherwise complete wrongly.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
@@ -15,8 +15,8 @@ const refunding = fakeModel([[calls("refund", 1)], [says("Hello.")]]);
 const stopWhen = ai.stepCountIs(5);
 const untilAborted = ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", () => resolve()));
 
-async function outcome(strict, handler, warnings = []) {
-  const app = new App("unused.db", { strict, logger: { warn: (text) => warnings.push(text) } });
+async function outcome(handler, warnings = []) {
+  const app = new App("unused.db", { logger: { warn: (text) => warnings.push(text) } });
   const task = app.task("reply", { retries: 1, backoff: [0] }, handler);
   const store = await TestApp.start(app);
   return (await task.submit())
@@ -33,7 +33,7 @@ for (const part of [calls("refund", 1), says("Hello.")]) {
       const prepareStep = () => ({ model: fakeModel([[part]]) });
       const handler = async (task) =>
         (await ai[method]({ ...durable(task, { model, tools }), prompt, prepareStep })).text;
-      assert.match(await outcome(1, handler), /strict mode.*another durable/s);
+      assert.match(await outcome(handler), /another durable/);
       assert.equal(refunds, 0);
     });
   }
@@ -55,8 +55,7 @@ for (const [name, options] of Object.entries(PLAIN_MODELS)) {
   for (const method of ["generateText", "streamText"]) {
     test(`${name} gives ${method} a plain model`, async () => {
       const handler = async (task) => (await ai[method]({ ...options(task), prompt, stopWhen })).text;
-      assert.match(await outcome(1, handler), /strict mode.*another durable/s);
-      assert.equal(await outcome(0, handler), "Hello.");
+      assert.match(await outcome(handler), /another durable/);
     });
   }
 }
@@ -72,17 +71,17 @@ test("streams can borrow models and tools, stop after a tool and run concurrentl
     ];
   }
   const warnings = [];
-  assert.deepEqual([await outcome(1, handler, warnings), warnings], [["Hello.", "Hello.", "Hello.", ""], []]);
+  assert.deepEqual([await outcome(handler, warnings), warnings], [["Hello.", "Hello.", "Hello.", ""], []]);
 });
 
-test("a task can handle the failure of a borrowed model", async () => {
+test("the failure of a borrowed model fails the run", async () => {
   async function handler(task) {
     const failing = { model: fakeModel([[], []], () => assert.fail("overloaded")), modelOptions: { retries: 0 } };
     const prepareStep = finalAnswer({ model: durable(task, failing).model });
     const agent = durable(task, { model: refunding, tools: { refund } });
     return ai.streamText({ ...agent, prompt, stopWhen, prepareStep }).text.then(undefined, String);
   }
-  assert.match(await outcome(1, handler), /overloaded/);
+  assert.match(await outcome(handler), /overloaded/);
 });
 
 test("a later stream doesn't hide a callback outside durable()", async () => {
@@ -90,22 +89,22 @@ test("a later stream doesn't hide a callback outside durable()", async () => {
     await ai.streamText({ ...durable(task, { model }), prompt, onFinish() {} }).text;
     return ai.streamText({ ...durable(task, { model }), prompt }).text;
   }
-  assert.match(await outcome(1, handler), /callback to durable/);
+  assert.match(await outcome(handler), /callback to durable/);
 });
 
-test("a strict app waits for the steps that are running after streamText", async () => {
+test("a run waits for the steps that are running after streamText", async () => {
   let isSaved = false;
   async function handler(task) {
     await ai.streamText({ ...durable(task, { model }), prompt }).text;
     task.step("load", () => undefined).then(() => task.step("save", () => (isSaved = true)));
   }
-  await outcome(1, handler);
+  await outcome(handler);
   assert.ok(isSaved);
 });
 
 test("a failed model call fails a run that awaits result.text", async () => {
   const options = { model: fakeModel([[]], () => assert.fail("overloaded")), modelOptions: { retries: 0 } };
-  assert.match(await outcome(1, (task) => ai.streamText({ ...durable(task, options), prompt }).text), /overloaded/);
+  assert.match(await outcome((task) => ai.streamText({ ...durable(task, options), prompt }).text), /overloaded/);
 });
 
 test("conversations without keys swap their files", async () => {
@@ -117,7 +116,7 @@ test("conversations without keys swap their files", async () => {
     assert.equal(files.length, 0, "the first attempt fails");
     return "swapped";
   }
-  assert.match(await outcome(1, handler), /Pass a key/);
+  assert.match(await outcome(handler), /Pass a key/);
 });
 
 test("the handler's last step overtakes another step after streamText", async () => {
@@ -127,48 +126,31 @@ test("the handler's last step overtakes another step after streamText", async ()
     task.step("save", () => saving.promise).catch(() => undefined);
     return task.step("notify", () => "unsaved").finally(saving.resolve);
   }
-  assert.match(await outcome(1, handler), /while this step is running/);
+  assert.match(await outcome(handler), /while this step is running/);
 });
 
-test("a callback outside durable() fails a strict app, and another app logs its late step", async () => {
-  const [finished, warnings] = [Promise.withResolvers(), []];
+test("a callback outside durable() fails the run", async () => {
   function handler(task) {
-    const callback = () => finished.promise.then(() => task.step("save", () => undefined));
     const name = version.startsWith("6.") ? "onFinish" : "onEnd";
-    return ai.streamText({ ...durable(task, { model }), prompt, [name]: callback }).text;
+    return ai.streamText({ ...durable(task, { model }), prompt, [name]: () => task.step("save", () => 1) }).text;
   }
-  assert.match(await outcome(1, handler), /strict mode.*callback to durable/s);
-  assert.equal(await outcome(0, handler, warnings), "Hello.");
-  finished.resolve();
-  await setImmediate();
-  assert.match(warnings.join(), /"save" after its task had returned.*onFinish to durable/);
-});
-
-test("an app that isn't strict keeps a callback that precedes durable()", async () => {
-  async function handler(task) {
-    let saved;
-    await ai.generateText({ onFinish: ({ text }) => (saved = text), ...durable(task, { model }), prompt });
-    return saved;
-  }
-  assert.equal(await outcome(0, handler), "Hello.");
+  assert.match(await outcome(handler), /callback to durable/);
 });
 
 test("the onFinish of durable() can't fail or be cut off silently", async () => {
   const onFinish = () => setImmediate().then(() => assert.fail("disk full"));
   const handler = (task) => ai.streamText({ ...durable(task, { model, onFinish }), prompt }).text;
-  assert.match(await outcome(0, handler), /disk full/);
-  assert.match(await outcome(0, async (task) => task.continueAsNew(await handler(task))), /consumeStream/);
+  assert.match(await outcome(handler), /disk full/);
+  assert.match(await outcome(async (task) => task.continueAsNew(await handler(task))), /consumeStream/);
 });
 
-for (const strict of [0, 1]) {
-  test(`a step can be ${strict ? "aborted in a strict" : "abandoned in another"} app after streamText`, async () => {
-    async function handler(task) {
-      const text = await ai.streamText({ ...durable(task, { model }), prompt }).text;
-      const controller = new AbortController();
-      task.step("prefetch", untilAborted, { signal: controller.signal }).catch(() => undefined);
-      if (strict) controller.abort();
-      return text;
-    }
-    assert.equal(await outcome(strict, handler), "Hello.");
-  });
-}
+test("a step can be aborted after streamText", async () => {
+  async function handler(task) {
+    const text = await ai.streamText({ ...durable(task, { model }), prompt }).text;
+    const controller = new AbortController();
+    task.step("prefetch", untilAborted, { signal: controller.signal }).catch(() => undefined);
+    controller.abort();
+    return text;
+  }
+  assert.equal(await outcome(handler), "Hello.");
+});

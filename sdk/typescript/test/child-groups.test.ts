@@ -1,0 +1,57 @@
+// A replay of `task.all` with another list than the one that started the children.
+
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import type { AppOptions } from "flowfabric";
+import { startApp } from "./helpers.js";
+
+/** Each invocation of the parent takes the next list, and the last one repeats. */
+async function replay(context: TestContext, lists: string[], options?: AppOptions) {
+  const { app, clock } = await startApp(context, options);
+  const started: string[] = [];
+  const child = app.task("child", async (task, { name }: { name: string }) => {
+    await task.step("start", () => void started.push(name));
+    await task.sleep("work", "1m");
+    if (name === "!") throw new Error("invalid name");
+    return name.toUpperCase();
+  });
+  const parent = app.task("parent", { retries: 2 }, async (task) => {
+    const inputs = [...(lists.length > 1 ? lists.shift()! : lists[0]!)].map((name) => ({ name }));
+    const results = await task.all("children", child, inputs);
+    await task.sleep("rest", "1m");
+    return results.join("");
+  });
+  const run = await parent.submit();
+  await clock.advance("1h");
+  const outcome = await run.result().catch(({ message }: Error) => message);
+  return { run, clock, outcome, started: () => started.sort().join("") };
+}
+
+const CASES: [name: string, lists: string[], outcome: RegExp, started: string][] = [
+  ["a reordered list gets each input's result", ["abca", "caab"], /^CAAB$/, "aabc"],
+  ["an emptied list completes", ["ab", ""], /^$/, "ab"],
+  ["an omitted child's failure is thrown", ["a!", "a"], /invalid name/, "!a"],
+  ["an emptied list doesn't hide a failure", ["!", ""], /invalid name/, "!"],
+  ["a new input is started once", ["ab", "cab", "bca"], /^BCA$/, "abc"],
+  ["an input that replaces a started one fails the run", ["ab", "ac"], /inputs\[1\] is new.*in a step/, "ab"],
+];
+for (const [name, lists, outcome, started] of CASES) {
+  for (const encryptionKeys of [undefined, [["k1", "1a".repeat(32)]] as const]) {
+    test(`${name}${encryptionKeys ? ", with encryption" : ""}`, async (context) => {
+      const result = await replay(context, [...lists], { encryptionKeys });
+      assert.match(result.outcome, outcome);
+      assert.equal(result.started(), started);
+    });
+  }
+}
+
+test("after a retry, a corrected input replaces the child that failed", async (context) => {
+  const lists = ["a!"];
+  const { run, clock, started } = await replay(context, lists);
+  lists[0] = "ba";
+  await run.retry();
+  await clock.advance("1h");
+  assert.deepEqual([await run.result(), started()], ["BA", "!ab"]);
+  const { childCount, finishedChildCount } = await run.describe();
+  assert.ok(childCount! >= 2 && finishedChildCount === childCount);
+});
