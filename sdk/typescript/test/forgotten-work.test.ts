@@ -46,6 +46,27 @@ test("the losers of a race and listeners don't keep the run open, and start noth
   assert.deepEqual([isEscalated, (await stepStatuses(run)).send], [false, "completed"]);
 });
 
+test("an earlier branch is finished until its next wait, unless a wait has ended the handler's race", async (context) => {
+  const { app, clock } = await startApp(context);
+  const work = app.task("work", async (task, hasDeadline: boolean) => {
+    const poll = async () => {
+      for (let key = 0; ; key++) {
+        await task.step("fetch", () => setTimeout(200), { key });
+        await task.step("store", () => 1, { key });
+        await task.sleep("interval", "1m", { key });
+      }
+    };
+    if (hasDeadline) return Promise.race([poll(), task.sleep("deadline", 0)]);
+    void poll();
+    await task.step("thank", () => 1);
+  });
+  const runs = [await work.submit(false), await work.submit(true)];
+  await clock.advance("1h");
+  for (const run of runs) await run.result();
+  const statuses = await Promise.all(runs.map(stepStatuses));
+  assert.deepEqual(statuses.map(({ store }) => store), ["completed", undefined]);
+});
+
 const fail = () => Promise.reject(new Error("down"));
 const MISTAKES: [name: string, handler: (task: Task) => unknown, message: RegExp][] = [
   ["a step that fails after the return", (task) => void task.step("send", fail), /down/],

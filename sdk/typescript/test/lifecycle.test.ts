@@ -136,7 +136,10 @@ test("a listen warns if one that lost a race inside an async function is still o
   const invoice = app.task("invoice", async (task, style: string) => {
     for (const key of [1, 2]) {
       const paid = task.listen("paid", { key });
-      const waits = [style === "derived" ? paid.then(() => true) : style === "wrapped" ? (async () => await paid)() : paid, task.sleep("a day", "1d", { key })];
+      const waits = [
+        style === "derived" ? paid.then(() => true) : style === "wrapped" ? (async () => await paid)() : paid,
+        task.sleep("a day", "1d", { key }),
+      ];
       await (style === "task.race" ? task.race(waits) : Promise.race(waits));
     }
   });
@@ -181,10 +184,10 @@ test("a cancelled run's retry is uncertain, and reuses a late result", async (co
   const run = await order.submit();
   await until(() => calls);
   await run.cancel();
-  assert.equal((await run.previewRetry()).uncertain, true);
+  assert.equal((await run.previewRetry({ force: true })).uncertain, true);
   mayReturn.open();
   await stepReaches(run, "charge", "completed");
-  await run.retry();
+  await run.retry({ force: true });
   assert.equal(await run.result(), 1);
 });
 

@@ -1,8 +1,12 @@
 // Finishes the steps, children and branches that a handler has not awaited, before its run completes.
+//
+// Promises don't show whether a branch was forgotten or has lost a race. A branch that started in the handler's last turn
+// can't have lost one, so it runs to its end. An earlier branch runs until its next wait, so that a polling loop ends.
+// It is abandoned if the handler has since received the outcome of a wait or a failure, as after a timeout.
 
 import { BadValue, CancelRequested, FlowFabricError } from "../client/errors.js";
 import type { Invocation } from "./invocation.js";
-import type { Operation } from "./operation.js";
+import { follows, type Operation, type Turn } from "./operation.js";
 
 /** The promises that got a handler after Node had reported their rejection. */
 export const handledLate = new WeakSet<object>();
@@ -13,7 +17,8 @@ export class ForgottenWork {
   readonly approvals: Operation[] = [];
   /** The errors of promises that had no handler when they were rejected. */
   readonly #errors = new Map<Promise<unknown> & { isAwaited?: boolean }, unknown>();
-  #hasReturned = false;
+  /** The turn in which the handler returned. */
+  #lastTurn?: Turn;
 
   constructor(private readonly run: Invocation) {}
 
@@ -24,19 +29,18 @@ export class ForgottenWork {
   noteRejection(promise: Promise<unknown>, error: unknown): boolean {
     const isOfSteps = error instanceof FlowFabricError && !(error instanceof CancelRequested);
     const isSpared = this.run.claim.lenient && !(error instanceof CancelRequested);
-    if (this.run.outcome || isSpared || !(isOfSteps || this.#hasReturned)) return false;
+    if (this.run.outcome || isSpared || !(isOfSteps || this.#lastTurn)) return false;
     this.#errors.set(promise, error);
     return true;
   }
 
   /** Call it when the handler returns or continues as new. Returns a promise, or throws, if the run can't end yet. */
-  finish(): Promise<void> | undefined {
-    if (this.#hasReturned) return new Promise(() => undefined); // the first ending wins
+  finish(lastTurn: Turn): Promise<void> | undefined {
+    if (this.#lastTurn) return new Promise(() => undefined); // the first ending wins
     this.#checkWaits();
-    this.#hasReturned = true;
+    this.#lastTurn = lastTurn;
     const pending = [...this.run.pending];
-    // An awaited operation of an earlier turn may have lost a race.
-    const isForgotten = (one: Operation) => this.isUnfinished(one) && (!one.isAwaited || !one.turn.isOver);
+    const isForgotten = (one: Operation) => this.isUnfinished(one) && !this.#isAbandoned(one, lastTurn);
     if (this.#errors.size === 0 && !pending.some(isForgotten)) return undefined;
     for (const operation of pending) if (!isForgotten(operation)) this.run.drop(operation);
     this.run.notify();
@@ -50,7 +54,17 @@ export class ForgottenWork {
   /** A wait for a message doesn't count, because a listener in the background would keep the run open forever. */
   isUnfinished({ isWork, isAwaited, plan, turn }: Operation): boolean {
     if (isWork) return true;
-    return isAwaited && !this.run.claim.lenient && (plan.kind === "sleep" || (!!plan.isApproval && !turn.hasSlept));
+    if (!isAwaited || this.run.claim.lenient || (turn !== this.#lastTurn && !follows(turn, this.#lastTurn!))) return false;
+    return plan.kind === "sleep" || (!!plan.isApproval && !turn.hasSlept);
+  }
+
+  #isAbandoned({ isAwaited, promise, turn }: Operation, lastTurn: Turn): boolean {
+    if (!isAwaited || turn === lastTurn) return false;
+    if (promise.isRaced || this.run.claim.lenient) return true;
+    const branch = new Set<Turn>();
+    for (let one: Turn | undefined = turn; one; one = one.previous) branch.add(one);
+    for (let one = lastTurn; !branch.has(one); one = one.previous!) if (one.mayAbandon) return true;
+    return false;
   }
 
   #checkWaits(): void {

@@ -263,7 +263,7 @@ export class Invocation {
 
   /** Call it when the handler returns or continues as new. Returns a promise, or throws, if the run can't end yet. */
   finishForgottenWork(): Promise<void> | undefined {
-    return !this.outcome && (this.#forgottenWork || this.pending.size > 0) ? this.#forgotten.finish() : undefined;
+    return !this.outcome && (this.#forgottenWork || this.pending.size > 0) ? this.#forgotten.finish(this.#turn) : undefined;
   }
 
   get #forgotten(): ForgottenWork {
@@ -629,7 +629,8 @@ export class Invocation {
     operation.turn.hasContinued = true;
     if (operation.plan.kind === "sleep") operation.turn.hasSlept = true;
     this.#turn.isOver = true;
-    this.#turn = { previous: operation.turn, followsCancel: isCancel || operation.turn.followsCancel };
+    const mayAbandon = !operation.isWork || !!operation.failure || operation.steps.some(isUnsuccessful);
+    this.#turn = { previous: operation.turn, followsCancel: isCancel || operation.turn.followsCancel, mayAbandon };
     this.#settle(operation);
     if (isCancel) this.hiddenProblems?.forgetCancellation();
     if (isCancel) this.cancellation?.noteThrown(operation);
@@ -722,4 +723,5 @@ export class Invocation {
 }
 
 const isUnconfirmed = (step: SavedStep) => step.unconfirmed;
+const isUnsuccessful = (step: SavedStep) => step.state === "failed";
 const isAttempting = (operation: Operation) => operation.isAttempting;

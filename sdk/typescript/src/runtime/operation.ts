@@ -46,14 +46,24 @@ export interface Turn {
   hasContinued?: boolean;
   /** One of those was a sleep. */
   hasSlept?: boolean;
+  /** It began with the outcome of a wait or with a failure, which is how a handler usually gives up on other branches. */
+  readonly mayAbandon?: boolean;
   /** Any branch has received an outcome since this turn began. */
   isOver?: boolean;
   /** The branch has continued from here until the handler threw. */
   hasLedToThrow?: boolean;
 }
 
+/** Whether the branch of `turn` has continued from `earlier`. */
+export function follows(turn: Turn, earlier: Turn): boolean {
+  let previous = turn.previous;
+  while (previous && previous !== earlier) previous = previous.previous;
+  return previous !== undefined;
+}
+
 /** The invocation, as its operations see it. */
 interface Owner {
+  readonly pending: ReadonlySet<Operation>;
   notify(): void;
   abandon(operation: Operation, reason: unknown): void;
   noteRace(wait: Operation): void;

@@ -2,7 +2,7 @@
 // It is withdrawn when that later wait opens. Every invocation decides this at the same point among the outcomes.
 
 import type { Invocation } from "./invocation.js";
-import type { Operation, Turn } from "./operation.js";
+import { follows, type Operation, type Turn } from "./operation.js";
 
 export class RaceLosers {
   /** The waits that have entered a race, with the turn of their latest race. */
@@ -48,13 +48,6 @@ export class RaceLosers {
 /** If an earlier invocation has started the new wait without withdrawing the loser, its history must stay valid. */
 function isOpenToChange({ steps: [{ state }] }: Operation, wait: Operation): boolean {
   return !wait.isStarted || state === "withdrawn" || state === "timed_out";
-}
-
-/** Whether the branch of `turn` has continued from `earlier`. */
-function follows(turn: Turn, earlier: Turn): boolean {
-  let previous = turn.previous;
-  while (previous && previous !== earlier) previous = previous.previous;
-  return previous !== undefined;
 }
 
 function sharesMessages(first: Operation, second: Operation): boolean {

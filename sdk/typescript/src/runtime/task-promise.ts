@@ -2,11 +2,26 @@
 
 import type { Operation } from "./operation.js";
 
+const MAX_CONTENDERS = 16;
+
 export class TaskPromise<T> extends Promise<T> {
   static override readonly [Symbol.species] = Promise;
   /** Absent if the call was rejected before it had an effect. */
   operation?: Operation;
   isAwaited = false;
+  /** It is known to be a contender of `Promise.race` or `Promise.any`. */
+  isRaced = false;
+
+  // A race reads the constructor of each contender. Reading the stack is slow, so sequential steps and fan-outs skip it.
+  static {
+    void Object.defineProperty(this.prototype, "constructor", {
+      get(this: TaskPromise<unknown>) {
+        const open = this.isAwaited ? 0 : (this.operation?.owner.pending.size ?? 0);
+        if (open > 1 && open <= MAX_CONTENDERS) this.isRaced ||= CALLED_BY_RACE.test(new Error().stack ?? "");
+        return TaskPromise;
+      },
+    });
+  }
 
   override then<A = T, B = never>(
     onValue?: ((value: T) => A | PromiseLike<A>) | null,
