@@ -45,13 +45,25 @@ for (const [name, lists, outcome, started] of CASES) {
   }
 }
 
-test("after a retry, a corrected input replaces the child that failed", async (context) => {
-  const lists = ["a!"];
-  const { run, clock, started } = await replay(context, lists);
-  lists[0] = "ba";
-  await run.retry();
-  await clock.advance("1h");
-  assert.deepEqual([await run.result(), started()], ["BA", "!ab"]);
+for (const [before, after, started] of [
+  ["a!", "ba", "!ab"],
+  ["!!", "b", "!!b"],
+] as const) {
+  test(`after a retry, a corrected input replaces the children that failed: ${before}`, async (context) => {
+    const lists: string[] = [before];
+    const result = await replay(context, lists);
+    lists[0] = after;
+    await result.run.retry();
+    await result.clock.advance("1h");
+    assert.deepEqual([await result.run.result(), result.started()], [after.toUpperCase(), started]);
+  });
+}
+
+test("a parent's description counts its finished children", async (context) => {
+  const { app, clock } = await startApp(context);
+  const child = app.task("child", (task, hours: number) => task.sleep("work", `${hours}h`));
+  const run = await app.task("parent", (task) => task.all("children", child, [1, 5])).submit();
+  await clock.advance("2h");
   const { childCount, finishedChildCount } = await run.describe();
-  assert.ok(childCount! >= 2 && finishedChildCount === childCount);
+  assert.deepEqual([childCount, finishedChildCount], [2, 1]);
 });

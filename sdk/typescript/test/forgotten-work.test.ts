@@ -64,7 +64,10 @@ test("an earlier branch is finished until its next wait, unless a wait has ended
   await clock.advance("1h");
   for (const run of runs) await run.result();
   const statuses = await Promise.all(runs.map(stepStatuses));
-  assert.deepEqual(statuses.map(({ store }) => store), ["completed", undefined]);
+  assert.deepEqual(
+    statuses.map(({ store }) => store),
+    ["completed", undefined],
+  );
 });
 
 const fail = () => Promise.reject(new Error("down"));

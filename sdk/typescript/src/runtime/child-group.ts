@@ -82,35 +82,44 @@ export class ChildGroup {
     return Buffer.byteLength(key) > 256 ? sha256(key) : key;
   }
 
-  /** A child without a digest is a single child with the same name, unless release 0.6.0 started it as a list of one. */
   #findSavedChildren(): void {
-    for (
-      let index = 0;
+    const mayExist = (index: number) =>
       index <= Math.max(this.items.length, this.#originalSize) || this.#saved.has(index - 1);
-      index++
-    ) {
-      const key = this.#itemKeys[index] ?? this.#keyOf(index);
-      const step = this.run.history.steps.get(stepId({ name: this.group.name, key }));
-      if (step?.kind !== "child" || step.state === "absent" || (index > 0 && !step.inputs_digest)) continue;
-      this.#saved.set(index, step.inputs_digest);
-      this.#originalSize ||= Number(/:(\d+)\.\w+$/.exec(step.inputs_digest ?? "")?.[1] ?? 0);
+    for (let index = 0; mayExist(index); index++) this.#noteIfSaved(index);
+  }
+
+  /** A child without a digest is a single child with the same name, unless release 0.6.0 started it as a list of one. */
+  #noteIfSaved(index: number): void {
+    const key = this.#itemKeys[index] ?? this.#keyOf(index);
+    const step = this.run.history.steps.get(stepId({ name: this.group.name, key }));
+    if (step?.kind !== "child" || step.state === "absent" || (index > 0 && !step.inputs_digest)) return;
+    this.#saved.set(index, step.inputs_digest);
+    this.#originalSize ||= Number(/:(\d+)\.\w+$/.exec(step.inputs_digest ?? "")?.[1] ?? 0);
+  }
+
+  /**
+   * Returns the omitted children that the group still waits for. New inputs may replace the children that a retry has
+   * cleared. They need other keys, because the server would resume those children with their old inputs.
+   */
+  #findAwaited(omitted: StartedChild[], indexes: (number | undefined)[], started: number): StartedChild[] {
+    const leftover = [...indexes.keys()].filter((item) => indexes[item] === undefined);
+    // A group that starts a few children at a time may have had its leftover items from the start.
+    if (started + leftover.length <= (this.#originalSize || started)) return omitted;
+    if (this.run.claim.lenient) {
+      for (const item of leftover) indexes[item] = omitted.shift()?.index;
+      return omitted;
     }
+    const awaited = omitted.filter(({ isCleared }) => !isCleared);
+    if (awaited.length === 0 || leftover.length === 0) return awaited;
+    const problem = `inputs[${leftover[0]}] is new in this replay, and the input of a child that has started is missing`;
+    throw new BadValue(this.group.name, problem, "compute the inputs in a step");
   }
 
   async #match(operation: Operation): Promise<void> {
     const children = await this.#readChildren();
     if (!children) return;
     const { indexes, omitted } = matchItems(this.items, children);
-    const leftover = [...indexes.keys()].filter((item) => indexes[item] === undefined);
-    // A group that starts a few children at a time may have had these items from the start.
-    const unstarted = this.#originalSize - children.length;
-    if (leftover.length > Math.max(0, unstarted) && omitted.length > 0) {
-      if (!this.run.claim.lenient && omitted.some(({ isCleared }) => !isCleared)) {
-        const problem = `inputs[${leftover[0]}] is new in this replay, and the input of a child that has started is missing`;
-        throw new BadValue(this.group.name, problem, "compute the inputs in a step");
-      }
-      for (const item of leftover) indexes[item] = omitted.shift()?.index;
-    }
+    const awaited = this.#findAwaited([...omitted], indexes, children.length);
     const taken = new Set(children.map(({ index }) => index));
     let next = 0;
     const takeUnused = () => {
@@ -121,15 +130,17 @@ export class ChildGroup {
     const assigned = indexes.map((index) => index ?? takeUnused());
     const isUnchanged = omitted.length === 0 && assigned.every((index, item) => index === item);
     if (!isUnchanged || [...this.#saved.values()].some((digest) => digest !== this.#digest)) {
-      this.#digestToSend = this.#digest.replace(/\d+\.\w+$/, `${this.#originalSize || this.items.length}.moved`);
+      this.#digestToSend = this.#digest.replace(/\d+\.\w+$/, `${this.#originalSize || children.length}.moved`);
     }
     this.#itemKeys = assigned.map((index) => this.#keyOf(index));
     this.#requests = new Map(this.items.map((item, at) => [this.#itemKeys[at]!, item]));
-    for (const child of omitted) {
+    for (const child of awaited) {
       this.#omitted.add(child.key);
       this.#requests.set(child.key, [this.fieldsOf(child), stringifyJson(readValue(child, "input"))]);
     }
-    const keys = [...taken].sort((a, b) => a - b).map((index) => this.#keyOf(index));
+    const keys = [...assigned, ...awaited.map(({ index }) => index)]
+      .sort((a, b) => a - b)
+      .map((index) => this.#keyOf(index));
     this.run.replaceSteps(operation, keys);
   }
 
@@ -151,6 +162,7 @@ export class ChildGroup {
     const size = Math.max(this.items.length, this.#originalSize, ...this.#saved.keys()) + all.size;
     for (let index = 0; index <= size; index++) {
       const key = this.#keyOf(index);
+      this.#noteIfSaved(index);
       const isCleared = all.has(key) && (run.history.steps.get(stepId({ name, key }))?.state ?? "absent") === "absent";
       const child = all.get(key) ?? { key, input_unknown: true };
       if (isCleared || this.#saved.has(index)) started.push({ ...child, index, isCleared });

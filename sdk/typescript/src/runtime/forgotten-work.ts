@@ -54,7 +54,8 @@ export class ForgottenWork {
   /** A wait for a message doesn't count, because a listener in the background would keep the run open forever. */
   isUnfinished({ isWork, isAwaited, plan, turn }: Operation): boolean {
     if (isWork) return true;
-    if (!isAwaited || this.run.claim.lenient || (turn !== this.#lastTurn && !follows(turn, this.#lastTurn!))) return false;
+    if (!isAwaited || this.run.claim.lenient || (turn !== this.#lastTurn && !follows(turn, this.#lastTurn!)))
+      return false;
     return plan.kind === "sleep" || (!!plan.isApproval && !turn.hasSlept);
   }
 

@@ -263,7 +263,9 @@ export class Invocation {
 
   /** Call it when the handler returns or continues as new. Returns a promise, or throws, if the run can't end yet. */
   finishForgottenWork(): Promise<void> | undefined {
-    return !this.outcome && (this.#forgottenWork || this.pending.size > 0) ? this.#forgotten.finish(this.#turn) : undefined;
+    return !this.outcome && (this.#forgottenWork || this.pending.size > 0)
+      ? this.#forgotten.finish(this.#turn)
+      : undefined;
   }
 
   get #forgotten(): ForgottenWork {
