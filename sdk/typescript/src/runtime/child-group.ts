@@ -105,12 +105,9 @@ export class ChildGroup {
     const leftover = [...indexes.keys()].filter((item) => indexes[item] === undefined);
     // A group that starts a few children at a time may have had its leftover items from the start.
     if (started + leftover.length <= (this.#originalSize || started)) return omitted;
-    if (this.run.claim.lenient) {
-      for (const item of leftover) indexes[item] = omitted.shift()?.index;
-      return omitted;
-    }
     const awaited = omitted.filter(({ isCleared }) => !isCleared);
-    if (awaited.length === 0 || leftover.length === 0) return awaited;
+    if (this.run.claim.lenient) for (const item of leftover) indexes[item] = awaited.shift()?.index;
+    if (awaited.length === 0 || leftover.length === 0 || this.run.claim.lenient) return awaited;
     const problem = `inputs[${leftover[0]}] is new in this replay, and the input of a child that has started is missing`;
     throw new BadValue(this.group.name, problem, "compute the inputs in a step");
   }
@@ -119,7 +116,7 @@ export class ChildGroup {
     const children = await this.#readChildren();
     if (!children) return;
     const { indexes, omitted } = matchItems(this.items, children);
-    const awaited = this.#findAwaited([...omitted], indexes, children.length);
+    const awaited = this.#findAwaited(omitted, indexes, children.length);
     const taken = new Set(children.map(({ index }) => index));
     let next = 0;
     const takeUnused = () => {
