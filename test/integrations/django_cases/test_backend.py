@@ -206,7 +206,7 @@ def test_a_retry_resumes_a_cancelled_task() -> None:
     run.retry(force=True)
     run.signal("confirm")
     assert (finish(result).status, tasks.calls.count("book attic")) == ("SUCCESSFUL", 1)
-    assert not run.describe().warnings
+    assert [warning.code for warning in run.describe().warnings] == ["dismissed_run"]
 
 
 def test_the_stored_traceback_omits_the_backend() -> None:
