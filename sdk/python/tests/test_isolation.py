@@ -81,7 +81,7 @@ async def race(task):
     step.cancel()
     return value
 
-@isolated(batch=3, batch_wait="1h")
+@isolated(batch=3, batch_wait="1h", retries=0)
 def halve(task, numbers: list[int]):
     return [ValueError("odd") if number % 2 else [number // 2, os.getpid()] for number in numbers]
 
@@ -90,6 +90,7 @@ def leaves_a_thread(task):
     threading.Thread(target=task.step, args=("hang", freeze_gently), daemon=True).start()
     while not noted("frozen"):
         time.sleep(0.01)
+    raise NonRetryable("gave up")
 
 def wait_for_note(name):
     while not noted(name):
@@ -244,7 +245,8 @@ def test_a_run_timeout_kills_the_process_while_the_server_is_paused(jobs: Any) -
 
 def test_an_abandoned_step_is_killed_after_the_grace_period(jobs: Any) -> None:
     with jobs.app.worker(module="jobs:app", threads=1, grace="100ms"):
-        jobs.leaves_a_thread.run()
+        with pytest.raises(RunFailed, match="gave up"):
+            jobs.leaves_a_thread.run()
         assert [[str(jobs.pid.submit().result(timeout=120))]] != jobs.noted("frozen")
         wait_until_killed(jobs)
 
