@@ -44,15 +44,12 @@ func processOrder(ctx context.Context, order Order) (string, error) {
 }
 
 // refundOrder runs if the order fails, times out or is cancelled.
-func refundOrder(ctx context.Context, run flowfabric.FailedRun) error {
-	if run.NeverStarted {
-		return nil
-	}
+func refundOrder(ctx context.Context, _ flowfabric.FailedRun) error {
 	receipt, _, err := flowfabric.StepResult[string](ctx, "charge")
 	if err != nil {
 		return err
 	}
-	return flowfabric.Do(ctx, "refund", refund(receipt), flowfabric.Undoes("charge", "review"))
+	return flowfabric.Do(ctx, "refund", refund(receipt), flowfabric.Undoes("charge"))
 }
 
 // refund gets no receipt if the charge wasn't saved. A real one would then look for the order's charge at the provider.
