@@ -71,7 +71,8 @@ class SaveHistory(AbstractCapability[Any]):
             await self._save_result(ctx, call, [])
             raise
         except (ToolRetryError, ToolFailedError) as error:
-            await self._save_result(ctx, call, [error.tool_retry if isinstance(error, ToolRetryError) else error.tool_failed])
+            part = error.tool_retry if isinstance(error, ToolRetryError) else error.tool_failed
+            await self._save_result(ctx, call, [part])
             raise
         await self._save_result(ctx, call, result_parts(call, tool_def, result))
         return result
