@@ -68,14 +68,28 @@ def test_an_async_parent_with_a_key(app: App, clock: TestApp, send: Handler[[str
     assert (parent.run(), sorted(sent)) == (list("BAA"), list("aab"))
 
 
+@pytest.mark.parametrize("first", ["a!", "!"])
 def test_an_omitted_failure_is_raised_and_a_retry_resumes_the_child(
-    app: App, clock: TestApp, send: Handler[[str], str], sent: list[str]
+    app: App, clock: TestApp, send: Handler[[str], str], sent: list[str], first: str
 ) -> None:
-    run = define_parent(app, send, ["a!", ""]).submit()
+    run = define_parent(app, send, [first, ""]).submit()
     with pytest.raises(RunFailed, match="rejected"):
         run.result()
     run.retry()
-    assert (run.result(), sorted(sent)) == ([], list("!!a"))
+    assert (run.result(), sorted(sent)) == ([], sorted(first + "!"))
+
+
+@pytest.mark.parametrize(("first", "corrected"), [("a!", "ac"), ("!", "c")])
+def test_a_retry_starts_a_corrected_input(
+    app: App, clock: TestApp, send: Handler[[str], str], sent: list[str], first: str, corrected: str
+) -> None:
+    lists = [first]
+    run = define_parent(app, send, lists).submit()
+    with pytest.raises(RunFailed, match="rejected"):
+        run.result()
+    lists[0] = corrected
+    run.retry()
+    assert (run.result(), sorted(sent)) == (list(corrected.upper()), sorted({*first, *corrected}))
 
 
 @pytest.mark.parametrize("lists", [["ab", "ac"], ["a", "b"]])

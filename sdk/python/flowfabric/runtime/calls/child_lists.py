@@ -102,12 +102,15 @@ class ChildList:
                 break
             started[index] = child
         digests = [step.inputs_digest for step in map(self._step, started) if step and step.inputs_digest]
-        size = next(filter(None, map(size_in, digests)), 0 if digests else len(self._calls))
+        size = next(filter(None, map(size_in, digests)), 0 if digests else max(len(self._calls), len(started)))
         places = self._match_inputs(started)
         new = [item for item in range(len(self._calls)) if item not in places]
         omitted = sorted(started.keys() - places.values())
-        if new and omitted and len(new) > size - len(started):
-            if not (self._run.is_lenient() or all(map(self._is_cleared, omitted))):
+        has_grown = len(started) + len(new) > size
+        if has_grown:  # corrected inputs replace the children that a retry has cleared, which would resume unchanged
+            omitted = [index for index in omitted if not self._is_cleared(index)]
+        if new and omitted and has_grown:
+            if not self._run.is_lenient():
                 problem = f"item {new[0]} has a new input, and no item has the input of child {omitted[0]}"
                 raise self._session.fail_run(BadValue(self._name, problem, "compute the inputs in a step"))
             places.update(zip(new, omitted, strict=False))
