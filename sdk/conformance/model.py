@@ -173,7 +173,7 @@ class Model:
                 if self._branches and self._cancel_sent and self._root.error:
                     raise Ambiguous("the branches that were left running may receive the request, or count as cleanup")
                 if not self._root.error and any(each.node["op"] in ("step", "children") for each in self.open.values()):
-                    raise Ambiguous("the SDK finishes the work of a race's loser, and may or may not continue its branch")
+                    raise Ambiguous("the SDK finishes a loser's work, and may or may not continue its branch")
                 return
             waits = [wait for wait in self.open.values() if wait.node["op"] == "signal"]
             if len({wait.node["name"] for wait in waits}) < len(waits):

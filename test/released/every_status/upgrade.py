@@ -140,7 +140,7 @@ def finish_runs(deployment, sdk):
     deployment.api.call("set_lane_state", lane_id=f"{sdk}-paused", state="active")
     deployment.request(f"/{sdk}-awaiting_approval/approve", {})
     for status in RETRIED:
-        deployment.request(f"/{sdk}-{status}/retry", {})
+        deployment.request(f"/{sdk}-{status}/retry", {"force": status == "cancelled"})  # it is dismissed
     for status in ("awaiting_signal", "cancelled"):
         deployment.request(f"/{sdk}-{status}/signals/paid", 42)
     for name in (*COMPLETING, "child"):

@@ -25,6 +25,7 @@ from seeded_options import PATIENCE_S
 from servers import temporary_folder
 from stage import Stage
 from staging.releases import ROOT, Release, current_release, previous_release
+from world import start_server
 
 HERE = Path(__file__).resolve().parent
 LEASE_S = 1800
@@ -94,10 +95,25 @@ async def upgrade(folder: Path, drivers: list[list[str]], rows: list[Row], is_st
         return await asyncio.gather(*checks)
 
 
+def check_rejected_worker(folder: Path, driver: list[str]) -> None:
+    """A new worker doesn't start on the old server, which lacks what it needs."""
+    with mock.patch.dict(os.environ, PREVIOUS.environment):
+        server = start_server("memory:", folder / "log", {"FF_DEV_MODE": "1"})
+    settings = {"FF_URL": server.origin, "LEDGER": os.devnull, "LEASE_S": str(LEASE_S), "SLOTS": "1"}
+    try:
+        environment = os.environ | CURRENT.environment | settings
+        worker = subprocess.run(driver, env=environment, input="", text=True, capture_output=True, check=False)
+    finally:
+        server.stop()
+    assert worker.returncode and re.search("upgrade.* server|server.* upgrade", worker.stderr, re.IGNORECASE), worker
+
+
 def main(language: str, pattern: str = "") -> int:
     results = []
     with temporary_folder() as work:
         drivers = [build_driver(language, release, work / name) for name, release in RELEASES.items()]
+        if language != "c":  # C tasks don't use the worker protocol's version
+            check_rejected_worker(work, drivers[1])
         for is_strict in False, True:
             if rows := [row for row in rows_for(language, is_strict) if re.search(pattern, row.name)]:
                 (folder := work / f"strict-{is_strict}").mkdir()
