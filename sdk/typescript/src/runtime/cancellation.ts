@@ -135,7 +135,7 @@ export class Cancellation {
     return this.#roundsAfterThrow >= MAX_ROUNDS_AFTER_THROW;
   }
 
-  /** A worker of protocol 1 may have defaulted to "once". If it started an unmarked step after the request, that rule stays. */
+  /** If a worker of protocol 1 has started an unmarked step after the request, the run stays under "once". */
   #hasRunUnderOnce({ isCleanup, plan, turn, steps: [{ state }] }: Operation): boolean {
     const hasStarted = state !== "absent" && state !== "withdrawn";
     return !!this.run.claim.lenient && turn.followsCancel && hasStarted && !isCleanup && !plan.isShared;

@@ -97,5 +97,5 @@ export class SignalPromise<T> extends TaskPromise<T> {
   }
 }
 
-/** The getter's frame, perhaps that of `Promise.resolve`, and then the built-in. On other stacks, a signal counts as read. */
+/** The getter's frame, perhaps that of `Promise.resolve`, and then the built-in. Other stacks show no race. */
 const CALLED_BY_RACE = /^.*\n.*\n(?:.*resolve \(<anonymous>\)\n)?.*\.(?:race|any) \(<anonymous>\)/;
