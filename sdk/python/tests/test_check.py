@@ -174,7 +174,7 @@ def test_unchanged_code_is_ok_in_every_status(flowfabric_app: TestApp, ending: s
                 task.continue_as_new()
             await task.step("book", lambda: {"complete": 1}[word])
         except (CancelAsked, BadValue):
-            await task.sleep("refund", "1h")
+            await task.options(cleanup=True).sleep("refund", "1h")
         finally:
             watcher.cancel()
 
