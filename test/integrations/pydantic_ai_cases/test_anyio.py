@@ -18,8 +18,8 @@ def test_every_branch_cleans_up_after_a_cancellation_request() -> None:
                     await task.signal(name)
                 except CancelAsked:
                     for index in range(steps):
-                        await task.options(key=index).step(f"find {name}", asyncio.sleep, 0)
-                    await task.step(f"undo {name}", undone.append, name)
+                        await task.options(key=index, cleanup=True).step(f"find {name}", asyncio.sleep, 0)
+                    await task.options(cleanup=True).step(f"undo {name}", undone.append, name)
                     raise
 
             async with anyio.create_task_group() as group:
@@ -45,7 +45,7 @@ def test_a_retry_reopens_the_waits_of_a_failed_group() -> None:
                     if task.attempt == 0:
                         raise ConnectionError
             finally:
-                await task.options(key=task.attempt).step("report", int)
+                await task.options(key=task.attempt, undoes=[]).step("report", int)
 
         run = order.submit()
         test.advance("1h")
