@@ -91,7 +91,7 @@ void resend_until_response(struct client *c, struct ff_str request, int64_t unti
                            struct channel *channel, struct buffer *received);
 
 /* ---- register.c ---- */
-/* Each task must have an item in `options` and in `strict`, and at most one schedule. */
+/* Each task must have an item in `options`, and at most one schedule. */
 void registration_write(const struct ff_register_tasks_args *, struct buffer *out);
 bool registration_read(struct ff_str body, struct arena *,
                        struct ff_register_tasks_result *out) MUST_USE;

@@ -28,7 +28,6 @@ static void write_task(struct buffer *out, const struct ff_register_tasks_args *
   write_number(out, "deadline_ms", task->deadline_ms);
   write_names(out, "limits", task->limits);
   write_flag(out, "after_failure", args->options.items[i].after_failure);
-  write_number(out, "strict", args->strict.items[i].level);
   if (task->backoff.len && json_scan_all(task->backoff, &backoff, NULL)) {
     write_name(out, "backoff");
     buffer_append_text(out, backoff);
