@@ -32,7 +32,7 @@ import { planRequest, requestStepName, type TaskRequest } from "./runtime/reques
 import { NESTED_STEP, type Scope, scopes } from "./runtime/scope.js";
 import { warnIfItemIsNew } from "./runtime/skipped-items.js";
 import { planStep } from "./runtime/step-attempt.js";
-import { TaskPromise } from "./runtime/task-promise.js";
+import { type Promised, TaskPromise } from "./runtime/task-promise.js";
 import { LIMIT_POINTERS } from "./runtime/worker-keys.js";
 
 /** A child run that has started. */
@@ -85,6 +85,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
   readonly #scope: Scope;
   readonly #counts = new Map<string, number>();
   #exposedValues?: ExposedValues;
+  #calls?: RecordedCalls;
 
   /** @internal */
   constructor(runs: Runs) {
@@ -277,7 +278,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
   /** Like `Promise.race`, but also cancels the losers that are steps, waits or children. */
   race<const T extends readonly unknown[]>(contenders: T): Promise<Awaited<T[number]>> {
     const operations = contenders.flatMap((one) => (one instanceof TaskPromise && one.operation) || []);
-    const cancel = (loser: Operation) => loser.owner.abandon(loser, new DOMException("it lost a race", "AbortError"));
+    const cancel = (loser: Promised) => loser.owner.abandon(loser, new DOMException("it lost a race", "AbortError"));
     return markHandled(Promise.race(contenders).finally(() => operations.forEach(cancel)));
   }
 
@@ -372,7 +373,8 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
   #record<T>(call: OutgoingCall, send: () => Promise<T>, placeholder: T): Promise<T> {
     const run = this.#run;
     if (run.outcome) return run.isDryRun ? never() : send();
-    return (run.calls ??= new RecordedCalls(run)).send(call, send, placeholder);
+    run.calls = this.#calls ??= new RecordedCalls(run);
+    return this.#calls.send(call, send, placeholder);
   }
 
   /** Reads the value of a signal or a published event. */
@@ -512,7 +514,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
       operation.onClose = () => signal?.removeEventListener("abort", abandon);
       return operation.promise;
     } catch (error) {
-      const rejected = new TaskPromise<T>((_, reject) => reject(error as Error));
+      const rejected = new TaskPromise<T>((_, reject) => reject(error));
       rejected.markHandled();
       if (!options?.signal?.aborted) run.noteUnobserved(rejected, error);
       return rejected;

@@ -5,8 +5,18 @@
 // It is abandoned if the handler has since received the outcome of a wait or a failure, as after a timeout.
 
 import { BadValue, CancelRequested, FlowFabricError } from "../client/errors.js";
-import type { Invocation } from "./invocation.js";
+import type { Hooks } from "../client/hooks.js";
 import { follows, type Operation, type Turn } from "./operation.js";
+
+/** The invocation, as its forgotten work sees it. */
+interface Owner {
+  readonly claim: { run: string; task: string; lenient?: boolean };
+  readonly host: { readonly hooks: Hooks };
+  readonly pending: ReadonlySet<Operation>;
+  readonly outcome?: string;
+  drop(operation: Operation): void;
+  notify(): void;
+}
 
 /** The promises that got a handler after Node had reported their rejection. */
 export const handledLate = new WeakSet<object>();
@@ -20,7 +30,7 @@ export class ForgottenWork {
   /** The turn in which the handler returned. */
   #lastTurn?: Turn;
 
-  constructor(private readonly run: Invocation) {}
+  constructor(private readonly run: Owner) {}
 
   /**
    * Returns whether the error fails the run unless the handler observes it. Before the handler returns, other errors may

@@ -32,7 +32,6 @@ import { Operation, type Plan, type Turn } from "./operation.js";
 import type { Call, ClaimedRun, CommandResult, LostEvent, StepName, StepPage, WireStep } from "./protocol.js";
 import { RaceLosers } from "./race-losers.js";
 import { RecentEmits } from "./recent-emits.js";
-import type { RecordedCalls } from "./recorded-calls.js";
 import { runningEntry, type RunningStep, type StepTracker } from "./running-steps.js";
 import { Handover, type ShutdownNotice } from "./shutdown.js";
 import type { Stragglers } from "./stragglers.js";
@@ -91,7 +90,8 @@ export class Invocation {
   /** The calls that have begun and whose outcomes the server doesn't have. */
   readonly unsaved = new Set<RunningStep>();
   abortedSteps?: AbortedSteps;
-  calls?: RecordedCalls;
+  /** The recorded calls outside steps, once the handler has made one. */
+  calls?: { readonly inFlight: number; save(): boolean };
   /** The invocation only replays a history, and must send nothing. */
   readonly isDryRun: boolean = false;
   hiddenProblems?: HiddenProblems;

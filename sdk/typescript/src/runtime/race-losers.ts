@@ -1,15 +1,20 @@
 // A wait that has lost a `Promise.race` stays open, and would take the message that a later wait is meant to get.
 // It is withdrawn when that later wait opens. Every invocation decides this at the same point among the outcomes.
 
-import type { Invocation } from "./invocation.js";
 import { follows, type Operation, type Turn } from "./operation.js";
+
+/** The invocation, as this class sees it. */
+interface Owner {
+  readonly pending: ReadonlySet<Operation>;
+  drop(operation: Operation): void;
+}
 
 export class RaceLosers {
   /** The waits that have entered a race, with the turn of their latest race. */
   readonly #raced = new Map<Operation, Turn>();
   readonly #opened: Operation[] = [];
 
-  constructor(private readonly run: Invocation) {}
+  constructor(private readonly run: Owner) {}
 
   noteRace(wait: Operation, turn: Turn): void {
     this.#raced.set(wait, turn);

@@ -1,13 +1,25 @@
 // The promises of steps and waits. They notice whether the handler uses them.
 
-import type { Operation } from "./operation.js";
+/** An operation, as its promise sees it. */
+export interface Promised {
+  readonly owner: {
+    readonly pending: { readonly size: number };
+    notify(): void;
+    noteRace(wait: Promised): void;
+    abandon(operation: Promised, reason: unknown): void;
+  };
+  isRead: boolean;
+  readers: number;
+  repeat?: () => Promise<unknown>;
+  follow(other: Promise<unknown>): void;
+}
 
 const MAX_CONTENDERS = 16;
 
 export class TaskPromise<T> extends Promise<T> {
   static override readonly [Symbol.species] = Promise;
   /** Absent if the call was rejected before it had an effect. */
-  operation?: Operation;
+  operation?: Promised;
   isAwaited = false;
   /** It is known to be a contender of `Promise.race` or `Promise.any`. */
   isRaced = false;
@@ -46,7 +58,7 @@ export class TaskPromise<T> extends Promise<T> {
 export class SignalPromise<T> extends TaskPromise<T> {
   #isEnteringRace = false;
   /** The wait from whose promise this one is derived. */
-  #source?: Operation;
+  #source?: Promised;
 
   // A race wraps a promise unless its constructor is Promise, and `then` could not tell that wrapper from an `await`.
   static {
@@ -84,7 +96,7 @@ export class SignalPromise<T> extends TaskPromise<T> {
   }
 
   #enterRace<A, B>(
-    wait: Operation,
+    wait: Promised,
     onValue: (value: T) => A | PromiseLike<A>,
     onError?: ((reason: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
