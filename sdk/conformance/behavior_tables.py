@@ -83,9 +83,10 @@ async def returning_saves_running_steps_and_withdraws_waits(play: Play) -> None:
     await play.records("start", "charge")
     await play.signal("go")
     await play.records("commit", "top")
-    play.release("charge")
+    if not play.abandons_branches:
+        play.release("charge")
     await play.ends("completed", "charge")
-    expect((await play.steps()).get("charge"), "completed")
+    expect((await play.steps()).get("charge"), "interrupted" if play.abandons_branches else "completed")
 
 
 @row("concurrent", moves_clock=True)

@@ -14,6 +14,7 @@ from saga_generator import Node, Saga, walk
 Entry = dict[str, Any]
 
 CHILD_GRACE_S = 30
+WAITS = ("sleep", "signal", "race")
 
 
 class Ledger:
@@ -90,8 +91,9 @@ class Violation(NamedTuple):
 class Audit:
     """Checks one program. `counts` shows how much there was to check."""
 
-    def __init__(self, saga: Saga, seen: Observation) -> None:
+    def __init__(self, saga: Saga, seen: Observation, abandons_branches: bool) -> None:
         self.counts: defaultdict[str, int] = defaultdict(int)
+        self._abandons_branches = abandons_branches
         self._seen = seen
         self._calls = seen.calls()
         self._saga = saga
@@ -123,7 +125,15 @@ class Audit:
     def _is_required(self, node: Node, parents: tuple[Node, ...]) -> bool:
         """A step that lost a race may be left undone."""
         is_contender = "patience_ms" in node or (parents[-1:] and parents[-1].get("join") == "first")
-        return node["op"] == "effect" and not is_contender
+        return node["op"] == "effect" and not is_contender and not self._may_be_abandoned(parents)
+
+    def _may_be_abandoned(self, parents: tuple[Node, ...]) -> bool:
+        """A promise doesn't show whether it was forgotten or lost a race against a wait or a failure."""
+        if not self._abandons_branches or (parents[-1]["op"] != "forget" and parents[-1].get("join") != "first"):
+            return False
+        run = self._runs_of(parents)[-1]
+        waits = (around for node, around in self._nodes if node["op"] in WAITS or "patience_ms" in node)
+        return self._has_error(run) or any(self._runs_of(around)[-1] == run for around in waits)
 
     def _check_mail(self, node: Node, parents: tuple[Node, ...]) -> Iterator[Violation]:
         count = self._seen.deliveries()[node["id"]]
@@ -141,7 +151,7 @@ class Audit:
         name, calls = node["id"], self._calls[node["id"]]
         status, last = self._seen.steps.get(name, "not listed"), calls[-1]
         # Exception: reference/guarantees.md#interrupted-step
-        is_excused = "patience_ms" in node or self._saga.is_hasty
+        is_excused = "patience_ms" in node or self._saga.is_hasty or self._may_be_abandoned(parents)
         may_stop = is_excused or any(parent.get("join") == "group" for parent in parents)
         completed = [call for call in calls if call.outcome == "end"]
         if not may_stop and any(call.outcome == "stop" for call in calls):

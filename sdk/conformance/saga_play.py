@@ -15,7 +15,7 @@ from ledger import Ledger
 from run import split_commands
 from saga_generator import Block, Node, walk
 from saga_programs import FINAL_STATUSES, SLOTS, is_mail_idle, submission, wait_for_driver
-from seeded_options import PATIENCE_S
+from seeded_options import ABANDONS_HELP, PATIENCE_S
 from stage import RequestFailed, Stage
 
 HOUR_MS = 3_600_000
@@ -96,6 +96,7 @@ class Play:
         self.stage, self.program, self.task = stage, program, task
         self.entries = ledger.entries[program]
         self.run = ""
+        self.abandons_branches = False
         self._ledger = ledger
         self._patience_s = patience_s
 
@@ -314,12 +315,14 @@ async def passes(row: Row, play: Play) -> bool:
     return True
 
 
-async def check_rows(folder: Path, command: list[str], pattern: str, patience_s: float) -> bool:
+async def check_rows(folder: Path, command: list[str], options: argparse.Namespace) -> bool:
     ledger, programs = Ledger(folder / "ledger"), itertools.count()
-    rows = [each for each in ROWS if re.search(pattern, each.name)]
+    rows = [each for each in ROWS if re.search(options.name, each.name)]
 
     async def check(row: Row) -> bool:
-        return await passes(row, Play(stage, ledger, f"p{next(programs)}", row.task, patience_s))
+        play = Play(stage, ledger, f"p{next(programs)}", row.task, options.patience)
+        play.abandons_branches = options.abandons_branches
+        return await passes(row, play)
 
     async with Stage(folder, [command], SLOTS) as stage:
         await stage.start_driver(False, {"LEDGER": str(ledger.path)})
@@ -335,12 +338,13 @@ def check_drivers(description: str | None) -> int:
     parser = argparse.ArgumentParser(description=description)
     parser.add_argument("--name", default="", help="run only the rows whose names match this regular expression")
     parser.add_argument("--patience", type=float, default=PATIENCE_S, help="seconds to wait for each expected event")
+    parser.add_argument("--abandons-branches", action="store_true", help=ABANDONS_HELP)
     parser.add_argument("drivers", nargs=argparse.REMAINDER, metavar="DRIVER … [-- DRIVER …]")
     options = parser.parse_args()
     if not options.drivers:
         parser.error("pass the command that starts a driver")
     for command in split_commands(options.drivers):
         with tempfile.TemporaryDirectory() as folder:
-            if not asyncio.run(check_rows(Path(folder), command, options.name, options.patience)):
+            if not asyncio.run(check_rows(Path(folder), command, options)):
                 return 1
     return 0

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from child_processes import DEADLINE_S
 from ledger import Audit, Ledger, Observation, Violation
 from saga_generator import CANCEL, HASTY, Event, Saga, random_saga, smaller_blocks
-from seeded_options import FAILURES_SHOWN, PATIENCE_S, parse_options
+from seeded_options import ABANDONS_HELP, FAILURES_SHOWN, PATIENCE_S, parse_options
 from stage import RequestFailed, Stage
 
 CONCURRENCY = 100  # programs
@@ -157,9 +157,10 @@ class Performance:
 
 
 class Suite:
-    def __init__(self, commands: Sequence[list[str]], patience_s: float = PATIENCE_S) -> None:
+    def __init__(self, commands: Sequence[list[str]], patience_s: float = PATIENCE_S, abandons: bool = False) -> None:
         self.counts: Counter[str] = Counter()
         self._commands = commands
+        self._abandons_branches = abandons
         self._patience_s = patience_s
 
     def run(self, sagas: Sequence[Saga]) -> list[Result]:
@@ -207,7 +208,7 @@ class Suite:
             await performance.perform()
         except Stuck:
             return Result(saga, seen, [Violation("stuck", "the run", f"is {seen.status or 'not started'}")])
-        audit = Audit(saga, seen)
+        audit = Audit(saga, seen, self._abandons_branches)
         violations = list(audit.violations())
         self.counts.update({**audit.counts, seen.status: 1, "retried": seen.retried_at > 0})
         return Result(saga, seen, violations)
@@ -226,9 +227,10 @@ def explain(result: Result) -> str:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--cancellation", choices=("once", "all"), help="use only this value of the task option")
+    parser.add_argument("--abandons-branches", action="store_true", help=ABANDONS_HELP)
     options = parse_options(parser)
     cancellations = [options.cancellation] if options.cancellation else ["once", "all"]
-    suite = Suite(options.commands, options.patience)
+    suite = Suite(options.commands, options.patience, options.abandons_branches)
     for start in range(0, options.count, BATCH):
         batch = [random_saga(seed, cancellations) for seed in options.seeds[start : start + BATCH]]
         if failed := sorted(suite.run(batch), key=lambda result: len(result.seen.entries)):

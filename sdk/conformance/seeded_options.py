@@ -8,6 +8,7 @@ from run import split_commands
 FIRST_SEED = int(os.environ.get("FF_SEED", "1"))
 PATIENCE_S = 120.0
 FAILURES_SHOWN = 10
+ABANDONS_HELP = "the SDK abandons unfinished branches if its task has since received a wait's outcome or a failure"
 
 
 def parse_options(parser: argparse.ArgumentParser, can_shrink: bool = True) -> argparse.Namespace:

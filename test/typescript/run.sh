@@ -46,9 +46,9 @@ case $part in
     "$SOURCE_DIR/test/typescript/install.sh" "$SOURCE_DIR/test/typescript/frameworks" "$PWD/../typescript-frameworks"
     cd ../typescript-frameworks
     exec node --test --test-reporter=spec frameworks.test.js ;;
-  sagas) exec python3 "$conformance/saga_programs.py" "$@" node out/test/drivers/sagas.js ;;
+  sagas) exec python3 "$conformance/saga_programs.py" --abandons-branches "$@" node out/test/drivers/sagas.js ;;
   saga_recovery) exec python3 "$conformance/recovery_programs.py" "$@" node out/test/drivers/sagas.js ;;
-  behavior_tables | default_rules) exec python3 "$conformance/$part.py" "$@" node out/test/drivers/sagas.js ;;
+  behavior_tables | default_rules) exec python3 "$conformance/$part.py" --abandons-branches "$@" node out/test/drivers/sagas.js ;;
   worker_rules) exec python3 "$conformance/worker_rules.py" "$@" node out/test/drivers/rules.js ;;
   counts)
     export PYTHONPATH="$SOURCE_DIR/bench"
