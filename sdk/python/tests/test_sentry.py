@@ -72,15 +72,14 @@ def test_each_failed_run_is_one_event(events: list[Any]) -> None:
 def test_one_exception_that_fails_a_batch_is_an_event_for_each_run(events: list[Any]) -> None:
     app = App("unused.db")
 
-    @app.task(batch=3)
+    @app.task(batch=3, retries=0)
     def flush(task: Task, items: list[int]) -> None:
         decline()
 
     with TestApp(app) as test:
         runs = flush.submit_many(flush.call(number) for number in range(3))
         test.advance("1h")
-    failures = [event for event in events if "has no retries" not in event.get("logentry", {}).get("formatted", "")]
-    assert sorted(event["tags"]["flowfabric.run_id"] for event in failures) == sorted(run.id for run in runs)
+    assert sorted(event["tags"]["flowfabric.run_id"] for event in events) == sorted(run.id for run in runs)
 
 
 def test_an_exception_that_the_task_has_captured_is_not_sent_again(events: list[Any]) -> None:
