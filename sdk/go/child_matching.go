@@ -172,10 +172,11 @@ func (g *childGroup) matchByInput(inv *invocation, started []startedChild, size 
 	unmatched := g.matchEqualInputs(started)
 	unmatched = g.assignLeftovers(unmatched, indexKeys, func(child startedChild) bool { return child.InputUnknown })
 	newItems := len(filter(g.keys, func(key string) bool { return key == "" }))
-	if len(unmatched) > 0 && newItems > max(0, size-len(started)) {
-		// An operator may have corrected the inputs of failed children before a retry cleared their steps.
-		hasStep := func(child startedChild) bool { return inv.history.steps[stepID{g.name, child.Key}] != nil }
-		if !inv.claim.Lenient && slices.ContainsFunc(unmatched, hasStep) {
+	if len(unmatched) > 0 && len(started)+newItems > size && (newItems > 0 || size > 0) {
+		// An operator may have corrected the inputs of failed children before a retry cleared their steps. The new
+		// inputs need other keys, because the server would resume those children.
+		unmatched = filter(unmatched, func(child startedChild) bool { return inv.history.steps[stepID{g.name, child.Key}] != nil })
+		if len(unmatched) > 0 && newItems > 0 && !inv.claim.Lenient {
 			return invalid(g.name, "the input at index %d is new, and the list omits the input of the started child %q; "+
 				"compute the inputs in a step, so that every invocation gets the same list", slices.Index(g.keys, ""), unmatched[0].Key)
 		}
