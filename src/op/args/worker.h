@@ -340,7 +340,7 @@ struct claimed_run {
   uint64_t timeout_ms;     /* the time left until the timeout or the deadline; 0 = it has neither */
   uint64_t exposed_after;  /* an expose command with a lower started_after is a replay */
   uint64_t replays_before; /* an earlier invocation has seen the outcomes below this seq; 0 = not resumed */
-  bool lenient;            /* see op/invocation/lenient.h */
+  bool lenient;            /* see op/step/lenient.h */
   /* Set if the input may have been written for another definition than the worker's. */
   bool from_event; /* the input is the value of a published event */
   struct ff_str definition, current_definition; /* at submission, and now */
@@ -386,7 +386,7 @@ struct declared_task {
   struct ff_str cancellation; /* `all` (the default) or `once` */
   struct ff_pairs limit_by;
   struct ff_strs on, cancel_on, inherit_tags;
-  uint32_t strict; /* from workers of 0.6.0 (op/invocation/lenient.h) */
+  uint32_t strict; /* from workers of 0.6.0 (op/step/lenient.h) */
   bool no_history;
 };
 struct declared_tasks {

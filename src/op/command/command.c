@@ -6,8 +6,7 @@
 #include "base/json/json_scan.h"
 #include "op/command/requeue.h"
 #include "op/invocation/history.h"
-#include "op/invocation/lenient.h"
-#include "op/step/phase.h"
+#include "op/step/lenient.h"
 #include "op/values/value_types.h"
 
 enum { ERROR_TYPE_MAX_BYTES = 256, ERROR_MESSAGE_MAX_BYTES = 65536 };

@@ -10,9 +10,9 @@
 #include "op/execution/task_and_queue.h"
 #include "op/invocation/details.h"
 #include "op/invocation/history.h"
-#include "op/invocation/lenient.h"
 #include "op/limit/queue.h"
 #include "op/publish/subject.h"
+#include "op/step/lenient.h"
 #include "op/step/running.h"
 #include "op/step/undo.h"
 #include "op/stream/run_stream.h"
@@ -133,7 +133,10 @@ static enum ff_rc exempt_strict_run(struct tx *tx, const struct execution *x,
   if (out->lenient && key.definition.len) TRY(tx_get_task_definition(tx, &key, &definition));
   if (!definition || !definition->strict_level) return FF_OK;
   out->lenient = false;
-  tx_edit_execution(tx, x)->steps_tracked = TRACKED_WITH_PROTOCOL_2; /* it may continue as new */
+  /* It loses its definition if it continues as new. */
+  struct execution *staged = tx_edit_execution(tx, x);
+  if (staged->steps_tracked) staged->steps_tracked = TRACKED_WITH_PROTOCOL_2;
+  else staged->phase_flags |= RUN_HAD_PROTOCOL_2;
   return FF_OK;
 }
 

@@ -10,7 +10,7 @@
 #include "op/hooks.h"
 #include "op/step/approvers.h"
 #include "op/step/inbox.h"
-#include "op/step/phase.h"
+#include "op/step/lenient.h"
 
 #include <stdlib.h>
 
@@ -96,7 +96,7 @@ enum ff_rc steps_start_tracking(struct tx *tx, struct execution *x, struct step_
   enum ff_rc worst = FF_OK;
   struct step **waits = NULL;
   size_t wait_count = 0;
-  x->steps_tracked = 1;
+  x->steps_tracked = run_earlier_protocol(x);
   for (uint32_t i = 0; i < all.count; i++) {
     if (all.items[i]->saved) continue;
     struct step *s = tx_edit_step(tx, all.items[i]);
@@ -133,6 +133,7 @@ enum ff_rc steps_stop_tracking(struct tx *tx, struct execution *x, bool complete
     else step_untrack(x, s);
     s->asked_at = 0;
   }
+  run_remember_protocol(x, completed);
   x->steps_tracked = 0;
   x->open_steps = 0;
   x->step_timer_at = 0;

@@ -15,13 +15,14 @@
 
 /* The bits of execution.phase_flags, which are stored. */
 enum {
-  RUN_HAS_CLEANUP = 1,    /* a step has been marked as cleanup */
-  RUN_WAS_FORCED = 2,     /* its latest retry ignored the limit on manual retries */
-  RUN_WAS_REVOKED = 4,    /* a retry has dropped its cancellation request */
-  RUN_HAD_LOST_LEASE = 8, /* before a retry reset lease_reclaim_count */
-  RUN_HAS_NEW_INPUT = 16, /* its parent resumed it after an ancestor's step was undone */
-  RUN_HAD_BUSY_CHILD = 32, /* a finished child or its descendants may still call steps */
-  RUN_WAS_EDITED = 64,     /* its new input comes from an edit of the run or of an ancestor */
+  RUN_HAS_CLEANUP = 1,      /* a step has been marked as cleanup */
+  RUN_WAS_FORCED = 2,       /* its latest retry ignored the limit on manual retries */
+  RUN_WAS_REVOKED = 4,      /* a retry has dropped its cancellation request */
+  RUN_HAD_LOST_LEASE = 8,   /* before a retry reset lease_reclaim_count */
+  RUN_HAS_NEW_INPUT = 16,   /* its parent resumed it after an ancestor's step was undone */
+  RUN_HAD_BUSY_CHILD = 32,  /* a finished child or its descendants may still call steps */
+  RUN_WAS_EDITED = 64,      /* its new input comes from an edit of the run or of an ancestor */
+  RUN_HAD_PROTOCOL_2 = 128, /* see lenient.h */
 };
 
 enum cancel_phase {

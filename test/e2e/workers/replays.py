@@ -34,8 +34,10 @@ def only_a_run_that_protocol_1_began_is_lenient(server: Server) -> None:
         server.operation("submit", execution_kind=shop.name, offer_by_kind=True, definition="v1")
         assert "lenient" not in shop.resume(save("charge"), RELEASE)
         shop.__class__ = CurrentShop
-        for command in [save("ship"), RELEASE], [{"type": "continue_as_new"}], [DONE]:
-            assert shop.resume(*command).get("lenient", False) == expected
+        for commands in [ERROR], [save("ship"), RELEASE], [{"type": "continue_as_new"}], [DONE]:
+            assert shop.resume(*commands).get("lenient", False) == expected
+            if commands == [ERROR]:
+                retry(server, shop.run)
 
 
 def a_record_is_not_a_step(server: Server) -> None:
