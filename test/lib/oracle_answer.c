@@ -325,7 +325,8 @@ static bool create_answer(struct oracle *o, const struct history_call *call, con
     char of_kind[64];
     int len = snprintf(of_kind, sizeof of_kind, "of %.*s: %.*s", (int)kind.len, kind.ptr,
                        (int)key.len, key.ptr);
-    if (key.len && ARGS(submit)->key_by_kind) key = (struct ff_str){of_kind, (size_t)len};
+    if (key.len && kind.len && !ARGS(submit)->flow_id.ptr)
+      key = (struct ff_str){of_kind, (size_t)len};
     return created(o, RESULT(submit)->execution_id.text, RESULT(submit)->outcome,
                    ARGS(submit)->namespace_, key, ARGS(submit)->policy);
   }

@@ -17,7 +17,7 @@
 #include "store/postgres/connection.h"
 #include "store/postgres/submit_checks.h"
 
-#define REVISION "12" /* count it up with every change of the text */
+#define REVISION "13" /* count it up with every change of the text */
 
 #define RAISE(text, code) "RAISE EXCEPTION " text " USING ERRCODE='" code "';\n"
 #define REJECT(text) RAISE(text, "invalid_parameter_value")
@@ -138,9 +138,11 @@ static const char find_holder[] =
     "AND (h.rank=2 OR h.space=coalesce(latest.namespace,h.space) OR " COLD_FIELDS
     "->>'key_from_sql' IS NULL) "
     "AND CASE h.unique_until "
-    "WHEN 1 THEN " IS_UNSTARTED " WHEN 2 THEN " IS_UNFINISHED " WHEN 3 THEN at<h.unique_at "
-    "WHEN 4 THEN " IS_UNRESOLVED " "
-    "ELSE at<h.expires_at OR x.lifecycle_phase<>4 "
+    "WHEN 1 THEN " IS_UNSTARTED " WHEN 2 THEN " IS_UNFINISHED
+    " WHEN 3 THEN at<h.unique_at "
+    "WHEN 4 THEN " IS_UNRESOLVED
+    " "
+    "ELSE at<h.expires_at OR (x.lifecycle_phase<>4 OR h.rank=1 AND at-x.completed_at<86400000) "
     "AND coalesce(p.json,'')!~'\"dedup_window_ms\"[[:space:]]*:[[:space:]]*[1-9]' END "
     "ORDER BY h.rank,h.space LIMIT 1;\n"
     "    IF FOUND AND unique_until IS NULL THEN\n      RETURN holder;\n    END IF;\n";

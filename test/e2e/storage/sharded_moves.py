@@ -5,6 +5,7 @@ usage: sharded_moves.py [CASE...]
 
 from __future__ import annotations
 
+import binascii
 import json
 import os
 import uuid
@@ -58,21 +59,27 @@ class Keyed(Work):
         apply(server, claim_all(server, self.name, 2 * RUNS), FINISH)
 
 
+def create_with_queue_key(server: FfServer, queue: str, key: str) -> str:
+    """Creates a run of the task with the queue's name, whose key belongs to the queue."""
+    run = f"{{fp:{binascii.crc_hqx(queue.encode(), 0) % 256}}}:{uuid.uuid4()}"
+    server.call("create_execution", execution_id=run, lane_id=queue, execution_kind=queue, idempotency_key=key)
+    return run
+
+
 class MixedKeys(Work):
     """A key of a queue is a duplicate of a task's key only if the task is the same."""
 
-    def submit(self, server: FfServer, task: str, *, key_by_kind: bool) -> list[str]:
+    def submit(self, server: FfServer, task: str) -> list[str]:
         """Uses the same keys for every task."""
-        run = {"lane_id": self.name, "execution_kind": task, "key_by_kind": key_by_kind}
+        run = {"lane_id": self.name, "execution_kind": task}
         return [server.call("submit", **run, idempotency_key=f"{self.name}-{n}")["execution_id"] for n in range(RUNS)]
 
     def start(self, server: FfServer) -> None:
-        self.ids = self.submit(server, self.name, key_by_kind=False)
+        self.ids = [create_with_queue_key(server, self.name, f"{self.name}-{n}") for n in range(RUNS)]
 
     def resume(self, server: FfServer) -> None:
-        assert self.submit(server, self.name, key_by_kind=True) == self.ids
-        assert self.submit(server, "other", key_by_kind=False) == self.ids
-        assert set(self.submit(server, "other", key_by_kind=True)).isdisjoint(self.ids)
+        assert self.submit(server, self.name) == self.ids
+        assert set(self.submit(server, "other")).isdisjoint(self.ids)
         apply(server, claim_all(server, self.name, 2 * RUNS), FINISH)
 
 
@@ -266,7 +273,10 @@ def key_options(work: pathlib.Path) -> None:
 
     source = f"sqlite:{work}/source.db"
     with serving(source, work) as server:
-        moved = {group: submit(group) for group in ("replace", "debounce", "unique", "signal")}
+        moved = {
+            group: [create_with_queue_key(server, group, f"key{n}")[-36:] for n in range(RUNS)]
+            for group in ("replace", "debounce", "unique", "signal")
+        }
     with running(Valkey(work)) as valkey:
         ff_output("move", "-y", source, f"{valkey.url}?shards=3")
         with serving(valkey.url, work) as server:
