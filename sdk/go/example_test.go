@@ -70,10 +70,7 @@ func ExampleUndoes() {
 		}
 		return flowfabric.Do(ctx, "book flight", bookFlight)
 	})
-	trip.AfterFailure(func(ctx context.Context, run flowfabric.FailedRun) error {
-		if run.NeverStarted {
-			return nil
-		}
+	trip.AfterFailure(func(ctx context.Context, _ flowfabric.FailedRun) error {
 		bookingID, _, err := flowfabric.StepResult[string](ctx, "book hotel")
 		if err != nil {
 			return err
