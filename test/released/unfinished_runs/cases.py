@@ -216,11 +216,13 @@ def rows_for(language: str, is_strict: bool) -> list[Row]:
     is_python = language == "python"
     lenient_tasks = ONCE + ALL * (is_python and not is_strict)  # the last release let these decline a request
     changed_input = a_changed_child_input_does_not_refund_the_order
+    if is_strict and language != "go":  # Go's strict definitions have the same hash as those that replace them
+        changed_input = a_changed_child_input_still_fails_a_strict_run
     return [
         *rows(a_waiting_run_continues, ALL, *STATUSES),
         *rows(a_throttled_step_and_the_step_that_holds_its_slot_run, ALL),
         *rows(reordered_children_return_their_own_results, UNDOING),
-        *rows(a_changed_child_input_still_fails_a_strict_run if is_strict else changed_input, UNDOING),
+        *rows(changed_input, UNDOING),
         *rows(a_cleanup_that_is_half_done_is_finished, ALL, "marked"),
         *rows(a_cleanup_that_is_half_done_is_finished, lenient_tasks * is_python, "unmarked"),
         *rows(a_declined_request_stays_declined, lenient_tasks),
