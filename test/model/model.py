@@ -227,6 +227,13 @@ class Key:
         """Without `until`, the key lasts for a day after its run has finished."""
         return 0 if self.until or self.run.is_deleted else self.run.finished_at + KEY_WINDOW
 
+    def observe_extension(self, now: int, response: Response) -> None:
+        """Exception: reference/policies.md#retention. Deleting the run may or may not end that day early."""
+        end = self.run.finished_at + KEY_WINDOW
+        if self.run.is_deleted and not self.until and self.window_end <= now < end:
+            is_held = self.run.id == response.run_id or self.run.id in (response.error or "")
+            self.window_end = now + 1 if is_held else self.window_end
+
     def return_to(self, run: Run, now: int) -> None:
         """A retry neither restarts nor shortens a window."""
         if not self.is_held(now):
@@ -331,6 +338,8 @@ class Model:
         return run
 
     def submit(self, request: Request, response: Response) -> None:
+        if key := self.key_of(request):
+            key.observe_extension(self.now, response)
         action, run = request.action, self.holder(request)
         if action.invalid:
             self.features.add("invalid")

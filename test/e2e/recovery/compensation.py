@@ -336,7 +336,7 @@ def a_revoked_request_is_revoked_in_children(server):
     bank.receive_request()
     bank.do(fail("refund"), raised("refund"))
     shop.do(CANCELLED)
-    retry(server, run)
+    retry(server, run, force=True)
     assert "cancel_requested" not in shop.resume(child("pay", bank)) | bank.resume()
 
 
@@ -544,12 +544,11 @@ def commands_warn(server):
     assert re.search(r'warning .*"release"', server.ff("get", run).stdout)
 
 
-def changed_inputs_warn_once(server):
+def a_child_keeps_its_first_digest(server):
     shop = Shop(server)
     shop.begin()
-    results = [shop.do(child("pay", shop, inputs_digest=digest)) for digest in (":1", ":1", "k2:2", ":2", ":3")]
-    assert [warnings(result) for result in results] == [[], [], [], [("child_inputs_changed", "pay")], []]
-    assert results[-1]["step"]["inputs_digest"] == ":1"
+    results = [shop.do(child("pay", shop, inputs_digest=digest)) for digest in (":1", ":2")]
+    assert [(result["step"]["inputs_digest"], warnings(result)) for result in results] == [(":1", [])] * 2
 
 
 def retries_warn(server):
@@ -559,7 +558,8 @@ def retries_warn(server):
     assert warnings(retry(server, run, dry_run=True, from_step="charge")) == [("consumed_wait_cleared", "paid")]
     assert warnings(retry(server, run, dry_run=True)) == [("undeclared_undo", "charge")]
     for flag in "--dry-run", "--yes":
-        assert re.search(r'warning: .*"charge".*--fresh', server.ff("retry", "--task", shop.name, flag).stderr)
+        assert "have no `undoes`" in server.ff("retry", "--task", shop.name, flag).stderr
+    assert re.search(r'warning: .*"charge".*--fresh', server.ff("retry", run, "--force").stderr)
     assert names(shop.resume()) == ["charge", "paid"]
 
     for refund in save("refund"), {"type": "start_step", "name": "refund"}:
@@ -581,9 +581,17 @@ def an_undecryptable_value_names_its_wait(server):
 # ---- other retry rules ----
 
 
-def the_suggested_retry_keeps_handled_failures(server):
+def a_retry_keeps_handled_failures(server):
+    shop = Shop(server)
+    run = shop.begin(fail("call", key="1"), save("refund"), fail("call", key="2"), raised("call", key="2"))
+    assert warnings(retry(server, run)) == []
+    assert names(shop.resume()) == ["call1", "refund"]
+
+
+def the_suggested_retry_keeps_handled_failures(server):  # of a run without a registered task
     for follow in retry_as_ff_suggests, retry_as_previewed:
         shop = Shop(server)
+        shop.name += "-unregistered"
         run = shop.begin(fail("call", key="1"), save("refund"), fail("call", key="2"), raised("call", key="2"))
         plan = retry(server, run, dry_run=True)
         assert (plan["alternative_step"], plan["alternative_key"], warnings(plan)) == ("call", "1", [])
@@ -635,7 +643,7 @@ def a_resumed_child_keeps_its_start_time(server):  # WP-26
     shop.resume(start)
     assert (status(server, payment), get(server, payment)["resumes_at"]) == ("scheduled", start_at)
     server.ok("POST", f"/v1/runs/{payment}/cancel")
-    assert retry(server, payment)["status"] == "queued"
+    assert retry(server, payment, force=True)["status"] == "queued"
 
 
 def a_retry_exposes_values_again(server):
@@ -710,10 +718,11 @@ CASES = [
     a_timeout_does_not_overtake_the_request,
     children_that_clean_up_are_spared,
     the_backoff_of_cleanup_extends_the_timeout,
-    changed_inputs_warn_once,
+    a_child_keeps_its_first_digest,
     retries_warn,
     a_child_that_outlasts_the_wait_warns,
     an_undecryptable_value_names_its_wait,
+    a_retry_keeps_handled_failures,
     the_suggested_retry_keeps_handled_failures,
     the_suggested_retry_resumes_all_failed_children,
     the_worker_compares_an_encrypted_input,

@@ -131,19 +131,16 @@ def an_empty_declaration_covers_one_failure(server):
     assert warnings(retry(server, run)) == []
     shop.resume(*FAILS)
     shop.handle(DONE)
-    assert warnings(retry(server, run)) == [("undeclared_undo", "charge")]
+    assert warnings(retry(server, run, force=True)) == [("undeclared_undo", "charge")]
     retry(server, shop.run, fresh=True)
     shop.handle(undo_all())  # the run has been retried, but there is nothing to undo
 
 
-def a_name_that_no_step_has_warns(server):
-    for name, expected in ("chrage", [("undo_key_mismatch", "chrage")]), ("ship", []), ("mail", []):
-        shop = NewShop(server)
-        run = shop.begin(save("charge"), *FAILS)
-        shop.handle(undo(name), save("refund"), DONE)
-        retry(server, run)
-        shop.resume(save("ship"), save("mail"))
-        assert warnings(shop.do(DONE)) == warnings(get(server, run)) == expected
+def a_forced_retry_warns_of_a_name_that_no_step_has(server):
+    shop = NewShop(server)
+    run = shop.begin(save("charge"), *FAILS)
+    shop.handle(undo("chrage"), save("refund"), DONE)
+    assert warnings(retry(server, run, force=True)) == warnings(get(server, run)) == [("unknown_undo", "chrage")]
 
 
 def fail_refund(server, ending, **definition):
@@ -263,7 +260,7 @@ ON_EVERY_STORE = [
     the_latest_undo_of_a_key_decides_its_prefix,
     every_child_stops_first_and_is_replaced,
     an_empty_declaration_covers_one_failure,
-    a_name_that_no_step_has_warns,
+    a_forced_retry_warns_of_a_name_that_no_step_has,
     an_incomplete_undo_is_stuck_until_it_is_resolved,
     a_handler_is_left_to_a_worker_that_is_new_enough,
     only_the_undos_of_an_immediate_handler_wait,

@@ -109,7 +109,7 @@ def a_retry_with_keep_keeps_the_attempts_of_a_step(server: Server) -> None:
     shop = Shop(server, **HOURLY)
     run = shop.begin(fail("charge", final=False))
     server.ok("POST", f"/v1/runs/{run}/cancel", {})
-    retry(server, run, keep=True)
+    retry(server, run, keep=True, force=True)
     assert shop.resume()["history"]["steps"][0]["attempts"] == 1
 
 

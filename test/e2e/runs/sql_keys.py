@@ -180,7 +180,7 @@ def released_keys(work: pathlib.Path) -> None:
         for run_id in (reused, foreign):
             server.call("cancel_execution", execution_id=run_id)
         postgres.sql(expire)
-        assert by_sql("foreign") == foreign, "its run finished less than a day ago"
+        assert uuid_of(by_sql("foreign")) == uuid_of(foreign), "its run finished less than a day ago"
         postgres.sql("UPDATE flowfabric.execution SET completed_at = completed_at - 86400000, version = version + 1")
         assert by_sql(AWKWARD) == reused
         server.call("run_scanner", name="dedup_sweep")

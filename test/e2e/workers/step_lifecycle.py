@@ -59,7 +59,7 @@ def interrupted_steps_and_late_results(server):
     assert (preview["kept"], preview["uncertain"]) == (1, True)
     assert preview["runs"][0]["repeated_steps"] == [{"name": "mail", "status": "interrupted"}]
 
-    server.ok("POST", f"/v1/runs/{run}/retry")
+    server.ok("POST", f"/v1/runs/{run}/retry", {"force": True})
     assert problem(worker.apply(lease, {**save, "name": "mail", "late": True})[0]) == ("lease_lost", None)
     assert [step["value"] for step in worker.claim()["history"]["steps"]] == [7]
 
@@ -240,8 +240,9 @@ def retry_after_cleanup_starts_over(server):
     preview = server.ok("POST", f"/v1/runs/{run}/retry", {"dry_run": True})
     assert (preview["fresh"], preview["kept"], "from_step" in preview) == (True, 0, False)
     assert "this plan needs --fresh" in server.ff("retry", run, "--dry-run").stdout
-    suggestion = shlex.split(server.ff("retry", run).stderr.splitlines()[-1])
-    assert (suggestion[-1], server.ff(*suggestion[1:]).returncode) == ("--fresh", 0)
+    assert "--force" in server.ff("retry", run).stderr
+    suggestion = shlex.split(server.ff("retry", run, "--force").stderr.splitlines()[-1])
+    assert ("--fresh" in suggestion, server.ff(*suggestion[1:]).returncode) == (True, 0), suggestion
     assert (worker.claim()["run"], statuses(server, run)) == (run, {})
 
 

@@ -275,7 +275,7 @@ def malformed_requests(server: Server) -> None:
         assert server.request("POST", path, {"wroker": "w"}).problem == (422, "invalid_input", "wroker")
         assert server.request("GET", path).status == 405
     assert server.request("POST", "/v1/worker/other", {}).status == 404
-    newer = worker.request("register", novelty=1, protocol=2)
+    newer = worker.request("register", novelty=1, protocol=3)
     assert newer.problem == (400, "invalid_input", "protocol")
     assert "upgrade the server" in newer.text
     assert worker.request("register", **{**worker.registration, "protocol": 0}).problem[2] == "protocol"
