@@ -168,8 +168,9 @@ static void print_replay(const struct cli *cli, const char *id, const struct ff_
   char quoted[3][300], line[1000], shown[FF_ID_MAX];
   const char *verb = cli->verb && strcmp(cli->verb->name, "retry") == 0 ? "retry" : "replay";
   if (id && ff_error_context_get(error, "fresh")) {
-    snprintf(line, sizeof line, "    ff %s %s --fresh", verb,
-             cli_quoted(cli_id(id, shown), quoted[0], sizeof quoted[0]));
+    snprintf(line, sizeof line, "    ff %s %s --fresh%s", verb,
+             cli_quoted(cli_id(id, shown), quoted[0], sizeof quoted[0]),
+             ff_error_context_get(error, "force") ? " --force" : "");
     print_clean(line);
     fputc('\n', stderr);
   }

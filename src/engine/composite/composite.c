@@ -14,6 +14,7 @@
 #include "engine/executor/lanes.h"
 #include "op/create/create.h"
 #include "op/create/order.h"
+#include "op/create/submit.h"
 #include "op/limit/admission.h"
 
 #define MANY_MAX 1000
@@ -282,7 +283,10 @@ static struct request *add_item(struct engine *e, struct creates *c, enum op_id 
 struct request *call_add_create(struct engine *e, struct creates *c,
                                 const struct ff_create_execution_args *item) {
   if (text_nonempty(item->execution_id)) return add_item(e, c, OP_create_execution, item);
-  return add_item(e, c, OP_submit, submit_of_item(&c->call->arena, item));
+  const struct ff_submit_args *submit = submit_of_item(&c->call->arena, item);
+  struct request *added = add_item(e, c, OP_submit, submit);
+  if (!added->refused) submit_scope_key_to_queue(&e->config, submit, added->prep);
+  return added;
 }
 
 enum ff_rc build_submit_many(struct engine *e, struct call *call, struct ff_error *error) {

@@ -113,7 +113,7 @@ static struct key_name name_of_key(const struct ff_create_execution_args *a,
       .kind = of_kind && text_present(a->execution_kind) ? a->execution_kind : TEXT_LIT("")};
 }
 
-/* The name that a submit with the other key_by_kind has for this key. */
+/* The name that this key has in the other scope, which is the task or the queue. */
 static struct key_name other_name(const struct op_config *config,
                                   const struct ff_create_execution_args *a,
                                   const struct create_prep *p) {
@@ -123,13 +123,28 @@ static struct key_name other_name(const struct op_config *config,
   return name_of_key(a, &other);
 }
 
-/* A task's key is found without the lane, because it decides the run's partition. In a flow, the flow decides that. */
-static void choose_key(const struct op_config *config, const struct ff_submit_args *a,
-                       struct create_prep *p) {
-  bool has_task = a->execution_kind.len || submit_has_key_options(a);
-  bool is_in_flow = text_present(a->flow_id) || a->join;
-  p->key_by_kind = has_task && !is_in_flow && text_nonempty(a->idempotency_key);
-  if (p->key_by_kind) p->id.partition = key_partition(a->idempotency_key, config);
+/* For a run outside flows. A task's key is found without the lane, because it decides the run's partition. */
+static void place_by_key(const struct op_config *config, const struct ff_create_execution_args *a,
+                         bool is_key_of_task, struct submit_prep *p) {
+  bool has_key = text_nonempty(a->idempotency_key);
+  p->create.key_by_kind = is_key_of_task && has_key;
+  p->create.id.partition = p->create.key_by_kind
+                               ? key_partition(a->idempotency_key, config)
+                               : partition_of_lane(p->create.lane, config->flow_partitions);
+  if (has_key) p->key = name_of_key(a, &p->create);
+  /* The router has chosen the shard, so that one queue spreads over all of them. */
+  if (!p->create.key_by_kind)
+    p->create.id.partition = config_own_partition(config, p->create.id.partition);
+  if (!has_key) return;
+  p->other = other_name(config, a, &p->create);
+  submission_ids_of(config, &p->key, p->create.lane, &p->from_sql);
+}
+
+void submit_scope_key_to_queue(const struct op_config *config, const struct ff_submit_args *args,
+                               struct submit_prep *p) {
+  if (!p->create.key_by_kind) return;
+  struct ff_create_execution_args a = submit_as_create(args, 0);
+  place_by_key(config, &a, false, p);
 }
 
 enum ff_rc submit_prepare(const struct op_config *config, const void *args, void *prep,
@@ -148,16 +163,8 @@ enum ff_rc submit_prepare(const struct op_config *config, const void *args, void
   request_id_prepare(submit, p, arena);
   p->create.delay_lasts = submit->delay_ms || submit->debounce_ms;
   p->create.deadline_lasts = submit->deadline_ms != 0;
-  p->create.id.partition = partition_of_lane(p->create.lane, config->flow_partitions);
-  choose_key(config, submit, &p->create);
   if (!text_present(submit->flow_id) && !submit->join) {
-    if (text_nonempty(a.idempotency_key)) p->key = name_of_key(&a, &p->create);
-    /* The router has chosen the shard, so that one queue spreads over all of them. */
-    if (!p->create.key_by_kind)
-      p->create.id.partition = config_own_partition(config, p->create.id.partition);
-    if (!p->key.key.len) return FF_OK;
-    p->other = other_name(config, &a, &p->create);
-    submission_ids_of(config, &p->key, p->create.lane, &p->from_sql);
+    place_by_key(config, &a, submit->execution_kind.len || submit_has_key_options(submit), p);
     return FF_OK;
   }
   TRY(flow_id_parse(submit->flow_id, config, &p->flow, e));

@@ -56,6 +56,9 @@ static inline bool submit_is_redirected(const struct submit *s) {
 
 /* ---- create.c ---- */
 
+/* After submit_prepare, for an item of create_executions, whose key belongs to its queue as in create_execution. */
+void submit_scope_key_to_queue(const struct op_config *, const struct ff_submit_args *,
+                               struct submit_prep *);
 enum ff_rc submit_prepare(const struct op_config *, const void *args, void *prep, struct arena *,
                           struct ff_error *) MUST_USE;
 void submit_declare(struct declare *, const void *args, const void *prep);

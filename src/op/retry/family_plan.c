@@ -242,11 +242,13 @@ static void check_child_handlers(struct planner *p) {
 static void check_kept_steps(struct planner *p, const struct planned_run *run) {
   static const struct {
     const char *code, *before, *after;
-  } hazards[] = {
-      {"undeclared_undo", "an after_failure handler without `undoes` may have undone step", ""},
-      {"undo_key_mismatch", "an undo with another key may have undone step", ""},
-      {"unknown_undo", "`undoes` names step", ", which the run doesn't have"},
-      {"retried_after_cleanup", "the cleanup step", " may have undone earlier steps"}};
+  } hazards[] = {{"undeclared_undo",
+                  "an after_failure handler has no step with `undoes`, which an alert sets to [], "
+                  "and may have undone step",
+                  ""},
+                 {"undo_key_mismatch", "an undo with another key may have undone step", ""},
+                 {"unknown_undo", "`undoes` names step", ", which the run doesn't have"},
+                 {"retried_after_cleanup", "the cleanup step", " may have undone earlier steps"}};
   enum { NAME_SHOWN_BYTES = 64 };
   for (size_t i = 0; i < run->plan.warnings.count; i++)
     for (size_t k = 0; k < ARRAY_LEN(hazards); k++) {

@@ -244,6 +244,7 @@ static enum ff_rc reject_after_cleanup(struct retry_plan *p, const struct step *
                               "steps, so retry with fresh",
                               TEXT_ARG(latest->name));
   error_context(e, "fresh", "true");
+  if (p->request.args.force) error_context(e, "force", "true");
   return rc;
 }
 

@@ -120,7 +120,7 @@ def python_approvers(work: pathlib.Path) -> None:
             check_only_finance_answers(api, run, "p", "payout")
             api.ok(f"runs/{run}/cancel", {})
             api.await_status(run, "cancelled")
-            api.ok(f"runs/{run}/retry", {})
+            api.ok(f"runs/{run}/retry", {"force": True})
             check_only_finance_answers(api, run, "p", "payout")
             App(api.url, token=FINANCE).find(run).reject("pay", by="Ada")
             assert app.find(run).result(120) is False

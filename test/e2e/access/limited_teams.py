@@ -47,7 +47,11 @@ def duplicate_key_does_not_return_another_teams_run(server: Server) -> None:
     for number in range(8):
         fields = {"lane_id": "shared", "idempotency_key": f"order-{number}"}
         server.operation("submit", execution_kind="mail.send", **fields)
-        expect_forbidden(post(server, "ops/submit", execution_kind="billing.keyed", **fields))
+        assert "Created" in post(server, "ops/submit", execution_kind="billing.keyed", **fields).json
+        fields["idempotency_key"] += "-of-queue"
+        server.operation("create_executions", items=[{"execution_kind": "mail.send", **fields}])
+        items = [{"execution_kind": "billing.keyed", **fields}]
+        assert "forbidden" in post(server, "ops/create_executions", items=items).text
 
 
 def children_and_event_waits_stay_within_the_limits(server: Server) -> None:

@@ -72,7 +72,7 @@ def undo_and_rerun(scene):
     tasks = [{"name": scene.name + suffix, "lane_id": scene.name} for suffix in ("", ".after_failure")]
     handler = {"features": ["compensation"], "options": [{"after_failure": True}, {}]}
     scene.call("register_tasks", **scene.worker, **handler, liveness_ttl_ms=HOUR_MS, tasks=tasks)
-    scene.submit().change("cancel_execution").claim()
+    scene.submit().claim().send({"type": "finish", "error": {"type": "Down"}}).claim()
     scene.send({"type": "start_step", "name": "refund"}, extras=[{"undoes": ["charge"]}])
     scene.send({"type": "save_step", "name": "refund"}, FINISH).change("replay_execution")
     scene.register().claim()  # a rollback to an SDK without the feature

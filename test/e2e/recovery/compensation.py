@@ -132,7 +132,7 @@ def every_retry_redoes_undone_steps(server):  # WP-21
         prefixes |= {claimed["idempotency_prefix"], claimed["redone"][0]["idempotency_prefix"]}
     assert len(prefixes) == 4
     shop.handle(DONE)
-    retry(server, run)
+    retry(server, run, force=True)
     again = shop.resume(raised("ship"))
     assert (again["redone"], names(again)) == (claimed["redone"], ["charge1", "charge2"])
     shop.handle(undo("charge", key="2"), ERROR)
@@ -213,11 +213,11 @@ def a_retry_of_the_handler_keeps_its_other_undos(server):
 
 
 def an_undo_with_another_key_warns(server):
-    for name, key, is_missed in ("charge", "", True), ("charge", "1", False), ("book", "", False):
+    for key, is_missed in ("", True), ("1", False):
         shop = Shop(server, after_failure=True)
         run = shop.begin(save("charge", key="0"), save("charge", key="1"), ERROR)
-        shop.handle(undo(name, key=key), save("refund", key=key), DONE)
-        assert warnings(retry(server, run)) == [("undo_key_mismatch", "charge")] * is_missed
+        shop.handle(undo("charge", key=key), save("refund", key=key), DONE)
+        assert warnings(retry(server, run, force=is_missed)) == [("undo_key_mismatch", "charge")] * is_missed
 
 
 def a_manual_retry_after_cleanup_warns(server):
@@ -438,7 +438,7 @@ def signals_during_cleanup_reach_a_new_run(server):
         server.submit(shop.name, key="chat", signal={"name": "message", "value": "after"})
         shop.do(*cleanup, CANCELLED)
         if not cleanup:
-            retry(server, run)
+            retry(server, run, force=True)
         shop.resume()
         read = shop.do({"type": "take_signals", "name": "read", "signal": "message"})["step"]["value"]
         assert (shop.run == run, read) == ((False, ["after"]) if cleanup else (True, ["before", "after"]))
@@ -532,7 +532,7 @@ def commands_warn(server):
     for expected, *commands in [
         (None, save("charge"), ERROR),
         (None, save("charge"), release, {**DONE, "unused": [{"name": "charge"}]}),
-        (("retried_after_cleanup", "release"), release, ERROR),
+        (None, release, ERROR),
         (("cleanup_not_reached", "release"), release, {**DONE, "unused": [{"name": "release"}]}),
         (("steps_not_reached", "charge"), save("charge"), {**CANCELLED, "unused": [{"name": "charge"}]}),
         (None, release, PAID, {"type": "reject", "name": "paid"}),
