@@ -7,7 +7,7 @@ import logging
 from collections.abc import Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, Protocol, TypeVar
 
-from ._client.finding import find_run_id
+from ._client.finding import find_same_run_id
 from ._client.observed_submission import ObservedSubmission
 from ._client.recorded_submission import RecordedSubmission
 from ._client.recording import as_part_of_call, current_recorder, outlast_cancellation
@@ -293,6 +293,8 @@ class Submitter(Generic[P, R]):
     def find(self, key: str) -> Run[R]:
         """Return an existing run of this task. If several runs have had the key, this is the newest.
 
+        A replay of a task finds the same run again.
+
         Args:
             key: The key that the run was submitted with, or its `Run.id`.
 
@@ -308,7 +310,7 @@ class Submitter(Generic[P, R]):
         return await client.aperform(self._find(client, key))
 
     def _find(self, client: Client, key: str) -> Exchange[Run[R]]:
-        return Run(client, (yield from find_run_id(key, self.name)), self._return_type)
+        return Run(client, (yield from find_same_run_id(key, self.name)), self._return_type)
 
     def _submit(self, calls: list[Call[R]]) -> list[Run[R]]:
         client = self.app.connect()

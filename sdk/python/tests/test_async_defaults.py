@@ -141,3 +141,116 @@ def test_waits_that_never_raced_keep_their_order(app: App, clock: TestApp) -> No
         clock.advance("1m")
         run.signal("vote", vote)
     assert run.result() == [0, 1, 2]
+
+
+@pytest.mark.parametrize("race", ["wait", "wait with a timeout", "as_completed", "timeout of a signal"])
+def test_a_loser_in_its_backoff_starts_nothing_more(app: App, clock: TestApp, race: str) -> None:
+    ledger, branches = list[str](), list[Any]()
+
+    def reserve() -> None:
+        if not ledger:
+            raise ConnectionError
+
+    @app.task(retries=5, backoff=["1h"])
+    async def order(task: AsyncTask) -> None:
+        async def fulfil() -> None:
+            await asyncio.gather(task.step("reserve", reserve))
+            await task.step("ship", ledger.append, "ship")
+
+        branches.append(work := asyncio.create_task(fulfil()))
+        if race == "wait":
+            await asyncio.wait([work, asyncio.create_task(task.sleep("due", "1m"))], return_when="FIRST_COMPLETED")
+        elif race == "wait with a timeout":
+            await asyncio.wait([work], timeout=60)
+        elif race == "as_completed":
+            await next(asyncio.as_completed([work, task.sleep("due", "1m")]))
+        else:
+            with pytest.raises(TimeoutError):
+                await task.signal("paid", timeout="1m")
+        await task.step("refund", ledger.append, "refund")
+
+    run = order.submit()
+    clock.advance("1d")
+    assert (run.status, ledger) == ("completed", ["refund"])
+
+
+def test_the_failure_of_a_loser_is_ignored(app: App, clock: TestApp) -> None:
+    @app.task
+    async def quote(task: AsyncTask) -> int:
+        answered = asyncio.Event()
+
+        async def fail_later() -> int:
+            await answered.wait()
+            raise NonRetryable("unavailable")
+
+        answer = await next(asyncio.as_completed([task.step("a", int, 1), task.step("b", fail_later)]))
+        answered.set()
+        return answer
+
+    assert quote.run() == 1
+
+
+@pytest.mark.parametrize("is_saved", [False, True])
+def test_a_heartbeat_does_not_keep_the_run_open(app: App, clock: TestApp, is_saved: bool) -> None:
+    beats, branches = list[int](), list[Any]()
+
+    @app.task
+    async def job(task: AsyncTask) -> None:
+        async def beat() -> None:
+            for key in range(9):
+                await task.options(key=key).step("beat", beats.append, key)
+                await (task.options(key=key).sleep("pause", "1m") if is_saved else asyncio.sleep(0.1))
+
+        branches.append(asyncio.create_task(beat()))
+
+    run = job.submit()
+    clock.advance("1h")
+    assert (run.status, beats) == ("completed", [0, 1] if is_saved else [0])
+
+
+def test_a_forgotten_branch_continues_after_a_submission(app: App, clock: TestApp) -> None:
+    ledger, branches = list[str](), list[Any]()
+
+    @app.task
+    async def mail(task: AsyncTask) -> None: ...
+
+    @app.task
+    async def order(task: AsyncTask) -> None:
+        async def notify() -> None:
+            await task.step("load", str)
+            await mail.asubmit()
+            await task.step("audit", ledger.append, "audit")
+
+        branches.append(asyncio.create_task(notify()))
+
+    order.run()
+    assert ledger == ["audit"]
+
+
+def test_a_new_step_does_not_restart_a_timeout(app: App, clock: TestApp) -> None:
+    steps = ["load"]
+
+    @app.task
+    async def order(task: AsyncTask) -> None:
+        for name in steps:
+            await task.step(name, str)
+        with pytest.raises(asyncio.TimeoutError):
+            await asyncio.wait_for(task.signal("paid"), 3600)
+
+    run = order.submit()
+    clock.advance("1m")
+    steps.append("audit")
+    clock.advance("1h")
+    assert run.status == "completed"
+
+
+def test_wait_for_around_a_step_does_not_count_its_backoff(app: App, clock: TestApp) -> None:
+    replies = iter(["unavailable", "7"])
+
+    @app.task(retries=1, backoff=["1m"])
+    async def order(task: AsyncTask) -> int:
+        return await asyncio.wait_for(task.step("call", lambda: int(next(replies))), 30)
+
+    run = order.submit()
+    clock.advance("1h")
+    assert run.result() == 7

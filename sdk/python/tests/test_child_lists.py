@@ -158,3 +158,42 @@ def test_dicts_may_share_a_name_and_trade_keys(
         return [task.all("send", {name: send.call(name) for name in page}) for page in pages]
 
     assert (parent.run(), sorted(sent)) == ([{"a": "A"}, {"b": "B", "c": "C"}], list("abc"))
+
+
+def test_a_new_field_does_not_replace_a_child(app: App, clock: TestApp) -> None:
+    versions = iter([{}, {"priority": 0}])
+
+    @app.task
+    def ship(task: Task, row: dict[str, int]) -> dict[str, int]:
+        return row
+
+    @app.task
+    def parent(task: Task) -> list[dict[str, int]]:
+        fields = next(versions)
+        return task.all("ship", [ship.call({"id": row, **fields}) for row in (1, 2)])
+
+    assert parent.run() == [{"id": 1}, {"id": 2}]
+
+
+def test_an_early_return_does_not_hide_a_failed_child(app: App, clock: TestApp, send: Handler[[str], str]) -> None:
+    lists = iter(["a!", ""])
+
+    @app.task
+    def parent(task: Task) -> None:
+        if names := next(lists):
+            task.all("send", map(send.call, names))
+
+    with pytest.raises(RunFailed, match="rejected"):
+        parent.run()
+
+
+def test_a_retry_accepts_new_rows_in_place_of_completed_rows(
+    app: App, clock: TestApp, send: Handler[[str], str], sent: list[str]
+) -> None:
+    lists = ["a!"]
+    run = define_parent(app, send, lists).submit()
+    with pytest.raises(RunFailed, match="rejected"):
+        run.result()
+    lists[0] = "!b"
+    run.retry()
+    assert (run.result(), sorted(sent)) == (["!", "B"], list("!!ab"))

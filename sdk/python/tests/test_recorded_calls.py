@@ -197,3 +197,80 @@ def test_keys_steps_and_hooks_may_submit(app: App, clock: TestApp) -> None:
     run = order.submit()
     clock.advance("1h")
     assert (run.status, len(list(app.runs(task="echo")))) == ("completed", 3)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "status"),
+    [
+        ({"order": 7}, {"order": 7, "locale": "en"}, "completed"),
+        ({"at": "2020-01-01T00:00:00"}, {"at": "2021-01-01T00:00:00"}, "completed"),
+        ({"token": "x"}, {"token": "y"}, "failed"),
+    ],
+    ids=["new field", "old date", "new value"],
+)
+def test_several_changed_calls_are_not_sent_again(
+    app: App, clock: TestApp, before: dict[str, Any], after: dict[str, Any], status: str
+) -> None:
+    mail, versions = app.task(echo), iter([before, after])
+
+    @app.task
+    def order(task: Task) -> None:
+        fields = next(versions)
+        for name in "ab":
+            mail.submit({"to": name, **fields})
+        task.sleep("pause", "1h")
+
+    run = order.submit()
+    clock.advance("2h")
+    assert (run.status, len(list(app.runs(task="echo")))) == (status, 2)
+
+
+def test_a_new_step_does_not_make_a_call_with_a_timestamp_new(app: App, clock: TestApp) -> None:
+    mail, versions = app.task(echo), iter(["a", "ab"])
+
+    @app.task
+    def order(task: Task) -> None:
+        for name in next(versions):
+            task.step(name, str)
+        mail.submit(time.time())
+        task.sleep("pause", "1h")
+
+    run = order.submit()
+    clock.advance("2h")
+    assert (run.status, len(inputs(app))) == ("completed", 1)
+
+
+def test_a_retry_submits_again_if_the_submitted_run_has_failed(app: App, clock: TestApp) -> None:
+    replies = iter(["unavailable", "7"])
+
+    @app.task
+    def render(task: Task) -> int:
+        return int(next(replies))
+
+    @app.task(retries=1)
+    def report(task: Task) -> int:
+        run = render.submit()
+        task.sleep("pause", "1h")
+        pages = run.result()
+        task.sleep("cool off", "1h")
+        return pages
+
+    run = report.submit()
+    clock.advance("1d")
+    assert run.result() == 7
+
+
+def test_a_replay_finds_the_same_run(app: App, clock: TestApp) -> None:
+    cart = app.task(echo).options(key="cart", unique_until="finished")
+
+    @app.task
+    def order(task: Task) -> list[str]:
+        ids = [cart.find("cart").id, app.find("cart").id]
+        task.sleep("pause", "1h")
+        return ids
+
+    first, run = cart.submit(), order.submit()
+    clock.advance("1m")
+    assert cart.submit().id != first.id
+    clock.advance("1h")
+    assert run.result() == [first.id] * 2

@@ -21,7 +21,7 @@ from ..hooks import Middleware
 from ..run import Run
 from ..run_counts import RunCounts
 from ..submitter import Submitter
-from .finding import RunPages, find_run_id
+from .finding import RunPages, find_run_id, find_same_run_id
 from .pausing import choose_target, read_paused, set_paused
 from .publishing import publish_event
 from .recording import outlast_cancellation
@@ -292,9 +292,9 @@ class AppClient:
         return client.place.console_url(with_token=client.clock_stands)
 
     def _find(self, client: Client, key: str) -> Exchange[Run[Any]]:
-        run_id = yield from find_run_id(key, None)
+        run_id = yield from find_same_run_id(key, None)
         answer = yield from call_operation("describe_execution", execution_id=run_id)
-        task = answer.body["execution"].get("execution_kind", "")
+        task = (answer.body.get("execution") or {}).get("execution_kind", "")
         return Run(client, run_id, lambda: self._result_type(task))
 
     def find_id(self, key: str, kind: str | None) -> str:

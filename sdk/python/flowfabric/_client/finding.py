@@ -14,12 +14,20 @@ from .._transport.exchange import Exchange, call_operation
 from ..call import is_list_of_strings
 from ..errors import BadValue, FlowFabricError, RunNotFound, ServerAway
 from ..run_counts import RunCounts
+from .recording import find_once
 
 if TYPE_CHECKING:
     from ..descriptions import RunDescription
 
 IS_ID = re.compile(r"(\d+\.|\{fp:\d+\}:)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 PAGE_RUNS = 200
+
+
+def find_same_run_id(key: object, task: str | None) -> Exchange[str]:
+    """Like `find_run_id`, but a task function finds the same run in every invocation."""
+    if not isinstance(key, str) or IS_ID.fullmatch(key):
+        return find_run_id(key, task)
+    return find_once(task, key, lambda: find_run_id(key, task))
 
 
 def find_run_id(key: object, task: str | None) -> Exchange[str]:

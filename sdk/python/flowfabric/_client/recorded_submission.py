@@ -72,4 +72,4 @@ def describe(call: Call[Any]) -> OutgoingCall:
         return f"submit {call.task}", call.options.key, call.input
     name, value = call.signal
     target = f"{call.signal_kind} {name!r} to {call.task} {call.options.key!r}"
-    return target, call.signal_key, f"[{call.input},{value}]"
+    return target, call.signal_key, f'{{"input":{call.input},"value":{value}}}'

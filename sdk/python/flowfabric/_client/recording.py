@@ -2,7 +2,7 @@
 
 import contextlib
 import uuid
-from collections.abc import Awaitable, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from contextvars import ContextVar
 from typing import Any, TypeVar
 
@@ -56,6 +56,12 @@ def send_once(call: OutgoingCall, send: Exchange[T]) -> Exchange[T]:
             recorder.remember([call], [recorded[0]], after)
     result: T = recorded[0]
     return result
+
+
+def find_once(task: str | None, key: str, find: Callable[[], Exchange[str]]) -> Exchange[str]:
+    """A replay gets the same run, even if a newer run has taken the key."""
+    run_id = yield from send_once((f"find {task or ''}", key, ""), find())
+    return (yield from find()) if run_id == UNSENT_ID else run_id
 
 
 def choose_request_key(receiver: str, name: str, text: str) -> str:

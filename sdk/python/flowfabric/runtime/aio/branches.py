@@ -28,6 +28,7 @@ from ..machine.ending import end_after_steps, release
 from ..machine.operations import FunctionStep, Listen, Operation
 from .event_loop import EventLoop, inherited_error, observer
 from .forgotten_work import ForgottenWork
+from .lineage import Lineage
 from .race_losers import RaceLosers
 from .signal_branch import SignalBranch
 from .step_execution import StepExecution
@@ -57,6 +58,7 @@ class Branches:
     _timeouts: Timeouts | None = None
     _losers: RaceLosers | None = None
     _forgotten: ForgottenWork | None = None
+    _lineage: Lineage | None = None
     _listens: dict[tuple[str, str | None], Listen] | None = None  # the oldest open one, by name and subject
     _first_receiver: Operation | None = None  # of a cancellation request
     _unaware: set[object] | None = None  # the other branches at that time and their descendants, until they receive it
@@ -122,6 +124,8 @@ class Branches:
             self._warn_of_race_loser(operation)
         if operation.branch is not self._root:
             self.forgotten_work().note_operation(operation)
+        if self._timeouts:
+            self._timeouts.note_operation(operation, {self._root, *self.lineage().ancestors(operation.branch)})
         if self._spared:
             self._resume_cancelling(operation)
         self._busy_since = None
@@ -131,7 +135,8 @@ class Branches:
             try:
                 with shield_from_anyio(operation.branch in self._spared):
                     await outcome
-                break
+                if not (self._forgotten and self._forgotten.stops_branch(operation)):
+                    break
             except asyncio.CancelledError:
                 if execution and self._is_beside_invalid_value(execution):
                     await self._finish_attempt(execution)
@@ -141,6 +146,10 @@ class Branches:
             finally:
                 del self._waiting[outcome]
             outcome = self._loop.loop.create_future()
+        if self._lineage and operation.kind == "signal":
+            step = invocation.history.steps.get(operation.id)
+            if step and step.state == "timed_out":
+                self._note_timed_out(operation.branch)
         if operation.has_cancel_record:
             self._note_receiver(operation)
             if execution:
@@ -314,6 +323,8 @@ class Branches:
                 self._unaware.add(branch)
             if self._callbacks > 1:  # the first callback starts the root, which `note_return` discards
                 branch.add_done_callback(self._note_done, context=contextvars.Context())
+                if parent := asyncio.current_task(self._loop.loop):  # a step's own asyncio task has none
+                    self.lineage().add(branch, parent)
         if not self._loop.loop.is_running():
             self._release_if_cancelled(branch)
         if not self._is_starting or self._invocation.is_ended:  # `perform` requests the first check
@@ -323,9 +334,19 @@ class Branches:
         self._branches.discard(branch)
         if self._forgotten:
             self._forgotten.note_done(branch)
+        if self._lineage:
+            self._lineage.remove(branch)
+
+    def lineage(self) -> Lineage:
+        self._lineage = self._lineage or Lineage()
+        return self._lineage
+
+    def _note_timed_out(self, branch: object) -> None:
+        if branch is self._root:
+            self.lineage().timeouts += 1
 
     def note_timeout(self, timer: asyncio.TimerHandle, callback: Callable[..., object], args: Any) -> None:
-        self._timeouts = self._timeouts or Timeouts(self._invocation, self._loop.loop)
+        self._timeouts = self._timeouts or Timeouts(self._invocation, self._loop.loop, self._note_timed_out)
         self._timeouts.add(timer, callback, args)
 
     def save_timeouts(self) -> bool:
@@ -432,7 +453,7 @@ class Branches:
                 "Move that code into a step."
             )
         for outcome, operation in self._waiting.items():
-            if not outcome.cancelled():
+            if not (outcome.cancelled() or (operation.is_closed and operation.position is not None)):
                 self._warn_if_dropped(operation)
         waiting = [operation.branch for operation in self._waiting.values()]
         for branch in dict.fromkeys([self._root, *waiting, *(self._losers.parked if self._losers else ())]):
@@ -440,14 +461,15 @@ class Branches:
                 branch.cancel()
 
     def _warn_if_dropped(self, operation: Operation) -> None:
-        if self._invocation.has_returned and isinstance(operation, FunctionStep):
+        is_loser = self._lineage and self._lineage.is_loser(operation.branch)
+        if self._invocation.has_returned and isinstance(operation, FunctionStep) and not is_loser:
             self._warn_once(
                 f"had finished before a background branch reached its step {operation.id[0]!r}, so the step did not "
                 "run. Await the branch, or cancel it if you don't need it."
             )
 
     def forgotten_work(self) -> ForgottenWork:
-        self._forgotten = self._forgotten or ForgottenWork(self._invocation)
+        self._forgotten = self._forgotten or ForgottenWork(self._invocation, self.lineage())
         return self._forgotten
 
     async def finish_forgotten_work(self) -> None:
@@ -460,9 +482,14 @@ class Branches:
             self._forgotten.raise_problem()
 
     def _has_finished_forgotten_work(self, work: ForgottenWork) -> bool:
-        if not work.returned or work.returned.done() or self._invocation.is_ended:
+        if not work.returned or self._invocation.is_ended:
             return False
-        is_busy = any(map(self.patience_s, work.active_branches()))
+        if work.returned.done():
+            work.stop_unwanted(self._waiting.values())
+            return False
+        is_busy = any(map(self.patience_s, work.wanted_branches()))
+        if not is_busy and self._invocation.is_sending_call():
+            is_busy = not all(work.is_loser(branch) for branch in self._branches if branch is not self._root)
         if is_finished := work.advance(self._waiting.values(), is_busy):
             work.returned.set_result(None)
         return is_finished

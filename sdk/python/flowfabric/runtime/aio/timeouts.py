@@ -1,19 +1,24 @@
 """Makes the timers of `asyncio.wait_for`, `asyncio.timeout`, `asyncio.wait` and AnyIO survive a suspension.
 
 Before a run is suspended, each timer's remaining time is saved as a sleep. A later invocation sets the timer again, and
-fires it when that sleep ends. A timer is identified by the last outcome that the function had received when it was set.
+fires it when that sleep ends. A timer is identified by an operation that it limits. If there is none, the last outcome
+that the function had received when it set the timer identifies it.
 """
 
 import asyncio
 import contextvars
+import hashlib
+import itertools
+import json
 import math
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from typing import Any
 
 from ..machine.history import StepId
 from ..machine.invocation import Invocation
-from ..machine.operations import Request
+from ..machine.operations import Operation, Request
+from .task_groups import awaiting_frames
 
 TIMEOUT_STEP = "asyncio timeout"
 
@@ -29,6 +34,8 @@ class SavedTimeout(Request):
 
 class Timer:
     saved: SavedTimeout | None = None
+    key: str | None = None  # exists once it limits an operation
+    innermost_of: Operation | None = None  # the latest operation that no later timer limits
 
     def __init__(self, handle: asyncio.TimerHandle, callback: Callable[..., object], args: tuple[Any, ...], after: int):
         self.handle = handle
@@ -48,13 +55,29 @@ class Timer:
         else:
             self._callback(*self._args)
 
+    def limits_one_attempt(self) -> bool:
+        """`wait_for(task.step(…))` limits a call of the step's function. Its backoff must not use up that time."""
+        step = self.innermost_of
+        if step is None or step.is_closed or step.kind != "step":
+            return False
+        branches: dict[Any, None] = dict.fromkeys([self.branch, step.branch])  # they differ before Python 3.12
+        frames = [frame for branch in branches for frame in awaiting_frames(branch.get_coro())]
+        return any(
+            caller.f_code is asyncio.wait_for.__code__ and called.f_globals.get("__name__") == "flowfabric.async_task"
+            for caller, called in itertools.pairwise(frames)
+        )
+
 
 class Timeouts:
-    """The methods other than `add` need the invocation's lock, and a function that has settled."""
+    """The methods other than `add` and `note_operation` need the invocation's lock, and a function that has settled."""
 
     last_fired: StepId | None = None
 
-    def __init__(self, invocation: Invocation, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(
+        self, invocation: Invocation, loop: asyncio.AbstractEventLoop, on_fired: Callable[[object], None]
+    ) -> None:
+        """`on_fired` receives the branch that set the timer."""
+        self._on_fired = on_fired
         self._invocation = invocation
         self._loop = loop
         self._timers: list[Timer] = []
@@ -62,6 +85,18 @@ class Timeouts:
     def add(self, handle: asyncio.TimerHandle, callback: Callable[..., object], args: tuple[Any, ...]) -> None:
         if not (self._timers and self._timers[-1].handle is handle):  # `call_later` calls `call_at`
             self._timers.append(Timer(handle, callback, args, self._invocation.delivered))
+
+    def note_operation(self, operation: Operation, branches: Container[object]) -> None:
+        """The timers of `branches` limit the operation. A replay may open operations in another order."""
+        if not operation.step_ids:
+            return
+        timers = [timer for timer in self._timers if timer.branch in branches and not timer.handle.cancelled()]
+        for depth, timer in enumerate(reversed(timers)):
+            key = hashlib.sha256(json.dumps([*operation.id, operation.ordinal, depth]).encode()).hexdigest()[:16]
+            if timer.key is None or (TIMEOUT_STEP, key) in self._invocation.history.steps:
+                timer.key = key
+        if timers:
+            timers[-1].innermost_of = operation
 
     def update(self, is_busy: Callable[[Any], bool]) -> None:
         """Withdraws the sleeps of cancelled timers, and resumes those that an earlier invocation has saved."""
@@ -71,12 +106,12 @@ class Timeouts:
         self._timers = [timer for timer in self._timers if not timer.handle.cancelled()]
         for timer, key in self._unsaved():
             step = self._invocation.history.steps.get((TIMEOUT_STEP, key))
-            if step and not (timer.branch and is_busy(timer.branch)):  # such a timer limits I/O, and not a wait
+            if step and (timer.key or not (timer.branch and is_busy(timer.branch))):  # or else it limits I/O
                 self._open(timer, key)
 
     def save(self) -> bool:
         """Returns whether there was a timer to save."""
-        unsaved = list(self._unsaved())
+        unsaved = [(timer, key) for timer, key in self._unsaved() if not timer.limits_one_attempt()]
         for timer, key in unsaved:
             self._open(timer, key)
         return bool(unsaved)
@@ -84,11 +119,15 @@ class Timeouts:
     def _unsaved(self) -> Iterator[tuple[Timer, str]]:
         counts: Counter[int] = Counter()
         for timer in self._timers:
-            if timer.saved is None and not timer.handle.cancelled():
-                while self._invocation.is_used((TIMEOUT_STEP, key := f"{timer.after}.{counts[timer.after]}")):
-                    counts[timer.after] += 1
+            if timer.saved or timer.handle.cancelled():
+                continue
+            if timer.key:
+                yield timer, timer.key
+                continue
+            while self._invocation.is_used((TIMEOUT_STEP, key := f"{timer.after}.{counts[timer.after]}")):
                 counts[timer.after] += 1
-                yield timer, key
+            counts[timer.after] += 1
+            yield timer, key
 
     def _open(self, timer: Timer, key: str) -> None:
         sleep = timer.saved = SavedTimeout(key, timer.handle.when() - self._loop.time())
@@ -96,6 +135,7 @@ class Timeouts:
         def wake() -> None:
             if sleep.error is None and sleep.step.state == "completed":
                 self.last_fired = sleep.id
+                self._on_fired(timer.branch)
                 self._loop.call_soon(timer.fire, self._loop, context=timer.context)
 
         sleep.wake, sleep.branch = wake, timer.branch

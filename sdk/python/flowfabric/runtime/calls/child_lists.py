@@ -7,7 +7,7 @@ that is all it takes. Otherwise, the items are matched by their inputs.
 import itertools
 import json
 from collections import defaultdict, deque
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
 from ..._codec.deep_json import loads
@@ -16,6 +16,7 @@ from ...call import Call
 from ...errors import BadValue, DecryptionFailed
 from ..execution.session import Session
 from ..machine.history import Fields, Step, StepId, read_value
+from ..machine.input_fields import ReshapedInputs, digest_fields
 from ..machine.invocation import Invocation
 from ..machine.operations import Machine, Operation
 from .child_dicts import TAG_PREFIX
@@ -102,14 +103,16 @@ class ChildList:
                 break
             started[index] = child
         digests = [step.inputs_digest for step in map(self._step, started) if step and step.inputs_digest]
-        size = next(filter(None, map(size_in, digests)), 0 if digests else max(len(self._calls), len(started)))
+        size = max(map(size_in, digests), default=max(len(self._calls), len(started)))
         places = self._match_inputs(started)
         new = [item for item in range(len(self._calls)) if item not in places]
         omitted = sorted(started.keys() - places.values())
         has_grown = len(started) + len(new) > size
         if has_grown:  # corrected inputs replace the children that a retry has cleared, which would resume unchanged
             omitted = [index for index in omitted if not self._is_cleared(index)]
-        if new and omitted and has_grown:
+        if has_grown and self._resumes_pending_rows(places.values(), omitted):
+            size = len(started) + len(new)
+        elif new and omitted and has_grown:
             if not self._run.is_lenient():
                 problem = f"item {new[0]} has a new input, and no item has the input of child {omitted[0]}"
                 raise self._session.fail_run(BadValue(self._name, problem, "compute the inputs in a step"))
@@ -139,11 +142,36 @@ class ChildList:
             for item, call in enumerate(self._calls)
             if (equal := by_input.get((call.task, canonical(call.input))))
         }
+        self._match_reshaped_inputs(started, places)
         unknown = [index for index, child in started.items() if child.input is None]
         in_place = {index: index for index in unknown if index < len(self._calls) and index not in places}
         places |= in_place
         leftover = [item for item in range(len(self._calls)) if item not in places]
         return places | dict(zip(leftover, (index for index in unknown if index not in in_place), strict=False))
+
+    def _match_reshaped_inputs(self, started: dict[int, StartedChild], places: dict[int, int]) -> None:
+        """Adds to `places` the items whose fields a deploy has changed. A cleared child would resume its old input."""
+        if len(places) == len(self._calls):
+            return
+        taken = set(places.values())
+        by_task: defaultdict[str, ReshapedInputs[int]] = defaultdict(ReshapedInputs)
+        for index, child in started.items():
+            if index not in taken and child.input is not None and not self._is_cleared(index):
+                by_task[child.task].add(digest_fields(child.input), index)
+        for item, call in enumerate(self._calls):
+            if item not in places and call.task in by_task:
+                found = by_task[call.task].find(digest_fields(call.input), taken.__contains__)
+                if found is not None:
+                    places[item] = found
+                    taken.add(found)
+
+    def _resumes_pending_rows(self, listed: Iterable[int], omitted: list[int]) -> bool:
+        """By the time of a manual retry, a list of pending rows has lost its completed rows and gained new ones.
+
+        It still has a failed row, unlike a list whose inputs change in every invocation and would start endlessly.
+        """
+        has_completed = all(step and step.state == "completed" for step in map(self._step, omitted))
+        return bool(omitted) and has_completed and any(map(self._is_cleared, listed))
 
     def _key(self, index: int) -> str:
         if index < len(self._index_keys):

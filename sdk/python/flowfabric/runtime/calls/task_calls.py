@@ -1,6 +1,7 @@
 """The calls that `Task` and `AsyncTask` share. Each checks its arguments and returns the operation to wait for."""
 
 import datetime
+import functools
 import logging
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -31,6 +32,7 @@ from ..failures.cause import SAVED_FIELDS, restore_cause
 from ..failures.failure import wait_timeout
 from ..machine.exposed_values import ExposedValues
 from ..machine.history import Fields, Step, StepId
+from ..machine.invocation import Invocation
 from ..machine.operations import (
     Charge,
     Children,
@@ -472,6 +474,19 @@ def finished(step: Step) -> Step:
 def child_result(step: Step, kind: Any, field: str) -> Any:
     with null_as_empty():
         return step.value(kind, field)
+
+
+def unreached_children(run: Invocation) -> list[Pending]:
+    """The function has returned. The children of a `task.all` that it has not reached count as omitted."""
+    groups: dict[str, dict[str, tuple[Fields, str]]] = {}
+    with run.lock:
+        if run.is_lenient() or run.is_ended or not run.is_live or run.cancel_reason is not None:
+            return []
+        for step in run.history.steps.values():
+            if step.inputs_digest and step.state != "completed" and not run.is_used(step.id):
+                groups.setdefault(step.id[0], {})[step.id[1]] = {}, "null"  # never sent, because the step exists
+    waits = [(Children(name, commands), commands) for name, commands in groups.items()]
+    return [Pending(children, functools.partial(raise_omitted_failure, children, keys)) for children, keys in waits]
 
 
 def raise_omitted_failure(children: Children | None, omitted: Iterable[str]) -> None:

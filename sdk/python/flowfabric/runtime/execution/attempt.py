@@ -11,12 +11,12 @@ from ..._codec.unsaved import dump_result
 from ..._encryption.commands import LIMIT_POINTERS
 from ..._telemetry.log_context import log_fields
 from ...context import running_task
-from ...errors import BadValue, CancelAsked, DecryptionFailed, TaskEnded
+from ...errors import BadValue, CancelAsked, DecryptionFailed, RunCancelled, RunFailed, TaskEnded
 from ...hooks import Outcome
 from ...retries import RetryAfter
 from ...task import Task
-from ..calls.task_calls import ContinueAsNew, undecodable_signal
-from ..failures.compensations import compensation_fields
+from ..calls.task_calls import ContinueAsNew, undecodable_signal, unreached_children
+from ..failures.compensations import compensation_fields, errors_behind
 from ..failures.failure import (
     explain_missing_retries,
     failed_step_fields,
@@ -92,6 +92,9 @@ class Attempt:
                 result = session.function(session.task, *self._args, **self._kwargs)
                 if session.invocation.pending and isinstance(session.invocation.driver, Threads):
                     session.invocation.driver.finish_forgotten_work()
+                if "history" in session.invocation.claim:
+                    for children in unreached_children(session.invocation):
+                        session.task._wait(children)
         except BaseException as problem:
             self._report_exception(problem)
         else:
@@ -121,6 +124,9 @@ class Attempt:
                     await branches.finish_forgotten_work()
                     raise
                 await branches.finish_forgotten_work()
+                if "history" in session.invocation.claim:
+                    for children in unreached_children(session.invocation):
+                        await session.task._wait(children)
         except GeneratorExit:  # the loop was closed
             raise
         except BaseException as problem:
@@ -310,6 +316,10 @@ class Attempt:
         fields.update(failed_step_fields(problem) | unusable_step_fields(problem) | unused_fields(run))
         if run.error_handlers:
             fields.update(compensation_fields(problem, run.error_handlers, run.history.steps))
+        if run.recorded_calls:
+            for error in errors_behind(problem):
+                if isinstance(error, RunFailed) and not isinstance(error, RunCancelled):
+                    run.recorded_calls.discard_submission(error.run_id)
         try:
             run.end("finish", fields, None, recorded)
         except RecursionError:  # the details came from a child in another language

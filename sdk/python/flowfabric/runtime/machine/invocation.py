@@ -318,6 +318,9 @@ class Invocation:
         """Whether one step is executing, and nothing else would be lost by releasing the run."""
         return len(self.executing) == 1 and not self.unanswered and not self.drained
 
+    def is_sending_call(self) -> bool:
+        return self._calls_in_flight > 0
+
     def has_steps(self) -> bool:
         """Waits and children are steps too."""
         return any(name not in self.adapter_steps for name, _ in itertools.chain(self._used, self.history.steps))
