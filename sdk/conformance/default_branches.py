@@ -3,7 +3,7 @@
 from typing import Any
 
 from saga_generator import Node
-from saga_play import HOUR_MS, Play, child, effect, expect, row, signal
+from saga_play import HOUR_MS, Play, catch, child, effect, expect, row, signal
 
 
 def forget(*body: Node) -> Node:
@@ -56,6 +56,17 @@ async def a_timer_that_lost_a_race_does_not_delay_the_run(play: Play) -> None:
     await play.lists("timer monday")
     await play.signal("paid")
     await play.ends("completed", "thank")
+
+
+@row("concurrent_all", moves_clock=True)
+async def a_branch_starts_nothing_after_the_timeout_of_a_wait_and_the_return(play: Play) -> None:
+    fulfil = forget(effect("reserve"), effect("ship"))
+    await play.submit(fulfil, catch(signal("paid", timeout_ms=1000)), effect("refund"), holding=["reserve"])
+    await play.records("start", "reserve")
+    await play.lists("paid")
+    await play.stage.advance(1000)
+    await release_after_return(play, "reserve")
+    await play.ends("completed", "reserve", "refund")
 
 
 async def pass_monday(play: Play) -> None:

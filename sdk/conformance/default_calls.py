@@ -100,6 +100,25 @@ async def a_single_call_that_has_changed_fails_the_run(play: Play, handling: str
     await play.delivers("a")
 
 
+@row("_all")
+async def one_of_several_calls_that_has_changed_fails_the_run(play: Play) -> None:
+    await start(play, mail := send("a", "b", varies=True))
+    play.change(mail, stamped=True)
+    await play.signal("second")
+    await play.signal("first")
+    await play.reaches("failed")
+    await play.delivers("a", "b")
+
+
+@row("_all")
+async def a_date_of_any_age_does_not_make_a_call_new(play: Play) -> None:
+    rows = ["a 2020-01-01T00:00:00Z", "b 2020-01-01T00:00:00Z"]
+    await start(play, mail := send(*rows, id="mail", varies=True))
+    play.change(mail, rows=[text.replace("2020", "2021") for text in rows])
+    await replay_twice(play)
+    await play.delivers(*rows)
+
+
 @row("_all", moves_clock=True)
 async def a_job_without_steps_sends_its_calls_in_each_attempt(play: Play) -> None:
     await play.submit(send("a"), throw())
