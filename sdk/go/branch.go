@@ -16,8 +16,11 @@ type branch struct {
 	followsCancel bool      // it has received a cancellation request, directly or through another branch
 	cutOffsSeen   int       // how many cut-offs preceded its start or its last wait for another branch
 	isAwaited     bool
-	hasLostRace   bool // Select returned another branch
-	hasWaited     bool // it has opened a sleep or a wait for a message while the task function was executing
+	hasLostRace   bool     // Select returned another branch
+	hasWaited     bool     // it has opened a sleep or a wait for a message while the task function was executing, or it loops
+	hasTimedOut   bool     // it has returned the timeout of a wait
+	timeoutsSeen  int      // the invocation's timeouts when the task function started it or its ancestor
+	lateSleeps    []string // the names of its sleeps since the task function returned
 
 	parent        *branch // nil for the task function
 	ctx           context.Context
@@ -36,6 +39,9 @@ type join struct {
 func (inv *invocation) spawn(fn func() error, onReturn func(error)) *branch {
 	b := &branch{wake: make(chan bool, 1), followsCancel: inv.current != nil && inv.current.followsCancel}
 	b.parent, b.cutOffsSeen = inv.current, len(inv.cutOffs)
+	if b.timeoutsSeen = inv.timeouts; b.parent != nil && b.parent != inv.root && !b.parent.isAwaited {
+		b.timeoutsSeen = b.parent.timeoutsSeen
+	}
 	b.main = func() {
 		protect(fn, func(err error) {
 			inv.update(func() {
@@ -161,6 +167,9 @@ func (inv *invocation) awaitFirst(ctx context.Context, targets []*branch) (int, 
 		if first >= 0 {
 			for i, b := range targets {
 				b.hasLostRace = i != first
+			}
+			if targets[first].hasTimedOut && inv.current == inv.root {
+				inv.timeouts++
 			}
 			inv.hasLosers = inv.hasLosers || len(targets) > 1
 			inv.unreadWaits = remove(inv.unreadWaits, targets[first].lastOperation)

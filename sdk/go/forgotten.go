@@ -12,6 +12,7 @@ type forgottenWork struct {
 	complete       func() // ends the invocation; set once the task function is done
 	mayAwaitTimers bool
 	failedBranches []*branch // that failed before any other branch waited for them
+	timeouts       int       // how often the task function has received the timeout of a wait
 }
 
 // completeAfterForgottenWork calls complete at once if nothing was forgotten.
@@ -19,8 +20,8 @@ func (inv *invocation) completeAfterForgottenWork(mayAwaitTimers bool, complete 
 	if inv.complete != nil {
 		return
 	}
-	inv.complete, inv.mayAwaitTimers = complete, mayAwaitTimers && !inv.claim.Lenient
-	if !slices.ContainsFunc(inv.branches, (*branch).isForgotten) {
+	inv.complete, inv.mayAwaitTimers = complete, mayAwaitTimers
+	if !slices.ContainsFunc(inv.branches, inv.isForgotten) {
 		inv.completeIfIdle()
 	}
 }
@@ -32,7 +33,7 @@ func (inv *invocation) completeIfIdle() bool {
 	if inv.complete == nil || inv.failure != nil || slices.ContainsFunc(inv.pending, isUnfinished) {
 		return false
 	}
-	if i := slices.IndexFunc(inv.failedBranches, (*branch).isForgotten); i >= 0 && !inv.claim.Lenient {
+	if i := slices.IndexFunc(inv.failedBranches, inv.isForgotten); i >= 0 {
 		inv.beginFailure(inv.failedBranches[i].err)
 	} else {
 		inv.complete()
@@ -46,25 +47,53 @@ func (inv *invocation) isForgottenWork(op *operation) bool {
 	case op.ctx.Err() != nil || op.kind == "signal" && !op.isApproval:
 		return false
 	case op.branch == nil:
-		return !op.isWait()
+		return !op.isWait() && !inv.isAbandoned(op.timeoutsSeen)
 	case op.isWait() && (!inv.mayAwaitTimers || op.branch.hasWaited):
 		return false
 	}
 	for b := op.branch; b.parent != nil && b.finishedAs == 0; b = b.parent {
-		if b.isForgotten() || slices.ContainsFunc(inv.waitersOf(b), func(waiter *branch) bool { return waiter != b.parent }) {
+		isNeededBy := func(waiter *branch) bool { return waiter != b.parent && !inv.isAbandoned(waiter.timeoutsSeen) }
+		if inv.isForgotten(b) || slices.ContainsFunc(inv.waitersOf(b), isNeededBy) {
 			return true
 		}
 	}
 	return false
 }
 
-func (b *branch) isForgotten() bool { return b.parent != nil && !b.isAwaited && b.ctx.Err() == nil }
+// isForgotten excludes a branch that the loser of a race has started.
+func (inv *invocation) isForgotten(b *branch) bool {
+	if b.parent == nil || b.isAwaited || b.ctx.Err() != nil || inv.isAbandoned(b.timeoutsSeen) {
+		return false
+	}
+	return b.parent.finishedAs != 0 || !inv.isSidelined(b.parent)
+}
+
+// isAbandoned reports whether work counts as the loser of a race. After a timeout, the task may have compensated for it.
+func (inv *invocation) isAbandoned(timeoutsSeen int) bool {
+	return timeoutsSeen < inv.timeouts || inv.claim.Lenient
+}
+
+// noteTimeout is called when an operation is delivered.
+func (inv *invocation) noteTimeout(op *operation) {
+	if s := op.steps[0]; op.branch == inv.root && op.isWait() && (s.State == "timed_out" || s.isWithdrawn() && hasDeadline(op.ctx)) {
+		inv.timeouts++
+	}
+}
+
+// noteWait takes a sleep whose name repeats after the task function has returned for a loop, such as a heartbeat.
+func (inv *invocation) noteWait(op *operation) {
+	if b := op.branch; inv.complete == nil || op.kind == "sleep" && slices.Contains(b.lateSleeps, op.name) {
+		b.hasWaited = true
+	} else if op.kind == "sleep" {
+		b.lateSleeps = append(b.lateSleeps, op.name)
+	}
+}
 
 // noteBranchError ignores the errors with which a listener ends.
 func (inv *invocation) noteBranchError(b *branch, err error) {
 	isStopped := errors.Is(err, ErrCancelRequested) && (b.hasWaited || inv.root.followsCancel) ||
 		errors.Is(err, context.Canceled) && !errors.As(err, new(*StepError))
-	if err != nil && b.isForgotten() && !isStopped && timedOutWait(err) == nil {
+	if err != nil && inv.isForgotten(b) && !isStopped && timedOutWait(err) == nil {
 		b.err, inv.failedBranches = err, append(inv.failedBranches, b)
 	}
 }

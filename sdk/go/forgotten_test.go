@@ -45,6 +45,51 @@ func TestListenersAndRemindersDoNotOutliveTheTask(t *testing.T) {
 	equal(t, j.String(), "")
 }
 
+func TestAbandonedBranchStartsNothingAfterTheTaskReturns(t *testing.T) {
+	awaitTimeout := func(ctx context.Context) error { return errorOf(proceed.Wait(ctx, ff.WithTimeout(time.Hour))) }
+	for name, abandon := range map[string]func(ctx context.Context, work func(context.Context) error){
+		"timeout": func(ctx context.Context, work func(context.Context) error) {
+			branch(ctx, work)
+			_ = awaitTimeout(ctx)
+		},
+		"timeout of a future": func(ctx context.Context, work func(context.Context) error) {
+			branch(ctx, work)
+			_, _ = branch(ctx, awaitTimeout).Wait(ctx)
+		},
+		"started by a loser": func(ctx context.Context, work func(context.Context) error) {
+			loser := branch(ctx, func(ctx context.Context) error { branch(ctx, work); return ff.Sleep(ctx, "rest", day) })
+			must(ff.Select(ctx, loser, branch(ctx, func(ctx context.Context) error { return ff.Sleep(ctx, "due", time.Hour) })))
+		},
+	} {
+		var j journal
+		reserve := job("reserve", nil, func(ctx context.Context) error { return ff.Sleep(ctx, "work", 2*time.Hour) })
+		env, run := start(t, nil, func(ctx context.Context) error {
+			abandon(ctx, func(ctx context.Context) error {
+				must(reserve.RunChild(ctx, "reserve", none{}))
+				return j.step(ctx, "ship")
+			})
+			branch(ctx, func(ctx context.Context) error { return j.step(ctx, "refund") })
+			return nil
+		}, reserve)
+		env.Advance(day)
+		reaches(t, run, ff.StatusCompleted)
+		equal(t, name+": "+j.String(), name+": refund")
+	}
+}
+
+func TestForgottenLoopStopsWhereItRepeatsASleep(t *testing.T) {
+	env, run := start(t, nil, func(ctx context.Context) error {
+		branch(ctx, func(ctx context.Context) error {
+			for beat := 0; ; beat++ {
+				check(ff.Sleep(ctx, "pause", time.Hour, ff.WithKey(beat)))
+			}
+		})
+		return nil
+	})
+	env.Advance(3 * time.Hour)
+	equal(t, must(run.Describe(t.Context())).Status, ff.StatusCompleted)
+}
+
 func TestUnobservedErrorOfABranchFailsTheRun(t *testing.T) {
 	for _, failsEarly := range []bool{false, true} {
 		env, run := start(t, nil, func(ctx context.Context) error {

@@ -33,6 +33,8 @@ func (f *Future[T]) future() *futureState { return &f.state }
 // If the task function succeeds without having waited for the future or cancelled it, the branch's steps and children
 // still finish, and its error fails the run. The branch is stopped where it waits for a signal, a request or an event.
 // If it has waited or slept before the task function returned, as a reminder does, it is also stopped where it sleeps.
+// A loop is stopped where it repeats the name of a sleep. If the task function has received the timeout of a wait since
+// it called Go, the branch is treated like a loser of [Select], and only its running step finishes.
 //
 // The steps of different branches execute in parallel. The code between steps executes in one branch at a time, and in
 // the same order in every invocation. Branches can therefore share variables without locks, but they must not wait
@@ -64,6 +66,7 @@ func Go[T any](ctx context.Context, fn func(context.Context) (T, error)) *Future
 		settle(err)
 		_, isEmpty := any(f.value).(struct{})
 		inv.noteUnreadWait(f.state.branch, !isEmpty)
+		f.state.branch.hasTimedOut = timedOutWait(err) != nil
 		inv.noteBranchError(f.state.branch, err)
 		if _, isPanic := err.(*PanicError); isPanic {
 			inv.beginFailure(err)

@@ -209,6 +209,7 @@ func (inv *invocation) deliver(op *operation) bool {
 		inv.cancellation.noteDelivery(op)
 	} else if op.err == nil {
 		inv.noteWithdrawnOutcome(op)
+		inv.noteTimeout(op)
 	}
 	inv.close(op)
 	return true

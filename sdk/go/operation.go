@@ -35,6 +35,7 @@ type operation struct {
 	awaitsBackoff bool          // the run stays on this worker until the step's retry
 	causePatience time.Duration // see awaitCause
 	ordinal       int           // counts the earlier operations on the same step
+	timeoutsSeen  int           // the invocation's timeouts when it opened
 	steps         []*step
 	unfinished    []*step
 	lastSeq       int
@@ -64,8 +65,11 @@ func (op *operation) perform(ctx context.Context) error {
 	op.ctx, op.isCleanup, op.isMarked = ctx, op.isCleanup || scope.isCleanup, scope.isCleanup
 	if caller == branchGoroutine {
 		op.branch = inv.current
-		op.branch.lastOperation, op.branch.hasWaited = op, op.branch.hasWaited || op.isWait() && inv.complete == nil
+		if op.branch.lastOperation = op; op.isWait() {
+			inv.noteWait(op)
+		}
 	}
+	op.timeoutsSeen = inv.timeouts
 	if err := inv.open(op); err != nil {
 		inv.mu.Unlock()
 		return err
