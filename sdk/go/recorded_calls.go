@@ -6,47 +6,53 @@ package flowfabric
 import (
 	"context"
 	"encoding/json"
-	"math"
-	"regexp"
+	"errors"
+	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
 const (
 	callRecordName    = "recorded calls"
 	maxCallsPerRecord = 500
+	maxFieldsPerCall  = 64
 )
 
 type callResult struct {
 	ID         string `json:"id,omitempty"`
 	Existed    bool   `json:"existed,omitempty"`
 	RequestKey string `json:"request_key,omitempty"`
+	NotFound   bool   `json:"not_found,omitempty"` // of a lookup
 }
 
 type recordedCall struct {
-	Target         string     `json:"target"`
-	Key            string     `json:"key,omitempty"`
-	Digest         string     `json:"digest"`
-	TimelessDigest string     `json:"timeless_digest"`
-	After          int        `json:"after"`
-	Result         callResult `json:"result"`
+	Target         string      `json:"target"`
+	Key            string      `json:"key,omitempty"`
+	Digest         string      `json:"digest"`
+	TimelessDigest string      `json:"timeless_digest"`
+	Fields         inputFields `json:"fields,omitempty"`
+	After          int         `json:"after"`
+	Result         callResult  `json:"result"`
 
 	input    json.RawMessage // until it is digested, which a job without steps never needs
 	isRepeat bool            // a call and a saved call have been matched
+	failure  error           // of the run that the call returned, or of a lookup that found none
 }
 
 type callLog struct {
-	savedCalls     map[callIndex][]*recordedCall // nil until the first call
-	sendingCalls   int                           // a failure or a release waits for them, so that they are saved
-	unsavedCalls   []*recordedCall
-	lastCallRecord int // the highest key of a record
+	savedCalls       map[callIndex][]*recordedCall // nil until the first call
+	identifyingPaths map[callIndex]map[string]bool // a cache
+	sendingCalls     int                           // a failure or a release waits for them, so that they are saved
+	unsavedCalls     []*recordedCall
+	lastCallRecord   int // the highest key of a record
 }
 
-// A callIndex has a target and one of the other fields.
+// A callIndex has a target and at most one of the other fields.
 type callIndex struct {
-	target, key, digest string
-	after               int // plus one
+	target, key, digest, timelessDigest string
+	after                               int // plus one
 }
 
 // A callRecorder serves one call of the client. Its zero value records nothing.
@@ -91,37 +97,88 @@ func (r callRecorder) match(calls ...*recordedCall) error {
 		if inv.savedCalls == nil {
 			continue
 		}
-		if call.computeDigests(); call.Key != "" {
-			inv.useSavedCall(call, callIndex{target: call.Target, key: call.Key})
+		if call.computeDigests(inv.claim); call.Key != "" {
+			inv.useSavedCall(call, callIndex{target: call.Target, key: call.Key}, nil)
 		} else {
-			inv.useSavedCall(call, callIndex{target: call.Target, digest: call.Digest})
+			inv.useSavedCall(call, callIndex{target: call.Target, digest: call.Digest}, nil)
 		}
 	}
-	for _, call := range calls {
-		if !call.isRepeat && call.Key == "" {
-			inv.useSavedCall(call, callIndex{target: call.Target, digest: call.TimelessDigest, after: call.After + 1})
-		}
+	// Each rule is applied to all calls before the next, looser one.
+	unkeyed := filter(calls, func(call *recordedCall) bool { return call.Key == "" && inv.savedCalls != nil })
+	for _, call := range unkeyed {
+		inv.useSavedCall(call, callIndex{target: call.Target, timelessDigest: call.TimelessDigest}, nil)
 	}
-	for _, call := range calls {
-		neighbors := inv.savedCalls[callIndex{target: call.Target, after: call.After + 1}]
-		if !call.isRepeat && call.Key == "" && len(neighbors) == 1 && !neighbors[0].isRepeat {
+	for _, call := range unkeyed {
+		inv.useSavedCall(call, callIndex{target: call.Target}, call.Fields.differsOnlyInPaths)
+	}
+	for _, call := range unkeyed {
+		if similar := inv.similarCall(call); similar != nil && inv.claim.Lenient {
+			call.repeat(similar)
+		} else if similar != nil {
 			err := invalid("input", "the call %q has another input than in an earlier invocation of this run, so it may "+
 				"be either a repeat or a new call; give the call a Key, or move it into a step", call.Target)
 			inv.beginFailure(err)
 			return err
 		}
+	}
+	for _, call := range calls {
 		call.isRepeat = call.isRepeat || inv.replay != nil // A check sends nothing.
 	}
 	return nil
 }
 
-func (inv *invocation) useSavedCall(call *recordedCall, index callIndex) {
-	for !call.isRepeat && len(inv.savedCalls[index]) > 0 {
-		saved := inv.savedCalls[index][0]
-		if inv.savedCalls[index] = inv.savedCalls[index][1:]; !saved.isRepeat {
-			saved.isRepeat, call.isRepeat, call.Result = true, true, saved.Result
+// useSavedCall takes the first unused record of the index. isEligible may be nil.
+func (inv *invocation) useSavedCall(call *recordedCall, index callIndex, isEligible func(inputFields) bool) {
+	for !call.isRepeat && len(inv.savedCalls[index]) > 0 && inv.savedCalls[index][0].isRepeat {
+		inv.savedCalls[index] = inv.savedCalls[index][1:]
+	}
+	for _, saved := range inv.savedCalls[index] {
+		if call.isRepeat {
+			return
+		}
+		if !saved.isRepeat && (isEligible == nil || isEligible(saved.Fields)) {
+			call.repeat(saved)
 		}
 	}
+}
+
+func (c *recordedCall) repeat(saved *recordedCall) {
+	saved.isRepeat, c.isRepeat, c.Result = true, true, saved.Result
+}
+
+// similarCall returns an unused record at the position of an unmatched call, if the call may be a changed form of it.
+// Only the fields that tell the records apart count, so a lone record is similar to every call.
+func (inv *invocation) similarCall(call *recordedCall) *recordedCall {
+	index := callIndex{target: call.Target, after: call.After + 1}
+	if call.isRepeat {
+		return nil
+	}
+	for _, saved := range inv.savedCalls[index] {
+		if saved.isRepeat {
+			continue
+		}
+		if inv.identifyingPaths[index] == nil {
+			inv.identifyingPaths[index] = differingPaths(inv.savedCalls[index])
+		}
+		if call.Fields.agreesInHalfOf(inv.identifyingPaths[index], saved.Fields) {
+			return saved
+		}
+	}
+	return nil
+}
+
+func differingPaths(calls []*recordedCall) map[string]bool {
+	paths, first := map[string]bool{}, calls[0].Fields
+	for _, call := range calls[1:] {
+		for _, fields := range []inputFields{first, call.Fields} {
+			for path := range fields {
+				if first[path] != call.Fields[path] {
+					paths[path] = true
+				}
+			}
+		}
+	}
+	return paths
 }
 
 // remember takes the lock.
@@ -151,12 +208,46 @@ func sendOnce(ctx context.Context, target, key string, input any, send func() (c
 	return result, err
 }
 
+// findOnce makes a replay find the same run, or none, although a newer run may have the key by then.
+func findOnce(ctx context.Context, task, keyOrID string, find func() (string, error)) (string, error) {
+	recorder := recorderFor(ctx)
+	defer recorder.close()
+	if recorder.inv == nil || keyOrID == "" {
+		return find()
+	}
+	call := newCall("find "+task, keyOrID, nil)
+	switch err := recorder.match(call); {
+	case err != nil || call.Result.ID != "":
+		return call.Result.ID, err
+	case call.Result.NotFound:
+		return "", &Error{Code: "execution_not_found", Message: "no run has the key or ID " + strconv.Quote(keyOrID)}
+	}
+	id, err := find()
+	if call.failure = err; err == nil || errors.Is(err, ErrNotFound) {
+		recorder.remember(call, callResult{ID: id, NotFound: err != nil})
+	}
+	return id, err
+}
+
+// noteRunFailure is called when task code learns that a run has not completed. It takes the lock.
+func noteRunFailure(ctx context.Context, failure *RunError) {
+	if inv := scopeOf(ctx).inv; inv != nil {
+		inv.mu.Lock()
+		defer inv.mu.Unlock()
+		for _, call := range inv.unsavedCalls {
+			if call.Result.ID == failure.RunID {
+				call.failure = failure
+			}
+		}
+	}
+}
+
 // loadCalls indexes the records of earlier invocations.
 func (inv *invocation) loadCalls() {
 	if inv.savedCalls != nil || inv.claim.History == nil {
 		return
 	}
-	inv.savedCalls = map[callIndex][]*recordedCall{}
+	inv.savedCalls, inv.identifyingPaths = map[callIndex][]*recordedCall{}, map[callIndex]map[string]bool{}
 	var records []*step
 	for _, s := range inv.history.steps {
 		if s.Name == callRecordName {
@@ -181,7 +272,7 @@ func (c *recordedCall) indexes() []callIndex {
 		return []callIndex{{target: c.Target, key: c.Key}}
 	}
 	return []callIndex{{target: c.Target, digest: c.Digest}, {target: c.Target, after: c.After + 1},
-		{target: c.Target, digest: c.TimelessDigest, after: c.After + 1}}
+		{target: c.Target, timelessDigest: c.TimelessDigest}, {target: c.Target}}
 }
 
 // saveCalls doesn't wait for the result, because the commands of a run take effect in order.
@@ -190,7 +281,7 @@ func (inv *invocation) saveCalls() {
 	for inv.unsavedCalls = nil; len(unsaved) > 0; {
 		after, count := unsaved[0].After, 0
 		for ; count < min(len(unsaved), maxCallsPerRecord) && unsaved[count].After == after; count++ {
-			unsaved[count].computeDigests()
+			unsaved[count].computeDigests(inv.claim)
 		}
 		inv.lastCallRecord++
 		id := stepID{callRecordName, strconv.Itoa(inv.lastCallRecord)}
@@ -207,33 +298,31 @@ func (inv *invocation) saveCalls() {
 // saveCallsBeforeEnding skips an ending after which the task function is not replayed from saved steps.
 func (inv *invocation) saveCallsBeforeEnding(outcome Outcome) {
 	if len(inv.unsavedCalls) > 0 && outcome != OutcomeCompleted && outcome != OutcomeContinued && len(inv.history.steps) > 0 {
+		if outcome == OutcomeFailed && inv.failure != nil {
+			inv.unsavedCalls = slices.DeleteFunc(inv.unsavedCalls, inv.failsBecauseOf)
+		}
 		inv.saveCalls()
 	}
 }
 
-func (c *recordedCall) computeDigests() {
+// failsBecauseOf reports whether the call's outcome has failed the attempt, so that a retry must make the call again.
+func (inv *invocation) failsBecauseOf(call *recordedCall) bool {
+	return call.failure != nil &&
+		(errors.Is(inv.failure, call.failure) || strings.Contains(inv.failure.Error(), call.failure.Error()))
+}
+
+func (c *recordedCall) computeDigests(claim *claimedRun) {
 	if c.Digest != "" {
 		return
 	}
-	c.Digest = sha256Hex(string(c.input))[:32]
-	c.TimelessDigest, c.input = sha256Hex(blankCurrentTimes(string(c.input), time.Now()))[:32], nil
-}
-
-var timeOrNumber = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)?|\d{10,}(\.\d+)?`)
-
-// blankCurrentTimes removes what looks like a reading of the clock, which differs in each invocation.
-func blankCurrentTimes(text string, now time.Time) string {
-	return timeOrNumber.ReplaceAllStringFunc(text, func(match string) string {
-		if number, err := strconv.ParseFloat(match, 64); err == nil {
-			for _, perSecond := range []float64{1, 1e3, 1e6, 1e9} {
-				if math.Abs(number/perSecond-float64(now.Unix())) <= time.Hour.Seconds() {
-					return ""
-				}
-			}
-		} else if at, err := time.Parse("2006-01-02 15:04", match[:10]+" "+match[11:16]); err == nil &&
-			now.Sub(at).Abs() <= 24*time.Hour {
-			return ""
+	createdAt := time.UnixMilli(claim.CreatedAt)
+	c.Digest, c.TimelessDigest = sha256Hex(string(c.input))[:32], sha256Hex(blankTimes(string(c.input), createdAt))[:32]
+	if c.Key == "" {
+		leaves := fieldsOfInput(c.input)
+		c.Fields = inputFields{}
+		for _, path := range slices.Sorted(maps.Keys(leaves))[:min(len(leaves), maxFieldsPerCall)] {
+			c.Fields[path] = sha256Hex(blankTimes(leaves[path], createdAt))[:8]
 		}
-		return match
-	})
+	}
+	c.input = nil
 }

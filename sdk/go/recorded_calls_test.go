@@ -61,6 +61,95 @@ func TestChangedInputOfALoneCallFailsTheRunEvenIfIgnored(t *testing.T) {
 	matches(t, err, nil, "give the call a Key, or move it into a step")
 }
 
+type fields = map[string]any
+
+func TestCallIsRecognizedAfterADeployChangesItsFields(t *testing.T) {
+	mails, err := mailsOf(t, func(mail func(any, string), invocation int) {
+		if invocation == 1 {
+			mail(fields{"to": "a"}, "")
+			mail(fields{"to": "b"}, "")
+			return
+		}
+		for _, to := range []string{"c", "b", "a"} {
+			mail(fields{"to": to, "locale": "en"}, "")
+		}
+	})
+	equal(t, []any{mails, err}, []any{"map[locale:en to:c], map[to:a], map[to:b]", nil})
+}
+
+func TestRandomFieldInSeveralCallsFailsTheRun(t *testing.T) {
+	mails, err := mailsOf(t, func(mail func(any, string), invocation int) {
+		mail(fields{"to": "a", "token": invocation}, "")
+		mail(fields{"to": "b", "token": -invocation}, "")
+	})
+	equal(t, strings.Count(mails, "map"), 2)
+	matches(t, err, nil, "give the call a Key, or move it into a step")
+}
+
+func TestCallWithADateIsRecognizedAtAnotherPosition(t *testing.T) {
+	var j journal
+	var invocations atomic.Int32
+	env := flowfabrictest.New(t)
+	invite := ff.NewJob("invite", nil, func(context.Context, time.Time) error { j.add("invited"); return nil })
+	order := job("order", nil, func(ctx context.Context) error {
+		if invocations.Add(1) > 1 {
+			check(j.step(ctx, "inserted"))
+		}
+		must(invite.Submit(ctx, env.Client, time.Now().Add(7*day), nil))
+		return ff.Sleep(ctx, "rest", time.Hour)
+	})
+	env.StartWorker(workerFor(invite, order))
+	run := must(order.Submit(t.Context(), env.Client, none{}, nil))
+	env.Advance(day)
+	reaches(t, run, ff.StatusCompleted)
+	equal(t, j.String(), "invited, inserted")
+}
+
+func TestRetrySubmitsAgainIfTheSubmittedRunFailedTheAttempt(t *testing.T) {
+	var quotes atomic.Int32
+	env := flowfabrictest.New(t)
+	quote := job("quote", nil, func(context.Context) error {
+		if quotes.Add(1) == 1 {
+			return errDeclined
+		}
+		return nil
+	})
+	order := job("order", &ff.TaskOptions{Retries: 1}, func(ctx context.Context) error {
+		check(ff.Do(ctx, "load", succeed))
+		return errorOf(quote.Run(ctx, env.Client, none{}, nil))
+	})
+	env.StartWorker(workerFor(quote, order))
+	run := must(order.Submit(t.Context(), env.Client, none{}, nil))
+	env.Advance(day)
+	reaches(t, run, ff.StatusCompleted)
+}
+
+func TestReplayFindsTheSameRun(t *testing.T) {
+	env := flowfabrictest.New(t)
+	cart := job("cart", nil, func(ctx context.Context) error { return errorOf(proceed.Wait(ctx)) })
+	checkout := job("checkout", nil, func(ctx context.Context) error {
+		for _, user := range []string{"has a cart", "has none"} {
+			if found, err := cart.Find(ctx, env.Client, user); !errors.Is(err, ff.ErrNotFound) {
+				check(proceed.Send(ctx, must(found, err), 1, nil))
+			}
+		}
+		return ff.Sleep(ctx, "rest", day)
+	})
+	open := func(user string) *ff.Run[none] {
+		return must(cart.Submit(t.Context(), env.Client, none{}, &ff.SubmitOptions{Key: user, UniqueUntil: ff.UntilFinished}))
+	}
+	env.StartWorker(workerFor(cart, checkout))
+	first, run := open("has a cart"), must(checkout.Submit(t.Context(), env.Client, none{}, nil))
+	env.Advance(time.Hour)
+	reaches(t, first, ff.StatusCompleted)
+	later := []*ff.Run[none]{open("has a cart"), open("has none")}
+	env.Advance(day)
+	reaches(t, run, ff.StatusCompleted)
+	for _, cart := range later {
+		equal(t, must(cart.Describe(t.Context())).Status.Finished(), false)
+	}
+}
+
 func TestReplayAndRetryDoNotRepeatEventsOrSignals(t *testing.T) {
 	var j journal
 	const packed = ff.Event[int]("packed")

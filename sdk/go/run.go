@@ -78,9 +78,10 @@ func (c *Client) poll(ctx context.Context, check func(wait time.Duration) (isDon
 	}
 }
 
-// Find returns the newest run of t with this key or ID, or [ErrNotFound].
+// Find returns the newest run of t with this key or ID, or [ErrNotFound]. In a task function, the lookup is saved like
+// a call of [Task.Submit], so a replay gets the same run.
 func (t *Task[In, Out]) Find(ctx context.Context, client *Client, keyOrID string) (*Run[Out], error) {
-	id, err := client.findID(ctx, t.def.name, keyOrID)
+	id, err := findOnce(ctx, t.def.name, keyOrID, func() (string, error) { return client.findID(ctx, t.def.name, keyOrID) })
 	if err != nil {
 		return nil, err
 	}
@@ -157,6 +158,9 @@ func (r *Run[Out]) Result(ctx context.Context) (result Out, err error) {
 		err = &RunError{run.ID, run.Status, run.Error.failure().loggingTo(client.logger)}
 	default:
 		err = &RunError{run.ID, run.Status, Failure{Message: cmp.Or(run.Reason, string(run.Status))}}
+	}
+	if failure, ok := err.(*RunError); ok {
+		noteRunFailure(ctx, failure)
 	}
 	return result, err
 }

@@ -190,7 +190,7 @@ func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []
 		for _, s := range queued {
 			if errs[s.index] = s.wait(); errs[s.index] == nil {
 				client.warnOfDeletedRun(t.def.name, s)
-				recorder.remember(calls[s.index], callResult{s.id, s.isDuplicate, orZero(s.startSignal).Key})
+				recorder.remember(calls[s.index], callResult{ID: s.id, Existed: s.isDuplicate, RequestKey: orZero(s.startSignal).Key})
 				runs[s.index] = &Run[Out]{runRef{client: client, task: t.def, id: s.id, isDuplicate: s.isDuplicate, startSignal: s.startSignal}}
 			}
 		}
@@ -202,7 +202,7 @@ func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []
 func (s *Submission[In]) call(task string) *recordedCall {
 	o := orZero(s.Options)
 	if o.Signal != nil {
-		return newCall("submit "+task+" "+o.Key+" "+o.Signal.name, o.Signal.Key, []any{&s.Input, o.Signal.value})
+		return newCall("submit "+task+" "+o.Key+" "+o.Signal.name, o.Signal.Key, map[string]any{"input": &s.Input, "signal": o.Signal.value})
 	}
 	return newCall("submit "+task, o.Key, &s.Input)
 }
