@@ -60,7 +60,8 @@ func (c *Child[Out]) Result(ctx context.Context) (result Out, err error) {
 //
 // A replay matches the started children to their inputs, so the order may differ between invocations. If the list then
 // omits a started child, RunChildren still waits for that child and returns its error. If a new input replaces a started
-// one, the run fails.
+// one, the run fails. An input that only gains or loses fields keeps its child. If a replay skips the call, the run waits
+// for the started children before it completes, and fails if one of them fails.
 func (t *Task[In, Out]) RunChildren(ctx context.Context, name string, inputs []In, options ...Option) ([]Out, error) {
 	o, err := applyOptions(options, "WithRunOptions", "WithConcurrency")
 	if err = cmp.Or(err, checkText("name", name, 1, 128), checkText("key", o.key, 0, 256)); err != nil {

@@ -170,12 +170,21 @@ func (g *childGroup) matchByInput(inv *invocation, started []startedChild, size 
 	indexKeys := g.keys
 	g.keys = make([]string, len(g.items))
 	unmatched := g.matchEqualInputs(started)
+	stepOf := func(key string) *step { return inv.history.steps[stepID{g.name, key}] } // nil if a retry has cleared it
+	resumesChild := slices.ContainsFunc(g.keys, func(key string) bool { return key != "" && stepOf(key) == nil })
+	unmatched = g.matchChangedFields(unmatched, func(child startedChild) bool { return stepOf(child.Key) != nil })
 	unmatched = g.assignLeftovers(unmatched, indexKeys, func(child startedChild) bool { return child.InputUnknown })
 	newItems := len(filter(g.keys, func(key string) bool { return key == "" }))
+	// In a retry, a list of pending rows omits the completed rows and may have new ones. Unless it also has a failed row,
+	// its inputs may just differ in every invocation, and each replay would start the whole list again.
+	hasNotCompleted := func(child startedChild) bool { return orZero(stepOf(child.Key)).State != "completed" }
+	if resumesChild && !slices.ContainsFunc(unmatched, hasNotCompleted) {
+		size = max(size, len(started)+newItems)
+	}
 	if len(unmatched) > 0 && len(started)+newItems > size && (newItems > 0 || size > 0) {
 		// An operator may have corrected the inputs of failed children before a retry cleared their steps. The new
 		// inputs need other keys, because the server would resume those children.
-		unmatched = filter(unmatched, func(child startedChild) bool { return inv.history.steps[stepID{g.name, child.Key}] != nil })
+		unmatched = filter(unmatched, func(child startedChild) bool { return stepOf(child.Key) != nil })
 		if len(unmatched) > 0 && newItems > 0 && !inv.claim.Lenient {
 			return invalid(g.name, "the input at index %d is new, and the list omits the input of the started child %q; "+
 				"compute the inputs in a step, so that every invocation gets the same list", slices.Index(g.keys, ""), unmatched[0].Key)
@@ -191,7 +200,7 @@ func (g *childGroup) matchByInput(inv *invocation, started []startedChild, size 
 		g.commands[g.keys[i]] = item
 	}
 	for _, child := range unmatched {
-		if child.InputUnknown && inv.history.steps[stepID{g.name, child.Key}] == nil {
+		if child.InputUnknown && stepOf(child.Key) == nil {
 			continue // A retry has cleared its step, and it can't be started again.
 		}
 		g.keys = append(g.keys, child.Key)
@@ -216,6 +225,31 @@ func (g *childGroup) matchEqualInputs(started []startedChild) (unmatched []start
 		}
 	}
 	return unmatched
+}
+
+// matchChangedFields matches eligible children to items that only add or remove fields, as after a deploy. It returns the
+// children that remain.
+func (g *childGroup) matchChangedFields(children []startedChild, isEligible func(startedChild) bool) []startedChild {
+	itemFields := make([]inputFields, len(g.items))
+	return filter(children, func(child startedChild) bool {
+		if child.InputUnknown || !isEligible(child) {
+			return true
+		}
+		fields := fieldsOfInput(child.Input)
+		for i, item := range g.items {
+			if g.keys[i] != "" || item.Task != child.Task {
+				continue
+			}
+			if itemFields[i] == nil {
+				itemFields[i] = fieldsOfInput(item.input)
+			}
+			if fields.differsOnlyInPaths(itemFields[i]) {
+				g.keys[i] = child.Key
+				return false
+			}
+		}
+		return true
+	})
 }
 
 // childIdentity ignores the order of fields and the spacing, which differ between SDKs.

@@ -97,3 +97,67 @@ func TestInputThatReplacesAStartedOneFailsTheRun(t *testing.T) {
 	matches(t, err, nil, "compute the inputs in a step")
 	equal(t, started, "1, 2")
 }
+
+func TestChildrenAreMatchedAfterADeployAddsAField(t *testing.T) {
+	var invocations atomic.Int32
+	echo := ff.NewTask("echo", nil, func(ctx context.Context, row map[string]int) (int, error) {
+		return row["id"], ff.Sleep(ctx, "work", time.Hour)
+	})
+	parent := ff.NewTask("parent", nil, func(ctx context.Context, _ none) ([]int, error) {
+		if invocations.Add(1) == 1 {
+			return echo.RunChildren(ctx, "rows", []map[string]int{{"id": 1}, {"id": 2}})
+		}
+		return echo.RunChildren(ctx, "rows", []map[string]int{{"id": 2, "priority": 0}, {"id": 1, "priority": 0}})
+	})
+	env := flowfabrictest.New(t, echo, parent)
+	run := must(parent.Submit(t.Context(), env.Client, none{}, nil))
+	env.Advance(day)
+	equal(t, must(run.Result(t.Context())), []int{2, 1})
+	equal(t, must(run.Describe(t.Context())).ChildCount, 2)
+}
+
+func TestReturnBeforeAStartedListStillAwaitsItsChildren(t *testing.T) {
+	for status, outcome := range map[ff.Status]error{ff.StatusCompleted: nil, ff.StatusFailed: errDeclined} {
+		var invocations atomic.Int32
+		child := job("child", nil, func(ctx context.Context) error { return errors.Join(ff.Sleep(ctx, "work", day), outcome) })
+		env, run := start(t, nil, func(ctx context.Context) error {
+			if invocations.Add(1) > 1 {
+				return nil
+			}
+			return ff.Parallel(ctx,
+				func(ctx context.Context) error { return errorOf(child.RunChildren(ctx, "rows", make([]none, 2))) },
+				func(ctx context.Context) error { return ff.Sleep(ctx, "wake", time.Hour) })
+		}, child)
+		env.Advance(2 * time.Hour)
+		equal(t, []any{invocations.Load() > 1, must(run.Describe(t.Context())).Status.Finished()}, []any{true, false})
+		env.Advance(day)
+		reaches(t, run, status)
+	}
+}
+
+func TestRetryOfPendingRowsAcceptsNewRows(t *testing.T) {
+	var j journal
+	var isFixed atomic.Bool
+	var invocations atomic.Int32
+	child := ff.NewJob("child", nil, func(ctx context.Context, row int) error {
+		if check(ff.Sleep(ctx, "work", time.Hour)); row == 2 && !isFixed.Load() {
+			return errDeclined
+		}
+		j.add(row)
+		return nil
+	})
+	env, run := start(t, nil, func(ctx context.Context) error {
+		rows := []int{1, 2, 3}
+		if isFixed.Load() {
+			rows = []int{2, 4}[min(1, invocations.Add(1)-1):]
+		}
+		return errorOf(child.RunChildren(ctx, "rows", rows, ff.WithConcurrency(1)))
+	}, child)
+	env.Advance(day)
+	reaches(t, run, ff.StatusFailed)
+	isFixed.Store(true)
+	check(run.Retry(t.Context(), nil))
+	env.Advance(day)
+	reaches(t, run, ff.StatusCompleted)
+	equal(t, j.String(), "1, 3, 2, 4")
+}

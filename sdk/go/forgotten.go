@@ -3,16 +3,18 @@ package flowfabric
 // This file finishes the work that a task has started and not waited for, before the run completes or continues as new.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 )
 
 type forgottenWork struct {
-	complete       func() // ends the invocation; set once the task function is done
-	mayAwaitTimers bool
-	failedBranches []*branch // that failed before any other branch waited for them
-	timeouts       int       // how often the task function has received the timeout of a wait
+	complete        func() // ends the invocation; set once the task function is done
+	mayAwaitTimers  bool
+	failedBranches  []*branch // that failed before any other branch waited for them
+	awaitsUnreached bool      // see awaitUnreachedChildren
+	timeouts        int       // how often the task function has received the timeout of a wait
 }
 
 // completeAfterForgottenWork calls complete at once if nothing was forgotten.
@@ -26,7 +28,7 @@ func (inv *invocation) completeAfterForgottenWork(mayAwaitTimers bool, complete 
 	}
 }
 
-// completeIfIdle is called when all forgotten branches are waiting. It returns true if the invocation is ending.
+// completeIfIdle is called when all forgotten branches are waiting. It returns false if they have work left.
 func (inv *invocation) completeIfIdle() bool {
 	// The running step of a race's loser is saved too, because it may be having its effect.
 	isUnfinished := func(op *operation) bool { return inv.isForgottenWork(op) || op.isAttempting() && op.ctx.Err() == nil }
@@ -35,10 +37,50 @@ func (inv *invocation) completeIfIdle() bool {
 	}
 	if i := slices.IndexFunc(inv.failedBranches, inv.isForgotten); i >= 0 {
 		inv.beginFailure(inv.failedBranches[i].err)
-	} else {
+	} else if !inv.awaitUnreachedChildren() {
 		inv.complete()
 	}
 	return true
+}
+
+// awaitUnreachedChildren starts a branch for the children of RunChildren that this invocation has skipped, for example
+// because their list is empty by now. It returns false if there are none.
+func (inv *invocation) awaitUnreachedChildren() bool {
+	if inv.awaitsUnreached || inv.claim.History == nil || inv.claim.Lenient || inv.replay != nil {
+		return false
+	}
+	children := filter(inv.unusedSteps(), func(s *step) bool { return s.Child != "" && s.InputsDigest != "" })
+	if len(children) == 0 {
+		return false
+	}
+	// Every invocation must open the same operations, whichever children have finished.
+	slices.SortFunc(children, func(a, b *step) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Key, b.Key)) })
+	var groups []*operation
+	for i, s := range children {
+		if i == 0 || s.Name != children[i-1].Name {
+			groups = append(groups, commandOperation("child", s.Name, s.Key, &command{Type: "start_child"}))
+		} else {
+			groups[len(groups)-1].keys = append(groups[len(groups)-1].keys, s.Key)
+		}
+	}
+	var b *branch
+	b = inv.spawn(func() error { return awaitGroups(inv.ctx, groups) }, func(err error) { inv.noteBranchError(b, err) })
+	b.parent, b.ctx, b.timeoutsSeen, inv.awaitsUnreached = inv.root, inv.ctx, inv.timeouts, true
+	return true
+}
+
+func awaitGroups(ctx context.Context, groups []*operation) (failures error) {
+	for _, op := range groups {
+		if err := op.perform(ctx); err != nil {
+			return errors.Join(failures, err)
+		}
+		for i := range op.outcomes {
+			if op.outcomes[i].State == "failed" {
+				failures = errors.Join(failures, readOutcome(ctx, &op.outcomes[i], nil))
+			}
+		}
+	}
+	return failures
 }
 
 // isForgottenWork excludes listeners, reminders and polling loops, which would keep the run open after it is over.
