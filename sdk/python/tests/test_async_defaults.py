@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from flowfabric import App, AsyncTask, NonRetryable, RunFailed
+from flowfabric import App, AsyncTask, FailedRun, NonRetryable, RunFailed
 from flowfabric.testing import TestApp
 
 
@@ -253,4 +253,25 @@ def test_wait_for_around_a_step_does_not_count_its_backoff(app: App, clock: Test
 
     run = order.submit()
     clock.advance("1h")
+    assert run.result() == 7
+
+
+def test_a_timeout_starts_again_after_a_redone_step(app: App, clock: TestApp) -> None:
+    @app.task
+    async def order(task: AsyncTask) -> Any:
+        await task.step("charge", str)
+        try:
+            return await asyncio.wait_for(task.signal("confirmed"), 3600)
+        except asyncio.TimeoutError:
+            raise NonRetryable("no answer") from None
+
+    @order.after_failure
+    async def refund(task: AsyncTask, failure: FailedRun) -> None:
+        await task.options(undoes=["charge"]).step("refund", str)
+
+    run = order.submit()
+    clock.advance("2h")
+    run.retry()
+    clock.advance("1m")
+    run.signal("confirmed", 7)
     assert run.result() == 7

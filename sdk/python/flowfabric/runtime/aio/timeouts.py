@@ -93,10 +93,17 @@ class Timeouts:
         timers = [timer for timer in self._timers if timer.branch in branches and not timer.handle.cancelled()]
         for depth, timer in enumerate(reversed(timers)):
             key = hashlib.sha256(json.dumps([*operation.id, operation.ordinal, depth]).encode()).hexdigest()[:16]
+            while self._has_ended_before_retry(key, timer):
+                key += "+"
             if timer.key is None or (TIMEOUT_STEP, key) in self._invocation.history.steps:
                 timer.key = key
         if timers:
             timers[-1].innermost_of = operation
+
+    def _has_ended_before_retry(self, key: str, timer: Timer) -> bool:
+        """If a manual retry has redone a step that precedes the timer, the timer starts again."""
+        step = self._invocation.history.steps.get((TIMEOUT_STEP, key))
+        return bool(step and 0 < step.seq <= timer.after and self._invocation.claim.get("retried"))
 
     def update(self, is_busy: Callable[[Any], bool]) -> None:
         """Withdraws the sleeps of cancelled timers, and resumes those that an earlier invocation has saved."""
