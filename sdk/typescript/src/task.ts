@@ -26,13 +26,14 @@ import type { Invocation, Runs } from "./runtime/invocation.js";
 import type { Operation, Plan } from "./runtime/operation.js";
 import { progressFields } from "./runtime/progress.js";
 import type { WireChild } from "./runtime/protocol.js";
+import { race } from "./runtime/race.js";
 import { StepEvents } from "./runtime/recent-emits.js";
 import { RecordedCalls } from "./runtime/recorded-calls.js";
 import { planRequest, requestStepName, type TaskRequest } from "./runtime/requests.js";
 import { NESTED_STEP, type Scope, scopes } from "./runtime/scope.js";
 import { warnIfItemIsNew } from "./runtime/skipped-items.js";
 import { planStep } from "./runtime/step-attempt.js";
-import { type Promised, TaskPromise } from "./runtime/task-promise.js";
+import { TaskPromise } from "./runtime/task-promise.js";
 import { LIMIT_POINTERS } from "./runtime/worker-keys.js";
 
 /** A child run that has started. */
@@ -275,11 +276,12 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     });
   }
 
-  /** Like `Promise.race`, but also cancels the losers that are steps, waits or children. */
+  /**
+   * Like `Promise.race`, but also cancels the losers that are steps, waits or children. A loser that is an `async`
+   * function is abandoned when the handler returns.
+   */
   race<const T extends readonly unknown[]>(contenders: T): Promise<Awaited<T[number]>> {
-    const operations = contenders.flatMap((one) => (one instanceof TaskPromise && one.operation) || []);
-    const cancel = (loser: Promised) => loser.owner.abandon(loser, new DOMException("it lost a race", "AbortError"));
-    return markHandled(Promise.race(contenders).finally(() => operations.forEach(cancel)));
+    return markHandled(race(this.#run, contenders));
   }
 
   /** Adds to the run's usage of a unit and returns the total. Throws `BudgetExceeded` if that is over the budget. */

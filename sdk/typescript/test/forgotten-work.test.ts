@@ -157,3 +157,43 @@ test("a loser that is read after all waits again", async (context) => {
   for (const value of ["a", "b"]) await run.signal("paid", value).then(() => clock.advance("1h"));
   assert.deepEqual(await run.result(), ["a", "b"]);
 });
+
+type Branch = () => Promise<unknown>;
+const RACES: Record<string, (task: Task, loser: Branch, winner: Branch) => Promise<unknown>> = {
+  "task.race": (task, loser, winner) => task.race([loser(), winner().then(String)]),
+  "Promise.race against a step": (_task, loser, winner) => Promise.race([loser(), winner()]),
+  "Promise.any": (_task, loser, winner) => Promise.any([loser(), winner().then(String)]),
+};
+for (const [name, race] of Object.entries(RACES)) {
+  test(`a function that loses during a backoff starts nothing after the return: ${name}`, async (context) => {
+    const { app, clock } = await startApp(context);
+    const order = app.task("order", { retries: 3, backoff: ["1h"] }, async (task) => {
+      const fulfill = async () => {
+        await task.step("reserve", ({ attempt }) => (attempt === 0 ? fail() : undefined));
+        await task.step("ship", () => 1);
+      };
+      await race(task, fulfill, () => task.step("screen", () => 1));
+      await task.step("refund", () => 1);
+    });
+    const run = await order.submit();
+    await clock.advance("1d");
+    await run.result();
+    assert.equal((await stepStatuses(run)).ship, undefined);
+  });
+}
+
+test("a forgotten loop ends when it repeats a sleep", async (context) => {
+  const { app, clock } = await startApp(context);
+  let beats = 0;
+  const work = app.task("work", (task) => {
+    void (async () => {
+      for (let key = 0; ; key++) {
+        await task.step("beat", () => beats++, { key });
+        await task.sleep("interval", "1h", { key });
+      }
+    })();
+  });
+  const run = await work.submit();
+  await clock.advance("5h");
+  assert.deepEqual([(await run.describe()).status, beats], ["completed", 2]);
+});

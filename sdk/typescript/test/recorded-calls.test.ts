@@ -140,3 +140,80 @@ test("check sends nothing, and the records' name is reserved", async (context) =
   assert.equal((await collect(app.runs({ task: "ping" }))).length, 1);
   await assert.rejects(app.task("reserved", (task) => task.step("recorded calls", () => 1)).run(), /is reserved/);
 });
+
+const START = Date.now();
+const HOUR_MS = 3_600_000;
+const CHANGES: [name: string, extra: (invocation: number) => object, status: string][] = [
+  ["a distant date", (invocation) => ({ expires: new Date(START + (200 + invocation) * HOUR_MS) }), "completed"],
+  ["an old and a current time", () => ({ created: START, sent: Date.now() }), "completed"],
+  ["a new field", (invocation) => (invocation > 0 ? { locale: "en" } : {}), "completed"],
+  ["a random token", () => ({ token: crypto.randomUUID() }), "failed"],
+];
+for (const [name, extra, status] of CHANGES) {
+  test(`a replay repeats neither of two calls whose inputs have ${name}`, async (context) => {
+    const { app, clock } = await startApp(context);
+    const sent: string[] = [];
+    const mail = app.task("mail", (_task, { to }: { to: string }) => void sent.push(to));
+    let invocation = 0;
+    const invite = app.task("invite", async (task) => {
+      const later = Date.now() + 2 * HOUR_MS * invocation;
+      const now = context.mock.method(Date, "now", () => later);
+      const submitted = mail.submitMany(["ann", "bob"].map((to) => ({ input: { to, ...extra(invocation) } })));
+      now.mock.restore();
+      invocation++;
+      await submitted;
+      await task.sleep("pause", "1m");
+    });
+    const run = await invite.submit();
+    await clock.advance("1h");
+    assert.deepEqual([(await run.describe()).status, sent.sort()], [status, ["ann", "bob"]]);
+  });
+}
+
+test("a call with a timestamp isn't repeated after a deploy inserts a step before it", async (context) => {
+  const { app, clock } = await startApp(context);
+  let invocations = 0;
+  const stamps: number[] = [];
+  const mail = app.task("mail", (_task, at: number) => void stamps.push(at));
+  const work = app.task("work", async (task) => {
+    if (invocations++ > 0) await task.step("audit", () => 1);
+    await mail.submit(Date.now() + invocations);
+    await task.sleep("pause", "1m");
+  });
+  const run = await work.submit();
+  await clock.advance("1h");
+  assert.deepEqual([(await run.describe()).status, stamps.length], ["completed", 1]);
+});
+
+test("a retry repeats the submission whose run has failed, and a lookup that found nothing", async (context) => {
+  const { app, clock } = await startApp(context);
+  let calls = 0;
+  const quote = app.task("quote", () => (calls++ === 0 ? Promise.reject(new Error("down")) : "quoted"));
+  const work = app.task("work", { retries: 1, backoff: ["1m"] }, async (task) => {
+    await task.step("load", () => 1);
+    const found = await quote.find("late");
+    return [await quote.run(undefined), found?.id];
+  });
+  const run = await work.submit();
+  await clock.advance();
+  const late = await quote.submit(undefined, { key: "late" });
+  await clock.advance("1h");
+  assert.deepEqual(await run.result(), ["quoted", late.id]);
+});
+
+test("a replay finds the same run, although a newer one has its key", async (context) => {
+  const { app, clock } = await startApp(context);
+  const cart = app.task("cart", (task) => task.signal("checkout"));
+  const work = app.task("work", async (task) => {
+    await (await cart.find("ann"))!.signal("checkout");
+    await task.sleep("pause", "1h");
+  });
+  const openCart = () => cart.submit(undefined, { key: "ann", uniqueUntil: "finished" });
+  await openCart();
+  const run = await work.submit();
+  await clock.advance();
+  const newer = await openCart();
+  await clock.advance("2h");
+  await run.result();
+  assert.deepEqual([newer.existed, (await newer.describe()).status], [false, "awaiting_signal"]);
+});

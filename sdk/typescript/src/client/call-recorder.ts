@@ -1,6 +1,6 @@
 // Lets a task record the submissions, events and signals that its handler sends outside steps, from any client.
 
-/** A call that sends work. */
+/** A call that sends work, or finds the run to send it to. */
 export interface OutgoingCall {
   /** What receives the call, such as `submit mail`. */
   target: string;
@@ -9,6 +9,8 @@ export interface OutgoingCall {
   json?: string;
   /** A rollback could undo the call, so a replay must send it again. */
   isInTransaction?: boolean;
+  /** The call only finds a run, and its result is null if there is none. */
+  isLookup?: boolean;
 }
 
 /** Returns the saved result if an earlier invocation has made the call, and otherwise that of `send`. */

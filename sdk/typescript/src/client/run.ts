@@ -453,10 +453,11 @@ export async function findRun<R, S, E>(
   spec?: TaskSpec,
 ): Promise<Run<R, S, E> | undefined> {
   const path = `/v1/runs/${encodeURIComponent(keyOrId)}${queryString({ input: "false", task: spec?.name })}`;
-  const ifMissing = (error: unknown) => (hasCode(error, "execution_not_found") ? undefined : Promise.reject(error));
-  return connection
-    .call<{ id: string }>({ path })
-    .then(({ id }) => new Run<R, S, E>(connection, id, { spec }), ifMissing);
+  const ifMissing = (error: unknown) => (hasCode(error, "execution_not_found") ? null : Promise.reject(error));
+  const lookUp = () => connection.call<{ id: string }>({ path }).then(({ id }) => ({ id }), ifMissing);
+  // A replay must get the same run, even if a newer one has taken the key.
+  const found = await recordCall({ target: `find ${spec?.name ?? ""}`, key: keyOrId, isLookup: true }, lookUp, null);
+  return found ? new Run<R, S, E>(connection, found.id, { spec }) : undefined;
 }
 
 /** Ends when the connection does, for whatever reason. */

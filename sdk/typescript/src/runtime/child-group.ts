@@ -9,6 +9,7 @@ import { decode } from "../client/values.js";
 import { type ChildRequest, startChild } from "./children.js";
 import { failRuns } from "./ending.js";
 import { type SavedStep, sha256, stepId } from "./history.js";
+import { differOnlyInShape, fieldsOfInput } from "./input-fields.js";
 import { type Invocation, RELEASE_DELAY_MS } from "./invocation.js";
 import type { Operation } from "./operation.js";
 import { readValue, type WireChild } from "./protocol.js";
@@ -101,22 +102,33 @@ export class ChildGroup {
    * Returns the omitted children that the group still waits for. New inputs may replace the children that a retry has
    * cleared. They need other keys, because the server would resume those children with their old inputs.
    */
-  #findAwaited(omitted: StartedChild[], indexes: (number | undefined)[], started: number): StartedChild[] {
-    const leftover = [...indexes.keys()].filter((item) => indexes[item] === undefined);
+  #findAwaited(omitted: StartedChild[], indexes: (number | undefined)[], children: StartedChild[]): StartedChild[] {
+    const [started, hasCleared] = [children.length, children.some(({ isCleared }) => isCleared)];
+    const findLeftover = () => [...indexes.keys()].filter((item) => indexes[item] === undefined);
     // A group that starts a few children at a time may have had its leftover items from the start.
-    if (started + leftover.length <= (this.#originalSize || started)) return omitted;
+    const fits = () => started + findLeftover().length <= (this.#originalSize || started);
+    if (!fits()) omitted = matchReshapedItems(this.items, omitted, indexes);
+    if (fits()) return omitted;
+    const leftover = findLeftover();
     const awaited = omitted.filter(({ isCleared }) => !isCleared);
     if (this.run.claim.lenient) for (const item of leftover) indexes[item] = awaited.shift()?.index;
-    if (awaited.length === 0 || leftover.length === 0 || this.run.claim.lenient) return awaited;
+    if (leftover.length === 0 || this.run.claim.lenient) return awaited;
+    if (awaited.every((child) => this.#hasCompletedBeforeRetry(child, hasCleared))) return awaited;
     const problem = `inputs[${leftover[0]}] is new in this replay, and the input of a child that has started is missing`;
     throw new BadValue(this.group.name, problem, "compute the inputs in a step");
+  }
+
+  /** A child with a new input may have started after the retry. Replacing it too could repeat in every replay. */
+  #hasCompletedBeforeRetry({ key }: StartedChild, hasCleared: boolean): boolean {
+    const { state, inputs_digest } = this.run.history.step(this.group.name, key);
+    return !!this.run.claim.retried && state === "completed" && (hasCleared || !inputs_digest?.endsWith(".moved"));
   }
 
   async #match(operation: Operation): Promise<void> {
     const children = await this.#readChildren();
     if (!children) return;
     const { indexes, omitted } = matchItems(this.items, children);
-    const awaited = this.#findAwaited(omitted, indexes, children.length);
+    const awaited = this.#findAwaited(omitted, indexes, children);
     const taken = new Set(children.map(({ index }) => index));
     let next = 0;
     const takeUnused = () => {
@@ -185,8 +197,28 @@ function matchItems(items: ChildRequest[], children: StartedChild[]) {
   return { indexes, omitted: [...omitted.values()] };
 }
 
+/**
+ * Gives leftover items the omitted children whose inputs only have more or fewer fields, and returns the other children.
+ * It skips cleared children, because the new field may be the correction that a retry needs.
+ */
+function matchReshapedItems(items: ChildRequest[], omitted: StartedChild[], indexes: (number | undefined)[]) {
+  const unmatched = new Map(omitted.map((child) => [child, fieldsOfInput(readValue(child, "input"))]));
+  for (const [item, [request, json]] of items.entries()) {
+    if (indexes[item] !== undefined || unmatched.size === 0) continue;
+    const { task }: Partial<WireChild> = request;
+    const fields = fieldsOfInput(decode(json));
+    for (const [child, stored] of unmatched) {
+      if (child.isCleared || child.task !== task || !differOnlyInShape(fields, stored)) continue;
+      indexes[item] = child.index;
+      unmatched.delete(child);
+      break;
+    }
+  }
+  return [...unmatched.keys()];
+}
+
 /** Equal inputs have the same label, whatever the order of their fields. */
-const labelOf = (task: string | undefined, input: unknown) => stringifyJson([task, withSortedFields(input ?? null)])!;
+const labelOf = (task: string | undefined, input: unknown) => stringifyJson([task, withSortedFields(input ?? null)]);
 
 function withSortedFields(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;

@@ -53,6 +53,7 @@ async function reportError(run: Invocation, error: unknown, isShared: boolean): 
   const unused = unusedSteps(run);
   if (error instanceof CancelRequested)
     return void run.end("cancelled", "finish", { cancelled: error.message, unused });
+  run.calls?.discardCausesOf(error);
   const unusable = run.findUnusableStep?.(error);
   const open = run.cancellation ? undefined : run.abortedSteps?.toReopen(error);
   if (error instanceof Snooze) return sendSnooze(run, error, { unused, open });

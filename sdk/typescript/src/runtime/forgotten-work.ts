@@ -1,20 +1,22 @@
 // Finishes the steps, children and branches that a handler has not awaited, before its run completes.
 //
 // Promises don't show whether a branch was forgotten or has lost a race. A branch that started in the handler's last turn
-// can't have lost one, so it runs to its end. An earlier branch runs until its next wait, so that a polling loop ends.
-// It is abandoned if the handler has since received the outcome of a wait or a failure, as after a timeout.
+// can't have lost one, so it runs to its end, or until it repeats a sleep. An earlier branch runs until its next wait, so
+// that a polling loop ends. It is abandoned if the handler has since received the outcome of a wait, a failure or the
+// winner of a race.
 
 import { BadValue, CancelRequested, FlowFabricError } from "../client/errors.js";
 import type { Hooks } from "../client/hooks.js";
 import { follows, type Operation, type Turn } from "./operation.js";
+import { awaitUnreachedChildren, findUnreachedChildren, type Parent } from "./unreached-children.js";
 
 /** The invocation, as its forgotten work sees it. */
-interface Owner {
-  readonly claim: { run: string; task: string; lenient?: boolean };
+interface Owner extends Parent {
   readonly host: { readonly hooks: Hooks };
   readonly pending: ReadonlySet<Operation>;
   readonly outcome?: string;
   drop(operation: Operation): void;
+  pauseUntil(request: Promise<unknown>): void;
   notify(): void;
 }
 
@@ -51,27 +53,48 @@ export class ForgottenWork {
     this.#lastTurn = lastTurn;
     const pending = [...this.run.pending];
     const isForgotten = (one: Operation) => this.isUnfinished(one) && !this.#isAbandoned(one, lastTurn);
-    if (this.#errors.size === 0 && !pending.some(isForgotten)) return undefined;
-    for (const operation of pending) if (!isForgotten(operation)) this.run.drop(operation);
-    this.run.notify();
-    return new Promise<void>((resolve) => (this.onFinished = resolve)).then(() => {
+    const hasWork = pending.some(isForgotten) || findUnreachedChildren(this.run).length > 0;
+    if (this.#errors.size === 0 && !hasWork) return undefined;
+    for (const operation of pending) {
+      if (!isForgotten(operation)) this.run.drop(operation);
+      else if (operation.isAwaited && operation.turn !== lastTurn) this.run.pauseUntil(this.#dropIfLoser(operation));
+    }
+    return this.#waitForWork();
+  }
+
+  async #waitForWork(): Promise<void> {
+    do {
+      this.run.notify();
+      await new Promise<void>((resolve) => (this.onFinished = resolve));
       this.onFinished = undefined;
-      this.#checkWaits();
-      for (const [promise, error] of this.#errors) if (!promise.isAwaited && !handledLate.has(promise)) throw error;
-    });
+    } while (awaitUnreachedChildren(this.run)); // a forgotten branch may have reached them by now
+    this.#checkWaits();
+    for (const [promise, error] of this.#errors) if (!promise.isAwaited && !handledLate.has(promise)) throw error;
+  }
+
+  async #dropIfLoser(operation: Operation): Promise<void> {
+    if (await operation.hasLostPromiseAny()) this.run.drop(operation);
   }
 
   /** A wait for a message doesn't count, because a listener in the background would keep the run open forever. */
-  isUnfinished({ isWork, isAwaited, plan, turn }: Operation): boolean {
+  isUnfinished({ isWork, isAwaited, plan, steps, turn }: Operation): boolean {
     if (isWork) return true;
     if (!isAwaited || this.run.claim.lenient || (turn !== this.#lastTurn && !follows(turn, this.#lastTurn!)))
       return false;
-    return plan.kind === "sleep" || (!!plan.isApproval && !turn.hasSlept);
+    return plan.kind === "sleep" ? !this.#hasSlept(turn, steps[0].name) : !!plan.isApproval && !turn.hasSlept;
+  }
+
+  /** A branch that repeats a sleep is a loop, such as a heartbeat, and may never end. */
+  #hasSlept(turn: Turn, name: string): boolean {
+    for (let one = turn; one !== this.#lastTurn; one = one.previous!) if (one.sleepName === name) return true;
+    return false;
   }
 
   #isAbandoned({ isAwaited, promise, turn }: Operation, lastTurn: Turn): boolean {
-    if (!isAwaited || turn === lastTurn) return false;
-    if (promise.isRaced || this.run.claim.lenient) return true;
+    if (!isAwaited) return false;
+    if (this.run.claim.lenient) return true;
+    if (turn === lastTurn) return false;
+    if (promise.isRaced) return true;
     const branch = new Set<Turn>();
     for (let one: Turn | undefined = turn; one; one = one.previous) branch.add(one);
     for (let one = lastTurn; !branch.has(one); one = one.previous!) if (one.mayAbandon) return true;

@@ -91,7 +91,7 @@ export class Invocation {
   readonly unsaved = new Set<RunningStep>();
   abortedSteps?: AbortedSteps;
   /** The recorded calls outside steps, once the handler has made one. */
-  calls?: { readonly inFlight: number; save(): boolean };
+  calls?: { readonly inFlight: number; save(): boolean; discardCausesOf(error: unknown): void };
   /** The invocation only replays a history, and must send nothing. */
   readonly isDryRun: boolean = false;
   hiddenProblems?: HiddenProblems;
@@ -256,6 +256,11 @@ export class Invocation {
     (this.#raceLosers ??= new RaceLosers(this)).noteRace(wait, this.#turn);
   }
 
+  /** A `task.race` has ended while one of its `async` functions was unfinished. */
+  noteLosingBranch(): void {
+    this.#turn.mayAbandon = true;
+  }
+
   /** Returns whether the error fails the run unless the handler observes it later. */
   noteUnobserved(promise: Promise<unknown>, error: unknown): boolean {
     return this.#forgotten.noteRejection(promise, error);
@@ -263,9 +268,8 @@ export class Invocation {
 
   /** Call it when the handler returns or continues as new. Returns a promise, or throws, if the run can't end yet. */
   finishForgottenWork(): Promise<void> | undefined {
-    return !this.outcome && (this.#forgottenWork || this.pending.size > 0)
-      ? this.#forgotten.finish(this.#turn)
-      : undefined;
+    const mayHaveWork = this.#forgottenWork ?? (this.pending.size > 0 || this.claim.history);
+    return !this.outcome && mayHaveWork ? this.#forgotten.finish(this.#turn) : undefined;
   }
 
   get #forgotten(): ForgottenWork {
@@ -373,6 +377,10 @@ export class Invocation {
     let entries: object[] | undefined;
     for (const { running } of operations) if (running) (entries ??= []).push(runningEntry(running));
     return entries;
+  }
+
+  hasUsed(step: SavedStep): boolean {
+    return this.#uses.has(step);
   }
 
   unusedSteps(): object[] {
@@ -631,8 +639,13 @@ export class Invocation {
     operation.turn.hasContinued = true;
     if (operation.plan.kind === "sleep") operation.turn.hasSlept = true;
     this.#turn.isOver = true;
-    const mayAbandon = !operation.isWork || !!operation.failure || operation.steps.some(isUnsuccessful);
-    this.#turn = { previous: operation.turn, followsCancel: isCancel || operation.turn.followsCancel, mayAbandon };
+    const hasFailed = !!operation.failure || operation.steps.some(isUnsuccessful);
+    this.#turn = {
+      previous: operation.turn,
+      followsCancel: isCancel || operation.turn.followsCancel,
+      mayAbandon: !operation.isWork || hasFailed || operation.promise.isRaced,
+      sleepName: operation.plan.kind === "sleep" ? operation.steps[0].name : undefined,
+    };
     this.#settle(operation);
     if (isCancel) this.hiddenProblems?.forgetCancellation();
     if (isCancel) this.cancellation?.noteThrown(operation);

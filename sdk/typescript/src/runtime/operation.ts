@@ -46,8 +46,10 @@ export interface Turn {
   hasContinued?: boolean;
   /** One of those was a sleep. */
   hasSlept?: boolean;
-  /** It began with the outcome of a wait or with a failure, which is how a handler usually gives up on other branches. */
-  readonly mayAbandon?: boolean;
+  /** It began with a wait's outcome, a failure or the end of a race, which is how a handler gives up on other branches. */
+  mayAbandon?: boolean;
+  /** The name of the sleep whose end began it. */
+  readonly sleepName?: string;
   /** Any branch has received an outcome since this turn began. */
   isOver?: boolean;
   /** The branch has continued from here until the handler threw. */
@@ -93,11 +95,11 @@ export class Operation<T = unknown> {
   staysUntil = 0;
   /** Called once the operation has been delivered or abandoned, or its invocation has finished. */
   onClose?: () => void;
-  settle!: () => void;
   /** Gives the promise the outcome of another one. */
-  follow!: (other: Promise<unknown>) => void;
+  follow!: (other: unknown) => void;
   #unfinished: SavedStep[];
   #lastSeq = 0;
+  #reject!: (error: unknown) => void;
 
   constructor(
     readonly plan: Plan<T>,
@@ -109,17 +111,36 @@ export class Operation<T = unknown> {
     this.#unfinished = steps;
     this.promise = new (plan.returnsUnread ? SignalPromise : TaskPromise)<T>((resolve, reject) => {
       this.follow = resolve as never;
-      this.settle = () => {
-        try {
-          if (!this.failure) return resolve(plan.read(this.steps[0], this.steps));
-          this.#noteRejection(this.failure.error);
-          reject(this.failure.error);
-        } catch (error) {
-          resolve(this.#throwInHandler(error as Error));
-        }
-      };
+      this.#reject = reject;
     });
     this.promise.operation = this;
+  }
+
+  settle(): void {
+    try {
+      if (!this.failure) return this.follow(this.plan.read(this.steps[0], this.steps));
+      this.#noteRejection(this.failure.error);
+      this.#reject(this.failure.error);
+    } catch (error) {
+      this.follow(this.#throwInHandler(error as Error));
+    }
+  }
+
+  /**
+   * Resolves to whether the functions that await the operation have lost a `Promise.any`. V8 ends an async stack at a
+   * `Promise.any` that has settled. It doesn't show a `Promise.race`.
+   */
+  hasLostPromiseAny(): Promise<boolean> {
+    return new Promise((report) => {
+      const { follow } = this;
+      const outcome = new Promise((resolve, reject) => ([this.follow, this.#reject] = [resolve, reject]));
+      const readStack = async () => {
+        await Promise.resolve().then(); // by then `promise` follows this function's promise
+        report(/async Promise\.any \(index \d+\)$/.test(new Error().stack ?? ""));
+        return outcome;
+      };
+      follow(readStack());
+    });
   }
 
   /**
