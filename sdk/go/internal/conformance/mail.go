@@ -13,7 +13,7 @@ import (
 type letter struct {
 	Program string `json:"program"`
 	Row     string `json:"row,omitempty"`
-	At      int64  `json:"at,omitempty"`
+	At      int64  `json:"at"`
 }
 
 const (
