@@ -35,7 +35,7 @@ func (f inputFields) add(path string, value any, depth int) {
 	}
 }
 
-// differsOnlyInPaths reports whether fields were added or removed, as by a deploy, and the common fields are equal.
+// differsOnlyInPaths reports whether fields were either added or removed, as by a deploy, and the rest are equal.
 func (f inputFields) differsOnlyInPaths(other inputFields) bool {
 	common := 0
 	for path, value := range f {
@@ -45,7 +45,7 @@ func (f inputFields) differsOnlyInPaths(other inputFields) bool {
 			common++
 		}
 	}
-	return common > 0 && common < max(len(f), len(other))
+	return common > 0 && common == min(len(f), len(other)) && len(f) != len(other)
 }
 
 // agreesInHalfOf reports whether at least half of the paths have the same value in both inputs.

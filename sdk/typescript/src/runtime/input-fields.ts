@@ -23,7 +23,7 @@ export function fieldsOfInput(input: unknown, summarize = (json: string) => json
   return Object.fromEntries(fields);
 }
 
-/** Whether the inputs share fields, and differ only in fields that one of them lacks, as after a deploy. */
+/** Whether one input is the other with additional fields, as after a deploy. */
 export function differOnlyInShape(first: Fields, second: Fields): boolean {
   let shared = 0;
   for (const path in first) {
@@ -31,5 +31,6 @@ export function differOnlyInShape(first: Fields, second: Fields): boolean {
     if (second[path] !== first[path]) return false;
     shared++;
   }
-  return shared > 0 && shared < Math.max(Object.keys(first).length, Object.keys(second).length);
+  const sizes = [Object.keys(first).length, Object.keys(second).length];
+  return shared > 0 && shared === Math.min(...sizes) && shared < Math.max(...sizes);
 }

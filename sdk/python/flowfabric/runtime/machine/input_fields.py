@@ -49,10 +49,11 @@ class ReshapedInputs(Generic[T]):
         self._shapes[frozenset(fields)].append((next(self._order), fields, owner))
 
     def find(self, fields: FieldDigests, is_used: Callable[[T], bool]) -> T | None:
-        """Returns the owner of the first unused input that has other paths, and equal values at the common ones."""
+        """Returns the owner of the first unused input that has either more or fewer paths, and is otherwise equal."""
         found: dict[int, T] = {}
         for paths, inputs in self._shapes.items():
-            if paths == fields.keys() or not (common := fields.keys() & paths):
+            common = fields.keys() & paths
+            if not common or len(paths) == len(fields) or len(common) < min(len(paths), len(fields)):
                 continue
             while inputs and is_used(inputs[0][2]):
                 inputs.popleft()
