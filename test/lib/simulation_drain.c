@@ -400,8 +400,34 @@ static bool flows_gone(struct simulation *s) {
   return nodes ? sim_fail(s, "flows with %u members outlive their retention", nodes) : true;
 }
 
+/* A run that failed with unread signals is retained until it is dismissed. */
+static bool dismiss_stuck_runs(struct simulation *s) {
+  struct ff_query_executions_args query = {.size = sizeof query, .limit = 1000};
+  struct ff_query_executions_result all;
+  bool is_ok = true;
+  if (!sim_call(s, rival_any(s), OP_query_executions, &query, &all)) return false;
+  for (size_t i = 0; is_ok && i < all.executions.count; i++) {
+    const struct ff_execution *run = &all.executions.items[i];
+    struct ff_str id = ff_text(run->execution_id.text);
+    struct ff_describe_run_args describe = {.size = sizeof describe, .execution_id = id};
+    struct ff_describe_run_result described = {0};
+    struct ff_dismiss_run_args dismiss = {.size = sizeof dismiss, .execution_id = id};
+    struct ff_dismiss_run_result dismissed = {0};
+    if (run->public_state != FF_public_state_failed && run->public_state != FF_public_state_expired)
+      continue;
+    is_ok = sim_call(s, rival_any(s), OP_describe_run, &describe, &described);
+    if (is_ok && described.left_unread_signals)
+      is_ok = sim_call(s, rival_any(s), OP_dismiss_run, &dismiss, &dismissed);
+    values_free(described.memory);
+    values_free(dismissed.memory);
+  }
+  values_free(all.memory);
+  return is_ok;
+}
+
 /* Everything is over: after the longest retention nothing may be left. */
 static bool purge_all(struct simulation *s) {
+  if (!dismiss_stuck_runs(s)) return false;
   s->now += INT64_C(17) * 86400000;
   if (!all_idle(s)) return false;
   struct ff_run_scanner_args args = {.size = sizeof args};
