@@ -94,10 +94,12 @@ class Shop:
         self.customers = list(map(random_customer, range(ORDERS)))
         self.cases: collections.Counter[tuple[str, str]] = collections.Counter()  # by wish and the run's status
         source = find_in_guide(r"```python\n(# shop.py\n.*?)```").replace('"shop.db"', repr(deployment.url))
+        source = re.sub(r"retries=\d+", f"retries={RETRIES}", source)
+        source = source.replace("undoes=", f"retries={RETRIES}, undoes=")  # so that the outage outlasts the undos
         providers = types.SimpleNamespace(payments=self.payments, carrier=self.carrier)
         module: dict[str, Any] = {"__name__": "shop"}
         with mock.patch.dict(sys.modules, providers=providers):
-            exec(re.sub(r"retries=\d+", f"retries={RETRIES}", source), module)
+            exec(source, module)
         self.app, self.order = module["app"], module["order"]
 
     def settle(self) -> None:
