@@ -225,6 +225,20 @@ def test_several_changed_calls_are_not_sent_again(
     assert (run.status, len(list(app.runs(task="echo")))) == (status, 2)
 
 
+def test_a_map_with_other_keys_is_not_the_same_call(app: App, clock: TestApp) -> None:
+    mail, rows = app.task(echo), iter("ab")
+
+    @app.task
+    def order(task: Task) -> None:
+        mail.submit({"counts": {next(rows): 1}, "mode": "x"})
+        task.sleep("pause", "1h")
+
+    run = order.submit()
+    clock.advance("2h")
+    with pytest.raises(RunFailed, match="another input"):
+        run.result()
+
+
 def test_a_new_step_does_not_make_a_call_with_a_timestamp_new(app: App, clock: TestApp) -> None:
     mail, versions = app.task(echo), iter(["a", "ab"])
 

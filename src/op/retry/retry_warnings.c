@@ -78,7 +78,7 @@ static bool is_near_kept_step(const struct retry_plan *p, struct ff_str name) {
   return false;
 }
 
-/* An undo may name a step that the run never reached. The name is suspect if it resembles a kept step's, or if no undo
+/* An undo may name a step that the run never reached. The name is suspect if it resembles a saved step's, or if no undo
  * names any step of the run. The records are sorted by name. */
 static struct ff_str find_unknown_undo(const struct retry_plan *p) {
   struct ff_str unknown = {0}, previous = {0};

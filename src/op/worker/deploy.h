@@ -17,7 +17,7 @@ enum { TASK_DEFINITIONS_KEPT = 32 }; /* a task with fewer has all that it ever h
  * name, so the task keeps its schedules and `on` subscriptions for a while. */
 enum task_drop {
   TASK_IN_APP,
-  TASK_DROPPED,  /* the current version of its app omits it, and its triggers have ended */
+  TASK_DROPPED,  /* the current version of its app omits it, and its triggers are removed */
   TASK_OMITTED,  /* that version omits it, but it has a worker or the app has none */
   TASK_LINGERING /* it has had no worker since its updated_at */
 };

@@ -256,7 +256,7 @@ export class Invocation {
     (this.#raceLosers ??= new RaceLosers(this)).noteRace(wait, this.#turn);
   }
 
-  /** A `task.race` has ended while one of its `async` functions was unfinished. */
+  /** A `task.race` has settled while one of its `async` functions was unfinished. */
   noteLosingBranch(): void {
     this.#turn.mayAbandon = true;
   }
