@@ -366,7 +366,11 @@ static bool operator_answer(struct oracle *o, const struct history_call *call, c
     case OP_cancel_execution:
       m = model_by_text(o, ARGS(cancel_execution)->execution_id);
       MUST(o, NULL, m, "cancelled nothing");
-      return ended(o, m, 0, NULL, FF_terminal_outcome_cancelled);
+      switch (RESULT(cancel_execution)->public_state) { /* a failed run is only dismissed */
+        case FF_public_state_failed: return ended(o, m, 0, NULL, FF_terminal_outcome_failed);
+        case FF_public_state_expired: return ended(o, m, 0, NULL, FF_terminal_outcome_expired);
+        default: return ended(o, m, 0, NULL, FF_terminal_outcome_cancelled);
+      }
     case OP_replay_execution:
       m = model_by_text(o, ARGS(replay_execution)->execution_id);
       MUST(o, NULL, m && (m->replays || m->generation), "replayed, but the log has no replay");
