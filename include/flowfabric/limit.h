@@ -4,8 +4,8 @@
  *
  * A run names up to four limits when it is submitted. A name can be plain, such as `openai`, or have a key, such as
  * `tenant:acme`. A definition of `tenant` limits all of its keys together. A definition of `tenant:*` limits each key
- * separately, and a definition of `tenant:acme` overrides `tenant:*` for that key. An undefined limit restricts
- * nothing.
+ * separately, and a definition of `tenant:acme` overrides `tenant:*` for that key. A run waits for a limit that has
+ * never been defined, unless another limit with the same name is, such as `tenant:acme` for `tenant:bolt`.
  *
  * A claim takes a slot in all of the run's limits or in none. If a limit is full, the run waits without slowing down
  * other claims, and becomes eligible as soon as there is capacity.
@@ -55,7 +55,8 @@ FF_OPERATION(set_limit, .summary = "Creates or changes a named concurrency or ra
              .outcomes = "created updated already_satisfied", .route = "definition");
 
 /*
- * Deletes the definition of a limit, which unblocks the runs that are waiting for it.
+ * Deletes the bounds of a limit, which unblocks the runs that are waiting for it. Its name still counts as defined, so
+ * later runs don't wait either.
  *
  * Outcomes: deleted, already_satisfied.
  *
@@ -75,7 +76,8 @@ FF_OPERATION(delete_limit, .summary = "Deletes a named limit", .class = "write",
 
 struct ff_limit {
   struct ff_str limit FF_ALWAYS;
-  bool defined; /* defined by its own name or by `name:*`; false = runs name the limit, but it restricts nothing */
+  bool
+      defined; /* it has bounds, by its own name or by `name:*`; if not, `waits` means that it was never defined */
   bool inherited; /* its bounds are those of `name:*` */
   uint32_t max_running, max_open; /* 0 = unlimited */
   struct ff_str per;

@@ -117,7 +117,7 @@ enum ff_rc prepare_run(struct engine *e, const void *args, void *result, struct 
   TRY(engine_check_writable(e, error));
   TRY(migrate_add_parts(e, &applied, error));
   TRY(migrate_raise_to_oldest(e, &applied, error));
-  TRY(migrate_convert_rows(e, error));
+  TRY(migrate_convert_rows(e, false, error));
   if (!config_is_shard(&e->config)) TRY(raise_if_due(e, &applied, error));
   struct arena arena;
   arena_init(&arena);

@@ -133,6 +133,34 @@ static bool free_budgets(struct simulation *s) {
   return ok;
 }
 
+/* The runs may name limits, budgets and quotas that no client has defined (history_pick.c). This changes no bounds. */
+static bool define_missing_names(struct simulation *s) {
+  static const char *const keys[] = {"api:unused", "tenant:unused", "other:unused"};
+  static const char *const budgets[] = {"11111111-1111-4111-8111-111111111111",
+                                        "22222222-2222-4222-8222-222222222222",
+                                        "33333333-3333-4333-8333-333333333333"};
+  static const char *const quotas[] = {"44444444-4444-4444-8444-444444444444",
+                                       "55555555-5555-4555-8555-555555555555",
+                                       "66666666-6666-4666-8666-666666666666"};
+  for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+    struct ff_delete_limit_args limit = {sizeof limit, ff_text(keys[i])};
+    struct ff_create_budget_args budget = {.size = sizeof budget, .budget_id = ff_text(budgets[i])};
+    struct ff_create_quota_policy_args quota = {.size = sizeof quota,
+                                                .quota_policy_id = ff_text(quotas[i])};
+    struct ff_delete_limit_result deleted = {0};
+    struct ff_create_budget_result new_budget = {0};
+    struct ff_create_quota_policy_result new_quota = {0};
+    bool is_ok = sim_call(s, rival_any(s), OP_delete_limit, &limit, &deleted) &&
+                 sim_call(s, rival_any(s), OP_create_budget, &budget, &new_budget) &&
+                 sim_call(s, rival_any(s), OP_create_quota_policy, &quota, &new_quota);
+    values_free(deleted.memory);
+    values_free(new_budget.memory);
+    values_free(new_quota.memory);
+    if (!is_ok) return false;
+  }
+  return true;
+}
+
 /* What an operator has blocked, an operator lifts. */
 static bool lift(struct simulation *s, const struct execution *x) {
   struct ff_id id;
@@ -453,7 +481,8 @@ bool sim_drain(struct simulation *s) {
     while (!s->rivals[i].engine) rival_open(&s->rivals[i]);
   }
   if (!answer_all(s) || !deploy_last_definition(s)) return false;
-  if (!drop_schedules(s) || !open_lanes(s) || !free_budgets(s)) return false;
+  if (!drop_schedules(s) || !open_lanes(s)) return false;
+  if (!define_missing_names(s) || !free_budgets(s)) return false;
   if (!lift_all(s) || !end_all(s) || !wake_all(s) || !sim_fair(s)) return false;
   if (s->options.seed % 8 == 0 && !sim_keys(s)) return false;
   if (s->options.seed % 8 == 4 && !sim_streams(s)) return false;

@@ -134,7 +134,7 @@ static const char *detail(const struct ff_limit *l, char line[400]) {
   char lane[80], share[140], room[32];
   bool full = l->waits || (l->max_running && l->running >= l->max_running) ||
               (l->max_open && l->open >= l->max_open);
-  if (!l->defined) return "not defined, so it has no effect";
+  if (!l->defined) return l->waits ? "not defined, so its runs wait" : "no bounds";
   if (!full) return l->inherited && cli_for_people() ? "inherited from the pattern" : "";
   int len = snprintf(line, 400, "full");
   if (l->room_at)

@@ -9,6 +9,7 @@
 #include "engine/common/log.h"
 #include "engine/executor/internal.h"
 #include "engine/executor/read.h"
+#include "engine/executor/service_calls.h"
 #include "engine/executor/state.h"
 #include "engine/unreadable.h"
 
@@ -99,6 +100,7 @@ uint32_t scan_quotas(struct engine *e, int64_t now, uint32_t *errors) {
     count = 0;
     for (size_t i = 0; i < ARRAY_LEN(sources); i++)
       processed += settle_page(e, &sources[i], &count, &failed);
+    if (count) duties_give_way(e);
   }
   if (failed) scan_hint(e, now + PAUSE_MS);
   else if (count) scan_hint(e, now);

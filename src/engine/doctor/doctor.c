@@ -292,30 +292,31 @@ static enum ff_rc check_submissions(struct doctor *d, struct ff_error *error) {
   return FF_OK;
 }
 
-/* Limits with and without a key stand together. What nobody has defined bounds nothing: perhaps a misspelt name. */
+/* The check `stuck` reports the runs that wait for an undefined limit. */
 static enum ff_rc check_limits(struct doctor *d, struct ff_error *error) {
   struct ff_list_limits_args args = {.size = sizeof args, .limit = LIMITS_PAGE};
   struct ff_list_limits_result found;
-  struct ff_str unknown = {0};
+  struct list_adopted_names_args all = {sizeof all};
+  struct list_adopted_names_result adopted;
+  struct ff_str counted = {0};
   size_t defined = 0, full = 0;
   TRY(read_step(d->e, OP_list_limits, &args, &found, d->arena, error));
-  for (size_t i = 0, next; i < found.limits.count; i = next) {
-    struct ff_str name = limit_base(found.limits.items[i].limit);
-    bool known = false;
-    for (next = i; next < found.limits.count; next++) {
-      const struct ff_limit *l = &found.limits.items[next];
-      if (!text_equal(limit_base(l->limit), name)) break;
-      known |= l->defined;
-      full += l->waits;
-    }
-    defined += known;
-    if (!known) unknown = name;
+  TRY(read_step(d->e, OP_list_adopted_names, &all, &adopted, d->arena, error));
+  for (size_t i = 0; i < found.limits.count; i++) {
+    const struct ff_limit *l = &found.limits.items[i];
+    full += l->waits;
+    if (!l->defined || text_equal(limit_base(l->limit), counted)) continue;
+    counted = limit_base(l->limit);
+    defined++;
   }
-  if (text_present(unknown))
-    SAY(d, warn, "runs use the limit " TEXT_FMT ", which is not defined and has no effect; "
-                                                  "define it or correct the name",
-        TEXT_ARG(unknown));
-  else SAY(d, ok, "%zu defined, %zu with waiting runs", defined, full);
+  SAY(d, ok, "%zu defined, %zu with waiting runs", defined, full);
+  if (!adopted.names.len) return FF_OK;
+  SAY(d, ok,
+      TEXT_FMT
+      "; these names were undefined at the upgrade, and restrict nothing until you define "
+      "them: " TEXT_FMT "%s",
+      TEXT_ARG(d->check->detail), TEXT_ARG(adopted.names), adopted.is_partial ? " and others" : "");
+  if (adopted.has_grace) d->check->status = FF_check_status_warn;
   return FF_OK;
 }
 

@@ -101,7 +101,10 @@ static void changed(void *user, const struct execution *before, const struct exe
   b->effects.blocked |= after->eligibility_state == FF_eligibility_state_blocked_by_route ||
                         !uuid_is_nil(after->blocked_on);
   if (!execution_is_ready(after)) return;
-  if (before && execution_is_ready(before) && text_equal(before->lane_id, after->lane_id)) return;
+  bool was_offered = before && execution_is_ready(before) &&
+                     text_equal(before->lane_id, after->lane_id) &&
+                     text_equal(before->place, after->place);
+  if (was_offered) return;
   offer(b, after, false);
 }
 

@@ -15,7 +15,7 @@ enum ff_rc migrate_add_parts(struct engine *, bool *applied, struct ff_error *) 
 /* Raises one member to RECORD_OLDEST, if it is below that. */
 enum ff_rc migrate_raise_to_oldest(struct engine *, bool *applied, struct ff_error *) MUST_USE;
 /* Converts the old rows of one member. It writes nothing if there are none. */
-enum ff_rc migrate_convert_rows(struct engine *, struct ff_error *) MUST_USE;
+enum ff_rc migrate_convert_rows(struct engine *, bool adopts_names, struct ff_error *) MUST_USE;
 
 /* The other functions take home, or the only engine of a store without shards. */
 

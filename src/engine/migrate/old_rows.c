@@ -40,7 +40,8 @@ static enum ff_rc convert_all(struct engine *e, enum old_rows kind, struct ff_er
   return rc;
 }
 
-enum ff_rc migrate_convert_rows(struct engine *e, struct ff_error *error) {
-  for (enum old_rows kind = 0; kind < OLD_ROW_KINDS; kind++) TRY(convert_all(e, kind, error));
+enum ff_rc migrate_convert_rows(struct engine *e, bool adopts_names, struct ff_error *error) {
+  enum old_rows end = adopts_names ? OLD_ROW_KINDS : OLD_DEFINED_KEYS;
+  for (enum old_rows kind = 0; kind < end; kind++) TRY(convert_all(e, kind, error));
   return FF_OK;
 }

@@ -4,6 +4,7 @@
 #include "engine/migrate/migrate.h"
 
 #include "engine/common/log.h"
+#include "engine/executor/internal.h"
 #include "engine/executor/owner.h"
 #include "engine/executor/read.h"
 #include "engine/executor/state.h"
@@ -57,12 +58,28 @@ static enum ff_rc record_conversion(struct engine *home, struct ff_error *error)
   return rc;
 }
 
+static enum ff_rc begin_grace_period(struct engine *home, bool *is_active, struct ff_error *error) {
+  struct check_grace_period_args check = {sizeof check};
+  struct check_grace_period_result found = {0};
+  struct begin_grace_period_args begin = {sizeof begin};
+  struct begin_grace_period_result begun = {0};
+  struct arena arena;
+  arena_init(&arena);
+  enum ff_rc rc = read_step(home, OP_check_grace_period, &check, &found, &arena, error);
+  arena_fini(&arena);
+  if (rc == FF_OK && found.is_due)
+    rc = run_step(home, OP_begin_grace_period, &begin, &begun, error);
+  *is_active = found.is_active || begun.is_active;
+  return rc;
+}
+
 /* A store that is full or has a corrupt row must still open, so that it can be repaired. */
 static enum ff_rc convert_rows(struct engine *home, struct ff_error *error) {
   struct ff_error why;
-  enum ff_rc rc = FF_OK;
+  bool has_grace = false;
+  enum ff_rc rc = begin_grace_period(home, &has_grace, &why);
   for (uint32_t i = 0; i <= home->config.shard_count && rc == FF_OK; i++)
-    rc = migrate_convert_rows(engine_member(home, i), &why);
+    rc = migrate_convert_rows(engine_member(home, i), has_grace, &why);
   if (rc == FF_OK) rc = record_conversion(home, &why);
   if (rc == FF_OK) return FF_OK;
   if (why.code != FF_CODE_store_full && why.code != FF_CODE_corruption) {

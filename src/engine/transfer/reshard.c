@@ -189,8 +189,10 @@ static bool convert_share(const struct target *t, void *row) {
 static bool convert_backlog(const struct target *t, void *row) {
   struct task_backlog *backlog = row;
   (void)t;
-  *backlog =
-      (struct task_backlog){.head = backlog->head, .name = backlog->name, .check_at = DUE_NOW};
+  *backlog = (struct task_backlog){.head = backlog->head,
+                                   .name = backlog->name,
+                                   .check_at = DUE_NOW,
+                                   .follow_since = backlog->follow_since};
   return true;
 }
 

@@ -7,7 +7,20 @@
 #include "record/record.h"
 
 /* The kinds of rows that an earlier release left in a form that engines can't use. */
-enum old_rows { OLD_NOTICES, OLD_MOVED_KEYS, OLD_STRANDED_RUNS, OLD_ROW_KINDS };
+enum old_rows {
+  OLD_NOTICES,
+  OLD_MOVED_KEYS,
+  OLD_STRANDED_RUNS,
+  /* The rest are converted only during the grace period (op/limit/undefined.h). */
+  OLD_DEFINED_KEYS,
+  OLD_LIMITS_IN_USE,
+  OLD_TASKS,
+  OLD_SCHEDULES,
+  OLD_NODES,
+  OLD_HELD_RUNS, /* one kind for each reason to wait */
+  OLD_ROW_KINDS =
+      OLD_HELD_RUNS + FF_blocking_reason_COUNT - FF_blocking_reason_waiting_for_worker - 1
+};
 
 /* This setting exists once all old rows are converted. Backups include it, so it stays with the rows. */
 #define ROWS_CONVERTED_SETTING "migration.rows_converted"
@@ -31,6 +44,32 @@ struct convert_old_row_args {
 };
 struct convert_old_row_result {
   struct ff_memory *memory;
+};
+
+struct check_grace_period_args {
+  uint32_t size;
+};
+struct check_grace_period_result {
+  struct ff_memory *memory;
+  bool is_due; /* an earlier release has used the store, and its rows are not converted yet */
+  bool is_active;
+};
+
+struct begin_grace_period_args {
+  uint32_t size;
+};
+struct begin_grace_period_result {
+  struct ff_memory *memory;
+  bool is_active;
+};
+
+struct list_adopted_names_args {
+  uint32_t size;
+};
+struct list_adopted_names_result {
+  struct ff_memory *memory;
+  struct ff_str names; /* those that still have no bounds, with commas between them */
+  bool is_partial, has_grace;
 };
 
 /* The time that users have to roll back, before engines raise the format. */

@@ -3,7 +3,8 @@
  *
  * A deletion is one write, whatever hangs on the budget: the row becomes that of a budget nobody has
  * defined, in a new epoch. It stays while late workers may still charge it, so that what they leave is
- * found and removed with it.
+ * found and removed with it. After that, an empty row remains, so that the runs which name the budget don't
+ * wait for a definition. A flow's budget needs no such row, because its runs don't name it.
  */
 #include "op/budget/budget.h"
 
@@ -22,11 +23,13 @@ static enum ff_rc delete_run(struct tx *tx, const void *args, const void *prep, 
   r->outcome = FF_outcome_already_satisfied;
   if (!stored || (!stored->created_at && !text_present(stored->dimensions))) return FF_OK;
   if (stored->created_at) r->outcome = FF_outcome_deleted;
+  bool is_of_flow = text_equal_c(stored->scope_type, "flow");
   struct budget *b = tx_edit_budget(tx, stored);
   record_init(RECORD_KIND_budget, b);
   record_copy_key(RECORD_KIND_budget, stored, b);
   b->reset_count = stored->reset_count + 1;
   b->last_updated_at = b->unblock_at = tx_now(tx);
+  b->unbounded_at = is_of_flow ? 0 : tx_now(tx);
   b->next_reset_at = add_saturating(tx_now(tx), QUIET_MS);
   budget_schedule(b);
   return FF_OK;
@@ -34,6 +37,17 @@ static enum ff_rc delete_run(struct tx *tx, const void *args, const void *prep, 
 
 const struct op_code op_code_delete_budget = {sizeof(struct budget), budget_prepare_id,
                                               budget_declare_prepared, delete_run};
+
+static void remove_or_empty(struct tx *tx, const struct budget *b) {
+  if (!b->unbounded_at) {
+    tx_delete_budget(tx, b);
+    return;
+  }
+  struct budget *emptied = tx_edit_budget(tx, b);
+  emptied->dimensions = (struct ff_str){0};
+  emptied->next_reset_at = 0;
+  budget_schedule(emptied);
+}
 
 /* Not before those it held back have been looked at, nor while it is charged. The keys of its charges
  * have expired by then (BU-31): the sweep finds them without it. */
@@ -53,7 +67,7 @@ enum ff_rc budget_bury(struct tx *tx, const struct budget *b, uint8_t *outcome) 
   for (int i = 0; i < LEDGERS_A_STEP; i++) {
     const void *ledger = NULL;
     TRY(tx_scan_next(&ledgers, &ledger));
-    if (!ledger) return tx_delete_budget(tx, b), FF_OK;
+    if (!ledger) return remove_or_empty(tx, b), FF_OK;
     tx_delete_budget_ledger(tx, ledger);
   }
   return FF_OK; /* still due */

@@ -471,17 +471,23 @@ static enum ff_rc admit(struct candidates *c, const struct execution *x, struct 
   return rc;
 }
 
-static enum ff_rc judge_by_task(struct candidates *c, const struct execution *x, bool *takes,
-                                bool *is_paused) {
-  enum task_verdict verdict;
-  enum ff_rc rc = task_claim_check(c->by_task, x, &verdict);
+static enum ff_rc judge_by_task(struct candidates *c, const struct execution *x,
+                                enum task_verdict *verdict) {
+  enum ff_rc rc = task_claim_check(c->by_task, x, verdict);
   c->admission.tx = c->tx;
   if (rc == FF_MISS) want_more(c, false);
   if (rc == FF_MISS) return rc;
-  *takes = rc == FF_OK && verdict == TASK_TAKE; /* a task that cannot be read holds up no other */
-  *is_paused = rc == FF_OK && verdict == TASK_PAUSED_RUN;
-  c->held_back += rc == FF_OK && verdict == TASK_CHANGED;
+  if (rc != FF_OK) *verdict = TASK_SKIP; /* a task that cannot be read holds up no other */
+  c->held_back += *verdict == TASK_CHANGED || *verdict == TASK_OUTDATED;
   return FF_OK;
+}
+
+/* Background work moves the rest of an outdated backlog, so that it doesn't delay the worker's other queues. */
+static void skip_outdated(struct candidates *c, struct queue_walk *in) {
+  bool has_moved_enough = c->by_task->outdated >= OUTDATED_RUNS_MAX;
+  if (in && has_moved_enough) (void)queue_walk_pass_task(in);
+  else if (in) queue_walk_pass(in);
+  else if (c->worker && has_moved_enough) worker_walk_skip_line(c->worker);
 }
 
 /* What a dead worker had may have killed it. */
@@ -602,12 +608,12 @@ static enum ff_rc next_admitted(struct candidates *c, const struct execution **o
       c->held_back++;
       good = false;
     }
-    bool is_paused = false;
-    if (good) TRY(judge_by_task(c, *out, &good, &is_paused));
-    if (is_paused) {
-      TRY(skip_paused(c, *out, in));
-      continue;
-    }
+    enum task_verdict verdict = TASK_SKIP;
+    if (good) TRY(judge_by_task(c, *out, &verdict));
+    if (verdict == TASK_PAUSED_RUN) TRY(skip_paused(c, *out, in));
+    if (verdict == TASK_OUTDATED) skip_outdated(c, in);
+    if (verdict == TASK_PAUSED_RUN || verdict == TASK_OUTDATED) continue;
+    good = verdict == TASK_TAKE;
     if (good) TRY(judge_death(c, *out, &trial));
     c->alone = trial == TRIAL_ALONE;
     if (c->alone && c->in_company) *out = NULL;

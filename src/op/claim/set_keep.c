@@ -29,7 +29,9 @@ enum ff_rc set_keep(struct tx *tx, struct ff_str lane_id, struct ff_str required
 
 enum ff_rc set_follow(struct tx *tx, const struct execution *before,
                       const struct execution *after) {
-  if (before && (execution_is_ready(before) || !execution_is_ready(after))) return FF_OK;
+  bool was_waiting =
+      before && execution_is_ready(before) && text_equal(before->lane_id, after->lane_id);
+  if (was_waiting || (before && !execution_is_ready(after))) return FF_OK;
   return set_keep(tx, after->lane_id, after->required_capabilities);
 }
 

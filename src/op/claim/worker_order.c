@@ -386,9 +386,12 @@ enum ff_rc worker_walk_next(struct worker_walk *w, const struct execution **out,
   if (!s || w->candidates->cut) return FF_OK;
   *out = s->run;
   *in = s->tree;
+  w->latest = s;
   w->has_shares = s->has_shares && !w->choice.keeps_share_turn;
   if (s->tree) s->tree->keeps_share_turn = w->choice.keeps_share_turn;
   s->run = NULL;
   if (s->head) s->head->next = NULL;
   return FF_OK;
 }
+
+void worker_walk_skip_line(struct worker_walk *w) { w->latest->head->ended = true; }

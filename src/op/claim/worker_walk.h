@@ -66,6 +66,7 @@ struct worker_walk {
   struct sources sources; /* by position and rank */
   uint32_t current;       /* the first source of the queue that is being served */
   uint32_t queues_finished;
+  struct source *latest; /* of the latest candidate */
   struct let_in *let_in;
   struct ff_str only_tasks;     /* see acquire_result */
   struct ff_str registered;     /* the worker's tasks, if it has been read and belongs to one of the SDKs */
@@ -131,6 +132,8 @@ void worker_walk_end_wait(struct worker_walk *, uint64_t key);
 /* The next candidate, or NULL at the end. *in is its tree, or NULL if it is in a line. */
 enum ff_rc worker_walk_next(struct worker_walk *, const struct execution **,
                             struct queue_walk **in) MUST_USE;
+/* The claim skips the remaining runs in the line of the latest candidate. */
+void worker_walk_skip_line(struct worker_walk *);
 /* The claim takes the latest candidate. */
 enum ff_rc worker_walk_take(struct worker_walk *) MUST_USE;
 

@@ -99,6 +99,7 @@ static enum ff_rc create_prepare(const struct op_config *config, const void *arg
   const struct ff_create_execution_args *a = args;
   struct create_prep *p = prep;
   TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, &p->id, e));
+  p->allows_undefined = true;
   return create_check(config, ORIGIN_LOW_LEVEL, a, p, arena, e);
 }
 
@@ -324,6 +325,8 @@ static void set_options(struct tx *tx, struct execution *x,
   if (a->deadline_at && x->execution_deadline_at == a->deadline_at && !p->deadline_lasts)
     execution_add_date(tx, x, DATE_DEADLINE);
   set_policy_facts(x, &p->policy);
+  x->requires_definitions =
+      !p->allows_undefined && (x->budget_ids.len || !uuid_is_nil(x->quota_policy_id));
 }
 
 enum ff_rc create_fill(struct tx *tx, struct execution *x, const struct ff_create_execution_args *a,

@@ -29,6 +29,7 @@ struct create_prep {
   size_t policy_bytes;
   bool delay_lasts, deadline_lasts; /* submit: the value is a duration from now, not a date */
   bool key_by_kind;                 /* its idempotency key is scoped to its kind */
+  bool allows_undefined;            /* its budgets and its quota needn't exist, as in the trait */
   enum run_origin origin;
   enum queue_choice queue;
   struct ff_str kind, definition, trace;

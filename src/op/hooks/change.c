@@ -17,6 +17,7 @@
 #include "op/shard/definitions.h"
 #include "op/stats/stats.h"
 #include "op/step/dismissal.h"
+#include "op/task/follow.h"
 
 enum ff_rc hook_check_loaded(enum record_kind kind, const void *record, struct ff_error *e) {
   if (kind == RECORD_KIND_execution) return execution_check_stored(record, e);
@@ -57,6 +58,9 @@ static enum ff_rc follow_executions(struct tx *tx) {
     if (s->kind == RECORD_KIND_step && listener_follow(tx, s->current, s->staged) == FF_MISS)
       worst = FF_MISS;
     if (s->kind != RECORD_KIND_execution) continue;
+    bool is_retried = before && after && before->terminal_outcome && !after->terminal_outcome;
+    if (is_retried || (after && after->follows_task))
+      if (task_follow_staged(tx, before, &after) == FF_MISS) worst = FF_MISS;
     if (after && after->paused_at && pause_follow(tx, after) == FF_MISS) worst = FF_MISS;
     if (after && after->dismissal) dismissal_follow(tx, before, after);
     if (after && after->no_history) no_history_follow(tx, before, after);

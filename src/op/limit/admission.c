@@ -8,6 +8,7 @@
 
 #include "op/budget/budget.h"
 #include "op/limit/quota.h"
+#include "op/limit/undefined_ids.h"
 
 enum { FLOW_BUDGETS_EXPECTED = 8 };
 
@@ -48,7 +49,6 @@ static struct verdict exhaustion(struct tx *tx, const struct budget *b,
   return v;
 }
 
-/* A budget that is not there, or not defined, holds nobody back (BU-80). */
 static enum ff_rc judge_budget(struct tx *tx, const struct budget *b, struct verdict *v,
                                struct ff_error *e) {
   const struct budget_dimension *at = NULL;
@@ -57,6 +57,16 @@ static enum ff_rc judge_budget(struct tx *tx, const struct budget *b, struct ver
   *v = (struct verdict){.admitted = true};
   if (b && budget_is_exhausted(b, &d, &at)) *v = exhaustion(tx, b, &d, at);
   return FF_OK;
+}
+
+static struct verdict undefined(struct tx *tx, enum ff_blocking_reason reason, struct uuid id) {
+  char text[37];
+  uuid_format(id, text);
+  const char *kind = reason == FF_blocking_reason_waiting_for_quota ? "quota" : "budget";
+  return (struct verdict){.reason = reason,
+                          .on = id,
+                          .detail = arena_printf(tx_arena(tx), "%s %s: not defined", kind, text),
+                          .is_undefined = true};
 }
 
 static bool find_verdict(const struct admission *a, struct uuid id, bool is_flow,
@@ -96,8 +106,7 @@ static enum ff_rc judge_flow_budgets(struct admission *a, struct uuid flow_id, s
 
 /* ---- those of an execution ---- */
 
-/* The next of a list of uuids with commas between them. */
-static bool next_id(struct ff_str *list, struct uuid *id) {
+bool budget_ids_next(struct ff_str *list, struct uuid *id) {
   enum { LENGTH = 36 };
   if (list->len < LENGTH || !uuid_parse(text_of(list->ptr, LENGTH), id)) return false;
   size_t step = list->len > LENGTH ? LENGTH + 1 : LENGTH;
@@ -107,7 +116,7 @@ static bool next_id(struct ff_str *list, struct uuid *id) {
 
 bool admission_names(const struct execution *x, struct uuid budget_id) {
   struct ff_str list = x->budget_ids;
-  for (struct uuid id; next_id(&list, &id);)
+  for (struct uuid id; budget_ids_next(&list, &id);)
     if (uuid_equal(id, budget_id)) return true;
   return false;
 }
@@ -115,7 +124,7 @@ bool admission_names(const struct execution *x, struct uuid budget_id) {
 static enum ff_rc load_listed(struct admission *a, const struct execution *x) {
   struct ff_str list = x->budget_ids;
   enum ff_rc worst = FF_OK;
-  for (struct uuid id; next_id(&list, &id);) {
+  for (struct uuid id; budget_ids_next(&list, &id);) {
     const struct budget *ignored = NULL;
     struct budget key = budget_key(tx_config(a->tx), id);
     tx_note(tx_get_budget(a->tx, &key, &ignored), &worst);
@@ -160,8 +169,11 @@ enum ff_rc admission_judge(struct admission *a, const struct execution *x, struc
   tx_note(open_flow(a, x, &scan, &open), &worst);
   TRY(worst);
   struct ff_str list = x->budget_ids;
-  for (struct uuid id; next_id(&list, &id);) {
+  for (struct uuid id; budget_ids_next(&list, &id);) {
+    bool awaits_definition = false;
     TRY(judge_named_budget(a, id, v, e));
+    TRY(budget_awaits_definition(a->tx, x, id, &awaits_definition));
+    if (awaits_definition) *v = undefined(a->tx, FF_blocking_reason_waiting_for_budget, id);
     if (!v->admitted) return FF_OK;
   }
   return open ? judge_flow_budgets(a, x->flow_id, &scan, v, e) : FF_OK;
@@ -192,9 +204,12 @@ static enum ff_rc ask(struct tx *tx, const struct execution *x, bool take, int64
                       struct verdict *v) {
   struct quota_request r;
   struct quota_answer a;
-  bool bound = false;
+  bool bound = false, awaits_definition = false;
   *v = (struct verdict){.admitted = true};
   TRY(quota_of(tx, x, &r, &bound));
+  TRY(quota_awaits_definition(tx, x, &awaits_definition));
+  if (awaits_definition)
+    *v = undefined(tx, FF_blocking_reason_waiting_for_quota, x->quota_policy_id);
   if (!bound) return FF_OK;
   r.slot_check_at = slot_check_at;
   TRY(take ? quota_admit(tx, &r, &a) : quota_judge(tx, &r, &a));
@@ -204,6 +219,8 @@ static enum ff_rc ask(struct tx *tx, const struct execution *x, bool take, int64
 
 enum ff_rc admission_enter(struct admission *a, const struct execution *x, int64_t slot_check_at,
                            struct verdict *v) {
+  if (x->requires_definitions)
+    TRY(budgets_and_quota_adopt(a->tx, x->budget_ids, x->quota_policy_id));
   return ask(a->tx, x, true, slot_check_at, v);
 }
 

@@ -19,6 +19,7 @@ struct verdict {
   int64_t until;           /* when time ends it; 0 = somebody must act */
   bool ends_flow; /* of a budget: its end is that of the flow, too (BU-83) */
   bool of_flow;   /* of a budget: its scope is a flow */
+  bool is_undefined; /* see undefined_ids.h */
 };
 
 /* What one operation has found out about budgets so far: each is looked at once (S-41). */
@@ -48,6 +49,8 @@ enum ff_rc admission_enter(struct admission *, const struct execution *, int64_t
                            struct verdict *) MUST_USE;
 /* The same question; nothing is taken. */
 enum ff_rc admission_ask_quota(struct tx *, const struct execution *, struct verdict *) MUST_USE;
+/* Takes the first ID off a list such as execution.budget_ids. */
+bool budget_ids_next(struct ff_str *list, struct uuid *id);
 /* Is that one among the budgets of its policy? */
 bool admission_names(const struct execution *, struct uuid budget_id);
 /* Asks for what a judgement of this one would read. */

@@ -81,6 +81,11 @@ enum ff_rc capacity_request_standing(struct tx *tx, struct ff_str name,
   return uses_permits(tx) ? holding_request_standing(tx, name, w) : FF_OK;
 }
 
+enum ff_rc capacity_report_name(struct tx *tx, struct ff_str name, bool *is_reported) {
+  *is_reported = uses_permits(tx);
+  return uses_permits(tx) ? holding_prompt(tx, name) : FF_OK;
+}
+
 enum ff_rc capacity_note_unused(struct tx *tx, struct ff_str name, bool blocked) {
   return uses_permits(tx) ? holding_note_unused(tx, name, blocked) : FF_OK;
 }

@@ -32,6 +32,8 @@ enum ff_rc capacity_request(struct tx *, struct named_limit *, const struct limi
 /* The same for a caller that will retry without being woken. */
 enum ff_rc capacity_request_standing(struct tx *, struct ff_str name,
                                      const struct limit_want *) MUST_USE;
+/* On a shard, sends home a report of the limit, and sets *is_reported. */
+enum ff_rc capacity_report_name(struct tx *, struct ff_str name, bool *is_reported) MUST_USE;
 /* A claim has passed the limit without using it. `blocked`: it found work that waits for something else. */
 enum ff_rc capacity_note_unused(struct tx *, struct ff_str name, bool blocked) MUST_USE;
 /* The same for each limit that comes before `part` in the path of blocked work. */

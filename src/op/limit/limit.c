@@ -8,6 +8,7 @@
 #include "op/limit/permit.h"
 #include "op/limit/queue.h"
 #include "op/limit/turns.h"
+#include "op/limit/undefined.h"
 
 void limit_due_by(struct named_limit *l, int64_t at) {
   if (!l->next_due_at || at < l->next_due_at) l->next_due_at = at;
@@ -21,7 +22,7 @@ enum ff_rc limit_find(struct tx *tx, struct ff_str name, const struct named_limi
   if (limit_of_each(name, tx_arena(tx), &all))
     TRY(tx_get_named_limit(tx, &(struct named_limit){.name = all}, &each));
   TRY(rc);
-  *bounds = *own && (*own)->defined_at ? *own : each && each->defined_at ? each : NULL;
+  *bounds = limit_is_bounded(*own) ? *own : limit_is_bounded(each) ? each : NULL;
   if (limit_is_internal(name)) *bounds = *own;
   return FF_OK;
 }
@@ -37,8 +38,11 @@ unsigned limit_lacks(const struct tx *tx, const struct named_limit *own,
 enum ff_rc limit_ask(struct tx *tx, struct ff_str name, const struct limit_want *w,
                      int64_t *free_at) {
   const struct named_limit *own = NULL, *bounds = NULL;
+  bool awaits_definition = false;
   *free_at = 0;
   TRY(limit_find(tx, name, &own, &bounds));
+  if (!bounds) TRY(limit_awaits_definition(tx, name, &awaits_definition));
+  if (awaits_definition) *free_at = INT64_MAX;
   if (bounds && !capacity_lacks(tx, own, bounds, w, free_at))
     *free_at = turns_held_until(tx, own, bounds, w);
   return FF_OK;
@@ -51,7 +55,8 @@ enum ff_rc limit_explain(struct tx *tx, struct ff_str name, const struct limit_w
   TRY(limit_ask(tx, name, w, free_at));
   if (!*free_at) return FF_OK;
   TRY(limit_find(tx, name, &own, &bounds));
-  capacity_explain(tx, own, bounds, w, free_at, words);
+  if (bounds) capacity_explain(tx, own, bounds, w, free_at, words);
+  else *words = TEXT_LIT("not defined");
   return FF_OK;
 }
 
@@ -65,10 +70,12 @@ struct named_limit *limit_edit(struct tx *tx, struct ff_str name, const struct n
 /* Always writes the limit, to force a conflict with a commit that releases a slot and would miss the closed queue. */
 enum ff_rc limit_closes(struct tx *tx, struct ff_str name, const struct limit_want *want,
                         int64_t free_at) {
-  const struct named_limit *read = NULL;
-  TRY(tx_get_named_limit(tx, &(struct named_limit){.name = name}, &read));
+  const struct named_limit *read = NULL, *bounds = NULL;
+  TRY(limit_find(tx, name, &read, &bounds));
   struct named_limit *l = limit_edit(tx, name, read);
   l->closes = 1;
+  /* A concurrent definition of `name:*` would miss the closed queue, so check again after the commit. */
+  if (!bounds) limit_due_by(l, tx_now(tx));
   tx_count(tx, METRIC_limit_full, limit_base(name), 0, 1);
   if (free_at != INT64_MAX) limit_due_by(l, free_at);
   TRY(turns_wait(tx, l, want));
@@ -147,6 +154,7 @@ enum ff_rc limit_count(struct tx *tx, struct ff_str name, struct limit_change c)
   count(tx, &l->running, c.running);
   count(tx, &l->open, c.open);
   TRY(capacity_count(tx, l, bounds, c));
+  if (!bounds && c.running > 0) TRY(limit_adopt_during_grace(tx, name));
   if (l->closes && (c.running < 0 || c.open < 0)) TRY(limit_opens(tx, l));
   if (l->steps_wait && (c.running < 0 || c.open < 0)) limit_due_by(l, tx_now(tx));
   if (limit_drop_if_unused(tx, l)) return FF_OK;

@@ -10,6 +10,11 @@
 #include "op/values/place.h"
 #include "op/tx/tx.h"
 
+/* A definition can also have no bounds (undefined.h). */
+static inline bool limit_is_bounded(const struct named_limit *l) {
+  return l && l->defined_at && (l->max_running >= 0 || l->max_open >= 0 || l->per.len);
+}
+
 /* A claim needs a `running` slot of each limit, and possibly more. */
 struct limit_want {
   bool opens;                      /* it needs an `open` slot, which a run holds from its start until it finishes */
@@ -23,14 +28,14 @@ struct limit_want {
 unsigned limit_lacks(const struct tx *, const struct named_limit *own,
                      const struct named_limit *bounds, const struct limit_want *);
 /* *free_at is the time when the limit has capacity. It is 0 for now, and INT64_MAX if a slot must
- * first be released or the limit raised. */
+ * first be released, or the limit raised or defined. */
 enum ff_rc limit_ask(struct tx *, struct ff_str name, const struct limit_want *,
                      int64_t *free_at) MUST_USE;
 /* The same, with an explanation for users in *words, which is absent if the limit has capacity. */
 enum ff_rc limit_explain(struct tx *, struct ff_str name, const struct limit_want *,
                          int64_t *free_at, struct ff_str *words) MUST_USE;
 /* *own is the record with that name. *bounds is the definition that applies: its own, or that of
- * `name:*`. Either can be NULL. */
+ * `name:*`, if it has bounds. Either can be NULL. */
 enum ff_rc limit_find(struct tx *, struct ff_str name, const struct named_limit **own,
                       const struct named_limit **bounds) MUST_USE;
 /* Stages the record, and creates it if `read` is NULL. */

@@ -9,6 +9,7 @@
 #include "op/limit/queue.h"
 #include "op/limit/share.h"
 #include "op/limit/step_slots.h"
+#include "op/limit/undefined.h"
 #include "op/limit/window.h"
 
 enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000, KEYS_AT_ONCE = 256, CURSOR_MAX_BYTES = 256 };
@@ -119,12 +120,13 @@ static enum ff_rc set_run(struct tx *tx, const void *args, const void *prep, voi
   TRY(tx_get_named_limit(tx, &key, &read));
   r->outcome = FF_outcome_already_satisfied;
   if (read && limit_is_defined_as(read, a, p)) return FF_OK;
-  r->outcome = read && read->defined_at ? FF_outcome_updated : FF_outcome_created;
+  r->outcome = limit_is_bounded(read) ? FF_outcome_updated : FF_outcome_created;
   struct named_limit *l = read ? tx_edit_named_limit(tx, read) : tx_insert_named_limit(tx, &key);
   if (!l->defined_at) l->defined_at = tx_now(tx);
   l->max_running = bound(a->running);
   l->max_open = bound(a->open);
   l->per = p->per;
+  if (limit_base(l->name).len != l->name.len) TRY(limit_ensure_defined(tx, l->name));
   return limit_reconsider(tx, l);
 }
 
@@ -144,19 +146,21 @@ static void delete_declare(struct declare *d, const void *args, const void *prep
   declare_limit(d, ((const struct ff_delete_limit_args *)args)->limit);
 }
 
-/* The row keeps counting the runs that hold its slots, and is deleted after the last of them. */
+/* The row keeps counting the runs that hold its slots, and is deleted after the last of them. `name:*` stays without
+ * bounds, so that the runs which name the limit don't wait for a definition. */
 static enum ff_rc delete_run(struct tx *tx, const void *args, const void *prep, void *result,
                              struct ff_error *e) {
   struct named_limit key = limit_key(((const struct ff_delete_limit_args *)args)->limit);
   struct ff_delete_limit_result *r = result;
   const struct named_limit *read = NULL;
   (void)prep, (void)e;
+  TRY(limit_ensure_defined(tx, key.name));
   TRY(tx_get_named_limit(tx, &key, &read));
   r->outcome = FF_outcome_already_satisfied;
-  if (!read || !read->defined_at) return FF_OK;
+  if (!limit_is_bounded(read)) return FF_OK;
   r->outcome = FF_outcome_deleted;
   struct named_limit *l = tx_edit_named_limit(tx, read);
-  l->defined_at = 0;
+  if (!text_present(of_each(l->name))) l->defined_at = 0;
   l->max_running = l->max_open = -1;
   l->per = (struct ff_str){NULL, 0};
   limit_due_by(l, tx_now(tx));
@@ -219,6 +223,7 @@ static enum ff_rc view(struct tx *tx, const struct named_limit *l, struct ff_lim
   if (!found && limit_base(l->name).len == l->name.len) { /* it counts all keys of a name */
     TRY(limit_find(tx, arena_printf(tx_arena(tx), TEXT_FMT ":*", TEXT_ARG(l->name)), &own, &found));
     out->defined = found != NULL;
+    if (!found) TRY(limit_awaits_definition(tx, l->name, &out->waits));
   }
   return l->closes ? view_waiting(tx, l, out) : FF_OK;
 }
@@ -237,6 +242,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
     const void *record = NULL;
     TRY(tx_scan_next(&scan, &record));
     if (!record) break;
+    if (((const struct named_limit *)record)->defined_at && !limit_is_bounded(record)) continue;
     if (count == page_size(a)) {
       if (worst == FF_OK) r->next_cursor = page[count - 1].limit;
       break;
@@ -307,6 +313,16 @@ static enum ff_rc settle_keys(struct tx *tx, struct named_limit *l, struct ff_st
   return FF_OK;
 }
 
+/* Runs may have been waiting for any definition of the name (undefined.h). */
+static enum ff_rc settle_name_of_keys(struct tx *tx, const struct named_limit *pattern) {
+  struct named_limit key = limit_key(limit_base(pattern->name));
+  const struct named_limit *name = NULL;
+  TRY(tx_get_named_limit(tx, &key, &name));
+  if (name && !name->defined_at && (name->closes || name->steps_wait))
+    limit_due_by(tx_edit_named_limit(tx, name), tx_now(tx));
+  return FF_OK;
+}
+
 static enum ff_rc forget_starts(struct tx *tx, struct named_limit *l) {
   const struct named_limit *own, *bounds = NULL;
   TRY(limit_find(tx, l->name, &own, &bounds));
@@ -319,6 +335,7 @@ static enum ff_rc forget_starts(struct tx *tx, struct named_limit *l) {
 enum ff_rc limit_settle(struct tx *tx, struct named_limit *l) {
   struct ff_str keys = of_each(l->name);
   l->next_due_at = 0;
+  if (text_present(keys)) TRY(settle_name_of_keys(tx, l));
   if (text_present(keys)) TRY(settle_keys(tx, l, keys));
   else if (l->closes) TRY(limit_opens(tx, l));
   if (l->steps_wait) TRY(step_slots_invite(tx, l));

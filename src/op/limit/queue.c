@@ -457,20 +457,6 @@ enum ff_rc queue_check_room(struct tx *tx, const struct execution *x, struct ff_
                    TEXT_ARG(r.words));
 }
 
-enum ff_rc queue_undefined(struct tx *tx, const struct execution *x, struct ff_str *name) {
-  struct ff_strs limits = place_limits(x->place, tx_arena(tx));
-  enum ff_rc worst = FF_OK;
-  *name = (struct ff_str){NULL, 0};
-  for (size_t i = limits.count; i-- > 0;) {
-    const struct named_limit *own, *bounds = NULL, *wide = NULL;
-    enum ff_rc rc = limit_find(tx, limits.items[i], &own, &bounds);
-    if (rc == FF_OK) rc = limit_find(tx, limit_base(limits.items[i]), &own, &wide);
-    if (rc != FF_OK) worst = rc;
-    if (!bounds && !wide) *name = limits.items[i];
-  }
-  return worst;
-}
-
 enum ff_rc queue_shown_state(struct tx *tx, const struct execution *x, uint8_t *state) {
   struct queue_blocker r;
   bool stopped = false;

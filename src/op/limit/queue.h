@@ -71,8 +71,6 @@ struct queue_blocker {
 enum ff_rc queue_blocker(struct tx *, const struct execution *, struct queue_blocker *) MUST_USE;
 /* For claims by ID: fails with execution_not_eligible if one of the run's limits is full. */
 enum ff_rc queue_check_room(struct tx *, const struct execution *, struct ff_error *) MUST_USE;
-/* The first of the run's limits that is not defined, or an absent string. */
-enum ff_rc queue_undefined(struct tx *, const struct execution *, struct ff_str *name) MUST_USE;
 /* execution_public_state, or rate_limited if a full limit or an exhausted budget blocks the run. */
 enum ff_rc queue_shown_state(struct tx *, const struct execution *, uint8_t *state) MUST_USE;
 

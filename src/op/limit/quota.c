@@ -408,8 +408,7 @@ enum ff_rc quota_of(struct tx *tx, const struct execution *x, struct quota_reque
 enum ff_rc quota_waits(struct tx *tx, const struct quota *key, int64_t free_at) {
   const struct quota *read = NULL;
   TRY(tx_get_quota(tx, key, &read));
-  if (!read) return FF_OK;
-  struct quota *q = tx_edit_quota(tx, read);
+  struct quota *q = edit_quota(tx, key, read);
   q->waiting = 1;
   if (free_at) quota_due_by(q, free_at);
   return FF_OK;
@@ -545,7 +544,8 @@ enum ff_rc quota_settle(struct tx *tx, const struct quota *read) {
   if (look.wrote) quota_due_by(q, tx_now(tx));
   else TRY(let_try(tx, q));
   /* Nobody has defined it, or does any more, and nothing hangs on it (QP-12). */
-  if (!q->created_at && !q->next_due_at && !q->active_concurrency) tx_delete_quota(tx, read);
+  if (!q->created_at && !q->unbounded_at && !q->next_due_at && !q->active_concurrency)
+    tx_delete_quota(tx, read);
   return FF_OK;
 }
 

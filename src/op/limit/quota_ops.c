@@ -76,6 +76,7 @@ static enum ff_rc create_run(struct tx *tx, const void *args, const void *prep, 
   struct quota *q = stored ? tx_edit_quota(tx, stored) : tx_insert_quota(tx, key);
   define(q, args);
   q->created_at = tx_now(tx);
+  quota_reconsider(tx, q);
   r->outcome = FF_outcome_created;
   return FF_OK;
 }
@@ -103,8 +104,7 @@ const struct op_code op_code_update_quota_policy = {sizeof(struct quota), define
 
 /* ---- delete_quota_policy ---- */
 
-/* The row stays for those who wait, the slots of what runs and the starts in its windows: quota_settle
- * removes it when nothing of them is left. */
+/* The row stays, so that the runs which name the quota don't wait for a definition (undefined_ids.h). */
 static enum ff_rc delete_run(struct tx *tx, const void *args, const void *prep, void *result,
                              struct ff_error *e) {
   const struct quota *key = prep, *stored = NULL;
@@ -117,6 +117,7 @@ static enum ff_rc delete_run(struct tx *tx, const void *args, const void *prep, 
   struct quota *q = tx_edit_quota(tx, stored);
   define(q, &(struct ff_create_quota_policy_args){.size = 0});
   q->created_at = 0;
+  q->unbounded_at = tx_now(tx);
   quota_due_by(q, tx_now(tx));
   r->outcome = FF_outcome_deleted;
   return FF_OK;

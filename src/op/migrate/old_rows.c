@@ -7,6 +7,7 @@
 #include "op/create/moved_key.h"
 #include "op/limit/permit.h"
 #include "op/limit/queue.h"
+#include "op/migrate/undefined_names.h"
 #include "op/permit/notice_state.h"
 #include "op/permit/notices.h"
 
@@ -86,21 +87,32 @@ static void skip_rest_of_node(void *position) { ((struct execution *)position)->
 static const struct conversion {
   enum index_id index;
   bool needs_shards;
+  /* Without these two functions, the row's undefined names are adopted. */
   enum ff_rc (*is_old)(struct tx *, const void *row, bool *is_old);
   enum ff_rc (*convert)(struct tx *, const void *row);
   /* Moves a current row's position past the rows that must be current too. May be NULL. */
   void (*skip)(void *position);
-} conversions[OLD_ROW_KINDS] = {
+} conversions[] = {
     [OLD_NOTICES] = {INDEX_walk_named_limit, true, is_old_notice, convert_notice, NULL},
     [OLD_MOVED_KEYS] = {INDEX_walk_idempotency, true, is_old_moved_key, convert_moved_key, NULL},
     [OLD_STRANDED_RUNS] = {INDEX_execution_queued_all, false, is_stranded, requeue_stranded,
                            skip_rest_of_node},
+    [OLD_DEFINED_KEYS] = {INDEX_walk_named_limit, false, is_defined_key, define_name_of_key, NULL},
+    [OLD_LIMITS_IN_USE] = {.index = INDEX_walk_named_limit},
+    [OLD_TASKS] = {.index = INDEX_walk_registered_task},
+    [OLD_SCHEDULES] = {.index = INDEX_walk_schedule},
+    [OLD_NODES] = {.index = INDEX_walk_queue},
+    [OLD_HELD_RUNS] = {.index = INDEX_execution_held},
 };
+
+static const struct conversion *conversion_of(enum old_rows kind) {
+  return &conversions[kind < OLD_HELD_RUNS ? kind : OLD_HELD_RUNS];
+}
 
 static enum ff_rc list_old_rows(struct tx *tx, const void *args, const void *prep, void *result,
                                 struct ff_error *e) {
   const struct list_old_rows_args *a = args;
-  const struct conversion *conversion = &conversions[a->kind];
+  const struct conversion *conversion = conversion_of(a->kind);
   enum record_kind kind = index_infos[conversion->index].kind;
   struct list_old_rows_result *out = result;
   struct tx_scan scan;
@@ -111,13 +123,17 @@ static enum ff_rc list_old_rows(struct tx *tx, const void *args, const void *pre
   if (conversion->needs_shards && !tx_config(tx)->shard_count) return FF_OK;
   void *first = arena_alloc(tx_arena(tx), record_infos[kind].size);
   record_init(kind, first);
+  if (a->kind >= OLD_HELD_RUNS)
+    ((struct execution *)first)->blocking_reason =
+        (uint8_t)(FF_blocking_reason_waiting_for_worker + 1 + a->kind - OLD_HELD_RUNS);
   out->rows = ARENA_ARRAY(tx_arena(tx), const void *, ROWS_PER_PAGE);
   TRY(tx_scan_open(tx, conversion->index, a->after ? a->after : first, a->after != NULL,
                    ROWS_PER_PAGE, &scan));
   for (uint32_t seen = 0; seen < ROWS_PER_PAGE; seen++) {
     TRY(tx_scan_next(&scan, &row));
     if (!row) return worst;
-    tx_note(conversion->is_old(tx, row, &is_old), &worst);
+    if (conversion->is_old) tx_note(conversion->is_old(tx, row, &is_old), &worst);
+    else tx_note(row_uses_undefined_name(tx, kind, row, &is_old), &worst);
     if (is_old) out->rows[out->count++] = record_copy(kind, row, tx_arena(tx));
   }
   void *next = record_copy(kind, row, tx_arena(tx));
@@ -131,8 +147,10 @@ const struct op_code op_code_list_old_rows = {.run = list_old_rows};
 static enum ff_rc convert_old_row(struct tx *tx, const void *args, const void *prep, void *result,
                                   struct ff_error *e) {
   const struct convert_old_row_args *a = args;
+  const struct conversion *conversion = conversion_of(a->kind);
   (void)prep, (void)result, (void)e;
-  return conversions[a->kind].convert(tx, a->row);
+  if (conversion->convert) return conversion->convert(tx, a->row);
+  return row_adopt_names(tx, index_infos[conversion->index].kind, a->row);
 }
 
 const struct op_code op_code_convert_old_row = {.run = convert_old_row};

@@ -7,6 +7,7 @@
  */
 #include "op/tx/contention.h"
 #include "op/limit/permit.h"
+#include "op/limit/undefined.h"
 #include "op/op.h"
 #include "op/permit/loans.h"
 #include "op/permit/notices.h"
@@ -100,6 +101,7 @@ static enum ff_rc lend_run(struct tx *tx, const void *args, const void *prep, vo
   for (uint32_t i = 0; i < report->count; i++) {
     struct permit_item *item = &reply->items[i];
     *item = report->items[i];
+    tx_note(limit_adopt_during_grace(tx, item->name), &worst);
     if (is_notice_name(item->name)) tx_note(notice_reply(tx, report, item), &worst);
     else tx_note(loans_apply_report(tx, report->shard, may_lend(tx, &audit), item), &worst);
   }

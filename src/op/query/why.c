@@ -12,6 +12,7 @@
 #include "op/execution/task_and_queue.h"
 #include "op/flow/edge.h"
 #include "op/limit/run_status.h"
+#include "op/limit/undefined.h"
 #include "op/publish/wait_name.h"
 #include "op/query/runs_ahead.h"
 #include "op/query/unfair_wait.h"
@@ -246,7 +247,11 @@ static void say_refused(struct inquiry *q, const struct verdict *v) {
   b->limit = v->limit;
   b->until = v->until;
   struct ff_str when = v->until ? in_time(q, v->until) : TEXT_LIT("");
-  if (quota)
+  if (v->is_undefined)
+    say(q, quota ? FF_why_reason_quota : FF_why_reason_budget, 0,
+        arena_printf(tx_arena(q->tx), "waiting for %s %s, which isn't defined; use `ff %s create`",
+                     quota ? "quota" : "budget", id, quota ? "quota" : "budget"));
+  else if (quota)
     SAY(q, quota, v->until, "throttled by %.*s; capacity is available%.*s", TEXT(v->detail),
         TEXT(v->until ? when : TEXT_LIT(" when another run finishes")));
   else
@@ -307,7 +312,7 @@ static enum ff_rc why_eligible(struct inquiry *q) {
 /* Its limits have room. */
 static enum ff_rc why_behind_others(struct inquiry *q) {
   const struct execution *x = q->x;
-  struct ff_str who, unknown, queue;
+  struct ff_str who, queue;
   struct verdict v;
   TRY(ask_admission(q, &v));
   if (!v.admitted) {
@@ -315,15 +320,22 @@ static enum ff_rc why_behind_others(struct inquiry *q) {
     return queue_shown_state(q->tx, x, &q->r->public_state);
   }
   TRY(list_capabilities(q, &who));
-  TRY(queue_undefined(q->tx, x, &unknown));
   TRY(run_queue(q->tx, x, &queue));
   struct ff_str task = TEXT_LIT("");
   if (x->execution_kind.len)
     task = arena_printf(tx_arena(q->tx), " that serves task \"%.*s\"", TEXT(x->execution_kind));
-  SAY(q, behind_others, 0, "waiting for its turn and for a worker in queue %.*s%.*s%.*s%s%.*s%s",
-      TEXT(queue), TEXT(task), TEXT(who), unknown.len ? "; limit " : "", TEXT(unknown),
-      unknown.len ? " is not defined and has no effect" : "");
+  SAY(q, behind_others, 0, "waiting for its turn and for a worker in queue %.*s%.*s%.*s",
+      TEXT(queue), TEXT(task), TEXT(who));
   return mention_unfair_wait(q->tx, x, &q->r->sentence);
+}
+
+static enum ff_rc say_if_undefined(struct inquiry *q, struct ff_str limit, bool *is_undefined) {
+  TRY(limit_awaits_definition(q->tx, limit, is_undefined));
+  if (*is_undefined)
+    SAY(q, limit, 0,
+        "waiting for limit \"%.*s\", which isn't defined; use app.limit or `ff limit set`",
+        TEXT(limit));
+  return FF_OK;
 }
 
 /* It names limits or a share. */
@@ -341,6 +353,9 @@ static enum ff_rc why_in_turn(struct inquiry *q) {
   b->id = refusal.name;
   b->detail = refusal.words;
   b->until = until;
+  bool is_undefined = false;
+  TRY(say_if_undefined(q, refusal.name, &is_undefined));
+  if (is_undefined) return FF_OK;
   SAY(q, limit, until, "throttled by limit %.*s (%.*s); capacity is available%.*s",
       TEXT(refusal.name), TEXT(refusal.words), TEXT(when));
   return mention_unfair_wait(q->tx, x, &q->r->sentence);
@@ -392,8 +407,11 @@ static enum ff_rc why_in_step(struct inquiry *q) {
   b->detail = x->blocking_detail;
   SAY(q, delayed, at, "%.*s (step \"%.*s\")%s%.*s", TEXT(x->blocking_detail), TEXT(x->awaited_step),
       at ? "; resumes" : "", TEXT(when));
-  if (run_stored_status(x) == FF_run_status_throttled) q->r->reason = FF_why_reason_limit;
-  return FF_OK;
+  if (run_stored_status(x) != FF_run_status_throttled) return FF_OK;
+  struct ff_str limit;
+  q->r->reason = FF_why_reason_limit;
+  TRY(run_throttled_by(q->tx, x, &limit));
+  return limit.len ? say_if_undefined(q, limit, &(bool){false}) : FF_OK;
 }
 
 /* A deadline waits for no delay (L-117). */

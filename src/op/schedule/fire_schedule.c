@@ -20,7 +20,6 @@
  */
 #include "op/create/reused_id.h"
 #include "op/schedule/schedule.h"
-#include "op/task/roster.h"
 
 enum { LOOK_AHEAD = 16 };
 
@@ -253,15 +252,6 @@ static enum ff_rc load_run_and_lane(struct fire *f, const struct schedule *s) {
   return tx_get_lane(f->tx, &(struct lane){.lane_id = s->lane_id}, &lane) == FF_MISS ? FF_MISS : rc;
 }
 
-/* The deploy couldn't move a run that had a lease or is in another shard. */
-static enum ff_rc move_stranded_run(struct fire *f, const struct schedule *s) {
-  struct roster roster;
-  if (!f->going || !schedule_belongs_to_task(s) || text_equal(f->going->lane_id, s->lane_id))
-    return FF_OK;
-  TRY(roster_load(f->tx, (struct ff_str){0}, &roster));
-  return schedule_move_run(f->tx, &roster, s->lane_id, &f->going);
-}
-
 static enum ff_rc fire_run(struct tx *tx, const void *args, const void *prep, void *result,
                            struct ff_error *e) {
   const struct fire_schedule_args *a = args;
@@ -275,7 +265,6 @@ static enum ff_rc fire_run(struct tx *tx, const void *args, const void *prep, vo
       read->due_at > f.now)
     return FF_OK;
   TRY(load_run_and_lane(&f, read));
-  TRY(move_stranded_run(&f, read));
   r->outcome = FF_outcome_applied;
   f.s = tx_edit_schedule(tx, read);
   if (a->again_at) {

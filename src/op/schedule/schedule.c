@@ -10,9 +10,6 @@
 #include "base/lines.h"
 #include "base/time/zone.h"
 #include "op/create/run_create.h"
-#include "op/execution/rewrite.h"
-#include "op/execution/task_and_queue.h"
-#include "op/task/roster.h"
 #include "op/task/task.h"
 
 /* ---- finding ---- */
@@ -65,29 +62,6 @@ enum ff_rc schedule_running(struct tx *tx, const struct schedule *s, const struc
   if (uuid_is_nil(s->run_id)) return FF_OK;
   TRY(tx_get_execution(tx, &key, run));
   if (*run && (*run)->lifecycle_phase == FF_lifecycle_phase_terminal) *run = NULL;
-  return FF_OK;
-}
-
-static bool has_worker(const struct roster *roster, struct ff_str task, struct ff_str queue) {
-  for (const struct roster_entry *w = roster->items; w < roster->items + roster->count; w++)
-    if (roster_entry_definition(w, task).len && lines_contain(w->worker->lanes, queue)) return true;
-  return false;
-}
-
-enum ff_rc schedule_move_run(struct tx *tx, const struct roster *roster, struct ff_str queue,
-                             const struct execution **run) {
-  const struct execution *x = *run;
-  const struct lane *old = NULL;
-  if (x->kind_offer || x->lifecycle_phase == FF_lifecycle_phase_active || x->grant_expires_at)
-    return FF_OK;
-  if (has_worker(roster, x->execution_kind, x->lane_id) ||
-      !has_worker(roster, x->execution_kind, queue))
-    return FF_OK;
-  TRY(tx_get_lane(tx, &(struct lane){.lane_id = x->lane_id}, &old));
-  if (old && !lane_state_gives_work((enum ff_lane_state)old->lane_state)) return FF_OK;
-  struct execution *moved = execution_rewrite(tx, tx_edit_execution(tx, x));
-  moved->lane_id = queue;
-  *run = moved;
   return FF_OK;
 }
 

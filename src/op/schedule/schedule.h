@@ -47,11 +47,6 @@ static inline bool schedule_has_more(const struct schedule *s) {
 }
 /* Marks the run, so that the schedule becomes due when the run finishes. */
 void schedule_await(struct schedule *, struct execution *run);
-/* Moves the unfinished run of a declared schedule to its task's new queue, if the task has workers only there. A run
- * that is executing stays, and so does a run in a paused queue. *run may be replaced. */
-struct roster;
-enum ff_rc schedule_move_run(struct tx *, const struct roster *, struct ff_str queue,
-                             const struct execution **run) MUST_USE;
 /* A new run, for the time `at`. Reads its lane: FF_MISS, lane_not_accepting. */
 enum ff_rc schedule_start(struct tx *, struct schedule *, struct uuid id, int64_t at,
                           struct execution **run, struct ff_error *) MUST_USE;

@@ -5,9 +5,11 @@
 
 #include "base/lines.h"
 #include "op/limit/admission.h"
+#include "op/limit/undefined.h"
 #include "op/permit/bounds.h"
 #include "op/schedule/schedule.h"
 #include "op/signal/keystore.h"
+#include "op/task/follow_backlog.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
 #include "op/worker/schedules.h"
@@ -18,7 +20,7 @@ static bool is_global_setting(const struct op_config *config, const void *row) {
   struct ff_str name = ((const struct setting *)row)->name;
   (void)config;
   return text_equal(name, keystore_current.name) || text_equal_c(name, TASKS_SETTING) ||
-         text_equal_c(name, ADMISSION_FLOW_SETTING);
+         text_equal_c(name, ADMISSION_FLOW_SETTING) || text_equal_c(name, GRACE_SETTING);
 }
 
 /* ---- queues and shares ---- */
@@ -71,6 +73,7 @@ static enum ff_rc apply_task(struct tx *tx, const void *copy, const void *origin
                              struct ff_error *error) {
   const struct registered_task *task = original ? original : copy;
   (void)error;
+  if (copy && original) TRY(follow_backlog_begin(tx, copy, original));
   definition_replace(tx, RECORD_KIND_registered_task, copy, original);
   return hold_recheck(tx, task->name);
 }

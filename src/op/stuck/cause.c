@@ -6,6 +6,7 @@
 #include "op/execution/status.h"
 #include "op/execution/task_and_queue.h"
 #include "op/limit/run_status.h"
+#include "op/limit/undefined.h"
 #include "op/step/incomplete_undo.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
@@ -45,6 +46,12 @@ static const struct stuck_cause worker_lost = {"worker_lost", MINUTE_MS,
                                                "reclaim or cancel the runs"};
 static const struct stuck_cause over_budget = {
     "over_budget", MINUTE_MS, "a budget that never resets is exhausted", "raise or reset it"};
+static const struct stuck_cause undefined_limit = {
+    "undefined_limit", CLAIM_MS, "no definition exists for the limit",
+    "define it with app.limit or `ff limit set`, or correct the name"};
+static const struct stuck_cause undefined_budget = {
+    "undefined_budget", CLAIM_MS, "no definition exists for the budget or quota",
+    "define it with `ff budget create` or `ff quota create`, or correct the ID"};
 static const struct stuck_cause overdue = {
     "overdue", MINUTE_MS, "a timer is overdue",
     "check that a server runs the scanners and that no shard is down"};
@@ -153,12 +160,30 @@ static enum ff_rc classify_queued(struct stuck_classifier *c, const struct execu
   return FF_OK;
 }
 
+static enum ff_rc check_limit_is_defined(struct tx *tx, const struct execution *x,
+                                         struct stuck_finding *out) {
+  struct ff_str limit;
+  bool is_undefined = false;
+  TRY(run_throttled_by(tx, x, &limit));
+  if (limit.len) TRY(limit_awaits_definition(tx, limit, &is_undefined));
+  if (!is_undefined) return FF_OK;
+  out->cause = &undefined_limit;
+  out->needs = limit;
+  return FF_OK;
+}
+
 static enum ff_rc classify_throttled(struct stuck_classifier *c, const struct execution *x,
                                      struct stuck_finding *out) {
   struct verdict verdict;
   struct ff_error ignored;
   TRY(admission_judge(&c->admission, x, &verdict, &ignored));
   if (!verdict.admitted && !verdict.until) out->cause = &over_budget;
+  if (verdict.admitted) TRY(admission_ask_quota(c->sample->tx, x, &verdict));
+  if (!verdict.is_undefined) return check_limit_is_defined(c->sample->tx, x, out);
+  char id[37];
+  uuid_format(verdict.on, id);
+  out->cause = &undefined_budget;
+  out->needs = arena_text(tx_arena(c->sample->tx), ff_text(id));
   return FF_OK;
 }
 
@@ -191,6 +216,8 @@ enum ff_rc stuck_classify(struct stuck_classifier *c, const struct execution *x,
     *out = (struct stuck_finding){.cause = &overdue, .queue = out->queue, .since = due_at};
     return worst;
   }
+  if (is_delayed && x->wait_status == FF_run_status_throttled)
+    tx_note(check_limit_is_defined(tx, x, out), &worst);
   if (is_delayed || x->grant_expires_at > tx_now(tx)) return worst;
   tx_note(run_status(tx, x, &status), &worst);
   TRY(worst);

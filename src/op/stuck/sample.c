@@ -239,6 +239,7 @@ enum ff_rc stuck_sample_load(struct tx *tx, const struct shared_backlog *backlog
   static const struct execution active = {.lifecycle_phase = FF_lifecycle_phase_active};
   static const struct execution runnable = {.lifecycle_phase = FF_lifecycle_phase_runnable};
   static const struct execution suspended = {.lifecycle_phase = FF_lifecycle_phase_suspended};
+  static const struct execution throttled = {.wait_status = FF_run_status_throttled};
   struct stuck_sample *s = sample;
   *s = (struct stuck_sample){.tx = tx};
   tx_note(load_workers(s), &s->worst);
@@ -254,6 +255,8 @@ enum ff_rc stuck_sample_load(struct tx *tx, const struct shared_backlog *backlog
   add_held(s, FF_blocking_reason_waiting_for_capable_worker);
   add_held(s, FF_blocking_reason_waiting_for_locality_match);
   add_held(s, FF_blocking_reason_waiting_for_budget);
+  add_held(s, FF_blocking_reason_waiting_for_quota);
+  if (add_range(s, INDEX_execution_delayed, &throttled, false, HEAD_ROWS)) s->omits_waiting = true;
   if (add_held(s, FF_blocking_reason_paused_by_policy)) {
     s->omits_backlog = true;
     add_parked_by_task(s);

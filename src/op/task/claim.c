@@ -9,6 +9,7 @@
 #include "op/execution/policy_record.h"
 #include "op/execution/task_and_queue.h"
 #include "op/hooks.h"
+#include "op/task/follow.h"
 #include "op/task/handler_version.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
@@ -45,6 +46,7 @@ void task_claim_prefetch(struct tx *tx, const struct execution *x) {
   if (hold_find_pause(tx, task, x, &pause) == FF_OK && pause) return;
   if (hold_needs_definition(x))
     (void)!tx_get_task_backlog(tx, &(struct task_backlog){.name = task->name}, &backlog);
+  if (task_limits_may_be_outdated(task, x)) task_follow_prefetch(tx, task, x);
   bool gets_limits = task_has_place(task) && task_is_unapplied(x);
   struct ff_bytes input;
   if (gets_limits && task->limit_by.len) (void)!view_payload(tx, x, &input);
@@ -160,9 +162,12 @@ static void follow_moved_task(struct tx *tx, const struct execution *x,
 static enum ff_rc check_holds(struct task_claim *c, const struct registered_task *task,
                               const struct execution *x, enum task_verdict *verdict) {
   bool moved = false;
-  if (task_is_unapplied(x)) TRY(task_apply_to_queued(c->tx, x, task, &moved));
-  else follow_moved_task(c->tx, x, task);
-  if (moved) *verdict = TASK_CHANGED;
+  bool may_be_outdated = task_limits_may_be_outdated(task, x);
+  if (may_be_outdated) TRY(task_follow_limits(c->tx, task, x, &moved));
+  else if (task_is_unapplied(x)) TRY(task_apply_to_queued(c->tx, x, task, &moved));
+  if (!task_is_unapplied(x)) follow_moved_task(c->tx, x, task);
+  if (moved) *verdict = may_be_outdated ? TASK_OUTDATED : TASK_CHANGED;
+  c->outdated += moved && may_be_outdated;
   c->moved |= moved;
   if (hold_needs_definition(x)) TRY(check_definition(c, task, x, verdict));
   if (*verdict != TASK_TAKE) return FF_OK;

@@ -19,7 +19,7 @@ struct task_claim {
   uint32_t slots;     /* left; a batch takes one */
   bool takes_batches; /* the worker can execute batches */
   bool moved; /* a run has got its task's limits, and the next claim finds it in its new place */
-  uint32_t taken, skipped, deferred;
+  uint32_t taken, skipped, deferred, outdated;
   const struct declined_run *declined;
   struct claim_batch *batches;
   uint32_t batch_room;       /* free places in all of them */
@@ -28,11 +28,15 @@ struct task_claim {
   struct roster roster;      /* loaded when it is first needed */
 };
 
+/* After a claim has moved this many runs with outdated limits, it turns to other tasks. */
+enum { OUTDATED_RUNS_MAX = 32 };
+
 enum task_verdict {
-  TASK_TAKE,   /* as far as its task is concerned */
-  TASK_SKIP,   /* it is left for another claim */
+  TASK_TAKE,       /* as far as its task is concerned */
+  TASK_SKIP,       /* it is left for another claim */
   TASK_PAUSED_RUN, /* its task or queue is paused, so the caller skips or parks it */
-  TASK_CHANGED /* it was parked, or moved to wait for its limits */
+  TASK_CHANGED,    /* it was parked, or moved to wait for its limits */
+  TASK_OUTDATED    /* it was moved to its task's current limits, and more such runs may follow */
 };
 
 void task_claim_declare(struct declare *, struct ff_strs kinds);

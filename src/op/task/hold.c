@@ -84,7 +84,7 @@ enum ff_rc hold_for_key(struct tx *tx, struct execution *x, struct ff_str key_id
 
 /* ---- parking ---- */
 
-static enum ff_rc edit_backlog(struct tx *tx, struct ff_str name, struct task_backlog **out) {
+enum ff_rc hold_edit_backlog(struct tx *tx, struct ff_str name, struct task_backlog **out) {
   struct task_backlog key = {.name = name};
   const struct task_backlog *read;
   TRY(tx_get_task_backlog(tx, &key, &read));
@@ -105,7 +105,7 @@ static void check_all_by(struct task_backlog *backlog, int64_t at) {
 
 static enum ff_rc schedule_check(struct tx *tx, const struct execution *read) {
   struct task_backlog *backlog;
-  TRY(edit_backlog(tx, read->execution_kind, &backlog));
+  TRY(hold_edit_backlog(tx, read->execution_kind, &backlog));
   check_by(backlog, tx_now(tx) + PARKING_CHECK_MS);
   /* Older runs are not checked again. Otherwise each submission to a paused queue would rescan its whole backlog. */
   if (read->created_at <= backlog->after_created_at)
@@ -147,7 +147,7 @@ enum ff_rc hold_recheck(struct tx *tx, struct ff_str task) {
 
 enum ff_rc hold_check_task_by(struct tx *tx, struct ff_str task, int64_t at) {
   struct task_backlog *backlog;
-  TRY(edit_backlog(tx, task, &backlog));
+  TRY(hold_edit_backlog(tx, task, &backlog));
   check_by(backlog, at);
   return FF_OK;
 }
@@ -236,7 +236,7 @@ enum ff_rc hold_for_batch(struct tx *tx, struct execution *x, const struct regis
       .attempt = FF_attempt_state_pending_first_attempt};
   struct task_backlog *backlog;
   if (!task->batch_wait_ms || !execution_is_ready(x) || !uuid_is_nil(x->flow_id)) return FF_OK;
-  TRY(edit_backlog(tx, task->name, &backlog));
+  TRY(hold_edit_backlog(tx, task->name, &backlog));
   if (backlog->batch_due_at <= tx_now(tx)) {
     backlog->batch_due_at = tx_now(tx) + task->batch_wait_ms;
     backlog->batch_count = 0;

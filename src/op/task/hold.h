@@ -52,6 +52,8 @@ enum ff_rc hold_for_batch(struct tx *, struct execution *, const struct register
 /* Whether its task or queue keeps the run from being claimed. */
 enum ff_rc run_is_paused(struct tx *, const struct execution *, bool *paused) MUST_USE;
 
+/* Stages the task's backlog record, and creates it if necessary. */
+enum ff_rc hold_edit_backlog(struct tx *, struct ff_str task, struct task_backlog **) MUST_USE;
 /* Releases a page of the task's parked runs, if their check is due. */
 enum ff_rc hold_check_backlog(struct tx *, struct ff_str task, bool *was_due) MUST_USE;
 /* Makes settle_task_backlog look at the task by this time. */

@@ -34,8 +34,8 @@ static enum ff_rc read_policy_fields(struct tx *tx, const struct execution *x,
   return FF_OK;
 }
 
-static enum ff_rc find_unedited_definition(struct tx *tx, const struct execution *x,
-                                           const struct task_definition **found) {
+enum ff_rc task_find_submitted_definition(struct tx *tx, const struct execution *x,
+                                          const struct task_definition **found) {
   struct task_definition key = {.name = x->execution_kind};
   const struct json *field = NULL;
   if (x->inherited & INHERITS_EDITED) TRY(read_policy_fields(tx, x, &field));
@@ -73,7 +73,7 @@ enum ff_rc task_remember_submitter(struct tx *tx, struct execution *x, struct ff
   bool is_known = x->definition.len && has_submitted_settings(x);
   TRY(add_submitter_to_policy(tx, x, is_known ? x->definition : TEXT_LIT(""), e));
   /* Without a policy, only the queue can be a copy. */
-  if (is_known && !x->has_policy) TRY(find_unedited_definition(tx, x, &submitted));
+  if (is_known && !x->has_policy) TRY(task_find_submitted_definition(tx, x, &submitted));
   if (submitted) inherit_queue(x, submitted);
   x->inherited |= INHERITS_EDITED;
   return FF_OK;
@@ -92,9 +92,9 @@ static bool has_same_retries(struct arena *arena, const struct retry_policy *own
          own->jitter == its.jitter;
 }
 
-/* If the run has all limits of the definition, its other limits become extra limits. */
-static bool inherit_limits(struct arena *arena, struct execution *x,
-                           const struct task_definition *d) {
+bool task_mark_copied_limits(struct arena *arena, struct execution *x,
+                             const struct task_definition *d) {
+  if (x->inherited & INHERITS_LIMITS) return true;
   struct ff_strs all = place_limits(x->place, arena), its = place_limits(d->place, arena);
   struct ff_str defined = lines_join(arena, its), extra[PLACE_PARTS_MAX];
   size_t count = 0;
@@ -111,7 +111,7 @@ static bool inherit_field(struct arena *arena, struct execution *x, struct ff_st
                           const struct policy_facts *own, const struct task_definition *d) {
   if (text_equal_c(field, POLICY_SUBMITTER)) return true;
   if (text_equal_c(field, "retry_policy")) return has_same_retries(arena, &own->retry, d);
-  if (text_equal_c(field, "limits")) return inherit_limits(arena, x, d);
+  if (text_equal_c(field, "limits")) return task_mark_copied_limits(arena, x, d);
   if (text_equal_c(field, "share") && text_equal(place_share(x->place), place_share(d->place))) {
     x->inherited |= INHERITS_SHARE;
     return true;
@@ -149,10 +149,9 @@ enum ff_rc task_queue_is_overridden(struct tx *tx, const struct execution *x,
   const struct task_definition *own = NULL;
   *is_overridden = false;
   if (x->kind_offer || text_equal(x->lane_id, task->lane_id)) return FF_OK;
-  TRY(find_unedited_definition(tx, x, &own));
+  TRY(task_find_submitted_definition(tx, x, &own));
   bool is_copy = x->inherited & INHERITS_QUEUE || (own && text_equal(x->lane_id, own->lane_id));
-  bool is_of_other_app = own && own->app.len && task->app.len && !text_equal(own->app, task->app);
-  *is_overridden = !is_copy || is_of_other_app;
+  *is_overridden = !is_copy || definition_is_of_other_app(own, task);
   return FF_OK;
 }
 
@@ -171,7 +170,7 @@ static enum ff_rc replace_inherited(struct tx *tx, struct execution *x,
   struct arena *arena = tx_arena(tx);
   struct ff_strs limits = place_limits(x->place, arena);
   struct ff_str share = x->inherited & INHERITS_SHARE ? TEXT_LIT("") : place_share(x->place);
-  bool names_limits = own->names_limits || (limits.count && !(x->inherited & INHERITS_LIMITS));
+  bool names_limits = (own->names_limits || limits.count) && !(x->inherited & INHERITS_LIMITS);
   if (!names_limits) limits = lines_split(arena, x->extra_limits);
   TRY(place_make(limits, share, arena, &x->place, e));
   x->policy_attempt_timeout_ms = own->attempt_timeout_ms;
@@ -209,7 +208,7 @@ enum ff_rc task_inherit_current(struct tx *tx, const struct execution *before,
   if (!x->execution_kind.len) return FF_OK;
   enum ff_rc worst = task_find(tx, x->execution_kind, &task);
   if (x->generation == 1 || has_submitted_settings(before))
-    tx_note(find_unedited_definition(tx, x, &submitted), &worst);
+    tx_note(task_find_submitted_definition(tx, x, &submitted), &worst);
   x->inherited &= (uint8_t)~(INHERITS_RESUBMITTED | INHERITS_EDITED);
   tx_note(execution_policy(tx, x, &own, e), &worst);
   if (worst != FF_OK || !task) return worst;
@@ -236,7 +235,7 @@ enum ff_rc task_lengthen_timeout(struct tx *tx, struct execution *x, struct ff_e
   struct registered_task settings = *task;
   TRY(use_settings_of_own_app(tx, x, &settings));
   if (settings.timeout_ms && settings.timeout_ms <= x->policy_attempt_timeout_ms) return FF_OK;
-  TRY(find_unedited_definition(tx, x, &submitted));
+  TRY(task_find_submitted_definition(tx, x, &submitted));
   TRY(execution_policy(tx, x, &own, e));
   if (!own.attempt_timeout_ms || (submitted && own.attempt_timeout_ms == submitted->timeout_ms))
     x->policy_attempt_timeout_ms = settings.timeout_ms;

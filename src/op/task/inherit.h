@@ -22,6 +22,17 @@ enum ff_rc task_inherit_current(struct tx *, const struct execution *before, str
 /* For a manual retry: takes the current timeout if it is longer, unless the submitter overrode the timeout. */
 enum ff_rc task_lengthen_timeout(struct tx *, struct execution *, struct ff_error *) MUST_USE;
 
+/* Leaves *found unchanged if the submitter named no definition. */
+enum ff_rc task_find_submitted_definition(struct tx *, const struct execution *,
+                                          const struct task_definition **found) MUST_USE;
+static inline bool definition_is_of_other_app(const struct task_definition *d,
+                                              const struct registered_task *task) {
+  return d && d->app.len && task->app.len && !text_equal(d->app, task->app);
+}
+/* If the run has all limits of the definition, marks them as inherited and returns true. Its other limits become extra
+ * limits. */
+bool task_mark_copied_limits(struct arena *, struct execution *, const struct task_definition *);
+
 /* Whether the submitter chose the run's queue, instead of omitting it or copying it from the task. */
 enum ff_rc task_queue_is_overridden(struct tx *, const struct execution *,
                                     const struct registered_task *, bool *) MUST_USE;

@@ -21,6 +21,12 @@ void task_declare(struct declare *d, struct ff_str name) {
 
 /* ---- limits and shares ---- */
 
+bool task_has_same_limits(const struct registered_task *task, const struct registered_task *other,
+                          struct arena *arena) {
+  return text_equal(task->limit_by, other->limit_by) &&
+         place_has_same_limits(task->place, other->place, arena);
+}
+
 /* The names in `first`, followed by those of `second` that are new. */
 static struct ff_strs merge_limits(struct arena *arena, struct ff_strs first,
                                    struct ff_strs second) {
@@ -103,6 +109,15 @@ static void apply_settings(struct execution *x, const struct registered_task *ta
   if (x->policy_auto_reclaim_delay_ms < 0) x->policy_auto_reclaim_delay_ms = 0;
 }
 
+/* A submitter with an older definition can send the queue and the limits that the task used to have. */
+static bool may_have_former_settings(const struct execution *x, const struct registered_task *task,
+                                     bool names_limits) {
+  bool has_other_queue =
+      task->former_queues.len && !x->kind_offer && !text_equal(x->lane_id, task->lane_id);
+  return (has_other_queue || (task->limits_changed_at && names_limits)) && x->definition.len &&
+         !text_equal(x->definition, task->definition);
+}
+
 static enum ff_rc apply_to_submitted(struct tx *tx, struct execution *x,
                                      const struct registered_task *task,
                                      const struct create_prep *p, bool strict, struct ff_error *e) {
@@ -115,6 +130,7 @@ static enum ff_rc apply_to_submitted(struct tx *tx, struct execution *x,
     return FF_OK;
   }
   if (p->queue != QUEUE_NAMED) x->kind_offer = FF_kind_offer_kept;
+  x->follows_task = may_have_former_settings(x, task, p->policy.names_limits);
   apply_settings(x, task);
   TRY(apply_place(arena, x, task, p->policy.names_limits, strict, e));
   return limit_by_apply(tx, x, task->limit_by, strict, e);
@@ -151,6 +167,16 @@ enum ff_rc task_apply_to_stored(struct tx *tx, struct execution *x,
   TRY(apply_place(tx_arena(tx), x, task, names_limits, false, NULL));
   TRY(limit_by_apply(tx, x, task->limit_by, false, NULL));
   return parent ? child_share_open_slots(tx, x, parent) : FF_OK;
+}
+
+enum ff_rc task_apply_limits(struct tx *tx, struct execution *x, const struct registered_task *task,
+                             bool names_limits) {
+  struct arena *arena = tx_arena(tx);
+  struct registered_task without_share = *task;
+  TRY(place_make(place_limits(task->place, arena), TEXT_LIT(""), arena, &without_share.place,
+                 NULL));
+  TRY(apply_place(arena, x, &without_share, names_limits, false, NULL));
+  return limit_by_apply(tx, x, task->limit_by, false, NULL);
 }
 
 enum ff_rc task_apply_to_queued(struct tx *tx, const struct execution *read,

@@ -3,7 +3,8 @@
  *
  * The settings are copied to a run when it is created, or at its first claim if the task was not registered by then.
  * They are copied again by a debounced submission, and when the run continues as new (inherit.h).
- * Only the budget, the batch size and the pause are read from the task each time.
+ * Only the budget, the batch size and the pause are read from the task each time. The queue and the limits follow a
+ * deploy (follow.h).
  */
 #ifndef OP_TASK_TASK_H
 #define OP_TASK_TASK_H
@@ -19,6 +20,9 @@ enum { TASKS_OF_WORKER_MAX = 10000, TASK_BATCH_MAX = 1000 };
 static inline bool task_has_place(const struct registered_task *task) {
   return task->place.len || task->limit_by.len;
 }
+
+bool task_has_same_limits(const struct registered_task *, const struct registered_task *other,
+                          struct arena *);
 
 void task_declare(struct declare *, struct ff_str name);
 
@@ -39,6 +43,9 @@ enum ff_rc task_apply_again(struct tx *, struct execution *, const struct create
 /* Fills in the settings that a run lacks. Unless it names its limits, those that it has are extra limits. */
 enum ff_rc task_apply_to_stored(struct tx *, struct execution *, const struct registered_task *,
                                 bool names_limits) MUST_USE;
+/* The same for the limits alone. */
+enum ff_rc task_apply_limits(struct tx *, struct execution *, const struct registered_task *,
+                             bool names_limits) MUST_USE;
 
 /* Applies the definition if task_is_unapplied. *moved: the run has got limits or a share,
  * and has to wait for its turn. */

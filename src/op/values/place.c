@@ -206,6 +206,14 @@ struct ff_strs place_limits(struct ff_str place, struct arena *arena) {
   return (struct ff_strs){items, count};
 }
 
+bool place_has_same_limits(struct ff_str place, struct ff_str other, struct arena *arena) {
+  struct ff_strs own = place_limits(place, arena), others = place_limits(other, arena);
+  size_t shared = 0;
+  for (size_t i = 0; i < own.count; i++)
+    for (size_t k = 0; k < others.count; k++) shared += text_equal(own.items[i], others.items[k]);
+  return shared == own.count && shared == others.count;
+}
+
 struct ff_str place_share(struct ff_str place) {
   for (struct ff_str part; place_next(&place, &part);)
     if (part_is_share(part)) return part_name(part);

@@ -71,6 +71,8 @@ struct ff_str place_of_child(struct ff_str place, struct ff_str parents, struct 
 
 /* The limits that the caller named, without the base names that were added for keyed limits. */
 struct ff_strs place_limits(struct ff_str place, struct arena *);
+/* Ignores their order. */
+bool place_has_same_limits(struct ff_str place, struct ff_str other, struct arena *);
 struct ff_str place_share(struct ff_str place); /* empty = none */
 
 /* The name without its key. */

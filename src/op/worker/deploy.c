@@ -9,6 +9,7 @@
 #include "op/task/hold.h"
 #include "op/task/task.h"
 #include "op/worker/limits.h"
+#include "op/worker/task_changes.h"
 
 #include <stdlib.h>
 
@@ -320,7 +321,9 @@ static enum ff_rc settle_task(struct deploy *d, struct ff_str name, struct curre
   if (!current) return worst;
   bool is_fallback = is_older_than_current(task, current->definition);
   bool stays_in_app = task->app.len && text_equal(task->app, current->app);
+  struct registered_task before = *task;
   make_current(d->tx, task, current, moves);
+  tx_note(task_record_changes(d->tx, &d->roster, &before, task), &worst);
   tx_note(forget_old_definitions(d, task), &worst);
   if (task->app.len) TRY(find_current_app(d, task->app, app));
   if (stays_in_app && !app->has_newer_version) is_fallback = false;
@@ -342,7 +345,6 @@ static enum ff_rc settle_task(struct deploy *d, struct ff_str name, struct curre
           subscriptions_with_option(arena, task->subscriptions, "on").len)
     d->unsubscribed = lines_prepend(arena, d->unsubscribed, name);
   tx_note(subscriptions_follow(d->tx, task, events, is_fallback, &d->gained_events), &worst);
-  tx_note(schedules_move_runs(d->tx, &d->roster, task), &worst);
   tx_note(schedules_follow(d->tx, task, wanted, starts_of(d->starts, name), is_fallback,
                            &d->schedule_changes, d->error),
           &worst);

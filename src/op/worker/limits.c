@@ -83,7 +83,7 @@ static enum ff_rc add_definition(const struct election *e, struct ff_pair limit)
   struct named_limit key = {.name = limit.key};
   const struct named_limit *stored;
   TRY(tx_get_named_limit(tx, &key, &stored));
-  bool is_defined = stored && stored->defined_at;
+  bool is_defined = limit_is_bounded(stored);
   struct ff_str known = is_defined ? stored->definitions : (struct ff_str){0};
   if (is_defined && !known.len) /* its workers registered with an engine of format 7 */
     known = encode_bounds(tx_arena(tx), stored->max_running, stored->max_open, stored->per);
@@ -99,7 +99,7 @@ static enum ff_rc add_definition(const struct election *e, struct ff_pair limit)
 static enum ff_rc remove_definition(const struct election *e, struct ff_pair limit) {
   const struct named_limit *stored;
   TRY(tx_get_named_limit(e->deploy->tx, &(struct named_limit){.name = limit.key}, &stored));
-  if (!stored || !stored->defined_at) return FF_OK;
+  if (!limit_is_bounded(stored)) return FF_OK;
   struct ff_str known = tx_edit_named_limit(e->deploy->tx, stored)->definitions; /* see deploy.h */
   struct ff_str current = elect(e, limit.key, known, (struct ff_str){0});
   if (!current.len || text_equal(current, elect(e, limit.key, known, limit.value))) return FF_OK;

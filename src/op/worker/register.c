@@ -7,7 +7,6 @@
 #include "op/limit/limit.h"
 #include "op/schedule/schedule.h"
 #include "op/task/task.h"
-#include "op/worker/changed_limits.h"
 #include "op/worker/definition.h"
 #include "op/worker/deploy.h"
 #include "op/worker/limits.h"
@@ -180,11 +179,6 @@ static enum ff_rc store_definition(struct registration *r, const struct task_def
   enum ff_rc worst = task_find(tx, given->name, &read);
   TRY(tx_get_task_definition(tx, given, &stored));
   TRY(worst);
-  struct ff_str warning;
-  TRY(added_limit_warning(tx, read, given, &warning));
-  if (warning.len) add_warning(r, warning);
-  TRY(removed_limit_warning(tx, read, given, &warning));
-  if (warning.len) add_warning(r, warning);
   struct registered_task key = {.name = given->name};
   struct registered_task *task =
       read ? tx_edit_registered_task(tx, read) : tx_insert_registered_task(tx, &key);
@@ -219,7 +213,7 @@ static enum ff_rc create_limit(struct registration *r, const struct limit_call *
   struct ff_set_limit_result ignored = {0};
   const struct named_limit *stored;
   TRY(tx_get_named_limit(r->tx, &(struct named_limit){.name = call->args.limit}, &stored));
-  if (!stored || !stored->defined_at)
+  if (!limit_is_bounded(stored))
     return op_code_set_limit.run(r->tx, &call->args, call->prep, &ignored, e);
   if (!limit_is_defined_as(stored, &call->args, call->prep))
     add_warning(r, arena_printf(tx_arena(r->tx),

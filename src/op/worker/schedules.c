@@ -112,26 +112,6 @@ static bool withdraw_schedule(struct tx *tx, const struct schedule *stored, bool
   return true;
 }
 
-static enum ff_rc move_run_of_slot(struct tx *tx, const struct roster *roster,
-                                   const struct registered_task *task, uint32_t index) {
-  struct slot slot;
-  const struct execution *run = NULL;
-  TRY(load_slot(tx, task->name, index, &slot));
-  if (!slot.usable || !slot.stored) return FF_OK;
-  enum ff_rc rc = schedule_running(tx, slot.stored, &run);
-  if (rc == FF_UNREADABLE) return FF_OK; /* a corrupt run must not keep workers from registering */
-  TRY(rc);
-  return run ? schedule_move_run(tx, roster, task->lane_id, &run) : FF_OK;
-}
-
-enum ff_rc schedules_move_runs(struct tx *tx, const struct roster *roster,
-                               const struct registered_task *task) {
-  enum ff_rc worst = FF_OK;
-  for (uint32_t i = 0; i < task->schedule_slots; i++)
-    tx_note(move_run_of_slot(tx, roster, task, i), &worst);
-  return worst;
-}
-
 enum ff_rc schedules_mark_substitutes(struct tx *tx, const struct schedule_changes *changes) {
   if (!changes->has_added) return FF_OK;
   for (struct ff_str rest = changes->withdrawn, name; lines_next(&rest, &name);) {

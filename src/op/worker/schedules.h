@@ -34,10 +34,6 @@ struct schedule_changes {
 enum ff_rc schedules_follow(struct tx *, struct registered_task *task, struct ff_str wanted,
                             struct schedule_starts, bool is_fallback, struct schedule_changes *,
                             struct ff_error *) MUST_USE;
-/* Calls schedule_move_run for each schedule that the task has. */
-struct roster;
-enum ff_rc schedules_move_runs(struct tx *, const struct roster *,
-                               const struct registered_task *) MUST_USE;
 /* Call after schedules_follow for all tasks, so that a renamed task doesn't get a time under both names. */
 enum ff_rc schedules_mark_substitutes(struct tx *, const struct schedule_changes *) MUST_USE;
 

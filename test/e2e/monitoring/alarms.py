@@ -96,6 +96,11 @@ def fill_limit(scene):
     scene.start(limits=[scene.name]).start(limits=[scene.name])
 
 
+def wait_for_undefined_step_limit(scene):
+    step = {"name": "ask", "limits": ["misspelled"]}
+    scene.start().send({"type": "acquire", **step}).send({"type": "suspend"})
+
+
 def suspend(scene):
     scene.call(
         "suspend",
@@ -172,6 +177,10 @@ WAITS = [
     ("budget", "over_budget", exhaust_budget),
     ("quota", EXPECTED, fill_quota),
     ("limit", EXPECTED, fill_limit),
+    ("limit", "undefined_limit", lambda s: s.start(limits=["typo"])),
+    ("limit", "undefined_limit", wait_for_undefined_step_limit),
+    ("budget", "undefined_budget", lambda s: s.start(policy={"budget_ids": [str(uuid.uuid4())]})),
+    ("quota", "undefined_budget", lambda s: s.start(policy={"quota_policy_id": str(uuid.uuid4())})),
     ("batch", EXPECTED, lambda s: s.register(batch_size=2, batch_wait_ms=HOUR_MS).submit()),
     ("capability", "no_capability", block_route),
     ("definition", "no_key", lack_key),
