@@ -33,4 +33,4 @@ has out "$waiting"
 
 expect 0 submit chat --limit opnai --url sqlite:c.db
 expect 0 why "$(cat out)" --url sqlite:c.db
-has out 'limit opnai is not defined'
+has out "waiting for limit \"opnai\", which isn't defined"

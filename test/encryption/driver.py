@@ -24,6 +24,7 @@ from flowfabric import (
 )
 
 app = App(os.environ["FF_URL"])
+app.limit("tenant", each=True, running=100)
 
 
 def mark(kind: str) -> str:

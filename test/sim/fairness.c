@@ -85,6 +85,16 @@ static void register_worker(struct world *w) {
   values_free(result.memory);
 }
 
+/* Runs that name the limit pass through its gate, which never holds them back. */
+static void define_wide_limit(struct world *w) {
+  struct ff_set_limit_args args = FF_ARGS(set_limit);
+  struct ff_set_limit_result result;
+  args.limit = TEXT_LIT("api");
+  args.running = RUNS_MAX * 100;
+  call(w, OP_set_limit, &args, &result);
+  values_free(result.memory);
+}
+
 /* The input is the run's position in the ledger. */
 static void submit(struct world *w, const char *task, uint32_t queue, uint32_t number) {
   struct ff_submit_args args = FF_ARGS(submit);
@@ -260,6 +270,7 @@ static void open_world(struct world *w, uint64_t seed, enum behavior last_behavi
     require(w, rc == FF_OK, error.detail);
   }
   register_worker(w);
+  define_wide_limit(w);
 }
 
 static void close_world(struct world *w) {

@@ -280,6 +280,8 @@ static void workers_share_limits(void **state) {
   limit.limit = TEXT_LIT("all");
   limit.running = WORKERS;
   assert_fine(ff_set_limit(engine, &limit, NULL, &error));
+  limit.limit = TEXT_LIT("tenant:*");
+  assert_fine(ff_set_limit(engine, &limit, NULL, &error));
   limits = true;
   all_work();
   ff_close(engine);

@@ -66,6 +66,8 @@ static struct ff_handle submit_and_claim_twice(void) {
   struct ff_submit_result submitted;
   struct ff_handle expired;
   struct ff_str policy = TEXT_LIT("{\"limits\":[\"api\"]}");
+  struct ff_delete_limit_result unbounded;
+  call(rival, OP_delete_limit, FF_WITH(delete_limit, .limit = TEXT_LIT("api")), &unbounded);
   call(rival, OP_submit, FF_WITH(submit, .lane_id = TEXT_LIT("l"), .policy = policy), &submitted);
   assert_true(claim(&expired));
   release(&expired);

@@ -32,6 +32,8 @@ def test_a_schedule_for_each_user() -> None:
 
 def test_runs_follow_the_current_definition(flowfabric_app: TestApp) -> None:
     app = flowfabric_app
+    app.limit("new", running=1)
+    app.limit("user", each=True, running=1)
     old = app.task(name="digest", queue="old", limits=["old"])(lambda task: None)
     app.schedule("daily", "@daily", old.options(subject="7", extra_limits=["user:7"], priority=3).call())
     del app.tasks["digest"]

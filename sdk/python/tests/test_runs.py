@@ -304,6 +304,8 @@ def test_bad_options_submit_nothing(test: TestApp) -> None:
 
 
 def test_a_remote_task_gets_its_registered_definition(test: TestApp, client: App) -> None:
+    test.limit("tenant", each=True, running=1)
+
     @test.task(queue="dates")
     def tomorrow(task: Task, day: datetime.date) -> datetime.date:
         return day + datetime.timedelta(days=1)

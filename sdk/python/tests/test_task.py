@@ -516,7 +516,7 @@ def test_delay(test_app: TestApp) -> None:
 
 def test_limits_and_shares(test_app: TestApp) -> None:
     run = greet.options(limits=["openai", "tenant:acme"], share="acme", lane="nobody").submit("Ann")
-    assert "limit openai is not defined" in test_app.client.call("why", execution_id=run.id).body["sentence"]
+    assert "limit \"openai\", which isn't defined" in test_app.client.call("why", execution_id=run.id).body["sentence"]
     with pytest.raises(FlowFabricError, match="expected a list of limit names, got 'openai'"):
         greet.options(limits="openai")
     with pytest.raises(FlowFabricError, match="letters, digits"):

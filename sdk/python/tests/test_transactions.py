@@ -439,6 +439,7 @@ def test_unique_until(shops: dict[str, Shop], url: str, test: str, store: str) -
 @pytest.mark.parametrize("is_atomic", [True, False])
 def test_an_encrypted_input_keeps_its_limit(url: str, tmp_path: Path, is_atomic: bool) -> None:
     app = App(f"{url}?schema=encrypted" if is_atomic else tmp_path / "shop.db", encryption_keys={"k1": "1a" * 32})
+    app.limit("tenant", each=True, running=1)
 
     @app.task(limit_by={"tenant": "/tenant"})
     def mail(task: Task, tenant: str, to: str) -> str:

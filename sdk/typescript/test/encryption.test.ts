@@ -20,6 +20,7 @@ const importBuilt = <T>(path: string) => import(new URL(`../../dist/esm/${path}`
 
 async function start(context: TestContext, ...clients: Client[]) {
   const app = new App("unused.db", { encryptionKeys, logger: { warn() {} } });
+  app.limit("tenant", { each: true, running: 1 });
   const store = await TestApp.start(app, { clients });
   context.after(() => store.close());
   return app;

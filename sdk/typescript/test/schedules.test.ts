@@ -8,6 +8,7 @@ import { collect } from "./helpers.js";
 
 void test("a schedule for each user", async (context) => {
   const app = new App("unused.db");
+  for (const name of ["mail", "user"]) app.limit(name, { running: 1 });
   const sent: unknown[] = [];
   const digest = app.task("digest", { values: "rich" }, (task, topics: Set<string>) => {
     sent.push([topics, task.subject, task.scheduledFor?.toISOString()]);

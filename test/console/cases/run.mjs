@@ -87,6 +87,7 @@ test('a retry warns if the run continued after the failed step', async ({ ui, se
 });
 
 test('a rerun with edited input starts a new run, and keeps every digit', async ({ ui, server }) => {
+  await server.call('set_limit', { limit: 'db', running: 1 });
   const body = '{"task": "ledger", "queue": "books", "key": "ledger-1", "tags": {"a": "b"}, "limits": ["db"], ';
   await server.request('runs', `${body}"input": {"account": 12345678901234567890, "cents": 1}}`);
   await (

@@ -4,6 +4,7 @@
 
 export FF_URL=sqlite:here.db
 "$FF" limit set door --running 1 >out || fail 'set a limit'
+"$FF" limit set key --each --running 1 >out || fail 'set a limit for each key'
 
 cat >jobs.txt <<'JOBS'
 {"command": "mkdir inside && sleep 0.2 && rmdir inside", "limits": ["door", "key:a"], "share": "a", "retries": 0}

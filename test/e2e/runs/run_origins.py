@@ -54,6 +54,7 @@ class Case:
     def register(self, queue, limits=("api",)):
         tasks = [{"name": self.name, "lane_id": queue}, {"name": self.task, "lane_id": queue, "limits": limits}]
         options = [{"after_failure": True}, {"on": [self.name]}]
+        self.call("set_limit", limit="api", running=1000)
         self.call("register_tasks", worker_instance_id=self.name, liveness_ttl_ms=HOUR_MS, tasks=tasks, options=options)
 
     def submit_source(self, **args):

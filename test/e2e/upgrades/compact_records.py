@@ -106,6 +106,7 @@ def check_ordinary_rows(url, work, query):
     assert "0 or 1" in ff("--url", f"{url}?compact=no", "schema").stderr
     with serving(f"{url}?compact=0", work) as server:
         start(server, "ordinary")
+        server.call("set_limit", limit="tenant:*", running=1)
         for key in "ab":
             post(server, "runs", task="limited", queue="limited", limits=[f"tenant:{key}"])
             claim(server, "limited")

@@ -18,6 +18,7 @@ def claim(server, queue):
 def repairs_each_kind_of_damage(work):
     with running(Postgres(work)) as database:
         with serving(database.url, work) as server:
+            server.call("set_limit", limit="api", running=100)
             for queue, count in RUNS.items():
                 for _ in range(count):
                     server.call("submit", lane_id=queue, execution_kind="push", limits=["api"], share="acme")

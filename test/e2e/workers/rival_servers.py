@@ -46,11 +46,12 @@ def claim_widely(server: FfServer) -> None:
     budget = "11111111-1111-4111-8111-111111111111"
     server.call("create_budget", budget_id=budget, limits=[{"dimension": "t", "hard_limit": 1}])
     server.call("report_usage_admin", budget_id=budget, deltas=[{"dimension": "t", "amount": 1}])
+    server.call("delete_limit", limit="unbounded")
     names = [f"n{n}" for n in range(30)]
     cases: list[tuple[list[str], dict[str, object]]] = [
         (["held"], {"budget_ids": [budget]}),
         (names, {"budget_ids": [budget]}),
-        (["free"], {"limits": ["undefined"]}),
+        (["free"], {"limits": ["unbounded"]}),
     ]
     for lanes, policy in cases:
         items = [

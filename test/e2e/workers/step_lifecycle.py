@@ -333,7 +333,13 @@ def failure_handlers(server):
     assert handler.post("claim", **handler.claim_fields())["runs"] == []
 
 
+def define_limits(server, *names):
+    for name in names:
+        server.ok("POST", "/v1/ops/set_limit", {"limit": name, "running": 100})
+
+
 def limits_from_the_input(server):
+    define_limits(server, "api", "own", "tenant")
     worker = Worker(server, limits=["api"], limit_by={"tenant": "/to/0/a~1b"})
     hashed = "sha256-" + hashlib.sha256(b"Acme Inc").hexdigest()[:32]
     for value, key in [("acmé", "acmé"), (7, "7"), (None, "null"), ("Acme Inc", hashed)]:
@@ -353,6 +359,7 @@ def limits_from_the_input(server):
 
 
 def limits_of_runs_that_predate_the_task(server):
+    define_limits(server, "by")
     worker = Worker(server)
     worker.name += "-late"
     server.submit(worker.name, input={"tenant": "acme"})

@@ -45,6 +45,7 @@ def routes(server: Server) -> None:
     path = "/v1/tasks/mail%2Fsend%20%C3%A9"
     backoff, schema = {"type": "list", "delays_ms": [5, 9]}, {"type": "object"}
     task = {"name": name, "definition": "v1", "lane_id": "out", "retries": 2, "backoff": json.dumps(backoff)}
+    server.ok("POST", "/v1/ops/set_limit", {"limit": "smtp", "running": 1})
     register(server, "mailer", [task | {"input_schema": json.dumps(schema), "limits": ["smtp"]}, {"name": "a"}])
 
     first = server.ok("GET", "/v1/tasks?limit=1")

@@ -162,6 +162,7 @@ def fan_outs(server: Server) -> None:
         return "stay" in worker.apply(worker.start(**submission), start)[0]
 
     assert stays(200) and not stays(199)
+    server.ok("POST", "/v1/ops/set_limit", {"limit": "tenant", "running": 1})
     assert not stays(200, limits=["tenant"])
     assert not stays(200, policy={"timeout_policy": {"attempt_timeout_ms": HOUR_MS}})
 

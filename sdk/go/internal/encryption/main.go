@@ -156,7 +156,8 @@ func main() {
 		if os.Getenv("OMISSIONS") != "" {
 			tasks = omissionTasks(client)
 		}
-		must(client.StartWorker(ctx, ff.WorkerConfig{Tasks: tasks}))
+		limits := []ff.Limit{{Name: "tenant", Each: true, Running: 100}}
+		must(client.StartWorker(ctx, ff.WorkerConfig{Tasks: tasks, Limits: limits}))
 		fmt.Println("ready")
 		must(io.Copy(io.Discard, os.Stdin))
 	}

@@ -8,6 +8,7 @@ import { App, NonRetryable, type Step, type StepFailed } from "flowfabric";
 type Order = { text: string; tenant: string };
 
 export const app = new App(process.env.FF_URL!);
+app.limit("tenant", { each: true, running: 100 });
 export const mark = (kind: string) => `secrettypescript${kind}x`;
 const limitBy = { tenant: "/tenant" };
 const isolation = process.env.ISOLATE ? "process" : undefined;
