@@ -13,14 +13,26 @@ static const void *fetch_first(struct oracle *o, enum index_id index, const void
   return found.count ? found.records[0] : NULL;
 }
 
-static bool limit_will_look(struct oracle *o, struct ff_str name) {
+static const struct named_limit *fetch_limit(struct oracle *o, struct ff_str name) {
   struct named_limit key = {.name = name};
   struct record_get get = {.kind = RECORD_KIND_named_limit, .key = &key};
   struct ff_error error;
   int64_t now;
   INVARIANT(store_fetch(o->session, &o->arena, &get, 1, NULL, 0, &now, &error) == FF_OK);
-  const struct named_limit *l = get.record;
-  return l && l->steps_wait && (l->next_due_at || l->running || l->open);
+  return get.record;
+}
+
+/* Defining such a limit wakes the steps that wait for it. */
+static bool is_undefined(struct oracle *o, const struct named_limit *l) {
+  if (l->defined_at || memchr(l->name.ptr, ':', l->name.len)) return false;
+  const struct named_limit *pattern =
+      fetch_limit(o, arena_printf(&o->arena, TEXT_FMT ":*", TEXT_ARG(l->name)));
+  return !pattern || !pattern->defined_at;
+}
+
+static bool limit_will_look(struct oracle *o, struct ff_str name) {
+  const struct named_limit *l = fetch_limit(o, name);
+  return l && l->steps_wait && (l->next_due_at || l->running || l->open || is_undefined(o, l));
 }
 
 static bool open_step_fits(struct oracle *o, struct model *m, const struct execution *x,
