@@ -4,7 +4,7 @@
  *
  * A schedule is a record in the store. Any process that handles the store's due work can fire it. The new run and the
  * schedule's next time are saved in one commit, and the run's ID is derived from the schedule and the time. Each time
- * therefore creates at most one run, however many processes there are. Only a backfill can recreate a purged run.
+ * therefore creates at most one run, however many processes there are. Only a forced backfill repeats a time.
  *
  * Each run has the tags `schedule` (the schedule's name) and `scheduled_for` (the time, such as 2027-03-28T01:00:00Z).
  */
@@ -245,8 +245,8 @@ FF_OPERATION(run_schedule, .summary = "Starts a run of a schedule immediately", 
              .route = "schedule");
 
 /*
- * Creates a run for each scheduled time in the range `from <= t < until` that has no run in the store. A run that was
- * purged is therefore created again. The runs execute one at a time, oldest first. Pausing the schedule stops them.
+ * Creates a run for each scheduled time in the range `from <= t < until` that has never fired, because it was skipped
+ * or precedes the schedule. The runs execute one at a time, oldest first. Pausing the schedule stops them.
  *
  * Outcome: accepted.
  *
@@ -256,6 +256,7 @@ struct ff_backfill_schedule_args {
   uint32_t size;
   struct ff_str namespace_, name;
   int64_t from, until;
+  bool force FF_OMIT_EMPTY; /* also repeat the times that have fired, unless their runs are still stored */
 };
 struct ff_backfill_schedule_result {
   struct ff_memory *memory;

@@ -703,6 +703,8 @@ struct fire_schedule_args {
   const int64_t *span;   /* the next ones of its backfill */
   uint32_t span_count;
   int64_t span_goes_on;  /* from there; 0 = that was all */
+  uint64_t events_in_gaps;         /* as it was */
+  struct ff_schedule_skips skips; /* those that an older engine has recorded since then */
   int64_t again_at;      /* it could not be found out: look again then; 0 = it could */
 };
 struct fire_schedule_result {

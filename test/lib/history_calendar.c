@@ -54,6 +54,7 @@ DRAW(backfill_schedule) {
   x->name = pick_schedule(h);
   x->until = now - (int64_t)dice(h, 2000);
   x->from = x->until - (int64_t)dice(h, 20000);
+  x->force = x->from % 4 == 0;
 }
 
 DRAW(delete_schedule) {

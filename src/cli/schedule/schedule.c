@@ -32,6 +32,7 @@ enum {
   MAKE_UP,
   FROM,
   UNTIL,
+  FORCE,
   COUNT,
   TASK,
   NAME
@@ -56,6 +57,7 @@ static const struct cli_option options[] = {
     [MAKE_UP] = {"make-up", 0, NULL, "resume: also start the runs missed while paused"},
     [FROM] = {"from", 0, "WHEN", "next, backfill: the start time"},
     [UNTIL] = {"until", 0, "WHEN", "backfill: the end time (default: now)"},
+    [FORCE] = {"force", 0, NULL, "backfill: also repeat fired times whose runs were deleted"},
     [COUNT] = {"count", 'n', "N", "next: number of times to show (default: 5)"},
     [TASK] = {"task", 0, "TASK", "list: only this task; apply: read FILE as its crontab"},
     [NAME] = {"name", 0, "NAME", "apply: identify the crontab by this name instead of its path"},
@@ -271,39 +273,6 @@ static int64_t time_back(const struct wishes *w, int option, int64_t ms) {
   return w->lengths & WITH(option) ? cli_now_ms() - ms : ms;
 }
 
-/* The first time since `from` that the schedule has passed without a recorded skip, or 0. */
-static int64_t first_fired_time(const struct ff_get_schedule_result *r, int64_t from) {
-  const struct ff_schedule *s = &r->schedule;
-  struct ff_calendar_time next;
-  if (from < r->start_at) from = r->start_at;
-  int64_t after = from > s->created_at ? from - 1 : s->created_at;
-  while (s->run_count && ff_calendar_next(s->expression, s->zone, after, &next, NULL) == FF_OK &&
-         next.at_ms < (s->next_at ? s->next_at : r->end_at + 1)) {
-    for (size_t i = 0; i < r->skips.count; i++) {
-      const struct ff_schedule_skip *skip = &r->skips.items[i];
-      if (skip->from <= next.at_ms && next.at_ms <= skip->until) after = skip->until;
-    }
-    if (after < next.at_ms) return next.at_ms;
-  }
-  return 0;
-}
-
-static void warn_about_fired_times(struct cli *cli, const struct ff_backfill_schedule_args *range) {
-  struct ff_get_schedule_args call = FF_ARGS(get_schedule);
-  struct ff_get_schedule_result found;
-  char text[32];
-  call.namespace_ = range->namespace_;
-  call.name = range->name;
-  if (ff_get_schedule(cli->engine, &call, &found, NULL) != FF_OK) return;
-  int64_t fired_at = first_fired_time(&found, range->from);
-  ff_clear(&found);
-  if (fired_at && fired_at < range->until)
-    cli_error(CLI_OK,
-              "warning: the schedule has already fired in this range, first at %s. Times whose "
-              "runs have been deleted will run again. `ff schedule pause` suspends the backfill",
-              cli_time_text(fired_at, text));
-}
-
 static int backfill(struct cli *cli, char **words, struct wishes *w) {
   struct ff_backfill_schedule_args call = FF_ARGS(backfill_schedule);
   if (!(w->given & WITH(FROM))) return cli_usage(cli, "backfill expects --from WHEN");
@@ -311,7 +280,7 @@ static int backfill(struct cli *cli, char **words, struct wishes *w) {
   call.name = ff_text(words[0]);
   call.from = time_back(w, FROM, w->from_ms);
   call.until = time_back(w, UNTIL, w->until_ms);
-  warn_about_fired_times(cli, &call);
+  call.force = w->given & WITH(FORCE);
   struct cli_reply reply = {
       "backfill accepted; its runs start one at a time unless the schedule is paused"};
   return cli_apply(cli, "backfill_schedule", &call, words[0], reply);
@@ -347,7 +316,7 @@ static const struct action {
     {"pause", "NAME", 1, WRITES, run_pause, WITH(NOTE)},
     {"resume", "NAME", 1, WRITES, resume, WITH(MAKE_UP)},
     {"run", "NAME", 1, WRITES, run_now, 0},
-    {"backfill", "NAME", 1, WRITES, backfill, WITH(FROM) | WITH(UNTIL)},
+    {"backfill", "NAME", 1, WRITES, backfill, WITH(FROM) | WITH(UNTIL) | WITH(FORCE)},
     {"delete", "NAME", 1, WRITES, delete, 0},
     {"apply", "FILE", 1, WRITES, apply, WITH(TASK) | WITH(LANE) | WITH(ZONE) | WITH(NAME)},
 };
@@ -422,6 +391,7 @@ static int parse_option(struct cli *cli, struct wishes *w, int option, const cha
         return cli_usage(cli, "--priority expects a number from 0 to 9000, got '%s'", value);
       w->put.priority = (int32_t)n;
       return CLI_OK;
+    case FORCE: return CLI_OK;
     case MISSED: return take_word(cli, option, value, &w->put.missed);
     case OVERLAP: return take_word(cli, option, value, &w->put.overlap);
     case JITTER:
@@ -472,7 +442,7 @@ const struct cli_verb cli_verb_schedule = {
     .usage =
         "schedule put NAME 'EXPRESSION' TASK [--zone ZONE] [--queue QUEUE] …\n"
         "       | list | get NAME | pause NAME | resume NAME [--make-up] | run NAME\n"
-        "       | backfill NAME --from WHEN [--until WHEN] | delete NAME\n"
+        "       | backfill NAME --from WHEN [--until WHEN] [--force] | delete NAME\n"
         "       | apply FILE [--task TASK] | next 'EXPRESSION' [--zone ZONE] [--from WHEN] [-n "
         "N]",
     .examples =
@@ -495,6 +465,8 @@ const struct cli_verb cli_verb_schedule = {
         "next previews an expression without opening a store. run starts a run now, even if\n"
         "the schedule is paused. apply creates and updates the schedules in a YAML or JSON\n"
         "file, and deletes the schedules that were removed from that file.\n"
+        "\n"
+        "backfill creates runs only for the times that have never fired.\n"
         "\n"
         "apply --task cron reads a crontab instead. Each line becomes a schedule, and\n"
         "`ff work cron -- sh` runs the commands. Times are in UTC unless you set --zone or\n"

@@ -43,31 +43,19 @@ static enum ff_rc read_one(const struct schedule *s, struct arena *arena, struct
   return FF_OK;
 }
 
-static bool was_skipped(struct ff_schedule_skips skips, int64_t at) {
-  for (size_t i = 0; i < skips.count; i++)
-    if (skips.items[i].from <= at && at <= skips.items[i].until) return true;
-  return false;
-}
-
-static void warn_about_fired_times(struct engine *e, const struct schedule *s,
-                                   const struct fire_schedule_args *a, struct arena *arena) {
+/* An engine of format 11 records its skips only in the event log. Those that can't be read count as fired. */
+static struct ff_schedule_skips read_new_skips(struct engine *e, const struct schedule *s,
+                                               struct arena *arena) {
   struct ff_get_schedule_args get = {
       .size = sizeof get, .namespace_ = s->namespace_, .name = s->name};
   struct ff_get_schedule_result found = {0};
   struct ff_error ignored;
-  uint32_t fired = 0;
-  if (!s->run_count || read_step(e, OP_get_schedule, &get, &found, arena, &ignored) != FF_OK)
-    return;
-  for (uint32_t i = 0; i < a->span_count; i++)
-    fired += a->span[i] > s->created_at && (!s->next_at || a->span[i] < s->next_at) &&
-             !was_skipped(found.skips, a->span[i] - store_clock_ahead(e));
-  if (fired)
-    engine_log(e, FF_LOG_WARN,
-               "schedule " TEXT_FMT
-               ": the backfill covers times that have already fired (%u), and "
-               "repeats those whose runs were deleted; pause the schedule to suspend it, and "
-               "backfill only missing ranges",
-               TEXT_ARG(s->name), fired);
+  if (s->event_count <= s->events_in_gaps ||
+      read_step(e, OP_get_schedule, &get, &found, arena, &ignored) != FF_OK)
+    return (struct ff_schedule_skips){0};
+  uint64_t count = s->event_count - s->events_in_gaps;
+  if (found.skips.count > count) found.skips.count = (size_t)count;
+  return found.skips;
 }
 
 static void add_fire_request(struct engine *e, struct call *call, const struct schedule *s,
@@ -88,7 +76,8 @@ static void add_fire_request(struct engine *e, struct call *call, const struct s
   if (rc == FF_OK) {
     calendar_due(&calendar, s, clock, &call->arena, a);
     calendar_span(has_own_times ? &backfill : &calendar, s, &call->arena, a);
-    if (a->span_count) warn_about_fired_times(e, s, a, &call->arena);
+    a->events_in_gaps = s->events_in_gaps;
+    a->skips = read_new_skips(e, s, &call->arena);
   } else {
     a->again_at = clock + AGAIN_MS;
     engine_log(e, FF_LOG_WARN, "schedule " TEXT_FMT ": %s", TEXT_ARG(s->name), error.detail);

@@ -3,6 +3,7 @@
  *
  * Resuming and backfilling only make the schedule due. fire_schedule then decides which runs to create.
  */
+#include "op/schedule/gaps.h"
 #include "op/schedule/schedule.h"
 
 enum { NOTE_MAX_BYTES = 1024 };
@@ -100,6 +101,24 @@ static enum ff_rc backfill_prepare(const struct op_config *config, const void *a
   return error_field(e, FF_CODE_invalid_input, "until", "must be later than `from`");
 }
 
+static void begin_backfill(struct tx *tx, struct schedule *s,
+                           const struct ff_backfill_schedule_args *a) {
+  int64_t from = tx_clock(tx, a->from), until = tx_clock(tx, a->until);
+  if (from < s->start_at) from = s->start_at;
+  if (s->end_at && until > s->end_at) until = s->end_at + 1;
+  s->backfill_expression = s->expression;
+  s->backfill_zone = s->zone;
+  if (a->force) {
+    s->backfill_from = from;
+    s->backfill_until = until;
+    return;
+  }
+  s->backfill_rest_from = from;
+  s->backfill_rest_until = until;
+  /* Otherwise fire_schedule finds the first gap, after it has added the latest skips. */
+  if (s->events_in_gaps == s->event_count) (void)schedule_backfill_next_gap(tx_arena(tx), s);
+}
+
 static enum ff_rc backfill_run(struct tx *tx, const void *args, const void *prep, void *result,
                                struct ff_error *e) {
   const struct ff_backfill_schedule_args *a = args;
@@ -111,16 +130,14 @@ static enum ff_rc backfill_run(struct tx *tx, const void *args, const void *prep
                        "must not be in the future; a backfill only creates past runs");
   TRY(schedule_load(tx, prep, &read, e));
   TRY(schedule_running(tx, read, &going));
-  if (read->backfill_from)
+  int64_t ends_at = read->backfill_rest_until ? read->backfill_rest_until : read->backfill_until;
+  if (read->backfill_from || read->backfill_rest_until)
     return error_field(e, FF_CODE_invalid_input, "from",
                        "another backfill, which ends at %lld, is still in progress; wait for it to "
                        "finish",
-                       (long long)tx_from_clock(tx, read->backfill_until));
+                       (long long)tx_from_clock(tx, ends_at));
   struct schedule *s = tx_edit_schedule(tx, read);
-  s->backfill_from = tx_clock(tx, a->from);
-  s->backfill_until = tx_clock(tx, a->until);
-  s->backfill_expression = s->expression;
-  s->backfill_zone = s->zone;
+  begin_backfill(tx, s, a);
   if (going) schedule_await(s, tx_edit_execution(tx, going));
   schedule_settle(s, going != NULL, tx_clock(tx, tx_now(tx)));
   r->outcome = FF_outcome_accepted;

@@ -13,12 +13,14 @@
  * - Waiting times start one after another. The end of each run makes the schedule due again.
  * - Skipped times are counted by reason, with one event for a whole range. A run that is rejected, for example by a
  *   draining queue, counts as skipped and doesn't fail the operation.
+ * - Skipped times become gaps, which a backfill can fill (gaps.h).
  * - All times are clock times, not store times (store/time.h).
  *
  * Costs: a call receives at most SCHEDULE_TIMES_MAX due times and as many backfill times, however long the outage was.
  * It checks at most LOOK_AHEAD waiting times for existing runs, and loads those in one round.
  */
 #include "op/create/reused_id.h"
+#include "op/schedule/gaps.h"
 #include "op/schedule/schedule.h"
 #include "op/task/roster.h"
 
@@ -38,6 +40,28 @@ struct fire {
 static bool is_busy(const struct fire *f) { return f->going || f->made; }
 
 /* ---- skipped times ---- */
+
+static int64_t first_due_time(const struct fire_schedule_args *a) {
+  return a->next_at ? a->next_at : a->times[0];
+}
+
+/* The moment before the due time that follows `at`. Gaps end there, so that consecutive skips form one gap. */
+static int64_t end_of_interval(const struct fire_schedule_args *a, int64_t at) {
+  if (!a->count || at < first_due_time(a)) return at;
+  for (uint32_t i = 0; i < a->count; i++)
+    if (a->times[i] > at) return a->times[i] - 1;
+  return a->following > at ? a->following - 1 : at;
+}
+
+static void add_skips_of_older_engines(struct fire *f) {
+  const struct fire_schedule_args *a = f->args;
+  for (size_t i = 0; f->s->events_in_gaps == a->events_in_gaps && i < a->skips.count; i++) {
+    const struct ff_schedule_skip *skip = &a->skips.items[i];
+    int64_t from = tx_clock(f->tx, skip->from), until = tx_clock(f->tx, skip->until);
+    schedule_mark_unfired(tx_arena(f->tx), f->s, from > f->s->created_at ? from : until, until);
+  }
+  f->s->events_in_gaps = f->s->event_count;
+}
 
 static void skip(struct fire *f, enum metric_skip reason, int64_t from, int64_t until,
                  uint32_t count) {
@@ -59,6 +83,9 @@ static void skip(struct fire *f, enum metric_skip reason, int64_t from, int64_t 
   event->reason = ff_text(reasons[reason]);
   event->details = arena_printf(tx_arena(f->tx), "{\"from\":%lld,\"until\":%lld,\"count\":%u}",
                                 (long long)from, (long long)until, count);
+  s->events_in_gaps = s->event_count;
+  schedule_mark_unfired(tx_arena(f->tx), s, from ? from : first_due_time(f->args),
+                        end_of_interval(f->args, until));
   *totals[reason] += count;
   tx_count(f->tx, METRIC_schedule_skipped, s->name, reason, count);
 }
@@ -86,7 +113,7 @@ static enum ff_rc start(struct fire *f, int64_t at, bool *there) {
     skip(f, METRIC_skip_refused, at, at, 1);
     return FF_OK;
   }
-  /* A backfill can repeat the time of a deleted run. */
+  /* A forced backfill can repeat the time of a deleted run. */
   if (there) TRY(reused_id_start_generation(f->tx, run));
   f->made = run;
   s->run_id = key.id;
@@ -172,6 +199,9 @@ static uint32_t take_missed(struct fire *f, const int64_t *times, uint32_t count
 static enum ff_rc take_times(struct fire *f) {
   const struct fire_schedule_args *a = f->args;
   uint32_t older = a->older_count, i = 0;
+  if (a->count) /* after a change of the expression, a gap can reach beyond the next time */
+    schedule_mark_fired(tx_arena(f->tx), f->s, first_due_time(a),
+                        end_of_interval(a, a->times[a->count - 1]));
   if (f->s->resumed_at) i = take_pause(f, older);
   if (i < a->count) i += take_missed(f, a->times + i, a->count - i, i ? 0 : older);
   for (; i < a->count; i++) TRY(apply_overlap_policy(f, a->times[i], i + 1 == a->count));
@@ -185,8 +215,17 @@ static void take_span(struct fire *f) {
   const struct fire_schedule_args *a = f->args;
   if (!f->s->backfill_from || text_nonempty(f->s->waiting)) return;
   f->s->waiting = waiting_add(tx_arena(f->tx), f->s->waiting, a->span, a->span_count);
+  schedule_mark_fired(tx_arena(f->tx), f->s, f->s->backfill_from,
+                      (a->span_goes_on ? a->span_goes_on : f->s->backfill_until) - 1);
   f->s->backfill_from = a->span_goes_on;
-  if (!a->span_goes_on) f->s->backfill_expression = f->s->backfill_zone = (struct ff_str){0};
+}
+
+static void continue_or_end_backfill(struct fire *f) {
+  struct schedule *s = f->s;
+  if (s->backfill_from) return;
+  if (s->backfill_rest_until && schedule_backfill_next_gap(tx_arena(f->tx), s)) return;
+  s->backfill_rest_from = s->backfill_rest_until = 0;
+  s->backfill_expression = s->backfill_zone = (struct ff_str){0};
 }
 
 /* Starts the first waiting time that has no run yet, checking up to LOOK_AHEAD of them. */
@@ -282,8 +321,10 @@ static enum ff_rc fire_run(struct tx *tx, const void *args, const void *prep, vo
     f.s->due_at = a->again_at;
     return FF_OK;
   }
+  add_skips_of_older_engines(&f);
   TRY(take_times(&f));
   take_span(&f);
+  continue_or_end_backfill(&f);
   TRY(start_next_waiting(&f));
   settle(&f);
   return FF_OK;

@@ -145,8 +145,9 @@ static enum ff_rc store_run(struct tx *tx, const void *args, const void *prep, v
   }
   r->outcome = stored && !stored->withdrawn_at ? FF_outcome_updated : FF_outcome_created;
   if (s->withdrawn_at)
-    schedule_reinstate(s, same_times(s, a->put) && text_equal(s->source, a->put->source),
-                       a->next_at, now);
+    schedule_reinstate(tx_arena(tx), s,
+                       same_times(s, a->put) && text_equal(s->source, a->put->source), a->next_at,
+                       now);
   else if (!stored || !same_times(stored, a->put)) schedule_change_times(tx, s, a->next_at, now);
   else if (a->put->missed == FF_schedule_missed_none && p->jitter_ms < s->jitter_ms)
     schedule_change_times(tx, s, s->next_at, now); /* a waiting time must not become late */

@@ -12,6 +12,7 @@
 #include "op/create/run_create.h"
 #include "op/execution/rewrite.h"
 #include "op/execution/task_and_queue.h"
+#include "op/schedule/gaps.h"
 #include "op/task/roster.h"
 #include "op/task/task.h"
 
@@ -148,8 +149,17 @@ static void save_earlier_times(struct arena *arena, struct schedule *s, int64_t 
   s->starts_after = until;
 }
 
+/* Nothing has fired outside the bounds since they were set. */
+static void add_gaps_outside_bounds(struct arena *arena, struct schedule *s, int64_t now) {
+  int64_t unchanged_from = s->updated_at + 1;
+  schedule_mark_unfired(arena, s, unchanged_from, s->start_at > now ? now : s->start_at - 1);
+  int64_t ended_from = s->end_at < unchanged_from ? unchanged_from : s->end_at + 1;
+  if (s->end_at) schedule_mark_unfired(arena, s, ended_from, now);
+}
+
 void schedule_change_times(struct tx *tx, struct schedule *s, int64_t first_at,
                            int64_t changed_at) {
+  add_gaps_outside_bounds(tx_arena(tx), s, changed_at);
   bool fires = !s->paused_at && !s->resumed_at && !config_is_home(tx_config(tx));
   bool is_in_jitter = fires && s->jitter_ms && s->next_at && s->next_at <= changed_at &&
                       changed_at - schedule_due_at(s, s->next_at) <= SCHEDULE_LATE_MS;
@@ -163,8 +173,11 @@ void schedule_change_times(struct tx *tx, struct schedule *s, int64_t first_at,
   s->starts_after = is_in_jitter || !first_at ? changed_at : 0;
 }
 
-void schedule_reinstate(struct schedule *s, bool is_same, int64_t first_at, int64_t now) {
+void schedule_reinstate(struct arena *arena, struct schedule *s, bool is_same, int64_t first_at,
+                        int64_t now) {
   bool continues = is_same && schedule_can_return(s, now);
+  if (!continues && !s->had_substitute && s->next_at)
+    schedule_mark_unfired(arena, s, s->next_at, now);
   if (!continues)
     *s = (struct schedule){.head = s->head,
                            .partition = s->partition,
@@ -172,7 +185,8 @@ void schedule_reinstate(struct schedule *s, bool is_same, int64_t first_at, int6
                            .namespace_ = s->namespace_,
                            .name = s->name,
                            .created_at = s->created_at,
-                           .revision = s->revision};
+                           .revision = s->revision,
+                           .gaps = s->gaps};
   if (!continues || (s->had_substitute && s->next_at > s->withdrawn_at)) {
     s->next_at = first_at;
     s->starts_after = first_at ? 0 : now;

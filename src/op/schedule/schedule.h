@@ -43,7 +43,7 @@ enum ff_rc schedule_running(struct tx *, const struct schedule *,
                             const struct execution **run) MUST_USE;
 /* Whether other times are waiting for the run to finish. */
 static inline bool schedule_has_more(const struct schedule *s) {
-  return text_nonempty(s->waiting) || s->backfill_from;
+  return text_nonempty(s->waiting) || s->backfill_from || s->backfill_rest_until;
 }
 /* Marks the run, so that the schedule becomes due when the run finishes. */
 void schedule_await(struct schedule *, struct execution *run);
@@ -66,7 +66,8 @@ static inline bool schedule_can_return(const struct schedule *s, int64_t now) {
   return now - s->withdrawn_at < RESTART_MS;
 }
 /* Call before a withdrawn schedule is defined again. It keeps its state only if it is the same and can return. */
-void schedule_reinstate(struct schedule *, bool is_same, int64_t first_at, int64_t now);
+void schedule_reinstate(struct arena *, struct schedule *, bool is_same, int64_t first_at,
+                        int64_t now);
 /* Computes due_at from next_at, the pause state and the waiting times. */
 void schedule_settle(struct schedule *, bool running, int64_t now);
 

@@ -150,7 +150,7 @@ static enum ff_rc apply_schedule(struct tx *tx, const void *copy, const void *or
                         text_equal(s->zone, wanted->zone) && s->start_at == wanted->start_at &&
                         s->end_at == wanted->end_at;
   if (s->withdrawn_at && !wanted->withdrawn_at) {
-    schedule_reinstate(s, has_same_times, 0, wanted->updated_at);
+    schedule_reinstate(tx_arena(tx), s, has_same_times, 0, wanted->updated_at);
   } else if (!has_same_times) {
     int64_t changed_at = wanted->starts_after ? wanted->starts_after : wanted->updated_at;
     schedule_change_times(tx, s, wanted->next_at, changed_at);

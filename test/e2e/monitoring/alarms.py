@@ -262,28 +262,10 @@ def people_read_words_and_pipes_get_codes(work):
         assert "lease_revoked" in ff_output("--url", server.origin, "attempts", killed.run)
 
 
-def a_backfill_of_fired_times_is_logged(work):
-    with serve(work) as server:
-        for name in "paused", "fired":
-            server.call("put_schedule", name=name, expression="* * * * *", execution_kind=name, overlap="allow")
-        server.call("advance_clock", by_ms=60_000, wait_ms=0)
-        server.call("pause_schedule", name="paused")
-        server.call("advance_clock", by_ms=60_000, wait_ms=0)
-        server.call("resume_schedule", name="paused")
-        for run in server.call("query_executions")["executions"]:  # a backfill waits for them
-            server.call("cancel_execution", execution_id=run["execution_id"])
-        for name in "paused", "fired":
-            server.call("backfill_schedule", name=name, until=START_MS + 120_000, **{"from": START_MS + 60_000})
-            server.call("advance_clock", by_ms=1, wait_ms=0)
-        until(lambda: "fired: the backfill covers times that have already fired (1)" in server.log.read_text())
-        assert "paused: the backfill" not in server.log.read_text()
-
-
 run_cases(
     [
         every_wait_is_expected_or_raises_an_alarm,
         the_doctor_counts_a_backlog_or_marks_a_lower_bound,
         people_read_words_and_pipes_get_codes,
-        a_backfill_of_fired_times_is_logged,
     ]
 )
