@@ -1,5 +1,5 @@
 /*
- * Erasure: permanently deleting a customer's runs and published events. See doc/guides/customer-data.md.
+ * Permanently deleting a customer's runs and published events (doc/guides/customer-data.md), or a backlog.
  */
 #ifndef FLOWFABRIC_ERASE_H
 #define FLOWFABRIC_ERASE_H
@@ -77,6 +77,28 @@ struct ff_finish_erasures_result {
 };
 FF_OPERATION(finish_erasures, .summary = "Finishes deferred and interrupted erasures",
              .class = "composite", .runs_in = "engine", .scopes = "admin", .route = "custom");
+
+#define FF_DISCARD_RUNS_MAX 1000
+
+/*
+ * Deletes runs that have never started, with their keys and history. The runs get no outcome, and no failure handler
+ * starts. A run that was cancelled or timed out before its start is deleted together with its queued handler. The call
+ * works in a full Valkey, and stores one audit entry. Repeating the call is safe.
+ *
+ * It skips a run that is missing, has started or was retried, belongs to a parent or a flow, or is a failure handler.
+ * It also skips a run whose failure handler has started.
+ */
+struct ff_discard_runs_args {
+  uint32_t size;
+  struct ff_strs execution_ids; /* at most FF_DISCARD_RUNS_MAX */
+  struct ff_str execution_kind; /* skip the runs of other tasks, and name this one in the audit entry; absent = any */
+};
+struct ff_discard_runs_result {
+  struct ff_memory *memory;
+  uint32_t discarded; /* the number of runs, without their failure handlers */
+};
+FF_OPERATION(discard_runs, .summary = "Deletes runs that have never started", .class = "composite",
+             .runs_in = "engine", .scopes = "admin", .audit = "always", .route = "custom");
 
 #ifdef __cplusplus
 }

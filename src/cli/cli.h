@@ -115,7 +115,7 @@ const struct cli_verb *cli_verb_find(const char *name);
 extern const struct cli_option cli_global_options[];
 
 extern const struct cli_verb cli_verb_submit, cli_verb_get, cli_verb_list, cli_verb_events,
-    cli_verb_search, cli_verb_stats, cli_verb_erase,
+    cli_verb_search, cli_verb_stats, cli_verb_erase, cli_verb_discard,
     cli_verb_wait, cli_verb_result, cli_verb_attempts, cli_verb_cancel, cli_verb_replay,
     cli_verb_priority,
     cli_verb_lanes, cli_verb_workers, cli_verb_flow, cli_verb_run, cli_verb_doctor, cli_verb_bench,

@@ -10,6 +10,7 @@
 #include "engine/composite/cancel_flow.h"
 #include "engine/composite/commands.h"
 #include "engine/composite/composite.h"
+#include "engine/composite/discard.h"
 #include "engine/composite/erase.h"
 #include "engine/composite/retention.h"
 #include "engine/composite/signal_run.h"
@@ -43,6 +44,7 @@ static const struct composite composites[OP_CALL_COUNT] = {
     [OP_fail_many] = {.build = build_fail_many, .finish = finish_fail_many},
     [OP_deliver_signals] = {.build = build_deliver_signals, .finish = finish_deliver_signals},
     [OP_signal_run] = {.build = signal_run_build, .finish = signal_run_finish},
+    [OP_discard_runs] = {.direct = discard_runs_run},
     [OP_erase_run] = {.direct = erase_run_run},
     [OP_erase_subject] = {.direct = erase_subject_run},
     [OP_finish_erasures] = {.direct = finish_erasures_run},

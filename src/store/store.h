@@ -67,7 +67,12 @@ struct store_traits {
 enum store_outcome { STORE_APPLIED, STORE_CONFLICT, STORE_UNKNOWN, STORE_OUTRUN };
 
 /* Why a group is written, in the order in which a store that fills up rejects groups. */
-enum store_purpose { STORE_ADDS_WORK, STORE_CONTINUES_WORK, STORE_DELETES_WORK };
+enum store_purpose {
+  STORE_ADDS_WORK,
+  STORE_ENDS_WORK, /* a caller gives up a run, which takes more space until the run is deleted */
+  STORE_CONTINUES_WORK,
+  STORE_DELETES_WORK
+};
 
 /* Changes on their way through a store. */
 struct store_group {

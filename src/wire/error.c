@@ -120,8 +120,8 @@ static void write_text(const struct ff_error *e, const char *kind, char *out, si
 const char *wire_error_detail(const struct ff_error *e) {
   if (e->rc != FF_TRANSPORT || ff_error_context_get(e, "shard")) return e->detail;
   if (e->code == FF_CODE_store_full)
-    return "the store is full; delete finished runs, or give it more disk space or memory "
-           "(maxmemory on Valkey)";
+    return "the store is full; delete queued runs with `ff discard`, delete finished runs, or give "
+           "it more disk space or memory (maxmemory on Valkey)";
   if (strcmp(fact(e, "waits_for", ""), "replica") == 0)
     return "the store has too few replicas to confirm a write; run `ff doctor`";
   switch (e->code) {

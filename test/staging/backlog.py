@@ -1,14 +1,11 @@
 """Removes a runaway backlog with the commands of the runbook, exactly as the operations guide prints them."""
 
 import contextlib
-import json
 import os
 import re
-import signal
 import subprocess
 import uuid
 from collections.abc import Callable
-from pathlib import Path
 from urllib.parse import quote
 
 from distance.client import Worker
@@ -78,18 +75,9 @@ class Operator:
         assert process.returncode == 0, f"`{command}` failed: {errors}"
         return output, errors
 
-    def interrupt(self, command: str, output_file: Path) -> None:
-        """Presses Ctrl-C after the first line. The output file is a pipe meanwhile, so the command can't finish."""
-        os.mkfifo(output_file)
-        with self.start(command) as process, output_file.open() as output:
-            assert output.readline().endswith("cancelled\n"), f"`{command}` failed: {process.communicate()[1]}"
-            process.send_signal(signal.SIGINT)
-            process.wait(self.machine.patience_s)
-        output_file.unlink()
-
 
 def remove_backlog(workload: Workload, check_other_tasks: Callable[[], None]) -> None:
-    pause, show, cancel, trim, resume = read_runbook()
+    pause, show, discard, cancel, resume = read_runbook()
     operator, total = Operator(workload), BATCH * BATCHES
     with contextlib.closing(CrmWorker(workload.deployment.port)) as worker:
 
@@ -107,14 +95,10 @@ def remove_backlog(workload: Workload, check_other_tasks: Callable[[], None]) ->
         execute(pause)
         assert QUEUE in execute(show)[0], "ff queues doesn't list the flooded queue"
 
-        operator.interrupt(cancel, workload.machine.folder / cancel.split()[-1])
-        assert 0 < len(worker.list_runs("&status=cancelled")) < total - 1, "the cancellation was not interrupted"
+        output, progress = execute(discard)
+        assert output == f"discarded {total - 1} runs\n" and "processed" in progress, f"{output} {progress}"
         execute(cancel)
-        assert len(worker.list_runs("&status=cancelled")) == total - 1, "the repeated cancellation missed runs"
-
-        output, progress = execute(trim)
-        assert json.loads(output)["count"] == total and "deleted so far" in progress, f"{output} {progress}"
-        assert sorted(worker.list_runs()) == sorted(wanted), "only the queue's other runs should remain"
+        assert sorted(worker.list_runs()) == sorted(wanted + early), "only the other runs and the finished one remain"
 
         execute(resume)
         completed: list[str] = []

@@ -82,6 +82,7 @@ static const struct rule rules[] = {
     {"delete_schedule.keep_declared", ANY, 0, NULL, 0},
     {"note", TEXT, 1024, NULL, 0},
     {"make_up", ANY, 0, NULL, 0},
+    {"backfill_schedule.force", ANY, 0, NULL, 0},
     {"backfill_schedule.from", POSITIVE, 0, NULL, 1000},
     {"backfill_schedule.until", ANY, 0, NULL, 2000}, /* behind `from`: schedules.ff */
     {"claim_execution.lease_ttl_ms", AT_LEAST_1, UINT64_MAX, NULL, 1000},
@@ -309,6 +310,7 @@ static const struct rule rules[] = {
     {"erase_subject.subject", TEXT, 256, "customer-7", 0},
     {"engine_stats.skip_gauges", ANY, 0, NULL, 0},
     {"engine_stats.overview_gauges", ANY, 0, NULL, 0},
+    {"discard_runs.execution_ids", ANY, 0, NULL, 0}, /* discard.ff */
     {"erase_run.dry_run", ANY, 0, NULL, 0},
     {"erase_run.defer", ANY, 0, NULL, 0},
     {"read_open_histories.execution_ids", ANY, 0, NULL, 0},

@@ -131,7 +131,7 @@ struct writer_job {
 };
 
 /* A job blocks other writes, so it should not be left with SQLite's backlog or a checkpoint. */
-static void run_writer_job(struct engine *e, session_job_fn *run, struct writer_job *job) {
+void erasure_run_writer_job(struct engine *e, session_job_fn *run, void *job) {
   store_sqlite_write_backlog(e->store);
   executor_run_job(e, run, job);
 }
@@ -168,7 +168,7 @@ static enum ff_rc delete_log_events(struct engine *e, struct erasures page, bool
     for (uint32_t k = 0; k < scans[i].count; k++)
       VEC_PUSH(&arena, job.event_ids, ((const struct event *)scans[i].records[k])->event_id);
   *more = job.event_ids.count > 0;
-  if (*more) run_writer_job(e, delete_events_job, &job);
+  if (*more) erasure_run_writer_job(e, delete_events_job, &job);
   arena_fini(&arena);
   return job.rc;
 }
@@ -176,7 +176,7 @@ static enum ff_rc delete_log_events(struct engine *e, struct erasures page, bool
 static enum ff_rc scrub_store(struct engine *e, struct ff_error *error) {
   struct writer_job job = {.error = error};
   for (uint32_t i = 0; i <= e->config.shard_count && job.rc == FF_OK; i++)
-    run_writer_job(member(e, i), clear_scratch_job, &job);
+    erasure_run_writer_job(member(e, i), clear_scratch_job, &job);
   TRY(job.rc);
   return store_is_sqlite_file(e->store) ? store_sqlite_scrub(e->store, error) : FF_OK;
 }

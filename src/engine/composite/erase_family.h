@@ -5,6 +5,7 @@
 #define ENGINE_COMPOSITE_ERASE_FAMILY_H
 
 #include "engine/common/base.h"
+#include "engine/executor/call.h"
 
 struct descendants {
   struct descendant *items;
@@ -28,5 +29,6 @@ enum ff_rc family_resume_hiding(struct engine *, const struct erasure *root,
 enum ff_rc erasure_check_open(const struct engine *, struct ff_error *) MUST_USE;
 enum ff_rc erasure_fetch(struct engine *, struct record_scan *, uint32_t count, struct arena *,
                          struct ff_error *) MUST_USE;
+void erasure_run_writer_job(struct engine *, session_job_fn *run, void *job);
 
 #endif

@@ -63,6 +63,7 @@ static const char *or_more(uint32_t count) { return count == PAGE ? " or more" :
 /* ---- the store ---- */
 
 #define TRIM_ADVICE                                                                    \
+  "delete a backlog with `ff discard`, or "                                            \
   "delete finished runs, apart from the failures of registered tasks, with `ff call " \
   "trim_retention retention_ms=3600000 batch_size=1000`; runs that have their own " \
   "retention or a failure handler need `ff erase`"
@@ -81,13 +82,13 @@ static enum ff_rc check_store(struct doctor *d, struct ff_error *error) {
         "low; set it to noeviction", use.eviction);
   else if (use.limit && use.used > use.limit)
     SAY(d, fail,
-        "memory is full (%.1f of %.1f MiB used), so the store rejects new runs; raise %s or %s",
+        "memory is full (%.1f of %.1f MiB used), so the store rejects new runs; raise %s, %s",
         used, limit, use.setting, TRIM_ADVICE);
   else if (use.is_full) SAY(d, fail, "accepts no writes: %s", use.refuses);
   else if (use.limit && used > NEARLY_FULL * limit)
     SAY(d, warn,
         "memory is nearly full (%.1f of %.1f MiB used), and a full store rejects new runs; raise "
-        "%s or %s",
+        "%s, %s",
         used, limit, use.setting, TRIM_ADVICE);
   else if (use.refuses || use.waits) SAY(d, warn, "responds in %lld ms, but accepts no writes: %s",
                                          took_ms, use.refuses ? use.refuses : use.waits);

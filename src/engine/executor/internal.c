@@ -51,7 +51,7 @@ static enum ff_rc run_window(struct engine *e, struct call *call, struct ff_erro
 static uint32_t first_window_size(const struct call *call) {
   for (uint32_t i = 0, deletions = 0; i < call->request_count; i++) {
     enum op_id op = call->requests[i].op;
-    deletions += op == OP_purge_execution || op == OP_erase_run_page;
+    deletions += op == OP_purge_execution || op == OP_erase_run_page || op == OP_discard_run;
     if (deletions > FIRST_DELETIONS) return i;
   }
   return call->request_count;

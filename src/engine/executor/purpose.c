@@ -14,6 +14,14 @@ static enum store_purpose purpose_of_operation(enum op_id op) {
     case OP_fire_schedule:
     case OP_run_schedule:
     case OP_backfill_schedule: return STORE_ADDS_WORK;
+    case OP_cancel_execution:
+    case OP_mark_erased_runs: return STORE_ENDS_WORK;
+    case OP_set_task_state: /* removing a backlog begins with a pause */
+    case OP_set_lane_state:
+    case OP_discard_run:
+    case OP_forget_run_names:
+    case OP_erase_run_page:
+    case OP_end_erasure:
     case OP_purge_execution:
     case OP_purge_flow:
     case OP_purge_event:

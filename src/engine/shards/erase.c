@@ -42,3 +42,17 @@ enum ff_rc route_finish_erasures(struct routed_call *call) {
   route_scatter(call, call->op, call->args);
   return route_then(call, sum_finished);
 }
+
+static enum ff_rc sum_discarded(struct routed_call *call) {
+  struct ff_discard_runs_result *sum = call->result;
+  TRY(route_check(call));
+  for (uint32_t i = 0; i < call->shards->count; i++)
+    sum->discarded += ((const struct ff_discard_runs_result *)call->parts[i]->result)->discarded;
+  return FF_OK;
+}
+
+/* Each shard skips the runs of the others. */
+enum ff_rc route_discard_runs(struct routed_call *call) {
+  route_scatter(call, call->op, call->args);
+  return route_then(call, sum_discarded);
+}

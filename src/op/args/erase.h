@@ -58,6 +58,14 @@ struct end_erasure_result {
   struct ff_memory *memory;
 };
 
+/* Writes nothing if the run can't be discarded. */
+struct discard_run_args {
+  const struct execution *run;
+};
+struct discard_run_result {
+  struct ff_memory *memory;
+};
+
 struct review_deleted_parent_args {
   const struct deleted_parent *key;
   bool has_descendants;

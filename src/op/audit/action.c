@@ -103,6 +103,10 @@ void audit_describe_item(enum op_id op, const struct ff_struct *fields, const vo
     const struct ff_send_signal_args *signal = item;
     if (signal->answer) audit_add_answer(out, signal->payload);
   }
+  if (op == OP_discard_runs) {
+    size_t count = ((const struct ff_discard_runs_args *)item)->execution_ids.count;
+    audit_add_detail(out, "selected", arena_printf(arena, "%zu", count));
+  }
   for (uint32_t i = 0; i < fields->field_count; i++) {
     const struct ff_field *field = &fields->fields[i];
     const void *value = value_of(field, item);

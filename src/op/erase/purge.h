@@ -1,5 +1,5 @@
 /*
- * Deleting a finished run with all of its records, for retention and for erasure.
+ * Deleting a run with all of its records, for retention, erasure and discard_run.
  */
 #ifndef OP_ERASE_PURGE_H
 #define OP_ERASE_PURGE_H

@@ -482,7 +482,8 @@ static enum ff_rc send_function(struct apply *a, struct store_group *g, struct v
   rc = valkey_session_call(c, &c->scratch, r, replies, &sent, &lost, e);
   if (rc) return rc;
   if (!lost && valkey_error_is(r[0], "OOM") && g->purpose != STORE_ADDS_WORK && !a->is_full) {
-    if (g->purpose != STORE_DELETES_WORK) TRY(valkey_check_reserve(c->store, c->link.wire, e));
+    if (g->purpose != STORE_DELETES_WORK)
+      TRY(valkey_check_reserve(c->store, c->link.wire, g->purpose, e));
     a->is_full = true;
     return send_function(a, g, list, e);
   }

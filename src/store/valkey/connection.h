@@ -41,9 +41,9 @@ void valkey_name_sentinel(struct valkey_store *s, struct valkey_wire *w, struct 
 
 /* ---- memory.c ---- */
 void valkey_memory_describe(struct ff_str info, struct store_use *out);
-/* Fails with store_full if the memory for finishing work is used up too. */
+/* Fails with store_full if the part of the reserve for this purpose is used up too. */
 enum ff_rc valkey_check_reserve(struct valkey_store *s, struct valkey_wire *w,
-                                struct ff_error *e) MUST_USE;
+                                enum store_purpose purpose, struct ff_error *e) MUST_USE;
 
 /* ---- replicas.c ---- */
 /* Appends the command for the URL's `wait`, or returns false if there is none. A timeout of 0 means no limit. */

@@ -28,7 +28,7 @@ static const struct {
     {"READONLY", FF_CODE_store_read_only,
      "the server is a replica; connect to the primary, or read with mode=ro"},
     {"OOM", FF_CODE_store_full,
-     "the server's memory is full; delete finished runs or raise maxmemory"},
+     "the server's memory is full; discard queued runs, delete finished runs or raise maxmemory"},
     {"MISCONF", FF_CODE_store_full,
      "the server rejects writes because it cannot save its files; free space on its disk"},
     {"LOADING", FF_CODE_transport, "the server is starting"},

@@ -21,7 +21,8 @@ void valkey_memory_describe(struct ff_str info, struct store_use *out) {
   out->is_full = limit && out->used > limit;
 }
 
-enum ff_rc valkey_check_reserve(struct valkey_store *s, struct valkey_wire *w, struct ff_error *e) {
+enum ff_rc valkey_check_reserve(struct valkey_store *s, struct valkey_wire *w,
+                                enum store_purpose purpose, struct ff_error *e) {
   struct store_use use = {0};
   struct arena arena;
   struct ff_str info;
@@ -31,10 +32,11 @@ enum ff_rc valkey_check_reserve(struct valkey_store *s, struct valkey_wire *w, s
   arena_fini(&arena);
   uint64_t reserve = use.limit / 100 * RESERVE_PERCENT;
   if (reserve < RESERVE_MIN_BYTES) reserve = RESERVE_MIN_BYTES;
+  if (purpose == STORE_ENDS_WORK) reserve /= 2; /* cancelling a backlog must not stop other runs */
   if (!use.is_full || use.used - use.limit <= reserve) return rc;
   return error_set(e, FF_CODE_store_full,
-                   "%s: cannot write: the server's memory is full, including the reserve for "
-                   "finishing runs (%llu bytes used, maxmemory is %llu); delete finished runs or "
-                   "raise maxmemory",
+                   "%s: the server's memory is full, including the reserve for this write (%llu "
+                   "bytes used, maxmemory is %llu); delete queued runs with `ff discard`, delete "
+                   "finished runs, or raise maxmemory",
                    s->target.shown, (unsigned long long)use.used, (unsigned long long)use.limit);
 }
