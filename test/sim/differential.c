@@ -67,6 +67,8 @@ static void side_open(struct run *r, int i) {
   struct engine_options options = {.open = {.size = sizeof options.open,
                                             .no_scanners = r->seed % 2,
                                             .dev_mode = true,
+                                            /* Stores count the trimmed rows of tags differently. */
+                                            .event_retention_ms = INT64_MAX / 2,
                                             .batch_limit = 1 + (uint32_t)(r->seed % 5),
                                             .log = quiet,
                                             .clock_ms = run_clock,

@@ -492,7 +492,7 @@ struct trim {
 
 static void trim_log(struct store_session *writer, void *user) {
   struct trim *t = user;
-  t->rc = store_trim_log(writer, t->before, 1000, SWEEP_BATCH, &t->removed, &t->error);
+  t->rc = store_trim_log(writer, t->before, 0, SWEEP_BATCH, &t->removed, &t->error);
 }
 
 static uint32_t trim_events(struct engine *e, int64_t now, uint32_t *errors) {
