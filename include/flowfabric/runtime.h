@@ -64,7 +64,7 @@ struct ff_runtime_options {
 #endif
 
 /* Checks and copies the options; no I/O. The engine must outlive the runtime. Errors: invalid_input
- * (field names the option). Any thread. */
+ * (field names the option); config (FF_ENCRYPTION_KEYS is set, and C can't encrypt results). Any thread. */
 FF_API FF_MUST_USE enum ff_rc ff_runtime_new(struct ff_engine *engine,
                                              const struct ff_runtime_options *options,
                                              struct ff_runtime **out, struct ff_error *error);

@@ -15,6 +15,7 @@ struct ff_engine {
   struct engine *engine;
   struct client *client; /* the engine is in a server, or in the owner of the file */
   uint32_t forks;        /* api_forks when it was opened */
+  bool rejects_plaintext; /* see plaintext.h */
 };
 
 /* Forks between the first process and this one. An engine's threads and locks stay with the process that
@@ -27,6 +28,11 @@ enum ff_rc api_refuse_forked(struct ff_error *) MUST_USE;
 /* A call: through the layers when there are some, then in this process or over HTTP. done NULL: blocks. */
 enum ff_rc api_dispatch(struct ff_engine *, enum op_id, const void *args, void *result,
                         engine_done_fn *done, void *user, struct ff_error *error) MUST_USE;
+/* Like ff_call_async, for a call that a server has received. This process's encryption keys don't apply to it. */
+enum ff_rc api_call_for_client(struct ff_engine *, enum op_id, const void *args,
+                               engine_done_fn *done, void *user, struct ff_error *) MUST_USE;
+/* Fails if this engine would reject the results and errors of a worker's runs. */
+enum ff_rc api_check_worker_can_save(const struct ff_engine *, struct ff_error *) MUST_USE;
 /* Takes the place of api_dispatch for this thread's blocking public calls, unless it is NULL. */
 extern _Thread_local enum ff_rc (*api_interceptor)(struct ff_engine *, enum op_id, const void *args,
                                                    void *result, struct ff_error *);

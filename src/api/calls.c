@@ -4,6 +4,7 @@
  * Nothing here knows what an operation does.
  */
 #include "api/api.h"
+#include "api/plaintext.h"
 #include "op/describe.h"
 #include "op/values/values.h"
 
@@ -146,9 +147,9 @@ _Thread_local enum ff_rc (*api_interceptor)(struct ff_engine *, enum op_id, cons
                                             void *result, struct ff_error *);
 
 /* Arguments of this library's own size are used where they lie; any others are brought to it first. */
-static enum ff_rc call_sized(struct ff_engine *engine, enum op_id op, const void *args,
-                             void *result, engine_done_fn *done, void *user,
-                             struct ff_error *error) {
+static enum ff_rc call_checked(struct ff_engine *engine, enum op_id op, const void *args,
+                               bool rejects_plaintext, void *result, engine_done_fn *done,
+                               void *user, struct ff_error *error) {
   const struct op_info *info = &op_infos[op];
   uint32_t size = args_size_of(args);
   void *full = NULL;
@@ -160,6 +161,7 @@ static enum ff_rc call_sized(struct ff_engine *engine, enum op_id op, const void
   }
   /* Only the server's parser creates the arguments of an internal operation. */
   if (rc == FF_OK && op < OP_COUNT) rc = check_spans(info->args, args, error);
+  if (rc == FF_OK && rejects_plaintext) rc = plaintext_reject(op, args, error);
   if (rc == FF_OK) rc = check_room(info->args, args, error);
   if (rc == FF_OK && api_is_left_behind(engine)) rc = api_refuse_forked(error);
   if (rc == FF_OK && !done && api_interceptor)
@@ -170,6 +172,24 @@ static enum ff_rc call_sized(struct ff_engine *engine, enum op_id op, const void
     memset(result, 0, info->result_size);
   free(full);
   return rc;
+}
+
+static enum ff_rc call_sized(struct ff_engine *engine, enum op_id op, const void *args,
+                             void *result, engine_done_fn *done, void *user,
+                             struct ff_error *error) {
+  return call_checked(engine, op, args, engine->rejects_plaintext, result, done, user, error);
+}
+
+enum ff_rc api_call_for_client(struct ff_engine *engine, enum op_id op, const void *args,
+                               engine_done_fn *done, void *user, struct ff_error *error) {
+  return call_checked(engine, op, args, false, NULL, done, user, error);
+}
+
+enum ff_rc api_check_worker_can_save(const struct ff_engine *engine, struct ff_error *error) {
+  if (!engine || !engine->rejects_plaintext) return FF_OK;
+  return error_set(error, FF_CODE_config,
+                   "FF_ENCRYPTION_KEYS is set, but this worker can't encrypt results; "
+                   PLAINTEXT_ADVICE);
 }
 
 /* A result of another size than this library's is made beside it; what fits is handed over. */

@@ -196,6 +196,7 @@ enum ff_rc ff_engine_with_layers(struct ff_engine *engine, const struct ff_layer
   e->engine = engine->engine;
   e->client = engine->client;
   e->forks = engine->forks;
+  e->rejects_plaintext = engine->rejects_plaintext;
   l->below = engine;
   l->count = count;
   memcpy(l->items, layers, count * sizeof *layers);

@@ -3,6 +3,7 @@
  */
 #include "open/open.h"
 #include "open/console.h"
+#include "api/plaintext.h"
 #include "base/metrics.h"
 #include "base/os/file.h"
 #include "base/thread.h"
@@ -185,6 +186,7 @@ static enum ff_rc open_new(const char *url, const char *key, const struct ff_ope
   snprintf(e->key, sizeof e->key, "%s", key);
   e->state = OPENING;
   e->handle.forks = api_forks;
+  e->handle.rejects_plaintext = plaintext_is_forbidden();
   e->next = registry;
   registry = e;
   pthread_mutex_unlock(&registry_lock);

@@ -11,7 +11,7 @@ static enum ff_rc call_engine(void *engine, const struct ff_operation *op, const
   const struct ff_engine *handle = engine;
   /* Layers and remote engines know only public operations. Servers run on the engine that owns the store. */
   INVARIANT(op_described_by(op) < OP_COUNT || (handle->engine && !handle->layers));
-  return ff_call_async(engine, op, args, done, done_user, error);
+  return api_call_for_client(engine, op_described_by(op), args, done, done_user, error);
 }
 
 static bool end_wait(void *engine, const void *done_user) { return ff_end_wait(engine, done_user); }

@@ -129,6 +129,8 @@ enum ff_rc ff_runtime_new(struct ff_engine *engine, const struct ff_runtime_opti
   *out = NULL;
   if (options) TRY(api_sized_copy(&full, sizeof full, options, options->size, "options", error));
   TRY(check_options(&full, error));
+  /* Otherwise each run would have its effects, fail to save its result, and be repeated. */
+  TRY(api_check_worker_can_save(engine, error));
   struct ff_runtime *r = heap_zalloc(sizeof *r);
   r->engine = engine;
   r->options = full;

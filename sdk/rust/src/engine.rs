@@ -86,6 +86,10 @@ impl Engine {
         self: &Arc<Self>,
         config: ff_sdk::WorkerConfig,
     ) -> Result<ff_sdk::FlowFabricWorker, ff_sdk::SdkError> {
+        // Otherwise each run would have its effects, fail to save its result, and be repeated.
+        if self.http.rejects_plaintext {
+            return Err(crate::plaintext::cannot_encrypt("worker").into());
+        }
         let backend = self.for_worker(&config);
         let config = ff_sdk::WorkerConfig { backend: None, ..config };
         ff_sdk::FlowFabricWorker::connect_with(config, backend, Some(self.clone())).await

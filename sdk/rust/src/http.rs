@@ -14,6 +14,7 @@ use serde_json::Value;
 
 use crate::address::{self, Routes};
 use crate::error::{self, transport};
+use crate::plaintext;
 use crate::repeat::{self, Failure};
 use crate::server::FileServer;
 
@@ -30,6 +31,7 @@ pub(crate) struct Http {
     base: String,
     token: Option<String>,
     server: Option<Arc<FileServer>>,
+    pub rejects_plaintext: bool,
 }
 
 /// Why a call has no response yet.
@@ -48,12 +50,13 @@ impl Trouble {
 impl Http {
     pub async fn to_url(url: &str, token: Option<String>) -> Result<Self, EngineError> {
         let (routes, base) = address::resolve(url).await?;
-        Ok(Self { routes, base, token, server: None })
+        Ok(Self { routes, base, token, server: None, rejects_plaintext: plaintext::is_forbidden() })
     }
 
     pub fn to_file(server: Arc<FileServer>) -> Result<Self, EngineError> {
         let routes = Routes::direct(address::no_tls().unix_socket(server.socket()))?;
-        Ok(Self { routes, base: "http://localhost".to_owned(), token: None, server: Some(server) })
+        let base = "http://localhost".to_owned();
+        Ok(Self { routes, base, token: None, server: Some(server), rejects_plaintext: plaintext::is_forbidden() })
     }
 
     pub async fn call(&self, op: &'static str, args: Value) -> Result<Answer, EngineError> {
@@ -80,6 +83,9 @@ impl Http {
 
     /// A call that the server holds for up to `wait`.
     pub async fn wait(&self, op: &'static str, mut args: Value, wait: Duration) -> Result<Answer, EngineError> {
+        if self.rejects_plaintext {
+            plaintext::reject(op, &args)?;
+        }
         repeat::give_request_id(op, &mut args);
         let may_repeat = repeat::is_harmless(op, &args);
         let started = Instant::now();

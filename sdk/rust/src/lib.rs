@@ -27,6 +27,7 @@ mod engine;
 mod error;
 mod events;
 mod http;
+mod plaintext;
 mod repeat;
 mod server;
 

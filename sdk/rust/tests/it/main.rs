@@ -4,6 +4,7 @@ mod absent;
 mod boundaries;
 mod errors;
 mod limits;
+mod plaintext;
 mod repeats;
 mod server;
 mod step_boundaries;
