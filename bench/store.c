@@ -6,6 +6,7 @@
  */
 #include "cli/args.h"
 #include "bench.h"
+#include "cli/connect/store.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -25,11 +26,10 @@ static int cannot_make(const char *path) {
 
 /* .flowfabric/bench-<pid> of the current directory. */
 static int make_scratch_directory(struct bench *b) {
-  static const char parent[] = ".flowfabric";
-  if (mkdir(parent, 0700) == 0)
-    b->made_parent = true;
-  else if (errno != EEXIST)
-    return cannot_make(parent);
+  static const char parent[] = CLI_RUN_DIRECTORY;
+  b->made_parent = access(parent, F_OK) != 0;
+  errno = cli_make_own_store();
+  if (errno) return cannot_make(parent);
   snprintf(b->directory, sizeof(b->directory), "%s/bench-%ld", parent, (long)getpid());
   if (mkdir(b->directory, 0700) != 0) return cannot_make(b->directory);
   b->made_directory = true;
@@ -88,7 +88,7 @@ int bench_place_init(struct bench *b) {
 
 void bench_place_fini(struct bench *b) {
   if (b->made_directory) rmdir(b->directory);
-  if (b->made_parent) rmdir(".flowfabric"); /* fails when somebody else uses it by now: good */
+  if (b->made_parent) cli_remove_own_store_if_empty();
 }
 
 void bench_scratch_path(struct bench *b, const char *stem, char out[PATH_MAX]) {

@@ -146,8 +146,9 @@ FF_API FF_MUST_USE enum ff_rc ff_shutdown_prepare(struct ff_engine *engine, int6
 FF_API const char *ff_backend_label(const struct ff_engine *engine);
 /* The durability that the store states, for example "fsync". No I/O. */
 FF_API const char *ff_durability(const struct ff_engine *engine);
-/* Where a browser on this machine finds the console; "" without `console`, and for an http:// or https:// URL. If
- * another process shares the file, that process serves the console, and the URL contains an access token. */
+/* Where a browser on this machine finds the console; "" without `console`, and for an http:// or https:// URL. Only
+ * this user and root can use it. The URL contains an access token if the system can't identify a connection's user,
+ * or if another process shares the file and therefore serves the console. */
 FF_API const char *ff_console_url(const struct ff_engine *engine);
 /* The library's version, for example "0.7.0". */
 FF_API const char *ff_version(void);

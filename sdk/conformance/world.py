@@ -158,6 +158,7 @@ def memory_store_url() -> str:
 
 def start_server(store_url: str, log: Path, settings: dict[str, str]) -> FfServer:
     settings = {**settings, "FF_LOG": "warn,server=info", "FF_LOG_FORMAT": "text"}
+    settings["FF_ALLOW_UNAUTHENTICATED"] = "1"  # macOS and Windows would require a token
     server = FfServer(store_url, log, settings, program=os.environ.get("FLOWFABRIC_SERVER", "ff-server"), any_port=True)
     server.start()
     return server

@@ -14,6 +14,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#define SERVICE_SETTINGS "/etc/default/flowfabric" /* the Debian package saves its token there */
+
 int cli_exit_of(const struct ff_error *error) {
   if (error->code == FF_CODE_unauthorized || error->code == FF_CODE_forbidden) return CLI_AUTH;
   switch (error->rc) {
@@ -116,6 +118,9 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
   case FF_CODE_unauthorized:
     if (strstr(error->detail, "lacks the scope"))
       return "the token is valid. Add this scope to it, or use a token that has the scope";
+    if (strstr(error->detail, "FF_API_TOKEN")) return NULL;
+    if (access(SERVICE_SETTINGS, F_OK) == 0)
+      return "set FF_API_TOKEN; the service's token is in " SERVICE_SETTINGS;
     return "set FF_API_TOKEN to a token for this server, or use a profile (see `ff help profiles`)";
   case FF_CODE_config:
     return error->field[0] ? "check --url and the other options (see `ff help options`)" : NULL;

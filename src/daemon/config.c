@@ -7,6 +7,7 @@
 #include "base/scanners.def"
 #include "base/net/tls.h"
 #include "base/net/url.h"
+#include "base/os/peer_user.h"
 #include "server/access/file.h"
 
 #include <ctype.h>
@@ -162,12 +163,18 @@ static void read_listen(struct config *c) {
     return;
   }
   c->server.open_to_all = !is_loopback(&c->server.address) && !auth_is_on(&c->auth);
-  if (c->server.open_to_all && !c->open_to_all && !given("FF_ACCESS_FILE"))
+  if (auth_is_on(&c->auth) || c->server.admits_other_users || given("FF_ACCESS_FILE")) return;
+  if (c->server.open_to_all)
     buffer_printf(&c->problems,
                   "FF_LISTEN_ADDR=%s is not a loopback address and no token is set; set "
                   "FF_API_TOKEN or FF_API_TOKEN_HASHES, or allow access without a token with "
                   "FF_ALLOW_UNAUTHENTICATED=1\n",
                   value);
+  else if (!os_peer_lookup_works())
+    buffer_append_c(&c->problems,
+                    "no token is set, and this system can't identify the user of a connection; "
+                    "set FF_API_TOKEN for the server and its clients, or admit every local user "
+                    "with FF_ALLOW_UNAUTHENTICATED=1\n");
 }
 
 /* HT-1 */
@@ -210,8 +217,9 @@ static void read_tokens(struct config *c) {
               "or the roles viewer, operator, administrator", NULL);
   read_access_file(c);
   const char *open = given("FF_ALLOW_UNAUTHENTICATED");
-  c->open_to_all = open && strcmp(open, "1") == 0;
-  if (open && !c->open_to_all) invalid(c, "FF_ALLOW_UNAUTHENTICATED", "exactly 1", open);
+  c->server.admits_other_users = open && strcmp(open, "1") == 0;
+  if (open && !c->server.admits_other_users)
+    invalid(c, "FF_ALLOW_UNAUTHENTICATED", "exactly 1", open);
 }
 
 static bool is_origin(const char *o) { return strcmp(o, "*") == 0 || origin_is_valid(o); }

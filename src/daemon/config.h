@@ -21,7 +21,7 @@ struct config {
   struct ff_strs origins;
   struct export_options traces; /* who gets them from here owns the collector */
   struct buffer no_origins; /* what was listed among them and is none */
-  bool dev_mode, open_to_all; /* FF_ALLOW_UNAUTHENTICATED */
+  bool dev_mode;
   int64_t grace_ms;
   struct buffer problems; /* one line each */
   struct buffer warnings; /* likewise, of values that are ignored */

@@ -126,13 +126,6 @@ static void banners(const struct config *c, const struct ff_engine *engine) {
               is_sqlite ? "SQLite with FF_DEV_MODE=1 is dev-only, not supported in production"
                         : "PostgreSQL with FF_DEV_MODE=1 is dev-only, not supported in production",
               &durability, 1);
-  if (auth_is_on(&c->auth) || c->local_only || c->socket) return; /* only the socket's owner can connect */
-  struct log_field code = {"code", ff_text("no_token")}; /* ff dev hides these warnings */
-  log_write(&c->log, FF_LOG_WARN, "server",
-            "no token is set: any client that can connect has admin access", &code, 1);
-  log_write(&c->log, FF_LOG_WARN, "server",
-            "no token is set: any client that can connect can read results and waitpoint tokens",
-            &code, 1);
 }
 
 static int failed(const char *what, const struct ff_error *e) {

@@ -1,10 +1,11 @@
 /*
- * Serves the HTTP API and the console for an in-process engine, to this machine only. No token is required, so the
- * server accepts only loopback host names and rejects cross-origin requests.
+ * Serves the HTTP API and the console for an in-process engine, to this user and root only. On a system that can't
+ * identify the user of a connection, the URL contains a token.
  */
 #include "open/console.h"
 
 #include "base/json/json.h"
+#include "base/os/peer_user.h"
 #include "server/server.h"
 
 #include <stdlib.h>
@@ -16,10 +17,10 @@
 struct console {
   struct ff_engine *engine;
   struct server *server;
+  struct auth auth;
   char url[120];
 };
 
-static const struct auth no_tokens;
 static const struct log no_log;
 
 static void warn(const struct ff_open_options *options, const char *why) {
@@ -33,22 +34,26 @@ struct console *console_start(struct ff_engine *engine, const struct ff_open_opt
   struct server_options o = SERVER_OPTIONS_INIT;
   struct ff_error e = {0};
   struct console *c = heap_zalloc(sizeof *c);
+  char token[OWNER_TOKEN_SIZE] = "";
   bool fine = server_address("127.0.0.1:0", &o);
   INVARIANT(fine);
   c->engine = engine;
   o.backend = backend_of_engine(engine);
   o.label = ff_backend_label(engine);
-  o.auth = &no_tokens;
+  if (!os_peer_lookup_works()) auth_add_owner_token(&c->auth, token);
+  o.auth = &c->auth;
   o.log = &no_log;
   o.console = o.overview = true;
   o.threads = 1;
   c->server = httpd_start(&o, &e);
   if (!c->server) {
     warn(options, e.detail);
+    auth_fini(&c->auth);
     free(c);
     return NULL;
   }
-  snprintf(c->url, sizeof c->url, "http://127.0.0.1:%u/", httpd_port(c->server));
+  snprintf(c->url, sizeof c->url, "http://127.0.0.1:%u/%s%s", httpd_port(c->server),
+           token[0] ? "#token=" : "", token);
   return c;
 }
 
@@ -74,6 +79,7 @@ void console_stop(struct console *c) {
     httpd_drain(c->server);
     (void)engine_quiesce(c->engine->engine, QUIESCE_MS);
     httpd_stop(c->server, GRACE_MS);
+    auth_fini(&c->auth);
   }
   free(c);
 }

@@ -59,7 +59,7 @@ enum ff_rc ff_metrics_serve(const char *address, struct ff_engine *engine,
   o.label = engine ? ff_backend_label(engine) : "none";
   o.auth = &no_tokens;
   o.log = &no_log;
-  o.metrics_only = true;
+  o.metrics_only = o.admits_other_users = true;
   o.threads = 1;
   o.connections = 64;
   struct server *server = httpd_start(&o, error);

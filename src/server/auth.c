@@ -27,6 +27,16 @@ void auth_add_token(struct auth *a, struct ff_str token) {
   add(a, digest, SCOPE_ALL);
 }
 
+void auth_add_owner_token(struct auth *a, char token[OWNER_TOKEN_SIZE]) {
+  uint64_t random[OWNER_TOKEN_SIZE / 2 / sizeof(uint64_t)];
+  for (size_t i = 0; i < ARRAY_LEN(random); i++) random[i] = random_u64();
+  hex_encode((const uint8_t *)random, sizeof random, token);
+  auth_add_token(a, ff_text(token));
+  /* Only the store's owner gets this token, so it acts as `local`, which may answer any approval. */
+  caller_release(a->tokens[a->count - 1].caller);
+  a->tokens[a->count - 1].caller = NULL;
+}
+
 unsigned scopes_parse(struct ff_str names) {
   unsigned granted = 0;
   while (names.len) {

@@ -115,6 +115,7 @@ struct connection {
   struct channel channel;
   enum connection_state state;
   bool local; /* the peer is on this machine */
+  bool is_other_user; /* the server has no token, and the peer is not known to be its user or root */
   bool has_local_token; /* see local_gate.h */
   bool readable, writable, closing, begun; /* begun: the head's first octet has come */
   bool gone;                               /* the peer will send nothing more */
@@ -143,6 +144,7 @@ struct loop {
   pthread_t thread;
   struct os_poller *poller;
   int wake;
+  int peer_lookup; /* base/os/peer_user.h; -1 unless the server checks users */
   bool accepting;
   struct connection *connections;
   uint32_t count;
@@ -172,6 +174,8 @@ struct server {
   struct private_console *private_console; /* NULL until it is asked for */
   struct server_options options;
   struct engine *loop_engine; /* see backend_loop_engine */
+  bool checks_users;        /* admits only its own user and root */
+  char own_user[64];
   bool secure;              /* serves TLS */
   pthread_mutex_t tls_lock; /* guards options.tls */
   int listener;

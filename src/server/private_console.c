@@ -8,8 +8,6 @@
 
 #include <stdlib.h>
 
-#define TOKEN_WORDS 4
-
 struct private_console {
   struct server *server;
   struct auth auth;
@@ -23,14 +21,8 @@ static struct private_console *start(const struct server_options *parent, struct
   static const struct log no_log;
   struct private_console *p = heap_zalloc(sizeof *p);
   struct server_options o = SERVER_OPTIONS_INIT;
-  uint64_t random[TOKEN_WORDS];
-  char token[2 * sizeof random + 1];
-  for (size_t i = 0; i < TOKEN_WORDS; i++) random[i] = random_u64();
-  hex_encode((const uint8_t *)random, sizeof random, token);
-  auth_add_token(&p->auth, ff_text(token));
-  /* Only the store's owner can get this token, so it acts as `local`, which may answer any approval. */
-  caller_release(p->auth.tokens[0].caller);
-  p->auth.tokens[0].caller = NULL;
+  char token[OWNER_TOKEN_SIZE];
+  auth_add_owner_token(&p->auth, token);
   bool is_valid = server_address("127.0.0.1:0", &o);
   INVARIANT(is_valid);
   o.backend = parent->backend;
@@ -38,7 +30,7 @@ static struct private_console *start(const struct server_options *parent, struct
   o.auth = &p->auth;
   o.log = &no_log;
   o.console = o.overview = true;
-  o.no_metrics = true; /* /metrics asks for no token */
+  o.no_metrics = true;
   o.threads = 1;
   p->server = httpd_start(&o, e);
   if (!p->server) {

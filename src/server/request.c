@@ -223,9 +223,16 @@ static void find_route(struct connection *c, struct ff_str method, struct ff_str
 
 /* ---- judging ---- */
 
-/* Metrics name the tasks and queues of all callers. */
-static bool metrics_need_token(const struct connection *c) {
-  return c->request.route == ROUTE_METRICS && c->loop->policy && c->loop->policy->has_limits;
+/* Health checks stay public, as they are on a server with tokens. */
+static bool check_local_user(struct connection *c) {
+  char text[200];
+  if (!c->is_other_user || c->request.route == ROUTE_HEALTH || c->request.route == ROUTE_READY)
+    return true;
+  snprintf(text, sizeof text,
+           "this server has no token, so only user %s can connect; set FF_API_TOKEN for both "
+           "programs",
+           c->loop->server->own_user);
+  return refuse(c, 403, text, "");
 }
 
 static bool judge_token(struct connection *c, const struct http_head *h) {
@@ -236,13 +243,14 @@ static bool judge_token(struct connection *c, const struct http_head *h) {
     return true;
   }
   if (r->route == ROUTE_HEALTH || r->route == ROUTE_READY) return true;
-  if (r->route == ROUTE_METRICS && !metrics_need_token(c)) return true;
   if (r->route == ROUTE_CONSOLE) return true; /* it asks for the token itself */
   if (r->endpoint && r->by_token) return true; /* the engine verifies the run token */
   struct denial denial = identity_authenticate(c, h);
   r->by_token = denial.status == 401 && !http_header(h, "authorization", NULL).ptr && r->op &&
                 takes_waitpoint_token(r->op);
   if (!denial.status || r->by_token) return true;
+  if (denial.status == 401 && r->route == ROUTE_METRICS)
+    denial.message = "/metrics needs a token with the scope read; give Prometheus one";
   return refuse(c, denial.status, denial.message,
                 denial.status == 401 ? "WWW-Authenticate: Bearer\r\n" : "");
 }
@@ -252,7 +260,7 @@ static bool judge_scope(struct connection *c) {
   const struct request *r = &c->request;
   char text[80];
   bool calls = r->route == ROUTE_OPERATION || r->route == ROUTE_RUNS ||
-               r->route == ROUTE_ENDPOINT || is_overview(r->route) || metrics_need_token(c);
+               r->route == ROUTE_ENDPOINT || is_overview(r->route) || r->route == ROUTE_METRICS;
   if (!calls || r->by_token) return true;
   unsigned asks = r->endpoint ? r->endpoint_scopes : access_of(r->op).asks;
   if (r->route == ROUTE_RUNS && r->run->name == RUN_retry && r->scopes & SCOPE_READ) return true;
@@ -340,8 +348,9 @@ bool request_judge(struct connection *c, const struct http_head *h) {
     if (r->endpoint && r->endpoint->flushed)
       resume_behind(c, http_header(h, "last-event-id", NULL));
   }
-  return local_gate_admit(c, h) && judge_origin(c, h) && !is_preflight(c, h) &&
-         judge_token(c, h) && judge_method(c, h) && judge_scope(c) && judge_body(c, h);
+  return local_gate_admit(c, h) && check_local_user(c) && judge_origin(c, h) &&
+         !is_preflight(c, h) && judge_token(c, h) && judge_method(c, h) && judge_scope(c) &&
+         judge_body(c, h);
 }
 
 /* ---- running ---- */

@@ -8,6 +8,7 @@
 #include "server/impl.h"
 
 #include "api/api.h"
+#include "base/os/peer_user.h"
 #include "base/os/poller.h"
 #include "base/os/wakeup.h"
 #include "base/thread.h"
@@ -64,6 +65,8 @@ static void adopt(struct loop *loop, int fd, const struct sockaddr_storage *peer
   os_tcp_send_timeout(fd, (unsigned)loop->server->options.write_ms);
   os_tcp_no_delay(fd);
   struct connection *c = connection_new(loop, fd, peer);
+  c->is_other_user =
+      loop->server->checks_users && !os_peer_is_own_user_or_root(loop->peer_lookup, fd);
   if (!os_poller_add_connection(loop->poller, fd, &c->readable, &c->writable, c)) {
     connection_close(c);
     return;
@@ -222,6 +225,8 @@ static bool loop_init(struct loop *loop, struct server *s) {
   arena_init(&loop->arena);
   buffer_init(&loop->scratch);
   if (!loop->poller || loop->wake < 0) return false;
+  if (s->checks_users) loop->peer_lookup = os_peer_lookup_open();
+  if (s->checks_users && loop->peer_lookup < 0) return false;
   if (!os_poller_add_level(loop->poller, loop->wake, false, &wake_mark)) return false;
   listen_again(loop, true);
   return true;
@@ -231,6 +236,7 @@ static void loop_fini(struct loop *loop) {
   access_policy_release(loop->policy);
   os_poller_close(loop->poller);
   os_wakeup_close(loop->wake);
+  os_peer_lookup_close(loop->peer_lookup);
   arena_fini(&loop->arena);
   buffer_fini(&loop->scratch);
 }
@@ -310,6 +316,10 @@ struct server *httpd_start(const struct server_options *options, struct ff_error
   s->options = *options;
   s->loop_engine = backend_loop_engine(&options->backend);
   s->secure = options->tls != NULL;
+  /* A caller's listener is a private socket, or has a local token. */
+  s->checks_users =
+      !auth_is_on(options->auth) && !options->admits_other_users && !options->listener;
+  if (s->checks_users) os_describe_own_user(s->own_user, sizeof s->own_user);
   pthread_mutex_init(&s->tls_lock, NULL);
   pools_init(s);
   room_init(s);
@@ -321,7 +331,7 @@ struct server *httpd_start(const struct server_options *options, struct ff_error
   }
   enlist(s);
   s->loops = heap_zalloc(options->threads * sizeof *s->loops);
-  for (uint32_t i = 0; i < options->threads; i++) s->loops[i].wake = -1;
+  for (uint32_t i = 0; i < options->threads; i++) s->loops[i].wake = s->loops[i].peer_lookup = -1;
   bool fine = true;
   for (uint32_t i = 0; fine && i < options->threads; i++) fine = loop_init(&s->loops[i], s);
   if (fine && options->overview) s->overview = overview_start(s);

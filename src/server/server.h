@@ -68,6 +68,9 @@ struct auth {
 static inline bool auth_is_on(const struct auth *a) { return a->count || a->file; }
 /* Adds the token itself, of all scopes. */
 void auth_add_token(struct auth *, struct ff_str token);
+/* Adds a random token for the store's owner, and writes it to `token`. */
+enum { OWNER_TOKEN_SIZE = 65 };
+void auth_add_owner_token(struct auth *, char token[OWNER_TOKEN_SIZE]);
 /* Adds `scope[+scope…]:<64 hex digits>`; false when it is not of that form. */
 bool auth_add_digest(struct auth *, struct ff_str line) MUST_USE;
 /* Hashes the token of an Authorization header. Returns false if it has no bearer token. */
@@ -98,7 +101,7 @@ void token_digest(struct ff_str token, uint8_t out[32]);
 struct tls_context; /* base/net/tls.h */
 struct spans;       /* server/spans.h */
 
-/* How operations are called; ff_call_async but in tests. */
+/* How operations are called; api_call_for_client but in tests. */
 struct backend {
   void *user;
   enum ff_rc (*call)(void *user, const struct ff_operation *, const void *args,
@@ -125,6 +128,7 @@ struct server_options {
   struct spans *spans; /* where those of requests are left; NULL: none are made */
   const struct ff_strs *cors_origins; /* NULL or empty: none; "*": any */
   bool open_to_all; /* others than this machine reach it, and no token is asked for */
+  bool admits_other_users; /* without a token; otherwise only this user and root can use the port */
   bool console;    /* has pages for people at / and /console */
   const char *base_path; /* such as /ff: requests may start with it; NULL = none */
   bool is_private; /* listens on a Unix socket of its user, and offers POST /v1/console */

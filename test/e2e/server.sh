@@ -122,7 +122,6 @@ FF_BOGUS=1 FF_RETENTION_MS=604800000 start_server --store-url "sqlite:$work/a.db
 has log FF_BOGUS
 hasnt log FF_RETENTION_MS
 has log 'partitions=256'
-has log 'no token is set'
 ask GET /readyz
 has answer '200 {"status":"ready","backend":"sqlite"}'
 ask POST /v1/ops/submit '{"lane_id":"a","execution_kind":"k"}'

@@ -146,7 +146,7 @@ OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:$collector_port/busy start_server -
 curl -sS -H "Authorization: Bearer $canary" "http://127.0.0.1:$port/v1/time" >out # two spans: request and call
 until_true 60 grep -q 'spans rejected: span too old' log || fail "no partial success is logged: $(cat log)"
 [ "$(cat pause)" -ge 2 ] || fail "the batch was sent again after $(cat pause) s"
-curl -sS "http://127.0.0.1:$port/metrics" >metrics
+curl -sS -H "Authorization: Bearer $canary" "http://127.0.0.1:$port/metrics" >metrics
 has metrics 'ff_trace_spans_dropped_total 1'
 stop_server
 kill "$collector"
@@ -174,8 +174,7 @@ fi
 OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:1 start_server --backend memory
 expect 0 --url "http://127.0.0.1:$port" submit hello
 dropped() {
-  python3 -c 'import sys, urllib.request; print(urllib.request.urlopen(sys.argv[1]).read().decode())' \
-    "http://127.0.0.1:$port/metrics" >metrics
+  curl -sS -H "Authorization: Bearer $canary" "http://127.0.0.1:$port/metrics" >metrics
   grep -q '^ff_trace_spans_dropped_total [1-9]' metrics
 }
 until_true 60 dropped || fail "nothing is counted: $(grep ff_trace metrics)"

@@ -51,6 +51,11 @@ windows 1 --url sqlite:rejected.db restore dump
 has err 'unexpected data follows the last block'
 rm dump
 
+# ---- Windows can't identify the user of a connection, so a server needs a token ----
+timeout 300 wine "$programs/ff-server.exe" --listen 127.0.0.1:0 --store-url "$store" >out 2>err </dev/null
+has err 'set FF_API_TOKEN for the server and its clients'
+export FF_API_TOKEN=token-of-this-test
+
 # ---- one owner, the console, and recovery after a kill ----
 start_windows_server --store-url "$store"
 curl -fsS -m 300 --noproxy '*' "http://127.0.0.1:$port/console/app.js" | cmp - "$root/console/dist/console/app.js" ||
@@ -85,6 +90,7 @@ dev=$!
 ids="$ids $dev"
 until_true 300 grep -q 'http://127.0.0.1' dev.out || fail "ff dev did not start: $(cat dev.out)"
 url=$(grep -o 'http://127.0.0.1:[0-9]*' dev.out | head -n 1)
+FF_API_TOKEN=$(sed -n 's/.*#token=\([0-9a-f]*\).*/\1/p' dev.out)
 demo_completed() { "$FF" --url "$url" list | grep -q completed; }
 until_true 300 demo_completed || fail "the demo did not run: $(cat dev.out)"
 has dev.out 'cd /d "Z:'

@@ -76,7 +76,8 @@ def plain_database(kind: str) -> Iterator[Postgres | Valkey]:
 @contextlib.contextmanager
 def windows_server(store_url: str) -> Iterator[str]:
     with temporary_folder() as work:
-        server = FfServer(store_url, work / "log", program=SCRIPTS / "ff-server.exe", any_port=True)
+        settings = {"FF_ALLOW_UNAUTHENTICATED": "1"}
+        server = FfServer(store_url, work / "log", settings, program=SCRIPTS / "ff-server.exe", any_port=True)
         server.command.insert(0, "wine")
         server.stop_signal = signal.SIGKILL
         with running(server):

@@ -62,6 +62,7 @@ class Server(Service):
     def start(self, release):
         self._daemon.use_build(release.programs)
         environment = release.environment | {"FF_STORE_URL": self.database.url("servers", release.uses_pooler)}
+        environment["FF_ALLOW_UNAUTHENTICATED"] = "1"  # nginx's workers may run as another user
         self.container = self.machine.start_daemon(self.name, self._daemon, environment)
 
 

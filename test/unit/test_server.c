@@ -281,7 +281,8 @@ static void tokens(void **state) {
   assert_ask("GET /nowhere", "Authorization: bearer   " TOKEN " \r\n", NULL, 404, NULL);
   assert_ask("GET /healthz", "", NULL, 200, NULL);
   assert_ask("GET /readyz", "", NULL, 200, NULL);
-  assert_ask("GET /metrics", "", NULL, 200, NULL);
+  assert_ask("GET /metrics", "", NULL, 401, "/metrics needs a token with the scope read");
+  assert_ask("GET /metrics", AS(READER), NULL, 200, "ff_build_info");
   /* 401 before 413 before 415 (HT-12) */
   assert_ask("POST /v1/ops/ping", "Content-Length: 9999999\r\n", NULL, 401, NULL);
   assert_ask("POST /v1/ops/ping", "Content-Length: 9999999\r\nAuthorization: Bearer " TOKEN "\r\n",
@@ -395,7 +396,7 @@ static void listed_origins(void **state) {
                       "Expose-Headers: x-request-id,x-next-cursor,retry-after");
   assert_ask("POST /v1/ops/ping", AS(TOKEN) "Origin: https://other.example\r\n", "{}", 200, NULL);
   assert_string_equal(headers_of("Access-Control-"), "");
-  assert_ask("GET /metrics", "Origin: https://app.example\r\n", NULL, 200, NULL); /* HT-15 */
+  assert_ask("GET /metrics", AS(TOKEN) "Origin: https://app.example\r\n", NULL, 200, NULL); /* HT-15 */
   assert_string_equal(headers_of("Access-Control-"), "");
 }
 

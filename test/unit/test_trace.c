@@ -194,7 +194,7 @@ static void headers(void **state) {
              200, NULL);
   assert_ask("GET /healthz", "traceparent: " PARENT "\r\n", NULL, 200, NULL);
   assert_ask("GET /readyz", "traceparent: " PARENT "\r\n", NULL, 200, NULL);
-  assert_ask("GET /metrics", "traceparent: " PARENT "\r\n", NULL, 200, NULL);
+  assert_ask("GET /metrics", AS(TOKEN) "traceparent: " PARENT "\r\n", NULL, 200, NULL);
   assert_int_equal(taken(s, 8), 0);
 }
 

@@ -31,7 +31,7 @@ def test_only_the_url_with_its_token_gets_in(tmp_path: Path) -> None:
     assert url == App(tmp_path / "shop.db").console_url()
     assert b"<script" in fetch(url, "/", token="")
     assert [listed["id"] for listed in fetch(url, "/v1/runs")["runs"]] == [run.id]
-    for path, token, status in [("/v1/runs", "", 401), ("/v1/overview", "0" * 64, 401), ("/metrics", "", 404)]:
+    for path, token, status in [("/v1/runs", "", 401), ("/v1/overview", "0" * 64, 401), ("/metrics", "", 401)]:
         with pytest.raises(urllib.error.HTTPError) as caught:
             fetch(url, path, token)
         assert caught.value.code == status

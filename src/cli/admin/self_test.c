@@ -5,6 +5,7 @@
 #include "self_test.h"
 
 #include "cli/args.h"
+#include "cli/connect/store.h"
 
 #include "base/os/file.h"
 #include "base/os/process.h"
@@ -119,7 +120,7 @@ static void check_connection(struct self_test *t) {
     fail_with(t, "connection", &error);
     return;
   }
-  bool is_remote = strcmp(ff_durability(engine), "the server's") == 0;
+  bool is_remote = cli_is_remote(engine);
   for (; is_remote && t->submitted < RUNS; t->submitted++) {
     struct ff_submit_args args = FF_ARGS(submit);
     struct ff_submit_result result;

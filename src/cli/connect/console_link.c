@@ -48,9 +48,19 @@ static char *link_from_owner(struct cli *cli, const char *run) {
   options.console = options.no_scanners = true;
   if (access(socket, F_OK) != 0 || ff_open(cli->url, &options, &engine, NULL) != FF_OK) return NULL;
   const char *url = ff_console_url(engine);
-  char *link = strstr(url, "#token=") ? make_link(url, run) : NULL;
+  char *link = cli_is_remote(engine) && *url ? make_link(url, run) : NULL;
   ff_close(engine);
   return link;
+}
+
+/* NULL unless this directory's `ff dev` serves the store and needs a token. Only `ff open` shows such a link. */
+static char *link_with_dev_token(const struct cli *cli, const char *run) {
+  char store[CLI_STORE_URL_MAX], server[CLI_STORE_URL_MAX], base[2 * CLI_STORE_URL_MAX];
+  const char *token = cli_served_token();
+  if (!*token || !cli->url || !cli_find_served(store, server) || strcmp(store, cli->url) != 0)
+    return NULL;
+  snprintf(base, sizeof base, "%s/#token=%s", server, token);
+  return make_link(base, run);
 }
 
 /* Other users can see a process's arguments, so a link with a token is only printed. */
@@ -81,7 +91,8 @@ static int run_open(struct cli *cli, int argc, char **argv) {
   code = cli_open_execution(cli, CLI_READ, &run);
   if (code == CLI_OK && run) code = check_exists(cli, run);
   if (code != CLI_OK) return code;
-  char *link = cli_console_link(cli, run);
+  char *link = link_with_dev_token(cli, run);
+  if (!link) link = cli_console_link(cli, run);
   if (!link) link = link_from_owner(cli, run);
   if (!link)
     return cli_error(CLI_REFUSED,

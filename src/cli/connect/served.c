@@ -31,13 +31,15 @@ static bool lock_record(int fd, const char *path) {
          stat(path, &there) == 0 && ours.st_ino == there.st_ino;
 }
 
-static int write_record(const char *path, const char *store_url, const char *server_url) {
+static int write_record(const char *path, const char *store_url, const char *server_url,
+                        const char *token) {
   /* Retry, because readers hold the lock briefly. */
   for (int i = 0; i < TRIES; i++) {
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0) return -1;
     if (lock_record(fd, path)) {
-      if (ftruncate(fd, 0) == 0 && dprintf(fd, "%s\n%s\n", store_url, server_url) > 0) return fd;
+      if (ftruncate(fd, 0) == 0 && dprintf(fd, "%s\n%s\n%s\n", store_url, server_url, token) > 0)
+        return fd;
       (void)unlink(path);
       close(fd);
       return -1;
@@ -48,10 +50,12 @@ static int write_record(const char *path, const char *store_url, const char *ser
   return -1;
 }
 
-/* Reads the URL that commands should open, and the URL of its server. */
-static bool read_record(const char *path, char store_url[URL_MAX], char server_url[URL_MAX]) {
+/* Reads the URL that commands should open, and the URL and the token of its server. */
+static bool read_record(const char *path, char store_url[URL_MAX], char server_url[URL_MAX],
+                        char token[CLI_SERVED_TOKEN_SIZE]) {
   struct stat about;
-  char text[2 * URL_MAX];
+  char text[2 * URL_MAX + CLI_SERVED_TOKEN_SIZE];
+  token[0] = '\0';
   int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
   if (fd < 0) return false;
   bool served = fstat(fd, &about) == 0 && S_ISREG(about.st_mode) && about.st_uid == geteuid() &&
@@ -59,7 +63,7 @@ static bool read_record(const char *path, char store_url[URL_MAX], char server_u
   ssize_t len = served ? read(fd, text, sizeof text - 1) : 0;
   close(fd);
   text[len > 0 ? len : 0] = '\0';
-  return sscanf(text, "%4199[^\n]\n%4199[^\n]", store_url, server_url) == 2;
+  return sscanf(text, "%4199[^\n]\n%4199[^\n]\n%64[^\n]", store_url, server_url, token) >= 2;
 }
 
 /* ---- the directory of the default file ---- */
@@ -116,16 +120,17 @@ static void sweep(const char *directory) {
   if (all) closedir(all);
 }
 
-struct cli_announced cli_announce(const char *store_url, const char *server_url) {
+struct cli_announced cli_announce(const char *store_url, const char *server_url,
+                                  const char *token) {
   struct cli_announced a = {-1, -1, 0};
   char directory[URL_MAX], path[URL_MAX + 32], url[URL_MAX];
-  if (cli_make_own_store() == 0) a.here = write_record(HERE, store_url, server_url);
+  if (cli_make_own_store() == 0) a.here = write_record(HERE, store_url, server_url, token);
   if (!find_directory(directory)) return a;
   a.made = cli_make_directories(directory);
   sweep(directory);
   name_record(path, directory);
   make_absolute(store_url, url);
-  a.elsewhere = write_record(path, url, server_url);
+  a.elsewhere = write_record(path, url, server_url, "");
   return a;
 }
 
@@ -134,7 +139,7 @@ void cli_withdraw(const struct cli_announced *a) {
   if (a->here >= 0) {
     (void)unlink(HERE);
     close(a->here);
-    (void)rmdir(CLI_RUN_DIRECTORY); /* fails if it contains a store */
+    cli_remove_own_store_if_empty();
   }
   if (!find_directory(directory)) return;
   name_record(path, directory);
@@ -148,7 +153,13 @@ void cli_withdraw(const struct cli_announced *a) {
 /* ---- finding ---- */
 
 bool cli_find_served(char store_url[URL_MAX], char server_url[URL_MAX]) {
-  return read_record(HERE, store_url, server_url);
+  return read_record(HERE, store_url, server_url, (char[CLI_SERVED_TOKEN_SIZE]){0});
+}
+
+const char *cli_served_token(void) {
+  static char token[CLI_SERVED_TOKEN_SIZE];
+  char store_url[URL_MAX], server_url[URL_MAX];
+  return read_record(HERE, store_url, server_url, token) ? token : "";
 }
 
 void cli_each_served(void (*each)(void *user, const char *store_url), void *user) {
@@ -157,7 +168,8 @@ void cli_each_served(void (*each)(void *user, const char *store_url), void *user
   for (struct dirent *entry; all && (entry = readdir(all));) {
     if (strncmp(entry->d_name, ELSEWHERE, sizeof ELSEWHERE - 1) != 0) continue;
     snprintf(path, sizeof path, "%s/%s", directory, entry->d_name);
-    if (read_record(path, store_url, server_url)) each(user, store_url);
+    if (read_record(path, store_url, server_url, (char[CLI_SERVED_TOKEN_SIZE]){0}))
+      each(user, store_url);
   }
   if (all) closedir(all);
 }

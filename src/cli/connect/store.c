@@ -9,6 +9,7 @@
 #include "cli/args.h"
 #include "cli/output/out.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -16,6 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define GITIGNORE CLI_RUN_DIRECTORY "/.gitignore"
 #define UNENDED "waiting,delayed,rate_limited,waiting_children,active,suspended,resumable"
 enum { URL_MAX = CLI_STORE_URL_MAX, STORES_MAX = 6 };
 
@@ -72,9 +74,29 @@ static bool is_ours(const char *path) {
          access(path, W_OK) == 0 && access(CLI_RUN_DIRECTORY, W_OK | X_OK) == 0;
 }
 
+/* The store has outputs and a signing key, which must not be committed. An existing .gitignore is the user's choice. */
 int cli_make_own_store(void) {
-  if (mkdir(CLI_RUN_DIRECTORY, 0700) == 0 || errno == EEXIST) return 0;
-  return errno;
+  static const char everything[] = "*\n";
+  if (mkdir(CLI_RUN_DIRECTORY, 0700) != 0 && errno != EEXIST) return errno;
+  int fd = open(GITIGNORE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+  if (fd < 0) return 0;
+  bool is_written = write(fd, everything, strlen(everything)) == (ssize_t)strlen(everything);
+  close(fd);
+  if (!is_written) (void)unlink(GITIGNORE); /* the next command tries again */
+  return 0;
+}
+
+void cli_remove_own_store_if_empty(void) {
+  size_t others = 0;
+  DIR *folder = opendir(CLI_RUN_DIRECTORY);
+  if (!folder) return;
+  for (const struct dirent *entry; (entry = readdir(folder));)
+    others += strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
+              strcmp(entry->d_name, ".gitignore") != 0;
+  closedir(folder);
+  if (others) return;
+  (void)unlink(GITIGNORE);
+  if (rmdir(CLI_RUN_DIRECTORY) != 0) (void)cli_make_own_store(); /* another command has added a file */
 }
 
 const char *cli_own_store(void) {
@@ -83,6 +105,10 @@ const char *cli_own_store(void) {
 }
 
 /* ---- choosing ---- */
+
+bool cli_is_remote(const struct ff_engine *engine) {
+  return strcmp(ff_durability(engine), "the server's") == 0;
+}
 
 static bool is_same_file(const char *a, const char *b) {
   struct stat one, other;
@@ -223,8 +249,8 @@ static size_t find_store_with_id(struct cli *cli, struct stores *s, const char *
 }
 
 /* $FF_API_TOKEN is meant for another server. */
-static void set_no_token(struct cli *cli) {
-  if (!cli->token) cli->token = cli_copy("", 0);
+static void set_token(struct cli *cli, const char *token) {
+  if (!cli->token) cli->token = cli_copy(token, strlen(token));
 }
 
 void cli_choose_store(struct cli *cli, const char *id, enum cli_choice choice) {
@@ -234,7 +260,8 @@ void cli_choose_store(struct cli *cli, const char *id, enum cli_choice choice) {
   bool found = false;
   if (s.here) cli->url = s.urls[id ? find_store_with_id(cli, &s, id, &found) : 0];
   else if (!can_have_default_file()) cli->url = CLI_RUN_URL;
-  if (cli->url && (cli->url == s.served || !file_of(cli->url))) set_no_token(cli);
+  if (cli->url && (cli->url == s.served || !file_of(cli->url)))
+    set_token(cli, cli->url == s.served ? cli_served_token() : "");
   if (!found && !cli->quiet) note_stores(cli, &s, id, choice);
 }
 
@@ -244,7 +271,7 @@ void cli_choose_run_store(struct cli *cli) {
   if (cli->url) return;
   if (cli_find_served(store, server) && strcmp(store, CLI_RUN_URL) == 0) {
     cli->url = server;
-    set_no_token(cli);
+    set_token(cli, cli_served_token());
     return;
   }
   cli->url = cli_own_store();

@@ -3,6 +3,8 @@
  */
 #include "dev.h"
 
+#include "base/base.h"
+#include "base/os/peer_user.h"
 #include "base/os/wakeup.h"
 #include "cli/args.h"
 #include "cli/child/guard.h"
@@ -28,17 +30,21 @@ static bool is_found(const struct cli *cli, const struct dev_options *options) {
 }
 
 static void say_commands(const struct cli *cli, const struct dev_options *options, bool demo) {
-  char folder[4096], quoted[4200], named[64] = "";
+  char folder[4096], quoted[4200], named[64] = "", header[120] = "";
   bool is_windows = strcmp(OS_NAME, "Windows") == 0; /* its Command Prompt has no single quotes */
   bool found = is_found(cli, options) && getcwd(folder, sizeof folder);
   puts("Try in another terminal:");
   if (found && is_windows) printf("  cd /d \"%s\"\n", cli_clean(folder));
   else if (found) printf("  cd %s\n", cli_quoted(folder, quoted, sizeof quoted));
   else snprintf(named, sizeof named, " --url %s", cli->url);
+  if (!found && options->token[0])
+    printf("  %s FF_API_TOKEN=%s\n", is_windows ? "set" : "export", options->token);
+  if (options->token[0])
+    snprintf(header, sizeof header, " -H \"Authorization: Bearer %s\"", options->token);
   printf("  ff%s submit greet -p Ada%s\n"
          "  ff%s top\n"
-         "  curl %s/v1/runs -d %c",
-         named, demo ? " --wait" : "", named, cli->url, is_windows ? '"' : '\'');
+         "  curl %s/v1/runs%s -d %c",
+         named, demo ? " --wait" : "", named, cli->url, header, is_windows ? '"' : '\'');
   const char *body = demo ? "{\"task\": \"greet\", \"input\": \"Lin\", \"wait\": \"20s\"}"
                           : "{\"task\": \"greet\", \"input\": \"Lin\"}";
   for (; *body; body++) printf("%s%c", is_windows && *body == '"' ? "\\" : "", *body);
@@ -46,8 +52,11 @@ static void say_commands(const struct cli *cli, const struct dev_options *option
 }
 
 static void say_hello(const struct cli *cli, const struct dev_options *options, bool demo) {
+  char url[120];
+  snprintf(url, sizeof url, "%s%s%s", cli->url, options->token[0] ? "/#token=" : "",
+           options->token);
   if (cli->format != CLI_TABLE) {
-    printf("{\"url\":\"%s\",\"store\":", cli->url);
+    printf("{\"url\":\"%s\",\"store\":", url);
     cli_json_text(stdout, options->store_url, strlen(options->store_url));
     puts("}");
   } else {
@@ -56,7 +65,7 @@ static void say_hello(const struct cli *cli, const struct dev_options *options, 
            "Open this URL in a browser to see the console.\n"
            "The store is %s. Press Ctrl-C to stop.\n"
            "\n",
-           cli->url, store);
+           url, store);
     free(store);
     say_commands(cli, options, demo);
   }
@@ -66,7 +75,7 @@ static void say_hello(const struct cli *cli, const struct dev_options *options, 
 /* What is in memory is reached through the server alone. */
 static struct cli_announced announce(const struct cli *cli, const struct dev_options *options) {
   bool memory = strcmp(options->store_url, "memory:") == 0;
-  return cli_announce(memory ? cli->url : options->store_url, cli->url);
+  return cli_announce(memory ? cli->url : options->store_url, cli->url, options->token);
 }
 
 /* Until a signal comes (0) or the server has ended. */
@@ -105,6 +114,17 @@ static int serve(struct cli *cli, const struct dev_options *options, bool with_d
   dev_server_stop(&server, stop_fd);
   cli->url = NULL;
   return code == CLI_INTERRUPTED ? CLI_OK : code;
+}
+
+/* The server needs a token on a system that can't identify the user of a connection. */
+static int choose_token(struct dev_options *options) {
+  uint8_t random[CLI_SERVED_TOKEN_SIZE / 2];
+  const char *admits_all = getenv("FF_ALLOW_UNAUTHENTICATED");
+  if ((admits_all && *admits_all) || os_peer_lookup_works()) return CLI_OK;
+  if (!os_random(random, sizeof random))
+    return cli_error(CLI_UNREACHABLE, "cannot get random bytes from the operating system");
+  hex_encode(random, sizeof random, options->token);
+  return CLI_OK;
 }
 
 /* The guard is forked before there are threads. */
@@ -170,6 +190,11 @@ static int run_dev(struct cli *cli, int argc, char **argv) {
   }
   if (option != CLI_ARGS_END) return cli_args_stop(option);
   if (args.word_count) return cli_usage(cli, "dev takes no arguments, got '%s'", args.words[0]);
+  const char *keys = getenv("FF_ENCRYPTION_KEYS");
+  if (demo && keys && *keys) {
+    cli_note(cli, "ff: note: FF_ENCRYPTION_KEYS is set and the demo can't encrypt, so it is off");
+    demo = false;
+  }
   if (file && memory) return cli_usage(cli, "--file and --memory cannot be used together");
   if (file && strlen(file) > 4000)
     return cli_usage(cli, "--file expects a path of at most 4000 bytes");
@@ -179,6 +204,7 @@ static int run_dev(struct cli *cli, int argc, char **argv) {
                      "--file to choose the store");
   int code = choose_store(file, memory, store_url, sizeof store_url);
   options.store_url = store_url;
+  if (code == CLI_OK) code = choose_token(&options);
   return code == CLI_OK ? start(cli, &options, demo) : code;
 }
 
@@ -189,9 +215,10 @@ const struct cli_verb cli_verb_dev = {
     .examples = "ff dev                        prints commands to try in another terminal\n"
                 "ff dev --memory --port 0      save nothing and use any free port\n"
                 "ff dev --no-demo --queues mail,thumbs",
-    .notes = "The server accepts only local connections and needs no token. While it is running,\n"
-             "other ff commands in this directory use its store without --url. Runs persist\n"
-             "across restarts unless you use --memory.\n"
+    .notes = "Only you and root can use the server. On Linux it needs no token, and on other\n"
+             "systems the printed URL contains one. While the server is running, other ff\n"
+             "commands in this directory use its store without --url. Runs persist across\n"
+             "restarts unless you use --memory.\n"
              "\n"
              "If another process, such as a Python App, is using the file, ff dev prints the URL\n"
              "of a console that this process serves. That URL contains an access token.\n"

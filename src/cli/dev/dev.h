@@ -5,6 +5,7 @@
 #define CLI_DEV_DEV_H
 
 #include "cli/child/child.h"
+#include "cli/connect/store.h"
 
 #include <pthread.h>
 #include <sys/types.h>
@@ -14,6 +15,7 @@ struct dev_options {
   const char *store_url, *lanes; /* lanes: with commas between them; NULL = default */
   int64_t port;                  /* 0 = any free one */
   bool port_given;
+  char token[CLI_SERVED_TOKEN_SIZE]; /* "" if the server needs none */
 };
 
 struct dev_server {

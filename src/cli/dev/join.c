@@ -55,8 +55,7 @@ bool dev_join(const struct cli *cli, const struct dev_options *options, int stop
   if (access(socket, F_OK) == 0 &&
       ff_open(options->store_url, &open_options, &engine, NULL) == FF_OK) {
     const char *url = ff_console_url(engine);
-    joined =
-        strstr(url, "#token=") != NULL; /* otherwise a crashed process left the socket behind */
+    joined = cli_is_remote(engine) && *url; /* otherwise a crashed process left the socket behind */
     if (joined && options->port_given && options->port)
       cli_note(cli, "ff: note: --port does not apply, because another process serves the console");
     if (joined) print_console(cli, options->store_url, url);

@@ -58,6 +58,7 @@ static void set_environment(const struct dev_options *options) {
   static const char *const others[] = {"FF_API_TOKEN", "FF_API_TOKEN_HASHES", "FF_BACKEND",
                                        "FF_TLS_CERT", "FF_TLS_KEY", "FF_ACCESS_FILE"};
   for (size_t i = 0; i < CLI_COUNT(others); i++) unsetenv(others[i]);
+  if (options->token[0]) setenv("FF_API_TOKEN", options->token, 1);
   if (options->lanes) setenv("FF_LANES", options->lanes, 1);
   if (strcmp(options->store_url, "memory:") == 0) setenv("FF_DEV_MODE", "1", 1);
   setenv("FF_LOG", "info", 1); /* its port is told there */
@@ -117,7 +118,6 @@ static bool is_shown(const struct dev_server *server, const char *line) {
   const char *level = strchr(line, ' ');
   bool logged = line[0] >= '0' && line[0] <= '9' && level;
   if (!logged || server->cli->verbose) return true;
-  if (strstr(line, " code=no_token")) return false; /* nobody else can connect */
   return strncmp(level, " warn", 5) == 0 || strncmp(level, " error", 6) == 0;
 }
 

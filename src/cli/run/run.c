@@ -208,7 +208,9 @@ static void name_instance(struct run *run) {
 static void say_console(const struct cli *cli) {
   const char *url = ff_console_url(cli->engine);
   bool server = strncmp(cli->url, "http", 4) == 0;
-  if (url[0] || server) cli_note(cli, "console: %s", url[0] ? url : cli->url);
+  /* cli_note would redact the token in this URL. */
+  if (url[0] && !cli->quiet) fprintf(stderr, "console: %s\n", url);
+  else if (server) cli_note(cli, "console: %s", cli->url);
 }
 
 static int open_store(struct run *run) {

@@ -19,6 +19,7 @@ struct access_file {
   pthread_mutex_t lock; /* keeps `policy` alive while a reference to it is taken */
   _Atomic(struct access_policy *) policy;
   struct buffer text; /* as last read, valid or not */
+  struct buffer valid_text;
   const char *read_problem;
   atomic_bool reload_failed;
   const struct log *log;
@@ -48,7 +49,13 @@ static const char *read_contents(const char *path, struct buffer *out) {
 static bool reread(struct access_file *file) {
   struct buffer text;
   buffer_init(&text);
+  errno = 0;
   const char *problem = read_contents(buffer_text(&file->path).ptr, &text);
+  /* A lack of descriptors or memory is no reason to revoke tokens. */
+  if (problem && file->policy && (errno == EMFILE || errno == ENFILE || errno == ENOMEM)) {
+    buffer_fini(&text);
+    return false;
+  }
   bool changed =
       !problem != !file->read_problem || !text_equal(buffer_text(&text), buffer_text(&file->text));
   buffer_fini(&file->text);
@@ -70,34 +77,62 @@ static enum ff_rc reject_shared_hashes(const struct auth *auth, const struct acc
   return FF_OK;
 }
 
+static void publish_policy(struct access_file *file, struct access_policy *policy) {
+  pthread_mutex_lock(&file->lock);
+  policy = atomic_exchange(&file->policy, policy);
+  pthread_mutex_unlock(&file->lock);
+  access_policy_release(policy);
+}
+
 static enum ff_rc load(struct access_file *file, struct ff_error *error) {
   if (file->read_problem)
     return error_set(error, FF_CODE_config, "cannot read the file: %s", file->read_problem);
   struct access_policy *policy = access_policy_parse(buffer_text(&file->text), error);
   enum ff_rc rc = policy ? reject_shared_hashes(file->auth, policy, error) : FF_CONFIG;
-  pthread_mutex_lock(&file->lock);
-  if (rc == FF_OK) policy = atomic_exchange(&file->policy, policy);
-  pthread_mutex_unlock(&file->lock);
-  access_policy_release(policy);
-  return rc;
+  if (rc != FF_OK) {
+    access_policy_release(policy);
+    return rc;
+  }
+  publish_policy(file, policy);
+  buffer_clear(&file->valid_text);
+  buffer_append_text(&file->valid_text, buffer_text(&file->text));
+  return FF_OK;
 }
 
-static void reload(struct access_file *file) {
-  struct ff_error error = {.rc = FF_OK};
-  bool loaded = load(file, &error) == FF_OK;
+/* The edit that made the file invalid may have been meant to revoke a token. */
+static void revoke_absent_hashes(struct access_file *file) {
+  struct access_policy *policy = access_policy_parse(buffer_text(&file->valid_text), NULL);
+  INVARIANT(policy);
+  access_policy_drop_absent_hashes(policy, buffer_text(&file->text));
+  publish_policy(file, policy);
+}
+
+static void report_reload(struct access_file *file, const struct ff_error *error) {
+  bool loaded = !error;
   file->reload_failed = !loaded;
   struct log_field fields[] = {{"actor", caller_actor(NULL)},
                                {"outcome", ff_text(loaded ? "ok" : "failed")},
                                {"path", buffer_text(&file->path)},
-                               {"reason", ff_text(error.detail)}};
+                               {"reason", ff_text(loaded ? "" : error->detail)}};
   log_write(file->log, loaded ? FF_LOG_INFO : FF_LOG_ERROR, "audit", "reload_access_file", fields,
             ARRAY_LEN(fields) - loaded);
 }
 
+/* An invalid file counts only if the next poll finds it unchanged, because an editor may still be writing it. */
 static void *watch(void *user) {
   struct access_file *file = user;
-  while (!park_wait(&file->stop, POLL_US))
-    if (reread(file)) reload(file);
+  struct ff_error error = {.rc = FF_OK};
+  bool is_failure_pending = false;
+  while (!park_wait(&file->stop, POLL_US)) {
+    if (reread(file)) {
+      is_failure_pending = load(file, &error) != FF_OK;
+      if (!is_failure_pending) report_reload(file, NULL);
+    } else if (is_failure_pending) {
+      is_failure_pending = false;
+      revoke_absent_hashes(file);
+      report_reload(file, &error);
+    }
+  }
   return NULL;
 }
 
@@ -106,6 +141,7 @@ struct access_file *access_file_open(const char *path, const struct auth *auth,
   struct access_file *file = heap_zalloc(sizeof *file);
   buffer_init(&file->path);
   buffer_init(&file->text);
+  buffer_init(&file->valid_text);
   buffer_append_c(&file->path, path);
   pthread_mutex_init(&file->lock, NULL);
   file->auth = auth;
@@ -133,6 +169,7 @@ void access_file_close(struct access_file *file) {
   access_policy_release(file->policy);
   pthread_mutex_destroy(&file->lock);
   buffer_fini(&file->text);
+  buffer_fini(&file->valid_text);
   buffer_fini(&file->path);
   free(file);
 }
@@ -152,6 +189,6 @@ struct ff_check access_file_check(const struct access_file *file) {
                              TEXT_LIT("the access file is loaded")};
   return (struct ff_check){
       TEXT_LIT("access"), FF_check_status_fail,
-      TEXT_LIT("the access file is invalid or unreadable, so its last valid version still applies; "
-               "fix the error that the server logged as reload_access_file")};
+      TEXT_LIT("the access file is invalid or unreadable, so only the earlier tokens whose hashes "
+               "remain in it work; fix the error that the server logged as reload_access_file")};
 }

@@ -120,7 +120,7 @@ static enum ff_rc read_patterns(const struct parser *p, const struct json *list,
                     quote(p, *items));
     add_to_fingerprint(entry, *items);
   }
-  entry->is_limited = p->policy->has_limits = true;
+  entry->is_limited = true;
   return FF_OK;
 }
 
@@ -281,6 +281,22 @@ struct access_policy *access_policy_parse(struct ff_str text, struct ff_error *e
   if (read_document(&p, text) == FF_OK) return policy;
   access_policy_release(policy);
   return NULL;
+}
+
+void access_policy_drop_absent_hashes(struct access_policy *policy, struct ff_str text) {
+  bool *is_present = ARENA_ARRAY(&policy->arena, bool, policy->hash_count + 1);
+  for (size_t at = 0; at < text.len; at++) {
+    uint8_t digest[ACCESS_HASH_BYTES];
+    struct ff_str digits = text_of(text.ptr + at, 0);
+    for (; at < text.len && isxdigit((unsigned char)text.ptr[at]); at++) digits.len++;
+    if (digits.len != 2 * sizeof digest || !hex_decode(digits, digest)) continue;
+    const struct access_hash *hash = access_policy_find(policy, digest);
+    if (hash) is_present[hash - policy->hashes] = true;
+  }
+  size_t count = 0;
+  for (size_t i = 0; i < policy->hash_count; i++)
+    if (is_present[i]) policy->hashes[count++] = policy->hashes[i];
+  policy->hash_count = count;
 }
 
 struct access_policy *access_policy_retain(struct access_policy *policy) {

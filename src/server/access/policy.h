@@ -1,5 +1,5 @@
 /*
- * The contents of an access file (doc/guides/security.md). A parsed policy is immutable and reference-counted.
+ * The contents of an access file (doc/guides/security.md). A shared policy is immutable and reference-counted.
  */
 #ifndef SERVER_ACCESS_POLICY_H
 #define SERVER_ACCESS_POLICY_H
@@ -33,13 +33,14 @@ struct access_policy {
   struct access_entry *tokens, *groups;
   struct access_hash *hashes; /* sorted by digest */
   size_t token_count, group_count, hash_count;
-  bool has_limits; /* in any entry */
   /* NULL without a proxy. The names of the headers are in lower case. */
   const char *origin, *user_header, *groups_header;
 };
 
 /* Returns NULL if the text is invalid. The error then names the entry, and never quotes a hash. */
 struct access_policy *access_policy_parse(struct ff_str text, struct ff_error *) MUST_USE;
+/* Removes the hashes that don't occur in the text, which need not be valid. Call it before the policy is shared. */
+void access_policy_drop_absent_hashes(struct access_policy *, struct ff_str text);
 struct access_policy *access_policy_retain(struct access_policy *);
 void access_policy_release(struct access_policy *);
 /* The policy may be NULL. */

@@ -132,6 +132,11 @@ def denial_names_the_least_scope(server: Server) -> None:
     assert "FF_API_TOKEN" in ff_as(server, "unknown", "retry", run).stderr
 
 
+def metrics_need_an_unlimited_token_that_can_read(server: Server) -> None:
+    tokens = None, "work", "billing", "read"
+    assert [server.request("GET", "/metrics", token=token).status for token in tokens] == [401, 403, 403, 200]
+
+
 def scopes_of_one_group_do_not_apply_to_the_tasks_of_another(server: Server) -> None:
     run = server.submit("mail.send")
     assert as_user(server, "finance", f"GET /v1/runs/{run}").status == 404
@@ -180,10 +185,21 @@ def doctor_reports_a_bad_reload_until_the_file_is_fixed(server: Server) -> None:
         assert (statuses.get("access"), done.returncode) == (status, exit_code), done
 
 
-def bad_reload_keeps_the_last_good_file(server: Server) -> None:
-    assert "tokens[0]" in replace_policy(server, {"tokens": [entry("new", scopes="root")]})
+def bad_reload_keeps_only_the_hashes_that_remain(server: Server) -> None:
+    def statuses() -> list[int]:
+        return [whoami(server, token).status for token in ("billing", "mail", "new", "read")]
+
+    stream = server.send("GET", "/v1/changes", None, "mail").getresponse()
+    remaining = entry("billing", hashes=[digest("billing").upper()])
+    assert "tokens[0]" in replace_policy(server, {"tokens": [entry("new", scopes="root"), remaining]})
+    assert statuses() == [200, 401, 401, 200]
+    assert whoami(server, "billing").json["limited"]
+    assert as_user(server, "staff", "GET /v1/runs").status == 401
+    stream.read()
     replace_policy(server, None)
-    assert [whoami(server, token).status for token in ("billing", "new", None)] == [200, 401, 401]
+    assert statuses() == [401, 401, 401, 200]
+    replace_policy(server, POLICY)
+    assert statuses() == [200, 200, 401, 200]
 
 
 def rotation_keeps_leases(server: Server) -> None:
@@ -234,11 +250,12 @@ if __name__ == "__main__":
                 identity_headers_need_the_secret_of_the_proxy,
                 changes_by_users_need_the_origin,
                 denial_names_the_least_scope,
+                metrics_need_an_unlimited_token_that_can_read,
                 scopes_of_one_group_do_not_apply_to_the_tasks_of_another,
                 token_of_the_new_queue_claims_the_runs_of_a_moved_task,
                 handler_of_a_moved_task_reads_its_failed_run,
                 doctor_reports_a_bad_reload_until_the_file_is_fixed,
-                bad_reload_keeps_the_last_good_file,
+                bad_reload_keeps_only_the_hashes_that_remain,
                 rotation_keeps_leases,
                 removal_ends_streams_and_long_polls,
             ],
