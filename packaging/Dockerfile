@@ -13,7 +13,7 @@ RUN cmake --preset release -B /build \
 FROM debian:12-slim
 COPY --from=build /packages/flowfabric*.deb /tmp/
 RUN apt-get update && apt-get install -y --no-install-recommends /tmp/flowfabric*.deb ca-certificates tzdata \
-  && rm -rf /tmp/flowfabric*.deb /var/lib/apt/lists/* \
+  && rm -rf /tmp/flowfabric*.deb /var/lib/apt/lists/* /etc/default/flowfabric \
   && useradd --system --home-dir /var/lib/flowfabric flowfabric \
   && install -d -o flowfabric -g flowfabric -m 700 /var/lib/flowfabric
 USER flowfabric

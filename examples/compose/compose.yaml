@@ -1,4 +1,4 @@
-# PostgreSQL, a server and a Python worker. See doc/guides/kubernetes.md#compose.
+# PostgreSQL, a server, a Python worker and Prometheus. See doc/guides/kubernetes.md#compose.
 name: shop
 
 x-image: &image "flowfabric:0.7.0"
@@ -35,6 +35,7 @@ services:
     environment:
       FF_STORE_URL: *store-url
       FF_API_TOKEN: *token
+      FF_API_TOKEN_HASHES: read:${METRICS_TOKEN_HASH:?set it to the SHA-256 hash of METRICS_TOKEN}
     ports: ["127.0.0.1:9090:9090"]
     healthcheck:
       test: [CMD, ff, ready, --url, "http://127.0.0.1:9090"]
@@ -63,5 +64,23 @@ services:
     restart: unless-stopped
     stop_grace_period: 45s # the default of 10s would kill the worker during its grace period
 
+  # Its port is not published, because Prometheus would show the metrics without a token.
+  prometheus:
+    image: prom/prometheus:v3.5.0
+    configs: [{source: prometheus, target: /etc/prometheus/prometheus.yml}]
+    volumes: ["prometheus:/prometheus"]
+    restart: unless-stopped
+
+configs:
+  prometheus:
+    content: |
+      scrape_configs:
+        - job_name: flowfabric
+          scrape_interval: 15s
+          honor_labels: true # some metrics have their own label named namespace
+          authorization: {credentials: "${METRICS_TOKEN:?set it to the token that Prometheus will use}"}
+          static_configs: [{targets: ["server:9090"]}]
+
 volumes:
   postgres:
+  prometheus:

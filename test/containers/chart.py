@@ -78,6 +78,8 @@ def invalid_values_are_rejected(cluster: Cluster) -> None:
         ("store.existingSecret=", "Set store.existingSecret"),
         ("access.existingSecret=", "Set access.existingSecret"),
         ("ingress.enabled=true", "Set ingress.host"),
+        ("ingress.enabled=true,ingress.host=a,ingress.tls=false,ingress.tlsSecret=b", "Remove one of them"),
+        ("monitoring.existingSecret=", "Set monitoring.existingSecret"),
         ("workers.video.graceSeconds=5m", "want integer"),
         ("workers.video.grace=5", "not allowed"),
         ("workers.video.command={npx,flowfabric,work}", "may not pass on SIGTERM"),
@@ -112,17 +114,28 @@ def render(cluster: Cluster, settings: str) -> str:
 def every_pod_takes_metadata_and_keeps_its_security_context(cluster: Cluster) -> None:
     settings = "podLabels.team=sales,podAnnotations.mesh=inject,podSecurityContext.fsGroup=1000"
     manifest = render(cluster, f"{settings},workers.video.podLabels.team=media")
-    parts = '"sales"', '"media"', '"inject"', "fsGroup: 1000", "runAsNonRoot: true", "RuntimeDefault"
+    parts = "sales", "media", "inject", "fsGroup: 1000", "runAsNonRoot: true", "RuntimeDefault"
     assert [manifest.count(part) for part in parts] == [2, 1, 3, 3, 3, 3], manifest
 
 
 def servers_get_a_temporary_folder_unless_they_have_one(cluster: Cluster) -> None:
-    assert "mountPath: /tmp" in render(cluster, "server.replicas=1")
-    assert "emptyDir" not in render(cluster, "server.volumeMounts[0].name=own,server.volumeMounts[0].mountPath=/tmp")
+    manifest = render(cluster, "server.replicas=1")
+    assert "mountPath: /tmp" in manifest and "safe-to-evict-local-volumes: flowfabric-tmp" in manifest, manifest
+    annotation = r"podAnnotations.cluster-autoscaler\.kubernetes\.io/safe-to-evict-local-volumes"
+    assert "safe-to-evict-local-volumes: cache,flowfabric-tmp" in render(cluster, f"{annotation}=cache")
+    manifest = render(cluster, "server.volumeMounts[0].name=own,server.volumeMounts[0].mountPath=/tmp")
+    assert "emptyDir" not in manifest and "flowfabric-tmp" not in manifest, manifest
+
+
+def ingress_has_tls_unless_it_is_turned_off(cluster: Cluster) -> None:
+    ingress = "ingress.enabled=true,ingress.host=ff.example.com"
+    assert 'tls:\n    - hosts: ["ff.example.com"]' in render(cluster, ingress)
+    assert 'secretName: "certificate"' in render(cluster, f"{ingress},ingress.tlsSecret=certificate")
+    assert "tls:" not in render(cluster, f"{ingress},ingress.tls=false")
 
 
 def alert_rules_can_be_changed_or_omitted(cluster: Cluster) -> None:
-    rules = "monitoring.enabled=true,monitoring.rules"
+    rules = "monitoring.enabled=true,monitoring.existingSecret=metrics,monitoring.rules"
     manifest = render(cluster, f"{rules}.FlowFabricWorkFails.for=77m,{rules}.FlowFabricAbsent=false")
     assert "for: 77m" in manifest and "FlowFabricServerDown" in manifest and "FlowFabricAbsent" not in manifest
     assert "PrometheusRule" not in render(cluster, f"{rules}=false")
@@ -219,6 +232,7 @@ CHECKS = (  # each continues with the release that the previous one has left
     every_pod_takes_env_from,
     every_pod_takes_metadata_and_keeps_its_security_context,
     servers_get_a_temporary_folder_unless_they_have_one,
+    ingress_has_tls_unless_it_is_turned_off,
     alert_rules_can_be_changed_or_omitted,
     installs_under_restricted,
     rollout_repeats_no_step,

@@ -38,5 +38,6 @@ def test_npm_install(project: Project, postgres_url: str) -> None:
 
 def test_chart_uses_the_image_of_the_release() -> None:
     values = "store.existingSecret=store,access.existingSecret=access,monitoring.enabled=true"
+    values += ",monitoring.existingSecret=metrics"
     manifests = run("helm", "template", FOLDER / f"flowfabric-chart-{VERSION}.tgz", "--set", values)
     assert set(re.findall(r'image: "?([^"\s]+)', manifests)) == {f"flowfabric:{VERSION}"}

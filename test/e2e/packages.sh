@@ -23,7 +23,8 @@ for package in made/*.deb; do
   done
   (cd "tree/$name" && find . ! -type d ! -path './usr/share/doc/*' ! -path './usr/share/lintian/*')
 done | sort >packed
-printf '%s\n' ./etc/default/flowfabric ./lib/systemd/system/flowfabric.service | sort - installed | diff - packed >differ ||
+printf '%s\n' ./usr/share/flowfabric/flowfabric.default ./lib/systemd/system/flowfabric.service | sort - installed |
+  diff - packed >differ ||
   fail "installed (<) and packed (>) differ: $(cat differ)"
 
 [ "$(ls made | wc -l)" = 5 ] || fail "packages: $(ls made)"
@@ -34,7 +35,6 @@ cat flowfabric.depends libflowfabric0.depends >depends # who uses SQLite needs n
 has depends libsqlite3-0
 hasnt depends libpq
 hasnt depends libhiredis
-dpkg-deb -I made/flowfabric_*.deb conffiles | grep -qx /etc/default/flowfabric || fail 'upgrades overwrite the settings'
 
 # ---- installed below a folder, which needs no root, used, and purged: what was stored and nothing else stays ----
 mkdir -p sys/var/lib/dpkg/info sys/var/lib/dpkg/updates
@@ -45,6 +45,29 @@ dpkg_there() {
 }
 dpkg_there --install made/*.deb
 equal "$(env -u FF_MODULE_DIR sys/usr/bin/ff version)" "$("$FF" version)"
+
+# ---- the service gets a token, unless it has one; an upgrade keeps the settings ----
+defaults=sys/etc/default/flowfabric
+token=$(sed -n 's/^FF_API_TOKEN=//p' $defaults)
+equal ${#token} 64 'lengths of the token'
+equal "$(stat -c %a $defaults)" 640 'modes of the settings'
+has out "the service's token is in /etc/default/flowfabric"
+hasnt out "$token"
+cp $defaults before
+dpkg_there --install made/flowfabric_*.deb
+cmp -s before $defaults || fail 'an upgrade changes the settings'
+echo FF_LOG=warn >$defaults
+drop_in=sys/etc/systemd/system/flowfabric.service.d/override.conf
+mkdir -p "${drop_in%/*}"
+printf '[Service]\nEnvironment="FF_API_TOKEN=own"\n' >$drop_in
+dpkg_there --install made/flowfabric_*.deb
+hasnt $defaults FF_API_TOKEN
+rm $drop_in
+dpkg_there --install made/flowfabric_*.deb
+has $defaults FF_LOG=warn
+has $defaults FF_API_TOKEN=
+hasnt $defaults "$token"
+
 wants=sys/etc/systemd/system/multi-user.target.wants # as `systemctl enable` leaves it
 mkdir -p "$wants" sys/var/lib/flowfabric
 ln -s /lib/systemd/system/flowfabric.service "$wants/flowfabric.service"

@@ -63,7 +63,7 @@ monitoring:
   enabled: false
   # The labels by which your Prometheus selects them.
   labels: {}
-  # A Secret whose key FF_API_TOKEN can read /metrics. Required if the access file has a limited entry.
+  # Required if enabled. A Secret whose key FF_API_TOKEN is an unlimited token with the scope read.
   existingSecret: ""
   # Where KEDA sends its queries. Required for autoscaling.
   prometheusUrl: ""
@@ -75,6 +75,9 @@ ingress:
   enabled: false
   host: ""
   className: ""
+  # Set to false only if another proxy in front of the ingress controller terminates TLS.
+  tls: true
+  # A Secret with the host's certificate. Without one, the ingress controller uses its default certificate.
   tlsSecret: ""
   # These are for ingress-nginx. The guide lists what another controller needs.
   annotations:

@@ -11,8 +11,14 @@ spec:
   {{- with .Values.ingress.className }}
   ingressClassName: {{ quote . }}
   {{- end }}
-  {{- with .Values.ingress.tlsSecret }}
-  tls: [{hosts: [{{ $host }}], secretName: {{ quote . }}}]
+  {{- if ne (toJson .Values.ingress.tls) "false" }}
+  tls:
+    - hosts: [{{ $host }}]
+      {{- with .Values.ingress.tlsSecret }}
+      secretName: {{ quote . }}
+      {{- end }}
+  {{- else if .Values.ingress.tlsSecret }}
+  {{- fail "ingress.tlsSecret has no effect with ingress.tls=false. Remove one of them." }}
   {{- end }}
   rules:
     - host: {{ $host }}

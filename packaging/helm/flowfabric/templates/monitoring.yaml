@@ -19,6 +19,7 @@
 
 {{- if .Values.monitoring.enabled }}
 {{- $name := include "flowfabric.name" . }}
+{{- $secret := required "/metrics needs a token. Set monitoring.existingSecret to a Secret whose key FF_API_TOKEN has the scope read." .Values.monitoring.existingSecret }}
 {{- $labels := merge (include "flowfabric.labels" (list . "monitoring") | fromYaml) .Values.monitoring.labels | toYaml }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -34,10 +35,8 @@ spec:
       honorLabels: true # some metrics have their own label named namespace
       relabelings:
         - {action: replace, targetLabel: job, replacement: {{ include "flowfabric.prometheusJob" . }}}
-      {{- with .Values.monitoring.existingSecret }}
       authorization:
-        credentials: {name: {{ quote . }}, key: FF_API_TOKEN}
-      {{- end }}
+        credentials: {name: {{ quote $secret }}, key: FF_API_TOKEN}
 {{- if ne (toJson .Values.monitoring.rules) "false" }}
 ---
 apiVersion: monitoring.coreos.com/v1

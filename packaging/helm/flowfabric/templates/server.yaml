@@ -1,10 +1,24 @@
+{{/* Is empty unless the user mounts a volume at /tmp. */}}
+{{- define "flowfabric.serverMountsTmp" -}}
+{{- range .Values.server.volumeMounts }}{{ if eq (clean .mountPath) "/tmp" }}true{{ end }}{{ end -}}
+{{- end -}}
+
+{{/* The Cluster Autoscaler doesn't remove a node whose pods have an emptyDir, unless this annotation lists the volume. */}}
+{{- define "flowfabric.serverMetadata" -}}
+{{- $metadata := include "flowfabric.podMetadata" (list . (include "flowfabric.labels" (list . "server")) .Values.server) | fromYaml -}}
+{{- if not (include "flowfabric.serverMountsTmp" .) -}}
+  {{- $key := "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" -}}
+  {{- $_ := set $metadata.annotations $key (list (get $metadata.annotations $key) "flowfabric-tmp" | compact | join ",") -}}
+{{- end -}}
+{{ toYaml $metadata }}
+{{- end -}}
+
 {{- define "flowfabric.serverPod" -}}
 {{- $store := required "Set store.existingSecret to a Secret that has the key FF_STORE_URL." .Values.store.existingSecret -}}
 {{- $access := required "Set access.existingSecret to a Secret that has the key access.json." .Values.access.existingSecret -}}
 {{- $env := dict "FF_LISTEN_ADDR" "0.0.0.0:9090" "FF_ACCESS_FILE" "/etc/flowfabric/access/access.json" -}}
 {{- $_ := set $env "FF_STORE_URL" (dict "secretKeyRef" (dict "name" $store "key" "FF_STORE_URL")) -}}
-{{- $needsTmp := true -}}
-{{- range .Values.server.volumeMounts }}{{ if eq (clean .mountPath) "/tmp" }}{{ $needsTmp = false }}{{ end }}{{ end -}}
+{{- $needsTmp := not (include "flowfabric.serverMountsTmp" .) -}}
 terminationGracePeriodSeconds: 60
 topologySpreadConstraints:
   - maxSkew: 1
@@ -53,7 +67,7 @@ spec:
   selector:
     matchLabels: {{- $labels | nindent 6 }}
   template:
-    metadata: {{- include "flowfabric.podMetadata" (list . $labels .Values.server) | nindent 6 }}
+    metadata: {{- include "flowfabric.serverMetadata" . | nindent 6 }}
     spec: {{- include "flowfabric.podSpec" (list . (include "flowfabric.serverPod" .) .Values.server.podSpec) | nindent 6 }}
 ---
 apiVersion: v1
