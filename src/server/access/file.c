@@ -51,7 +51,7 @@ static bool reread(struct access_file *file) {
   buffer_init(&text);
   errno = 0;
   const char *problem = read_contents(buffer_text(&file->path).ptr, &text);
-  /* A lack of descriptors or memory is no reason to revoke tokens. */
+  /* A lack of descriptors or memory must not revoke tokens. */
   if (problem && file->policy && (errno == EMFILE || errno == ENFILE || errno == ENOMEM)) {
     buffer_fini(&text);
     return false;
