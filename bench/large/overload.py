@@ -70,7 +70,7 @@ def count_completed(port: int, task: str, load: int, seconds: float) -> int:
 
 def measure_overload(folder: Path, store_url: str, scale: float) -> Row:
     seconds = max(SECONDS * scale, MIN_SECONDS)
-    server = FfServer(store_url, folder / "servers.log", {"FF_RESUME_FIRST": "1"}, program=FF_SERVER, folder=folder)
+    server = FfServer(store_url, folder / "servers.log", program=FF_SERVER, folder=folder)
     with running(server):
         usual, overloaded = (count_completed(server.port, f"order{load}", load, seconds) for load in (1, 2))
     if not usual:

@@ -175,9 +175,6 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
     return error_field(error, FF_CODE_config, "cascade_steps", "must be from 16 to 4096, got %u",
                        o->cascade_steps);
   e->config.cascade_steps = o->cascade_steps;
-  int64_t resumes_first = 0;
-  TRY(environment_number("FF_RESUME_FIRST", 0, 1, &resumes_first, error));
-  e->config.resumes_first = resumes_first;
   TRY(gate_configure(e, error));
   TRY(audit_configure(&e->config, error));
   TRY(intervals_read(e, error));
@@ -301,18 +298,7 @@ static enum ff_rc slots_open(struct engine *e, struct ff_error *error) {
   return FF_OK;
 }
 
-/* A shard reports its durability only if it differs from home's, which has been reported. */
-static bool repeats_durability_of_home(const struct engine *e, const char *text) {
-  if (!executor_of(e)->owner) return false;
-  const struct store_traits *home = &engine_member(e, e->config.shard_count)->store->traits;
-  char phrase[sizeof home->durability + sizeof "durability is \"\""];
-  snprintf(phrase, sizeof phrase, "durability is \"%s\"", home->durability);
-  return strstr(text, phrase) != NULL;
-}
-
-static void warn(void *user, const char *text) {
-  if (!repeats_durability_of_home(user, text)) engine_log(user, FF_LOG_WARN, "%s", text);
-}
+static void warn(void *user, const char *text) { engine_log(user, FF_LOG_WARN, "%s", text); }
 
 enum ff_rc engine_open_store(struct engine *e, struct ff_str url, struct ff_error *error) {
   struct executor *executor = executor_of(e);

@@ -100,7 +100,6 @@ struct script *script_open(const char *url, const char *name) {
   buffer_append_char(&s->word, ' ');
   buffer_append_char(&s->wanted, ' ');
   arena_init(&s->arena);
-  unsetenv("FF_RESUME_FIRST"); /* an earlier script may have set it */
   s->options = (struct ff_open_options)FF_OPEN_OPTIONS_INIT;
   s->options.clock_ms = script_clock;
   s->options.clock_user = s;
@@ -568,7 +567,6 @@ static bool step_options(struct script *s, char *rest) {
     else if (strcmp(word, "event_retention_ms") == 0) o->event_retention_ms = n;
     else if (strcmp(word, "cascade_steps") == 0) o->cascade_steps = (uint32_t)n;
     else if (strcmp(word, "max_stream_ops") == 0) o->max_stream_ops = (uint32_t)n;
-    else if (strcmp(word, "resume_first") == 0) setenv("FF_RESUME_FIRST", value, 1);
     else return fail(s, "no option %s", word);
   }
   engine_close(s->engine);

@@ -5,9 +5,9 @@
  * name their queue or a limit. Each queue may also have an older backlog of a task that the worker hasn't registered. A
  * ledger outside the engines checks that each queue's oldest new run and oldest due retry are rarely overtaken.
  *
- * In the histories with loops, other runs poll or snooze forever. New runs must then keep every other claim. With
- * FF_RESUME_FIRST, new runs and retries must keep one claim in eight, and the runs that return from a wait must get
- * most of the others. Old loops that are requeued must not starve younger runs that have started.
+ * In the histories with loops, other runs poll or snooze forever. New runs and retries must then keep one claim in
+ * eight, and the runs that return from a wait must get most of the others. Old loops that are requeued must not starve
+ * younger runs that have started.
  */
 #include "engine/engine.h"
 #include "op/values/values.h"
@@ -19,7 +19,7 @@
 enum { QUEUES = 3, TASKS = 2 * QUEUES, ENGINES = 2, SLOTS = 2, CLAIMS = 90, RUNS_MAX = 512 };
 /* Every queue is first in one of QUEUES claims, and each engine may prefer the other kind of run once. */
 enum { OVERTAKEN_MAX = SLOTS * QUEUES * (ENGINES + 1) };
-/* Within a queue, each engine gives seven claims in eight to other runs if resumed runs go first. */
+/* Within a queue, each engine gives seven claims in eight to other runs. */
 enum { OVERTAKEN_BY_LOOPS_MAX = 7 * ENGINES, LOOP_CLAIMS = 230, SHARES = 2 };
 /* Tied shares keep that ratio only on average. */
 enum { OVERTAKEN_IN_SHARE_MAX = 2 * OVERTAKEN_BY_LOOPS_MAX };
@@ -45,7 +45,7 @@ struct world {
   uint32_t run_count, retries, claims;
   uint32_t overtaken[QUEUES][2]; /* for new runs and for retries */
   enum behavior last_behavior;   /* runs have this behavior or an earlier one */
-  bool has_shares, checks_turns, resumes_first;
+  bool has_shares, checks_turns;
   uint32_t overtaken_in_share[QUEUES][SHARES][2];
   uint32_t waits, waits_due, waits_served;
 };
@@ -150,7 +150,6 @@ static void check_turn_among_loops(struct world *w, const struct ledger_run *cla
   require(w, claimed != NULL, "the worker got a task that it hasn't registered");
   uint32_t *overtaken = w->overtaken_in_share[claimed->queue][claimed->share];
   uint32_t most = w->has_shares ? OVERTAKEN_IN_SHARE_MAX : OVERTAKEN_BY_LOOPS_MAX;
-  if (!w->resumes_first && !w->has_shares) most = ENGINES;
   bool is_resumed = claimed->has_started && claimed->behavior == POLLS;
   bool overtakes_new = claimed->has_started && has_due_run(w, claimed, false, COMPLETES);
   bool overtakes_retry =
@@ -158,12 +157,13 @@ static void check_turn_among_loops(struct world *w, const struct ledger_run *cla
   overtaken[0] = overtakes_new ? overtaken[0] + 1 : 0;
   overtaken[1] = overtakes_retry ? overtaken[1] + 1 : 0;
   require(w, overtaken[0] <= most, "loops are starving new runs");
-  if (!w->resumes_first) return; /* retries and loops go by age, which run_behind_loops checks */
   /* If both are due, the new run goes first. */
   require(w, overtaken[1] <= most + ENGINES, "loops are starving retries");
   w->waits_due += has_due_run(w, claimed, true, POLLS);
   w->waits_served += is_resumed;
 }
+
+static uint32_t invocations_per_turn(enum behavior behavior) { return behavior == POLLS ? 64 : 8; }
 
 /* Returns the number of commands. */
 static uint32_t end_invocation(struct world *w, struct ledger_run *run, struct ff_command *out) {
@@ -195,8 +195,8 @@ static uint32_t end_invocation(struct world *w, struct ledger_run *run, struct f
   w->retries += run->has_started;
   run->has_started = true;
   run->invocations++;
-  bool is_requeued = run->behavior == FAILS_STEP ? run->invocations > 1 : run->invocations % 8 == 0;
-  is_requeued &= w->resumes_first || run->behavior == SNOOZES;
+  bool is_requeued = run->invocations % invocations_per_turn(run->behavior) == 0;
+  if (run->behavior == FAILS_STEP) is_requeued = run->invocations > 1;
   run->queued_at = is_requeued ? w->now : run->created_at;
   run->is_finished = run->behavior == COMPLETES;
   run->due_at = w->now + delay_ms + !delay_ms; /* later than the other runs of this claim */
@@ -240,16 +240,13 @@ static void claim(struct world *w, uint32_t first_queue) {
   values_free(result.memory);
 }
 
-static void open_world(struct world *w, uint64_t seed, enum behavior last_behavior,
-                       bool resumes_first) {
+static void open_world(struct world *w, uint64_t seed, enum behavior last_behavior) {
   *w = (struct world){
       .seed = seed, .random = seed, .now = INT64_C(1700000000000), .last_behavior = last_behavior};
   struct engine_options options = {.manual = true, .open = FF_OPEN_OPTIONS_INIT};
   struct ff_error error;
   w->has_shares = last_behavior >= POLLS && seed % 4 == 3;
   w->checks_turns = true;
-  w->resumes_first = resumes_first;
-  setenv("FF_RESUME_FIRST", resumes_first ? "1" : "0", 1);
   arena_init(&w->arena);
   options.open.clock_ms = read_clock;
   options.open.clock_user = w;
@@ -273,9 +270,9 @@ static void advance(struct world *w, int64_t ms) {
     while (engine_step(w->engines[i], w->now)) continue;
 }
 
-static void run_history(uint64_t seed, enum behavior last_behavior, bool resumes_first) {
+static void run_history(uint64_t seed, enum behavior last_behavior) {
   struct world w;
-  open_world(&w, seed, last_behavior, resumes_first);
+  open_world(&w, seed, last_behavior);
   for (uint32_t i = 0; i < 30 && seed % 2 == 0; i++) submit(&w, "unknown", i % QUEUES, RUNS_MAX);
   submit_work(&w, 40);
   for (uint32_t i = 0; i < (last_behavior >= POLLS ? LOOP_CLAIMS : CLAIMS); i++) {
@@ -285,16 +282,17 @@ static void run_history(uint64_t seed, enum behavior last_behavior, bool resumes
   }
   require(&w, w.retries > 0, "the history had no retries");
   /* A snoozed run can hide the younger runs of its line. */
-  if (last_behavior == POLLS && resumes_first)
+  if (last_behavior == POLLS)
     require(&w, 3 * w.waits_served > 2 * w.waits_due, "resumed runs don't go first");
   close_world(&w);
 }
 
 /* Older runs with this behavior are always due and fill the worker. Younger runs must still resume after each wait. */
-static void run_behind_loops(uint64_t seed, enum behavior behavior, bool resumes_first) {
-  enum { OLDER = 4, RUNS = OLDER + 2, INVOCATIONS = 4, CLAIMS_MAX = 8 * RUNS * INVOCATIONS };
+static void run_behind_loops(uint64_t seed, enum behavior behavior) {
+  enum { OLDER = 4, RUNS = OLDER + 2, INVOCATIONS = 4 };
+  uint32_t claims_max = invocations_per_turn(behavior) * RUNS * INVOCATIONS;
   struct world w;
-  open_world(&w, seed, behavior, resumes_first);
+  open_world(&w, seed, behavior);
   w.checks_turns = false;
   for (; w.run_count < RUNS; w.run_count++) {
     w.runs[w.run_count].behavior = w.run_count < OLDER ? behavior : POLLS;
@@ -302,7 +300,7 @@ static void run_behind_loops(uint64_t seed, enum behavior behavior, bool resumes
   }
   for (uint32_t i = OLDER; i < RUNS; i++)
     while (w.runs[i].invocations < INVOCATIONS) {
-      require(&w, w.claims < CLAIMS_MAX, "older loops are starving a started run");
+      require(&w, w.claims < claims_max, "older loops are starving a started run");
       advance(&w, 10000);
       claim(&w, 0);
     }
@@ -313,13 +311,11 @@ int main(void) {
   uint64_t count = getenv("FF_SOAK") ? 300 : 12;
   unsigned long long cases = 0;
   for (uint64_t i = 0; i < count; i++)
-    for (enum behavior last = FAILS; last <= SNOOZES; last++)
-      for (int resumes_first = 0; resumes_first <= 1; resumes_first++) {
-        run_history(test_first_seed() + i, last, resumes_first);
-        bool requeues = resumes_first || last == SNOOZES;
-        if (requeues) run_behind_loops(test_first_seed() + i, last, resumes_first);
-        cases += 1 + requeues;
-      }
+    for (enum behavior last = FAILS; last <= SNOOZES; last++) {
+      run_history(test_first_seed() + i, last);
+      run_behind_loops(test_first_seed() + i, last);
+      cases += 2;
+    }
   printf("cases: %llu tried, 0 failed\n", cases);
   return 0;
 }

@@ -386,8 +386,6 @@ static void bad_environment(void **state) {
              {"FF_AUTO_RECLAIM_DELAY_MS", "-1"},
              {"FF_LEASE_RENEWED_EVENTS", "maybe"},
              {"FF_LEASE_RENEWED_EVENTS", "ON"},
-             {"FF_RESUME_FIRST", "yes"},
-             {"FF_RESUME_FIRST", "2"},
              {"FF_TEST_CLOCK", "yes"},
              {"FF_SEARCH", "everything"},
              {"FF_LEASE_EXPIRY_INTERVAL_MS", "-1"},

@@ -1,9 +1,9 @@
 /*
  * Chooses the next run for a worker: see worker_walk.h.
  *
- * Queues are served in the order given. Within a queue, the share's turn and the priority come first. Then first
- * starts alternate with returning runs. With FF_RESUME_FIRST, runs that return from a wait go before both. A line is
- * read only when its bound says that it may have the next run.
+ * Queues are served in the order given. Within a queue, the share's turn and the priority come first. Then runs that
+ * return from a wait go before first starts and retries, which alternate. A line is read only when its bound says that
+ * it may have the next run.
  */
 #include "op/access/access.h"
 #include "op/claim/worker_walk.h"
@@ -256,11 +256,9 @@ static bool returns_from_step_backoff(const struct execution *x) {
          (x->cause_step.len && text_equal_c(x->attempt_suspension_id, "worker_delay"));
 }
 
-/* Unless resumed runs go first, all returning runs share the turn of the retries. */
-static enum queue_stage stage_of(const struct worker_walk *w, const struct source *s) {
-  if (s->stage != QUEUE_RESUMED) return s->stage;
-  bool retries_step = s->run && returns_from_step_backoff(s->run);
-  return tx_config(w->tx)->resumes_first && !retries_step ? QUEUE_RESUMED : QUEUE_RETRY;
+static enum queue_stage stage_of(const struct source *s) {
+  bool retries_step = s->stage == QUEUE_RESUMED && s->run && returns_from_step_backoff(s->run);
+  return retries_step ? QUEUE_RETRY : s->stage;
 }
 
 /* Finds the best source of each stage that has the turn of its lane's leader. */
@@ -269,7 +267,7 @@ static void find_leaders(struct worker_walk *w, uint32_t from, uint32_t end,
   for (int i = 0; i < QUEUE_STAGES; i++) leaders[i] = NULL;
   for (struct source *s = w->sources.items + from; s < w->sources.items + end; s++) {
     const struct source *lane = lanes[is_in_default(s)];
-    struct source **leader = &leaders[stage_of(w, s)];
+    struct source **leader = &leaders[stage_of(s)];
     if (!is_wanted(w, s) || !lane || s->rank.turn > lane->rank.turn) continue;
     if (!*leader || comes_before(s, *leader)) *leader = s;
   }

@@ -208,7 +208,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   tx_expect_heartbeats(tx);
   if (c.args->received.count) TRY(command_verify_received(&c));
   if (can_start_delay(c.args)) TRY(execution_load(tx, c.prep->handle.execution, &x, e));
-  bool may_requeue = x && command_may_requeue(&c, x);
+  bool may_requeue = x && command_may_requeue(x);
   TRY(codes[c.args->type]->run(&c));
   TRY(execution_load(tx, c.prep->handle.execution, &x, e));
   if (may_requeue) command_requeue_if_due(&c, x);

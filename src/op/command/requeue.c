@@ -4,11 +4,12 @@
 #include "op/command/requeue.h"
 
 enum { INVOCATIONS_PER_TURN = 8, STEP_FAILURES_BEFORE_REQUEUE = 2 };
+/* Healthy workflows wait often, and a requeue costs nearly as much as a wait. This keeps that cost below 3%. */
+enum { WAITS_PER_TURN = 64 };
 
 /* Custom schedulers don't see the admission tree. Their claims have no request ID. */
-bool command_may_requeue(const struct command_call *c, const struct execution *x) {
-  bool is_enabled = tx_config(c->tx)->resumes_first || c->args->type == FF_command_type_snooze;
-  return is_enabled && x->lifecycle_phase == FF_lifecycle_phase_active &&
+bool command_may_requeue(const struct execution *x) {
+  return x->lifecycle_phase == FF_lifecycle_phase_active &&
          (x->place.len || x->claim_request_id.len);
 }
 
@@ -21,7 +22,7 @@ void command_requeue_if_due(const struct command_call *c, const struct execution
   if (x->lifecycle_phase != FF_lifecycle_phase_runnable) return;
   bool is_retry = c->args->type == FF_command_type_finish;
   if (is_retry && execution_is_ready(x)) return; /* a retry without a backoff keeps its place */
-  if (x->current_lease_epoch % INVOCATIONS_PER_TURN && (is_retry || !is_failing_repeatedly(x)))
-    return;
+  uint32_t turn = c->args->type == FF_command_type_suspend ? WAITS_PER_TURN : INVOCATIONS_PER_TURN;
+  if (x->current_lease_epoch % turn && (is_retry || !is_failing_repeatedly(x))) return;
   tx_edit_execution(c->tx, x)->requeued_at = tx_now(c->tx);
 }

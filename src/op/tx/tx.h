@@ -40,7 +40,6 @@ struct op_config {
   int64_t failed_retention_ms;   /* of failed and expired ones; 0 = retention_ms */
   int64_t auto_reclaim_delay_ms; /* INT64_MAX = off (5,000) */
   bool lease_renewed_events;     /* FF_LEASE_RENEWED_EVENTS */
-  bool resumes_first;            /* FF_RESUME_FIRST */
   bool audits_submissions;       /* FF_AUDIT=all */
   bool audit_is_off;             /* FF_AUDIT_RETENTION_MS=0 */
   int64_t audit_retention_ms;    /* 0 = as saved in the store (op/audit/retention.c) */
