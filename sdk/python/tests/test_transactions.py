@@ -258,11 +258,11 @@ def test_a_restored_store_is_recognized(url: str, shops: dict[str, Shop]) -> Non
     assert run.result(60) == "restored"
 
 
-def test_a_store_in_prismas_schema_causes_a_warning(url: str, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_store_in_prismas_schema_is_rejected(url: str) -> None:
     with psycopg.connect(url) as connection:
         connection.execute("CREATE SCHEMA prisma; CREATE TABLE prisma._prisma_migrations ()")
-    assert not list(App(f"{url}?schema=prisma&pgbouncer=true&socket_timeout=5").runs())
-    assert "Prisma Migrate" in caplog.text
+    with pytest.raises(FlowFabricError, match="remove schema=prisma"):
+        list(App(f"{url}?schema=prisma&pgbouncer=true&socket_timeout=5").runs())
 
 
 def test_async_psycopg(url: str, shops: dict[str, Shop]) -> None:

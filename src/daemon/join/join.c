@@ -184,9 +184,8 @@ static void append_failure(struct buffer *out, const struct join_failure *failur
 static void append_address(struct arena *arena, struct buffer *out, const struct join_target *t,
                            const struct local_address *address) {
   char alias[SOCKET_ADDRESS_SIZE];
-  const char *warning = join_warning(arena, t);
   append_field(out, "name", t->name);
-  if (warning) append_field(out, "warning", warning);
+  if (t->warning) append_field(out, "warning", t->warning);
   if (os_is_portable()) {
     append_field(out, "url", arena_printf(arena, "http://127.0.0.1:%u", address->port).ptr);
     append_field(out, "token", address->token);

@@ -37,10 +37,8 @@ static int compare_strings(const void *a, const void *b) {
   return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* A server reads the claim order only when it starts, and a rolling deploy never stops it. */
 static bool selects_server(struct ff_str variable) {
-  return text_starts_with(variable, "PG") || text_starts_with(variable, "SSL_CERT_") ||
-         text_starts_with(variable, "FF_RESUME_FIRST=");
+  return text_starts_with(variable, "PG") || text_starts_with(variable, "SSL_CERT_");
 }
 
 /* The URL and the variables that select the server, separated by NUL. */
@@ -193,13 +191,6 @@ static char *read_log(struct arena *arena, const char *path) {
   if (log) fclose(log);
   text[len] = '\0';
   return text;
-}
-
-const char *join_warning(struct arena *arena, const struct join_target *t) {
-  if (t->kind != JOIN_DATABASE) return t->warning;
-  char *warning = strstr(read_log(arena, t->log), "creating the store in schema ");
-  if (warning) warning[strcspn(warning, "\n")] = '\0';
-  return warning;
 }
 
 /* What a server has logged before it exited. See users_report_open_error. */

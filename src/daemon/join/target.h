@@ -33,7 +33,5 @@ struct join_failure join_start_failure(struct arena *, const struct join_target 
 /* For a database that this process could not open. */
 struct join_failure join_open_failure(struct arena *, const struct join_target *,
                                       const struct ff_error *);
-/* A warning in the log of a running server that the SDK should show, or NULL. */
-const char *join_warning(struct arena *, const struct join_target *);
 
 #endif

@@ -43,6 +43,11 @@ void postgres_settings_sql(const struct postgres_store *s, const PGconn *conn, s
                   settings[i].value, is_local);
   limit_timeout("statement_timeout", s->target.statement_timeout_ms, is_local, out);
   limit_timeout("idle_in_transaction_session_timeout", s->target.idle_timeout_ms, is_local, out);
+  /* This sets the value even if it is unchanged, so that a reload of the configuration can't turn it off. */
+  buffer_printf(out,
+                ",set_config('synchronous_commit',"
+                "coalesce(nullif(current_setting('synchronous_commit'),'off'),'on'),%s)",
+                is_local);
   /* The default method takes three times the CPU for a large input. */
   if (link->can_use_lz4)
     buffer_printf(out, ",set_config('default_toast_compression','lz4',%s)", is_local);

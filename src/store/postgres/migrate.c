@@ -80,15 +80,12 @@ static void rows_sql(struct postgres_store *s, struct store_format format, struc
   buffer_append_c(sql, ")");
 }
 
-/* In Prisma's URLs, `schema` names the application's schema. The SDKs recognize this warning by its first words. */
-static void warn_about_prisma(const struct postgres_store *s) {
-  char text[400];
-  snprintf(text, sizeof text,
-           "creating the store in schema %s, next to _prisma_migrations; Prisma Migrate will "
-           "report its tables as drift and offer to drop them, so remove the schema parameter "
-           "from FlowFabric's URL",
-           s->target.schema);
-  if (s->warn) s->warn(s->warn_user, text);
+/* In Prisma's URLs, `schema` names the application's schema. */
+static enum ff_rc reject_prisma_schema(const struct postgres_store *s, struct ff_error *e) {
+  return error_field(e, FF_CODE_config, "url",
+                     "Prisma Migrate manages schema %s and would drop FlowFabric's tables; remove "
+                     "schema=%s from the URL, or name another schema",
+                     s->target.schema, s->target.schema);
 }
 
 /* A schema without ours may be one of another program: its tables are not made into ours. */
@@ -106,7 +103,7 @@ static enum ff_rc refuse_strangers(struct postgres_store *s, PGconn *conn, struc
                        "choose another schema with schema=NAME in the URL",
                        s->target.shown, s->target.schema, PQgetvalue(r, i, 0));
   for (int i = 0; i < PQntuples(r) && !rc; i++)
-    if (strcmp(PQgetvalue(r, i, 0), "_prisma_migrations") == 0) warn_about_prisma(s);
+    if (strcmp(PQgetvalue(r, i, 0), "_prisma_migrations") == 0) rc = reject_prisma_schema(s, e);
   PQclear(r);
   return rc;
 }

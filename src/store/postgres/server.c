@@ -11,10 +11,9 @@
 /* Aurora's storage service builds pages from the WAL, so a crash cannot tear one. */
 #define IS_AURORA "to_regprocedure('aurora_version()') IS NOT NULL"
 #define TORN_PAGES "full_page_writes=off"
-/* The setting with which a crash can lose commits, or NULL. */
+/* The setting with which a crash can lose commits, or NULL. connect.c overrides synchronous_commit=off. */
 #define UNSAFE_SETTING                                                                \
   "CASE WHEN current_setting('fsync')='off' AND NOT " IS_NEON " THEN 'fsync=off' "    \
-  "WHEN current_setting('synchronous_commit')='off' THEN 'synchronous_commit=off' "   \
   "WHEN " IS_NEON " THEN CASE current_setting('synchronous_commit') WHEN 'local' "    \
   "THEN 'synchronous_commit=local' END "                                              \
   "WHEN current_setting('full_page_writes')='off' AND NOT " IS_AURORA                \
@@ -50,7 +49,7 @@ static enum ff_rc check_durability(struct postgres_store *s, const PGresult *r,
   const char *missing = read_unsafe_setting(s, r, 0);
   bool is_neon = *PQgetvalue(r, 0, 1) == 't';
   t->durable = !missing;
-  t->remedy = "set fsync, full_page_writes and synchronous_commit to on";
+  t->remedy = is_neon ? "set synchronous_commit to on" : "set fsync and full_page_writes to on";
   if (missing) snprintf(t->durability, sizeof t->durability, "none (%s)", missing);
   else snprintf(t->durability, sizeof t->durability, "fsync%s", is_neon ? " (Neon storage)" : "");
   return missing ? demand_consent(s, missing, e) : FF_OK;
@@ -120,7 +119,7 @@ static enum ff_rc check_keys_and_indexes(struct postgres_store *s, PGconn *conn,
   "EXISTS(SELECT 1 FROM pg_stat_activity WHERE wait_event='SyncRep' AND "             \
   "state_change<clock_timestamp()-interval '2 s') OR "                                \
   "current_setting('synchronous_standby_names')<>'' AND "                             \
-  "current_setting('synchronous_commit') NOT IN ('off','local') AND NOT EXISTS(SELECT " \
+  "current_setting('synchronous_commit') <>'local' AND NOT EXISTS(SELECT "            \
   "1 FROM pg_stat_replication WHERE coalesce(sync_state,'sync') IN ('sync','quorum'))"
 
 static const char awaits_standby[] =
@@ -164,8 +163,8 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
   else if (!rc && PQgetvalue(r, 0, 2)[0] == 't') out->waits = awaits_standby;
   if (!rc && store->traits.durable && read_unsafe_setting(s, r, 4))
     out->risk =
-        "a crash can now lose acknowledged work: fsync, synchronous_commit or "
-        "full_page_writes has been turned off; set all three to on";
+        "a crash can now lose acknowledged work: fsync or full_page_writes has been turned off; "
+        "set both to on (on Neon, set synchronous_commit to on)";
   if (!rc && !parse_u64(ff_text(PQgetvalue(r, 0, 3)), &out->used)) out->used = 0;
   if (!rc) PQclear(r);
   if (!rc) find_vacuum_blocker(conn, out);

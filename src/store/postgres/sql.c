@@ -481,7 +481,7 @@ static void await_standbys_sql(const char *schema, struct buffer *out) {
   buffer_append_c(out, "SELECT 1 FROM ");
   postgres_table(out, schema, "event_mark", "");
   buffer_append_c(out, " WHERE current_setting('synchronous_standby_names')<>'' AND "
-                       "current_setting('synchronous_commit') NOT IN ('off','local') "
+                       "current_setting('synchronous_commit')<>'local' "
                        "FOR KEY SHARE");
 }
 

@@ -259,7 +259,6 @@ def test_python_shares_the_server_of_a_database(
 ) -> None:
     monkeypatch.setenv("PGAPPNAME", "é")  # these are part of the socket's name
     monkeypatch.setenv("PGAPPNAME2", "sorted by name and value")
-    monkeypatch.setenv("FF_RESUME_FIRST", "1")
     valkey = Valkey(tmp_path)
     with running(valkey):
         url = f"redis://127.0.0.1:{valkey.port}?db=1&socket_timeout=5"
@@ -269,18 +268,6 @@ def test_python_shares_the_server_of_a_database(
             assert peer_pid(connection) == joiner.server_pid()
         os.kill(pid := joiner.server_pid(), signal.SIGKILL)  # this process would keep it running
         wait_for_exit(pid)
-
-
-def test_the_claim_order_selects_the_server_of_a_database(join: Callable[..., Joiner], tmp_path: Path) -> None:
-    valkey = Valkey(tmp_path)
-    with running(valkey):
-        url = f"redis://127.0.0.1:{valkey.port}"
-        joiners = [join(url, **settings).read() for settings in ({}, {}, {"FF_RESUME_FIRST": "1"})]
-        first, second, resuming = (joiner.server_pid() for joiner in joiners)
-        assert first == second != resuming
-        for pid in first, resuming:
-            os.kill(pid, signal.SIGKILL)
-            wait_for_exit(pid)
 
 
 def random_urls(count: int) -> Iterator[str]:

@@ -7,7 +7,7 @@ import os
 import subprocess
 from pathlib import Path
 
-from servers import FfServer, Postgres, ff, ff_output, run_cases, running, store_finding
+from servers import FfServer, Postgres, ff, ff_output, run_cases, running, store_finding, until
 
 
 def without_full_page_writes(work: Path) -> None:
@@ -18,14 +18,15 @@ def without_full_page_writes(work: Path) -> None:
         def check_accepted(query: str) -> None:
             with running(FfServer(f"{postgres.url}?{query}", work / "server.log")) as server:
                 assert store_finding(server).startswith("ok")
-            unsafe = f"{postgres.url}?{query}&options=-csynchronous_commit%3Doff"
-            assert "synchronous_commit=off requires" in ff("--url", unsafe, "schema").stderr
 
         assert "add atomic_page_writes=1" in ff("--url", postgres.url, "schema").stderr
         assert 'must be 1 or 0, got "yes"' in ff("--url", f"{postgres.url}?atomic_page_writes=yes", "schema").stderr
         check_accepted("atomic_page_writes=1")
         postgres.sql("CREATE FUNCTION pg_catalog.aurora_version() RETURNS text LANGUAGE sql AS $$SELECT '15.4.0'$$")
         check_accepted("atomic_page_writes=0")
+        postgres.sql("ALTER SYSTEM SET fsync = off")
+        postgres.sql("SELECT pg_reload_conf()")
+        until(lambda: "fsync=off requires" in ff("--url", f"{postgres.url}?atomic_page_writes=1", "schema").stderr)
 
 
 def schema_job(work: Path) -> None:

@@ -295,9 +295,13 @@ def pasted_urls(work):
             assert problem in ff("--url", f"{url}?{query}", "submit", "mail").stderr, query
         prisma = f"{url}?schema=public&pgbouncer=true"
         environment = {**os.environ, "FF_STORE_URL": prisma, "TMPDIR": str(work)}
-        joined = subprocess.check_output([os.environ["FFSERVER"], "--join"], input=b"", env=environment)
-        assert "Prisma Migrate" in json.loads(joined)["warning"]
-        assert "Prisma" not in ff("--url", prisma, "submit", "mail").stderr
+        join = [os.environ["FFSERVER"], "--join"]
+        joined = subprocess.run(join, input=b"", env=environment, capture_output=True, check=False)
+        assert "remove schema=public" in json.loads(joined.stdout)["error"]["message"]
+        assert "Prisma Migrate manages schema public" in ff("--url", prisma, "submit", "mail").stderr
+        assert postgres.sql("SELECT tablename FROM pg_tables WHERE schemaname = 'public'") == "_prisma_migrations"
+        postgres.sql("CREATE TABLE flowfabric._prisma_migrations ()")
+        ff_output("--url", url, "submit", "mail")  # an existing store still opens
         until(lambda: not postgres.sql("SELECT pid FROM pg_stat_activity WHERE usename = 'owner.ref'"))
 
 

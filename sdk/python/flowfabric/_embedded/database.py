@@ -4,9 +4,7 @@ import contextlib
 import errno
 import fcntl
 import hmac
-import logging
 import os
-import re
 import stat
 import tempfile
 from pathlib import Path
@@ -20,8 +18,7 @@ from .open_errors import StartFailed
 
 SALT_BYTES = 32
 MAX_FOLDERS = 100
-SELECTING_VARIABLES = b"PG", b"SSL_CERT_", b"FF_RESUME_FIRST="
-SCHEMA_WARNING = "creating the store in schema .*"  # as in `ff-server --join`
+SELECTING_VARIABLES = b"PG", b"SSL_CERT_"
 
 
 class Database(Embedded):
@@ -59,8 +56,6 @@ class Database(Embedded):
                 advice = "check that the database is running and reachable"
                 raise InUse(f"cannot reach {self.name} ({reason})", advice) from None
             raise FlowFabricError(f"cannot open {self.name}: {reason}", code="config", field="store") from None
-        if warning := re.search(SCHEMA_WARNING, self._beside(".log").read_text(errors="replace")):
-            logging.getLogger("flowfabric").warning(warning[0])
 
 
 def private_folder() -> Path:
