@@ -124,6 +124,9 @@ const char *wire_error_detail(const struct ff_error *e) {
            "(maxmemory on Valkey)";
   if (strcmp(fact(e, "waits_for", ""), "replica") == 0)
     return "the store has too few replicas to confirm a write; run `ff doctor`";
+  if (strcmp(fact(e, "waits_for", ""), "persistence") == 0)
+    return "the store's server can now lose runs in a crash; set appendonly yes and appendfsync "
+           "always, or add ?wait=0 to the store's URL to accept that";
   switch (e->code) {
     case FF_CODE_store_read_only:
       return "the store is not accepting writes; check that the database is a writable primary "

@@ -474,7 +474,7 @@ static void a_replica_only_reads(void **state) {
   place_close(&p);
 }
 
-/* What the server does not promise is warned of; what it does is told. */
+/* What the server does not promise needs consent; what it does is told. */
 static void durability_is_what_the_server_says(void **state) {
   (void)state;
   static const struct {
@@ -489,9 +489,10 @@ static void durability_is_what_the_server_says(void **state) {
                 {"CONFIG SET no-appendfsync-on-rewrite yes",
                  "appendfsync=always, not in rewrites", false},
                 {"CONFIG SET no-appendfsync-on-rewrite no", "fsync (appendfsync=always)", true}};
-  char url[256];
+  char url[256], plain[256];
   struct store_options options = {.warn = warn};
-  url_on(server.port[0], "levels", "", url, sizeof url);
+  url_on(server.port[0], "levels", "&wait=0", url, sizeof url);
+  url_on(server.port[0], "levels", "", plain, sizeof plain);
   for (size_t i = 0; i < ARRAY_LEN(levels); i++) {
     struct store *store;
     warnings = 0;
@@ -500,7 +501,9 @@ static void durability_is_what_the_server_says(void **state) {
     if (strncmp(store->traits.durability, levels[i].said, strlen(levels[i].said)) != 0)
       fail_msg("%s: %s", levels[i].set, store->traits.durability);
     assert_int_equal(store->traits.durable, levels[i].durable);
-    assert_int_equal(warnings, !levels[i].durable);
+    assert_int_equal(warnings, 0);
+    if (levels[i].durable) assert_fine(try_open(plain));
+    else assert_refused(try_open(plain), FF_CODE_config, "or add ?wait=0");
     store_close(store);
   }
 }

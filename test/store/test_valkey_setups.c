@@ -206,7 +206,7 @@ static void no_persistence(void **state) {
   for (size_t i = 0; i < ARRAY_LEN(levels); i++) {
     char url[300];
     ask(levels[i].set, "+OK");
-    snprintf(url, sizeof url, "%s?prefix=lasts", server.url);
+    snprintf(url, sizeof url, "%s?prefix=lasts&wait=0", server.url);
     struct ff_engine *engine = open_engine(url);
     assert_check(engine, "durability", levels[i].status, levels[i].said);
     ff_close(engine);
@@ -228,7 +228,7 @@ static void full_disk(void **state) {
   struct ff_query_executions_args query = FF_ARGS(query_executions);
   struct ff_query_executions_result page;
   ask("CONFIG SET appendfsync everysec\r\n", "+OK"); /* with always it would give up and end */
-  snprintf(url, sizeof url, "%s?prefix=disk", server.url);
+  snprintf(url, sizeof url, "%s?prefix=disk&wait=0", server.url);
   struct ff_engine *engine = open_engine(url);
   assert_fine(work(engine, &error));
   assert_check(engine, "store", FF_check_status_ok, "responds in");
@@ -237,7 +237,7 @@ static void full_disk(void **state) {
   for (int i = 0; i < 500 && !rc; i++, usleep(10000)) rc = submit(engine, &error);
   assert_refused(rc, FF_CODE_store_full, "free space on its disk");
   assert_fine(try_open(url));
-  snprintf(url, sizeof url, "%s?prefix=disk&writers=1", server.url); /* an engine of its own */
+  snprintf(url, sizeof url, "%s?prefix=disk&wait=0&writers=1", server.url); /* its own engine */
   struct ff_engine *late = open_engine(url);
   assert_check(late, "store", FF_check_status_fail, "free space on its disk");
   assert_fine(ff_query_executions(late, &query, &page, &error));

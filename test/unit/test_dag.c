@@ -68,7 +68,7 @@ static void call(struct dag *d, enum op_id op, const void *args, void *result) {
 /* A cascade never fails, whoever runs beside it: not even to be tried again (FK-6). */
 static void no_warnings(void *user, enum ff_log_level level, const char *message) {
   (void)user;
-  bool about_speed = strstr(message, "synchronous") || strstr(message, "durability is");
+  bool about_speed = strstr(message, "synchronous");
   if (level <= FF_LOG_WARN && !about_speed) fail_msg("%s", message);
 }
 

@@ -143,6 +143,25 @@ enum ff_rc valkey_others(struct store *, bool *any, struct ff_error *);
 enum ff_rc valkey_programs(struct store *, void (*each)(void *user, const struct ff_program *),
                            void *user, struct ff_error *);
 
+/* ---- durability.c ---- */
+struct valkey_settings {
+  struct ff_str info;        /* the output of INFO */
+  struct ff_str fsync, save; /* absent if the server blocks CONFIG */
+  bool has_aof;
+  bool pauses_syncs; /* during snapshots and rewrites, which can take minutes */
+};
+/* Takes one round trip. The strings are in the arena. */
+enum ff_rc valkey_read_settings(struct valkey_store *s, struct valkey_wire *w, struct arena *arena,
+                                struct valkey_settings *out, struct ff_error *e) MUST_USE;
+/* Fills in the traits. */
+void valkey_describe_durability(struct valkey_store *s, const struct valkey_settings *set);
+/* Fails if the server can lose a write and the user hasn't accepted that. */
+enum ff_rc valkey_require_durability(struct valkey_store *s, const struct valkey_settings *set,
+                                     struct ff_error *e) MUST_USE;
+/* The same for the server behind a new connection. */
+enum ff_rc valkey_recheck_durability(struct valkey_store *s, struct valkey_wire *w,
+                                     struct ff_error *e) MUST_USE;
+
 /* ---- look.c ---- */
 /* Checks the server and its guarantees, and fills in the traits. */
 enum ff_rc valkey_look(struct valkey_store *s, struct valkey_wire *w, struct ff_error *e) MUST_USE;

@@ -6,12 +6,6 @@
 
 #define VALKEY_MIN "7.2"
 #define REDIS_MIN "7.0"
-#define REMEDY \
-  "set appendonly yes, appendfsync always and no-appendfsync-on-rewrite no, or add wait=aof to " \
-  "the URL"
-#define MANAGED_REMEDY \
-  "this server blocks CONFIG, so turn on persistence in your provider's settings if it is " \
-  "offered, or rely on two replicas and wait=1"
 
 /* major.minor as one number; -1 when it is none. */
 static int version_number(struct ff_str version) {
@@ -67,13 +61,6 @@ static enum ff_rc look_at_memory(struct valkey_store *s, struct ff_str text, str
                    s->target.shown, (int)policy.len, policy.ptr);
 }
 
-/* ---- durability ---- */
-
-static struct ff_str setting(const struct valkey_reply *r, uint32_t at) {
-  const struct valkey_reply *value = valkey_item(r, at);
-  return valkey_is(value, VALKEY_STRING, 0) ? value->text : text_of(NULL, 0);
-}
-
 /* With appendfsync no the server waits for a sync that never comes. */
 static enum ff_rc look_at_wait(struct valkey_store *s, struct ff_str text, struct ff_str fsync,
                                struct ff_error *e) {
@@ -87,44 +74,6 @@ static enum ff_rc look_at_wait(struct valkey_store *s, struct ff_str text, struc
   return error_set(e, FF_CODE_config, "%s: wait=aof requires %s", s->target.shown, missing);
 }
 
-/* What CONFIG GET answered. While the server writes a snapshot or a new log, `lax` lets it leave out every sync, be it
- * for minutes. */
-struct settings {
-  struct ff_str fsync, save;
-  bool lax;
-};
-
-static const char *durability(const struct valkey_store *s, struct ff_str text,
-                              const struct settings *set) {
-  struct ff_str fsync = set->fsync, save = set->save;
-  if (s->target.wait_aof) return "fsync (wait=aof)";
-  if (s->base.traits.durable) return "fsync (appendfsync=always)";
-  if (!text_equal_c(valkey_info(text, "aof_enabled"), "1"))
-    return save.len ? "none (snapshots alone)" : "none (no persistence)";
-  if (text_equal_c(fsync, "always")) return "appendfsync=always, not in rewrites";
-  if (text_equal_c(fsync, "everysec"))
-    return set->lax ? "appendfsync=everysec, not in rewrites" : "appendfsync=everysec";
-  /* CONFIG may be closed to us: nobody says then how the log is synced. */
-  return fsync.ptr ? "appendfsync=no" : "appendfsync unknown";
-}
-
-static void look_at_durability(struct valkey_store *s, struct ff_str text,
-                               const struct settings *set) {
-  struct store_traits *t = &s->base.traits;
-  char replicas[26] = "", warning[700];
-  bool aof = text_equal_c(valkey_info(text, "aof_enabled"), "1");
-  t->durable = aof && ((text_equal_c(set->fsync, "always") && !set->lax) || s->target.wait_aof);
-  if (s->target.wait_replicas)
-    snprintf(replicas, sizeof replicas, " and %u replicas", s->target.wait_replicas);
-  snprintf(t->durability, sizeof t->durability, "%s%s", durability(s, text, set), replicas);
-  t->remedy = set->fsync.ptr ? REMEDY : MANAGED_REMEDY;
-  if (t->durable || s->target.read_only) return;
-  snprintf(warning, sizeof warning,
-           "%s: durability is \"%s\", so a server crash can lose acknowledged work; %s",
-           s->target.shown, t->durability, t->remedy);
-  valkey_warn(s, warning);
-}
-
 /* This is not an error, because a replica is briefly missing after every failover. */
 static void warn_of_missing_replicas(const struct valkey_store *s, struct ff_str info) {
   const char *cause = valkey_missing_replicas(s, info);
@@ -134,45 +83,30 @@ static void warn_of_missing_replicas(const struct valkey_store *s, struct ff_str
   valkey_warn(s, warning);
 }
 
-static enum ff_rc look_closely(struct valkey_store *s, struct ff_str text,
-                               const struct valkey_reply *const *replies, struct ff_error *e) {
-  enum ff_rc rc = look_at_role(s, text, e);
-  if (!rc) rc = look_at_memory(s, text, e);
-  struct settings set = {.fsync = setting(replies[1], 1),
-                         .save = setting(replies[2], 1),
-                         .lax = text_equal_c(setting(replies[3], 1), "yes")};
-  if (!rc) rc = look_at_wait(s, text, set.fsync, e);
-  if (!rc) look_at_durability(s, text, &set);
-  if (!rc) warn_of_missing_replicas(s, text);
-  return rc;
+/* A visitor may only read, as a backup does, so its durability is checked when it opens a writer. */
+static enum ff_rc look_closely(struct valkey_store *s, const struct valkey_settings *set,
+                               struct ff_error *e) {
+  TRY(look_at_role(s, set->info, e));
+  TRY(look_at_memory(s, set->info, e));
+  TRY(look_at_wait(s, set->info, set->fsync, e));
+  if (!s->visitor) TRY(valkey_require_durability(s, set, e));
+  valkey_describe_durability(s, set);
+  warn_of_missing_replicas(s, set->info);
+  return FF_OK;
 }
 
 enum ff_rc valkey_look(struct valkey_store *s, struct valkey_wire *w, struct ff_error *e) {
-  struct buffer request;
+  struct valkey_settings set;
   struct arena arena;
-  const struct valkey_reply *replies[4];
-  buffer_init(&request);
   arena_init(&arena);
-  valkey_command(&request, "INFO", NULL);
-  valkey_command(&request, "CONFIG", "GET", "appendfsync", NULL);
-  valkey_command(&request, "CONFIG", "GET", "save", NULL);
-  valkey_command(&request, "CONFIG", "GET", "no-appendfsync-on-rewrite", NULL);
-  enum ff_rc rc = FF_OK;
-  bool lost = !valkey_wire_send(w, request.ptr, request.len);
-  for (size_t i = 0; i < ARRAY_LEN(replies) && !lost; i++)
-    lost = !(replies[i] = valkey_wire_receive(w, &arena));
-  if (lost) rc = valkey_lost(s, w, "query the server's status", e);
-  else if (replies[0]->type == VALKEY_ERROR)
-    rc = valkey_error(s, replies[0], "query the server's status", e);
-  struct ff_str text = rc ? text_of("", 0) : replies[0]->text;
-  if (!rc && valkey_is_sentinel(text)) rc = valkey_reject_sentinel(s, e);
-  if (!rc) rc = look_at_version(s, text, e);
-  if (!rc && !s->cluster && text_equal_c(valkey_info(text, "cluster_enabled"), "1")) {
+  enum ff_rc rc = valkey_read_settings(s, w, &arena, &set, e);
+  if (!rc && valkey_is_sentinel(set.info)) rc = valkey_reject_sentinel(s, e);
+  if (!rc) rc = look_at_version(s, set.info, e);
+  if (!rc && !s->cluster && text_equal_c(valkey_info(set.info, "cluster_enabled"), "1")) {
     s->cluster = true; /* what else there is to see is at the node that serves the slot */
   } else if (!rc) {
-    rc = look_closely(s, text, replies, e);
+    rc = look_closely(s, &set, e);
   }
-  buffer_fini(&request);
   arena_fini(&arena);
   return rc;
 }
@@ -210,7 +144,7 @@ static struct ff_str ask_appendfsync(struct valkey_store *s, struct valkey_wire 
   valkey_command(&request, "CONFIG", "GET", "appendfsync", NULL);
   enum ff_rc rc = valkey_ask(s, w, &request, arena, &r, 1, "", &ignored);
   buffer_fini(&request);
-  return rc ? text_of(NULL, 0) : setting(r, 1);
+  return rc ? text_of(NULL, 0) : valkey_text(valkey_item(r, 1));
 }
 
 /* All keys of a deployment are on one node: that of a cluster which serves them is asked. A server that cannot

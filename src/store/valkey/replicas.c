@@ -46,7 +46,7 @@ const char *valkey_missing_replicas(const struct valkey_store *s, struct ff_str 
   if (count_replicas(info) >= s->target.wait_replicas) return NULL;
   if (s->target.wait_replicas == 1)
     return "the URL has wait=1, but a primary has 0 replicas; give each primary a replica, or "
-           "remove wait=1 from the URL";
+           "change the URL to wait=0";
   return "a primary has fewer replicas than the URL's wait parameter requires; add replicas, or "
          "lower wait";
 }
@@ -130,7 +130,7 @@ enum ff_rc valkey_check_wait_command(struct valkey_store *s, struct valkey_wire 
   if (reply && valkey_is_blocked(reply))
     rc = error_set(e, FF_CODE_config,
                    "%s: the URL's wait parameter needs the %s command, which this server blocks; "
-                   "allow the command, or remove wait from the URL",
+                   "allow the command, or change the URL to wait=0",
                    t->shown, t->wait_aof ? "WAITAOF" : "WAIT");
   buffer_fini(&request);
   arena_fini(&arena);

@@ -110,6 +110,7 @@ static enum ff_rc connect_session(struct valkey_session *c, struct ff_error *e) 
   enum ff_rc rc = valkey_connect(c->store, &c->link.wire, e);
   /* Finding a new primary retires the older connections, but not this one. */
   if (c->store->cluster) c->link.demotions = atomic_load(&c->store->demotions);
+  if (!rc && c->writer) rc = valkey_recheck_durability(c->store, c->link.wire, e);
   if (!rc) rc = look_for_losses(c->store, c->link.wire, &lost_end, e);
   if (!rc) rc = valkey_schema_check(c->store, c->link.wire, e);
   if (!rc) rc = pass_lost_ids(c->store, c->link.wire, lost_end, e);

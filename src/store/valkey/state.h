@@ -116,6 +116,7 @@ struct valkey_store {
   bool upgrades; /* an upgrade was explicitly requested */
   struct hints *hints;
   bool visitor;
+  bool dev_mode;
   atomic_bool running;       /* an engine's writer has connected and found no marks */
   atomic_bool nameless;      /* the server rejects CLIENT, so a move may overlook this engine (marks.c) */
   struct buffer mark_keys[MARK_PLACES];

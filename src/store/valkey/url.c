@@ -42,6 +42,7 @@ static bool take_prefix(struct ff_str value, char out[VALKEY_PREFIX_MAX + 1]) {
 
 static bool take_wait(struct ff_str value, struct valkey_target *t) {
   uint64_t replicas;
+  t->has_wait = true;
   if (text_equal_c(value, "aof")) {
     t->wait_aof = true;
     return true;

@@ -29,6 +29,7 @@ struct valkey_target {
   int64_t timeout_ms;
   bool read_only;
   bool ordinary_rows; /* compact=0 */
+  bool has_wait;      /* the user has chosen the durability, even with wait=0 */
   bool wait_aof;
   uint32_t wait_replicas;
   bool reached; /* a server has passed the checks, so later errors may be temporary */

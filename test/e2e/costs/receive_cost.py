@@ -90,7 +90,7 @@ def on_valkey(work: pathlib.Path) -> None:
     database = Valkey(work, "--appendonly", "no")
     proxy = Proxy(database.port, "valkey", uncounted=NOTIFICATION["valkey"])
     with contextlib.closing(proxy), running(database):
-        compare_waits(database, proxy, f"valkey://127.0.0.1:{proxy.port}", work)
+        compare_waits(database, proxy, f"valkey://127.0.0.1:{proxy.port}?wait=0", work)
 
 
 if __name__ == "__main__":

@@ -72,16 +72,17 @@ def move_under_paused_sqlite_server(work: pathlib.Path) -> None:
 def valkey_without_client(work: pathlib.Path) -> None:
     """Work, backups and moves need no CLIENT command, and a move still notices a running server."""
     valkey = Valkey(work, *WITHOUT_CLIENT)
+    url = f"{valkey.url}?wait=0"
     with running(valkey):
-        with serving(valkey.url, work) as server:
+        with serving(url, work) as server:
             run_id = server.call("submit", lane_id="mail", execution_kind="mail")["execution_id"]
             worker = {"worker_id": "w", "worker_instance_id": "w", "lane_ids": ["mail"], "lease_ttl_ms": 60000}
             server.call("complete", handle=server.call("claim_task", **worker)["task"]["handle"])
             until(lambda: "ff_" in valkey.ask("PUBSUB CHANNELS"))
-            rejected = ff("move", "-y", valkey.url, f"sqlite:{work}/new.db")
+            rejected = ff("move", "-y", url, f"sqlite:{work}/new.db")
             assert "store_busy" in rejected.stderr, rejected
-        ff_output("backup", "--url", valkey.url, f"{work}/backup.ffdump")
-        ff_output("move", "-y", valkey.url, f"sqlite:{work}/new.db")
+        ff_output("backup", "--url", url, f"{work}/backup.ffdump")
+        ff_output("move", "-y", url, f"sqlite:{work}/new.db")
         assert "completed" in ff_output("--url", f"sqlite:{work}/new.db", "get", run_id)
 
 
@@ -150,8 +151,9 @@ def doctor_sees_changed_settings(work: pathlib.Path) -> None:
         assert store_finding(server).startswith("ok")
     with running(postgres), serving(postgres.url, work) as server:
         assert store_finding(server).startswith("ok")
-        postgres.sql("ALTER ROLE app SET synchronous_commit = off")
-        assert "has been turned off" in store_finding(server)
+        postgres.sql("ALTER SYSTEM SET fsync = off")
+        postgres.sql("SELECT pg_reload_conf()")
+        until(lambda: "has been turned off" in store_finding(server))
 
 
 def transaction_poolers(work: pathlib.Path) -> None:

@@ -33,7 +33,7 @@ def cluster(work, size):
     with contextlib.ExitStack() as stack:
         nodes = [stack.enter_context(running(ClusterNode(work, *SETTINGS))) for _ in range(size)]
         form_cluster(nodes[:2], nodes[2:])
-        yield nodes, f"{nodes[0].url}?prefix={PREFIX}"
+        yield nodes, f"{nodes[0].url}?prefix={PREFIX}&wait=0"
 
 
 @contextlib.contextmanager
@@ -299,7 +299,7 @@ def failed_primary(work):
 
 
 def failed_replica(work):
-    with cluster(work, 4) as (nodes, url), serving(f"{url}&shards=2&wait=1", work) as server:
+    with cluster(work, 4) as (nodes, url), serving(url.replace("wait=0", "wait=1&shards=2"), work) as server:
         ids = submit_keyed(server, "replica", 8)
         nodes[3].stop()
         await_cause(server, "no_replica", "shard 1 has too few replicas")

@@ -353,7 +353,7 @@ def suspended_server(work: pathlib.Path) -> None:
 
 def missing_replicas(work: pathlib.Path) -> None:
     """With wait=1 and no replica, a move fails and the doctor warns, but a server waits for the replica."""
-    primary = Valkey(work, "--repl-diskless-sync-delay", "0", "--appendfsync", "everysec")
+    primary = Valkey(work, "--repl-diskless-sync-delay", "0")
     replica = Valkey(work, "--replicaof", "127.0.0.1", str(primary.port))
     source, target = f"sqlite:{work}/source.db", f"{primary.url}?shards=3"
     waiting, cause = f"{target}&wait=1&timeout_ms=600000", "wait=1, but a primary has 0 replicas"
@@ -373,7 +373,6 @@ def missing_replicas(work: pathlib.Path) -> None:
                 server.stop()
         finally:
             server.stop()
-        assert server.log.read_text().count("durability is") == 1
 
 
 if __name__ == "__main__":

@@ -125,23 +125,17 @@ def invalid_urls(work):
         assert valkey.call("DBSIZE") == 0
 
 
-def blocked_config(work):
-    with running(Valkey(work, "--rename-command", "CONFIG", "", "--appendonly", "no")) as valkey:
-        ff_output("--url", valkey.url, "submit", "job")
-        assert "your provider's settings" in ff("--url", valkey.url, "doctor").stdout
-
-
 def silent_primary(work):
     """The timeout is an hour, so a call that keeps waiting for the old primary hangs the test."""
     primary, replica = nodes = [ClusterNode(work, *QUICK_SYNC, "--cluster-node-timeout", "600000") for _ in range(2)]
     addresses = ",".join(f"127.0.0.1:{port}" for port in (free_port(), primary.port, replica.port))
-    url = f"valkey://{addresses}?timeout_ms={HOUR_MS}"
+    url = f"valkey://{addresses}?timeout_ms={HOUR_MS}&wait=0"
     with contextlib.ExitStack() as stack:
         for node in nodes:
             stack.enter_context(running(node))
         form_cluster([primary], [replica])
         server = stack.enter_context(serving(url, work))
-        ff_output("--url", f"{url}&wait=1", "submit", "job")
+        ff_output("--url", url.replace("wait=0", "wait=1"), "submit", "job")
         with paused(primary):
             replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
             until(lambda: submit(server, key="after")[0] < 300)
@@ -151,6 +145,4 @@ def silent_primary(work):
 
 
 if __name__ == "__main__":
-    run_cases(
-        [full_store, strict_trim, full_before_upgrade, lost_replicas, invalid_urls, blocked_config, silent_primary]
-    )
+    run_cases([full_store, strict_trim, full_before_upgrade, lost_replicas, invalid_urls, silent_primary])

@@ -15,7 +15,7 @@ def empty_store(kind: str) -> Iterator[tuple[str, pathlib.Path]]:
         if kind == "postgres":
             database, query = Postgres(work, "--fsync=off"), "schema=own"
         else:
-            database, query = Valkey(work, "--appendonly", "no"), "prefix=own"
+            database, query = Valkey(work, "--appendonly", "no"), "prefix=own&wait=0"
         with running(database):
             yield f"{database.url}?{query}", work
 
