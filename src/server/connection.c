@@ -214,6 +214,8 @@ static bool take_head(struct connection *c) {
   c->begun = false;
   atomic_store_explicit(&c->loop->server->asked_ms, c->loop->now_ms, memory_order_relaxed);
   int status = end < 0 ? (int)-end : http_request_read(octets, (size_t)end, &h, &problem);
+  if (end == -414) problem = "the URL is longer than 8192 bytes";
+  if (end == -431) problem = "the request line and headers are too large; the limit is 16 KiB";
   if (status != 0) {
     refuse_message(c, status, problem);
     return true;

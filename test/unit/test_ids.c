@@ -311,20 +311,20 @@ static void capability_limits_ca2_ca8(void **state) {
   assert_int_equal(capabilities_csv(set, "worker", &arena, &csv, &error), FF_OK);
   assert_int_equal(csv.len, 256 * 5 - 1);
   set.count = 257;
-  assert_capability_error(set, "worker", "worker:too_many_tokens");
+  assert_capability_error(set, "worker", "worker:too_many_tokens: limit=256, got=257");
   /* Duplicates collapse before they count. */
   for (size_t i = 0; i < 600; i++) items[i] = items[i % 256];
   set.count = 600;
   assert_int_equal(capabilities_csv(set, "worker", &arena, &csv, &error), FF_OK);
   for (size_t i = 0; i < 32; i++) items[i] = arena_printf(&arena, "%0200zu", i);
   set.count = 32;
-  assert_capability_error(set, "required", "required:too_many_bytes");
+  assert_capability_error(set, "required", "required:too_many_bytes: limit=4096, got=6431");
   items[0] = arena_printf(&arena, "%04095d", 0);
   items[1] = TEXT_LIT("x");
   set.count = 1;
   assert_int_equal(capabilities_csv(set, "required", &arena, &csv, &error), FF_OK);
   set.count = 2; /* 4095 + comma + 1 = 4097 */
-  assert_capability_error(set, "required", "required:too_many_bytes");
+  assert_capability_error(set, "required", "required:too_many_bytes: limit=4096, got=4097");
   items[0].len = 4094;
   assert_int_equal(capabilities_csv(set, "required", &arena, &csv, &error), FF_OK);
   assert_int_equal(csv.len, 4096);

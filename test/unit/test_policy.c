@@ -55,6 +55,7 @@ static void nothing_is_no_policy(void **state) {
   }
 }
 
+/* A stored policy may have fields that an earlier release ignored. */
 static void unknown_members_are_ignored(void **state) {
   struct policy_facts f = parsed(*state, "{\"colour\":[1,{\"x\":null}]}");
   assert_true(f.present);
@@ -139,7 +140,7 @@ static void at_most_64_budgets(void **state) {
   json.len = full;
   buffer_append_c(&json, ",\"00000000-0000-4000-8000-0000000000ff\"]}");
   assert_int_equal(policy_parse(buffer_text(&json), *state, &f, &e), FF_VALIDATION);
-  assert_string_equal(e.detail, "budget_ids:too_many");
+  assert_string_equal(e.detail, "budget_ids:too_many: limit=64, got=129");
   buffer_fini(&json);
 }
 
@@ -266,14 +267,14 @@ static void capability_limits(void **state) {
   struct ff_error e;
   assert_int_equal(parse_tokens(*state, 256, 3, &e), FF_OK);
   assert_int_equal(parse_tokens(*state, 257, 3, &e), FF_VALIDATION);
-  assert_string_equal(e.detail, "required:too_many_tokens");
+  assert_string_equal(e.detail, "required:too_many_tokens: limit=256, got=257");
   assert_int_equal(parse_tokens(*state, 257, 200, &e), FF_VALIDATION);
-  assert_string_equal(e.detail, "required:too_many_tokens");
+  assert_string_equal(e.detail, "required:too_many_tokens: limit=256, got=257");
   assert_int_equal(parse_tokens(*state, 1, 4096, &e), FF_OK);
   assert_int_equal(parse_tokens(*state, 1, 4097, &e), FF_VALIDATION);
-  assert_string_equal(e.detail, "required:too_many_bytes");
+  assert_string_equal(e.detail, "required:too_many_bytes: limit=4096, got=4097");
   assert_int_equal(parse_tokens(*state, 32, 200, &e), FF_VALIDATION);
-  assert_string_equal(e.detail, "required:too_many_bytes");
+  assert_string_equal(e.detail, "required:too_many_bytes: limit=4096, got=6431");
 }
 
 /* ---- retry policy: PO-2 ---- */

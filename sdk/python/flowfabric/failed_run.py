@@ -8,7 +8,7 @@ from typing import Any, Literal, Protocol, TypeVar, overload
 from ._codec.batch_signature import BatchSignature
 from ._codec.encode import Json, to_json
 from ._codec.signature import Signature
-from ._codec.values import json_text
+from ._codec.values import encode_value, json_text
 from .errors import BadValue, FlowFabricError
 
 R = TypeVar("R")
@@ -144,7 +144,7 @@ class FailedRunSignature(Signature):
     def pack_json(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> str:
         if kwargs or [type(argument) for argument in args] != [FailedRun]:
             raise BadValue(self.name, "this task takes one FailedRun", "pass it by position")
-        return json_text(to_json(args[0], self.name), self.name)
+        return json_text(encode_value(args[0], self.name), self.name)
 
     def unpack(self, packed: Json) -> tuple[tuple[Any, ...], dict[str, Any]]:
         names = [field.name for field in dataclasses.fields(FailedRun) if field.name not in OPTIONAL_FIELDS]

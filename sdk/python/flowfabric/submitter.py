@@ -14,9 +14,8 @@ from ._client.recording import as_part_of_call, current_recorder, outlast_cancel
 from ._client.request_start import StartRequest
 from ._client.shared_options import apply_shared_options
 from ._client.submission import submit_calls
-from ._codec.encode import to_json
 from ._codec.signature import Signature
-from ._codec.values import json_text
+from ._codec.values import encode_value, json_text
 from ._definition.events import check_subject
 from ._definition.names import choose_queue
 from ._definition.start_window import read_expiry, read_time
@@ -357,7 +356,7 @@ class Submitter(Generic[P, R]):
         # These options also count if they were set to the task's own value.
         chosen = self._options.chosen & {"lane", "priority", "share", "delay_ms"}
         changes |= {option: getattr(self._options, option) for option in chosen}
-        signal = name, json_text(to_json(value, f"signal {name}"), f"signal {name}")
+        signal = name, json_text(encode_value(value, f"signal {name}"), f"signal {name}")
         if signal_key is not None:
             check_signal_key(signal_key)
         options = dataclasses.replace(call.options, **changes)

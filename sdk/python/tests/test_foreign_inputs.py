@@ -53,3 +53,16 @@ def test_only_an_event_may_have_unknown_fields(app):
     assert [run.result(120) for run in app.runs(task="welcome")] == ["Ada"]
     with pytest.raises(RunFailed, match="unknown field"):
         app.remote("welcome").run(**value)
+
+
+def test_a_deeply_nested_input_is_rejected(app):
+    @app.task
+    def flatten(task, tree: list):
+        return len(tree)
+
+    tree = []
+    for _ in range(5000):
+        tree = [tree]
+    for submit in flatten.submit, app.remote("flatten").submit:
+        with pytest.raises(BadValue, match="nested too deeply"):
+            submit(tree)

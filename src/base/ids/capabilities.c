@@ -41,6 +41,13 @@ static struct ff_str join(const struct ff_str *tokens, size_t count, struct aren
   return text_of(text, (size_t)(p - text));
 }
 
+static enum ff_rc reject_size(struct ff_error *e, const char *prefix, const char *problem,
+                              int limit, size_t size) {
+  char text[80];
+  snprintf(text, sizeof text, "%s: limit=%d, got=%zu", problem, limit, size);
+  return refuse(e, prefix, text);
+}
+
 enum ff_rc capabilities_csv(struct ff_strs tokens, const char *prefix, struct arena *arena,
                             struct ff_str *csv, struct ff_error *e) {
   for (size_t i = 0; i < tokens.count; i++) {
@@ -60,8 +67,10 @@ enum ff_rc capabilities_csv(struct ff_strs tokens, const char *prefix, struct ar
     sorted[count++] = sorted[i];
   }
   /* The limits are those of the set, after duplicates collapsed (CA-2). */
-  if (count > CAPABILITY_TOKENS_MAX) return refuse(e, prefix, "too_many_tokens");
-  if (bytes > CAPABILITY_LIST_MAX_BYTES) return refuse(e, prefix, "too_many_bytes");
+  if (count > CAPABILITY_TOKENS_MAX)
+    return reject_size(e, prefix, "too_many_tokens", CAPABILITY_TOKENS_MAX, count);
+  if (bytes > CAPABILITY_LIST_MAX_BYTES)
+    return reject_size(e, prefix, "too_many_bytes", CAPABILITY_LIST_MAX_BYTES, bytes);
   *csv = join(sorted, count, arena);
   return FF_OK;
 }

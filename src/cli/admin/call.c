@@ -321,7 +321,8 @@ static int set_standard_input(struct call *call, const struct ff_operation *op, 
   char *data;
   size_t size;
   if (!cli_read_file("-", STDIN_MAX_BYTES, &data, &size))
-    return cli_usage(call->cli, "cannot read standard input: %s", strerror(errno));
+    return cli_usage(call->cli, "cannot read standard input: %s",
+                     errno == EFBIG ? "it exceeds the limit of 64 MiB" : strerror(errno));
   char *text = arena_zalloc(&call->arena, size + 1); /* values point into it */
   memcpy(text, data, size);
   free(data);

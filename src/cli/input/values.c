@@ -215,5 +215,7 @@ int cli_read_value(const struct cli *cli, const char *what, const char *text, ch
   }
   if (cli_read_file(from_file ? text + 1 : "-", 64u << 20, data, size)) return CLI_OK;
   return cli_usage(cli, "cannot read %s from %s: %s", what, from_file ? text + 1 : "standard input",
-                   strerror(errno));
+                   errno == EFBIG ? "it exceeds the limit of 64 MiB; store the data elsewhere and "
+                                    "pass a reference to it"
+                                  : strerror(errno));
 }

@@ -37,6 +37,12 @@ static enum ff_rc bad(const struct scope *s, const char *member, const char *pro
                      problem);
 }
 
+static enum ff_rc reject_long_array(const struct scope *s, const char *name, int limit,
+                                    const struct json *array) {
+  return error_field(s->e, FF_CODE_invalid_policy_json, s->argument,
+                     "%s%s:too_many: limit=%d, got=%zu", s->path, name, limit, array->count);
+}
+
 #ifdef FF_DEBUG_PURITY
 static bool is_listed(const char *path, const char *name) {
   size_t path_len = strlen(path), len = strlen(name);
@@ -163,7 +169,8 @@ static enum ff_rc read_delay_list(const struct scope *s, struct retry_policy *ou
   TRY(read_array(s, "delays_ms", &array));
   if (!array) return bad(s, "delays_ms", "missing");
   if (!array->count) return bad(s, "delays_ms", "empty");
-  if (array->count > BACKOFF_DELAYS_MAX) return bad(s, "delays_ms", "too_many");
+  if (array->count > BACKOFF_DELAYS_MAX)
+    return reject_long_array(s, "delays_ms", BACKOFF_DELAYS_MAX, array);
   int64_t *delays = ARENA_ARRAY(s->arena, int64_t, array->count);
   for (const struct json *item = array->first; item; item = item->next) {
     uint64_t ms;
@@ -298,7 +305,7 @@ static enum ff_rc read_budget_ids(const struct scope *s, struct ff_str *csv) {
     size_t i = 0;
     while (i < n && !uuid_equal(ids[i], id)) i++;
     if (i < n) continue;
-    if (n == RUN_BUDGETS_MAX) return bad(s, "budget_ids", "too_many");
+    if (n == RUN_BUDGETS_MAX) return reject_long_array(s, "budget_ids", RUN_BUDGETS_MAX, array);
     ids[n++] = id;
   }
   char *text = arena_alloc(s->arena, n * 37);

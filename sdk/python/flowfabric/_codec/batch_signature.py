@@ -10,9 +10,9 @@ from typing import Any
 
 from ..errors import BadValue
 from .decode import LISTS, UNIONS, from_foreign_json, from_json
-from .encode import Json, to_json
+from .encode import Json
 from .signature import Signature, return_type
-from .values import json_text
+from .values import encode_value, json_text
 
 
 class BatchSignature(Signature):
@@ -44,7 +44,7 @@ class BatchSignature(Signature):
     def pack_json(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> str:
         if len(args) != 1 or kwargs:
             raise BadValue(self.name, "a batch task takes one item per run", f"use {self.name}.submit(item)")
-        written = to_json(args[0], self.name)
+        written = encode_value(args[0], self.name)
         text = json_text(written, self.name)
         from_json(written, self.item_type, self.name, args[0])
         return text

@@ -4,9 +4,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..errors import BadValue
-from .encode import to_json
 from .signature import Signature
-from .values import json_text
+from .values import encode_value, json_text
 
 
 def unknown_function(task: object) -> None: ...
@@ -23,4 +22,4 @@ class RemoteSignature(Signature):
         if len(args) + bool(kwargs) > 1:
             problem = "the parameter names of a remote task are unknown"
             raise BadValue(self.name, problem, "pass every argument by name, or pass one value as the whole input")
-        return json_text(to_json(args[0] if args else dict(kwargs), self.name), self.name)
+        return json_text(encode_value(args[0] if args else dict(kwargs), self.name), self.name)

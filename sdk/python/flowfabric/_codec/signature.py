@@ -17,9 +17,9 @@ from typing import Any
 from .._util.celery_habits import OPTION_ADVICE
 from ..errors import BadValue
 from .decode import TEXTS, from_foreign_json, from_json, unknown_fields
-from .encode import PLAIN, Json, to_json
+from .encode import PLAIN, Json
 from .lost_types import warn_of_lost_type
-from .values import json_text
+from .values import encode_value, json_text
 
 TASK_AS_TYPE = r"""(['"]|not |type )(GuardedAsync)?Task\b"""  # as in Python's own messages
 
@@ -154,7 +154,7 @@ class Signature:
                 pass
         given = self._bind(args, kwargs).items()
         bound = {name: value for name, value in given if value is not None or not self._is_implicitly_optional(name)}
-        written = {name: to_json(value, f"{self.name}.{name}") for name, value in bound.items()}
+        written = {name: encode_value(value, f"{self.name}.{name}") for name, value in bound.items()}
         data = json_text(written, self.name)  # first: a __post_init__ may change what it is given
         for name, value in bound.items():
             read = from_json(written[name], self.hints[name], f"{self.name}.{name}", value)

@@ -29,12 +29,17 @@ def dump_json(value: Any, where: str, annotation: Any = Any, keeps_decimals: boo
     return dump_and_read(value, where, annotation, keeps_decimals)[0]
 
 
-def dump_and_read(value: Any, where: str, annotation: Any, keeps_decimals: bool) -> tuple[str, Any]:
-    """Also returns the value that validation decoded, or None. Unlike load's, it may hold str and float subclasses."""
+def encode_value(value: Any, where: str) -> Json:
+    """Calls to_json for a whole value, and reports an overflow of the stack as a typed error."""
     try:
-        written = to_json(value, where)
+        return to_json(value, where)
     except RecursionError:
         raise BadValue(where, "the value is nested too deeply or contains itself", "flatten the value") from None
+
+
+def dump_and_read(value: Any, where: str, annotation: Any, keeps_decimals: bool) -> tuple[str, Any]:
+    """Also returns the value that validation decoded, or None. Unlike load's, it may hold str and float subclasses."""
+    written = encode_value(value, where)
     data = json_text(written, where)  # first: a __post_init__ may change what it is given
     try:
         read = from_json(written, annotation, where, value)
