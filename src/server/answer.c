@@ -105,7 +105,6 @@ void answer_begin(struct connection *c, int status, struct ff_str body, const ch
     buffer_append_c(out, "\r\n");
   }
   header(out, "X-Request-Id: ", r->id);
-  if (r->ignored[0]) header(out, "X-Ignored-Members: ", r->ignored);
   write_origin(c, out);
   if (c->closing) buffer_append_c(out, "Connection: close\r\n");
   header(out, extra, "");

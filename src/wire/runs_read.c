@@ -8,6 +8,7 @@
 #include "flowfabric/control.h"
 #include "flowfabric/lifecycle.h"
 #include "flowfabric/publish.h"
+#include "op/execution/policy_fields.h"
 #include "op/publish/subject.h"
 #include "op/values/value_types.h"
 #include "op/values/values.h"
@@ -94,7 +95,7 @@ static bool set_policy(const struct reading *r, const struct run_member *m, stru
     return reject_field(r, name, "%s", problem.message);
   if (policy->type != JSON_OBJECT)
     return reject_type(r, m, "an object such as {\"retry_policy\": {\"max_retries\": 3}}", raw);
-  struct ff_str unknown = meant_policy_unknown(policy, r->arena);
+  struct ff_str unknown = policy_find_unknown(policy, r->arena);
   if (!unknown.ptr) {
     *(struct ff_str *)argument_at(r, m->argument) = raw;
     return true;

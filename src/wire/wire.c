@@ -4,7 +4,7 @@
 #include "wire/wire.h"
 
 #include "op/values/values.h"
-#include "wire/meant.h"
+#include "wire/unknown_fields.h"
 
 #include <stdlib.h>
 
@@ -99,7 +99,7 @@ enum wire_fault wire_args_read(const struct ff_struct *s, struct ff_str body, st
   if (has_size(s)) memcpy(values, &s->size, sizeof s->size);
   set_usual_grace(s, values);
   if (values_parse_json_noting(s, values, object, arena, &odd, e) != FF_OK) return WIRE_SHAPE;
-  if (odd) *ignored = meant_ignored(s, object, arena);
+  if (odd && wire_reject_unknown(s, object, arena, e) != FF_OK) return WIRE_SHAPE;
   *args = values;
   return WIRE_FINE;
 }

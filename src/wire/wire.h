@@ -19,7 +19,7 @@ enum wire_fault {
   WIRE_SHAPE   /* JSON, but not these arguments: 422, error->field is the path (HT-6) */
 };
 /* Reads the JSON of arguments into a struct of the arena, its size set; members point into the arena
- * and into `body`. *ignored: those that mean nothing, with commas between them (meant.h). */
+ * and into `body`. Unknown fields are rejected, so *ignored is always absent. */
 enum wire_fault wire_args_read(const struct ff_struct *, struct ff_str body, struct arena *,
                                void **args, struct ff_str *ignored, struct ff_error *) MUST_USE;
 /* The first half of it: JSON that is an object. */

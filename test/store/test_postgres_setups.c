@@ -646,7 +646,7 @@ static void slow_statements_add_up(void **state) {
   struct ff_submit_args args = FF_ARGS(submit);
   for (size_t i = 0; i < sizeof payload; i++) payload[i] = (char)random_u64();
   args.lane_id = args.idempotency_key = TEXT_LIT("lane");
-  args.policy = TEXT_LIT("{\"x\":0}");
+  args.policy = TEXT_LIT("{\"priority\":0}");
   args.input_payload = (struct ff_bytes){payload, sizeof payload};
   int64_t since = clock_monotonic_us();
   assert_fine(ff_submit(engine, &args, NULL, &error));

@@ -62,7 +62,7 @@ static void put_work_under_way(void) {
   char handle[1024], body[2048];
   secret_count = 0;
   claim(SUSPENDED, handle, sizeof handle);
-  snprintf(body, sizeof body, "{%s,\"frame_type\":\"f\",\"payload\":\"eA==\"}", handle);
+  snprintf(body, sizeof body, "{%s,\"frame_type\":\"f\",\"bytes\":\"eA==\"}", handle);
   assert_ask("POST /v1/ops/append_frame", AS(TOKEN), body, 200, NULL);
   snprintf(body, sizeof body,
            "{%s,\"suspension_id\":\"01234567-89ab-7cde-8f00-0000000000a0\",\"waitpoints\":[{"
@@ -195,10 +195,7 @@ static void overriding(void **state) {
   world.log = (struct log){.out = tmpfile()};
   for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
     snprintf(line, sizeof line, "POST /v1/ops/%s_execution", ends[i]);
-    assert_ask(line, AS(WORKER),
-               "{\"execution_id\":\"" HELD
-               "\",\"source\":\"operator_override\","
-               "\"failure_reason\":\"r\",\"failure_category\":\"c\"}",
+    assert_ask(line, AS(WORKER), "{\"execution_id\":\"" HELD "\",\"source\":\"operator_override\"}",
                403, "lacks the scope admin");
   }
   assert_ask("POST /v1/ops/read_execution_state", AS(READER), "{\"execution_id\":\"" HELD "\"}",

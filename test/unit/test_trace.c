@@ -383,7 +383,7 @@ static void send_one(const char *path, enum metric counted) {
 
 static void sending(void **state) {
   (void)state;
-  send_one("/v1/ops/server_time_ms", METRIC_spans_exported);
+  send_one("/v1/admin/prepare", METRIC_spans_exported);
   send_one("/v1/traces", METRIC_spans_dropped);
   export_stop(NULL);
 }

@@ -206,7 +206,9 @@ static void bad_arguments(void **state) {
   assert_fault("{\"items\":[{\"input_payload\":[1,256]}]}", WIRE_SHAPE, "items[0].input_payload");
   assert_fault("{\"items\":[{\"tags\":null}]}", WIRE_SHAPE, "items[0].tags");
   assert_fault("{\"items\":[7]}", WIRE_SHAPE, "items[0]");
-  assert_fault("{\"unknown\":1,\"items\":[{\"policy_json\":[],\"lane_id\":null}]}", WIRE_FINE, "");
+  assert_fault("{\"unknown\":1,\"items\":[]}", WIRE_SHAPE, "unknown");
+  assert_fault("{\"items\":[{},{\"policy_json\":[]}]}", WIRE_SHAPE, "items[1].policy_json");
+  assert_fault("{\"unknown\":null,\"items\":[{\"lane_id\":null}]}", WIRE_FINE, "");
 }
 
 /* The arguments {"NUMBER":7,"HAS":SAID}; what HAS is then. */

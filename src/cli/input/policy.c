@@ -1,7 +1,7 @@
 /*
  * A policy that somebody wrote by hand: a member that does not exist is refused, for it would do nothing.
  *
- * The engine ignores such members (HT-7) and judges all others.
+ * The engine rejects such fields too, but this check lists the valid names, and needs no store.
  */
 #include "cli/args.h"
 #include "cli/output/out.h"

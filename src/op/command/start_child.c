@@ -3,6 +3,7 @@
  */
 #include "op/child/child.h"
 #include "op/create/run_create.h"
+#include "op/execution/policy_fields.h"
 #include "op/execution/task_and_queue.h"
 #include "op/retry/child_resume.h"
 #include "op/step/open_steps.h"
@@ -29,6 +30,7 @@ static enum ff_rc start_prepare(const struct op_config *config, const void *args
                                               .policy = a->policy};
   enum run_origin origin = a->inherit ? ORIGIN_CHILD : ORIGIN_LOW_LEVEL_CHILD;
   TRY(create_check(config, origin, &p->args, &p->create, arena, e));
+  TRY(policy_reject_unknown(a->policy, arena, e));
   struct task_options options = {a->limits, a->extra_limits, a->share, a->definition, a->trace};
   return task_options_prepare(&options, &p->create, arena, e);
 }

@@ -13,6 +13,7 @@
 #include "op/create/submission.h"
 #include "op/create/submit.h"
 #include "op/execution/expiry.h"
+#include "op/execution/policy_fields.h"
 #include "op/execution/policy_record.h"
 #include "op/execution/rewrite.h"
 #include "op/execution/tag_rows.h"
@@ -99,7 +100,8 @@ static enum ff_rc create_prepare(const struct op_config *config, const void *arg
   const struct ff_create_execution_args *a = args;
   struct create_prep *p = prep;
   TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, &p->id, e));
-  return create_check(config, ORIGIN_LOW_LEVEL, a, p, arena, e);
+  TRY(create_check(config, ORIGIN_LOW_LEVEL, a, p, arena, e));
+  return policy_reject_unknown(a->policy, arena, e);
 }
 
 static struct key_name name_of_key(const struct ff_create_execution_args *a,

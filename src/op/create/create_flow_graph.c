@@ -6,6 +6,7 @@
  */
 #include "op/create/create.h"
 #include "op/create/run_create.h"
+#include "op/execution/policy_fields.h"
 #include "op/flow/edge.h"
 #include "op/task/task.h"
 
@@ -124,6 +125,7 @@ static enum ff_rc check_members(const struct op_config *config,
                                                 .delay_until = from->delay_until,
                                                 .deadline_at = from->deadline_at};
     TRY(at_member(create_check(config, ORIGIN_LOW_LEVEL, &m->args, &m->create, arena, e), i, e));
+    TRY(at_member(policy_reject_unknown(from->policy, arena, e), i, e));
     m->create.id = (struct exec_id){p->flow.partition, member_id(p->flow.uuid, i)};
     TRY(at_member(edge_policy_parse(from->edge_policy, arena, &m->policy, e), i, e));
   }

@@ -9,11 +9,8 @@
 #define OP_CREATE_DEBOUNCE_OPTIONS_H
 
 #include "op/create/create.h"
+#include "op/execution/policy_fields.h"
 #include "op/task/inherit.h"
-
-/* An internal field of the policy. It has the INHERITS bits of the options that the submitter only
- * copied from its task. Such a copy doesn't replace a value that an earlier submission chose. */
-#define POLICY_TASK_DEFAULTS "task_defaults"
 
 /* Adds the options that the run keeps to `args` and `prep`. */
 enum ff_rc debounce_keep_options(struct tx *tx, const struct execution *run,

@@ -11,6 +11,7 @@
 #include "op/audit/audit.h"
 #include "op/create/supersede.h"
 #include "op/execution/expiry.h"
+#include "op/execution/policy_fields.h"
 #include "op/execution/status.h"
 #include "op/execution/task_and_queue.h"
 #include "op/limit/run_status.h"
@@ -305,5 +306,13 @@ static enum ff_rc submit_run(struct tx *tx, const void *args, const void *prep, 
   return return_existing(&s, holder, result);
 }
 
-const struct op_code op_code_submit = {sizeof(struct submit_prep), submit_prepare, submit_declare,
+/* submit_prepare alone also serves the stored arguments of a signal with start. */
+static enum ff_rc prepare_call(const struct op_config *config, const void *args, void *prep,
+                               struct arena *arena, struct ff_error *e) {
+  const struct ff_submit_args *submit = args;
+  TRY(submit_prepare(config, args, prep, arena, e));
+  return policy_reject_unknown(submit->policy, arena, e);
+}
+
+const struct op_code op_code_submit = {sizeof(struct submit_prep), prepare_call, submit_declare,
                                        submit_run};

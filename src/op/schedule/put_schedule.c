@@ -6,6 +6,7 @@
  */
 #include "base/lines.h"
 #include "op/values/encrypted.h"
+#include "op/execution/policy_fields.h"
 #include "op/execution/task_and_queue.h"
 #include "op/schedule/schedule.h"
 #include "op/task/limit_by.h"
@@ -47,6 +48,7 @@ static enum ff_rc check_runs(const struct op_config *config, const struct ff_put
                                           .policy = a->policy};
   struct create_prep create = {.id = {0}};
   TRY(create_check(config, ORIGIN_SCHEDULE, &args, &create, arena, e));
+  TRY(policy_reject_unknown(a->policy, arena, e));
   if (a->extra_limits.count) {
     struct task_options options = {.extra_limits = a->extra_limits};
     TRY(task_options_prepare(&options, &create, arena, e));

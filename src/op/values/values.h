@@ -73,12 +73,12 @@ void values_parse_context(const struct json *object, const char *but, struct are
 enum ff_rc values_parse_field(const struct ff_struct *, const struct ff_field *, void *dst_struct,
                               struct ff_str text, struct arena *, struct ff_error *) MUST_USE;
 /* Sets every member a JSON object names; null means absent but for sets, maps, lists and words (HT-7),
- * unknown keys are ignored (CV-6). A number sets the `has_…` before it, unless the object has that,
+ * unknown keys are ignored. A number sets the `has_…` before it, unless the object has that,
  * too. Bytes: base64 or an array of octets. The error's field is the path of the member:
  * `items[3].tags`. */
 enum ff_rc values_parse_json(const struct ff_struct *, void *dst_struct, const struct json *object,
                              struct arena *, struct ff_error *) MUST_USE;
-/* The same. *odd: it has a member that its struct does not know, or a policy, in which there may be one. */
+/* The same. *odd: it has a member that its struct does not know. */
 enum ff_rc values_parse_json_noting(const struct ff_struct *, void *dst_struct,
                                     const struct json *object, struct arena *, bool *odd,
                                     struct ff_error *) MUST_USE;

@@ -166,8 +166,10 @@ static enum ff_rc json_object(const struct reader *r, const struct ff_struct *s,
   uint32_t next = 0;
   for (const struct json *member = object->first; member; member = member->next) {
     const struct ff_field *f = field_from(s, next, member->key);
-    if (!f || f->words == FF_FIELD_POLICY) note_odd(r);
-    if (!f) continue;
+    if (!f) {
+      note_odd(r);
+      continue;
+    }
     next = (uint32_t)(f - s->fields) + 1;
     if (member->type == JSON_NULL && may_be_null(f->type)) continue;
     if (is_encoded_text(f, object, member)) {

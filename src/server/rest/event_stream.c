@@ -42,9 +42,8 @@ static void end_with(struct connection *c, const char *name) {
 }
 
 static void events_begin(struct connection *c, struct ff_str body) {
-  struct ff_str ignored;
   void *args;
-  if (!named_route_parse(c, body, &args, &ignored) || !request_admit(c, args, ignored)) return;
+  if (!named_route_parse(c, body, &args) || !request_admit(c, args, TEXT_LIT(""))) return;
   c->stream = heap_zalloc(sizeof *c->stream);
   buffer_init(&c->stream->position);
   const struct ff_field *after = values_field(c->request.op->args, TEXT_LIT("after"));
@@ -59,10 +58,9 @@ static void events_begin(struct connection *c, struct ff_str body) {
 }
 
 static void events_flushed(struct connection *c) {
-  struct ff_str ignored;
   void *args;
   /* The path and the query were fine before. */
-  INVARIANT(named_route_parse(c, (struct ff_str){NULL, 0}, &args, &ignored));
+  INVARIANT(named_route_parse(c, (struct ff_str){NULL, 0}, &args));
   go_on_from(c, args);
   request_call(c, args);
   arena_reset(&c->loop->arena);

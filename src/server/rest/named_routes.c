@@ -10,8 +10,7 @@ static const struct ff_operation *operation_of(const struct route *route) {
   return ff_operation_find(ff_text(route->op));
 }
 
-bool named_route_parse(struct connection *c, struct ff_str body, void **args,
-                       struct ff_str *ignored) {
+bool named_route_parse(struct connection *c, struct ff_str body, void **args) {
   struct request *r = &c->request;
   const struct route *route = r->route_data;
   struct route_problem problem;
@@ -27,14 +26,12 @@ bool named_route_parse(struct connection *c, struct ff_str body, void **args,
   }
   r->route_data = route;
   r->op = operation_of(route);
-  *ignored = problem.ignored;
   return true;
 }
 
 static void begin_call(struct connection *c, struct ff_str body) {
-  struct ff_str ignored;
   void *args;
-  if (named_route_parse(c, body, &args, &ignored) && request_admit(c, args, ignored))
+  if (named_route_parse(c, body, &args) && request_admit(c, args, TEXT_LIT("")))
     request_call(c, args);
 }
 

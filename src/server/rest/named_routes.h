@@ -11,8 +11,7 @@ bool named_route_find(struct connection *, struct ff_str method, struct ff_str p
                       enum route_limit *limit) MUST_USE;
 
 /* Parses the request's arguments into the loop's arena. If they are invalid, it responds. */
-bool named_route_parse(struct connection *, struct ff_str body, void **args,
-                       struct ff_str *ignored) MUST_USE;
+bool named_route_parse(struct connection *, struct ff_str body, void **args) MUST_USE;
 
 /* The handlers of the routes that respond with server-sent events (event_stream.c). */
 extern const struct endpoint named_stream_endpoint;

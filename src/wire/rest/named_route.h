@@ -35,7 +35,6 @@ struct route_request {
 struct route_problem {
   int status;            /* 400 or 422 */
   enum wire_fault fault; /* of the body */
-  struct ff_str ignored; /* unknown fields of the body, which are not an error (meant.h) */
   struct ff_error error;
 };
 /* Parses the arguments into the arena, or fills in the problem and returns false. *route becomes

@@ -9,10 +9,11 @@
  */
 #include "base/ids/ids.h"
 #include "base/json/json.h"
+#include "op/execution/policy_fields.h"
 #include "op/op.h"
 #include "op/values/values.h"
-#include "wire/meant.h"
 #include "wire/rest/route_impl.h"
+#include "wire/unknown_fields.h"
 
 #include <stdlib.h>
 
@@ -408,7 +409,31 @@ static bool is_read(const struct gathering *g, struct ff_str name) {
   return false;
 }
 
-static void note_ignored(struct gathering *g, const struct json *object) {
+/* The routes of the reference's server that take a body. Its clients may send any other field (HT-7). */
+static bool ignores_unknown_fields(const struct route *route) {
+  static const char *const paths[] = {
+      "/v1/executions",             "/v1/executions/{id}/cancel",
+      "/v1/executions/{id}/signal", "/v1/executions/{id}/priority",
+      "/v1/executions/{id}/reclaim", "/v1/workers/{worker_id}/claim",
+      "/v1/flows",                  "/v1/flows/{id}/members",
+      "/v1/flows/{id}/cancel",      "/v1/flows/{id}/edges",
+      "/v1/flows/{id}/edges/apply", "/v1/budgets",
+      "/v1/budgets/{id}/usage",     "/v1/quotas",
+      "/v1/admin/rotate-waitpoint-secret"};
+  for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+    if (strcmp(route->path, paths[i]) == 0) return true;
+  return false;
+}
+
+/* The engine would reject them. */
+static void remove_unknown_policy_fields(struct gathering *g) {
+  const struct ff_field *f = values_field(g->args, TEXT_LIT("policy"));
+  if (!f || f->words != FF_FIELD_POLICY) return;
+  struct ff_str *policy = (void *)((char *)g->values + f->offset);
+  *policy = policy_remove_unknown(*policy, g->arena);
+}
+
+static bool has_only_known_fields(struct gathering *g, const struct json *object) {
   struct json rest = *object;
   const struct json **link = &rest.first;
   for (const struct json *m = object->first; m; m = m->next) {
@@ -418,7 +443,7 @@ static void note_ignored(struct gathering *g, const struct json *object) {
     link = &copy->next;
   }
   *link = NULL;
-  g->problem->ignored = meant_ignored(g->args, &rest, g->arena);
+  return wire_reject_unknown(g->args, &rest, g->arena, &g->problem->error) == FF_OK;
 }
 
 static bool take_body(struct gathering *g, const struct json *body) {
@@ -436,7 +461,8 @@ static bool take_body(struct gathering *g, const struct json *body) {
   if (values_parse_json_noting(g->args, g->values, &object, g->arena, &odd, e) != FF_OK ||
       !route_check_ids(g->args, g->values, &object, e))
     return body_refused(g, WIRE_SHAPE);
-  if (odd) note_ignored(g, &object);
+  if (ignores_unknown_fields(g->route)) remove_unknown_policy_fields(g);
+  else if (odd && !has_only_known_fields(g, &object)) return body_refused(g, WIRE_SHAPE);
   const struct ff_field *fence = values_field(g->args, TEXT_LIT("fence"));
   if (fence && fence->type == FF_FIELD_STRUCT && !json_member(&object, "fence") &&
       values_parse_json(fence->fields, (char *)g->values + fence->offset, &object, g->arena, e) !=

@@ -90,7 +90,7 @@ def check_only_finance_answers(api: Api, run: str, key: str, task: str) -> None:
             (f"runs/{run}/approve", {"name": "pay", "by": actor(FINANCE)}),
             (f"runs/{run}/approve", {"reject": True}),
             (f"runs/{run}/signals/pay", "yes"),
-            ("ops/send_signal", {"execution_id": run, "name": "pay", "actor": actor(FINANCE)}),
+            ("ops/send_signal", {"execution_id": run, "name": "pay", "sender": actor(FINANCE)}),
             ("runs", start),
         ]:
             status, error = api.request(path, body, token)

@@ -213,17 +213,36 @@ wait "$server" || fail "the server ended with $?: $(tail -n 20 log)"
 start_server --store-url "sqlite:$work/a.db"
 export FF_URL="http://127.0.0.1:$port"
 
-# ---- the older routes still work, and list the fields that they ignore ----
-curl -sSi "$FF_URL/v1/ops/submit" -H 'Content-Type: application/json' \
-  -d '{"lane_id": "q", "kind": 1, "policy": "{\"retry_policy\": {\"retries\": 1}}"}' >out
-has out 'HTTP/1.1 200 OK'
-has out 'X-Ignored-Members: kind,policy.retry_policy.retries'
-curl -sSi "$FF_URL/v1/submit" -H 'Content-Type: application/json' -d '{"lane_id": "q"}' >out
-hasnt out X-Ignored
-curl -sSi "$FF_URL/v1/budgets" -H 'Content-Type: application/json' \
-  -d '{"budget_id": "550e8400-e29b-41d4-a716-446655440000", "dimensions": ["t"], "hard_limits": [9], "soft_limits": [0]}' >out
-has out 201
-hasnt out X-Ignored
+# ---- the low-level routes reject unknown fields ----
+post_json() { curl -sSi "$FF_URL/v1/$1" -H 'Content-Type: application/json' -d "$2" >out; }
+post_json ops/trim_retention '{"queue": "q", "retention_ms": 1}'
+has out 'HTTP/1.1 422'
+has out 'queue: unknown field'
+post_json submit '{"lane": "q"}'
+has out 'lane: unknown field; did you mean `lane_id`?'
+post_json ops/submit '{"lane_id": "q", "policy": {"retry_policy": {"retries": 1}}}'
+has out 'retry_policy.retries:unknown'
+# The Rust SDK sends the trait's structs whole, but a field that it also renames can't stand alone.
+uuid=550e8400-e29b-41d4-a716-44665544000
+post_json ops/create_execution '{"execution_id": "{fp:1}:'$uuid'1", "execution_deadline_at": 4102444800000}'
+has out 'execution_deadline_at: unknown field'
+post_json ops/create_execution '{"execution_id": "{fp:1}:'$uuid'1", "now": 1, "partition_id": 1,
+  "execution_deadline_at": 4102444800000, "deadline_at": 4102444800000}'
+has out Created
+# The reference's routes ignore them, also in a policy.
+post_json executions '{"execution_id": "{fp:1}:'$uuid'2", "colour": 1,
+  "policy": {"colour": 1, "retry_policy": {"retries": 1, "max_retries": 7}}}'
+has out 'HTTP/1.1 201'
+post_json executions '{"execution_id": "{fp:1}:'$uuid'3", "policy": {"colour": 1, "retry_policy": {"max_retries": "x"}}}'
+has out 'retry_policy.max_retries:not_integer'
+post_json budgets '{"budget_id": "'$uuid'0", "dimensions": ["t"], "hard_limits": [9], "soft_limits": [0], "colour": 1}'
+has out 'HTTP/1.1 201'
+
+# ---- an error for a size names the limit ----
+curl -sSi "$FF_URL/healthz" -H "X-Filler: $(printf '%17000s' x | tr ' ' x)" >out
+has out 'the limit is 16 KiB'
+head -c 67108865 /dev/zero | "$FF" submit mail --payload - 2>err && fail 'an oversized input was accepted'
+has err 'exceeds the limit of 64 MiB'
 
 # ---- tokens ----
 for name in read submit work; do

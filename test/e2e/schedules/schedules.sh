@@ -99,5 +99,5 @@ has out 'does not exist'
 start_server --store-url memory:
 status=$(curl -s -o out -w '%{http_code}' -X PUT -H 'Content-Type: application/json' "127.0.0.1:$port/v1/schedules/z" \
   -d '{"expression":"@daily","timezone":"Europe/Berlin"}')
-equal "$status" 400
+equal "$status" 422
 has out timezone
