@@ -154,6 +154,8 @@ if(NOT FF_FUZZ)
           "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}:${CMAKE_SOURCE_DIR}/bench:${CMAKE_SOURCE_DIR}/sdk/python")
       endif()
     endforeach()
+    ff_test(e2e/rival_retries_large e2e env PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}
+      python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/e2e/recovery/rival_retries.py 10000)
     set_property(TEST e2e/limited_teams e2e/limited_tokens APPEND PROPERTY ENVIRONMENT FF_DEV_MODE=1)
     file(GLOB examples CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/examples/*.c)
     foreach(example ${examples})

@@ -440,7 +440,9 @@ FF_OPERATION(wait_children, .summary = "Releases a run until its children in the
  * when it was cancelled already. Errors: execution_not_found, execution_not_active (ended otherwise), invalid_input
  * `fence_required`/`partial_fence_triple`, lease errors. With `ask` the handler hears of it and ends by itself, after
  * steps that clean up: its calls on steps tell the reason as cancel_asked, and a wait in a step is over. outcome
- * cancellation_scheduled; cancelled when no worker has begun it yet, or it is suspended. */
+ * cancellation_scheduled; cancelled when no worker has begun it yet, or it is suspended.
+ * A cancellation dismisses the run. Without `source`, the call also dismisses a run that has already failed or timed
+ * out. The outcome is then cancelled, but the run keeps its state. */
 struct ff_cancel_execution_args {
   uint32_t size;
   struct ff_str execution_id, reason, source;
@@ -584,7 +586,8 @@ struct ff_run_warnings {
  * duplicate_run (another unfinished run has its key; the context has run_id).
  * Failed children are resumed when the handler starts them again. Steps that an after_failure handler has undone run
  * again with new idempotency keys. If that handler or one of its undos is unfinished, the error is
- * replay_not_allowed. */
+ * replay_not_allowed.
+ * A start time that is still in the future is kept, and a deadline that is a duration restarts. */
 struct ff_replay_execution_args {
   uint32_t size;
   struct ff_str execution_id;
@@ -593,8 +596,8 @@ struct ff_replay_execution_args {
   bool keep;  /* clears none: a failed one fails again, at once */
   struct ff_str request_id; /* up to 128 bytes; repeating the run's latest replay with it changes nothing */
   struct ff_str source_identity; /* the name to record in the event, up to 512 bytes; not verified */
-  /* Marks a bulk retry, which skips dismissed runs and unsafe plans. The error's context then has `reason`, as in
-   * preview_retry. */
+  /* Marks a bulk retry, which skips unsafe plans and runs that are no longer wanted. The error's context then has
+   * `reason`, as in preview_retry. */
   bool skip_replaced;
   size_t reserved; /* leave it 0 */
   /* Ignores max_replay_count, also in the children that the retry resumes. Outside a bulk retry, it also overrides a
@@ -604,8 +607,11 @@ struct ff_replay_execution_args {
   bool failed_steps FF_OMIT_EMPTY;    /* clears only failed, interrupted and undone steps, also in children */
   bool skip_abandoned FF_OMIT_EMPTY;  /* has no effect */
   size_t reserved3;                  /* leave it 0 */
-  bool skip_expired FF_OMIT_EMPTY;   /* skip a run that expired before it started */
-  bool keep_start FF_OMIT_EMPTY; /* a run that ended before its start time waits for that time again */
+  bool skip_expired FF_OMIT_EMPTY, keep_start FF_OMIT_EMPTY; /* have no effect */
+  size_t reserved4;                                          /* leave it 0 */
+  /* A retry sets both of these fields, and a rerun sets only the second. They fail with replay_not_allowed. */
+  bool reject_completed FF_OMIT_EMPTY; /* rejects a completed run, even with `force` */
+  bool reject_unwanted FF_OMIT_EMPTY;  /* requires `force` after any dismissal, or a deadline date that has passed */
 };
 struct ff_replay_execution_result {
   struct ff_memory *memory;
@@ -617,7 +623,8 @@ FF_OPERATION(replay_execution, .summary = "Retries a failed run or reruns a fini
              .outcomes = "replayed", .route = "run");
 
 /* Removes ended executions whose retention is over, oldest first. lane empty = every lane;
- * namespace absent = any. outcome ok, count = how many were removed. */
+ * namespace absent = any. outcome ok, count = how many were removed.
+ * A run that has failed or timed out keeps its normal retention, unless it is dismissed. */
 struct ff_trim_retention_args {
   uint32_t size;
   struct ff_str partition; /* `{fp:N}`; absent = all */

@@ -124,6 +124,8 @@ struct ff_preview_retry_args {
   bool failed_steps FF_OMIT_EMPTY, skip_replaced FF_OMIT_EMPTY, skip_abandoned FF_OMIT_EMPTY;
   size_t reserved3; /* leave it 0 */
   bool skip_expired FF_OMIT_EMPTY, keep_start FF_OMIT_EMPTY;
+  size_t reserved4; /* leave it 0 */
+  bool reject_completed FF_OMIT_EMPTY, reject_unwanted FF_OMIT_EMPTY;
 };
 struct ff_preview_retry_result {
   struct ff_memory *memory;

@@ -28,6 +28,7 @@ extern "C" {
  *
  * Outcomes and errors: the same as create_execution. With `join`, the call can also fail with flow_not_found or
  * flow_already_terminal. If on_conflict is `reject`, it can fail with duplicate_run, whose context includes run_id.
+ * It also fails with duplicate_run if a cancelled run with a different input holds the key.
  */
 struct ff_submit_args {
   uint32_t size;

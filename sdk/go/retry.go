@@ -7,20 +7,21 @@ type RetryOptions struct {
 	FromStep, FromKey string // repeats this step and the steps that started after it
 	Fresh             bool   // repeats all steps
 	Keep              bool   // also keeps failed steps, so that the task function handles the same errors again
-	Force             bool   // overrides a dismissal, a risky retry and the limit of ten retries; with Fresh, also skips a failed undo
+	Force             bool   // overrides a dismissal, a past deadline, a risky retry and the limit of ten retries; with Fresh, also skips a failed undo
 	FailedSteps       bool   // repeats only the failed, interrupted and undone steps, and keeps the steps after them
-	KeepStart         bool   // waits for the start time again if it is still in the future
+	Rerun             bool   // also accepts a run that has completed, and runs it again
+	KeepStart         bool   // has no effect
 }
 
 func (o RetryOptions) fields() map[string]any {
 	return map[string]any{
 		"from_step": o.FromStep, "from_key": o.FromKey, "fresh": o.Fresh, "keep": o.Keep,
-		"force": o.Force, "failed_steps": o.FailedSteps, "keep_start": o.KeepStart,
+		"force": o.Force, "failed_steps": o.FailedSteps, "rerun": o.Rerun,
 	}
 }
 
-// Retry starts a finished run again, and logs the server's warnings about that. With nil options, it reuses all completed
-// steps that no failure handler has undone.
+// Retry starts an unsuccessful run again, and logs the server's warnings about that. With nil options, it reuses all
+// completed steps that no failure handler has undone. A completed run needs the option Rerun.
 func (r *Run[Out]) Retry(ctx context.Context, options *RetryOptions) error {
 	var response struct{ Warnings []RunWarning }
 	fields := orZero(options).fields()
@@ -43,7 +44,7 @@ type RetryPreview struct {
 	Fresh    bool
 
 	FailedSteps bool   `json:"failed_steps"` // that option is a better choice than FromStep
-	Reason      string // why the retry needs Force, such as "manual"; otherwise empty
+	Reason      string // why the retry needs Force or Rerun, such as "manual" or "completed"; otherwise empty
 }
 
 // PreviewRetry describes what [Run.Retry] would do with these options, and changes nothing.

@@ -77,6 +77,8 @@ func TestHandlerUndoesEveryKeyOrNothing(t *testing.T) {
 		equal(t, strings.Count(keys.String(), ", ")+1, writes)
 		equal(t, strings.Count(keys.String(), keys.String()[:32]), 1)
 		equal(t, len(must(run.Describe(t.Context())).Warnings), 0)
+		matches(t, run.Retry(t.Context(), nil), nil, "has completed")
+		check(run.Retry(t.Context(), &ff.RetryOptions{Rerun: true}))
 	}
 }
 

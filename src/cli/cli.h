@@ -44,7 +44,7 @@ struct cli_option {
   const char *name;
   char letter;
   const char *value;
-  const char *help;
+  const char *help; /* NULL hides an option that is accepted, but has no effect */
 };
 
 /* An option can have two spellings, such as --queue and --lane, and its row may use either. These
@@ -134,7 +134,8 @@ extern const struct cli_verb cli_verb_submit, cli_verb_get, cli_verb_list, cli_v
     cli_verb_audit, cli_verb_publish, cli_verb_published, cli_verb_dismiss;
 extern const struct cli_verb cli_verb_block, cli_verb_unblock, cli_verb_reclaim, cli_verb_scanners,
     cli_verb_capabilities, cli_verb_config, cli_verb_schema, cli_verb_export, cli_verb_import,
-    cli_verb_compact, cli_verb_retry, cli_verb_logs, cli_verb_mcp, cli_verb_open, cli_verb_ready;
+    cli_verb_compact, cli_verb_retry, cli_verb_rerun, cli_verb_logs, cli_verb_mcp, cli_verb_open,
+    cli_verb_ready;
 
 /* `ff bench`; bench/ defines it. */
 int cli_bench(struct cli *cli, int argc, char **argv);

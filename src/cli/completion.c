@@ -7,6 +7,7 @@
 
 static void print_options_of(const struct cli_option *options) {
   for (size_t i = 0; options && options[i].name; i++) {
+    if (!options[i].help) continue;
     printf("--%s ", cli_option_name(&options[i]));
     if (cli_option_alias(&options[i])) printf("--%s ", cli_option_alias(&options[i]));
   }
@@ -78,6 +79,7 @@ static void zsh_option(const struct cli_option *option, const char *name) {
 
 static void zsh_options(const struct cli_option *options) {
   for (size_t i = 0; options && options[i].name; i++) {
+    if (!options[i].help) continue;
     zsh_option(&options[i], cli_option_name(&options[i]));
     if (cli_option_alias(&options[i])) zsh_option(&options[i], cli_option_alias(&options[i]));
   }
@@ -123,6 +125,7 @@ static void fish_text(const char *text) {
 
 static void fish_options(const char *condition, const struct cli_option *options) {
   for (size_t i = 0; options && options[i].name; i++) {
+    if (!options[i].help) continue;
     printf("complete -c ff %s -l %s", condition, cli_option_name(&options[i]));
     if (cli_option_alias(&options[i])) printf(" -l %s", cli_option_alias(&options[i]));
     if (options[i].letter) printf(" -s %c", options[i].letter);

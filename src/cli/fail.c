@@ -73,7 +73,8 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
     return "by default, `ff retry RUN` repeats the failed steps. Use --from STEP [--from-key KEY] "
            "to repeat a step and all later steps, --fresh to repeat all steps, or --keep to repeat "
            "none";
-  if (code == FF_CODE_replay_not_allowed && ff_error_context_get(error, "reason"))
+  const char *reason = ff_error_context_get(error, "reason");
+  if (code == FF_CODE_replay_not_allowed && reason && strcmp(reason, "completed") != 0)
     return "check the plan with `ff retry RUN --dry-run`, and use --force to retry the run anyway";
   switch (code) {
   case FF_CODE_timeout:
@@ -160,13 +161,17 @@ static bool is_shown_whole(const char *value) {
   return strlen(value) + 1 < sizeof((struct ff_error_context){0}).value;
 }
 
+static bool is_retry_or_rerun(const struct cli *cli) {
+  return cli->verb == &cli_verb_retry || cli->verb == &cli_verb_rerun;
+}
+
 /* The replay that a refusal suggests, to be copied. */
 static void print_replay(const struct cli *cli, const char *id, const struct ff_error *error,
                          unsigned long count) {
   const char *step = ff_error_context_get(error, "from_step");
   const char *key = ff_error_context_get(error, "from_key");
   char quoted[3][300], line[1000], shown[FF_ID_MAX];
-  const char *verb = cli->verb && strcmp(cli->verb->name, "retry") == 0 ? "retry" : "replay";
+  const char *verb = is_retry_or_rerun(cli) ? cli->verb->name : "replay";
   if (id && ff_error_context_get(error, "fresh")) {
     snprintf(line, sizeof line, "    ff %s %s --fresh%s", verb,
              cli_quoted(cli_id(id, shown), quoted[0], sizeof quoted[0]),
@@ -186,11 +191,11 @@ static void print_replay(const struct cli *cli, const char *id, const struct ff_
   fputc('\n', stderr);
 }
 
-static void print_failed_steps(const char *id, unsigned long count) {
+static void print_failed_steps(const struct cli *cli, const char *id, unsigned long count) {
   char quoted[300], shown[FF_ID_MAX];
   fprintf(stderr, "    To repeat only %lu failed or undone step%s:\n",
           count, count == 1 ? "" : "s");
-  fputs("    ff retry ", stderr);
+  fprintf(stderr, "    ff %s ", cli->verb->name);
   print_clean(cli_quoted(cli_id(id, shown), quoted, sizeof quoted));
   fputs(" --failed-steps\n", stderr);
 }
@@ -198,12 +203,11 @@ static void print_failed_steps(const char *id, unsigned long count) {
 /* Prints the commands that a rejected retry suggests, the most suitable first. */
 static void print_retries(const struct cli *cli, const char *id, const struct ff_error *error) {
   const char *repeats = ff_error_context_get(error, "repeats"); /* "from_step=9 failed_steps=1" */
-  bool is_retry = cli->verb && strcmp(cli->verb->name, "retry") == 0;
-  bool has_counts = is_retry && id && repeats && strchr(repeats, '=');
+  bool has_counts = is_retry_or_rerun(cli) && id && repeats && strchr(repeats, '=');
   bool is_preferred = ff_error_context_get(error, "failed_steps") != NULL;
   unsigned long from_count = has_counts ? strtoul(strchr(repeats, '=') + 1, NULL, 10) : 0;
   unsigned long failed_count = has_counts ? strtoul(strrchr(repeats, '=') + 1, NULL, 10) : 0;
-  if (has_counts && is_preferred) print_failed_steps(id, failed_count);
+  if (has_counts && is_preferred) print_failed_steps(cli, id, failed_count);
   else if (has_counts)
     fprintf(stderr, "    --failed-steps repeats %lu, but is safe only if no step undid another.\n",
             failed_count);

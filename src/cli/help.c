@@ -23,6 +23,7 @@ static void print_options(FILE *out, const struct cli_option *options) {
   for (const struct cli_option *o = options; o && o->name; o++) {
     char letter[8] = "    ", left[64], help[512];
     const char *alias = cli_option_alias(o);
+    if (!o->help) continue;
     if (o->letter) snprintf(letter, sizeof(letter), "-%c, ", o->letter);
     snprintf(left, sizeof(left), "%s--%s%s%s", letter, cli_option_name(o), o->value ? " " : "",
              o->value ? o->value : "");

@@ -18,7 +18,8 @@
 static const struct cli_group groups[] = {
     {"Everyday commands",
      {&cli_verb_dev, &cli_verb_run, &cli_verb_submit, &cli_verb_work, &cli_verb_list, &cli_verb_get,
-      &cli_verb_why, &cli_verb_logs, &cli_verb_retry, &cli_verb_cancel, &cli_verb_doctor}},
+      &cli_verb_why, &cli_verb_logs, &cli_verb_retry, &cli_verb_rerun, &cli_verb_cancel,
+      &cli_verb_doctor}},
     {"Inspect runs",
      {&cli_verb_open, &cli_verb_search, &cli_verb_stats, &cli_verb_top, &cli_verb_wait,
       &cli_verb_result,

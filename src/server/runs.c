@@ -189,8 +189,8 @@ static void preview_retry(struct connection *c) {
                                        .force = retry->force,
                                        .failed_steps = retry->failed_steps,
                                        .skip_replaced = retry->skip_replaced,
-                                       .skip_expired = retry->skip_expired,
-                                       .keep_start = retry->keep_start};
+                                       .reject_completed = retry->reject_completed,
+                                       .reject_unwanted = retry->reject_unwanted};
   call(c, ACTING, "preview_retry", &args);
 }
 

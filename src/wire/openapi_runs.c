@@ -164,7 +164,7 @@ static void put_request(const struct run_route *r, struct buffer *out) {
                 ",\"%s_run\":{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{",
                 r->id);
   for (size_t at = 0; (m = run_member_next(r, &at));) {
-    if (m->place != RUN_BODY) continue;
+    if (m->place != RUN_BODY || !m->about) continue;
     struct ff_str name = run_member_name(m);
     buffer_printf(out, "%s\"" TEXT_FMT "\":", separator, TEXT_ARG(name));
     put_type(m, out);

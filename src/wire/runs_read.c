@@ -283,6 +283,7 @@ static bool set_yes(const struct reading *r, const struct run_member *m, const s
     r->out->dismissed = yes ? "dismissed" : "not_dismissed";
   } else if (in_query) r->out->without_input = no;
   else if (strcmp(m->name, "dry_run") == 0) r->out->dry_run = yes;
+  else if (strcmp(m->name, "rerun") == 0) *(bool *)argument_at(r, m->argument) = !yes;
   else *(*m->argument ? (bool *)argument_at(r, m->argument) : &r->out->reject) = yes;
   return yes || no || reject_type(r, m, "true or false", in_query ? v->text : v->raw);
 }
@@ -639,6 +640,10 @@ bool run_request_read(const struct run_route *route, struct ff_str path, struct 
     *(struct ff_str *)argument_at(&r, "name") =
         route_param(route->path, path, TEXT_LIT("name"), arena);
   if (route->name == RUN_request) out->wait_ms = REPLY_WAIT_MS;
+  if (route->name == RUN_retry || route->name == RUN_replay) {
+    struct ff_replay_execution_args *retry = out->args;
+    retry->reject_completed = retry->reject_unwanted = true;
+  }
   if (!take_query(&r, query)) return false;
   if (route->name == RUN_value) {
     struct ff_read_values_args *read = out->args;

@@ -82,9 +82,10 @@ RUN=$(ff submit resize --lane $lane --payload '{"id":7}' --policy '{"auto_reclai
 case $VERB in
 approve | signal) suspend 3 ;;
 token | resume | suspended) suspend 1 ;;
+retry) claim default && ff call fail "handle=$(held)" reason=down ;;
 revoke | leases) claim default ;;
 reclaim) claim images && ff revoke "$RUN" ;;
-attempts | result | wait | tail | logs | stream | summary | replay | retry | rerun | events | state)
+attempts | result | wait | tail | logs | stream | summary | replay | rerun | events | state)
   claim default
   ff call append_frame "handle=$(held)" bytes='{"at":1}' mode=summary patch_kind=json-merge-patch
   ff call complete "handle=$(held)" result_payload=done ;;

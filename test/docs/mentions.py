@@ -29,7 +29,8 @@ def unknown(verb: str, rest: str, common: str) -> list[str]:
     own = rest.partition(" -- ")[0]
     subcommand = [word for word in own.split()[:1] if not word.startswith("-")]  # an option would swallow --help
     known = OPTION.findall(common + help_of(verb) + help_of(verb, *subcommand))
-    return [option for option in OPTION.findall(own) if option not in known]
+    # The changelog also names options that are still accepted, but have no effect.
+    return [option for option in OPTION.findall(own) if option not in known and not help_of(verb, option)]
 
 
 def main() -> int:

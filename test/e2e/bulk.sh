@@ -77,6 +77,9 @@ bulk() { # on the target that FF_URL names
 
   # replay and priority
   expect 0 replay --lane images --newer 1h --yes
+  has err '0 of 3 replayed'
+  "$FF" list --lane images --state cancelled -o jsonl | jq -r .execution_id >ids
+  expect 0 replay --stdin --yes <ids
   has err '3 of 3 replayed'
   equal "$(count --state waiting --lane images)" 4
   expect 0 priority --lane images --tag customer=acme 77 --yes

@@ -104,12 +104,12 @@ has out 'not needed'
 expect 6 wait "$delayed"
 expect 0 replay "$delayed"
 expect 0 get "$delayed" -o json
-equal "$(json out '["public_state"]')" waiting
+equal "$(json out '["public_state"]')" delayed
 expect 0 cancel --lane default --yes
 expect 0 list --state cancelled -o jsonl
 equal "$(lines out)" 2 'cancelled by filter'
-expect 0 replay --lane default --state cancelled --yes -o json
-equal "$(json out '.__len__()')" 2
+expect 0 replay --lane default --state cancelled --yes
+has err '2 skipped: a cancellation has dismissed them'
 expect 0 cancel --lane nowhere --yes
 has err 'no matching runs'
 expect 0 lanes

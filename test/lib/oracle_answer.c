@@ -366,6 +366,10 @@ static bool operator_answer(struct oracle *o, const struct history_call *call, c
     case OP_cancel_execution:
       m = model_by_text(o, ARGS(cancel_execution)->execution_id);
       MUST(o, NULL, m, "cancelled nothing");
+      /* The cancellation of a run that has failed only dismisses it. */
+      if (RESULT(cancel_execution)->public_state == FF_public_state_failed ||
+          RESULT(cancel_execution)->public_state == FF_public_state_expired)
+        return true;
       return ended(o, m, 0, NULL, FF_terminal_outcome_cancelled);
     case OP_replay_execution:
       m = model_by_text(o, ARGS(replay_execution)->execution_id);

@@ -14,7 +14,7 @@ const calls = {
   unschedule: (name) => client.unschedule(name).then(() => []),
   publish: async (name, value, options) => [{ id: await client.publish(name, value, options) }],
   control: (id, command) => client.run(id)[command](),
-  retry: (id, fresh, force) => client.run(id).retry({ fresh, force }),
+  retry: (id, fresh, force, rerun) => client.run(id).retry({ fresh, force, rerun }),
   edit: (id, options) => client.run(id).edit(options),
 };
 

@@ -217,7 +217,8 @@ class Key:
             case "finished":
                 return not self.run.outcome
             case "resolved":
-                return not self.run.outcome or (self.run.outcome in FAILED and not self.run.dismissal)
+                awaits_retry = self.run.outcome in FAILED and not self.run.dismissal and not self.run.is_deleted
+                return not self.run.outcome or awaits_retry
             case int(hours):
                 return now < self.run.created_at + hours * HOUR
             case _:
@@ -349,6 +350,8 @@ class Model:
             self.features.add("reject")
             require(response.error and run.id in response.error, "one-holder", f"{run} has the key, got {response}")
             return
+        if self.is_rejected_correction(request, response):
+            return
         if self.is_repeated_delivery(request, response) or self.is_rejected_by_drain(request, response):
             return
         require(not response.error, "validation", f"{action.route} rejected a valid submission: {response.error}")
@@ -389,6 +392,21 @@ class Model:
         used |= {"signal_with_start": action.signal, "submit_many": len(action.programs) > 1, action.route: True}
         used |= {"start_at": action.start_at, "signal_key": action.signal_key}
         self.features.update(name for name, value in used.items() if value)
+
+    def cancelled_holder(self, request: Request) -> Run | None:
+        """The run that would make this submission fail, because every submission has another input."""
+        action, run = request.action, self.holder(request)
+        if action.route in SQL_ROUTES or action.on_conflict == "replace" or action.signal or action.debounce:
+            return None
+        is_cancelled = run and (run.outcome == "cancelled" or run.dismissal == "cancelled")
+        return run if is_cancelled and not run.is_deleted and run.outcome != "completed" else None
+
+    def is_rejected_correction(self, request: Request, response: Response) -> bool:
+        run = self.cancelled_holder(request)
+        if not run or "draining" in (response.error or ""):
+            return False
+        require(run.id in (response.error or ""), "one-holder", f"{run} is cancelled and has the key, got {response}")
+        return True
 
     def is_rejected_by_drain(self, request: Request, response: Response) -> bool:
         """A duplicate still returns its run. A debounced one may be rejected, because it can move the run."""
@@ -527,7 +545,8 @@ class Model:
         require(not run.awaits_handler(), "handler", f"{run} was retried before its handler finished")
         if run.needs_key():
             self.key_of(run.request).return_to(run, self.now)
-        run.outcome, run.due_at, run.is_retried, run.dismissal = None, self.now, True, None
+        run.due_at = self.now if run.has_started else max(run.due_at, self.now)
+        run.outcome, run.is_retried, run.dismissal = None, True, None
         run.expires_at = None
         run.is_discarded = run.may_be_superseded = run.is_replaced = run.is_parked = False
         run.saved = {name: result for name, result in run.saved.items() if name not in run.values_after_step}
@@ -558,10 +577,11 @@ class Model:
     def retry_all(self, task: str, outcomes: tuple[str, ...], listing: Listing) -> None:
         """If several selected runs need the same key, any of them may get it."""
         runs = [run for run in self.stored() if run.task == task and run.outcome in outcomes]
-        for run in filter(Run.is_dismissed, runs):
+        unwanted = [run for run in runs if run.is_dismissed() or run.outcome == "timed_out"]  # only by an expiry
+        for run in unwanted:
             self.features.add("withdrawn")
             require(listing[run.id]["status"] == run.outcome, "withdrawn", f"{run} was retried")
-        runs = [run for run in runs if not run.parent and not run.is_dismissed()]
+        runs = [run for run in runs if not run.parent and run not in unwanted]
         # The server may retry these runs in any order, so assume the order that blocks the fewest: first the runs that
         # hold their key until they finish, then those that hold it until they start, then those that don't need it.
         for run in sorted(runs, key=lambda run: (not run.needs_key(), unique_until(run.request.action) == "started")):
@@ -809,7 +829,7 @@ class Model:
         }
         promise = ("events" if run.is_listening else "signals") if status == "awaiting_signal" else "progress"
         require(reasons.get(status), promise, f"{run} has no reason to be {status} at {self.now}: {seen}")
-        if status == "scheduled" and not run.has_edited_start:
+        if status == "scheduled" and run.expires_at and not run.has_edited_start:
             run.set_expiry(seen["resumes_at"])  # moving a debounced run to another queue delays it by 1 ms
         if status == "paused" and not run.is_paused:
             self.features.add("pause")

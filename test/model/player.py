@@ -250,6 +250,8 @@ class Player:
             if action.route in history.SQL_ROUTES:
                 return  # the row would become a run at a time that the model can't predict
             del requests[1:]  # the routes report only one error for the whole call
+        if any(map(self.model.cancelled_holder, requests)):
+            del requests[1:]
         self.has_sql_rows |= action.route in history.SQL_ROUTES
         try:
             run_ids = self.routes[action.route].submit(self.prefix + action.task, requests)
@@ -375,9 +377,12 @@ class Player:
             if force := run.is_dismissed():
                 self.model.features.add("force")
                 with must_fail(run, "" if is_blocked else "needs force"):
-                    self.routes[action.route].retry(run.id, action.fresh, force=False)
+                    self.routes[action.route].retry(run.id, action.fresh, force=False, rerun=False)
+            if action.completed:
+                with must_fail(run, "" if is_blocked else "has completed"):
+                    self.routes[action.route].retry(run.id, action.fresh, force=True, rerun=False)
             with contextlib.suppress(Rejected) if is_blocked else must_succeed(run):
-                self.routes[action.route].retry(run.id, action.fresh, force)
+                self.routes[action.route].retry(run.id, action.fresh, force, action.completed)
                 self.model.retry(run, action.fresh)
                 self.model.features.add("fresh" if action.fresh else "rerun" if action.completed else "retry")
 

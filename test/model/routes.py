@@ -78,8 +78,8 @@ class Http(Route):
     def edit(self, run_id: str, changes: dict[str, Any]) -> None:
         self.deployment.request(f"/v1/runs/{run_id}/edit", changes)
 
-    def retry(self, run_id: str, fresh: bool, force: bool) -> None:
-        self.deployment.request(f"/v1/runs/{run_id}/retry", {"fresh": fresh, "force": force})
+    def retry(self, run_id: str, fresh: bool, force: bool, rerun: bool) -> None:
+        self.deployment.request(f"/v1/runs/{run_id}/retry", {"fresh": fresh, "force": force, "rerun": rerun})
 
     def schedule(self, name: str, cron: str, task: str, request: Request) -> None:
         fields = {"name": name, "cron": cron, "task": task, "input": input_of(request), "overlap": "allow"}
@@ -118,8 +118,8 @@ class CommandLine(Route):
             flags.append("--now" if delay == "0h" else f"--start-at={delay}")
         self.deployment.ff("edit", run_id, *flags)
 
-    def retry(self, run_id: str, fresh: bool, force: bool) -> None:
-        self.deployment.ff("retry", run_id, *["--fresh"] * fresh, *["--force"] * force)
+    def retry(self, run_id: str, fresh: bool, force: bool, rerun: bool) -> None:
+        self.deployment.ff("rerun" if rerun else "retry", run_id, *["--fresh"] * fresh, *["--force"] * force)
 
     def schedule(self, name: str, cron: str, task: str, request: Request) -> None:
         flags = [f"--payload={json.dumps(input_of(request))}", f"--tag=app.label={request.label}"]
@@ -169,8 +169,8 @@ class Python(Route):
         self.application.apps[1].find(run_id).edit(call=call, delay=changes.get("delay"))
 
     @rejecting(FlowFabricError)
-    def retry(self, run_id: str, fresh: bool, force: bool) -> None:
-        self.application.apps[1].find(run_id).retry(fresh=fresh, force=force)
+    def retry(self, run_id: str, fresh: bool, force: bool, rerun: bool) -> None:
+        self.application.apps[1].find(run_id).retry(fresh=fresh, force=force, rerun=rerun)
 
     def schedule(self, name: str, cron: str, task: str, request: Request) -> None:
         app = self.application.apps[1]
@@ -211,8 +211,8 @@ class TypeScript(Route):
     def edit(self, run_id: str, changes: dict[str, Any]) -> None:
         self.call("edit", run_id, changes)
 
-    def retry(self, run_id: str, fresh: bool, force: bool) -> None:
-        self.call("retry", run_id, fresh, force)
+    def retry(self, run_id: str, fresh: bool, force: bool, rerun: bool) -> None:
+        self.call("retry", run_id, fresh, force, rerun)
 
     def schedule(self, name: str, cron: str, task: str, request: Request) -> None:
         self.call("schedule", name, cron, task, input_of(request), {"overlap": "allow", **self.options(request)})

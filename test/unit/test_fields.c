@@ -148,7 +148,8 @@ static bool follows_reserved_field(const struct ff_struct *s, const struct ff_fi
   bool has_reserved = strcmp(s->name, "ff_replay_execution_args") == 0 ||
                       strcmp(s->name, "ff_preview_retry_args") == 0;
   return has_reserved && (strcmp(f->name, "force") == 0 || strcmp(f->name, "failed_steps") == 0 ||
-                          strcmp(f->name, "skip_expired") == 0);
+                          strcmp(f->name, "skip_expired") == 0 ||
+                          strcmp(f->name, "reject_completed") == 0);
 }
 
 /* Fields stand in the order of the struct and leave no hole but what the next one's alignment

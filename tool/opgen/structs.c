@@ -213,6 +213,9 @@ struct structure *use_struct(struct model *model, const char *name, const struct
     if (token_is(cursor, "size_t") && token_is(cursor->next, "reserved3") &&
         accept_sequence(model, &cursor, "size_t reserved3 ;"))
       continue;
+    if (token_is(cursor, "size_t") && token_is(cursor->next, "reserved4") &&
+        accept_sequence(model, &cursor, "size_t reserved4 ;"))
+      continue;
     if (token_accept(&cursor, "union")) {
       end = read_union(model, s, &cursor, end);
       continue;

@@ -13,17 +13,20 @@ export class ApiError extends Error {
   constructor(
     readonly status: number,
     message: string,
+    readonly code?: string,
+    readonly reason?: string,
   ) {
     super(message);
   }
 }
 
 async function errorFrom(response: Response): Promise<ApiError> {
-  type Body = { detail?: string; error?: string; context?: { field?: string } };
+  type Body = { detail?: string; error?: string; code?: string; context?: { field?: string; reason?: string } };
   const body = (await response.json().catch(() => ({}))) as Body;
   const detail = body.detail || body.error || `The server returned HTTP ${response.status}.`;
   const field = body.context?.field;
-  return new ApiError(response.status, field && !detail.includes(field) ? `${field}: ${detail}` : detail);
+  const message = field && !detail.includes(field) ? `${field}: ${detail}` : detail;
+  return new ApiError(response.status, message, body.code, body.context?.reason);
 }
 
 export async function request(path: string, options: RequestInit = {}): Promise<Response> {

@@ -23,8 +23,8 @@ export interface RetryOptions {
   failed_steps?: boolean;
   /** Marks a bulk retry, in which the server skips runs that are no longer wanted. */
   skip_replaced?: boolean;
-  skip_expired?: boolean;
-  keep_start?: boolean;
+  /** Without this option, the server rejects a run that has completed. */
+  rerun?: boolean;
 }
 
 type Parameters = URLSearchParams | Record<string, string>;

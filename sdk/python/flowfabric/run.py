@@ -416,9 +416,10 @@ class Run(Generic[R]):
         fresh: bool = False,
         force: bool = False,
         failed_steps: bool = False,
+        rerun: bool = False,
         keep_start: bool = False,
     ) -> None:
-        """Start a finished run again under the same ID. Completed steps are skipped, and failed steps run again.
+        """Start an unsuccessful run again under the same ID. Completed steps are skipped, and failed steps run again.
 
         Steps that the `after_failure` handler has undone run again too. The warnings of `preview_retry` are logged.
 
@@ -426,17 +427,17 @@ class Run(Generic[R]):
             from_step: Also run this step again, and the steps that started after it.
             from_key: The key of that step. If you omit it for steps with keys, all failed steps of that name run again.
             fresh: Discard all saved steps. The steps get new idempotency keys.
-            force: Retry even if the run is dismissed, or if it or a child has reached the limit of ten manual retries.
-                With `fresh`, also skip an undo that didn't complete.
+            force: Retry even if the run is dismissed, its deadline is a date that has passed, or it or a child has
+                reached the limit of ten manual retries. With `fresh`, also skip an undo that didn't complete.
             failed_steps: Run only the failed, interrupted and undone steps again, and keep the steps after them.
-            keep_start: Wait for the start time again if it is still in the future.
+            rerun: Also accept a run that has completed, and run it again.
 
         Raises:
             DuplicateRun: Another unfinished run now has this run's key.
-            FlowFabricError: The run has not finished, or it has no such step. Also if steps started after the failed
-                one, such as a refund. In that case, choose with `from_step`, `failed_steps` or `fresh`.
+            FlowFabricError: The run has not finished, has completed, or has no such step. Also if steps started after
+                the failed one, such as a refund. In that case, choose with `from_step`, `failed_steps` or `fresh`.
         """
-        fields = retry_fields(from_step, from_key, fresh, force, failed_steps, keep_start)
+        fields = retry_fields(from_step, from_key, fresh, force, failed_steps, rerun)
         self._perform(self._retry(fields))
 
     async def aretry(
@@ -447,10 +448,11 @@ class Run(Generic[R]):
         fresh: bool = False,
         force: bool = False,
         failed_steps: bool = False,
+        rerun: bool = False,
         keep_start: bool = False,
     ) -> None:
         """The async form of `retry`."""
-        fields = retry_fields(from_step, from_key, fresh, force, failed_steps, keep_start)
+        fields = retry_fields(from_step, from_key, fresh, force, failed_steps, rerun)
         await self._aperform(self._retry(fields))
 
     def preview_retry(
@@ -461,6 +463,7 @@ class Run(Generic[R]):
         fresh: bool = False,
         force: bool = False,
         failed_steps: bool = False,
+        rerun: bool = False,
         keep_start: bool = False,
     ) -> RetryPreview:
         """Return which steps `retry` would repeat with the same arguments. This changes nothing.
@@ -468,7 +471,7 @@ class Run(Generic[R]):
         Raises:
             FlowFabricError: The run has not finished, or it has no such step.
         """
-        fields = retry_fields(from_step, from_key, fresh, force, failed_steps, keep_start)
+        fields = retry_fields(from_step, from_key, fresh, force, failed_steps, rerun)
         return self._perform(self._preview_retry(fields))
 
     async def apreview_retry(
@@ -479,10 +482,11 @@ class Run(Generic[R]):
         fresh: bool = False,
         force: bool = False,
         failed_steps: bool = False,
+        rerun: bool = False,
         keep_start: bool = False,
     ) -> RetryPreview:
         """The async form of `preview_retry`."""
-        fields = retry_fields(from_step, from_key, fresh, force, failed_steps, keep_start)
+        fields = retry_fields(from_step, from_key, fresh, force, failed_steps, rerun)
         return await self._aperform(self._preview_retry(fields))
 
     def stream(self, after: int | str | None = None) -> Generator[StreamEvent, None, None]:
@@ -783,9 +787,9 @@ class Run(Generic[R]):
 
 
 def retry_fields(
-    from_step: str | None, from_key: str | None, fresh: bool, force: bool, failed_steps: bool, keep_start: bool
+    from_step: str | None, from_key: str | None, fresh: bool, force: bool, failed_steps: bool, rerun: bool
 ) -> dict[str, Any]:
-    flags = {"fresh": fresh, "force": force, "failed_steps": failed_steps, "keep_start": keep_start}
+    flags = {"fresh": fresh, "force": force, "failed_steps": failed_steps, "rerun": rerun}
     return {"from_step": from_step, "from_key": from_key} | {name: value for name, value in flags.items() if value}
 
 

@@ -164,7 +164,8 @@ class Submitter(Generic[P, R]):
 
         Raises:
             BadValue: The arguments do not match the function's signature or cannot be stored as JSON.
-            DuplicateRun: Another run holds the key, and `on_conflict` is `"reject"`.
+            DuplicateRun: Another run holds the key, and `on_conflict` is `"reject"`. Also if a cancelled run with a
+                different input holds the key.
             ServerAway: The server stayed unavailable. The run may have been created, so use a `key` if you submit
                 again.
         """

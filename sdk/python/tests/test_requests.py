@@ -140,7 +140,7 @@ def test_a_replay_keeps_the_newest_value_and_a_retry_replaces_it(app: App) -> No
         run.retry()
         run.result(LONG)
         assert (run.value("rows"), run.value("stage")) == (10, "done")
-    run.retry(fresh=True)
+    run.retry(fresh=True, rerun=True)
     assert run.value("rows") is None
 
 

@@ -108,15 +108,17 @@ def test_retry_skips_completed_steps(test: TestApp) -> None:
     assert run.describe().error == run.steps()[1].error == Failure("KeyError", "'no courier'", None)
     for retry, expected in [
         (run.retry, ["ship"]),
-        (lambda: asyncio.run(run.aretry("ship")), ["ship"]),
-        (lambda: run.retry(fresh=True), ["charge", "ship"]),
+        (lambda: asyncio.run(run.aretry("ship", rerun=True)), ["ship"]),
+        (lambda: run.retry(fresh=True, rerun=True), ["charge", "ship"]),
     ]:
         before = len(calls)
         retry()
         run.result()
         assert calls[before:] == expected
     with pytest.raises(FlowFabricError, match="from_step"):
-        run.retry("unknown")
+        run.retry("unknown", rerun=True)
+    with pytest.raises(FlowFabricError, match="has completed"):
+        run.retry(force=True, keep_start=True)
 
 
 def test_runs_are_filtered_and_paged(test: TestApp, monkeypatch: pytest.MonkeyPatch) -> None:

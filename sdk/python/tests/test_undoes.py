@@ -59,7 +59,7 @@ def test_a_retry_redoes_the_undone_steps_with_new_keys(app):
     assert (len(set(charges)), seen, run.describe().warnings) == (4, ["quote"], [])
 
     [handler] = app.runs(task="order.after_failure")
-    handler.retry(fresh=True)
+    handler.retry(fresh=True, rerun=True)
     with pytest.raises(RunFailed, match="retried"):
         handler.result(120)
     assert refunds == charges[:2]
@@ -120,12 +120,12 @@ def test_force_overrides_the_limit_of_retries(app):
     run = app.task(name="repeated")(lambda task: None).submit()
     for _ in range(10):
         run.result(120)
-        run.retry()
+        run.retry(rerun=True)
     run.result(120)
     with pytest.raises(FlowFabricError, match="10 of 10"):
-        run.retry()
-    run.preview_retry(force=True)
-    run.retry(force=True)
+        run.retry(rerun=True)
+    run.preview_retry(force=True, rerun=True)
+    run.retry(force=True, rerun=True)
 
 
 def test_a_cleanup_step_is_retried_in_the_same_invocation(app):

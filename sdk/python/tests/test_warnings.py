@@ -120,20 +120,6 @@ def test_a_new_offer_needs_a_new_answer(app, effects):
     assert_warns(preview, "answer")
 
 
-def test_a_retry_may_take_longer_than_the_deadline(app):
-    @app.task(deadline="1m")
-    def backup(task):
-        task.sleep("copy", "5m")
-
-    run = backup.submit()
-    app.advance("2m")
-    preview = run.preview_retry()
-    run.retry()
-    app.advance("5m")
-    assert run.status == "completed"
-    assert_warns(preview)
-
-
 def test_a_retry_from_the_step_before_an_alert(app, effects):
     upload = fails(1)
 

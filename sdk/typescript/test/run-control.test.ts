@@ -67,4 +67,7 @@ test("a dismissed run needs force to retry its failed steps", async () => {
   await run.retry({ failedSteps: true, force: true });
   await run.result();
   assert.deepEqual(charged, ["visa", "amex"]);
+  await assert.rejects(run.retry({ keepStart: true }), /has completed/);
+  await run.retry({ rerun: true });
+  await run.result();
 });

@@ -1,5 +1,5 @@
 /*
- * ff retry, ff replay and ff dismiss. The server decides what a retry does, and this file reports the outcomes.
+ * ff retry, rerun, replay and dismiss. The server decides what a retry does, and this file reports the outcomes.
  */
 #include "change.h"
 #include "family.h"
@@ -11,8 +11,6 @@
 #include <string.h>
 
 #define UNSUCCESSFUL_STATES "failed,expired,cancelled,skipped"
-#define CANCELLED_HINT "add --status failed,timed_out to leave out cancelled runs"
-#define EXPIRED_HINT "expired before starting; add --skip-expired to leave such runs out"
 
 enum { HANDLER_PATIENCE_MS = 30000, HANDLER_POLL_MS = 100 };
 
@@ -24,6 +22,8 @@ static const struct {
     {"cancelled", "a cancellation has dismissed them"},
     {"superseded", "newer runs have replaced them"},
     {"parent", "an ancestor was cancelled or dismissed"},
+    {"completed", "they have completed since they were selected"},
+    {"parent_completed", "an ancestor has completed or was deleted"},
     {"ancestor", "only the retry of an ancestor can resume them"},
     {"handler",
      "their after_failure handlers must complete first; retry those that failed, and then repeat "
@@ -35,12 +35,13 @@ static const struct {
     {"retried_after_cleanup", "a cleanup step may have undone their earlier steps"},
     {"key_taken", "other unfinished runs have their keys"},
     {"expired", "they expired before they started, or their child runs did"},
+    {"deadline_passed", "their deadlines are dates that have passed, or those of their child runs"},
     {"", "use `ff retry RUN --dry-run` to see why"},
 };
 
 struct selected_run {
   uint8_t status;
-  bool is_handler, is_expired, is_retried;
+  bool is_handler, is_retried;
   size_t *awaited_skips; /* the counter of its skip, if a failure handler may be the cause */
 };
 
@@ -52,7 +53,6 @@ struct retry {
   struct cli_spool
       runs; /* of struct selected_run; parallel to the IDs, and empty without a filter */
   size_t selected[FF_run_status_COUNT], retried[FF_run_status_COUNT];
-  size_t selected_expired, retried_expired;
   size_t retried_handlers, awaiting_handlers;
   size_t dismissed[FF_dismissal_COUNT], skipped[CLI_COUNT(skips)], rejected;
 };
@@ -76,24 +76,19 @@ static void count_selected(struct change *change, const struct ff_execution *exe
   const struct ff_run_details *run = change->selection.details;
   uint8_t status = run && run->status < FF_run_status_COUNT ? run->status : 0;
   uint8_t reason = run && run->dismissed < FF_dismissal_COUNT ? run->dismissed : 0;
-  bool is_expired = execution->public_state == FF_public_state_expired &&
-                    text_equal_c(execution->failure_reason, "expired before it started");
   struct selected_run selected;
   memset(&selected, 0, sizeof selected); /* the padding is written to a file too */
   selected.status = status;
-  selected.is_expired = is_expired;
   selected.is_handler = is_handler_task(execution->execution_kind);
   cli_spool_append(&retry->runs, &selected);
   if (reason) retry->dismissed[reason]++;
-  else if (!is_expired || !retry->args.skip_expired) retry->selected[status]++;
-  retry->selected_expired += is_expired && !reason;
+  else retry->selected[status]++;
 }
 
 static void count_retried(struct retry *retry, size_t index) {
   if (index >= retry->runs.count) return;
   struct selected_run run = get_run(retry, index);
   retry->retried[run.status]++;
-  retry->retried_expired += run.is_expired;
   retry->retried_handlers += run.is_handler;
   run.is_retried = true;
   cli_spool_set(&retry->runs, index, &run);
@@ -132,24 +127,16 @@ static void describe_selection(const struct change *change, struct buffer *out) 
   append_counts(out, " (", FF_WORD_run_status, retry->selected);
   append_counts(out, out->len ? "; skipped as dismissed: " : " (skipped as dismissed: ",
                 FF_WORD_dismissal, retry->dismissed);
-  if (retry->selected[FF_run_status_cancelled]) buffer_append_c(out, "; " CANCELLED_HINT);
-  if (retry->selected_expired && change->previews)
-    buffer_printf(out, "%s%zu %s", out->len ? "; " : " (", retry->selected_expired,
-                  retry->args.skip_expired ? "skipped as expired" : EXPIRED_HINT);
   if (out->len) buffer_append_char(out, ')');
 }
 
 static void print_summary(const struct change *change) {
   const struct retry *retry = change->own;
-  bool has_cancelled = retry->retried[FF_run_status_cancelled] > 0;
   struct buffer statuses;
   buffer_init(&statuses);
-  if (append_counts(&statuses, "", FF_WORD_run_status, retry->retried) > 1 || has_cancelled)
-    cli_note(change->cli, "ff: note: by status: " TEXT_FMT "%s", TEXT_ARG(buffer_text(&statuses)),
-             has_cancelled ? "; " CANCELLED_HINT : "");
+  if (append_counts(&statuses, "", FF_WORD_run_status, retry->retried) > 1)
+    cli_note(change->cli, "ff: note: by status: " TEXT_FMT, TEXT_ARG(buffer_text(&statuses)));
   buffer_fini(&statuses);
-  if (retry->retried_expired && change->previews)
-    cli_note(change->cli, "ff: note: %zu " EXPIRED_HINT, retry->retried_expired);
   if (retry->left_to_parent)
     cli_note(change->cli, "ff: note: %zu skipped: child runs are retried through their parent",
              (size_t)retry->left_to_parent);
@@ -171,7 +158,7 @@ static enum ff_rc preview_run(struct change *change, size_t index, struct ff_err
       preview_retry, .execution_id = ff_text(cli_change_id(change, index)),
       .from_step = a->from_step, .from_key = a->from_key, .fresh = a->fresh, .keep = a->keep,
       .force = a->force, .failed_steps = a->failed_steps, .skip_replaced = a->skip_replaced,
-      .skip_expired = a->skip_expired, .keep_start = a->keep_start);
+      .reject_completed = a->reject_completed, .reject_unwanted = a->reject_unwanted);
   struct ff_preview_retry_result plan;
   enum ff_rc rc = ff_preview_retry(change->cli->engine, &args, &plan, error);
   if (rc != FF_OK) return rc;
@@ -217,7 +204,7 @@ static enum ff_rc apply_retry(struct change *change, size_t index, struct ff_err
   if (rc != FF_OK || is_covered) return rc;
   rc = change->dry_run ? preview_run(change, index, error) : retry_run(change, index, error);
   const char *reason = rc == FF_OK ? NULL : skip_reason_of(error);
-  if (!reason || (!retry->args.skip_replaced && strcmp(reason, "expired") != 0)) return rc;
+  if (!reason || !retry->args.skip_replaced) return rc;
   cli_change_await_turn(change, index);
   count_skipped(retry, index, ff_text(reason));
   change->unchanged++;
@@ -284,7 +271,7 @@ static void repeat_after_handlers(struct change *change) {
   }
 }
 
-/* ---- ff retry and ff replay ---- */
+/* ---- ff retry, ff rerun and ff replay ---- */
 
 static int take_option(struct change *change, const char *name, const char *value) {
   struct retry *retry = change->own;
@@ -294,9 +281,21 @@ static int take_option(struct change *change, const char *name, const char *valu
   else if (strcmp(name, "now") == 0) retry->ends_backoff = true;
   else if (strcmp(name, "fresh") == 0) retry->args.fresh = true;
   else if (strcmp(name, "force") == 0) retry->args.force = true;
-  else if (strcmp(name, "skip-expired") == 0) retry->args.skip_expired = true;
-  else if (strcmp(name, "keep-start") == 0) retry->args.keep_start = true;
-  else retry->args.keep = true;
+  else if (strcmp(name, "keep") == 0) retry->args.keep = true;
+  return CLI_OK;
+}
+
+/* A filter reruns completed runs only if it selects them, and not because another client has retried them first. */
+static int choose_rejections(struct change *change) {
+  struct retry *retry = change->own;
+  const struct cli_verb *verb = change->cli->verb;
+  bool has_filter = change->selection.given;
+  bool selects_completed = has_filter && cli_select_has_completed(&change->selection);
+  if (verb == &cli_verb_retry && selects_completed)
+    return cli_usage(change->cli,
+                     "the filter selects completed runs; to run them again, use ff rerun");
+  retry->args.reject_completed = has_filter ? !selects_completed : verb == &cli_verb_retry;
+  retry->args.reject_unwanted = verb != &cli_verb_replay;
   return CLI_OK;
 }
 
@@ -308,7 +307,7 @@ static int check_options(struct change *change) {
   a->source_identity = ff_text(change->by);
   a->skip_replaced = selection->given != 0;
   selection->args.with_details = !retry->ends_backoff;
-  if (!retry->ends_backoff) return CLI_OK;
+  if (!retry->ends_backoff) return choose_rejections(change);
   if (a->from_step.ptr || a->from_key.ptr || a->fresh || a->keep)
     return cli_usage(change->cli, "--now cannot be combined with --from, --fresh or --keep");
   if (a->failed_steps)
@@ -328,7 +327,7 @@ static void index_families(struct change *change) {
 }
 
 static int run_retry(struct cli *cli, int argc, char **argv) {
-  bool is_retry = cli->verb == &cli_verb_retry;
+  bool is_retry = cli->verb != &cli_verb_replay;
   struct retry retry = {.args = FF_ARGS(replay_execution),
                         .runs = {.record_size = sizeof(struct selected_run)}};
   struct change change = {.cli = cli,
@@ -363,33 +362,34 @@ static const struct cli_option retry_options[] = {
     [DRY_RUN] = {"dry-run", 0, NULL, "show which results would be kept and which steps repeat"},
     REPLAY_ROWS,
     {"failed-steps", 0, NULL, "repeat only failed, interrupted and undone steps"},
-    {"force", 0, NULL, "override the retry limit, a dismissal and the checks of undone steps"},
-    {"skip-expired", 0, NULL, "leave out runs that expired unstarted, and their parents"},
-    {"keep-start", 0, NULL, "keep a start time that is still in the future"},
+    {"force", 0, NULL,
+     "override the retry limit, a dismissal, a past deadline and the checks of undone steps"},
+    {"skip-expired", 0, NULL, NULL},
+    {"keep-start", 0, NULL, NULL},
     {"now", 0, NULL, "end the backoff of runs that are retrying"},
     {NULL, 0, NULL, NULL},
 };
 
 const struct cli_verb cli_verb_retry = {
     .name = "retry",
-    .alias = "rerun",
-    .summary = "retry failed runs, or rerun completed runs",
+    .summary = "retry runs that have failed or timed out",
     .usage =
         "retry RUN... | --stdin | FILTER [--dry-run] [--force]\n"
         "                [--from STEP [--from-key KEY] | --failed-steps | --fresh |\n"
-        "                 --keep | --now] [--skip-expired] [--keep-start]",
+        "                 --keep | --now]",
     .examples =
         "ff retry RUN --dry-run\n"
-        "ff retry --task sync_crm --ended 1h --skip-expired --yes",
+        "ff retry --task sync_crm --ended 1h --yes",
     .notes =
         "By default, completed steps reuse their saved results, failed steps run again\n"
         "and failed children resume. The run gets its full number of retries again.\n"
         "Steps that a failure handler has undone run again with new idempotency keys.\n"
-        "After a rerun, `ff get` on a terminal shows the run's earlier result.\n"
+        "A future start time is kept, and a deadline that is a duration restarts.\n"
+        "A completed run is rejected. To run it again, use `ff rerun`.\n"
         "\n"
         "Without --status, a filter matches failed, timed-out, cancelled and skipped\n"
-        "runs, or with --now the runs that are retrying. It skips dismissed runs, such as\n"
-        "those that a later submission has replaced, even with --force.\n"
+        "runs, or with --now the runs that are retrying. Even with --force, it skips\n"
+        "cancelled, dismissed and expired runs, and the children of completed runs.\n"
         "If it matches both a run and its failure handler, ff retries the handler, waits\n"
         "up to 30 seconds for it, and then retries the run.\n"
         "\n"
@@ -398,9 +398,29 @@ const struct cli_verb cli_verb_retry = {
     .run = run_retry,
 };
 
+const struct cli_verb cli_verb_rerun = {
+    .name = "rerun",
+    .summary = "run completed runs again",
+    .usage =
+        "rerun RUN... | --stdin | FILTER [--dry-run] [--force]\n"
+        "                [--from STEP [--from-key KEY] | --fresh]",
+    .examples =
+        "ff rerun RUN --dry-run\n"
+        "ff rerun --task sync_crm --status completed --ended 1h --yes",
+    .notes =
+        "This command works like `ff retry`, but also accepts completed runs. A filter\n"
+        "matches completed runs only with --status completed.\n"
+        "\n"
+        "Completed steps reuse their saved results unless you pass --from or --fresh.\n"
+        "A job without steps runs again in full, so its side effects repeat.\n"
+        "Afterwards, `ff get` on a terminal shows the run's earlier result." BULK_NOTES,
+    .options = retry_options,
+    .run = run_retry,
+};
+
 const struct cli_verb cli_verb_replay = {
     .name = "replay",
-    .summary = "like retry, but prints low-level states and IDs",
+    .summary = "like rerun, but prints low-level states and IDs",
     .usage =
         "replay RUN... | --stdin | FILTER\n"
         "                 [--from STEP [--from-key KEY] | --fresh | --keep]",

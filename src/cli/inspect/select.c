@@ -153,6 +153,11 @@ bool cli_select_has_state(const struct cli_selection *selection, uint8_t public_
   return allows(selection->args.public_state, ff_word(FF_WORD_public_state, public_state));
 }
 
+bool cli_select_has_completed(const struct cli_selection *selection) {
+  return allows(selection->args.public_state, "completed") &&
+         allows(selection->args.status, "completed");
+}
+
 enum ff_rc cli_select_lost_status(struct cli *cli, const struct cli_selection *selection,
                                   const char *id, bool *lost, struct ff_error *error) {
   struct ff_describe_run_args args = {.size = FF_SIZES(describe_run), .execution_id = ff_text(id)};

@@ -69,6 +69,8 @@ enum ff_rc cli_select_lost_status(struct cli *cli, const struct cli_selection *s
                                   const char *id, bool *lost, struct ff_error *error);
 /* Whether one in this state (a FF_public_state value) is still what the filter means. */
 bool cli_select_has_state(const struct cli_selection *selection, uint8_t public_state);
+/* Whether --state and --status allow completed runs. */
+bool cli_select_has_completed(const struct cli_selection *);
 /* Calls each for up to `limit` executions, page by page, until it answers false. *next (may be NULL) receives the
  * cursor when there are more; free it. CLI_OK or the exit code after the error was printed. */
 int cli_select(struct cli *cli, struct cli_selection *selection, int64_t limit,

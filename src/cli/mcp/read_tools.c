@@ -174,6 +174,8 @@ enum ff_rc mcp_preview_retry(struct mcp_call *call) {
   args.from_key = retry->from_key;
   args.fresh = retry->fresh;
   args.failed_steps = retry->failed_steps;
+  args.reject_completed = retry->reject_completed;
+  args.reject_unwanted = retry->reject_unwanted;
   TRY(ff_preview_retry(call->engine, &args, &preview, &call->error));
   limit_count(&preview.runs.count, call->page, &preview.more);
   struct ff_planned_run *runs =

@@ -19,7 +19,8 @@
   {"from_step", MCP_STRING, "Clears this step and the steps that started after it."}, \
   {"from_key", MCP_STRING, "Key of that step, if it has one."}, \
   {"failed_steps", MCP_BOOLEAN, "Set to true to clear only failed and undone steps."}, \
-  {"fresh", MCP_BOOLEAN, "Set to true to clear all steps."}
+  {"fresh", MCP_BOOLEAN, "Set to true to clear all steps."}, \
+  {"rerun", MCP_BOOLEAN, "Set to true only if the user wants a completed run to run again."}
 
 #define FIELD(name, type) "\"" name "\":{\"type\":\"" type "\"}"
 #define PREVIEW FIELD("preview", "object") "," FIELD("hint", "string")
@@ -123,7 +124,7 @@ static const struct mcp_tool tools[] = {
      {WHICH_RUN, {"reason", MCP_STRING, "Shown with the run."},
       {"ask", MCP_BOOLEAN, "Set to true to let the task clean up before it finishes."}}},
     {"retry_run", "Retry a run",
-     "Starts a finished run again, reusing its completed steps. Steps that run again repeat their "
+     "Retries an unsuccessful run, reusing its completed steps. Steps that run again repeat their "
      "side effects, so call preview_retry first. The result includes the same preview.",
      MCP_DESTROYS, false, ROUTE(retry), 10, PREVIEW "," RUN_AND_WHY,
      mcp_retry_run, {WHICH_RUN, RETRY_OPTIONS}},

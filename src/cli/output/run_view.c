@@ -385,7 +385,9 @@ void cli_show_retry_plan(struct cli *cli, const struct ff_preview_retry_result *
   printf("Keeps %" PRIu32 " result%s. Repeats %" PRIu32 " step%s.\n", plan->kept,
          plural(plan->kept), plan->repeated, plural(plan->repeated));
   if (plan->message.len && !text_equal_c(plan->reason, "needs_option"))
-    cli_print_line("This plan needs --force: %s", cli_line(plan->message, (char[300]){0}, 300));
+    cli_print_line("This plan %s: %s",
+                   text_equal_c(plan->reason, "completed") ? "is rejected" : "needs --force",
+                   cli_line(plan->message, (char[300]){0}, 300));
   if (plan->failed_steps) puts("To repeat only the failed steps instead, use --failed-steps");
   show_from_flags("The run continued after a failed step, so this plan needs", plan->from_step,
                   plan->from_key);

@@ -255,7 +255,7 @@ static void warn_about_skipped_parts(const struct run *run, const struct run_cou
   }
   if (!cli_store_is_memory(run->cli)) {
     bool lists_ids = count <= IDS_PREFERRED || count + c->forgotten < c->done;
-    fprintf(stderr, "ff retry --fresh --yes%s", url);
+    fprintf(stderr, "ff rerun --fresh --yes%s", url);
     if (!lists_ids) fprintf(stderr, " --run %s --status completed", name);
     for (size_t i = 0; lists_ids && i < run->file.job_count; i++)
       if (completed_in_part(run, &run->lines[i])) fprintf(stderr, " %s", run->lines[i].id.text);

@@ -250,6 +250,7 @@ static enum ff_rc do_replay(struct ff_engine *engine, struct ff_str id, struct f
   struct ff_replay_execution_args args = FF_ARGS(replay_execution);
   struct ff_replay_execution_result result;
   args.execution_id = id;
+  args.reject_completed = args.reject_unwanted = true;
   enum ff_rc rc = ff_replay_execution(engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   cli_print_warnings(result.warnings);
@@ -300,7 +301,9 @@ static enum ff_rc do_todo(struct run *run, const struct todo *todo, struct ff_er
 
 /* The user asked for the retry, so its error matters unless another client has already retried the run. */
 static bool is_rejected_retry(const struct todo *todo, const struct ff_error *error) {
-  return todo->action == REPLAY && error->code != FF_CODE_execution_not_terminal;
+  const char *reason = ff_error_context_get(error, "reason");
+  return todo->action == REPLAY && error->code != FF_CODE_execution_not_terminal &&
+         !(reason && strcmp(reason, "completed") == 0);
 }
 
 /* Several threads, because the engine commits what waits together. */
@@ -375,7 +378,8 @@ static void go_on_with(struct todos *todos, struct run_line *line, const struct 
     todos->moved++;
   }
   bool failed = e->lifecycle_phase == FF_lifecycle_phase_terminal &&
-                e->public_state != FF_public_state_completed;
+                e->public_state != FF_public_state_completed &&
+                !text_equal_c(e->cancellation_reason, "sibling_quorum_satisfied");
   if (failed && run->retry_failed) {
     add_todo(todos, &e->execution_id, REPLAY);
   } else if (e->lifecycle_phase == FF_lifecycle_phase_terminal) {

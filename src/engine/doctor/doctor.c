@@ -63,7 +63,7 @@ static const char *or_more(uint32_t count) { return count == PAGE ? " or more" :
 /* ---- the store ---- */
 
 #define TRIM_ADVICE                                                                    \
-  "delete finished runs, apart from the failures of registered tasks, with `ff call " \
+  "delete finished runs, apart from failures that are not dismissed, with `ff call "  \
   "trim_retention retention_ms=3600000 batch_size=1000`; runs that have their own " \
   "retention or a failure handler need `ff erase`"
 

@@ -15,7 +15,9 @@
 #include "op/execution/task_and_queue.h"
 #include "op/limit/run_status.h"
 #include "op/publish/cancel_on.h"
+#include "op/step/dismissal.h"
 #include "op/task/run_settings.h"
+#include "op/values/encrypted.h"
 
 static enum ff_rc get_run(struct tx *tx, struct exec_id id, const struct execution **x) {
   return tx_get_execution(tx, &(struct execution){.partition = id.partition, .id = id.uuid}, x);
@@ -226,13 +228,44 @@ static enum ff_rc replace_previous(const struct submit *s, struct exec_id holder
   return audit_record(s->tx, &cancellation, NULL);
 }
 
+/* A run also counts while it cleans up, and before a cancelling event has reached it. */
+static enum ff_rc check_if_cancelled(struct tx *tx, const struct execution *x, bool *is_cancelled) {
+  struct cancelling_events events = {0};
+  enum ff_dismissal dismissal = (enum ff_dismissal)x->dismissal;
+  if (x->terminal_outcome == FF_terminal_outcome_success) return FF_OK;
+  if (x->terminal_outcome) TRY(run_own_dismissal(tx, x, &dismissal));
+  if (x->has_subject_run) TRY(cancel_on_find_pending(tx, x, &events));
+  *is_cancelled = x->terminal_outcome == FF_terminal_outcome_cancelled ||
+                  dismissal == FF_dismissal_cancelled || events.first;
+  return FF_OK;
+}
+
+/* Returning a cancelled run would drop a corrected input without an error. */
+static enum ff_rc reject_new_input_if_cancelled(const struct submit *s, const struct execution *x) {
+  struct ff_bytes input = {0}, given = s->args->input_payload;
+  struct ff_id id;
+  bool is_cancelled = false;
+  if (x && !x->erasing) TRY(check_if_cancelled(s->tx, x, &is_cancelled));
+  if (!is_cancelled) return FF_OK;
+  TRY(view_payload(s->tx, x, &input));
+  if ((!input.len && !given.len) || values_are_equal(tx_arena(s->tx), text_of(input.ptr, input.len),
+                                                     text_of(given.ptr, given.len)))
+    return FF_OK;
+  exec_id_format_plain(execution_id_of(x), &id);
+  enum ff_rc rc = error_field(s->error, FF_CODE_duplicate_run, "idempotency_key",
+                              "the cancelled run %s has this key and a different input; to submit "
+                              "the new input, set on_conflict to replace",
+                              id.text);
+  error_context(s->error, "run_id", "%s", id.text);
+  return rc;
+}
+
 static enum ff_rc use_holder(const struct submit *s, struct exec_id holder) {
   const struct execution *x = NULL;
   if (s->args->on_conflict == FF_on_conflict_reject) return reject_duplicate(s, holder);
   if (text_present(s->args->signal_name)) return signal_start_existing(s, holder);
-  if (!s->args->debounce_ms) return FF_OK;
   TRY(get_run(s->tx, holder, &x));
-  return debounce(s, x);
+  return s->args->debounce_ms ? debounce(s, x) : reject_new_input_if_cancelled(s, x);
 }
 
 /* ---- the operation ---- */

@@ -19,7 +19,6 @@
 #include "op/publish/subject.h"
 #include "op/step/incomplete_undo.h"
 #include "op/stream/run_stream.h"
-#include "op/execution/task_and_queue.h"
 
 /* ---- purge_execution ---- */
 
@@ -64,12 +63,13 @@ static int64_t handler_needs_ms(const struct tx *tx, const struct execution *x, 
   return left_ms < most_ms ? left_ms + MARGIN_MS : most_ms;
 }
 
-/* Trimming repeats this for each member, so it reads only the first members of a large flow. */
-static enum ff_rc has_failure_of_task(struct tx *tx, const struct flow *f, bool *found) {
+/* Trimming repeats this for each member, so it assumes that a large flow has such a failure. */
+static enum ff_rc has_undismissed_failure(struct tx *tx, const struct flow *f, bool *found) {
   enum { MEMBERS_MAX = 100 };
   struct flow_member from = {.partition = f->partition, .flow_id = f->flow_id};
   enum ff_rc worst = FF_OK;
   struct tx_scan scan;
+  uint32_t failures = 0;
   *found = false;
   TRY(tx_scan_open(tx, INDEX_flow_member_by_flow, &from, false, MEMBERS_MAX, &scan));
   for (uint32_t seen = 0; seen < MEMBERS_MAX && !*found; seen++) {
@@ -82,11 +82,13 @@ static enum ff_rc has_failure_of_task(struct tx *tx, const struct flow *f, bool 
       continue;
     struct execution key = {.partition = f->partition, .id = member->execution_id};
     const struct execution *run = NULL;
-    const struct registered_task *task = NULL;
+    enum ff_dismissal dismissal = FF_dismissal_none;
     tx_note(tx_get_execution(tx, &key, &run), &worst);
-    if (run) tx_note(task_find(tx, run->execution_kind, &task), &worst);
-    *found = task != NULL;
+    if (run) tx_note(run_own_dismissal(tx, run, &dismissal), &worst);
+    *found = run && !dismissal;
+    failures++;
   }
+  *found |= failures < f->t_failed + f->t_expired;
   return worst;
 }
 
@@ -99,7 +101,7 @@ static enum ff_rc is_in_failed_flow(struct tx *tx, const struct execution *x, in
   TRY(flow_get(tx, flow_of_member(x), &f));
   *needed = f && f->t_failed + f->t_expired &&
             add_saturating(f->last_member_end_at, failed_ms) > tx_now(tx);
-  return *needed && retention_ms >= 0 ? has_failure_of_task(tx, f, needed) : FF_OK;
+  return *needed && retention_ms >= 0 ? has_undismissed_failure(tx, f, needed) : FF_OK;
 }
 
 /* Whether the run is within its normal retention, and has a failure that is not dismissed. */
@@ -114,20 +116,17 @@ static enum ff_rc awaits_retry(struct tx *tx, const struct execution *x, bool *n
 }
 
 /* Whether retrying another execution that is still retained could need this one: a member of its
- * flow, or any of its ancestors. The caller's retention doesn't apply to a registered task's failures. */
+ * flow, or any of its ancestors. The caller's retention doesn't apply to undismissed failures. */
 static enum ff_rc is_needed_by_retry(struct tx *tx, const struct execution *x, int64_t retention_ms,
                                      bool *needed) {
   enum { ANCESTORS_MAX = 16 }; /* each costs a load; deeper ones wait until the top is purged */
   enum ff_rc worst = FF_OK;
   for (int depth = 0; x && !*needed; depth++) {
-    const struct registered_task *task = NULL;
-    if (retention_ms >= 0) TRY(task_find(tx, x->execution_kind, &task));
-    int64_t failure_ms = task ? -1 : retention_ms;
-    TRY(is_in_failed_flow(tx, x, failure_ms, needed));
-    if (task) TRY(awaits_retry(tx, x, needed));
+    TRY(is_in_failed_flow(tx, x, retention_ms, needed));
+    if (retention_ms >= 0) TRY(awaits_retry(tx, x, needed));
     TRY(child_reader(tx, x, &x));
     *needed |= x && (depth == ANCESTORS_MAX || !purge_due(tx, x, retention_ms));
-    if (x && !*needed && failure_ms < 0) tx_note(incomplete_undo_retains(tx, x, needed), &worst);
+    if (x && !*needed) tx_note(incomplete_undo_retains(tx, x, needed), &worst);
   }
   return worst;
 }

@@ -40,7 +40,7 @@ enum ff_rc cancel_on_apply(struct tx *tx, const struct execution *x,
   if (lines_contain(subscribed_events(tx, task, "on"), event->name))
     tx_edit_execution(tx, x)->replaced = 1;
   if (x->cancel_asked.len) return worst == FF_OK ? warn_if_ignored(tx, x, event) : worst;
-  if (task) dismissal_mark(tx, x, FF_dismissal_cancelled);
+  dismissal_mark(tx, x, FF_dismissal_cancelled);
   tx_edit_execution(tx, x)->timers_held_until = 0;
   tx_note(event_record_receipt(tx, event, EFFECT_CANCELLED, execution_id_of(x), x->execution_kind),
           &worst);

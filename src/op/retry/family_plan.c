@@ -3,14 +3,13 @@
  */
 #include "op/retry/family_plan.h"
 
-#include "base/time/zone.h"
 #include "op/access/access.h"
 #include "op/execution/expiry.h"
-#include "op/execution/task_and_queue.h"
 #include "op/flow/cancel.h"
 #include "op/publish/cancel_on.h"
 #include "op/retry/child_resume.h"
 #include "op/retry/retry_key.h"
+#include "op/step/incomplete_undo.h"
 #include "op/step/warnings.h"
 
 enum { RUNS_MAX = 1000, DEPTH_MAX = 16, FAMILY_STEPS_MAX = 100000 };
@@ -76,8 +75,6 @@ static enum ff_rc check_dismissal(struct planner *p) {
   struct cancelling_events undelivered = {0};
   enum ff_dismissal *reason = &p->dismissal.reason;
   enum ff_rc worst = run_dismissal_of(p->tx, p->x, &p->dismissal);
-  const struct registered_task *task = NULL;
-  tx_note(task_find(p->tx, p->x->execution_kind, &task), &worst);
   if (p->x->has_subject_run) tx_note(cancel_on_find_pending(p->tx, p->x, &undelivered), &worst);
   TRY(worst);
   p->out->is_replaced = p->dismissal.is_replaced;
@@ -85,19 +82,48 @@ static enum ff_rc check_dismissal(struct planner *p) {
   if (!*reason && p->is_bulk && p->dismissal.is_replaced) *reason = FF_dismissal_superseded;
   if (*reason)
     report_hazard(p, ff_word(FF_WORD_dismissal, (int)*reason),
-                  task || *reason == FF_dismissal_manual, ff_text(problems[*reason]));
+                  p->args->reject_unwanted || *reason == FF_dismissal_manual,
+                  ff_text(problems[*reason]));
   return FF_OK;
 }
 
-/* `run` is the retried run, or a descendant that the retry would start. */
-static void check_expiry(struct planner *p, const struct execution *run) {
+/* `force` doesn't override this check, because a second operator's retry could also have it. */
+static void check_completed(struct planner *p) {
+  enum { KEY_SHOWN_BYTES = 64 };
   struct ff_error error = {0};
-  if (!p->args->skip_expired || run->terminal_outcome != FF_terminal_outcome_expired ||
-      !text_equal_c(run->failure_reason, EXPIRY_REASON))
-    return;
-  (void)error_set(&error, FF_CODE_replay_not_allowed, "%s " EXPIRY_REASON ", so the retry skips %s",
-                  run == p->x ? "the run" : "a child run", run == p->x ? "it" : "its parent");
-  set_outcome(p, RETRY_SKIPPED, "expired", &error);
+  struct ff_str key = p->x->idempotency_key;
+  if (!p->args->reject_completed || p->x->terminal_outcome != FF_terminal_outcome_success) return;
+  if (undo_is_incomplete(p->x)) return; /* a handler that has caught the failure of an undo */
+  struct ff_str name = key.len && key.len <= KEY_SHOWN_BYTES ? key : TEXT_LIT("the run");
+  (void)error_set(&error, FF_CODE_replay_not_allowed,
+                  TEXT_FMT " has completed; to run it again, use ff rerun or the option rerun",
+                  TEXT_ARG(name));
+  set_outcome(p, p->is_bulk ? RETRY_SKIPPED : RETRY_REJECTED, "completed", &error);
+}
+
+/* Only a retry of the parent can tell whether the parent still needs this child's work. */
+static void check_parent(struct planner *p) {
+  if (!run_is_unsuccessful(p->x) || uuid_is_nil(p->x->parent_id)) return;
+  if (p->dismissal.has_done_ancestor)
+    report_hazard(p, "parent_completed", false,
+                  TEXT_LIT("an ancestor of the run has completed or was deleted"));
+  else if (p->x->terminal_outcome == FF_terminal_outcome_cancelled)
+    report_hazard(p, "ancestor", false, TEXT_LIT("the run's parent has cancelled it"));
+}
+
+/* `run` is the retried run, or a descendant that the retry would start. */
+static void check_times(struct planner *p, const struct execution *run) {
+  const char *subject = run == p->x ? "the run" : "a child run";
+  struct arena *arena = tx_arena(p->tx);
+  if (run->terminal_outcome == FF_terminal_outcome_expired &&
+      text_equal_c(run->failure_reason, EXPIRY_REASON))
+    report_hazard(p, "expired", false, arena_printf(arena, "%s " EXPIRY_REASON, subject));
+  bool has_date = run->execution_deadline_at && run->dates & DATE_DEADLINE;
+  /* The date was converted to the store's time when the clock was dates_ahead ahead of it. */
+  if (has_date && add_saturating(run->execution_deadline_at, run->dates_ahead) <=
+                      tx_clock(p->tx, tx_now(p->tx)))
+    report_hazard(p, "deadline_passed", p->args->reject_unwanted,
+                  arena_printf(arena, "the deadline of %s is a date that has passed", subject));
 }
 
 static enum ff_rc check_obstacles(struct planner *p, struct ff_error *e) {
@@ -128,18 +154,6 @@ static enum ff_rc plan_root(struct planner *p, struct ff_error *e) {
   return retry_plan_make(p->tx, p->x, &request, &root->plan, e);
 }
 
-static void warn_about_start_time(struct planner *p) {
-  enum { MINUTE_MS = 60000, DAY_MINUTES = 24 * 60 };
-  int64_t start_at = p->x->unreached_start_at;
-  if (p->args->keep_start || start_at <= tx_clock(p->tx, tx_now(p->tx))) return;
-  struct date date = date_of_days(start_at / MINUTE_MS / DAY_MINUTES);
-  int minute = (int)(start_at / MINUTE_MS % DAY_MINUTES);
-  struct ff_str shown = arena_printf(tx_arena(p->tx), "%d-%02d-%02d %02d:%02d UTC", (int)date.year,
-                                     date.month, date.day, minute / 60, minute % 60);
-  warning_append_detail(tx_arena(p->tx), p->x, WARNING_start_time_removed, shown.ptr,
-                        &p->out->root.plan.warnings);
-}
-
 static void add_root_warnings(struct planner *p) {
   struct ff_run_warnings *warnings = &p->out->root.plan.warnings;
   if (p->dismissal.may_be_discarded)
@@ -147,7 +161,6 @@ static void add_root_warnings(struct planner *p) {
   if (p->dismissal.reason)
     warning_append_detail(tx_arena(p->tx), p->x, WARNING_dismissed_run,
                           ff_word(FF_WORD_dismissal, (int)p->dismissal.reason), warnings);
-  warn_about_start_time(p);
 }
 
 /* ---- its descendants ---- */
@@ -262,14 +275,16 @@ static void check_kept_steps(struct planner *p, const struct planned_run *run) {
 }
 
 static enum ff_rc plan_family(struct planner *p, struct ff_error *e) {
+  check_completed(p);
   if (p->x->lifecycle_phase == FF_lifecycle_phase_terminal) TRY(check_dismissal(p));
-  check_expiry(p, p->x);
+  check_parent(p);
+  check_times(p, p->x);
   if (p->out->outcome != RETRY_SKIPPED) TRY(check_obstacles(p, e));
   if (p->out->outcome != RETRY_SKIPPED) TRY(plan_root(p, e));
   if (p->out->outcome == RETRY_SKIPPED) return FF_OK;
   TRY(plan_descendants(p));
   for (const struct planned_run *run = p->out->root.next; run; run = run->next)
-    check_expiry(p, run->x);
+    if (run_is_unsuccessful(run->x)) check_times(p, run->x);
   add_root_warnings(p);
   check_blocked_child(p);
   check_child_handlers(p);

@@ -109,8 +109,8 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
                                            .force = a->force,
                                            .failed_steps = a->failed_steps,
                                            .skip_replaced = a->skip_replaced,
-                                           .skip_expired = a->skip_expired,
-                                           .keep_start = a->keep_start};
+                                           .reject_completed = a->reject_completed,
+                                           .reject_unwanted = a->reject_unwanted};
   const struct execution *x = NULL;
   struct family_plan plan;
   TRY(execution_load(tx, *(const struct exec_id *)prep, &x, e));

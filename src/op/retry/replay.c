@@ -65,7 +65,6 @@ static void forget_outcome(struct tx *tx, struct execution *x) {
   x->pending_attempt_policy_json = absent;
   x->pending_previous_attempt_index = x->total_attempt_count ? (int64_t)x->attempt_index : -1;
   execution_move_dates(tx, x);
-  if (x->execution_deadline_at <= tx_now(tx)) x->execution_deadline_at = 0;
   x->start_by = 0;
   x->replays_before = 0;
   receipt_erase(x);
@@ -125,8 +124,8 @@ static void delay_start(struct tx *tx, struct execution *x, int64_t start_at) {
 static void enter_next_phase(struct tx *tx, struct execution *x, const struct retry_plan *plan) {
   x->phase_flags = plan->phase_flags;
   x->retry_mode = plan->retry_mode;
-  /* A task's run that resumes its cleanup is dismissed when it finishes as cancelled. */
-  bool stays_cancelled = plan->keeps_request && plan->has_task && uuid_is_nil(x->parent_id);
+  /* A run that resumes its cleanup is dismissed when it finishes as cancelled. */
+  bool stays_cancelled = plan->keeps_request && uuid_is_nil(x->parent_id);
   x->dismissal = stays_cancelled ? FF_dismissal_cancelled : FF_dismissal_none;
   if (!plan->keeps_request) {
     x->cancel_asked = (struct ff_str){0};
@@ -140,8 +139,7 @@ static void enter_next_phase(struct tx *tx, struct execution *x, const struct re
 enum ff_rc execution_replay(struct tx *tx, const struct execution *read,
                             const struct retry_plan *plan, struct ff_error *e) {
   struct member_replay member = {0};
-  bool keeps_start = plan->request.by_parent || plan->request.args.keep_start;
-  int64_t start_at = keeps_start ? read->unreached_start_at : 0;
+  int64_t start_at = read->unreached_start_at;
   if (!uuid_is_nil(read->flow_id)) TRY(replay_member(tx, read, &member, e));
   struct execution *x = tx_edit_execution(tx, read);
   if (!plan->request.by_parent) TRY(child_reopen_step(tx, read));

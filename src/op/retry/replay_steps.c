@@ -158,8 +158,7 @@ enum ff_rc replay_steps(struct tx *tx, struct execution *x, const struct retry_p
   }
   TRY(worst);
   if (!plan->request.args.fresh) {
-    bool has_duration = !(x->dates & DATE_DEADLINE);
-    if (has_duration && x->execution_deadline_at > tx_now(tx)) TRY(renew_deadline(tx, x, e));
+    if (x->execution_deadline_at) TRY(renew_deadline(tx, x, e));
     return carry_out(tx, x, plan);
   }
   x->warnings = (struct ff_str){NULL, 0};

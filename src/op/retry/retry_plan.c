@@ -455,8 +455,7 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   const struct registered_task *task = NULL;
   tx_note(task_find(tx, x->execution_kind, &task), &worst);
   TRY(worst);
-  p->has_task = task != NULL;
-  p->request.retries_cause |= p->has_task;
+  p->request.retries_cause |= task != NULL;
   struct step_list records = recorded_calls_remove(tx_arena(tx), &p->steps);
   p->retry_mode = mode_after_retry(&p->request);
   if (is_retried && request->by_parent) TRY(check_child_dismissal(tx, x, p, e));

@@ -47,7 +47,6 @@ struct retry_plan {
   uint8_t *fates;      /* enum step_fate, for each step */
   bool keeps_request;  /* the run stays asked to cancel, and resumes its cleanup */
   uint8_t phase_flags, retry_mode; /* of the run after the retry */
-  bool has_task;                   /* the run's task is registered */
   struct ff_run_warnings warnings;
   struct retry_suggestion suggestion; /* set with an error */
 };

@@ -131,7 +131,4 @@ void retry_plan_add_warnings(struct tx *tx, const struct execution *x, struct re
   if (p->keeps_request) about[WARNING_cleanup_may_be_skipped] = f.redone;
   for (enum warning_code code = 0; code < WARNING_COUNT; code++)
     if (about[code]) warning_append(tx_arena(tx), x, code, about[code], &p->warnings);
-  bool restarts_deadline = p->request.args.fresh && !(x->dates & DATE_DEADLINE);
-  if (x->execution_deadline_at && x->execution_deadline_at <= tx_now(tx) && !restarts_deadline)
-    warning_append(tx_arena(tx), x, WARNING_deadline_removed, NULL, &p->warnings);
 }

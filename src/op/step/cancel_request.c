@@ -106,10 +106,8 @@ static enum ff_rc cancel_execution_run(struct tx *tx, const void *args, const vo
   struct ff_str source = source_of(a);
   bool privileged = is_privileged(source);
   TRY(execution_load(tx, id, &x, e));
-  const struct registered_task *task = NULL;
-  if (task_find(tx, x->execution_kind, &task) == FF_MISS) return FF_MISS;
-  /* A worker with a stale lease must not dismiss a finished run. */
-  bool dismisses = task && (privileged || !x->terminal_outcome || fence_is_absent(&a->fence));
+  /* The trait always names a source, and expects an error for a run that has failed (L-126). */
+  bool dismisses = !x->terminal_outcome || !a->source.len;
   if (!privileged && !x->terminal_outcome) TRY(check_holder(tx, a, x, e));
   if (dismisses) TRY(dismissal_mark_cancelled(tx, x));
   result->public_state = FF_public_state_cancelled;

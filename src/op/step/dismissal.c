@@ -4,7 +4,6 @@
 #include "op/step/dismissal.h"
 
 #include "op/execution/status.h"
-#include "op/execution/task_and_queue.h"
 #include "op/step/phase.h"
 #include "op/step/warnings.h"
 
@@ -13,24 +12,19 @@ enum { ANCESTORS_MAX = 16, BRANCHES_MAX = 8 }; /* each costs a load */
 /* What became of the cancellation of a finished run that has no mark. A declined request counts as none. */
 enum request_fate { REQUEST_NONE, REQUEST_FULFILLED, REQUEST_UNFULFILLED, REQUEST_IN_CLEANUP };
 
-/* 0.6.0 marked a run that a call or an event cancelled only if its task was strict. */
-static bool lacks_cancel_mark(const struct execution *x) {
-  if (x->terminal_outcome != FF_terminal_outcome_cancelled || x->dismissal) return false;
-  if (text_equal_c(x->cancelled_by, "worker"))
-    return x->cancel_asked.len && uuid_is_nil(x->parent_id);
-  static const char *const internal[] = {"parent", "replace", "cancel_flow", "schedule"};
-  for (size_t i = 0; i < ARRAY_LEN(internal); i++)
-    if (text_equal_c(x->cancelled_by, internal[i])) return false;
-  return true;
+/* A cancellation needs no mark. However, if the end of another run has caused it, a retry of that run may need this
+ * one again. That applies to children, and to the members of a flow whose quorum has failed. */
+static bool was_cancelled_for_itself(const struct execution *x) {
+  if (x->terminal_outcome != FF_terminal_outcome_cancelled) return false;
+  if (text_equal_c(x->cancelled_by, "worker")) return uuid_is_nil(x->parent_id);
+  return !text_equal_c(x->cancelled_by, "parent") &&
+         !text_equal_c(x->cancellation_reason, "sibling_quorum_impossible");
 }
 
 static enum ff_rc find_request_fate(struct tx *tx, const struct execution *x,
                                     enum request_fate *out) {
   struct run_phase phase;
-  const struct registered_task *task = NULL;
-  *out = REQUEST_NONE;
-  if (lacks_cancel_mark(x) && task_find(tx, x->execution_kind, &task) == FF_MISS) return FF_MISS;
-  if (task) *out = REQUEST_FULFILLED;
+  *out = was_cancelled_for_itself(x) ? REQUEST_FULFILLED : REQUEST_NONE;
   if (!x->cancel_asked.len || !run_has_failed(x)) return FF_OK;
   enum ff_rc rc = run_phase_of(tx, x, &phase);
   if (rc == FF_OK && !phase.has_declined)
@@ -76,6 +70,8 @@ static enum ff_rc walk_ancestors(struct tx *tx, const struct execution *x,
     enum ff_dismissal reason;
     if (tx_get_execution(tx, &key, &ancestor) == FF_MISS) return FF_MISS;
     out->may_be_discarded |= depth == ANCESTORS_MAX || may_be_discarded_by(x, ancestor);
+    out->has_done_ancestor |=
+        !ancestor || ancestor->terminal_outcome == FF_terminal_outcome_success;
     if (!ancestor) break;
     x = ancestor;
     /* A submission that takes the key of a completed ancestor doesn't revoke that ancestor's work. */
@@ -108,7 +104,8 @@ void dismissal_mark(struct tx *tx, const struct execution *x, enum ff_dismissal 
 enum ff_rc dismissal_mark_cancelled(struct tx *tx, const struct execution *x) {
   enum request_fate request;
   TRY(find_request_fate(tx, x, &request));
-  if (request != REQUEST_IN_CLEANUP) dismissal_mark(tx, x, FF_dismissal_cancelled);
+  if (request != REQUEST_IN_CLEANUP && request != REQUEST_FULFILLED)
+    dismissal_mark(tx, x, FF_dismissal_cancelled);
   return FF_OK;
 }
 

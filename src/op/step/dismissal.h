@@ -15,7 +15,8 @@
 
 struct run_dismissal {
   enum ff_dismissal reason;
-  /* These two are also set for a completed run. */
+  /* These are also set for a completed run. */
+  bool has_done_ancestor; /* an ancestor has completed, or is no longer stored */
   bool is_replaced;      /* another run has taken over its work or that of an ancestor */
   bool may_be_discarded; /* the retry of an ancestor may have cleared the step that leads to it */
 };
@@ -31,7 +32,7 @@ static inline bool run_is_unsuccessful(const struct execution *x) {
 
 /* Reads the run's ancestors. */
 enum ff_rc run_dismissal_of(struct tx *, const struct execution *, struct run_dismissal *) MUST_USE;
-/* Ignores the run's ancestors. It reads nothing unless the run was cancelled or asked to cancel. */
+/* Ignores the run's ancestors. It reads nothing unless the run was asked to cancel. */
 enum ff_rc run_own_dismissal(struct tx *, const struct execution *, enum ff_dismissal *) MUST_USE;
 
 /* Does nothing if the run already has a mark, or if the store's format has no dismissals. */

@@ -38,8 +38,6 @@ static const struct {
     WARNING(consumed_wait_cleared, "The retry clears the wait ",
             ", whose event or signal is not delivered again.",
             "Send it again with a new key, or retry from a later step.", true),
-    WARNING(deadline_removed, "The run's deadline has passed, so the retry has no deadline.", "",
-            "Cancel the run if it takes too long, or submit a new run.", false),
     WARNING(retried_after_cleanup, "A retry follows the cleanup step ",
             ", and reuses results that this step may have undone.", USE_UNDOES, false),
     WARNING(retried_after_request, "The run was asked to cancel. If the step ",
@@ -100,9 +98,6 @@ static const struct {
             "cleanup in the task did not wait for it.",
             "", "Check the child's effects. Name the child in an after_failure handler's `undoes`.",
             false),
-    WARNING(start_time_removed, "The retry starts the run now, although it was not due until ", ".",
-            "To keep a future start time, retry with --keep-start or its equivalent in your SDK.",
-            true),
     WARNING(result_incomplete,
             "The run completed, but a part of its result could not be stored, and reading that "
             "part fails.",

@@ -17,7 +17,6 @@ enum warning_code {
   WARNING_unknown_undo,
   WARNING_handler_delayed,
   WARNING_consumed_wait_cleared,
-  WARNING_deadline_removed,
   WARNING_retried_after_cleanup,
   WARNING_retried_after_request,
   WARNING_cleanup_not_reached,
@@ -34,7 +33,6 @@ enum warning_code {
   WARNING_parent_keeps_failure,
   WARNING_undecryptable_value,
   WARNING_child_outlasted_wait,
-  WARNING_start_time_removed,
   WARNING_result_incomplete,
   WARNING_COUNT
 };

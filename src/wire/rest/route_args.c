@@ -421,6 +421,17 @@ static void note_ignored(struct gathering *g, const struct json *object) {
   g->problem->ignored = meant_ignored(g->args, &rest, g->arena);
 }
 
+static bool set_body_defaults(struct gathering *g, const struct json *body) {
+  const char *words = g->route->body;
+  struct ff_str word;
+  while (take_word(&words, &word)) {
+    struct source s = read_source(word);
+    if (!s.otherwise.ptr || is_given(body, arena_text(g->arena, s.argument).ptr)) continue;
+    if (!set_text(g, s.argument, s.otherwise)) return false;
+  }
+  return true;
+}
+
 static bool take_body(struct gathering *g, const struct json *body) {
   struct ff_error *e = &g->problem->error;
   bool odd;
@@ -436,6 +447,7 @@ static bool take_body(struct gathering *g, const struct json *body) {
   if (values_parse_json_noting(g->args, g->values, &object, g->arena, &odd, e) != FF_OK ||
       !route_check_ids(g->args, g->values, &object, e))
     return body_refused(g, WIRE_SHAPE);
+  if (!set_body_defaults(g, &object)) return false;
   if (odd) note_ignored(g, &object);
   const struct ff_field *fence = values_field(g->args, TEXT_LIT("fence"));
   if (fence && fence->type == FF_FIELD_STRUCT && !json_member(&object, "fence") &&

@@ -1,7 +1,7 @@
 // Pausing, editing and dismissing runs, and the server's plan for a retry.
 import assert from 'node:assert/strict';
 import { test, until } from '../harness.mjs';
-import { fail, failStep, save } from '../server.mjs';
+import { complete, fail, failStep, save } from '../server.mjs';
 
 test('a running run can be paused and unpaused', async ({ ui, server }) => {
   const send = await server.work('transfer-funds');
@@ -83,20 +83,19 @@ test('an incident can be dismissed, and a bulk retry then skips its runs', async
   assert.deepEqual(statuses, ['failed', 'queued', 'cancelled']);
 });
 
-test('a retry keeps a future start time by default', async ({ ui, server }) => {
+test('a retry keeps a future start time', async ({ ui, server }) => {
   const id = await server.submit('renew-plan', { delay: '30d' });
   await server.request(`runs/${id}/cancel`, {});
   await ui.open(`runs/${id}`);
   await ui.press('Retry…');
   assert.equal(await ui.button('Rerun with edited input…').count(), 0);
-  await ui.dialog.getByLabel('Keep the start time').uncheck();
-  await ui.shows('was not due until', ui.dialog);
-  await ui.dialog.getByLabel('Keep the start time').check();
+  await ui.click(ui.dialog.getByLabel('Retry anyway'));
   await ui.confirm('Retry');
   assert.equal(await server.status(id), 'scheduled');
 });
 
-test('a bulk retry starts expired runs only on request', async ({ ui, page, server }) => {
+test('a bulk retry skips expired runs, and runs that have completed since the preview', async ({ ui, page, server }) => {
+  const { id } = await server.work('send-code', {}, fail('no'));
   await server.work('send-code', {}, fail('no'));
   const stale = await server.submit('send-code', { expires: '1ms' });
   await until('the run has expired', async () => (await server.status(stale)) === 'timed_out');
@@ -104,7 +103,11 @@ test('a bulk retry starts expired runs only on request', async ({ ui, page, serv
   await ui.click(page.getByLabel('Select all on this page'));
   await ui.press('Retry…');
   await ui.shows('Skips 1 run: expired before starting.', ui.dialog);
-  await ui.dialog.getByLabel('Also start the runs that expired').click();
+  await server.request(`runs/${id}/retry`, {});
+  await (
+    await server.claim('send-code')
+  )(complete());
   await ui.confirm('Retry 2 runs');
-  assert.equal(await server.status(stale), 'queued');
+  await ui.shows('Retried 1 run.');
+  assert.deepEqual([await server.status(stale), await server.status(id)], ['timed_out', 'completed']);
 });

@@ -257,14 +257,8 @@ testChangingBrowser('a large bulk action can be stopped and repeated, and ends',
     await ui.submit(button);
     await ui.dialog.waitFor({ state: 'detached', timeout: 5 * PATIENCE_MS });
   };
-  // The parent is on the first page of the retry, and its child is on the second.
-  const parent = await server.work('flood-all', { tags });
   for (const count of [1000, 20])
     await server.request('runs/batch', { runs: Array(count).fill({ task, queue: task, tags }) });
-  await parent(startChild);
-  const child = await server.claim('flood-part');
-  await child(fail('no'));
-  await parent(fail('no'));
 
   let [requests, release] = [0, undefined];
   const released = new Promise((resolve) => (release = resolve));
@@ -290,10 +284,21 @@ testChangingBrowser('a large bulk action can be stopped and repeated, and ends',
   );
   await server.request(`runs/${late}/cancel`, {});
 
+  // The parent is on the first page of the retry, and its child is on the second.
+  const parent = await server.work('flood-all', { tags });
+  for (const count of [1000, 20]) {
+    await server.request('runs/batch', { runs: Array(count).fill({ task, queue: task, tags }) });
+    await server.send((await server.claimMany(task, count)).map(({ lease }) => ({ ...fail('no'), lease })));
+  }
+  await parent(startChild);
+  const child = await server.claim('flood-part');
+  await child(fail('no'));
+  await parent(fail('no'));
+
   // A run on the second page is retried and fails again after the preview, so the action leaves it out.
-  const newest = (await listed('cancelled'))[1].id;
-  await begin('tag=batch%3Dflood', 'Retry…');
-  await ui.shows('This also restarts cancelled runs.', ui.dialog);
+  const newest = (await listed('failed'))[1].id;
+  await begin('tag=batch%3Dflood&status=failed', 'Retry…');
+  await ui.shows('runs match', ui.dialog);
   await server.request(`runs/${newest}/retry`, {});
   await (
     await server.claim(task)

@@ -200,7 +200,7 @@ def lines_and_entries(work: pathlib.Path) -> None:
             ("send_signal", run, f"runs/{run}/signals/paid?key={SECRET}", SECRET),
             ("set_execution_tags", run, "ops/set_execution_tags", {"execution_id": run, "tags": {"a.b": SECRET}}),
             ("cancel_execution", run, f"runs/{run}/cancel", {"reason": SECRET}),
-            ("replay_execution", run, f"runs/{run}/retry", {}),
+            ("replay_execution", run, f"runs/{run}/retry", {"force": True}),
             ("put_schedule", "nightly", "ops/put_schedule", schedule),
             ("run_schedule", "nightly", "ops/run_schedule", {"name": "nightly"}),
             ("set_limit", "smtp", "ops/set_limit", {"limit": "smtp", "running": 3}),

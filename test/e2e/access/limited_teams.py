@@ -149,7 +149,7 @@ def everyday_commands_work(server: Server) -> None:
         finally:
             process.terminate()
     assert ff(f"result {run}") == "ADA"
-    for verb in ("get", "logs", "input", "state", "steps", "attempts", "events", "tags", "retry", "cancel"):
+    for verb in ("get", "logs", "input", "state", "steps", "attempts", "events", "tags", "rerun", "cancel"):
         ff(f"{verb} {run}")
     for line in ("list", "search shell", "stats", "tasks", "workers", "queues", "suspended", "published", "top --once"):
         ff(line)

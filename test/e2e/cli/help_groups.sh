@@ -1,11 +1,11 @@
 #!/bin/sh
-# `ff help` lists the everyday commands and their aliases first, and every other command under one heading.
+# `ff help` lists the everyday commands first, and every other command under one heading.
 . "$(dirname "$0")/../lib.inc"
 
 commands() { sed -n "/^Everyday commands:/,/$1/s/^  \([a-z][a-z-]*\) .*/\1/p" overview; }
 expect 0 help
 mv out overview
-has overview 'rerun         alias for retry'
+has overview 'lanes         alias for queues'
 equal "$(commands '^$' | xargs)" 'dev run submit work list get why logs retry rerun cancel doctor' 'everyday commands'
 for command in hold block signal; do
   sed -n '/^Low-level tools:/,/^$/p' overview | grep -q "^  $command " || fail "$command is not a low-level tool"
@@ -19,7 +19,7 @@ while read -r command; do
 done <listed
 
 expect 0 --help
-has out 'alias for retry'
+has out 'run completed runs again'
 has out 'check the health of the store'
 has out 'Manage the store'
 hasnt out 'claim-test'

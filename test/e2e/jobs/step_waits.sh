@@ -98,8 +98,12 @@ ff step charge -- true; test -e retried && exit; ff cancel --ask "$FF_EXECUTION_
 EOF
 expect 1 run saga.txt
 touch retried
-expect 0 run saga.txt --retry-failed
+expect 1 run saga.txt --retry-failed
+has err 'a cancellation has dismissed the run'
+rows saga.txt
+expect 0 retry "$(json rows.jsonl '["execution_id"]')" --force
 has err 'If the step "refund"'
+expect 0 run saga.txt
 
 # A worker is free meanwhile.
 export FF_URL="sqlite:$work/work.db"

@@ -195,19 +195,19 @@ def hints(server: Server) -> None:
 def rerun(server: Server) -> None:
     worker = Worker(server)
     apply(worker, worker.start(key="again"), save("charge"), {"type": "finish", "value": 1})
-    on_pipe(server, "retry", "again", "--dry-run")
+    on_pipe(server, "rerun", "again", "--dry-run")
     assert "earlier result" not in on_terminal(server, "get", "again")
     assert get(server, "runs/again")["result"] == 1
-    on_terminal(server, "retry", "again", USER="ann")
+    on_terminal(server, "rerun", "again", USER="ann")
     assert "result" not in get(server, "runs/again")
     apply(worker, worker.claim()["lease"], {"type": "finish", "value": "second"})
     assert server.request("POST", "/v1/runs/again/retry", {"by": "x" * 513}).problem == (400, "invalid_input", "by")
-    server.ok("POST", "/v1/runs/again/retry", {"by": "bo"})
+    server.ok("POST", "/v1/runs/again/retry", {"by": "bo", "rerun": True})
     apply(worker, worker.claim()["lease"], {"type": "finish"})
     earlier = [row[1] for row in rows(on_terminal(server, "get", "again")) if row[0] == "earlier result"]
     assert earlier == ['attempt 2: "second"', "attempt 1: 1"]
     assert "earlier" not in on_pipe(server, "get", "again")
-    on_terminal(server, "retry", "again", USER="\udcff" * 600)  # an unusable name must not block the retry
+    on_terminal(server, "rerun", "again", USER="\udcff" * 600)  # an unusable name must not block the retry
     names = [row[2] for row in rows(on_terminal(server, "events", "again")) if row[1] == "Retry or rerun"]
     assert (names[:2], len(names)) == (["ann", "bo"], 3)
 

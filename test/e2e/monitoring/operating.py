@@ -192,7 +192,7 @@ def step_attempts(server: Server) -> None:
     steps = get(server, "runs/receipt/steps", results="false")["steps"]
     assert [(s["result_size"], "result" in s) for s in steps if s["name"] == "plain"] == [(14, False)]
 
-    server.ok("POST", "/v1/runs/receipt/retry", {"from_step": "charge"})
+    server.ok("POST", "/v1/runs/receipt/retry", {"from_step": "charge", "rerun": True})
     found = get(server, "runs/receipt/attempts", step="charge")
     failed, superseded = found["attempts"]
     assert (found["input"], failed["error"]) == (card, error("KeyError"))
@@ -208,14 +208,14 @@ def earlier_results(server: Server) -> None:
     worker, large = Worker(server), "x" * 100_000  # too large to be stored in the run's own record
     apply(worker, worker.start(key="quote"), save("charge"), {"type": "finish", "value": {"receipt": 1}})
     first = get(server, "runs/quote")
-    assert server.request("POST", "/v1/runs/quote/retry", {"from_step": "missing"}).status >= 400
+    assert server.request("POST", "/v1/runs/quote/retry", {"from_step": "missing", "rerun": True}).status >= 400
     assert get(server, "runs/quote")["result"] == {"receipt": 1}
     assert get(server, "runs/quote/attempts") == {"attempts": []}
     advance(server, 10)
     for options, outcome in (({}, give_up("charge")), ({"keep": True}, {"type": "finish", "value": large})):
-        server.ok("POST", "/v1/runs/quote/retry", options)
+        server.ok("POST", "/v1/runs/quote/retry", {"rerun": True, **options})
         apply(worker, worker.claim()["lease"], outcome)
-    server.ok("POST", "/v1/runs/quote/retry", {"fresh": True})
+    server.ok("POST", "/v1/runs/quote/retry", {"fresh": True, "rerun": True})
     assert "result" not in get(server, "runs/quote")
     earlier = get(server, "runs/quote/attempts")["attempts"]
     assert [(a["attempt"], a["result"]) for a in earlier] == [(0, {"receipt": 1}), (2, large)]

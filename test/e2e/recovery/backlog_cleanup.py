@@ -124,14 +124,15 @@ def a_large_retry_handles_each_run_and_family_once(server: Server) -> None:
     children.resume(ERROR)
     parents.do(ERROR)
     advance(server, 1)
-    flood(server, "failing", 3, tags=tags)
-    assert server.ff("cancel", "--task=failing", "--yes").returncode == 0
+    flood(server, "failing", 3, tags=tags, policy={"timeout_policy": {"execution_deadline_ms": 1000}})
+    advance(server, 1000)
+    until(lambda: not list_ids(server, "--task=failing", "--status=queued"), "the runs to time out")
     with temporary_folder() as folder:
         for place, option in (folder / "missing", ["--dry-run"]), (folder, []):  # the first keeps its IDs in memory
             with start_ff(server.port, "retry", "--tag=outage=1", "--yes", *option, TMPDIR=str(place)) as ff:
                 errors = ff.communicate()[1]
             assert ff.returncode == 0 and "1 skipped: child runs are retried through their parent" in errors, errors
-            assert "by status: 1 failed, 3000 cancelled" in errors, errors
+            assert "by status: 1 failed, 3000 timed_out" in errors, errors
     assert "3001 of 3002 retried" in errors, errors
     listed = server.ff("list", "--all", "-o", "jsonl", "--task=failing").stdout.splitlines()
     assert [json.loads(line)["replay_count"] for line in listed] == [1] * 3000

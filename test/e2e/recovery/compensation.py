@@ -153,7 +153,7 @@ def an_incomplete_undo_blocks_the_retry(server):  # WP-22
     retry(server, run)
     assert names(shop.resume(DONE)) == []
 
-    retry(server, handler, fresh=True)
+    retry(server, handler, fresh=True, rerun=True)
     shop.handle()
     assert problem(shop.apply(shop.lease, undo("charge"))[0]) == ("replay_not_allowed", "undoes")
     assert shop.failed_steps().problem[1] == "replay_not_allowed"
@@ -643,7 +643,7 @@ def a_resumed_child_keeps_its_start_time(server):  # WP-26
     shop.resume(start)
     assert (status(server, payment), get(server, payment)["resumes_at"]) == ("scheduled", start_at)
     server.ok("POST", f"/v1/runs/{payment}/cancel")
-    assert retry(server, payment, force=True)["status"] == "queued"
+    assert retry(server, payment, force=True)["status"] == "scheduled"
 
 
 def a_retry_exposes_values_again(server):
@@ -665,13 +665,13 @@ def a_retry_only_lengthens_the_timeout(server):
         assert shop.resume(DONE)["timeout_ms"] == expected
 
 
-def a_retry_restarts_or_removes_the_deadline(server):
+def a_retry_restarts_the_deadline(server):
     shop = Shop(server, deadline_ms=MINUTE_MS)
     run = shop.begin(ERROR)
     advance(server, MINUTE_MS - 1)
     assert (warnings(retry(server, run)), shop.resume(ERROR)["timeout_ms"]) == ([], MINUTE_MS)
     advance(server, MINUTE_MS)
-    assert (warnings(retry(server, run)), shop.resume().get("timeout_ms")) == ([("deadline_removed", None)], None)
+    assert (warnings(retry(server, run)), shop.resume()["timeout_ms"]) == ([], MINUTE_MS)
 
 
 def force_overrides_the_limit_of_retries(server):
@@ -729,7 +729,7 @@ CASES = [
     a_resumed_child_keeps_its_start_time,
     a_retry_exposes_values_again,
     a_retry_only_lengthens_the_timeout,
-    a_retry_restarts_or_removes_the_deadline,
+    a_retry_restarts_the_deadline,
     force_overrides_the_limit_of_retries,
     a_later_event_cancels_the_signals_that_arrived_during_cleanup,
     a_later_event_cancels_the_signals_that_a_completed_run_left_unread,

@@ -132,7 +132,7 @@ def an_empty_declaration_covers_one_failure(server):
     shop.resume(*FAILS)
     shop.handle(DONE)
     assert warnings(retry(server, run, force=True)) == [("undeclared_undo", "charge")]
-    retry(server, shop.run, fresh=True)
+    retry(server, shop.run, fresh=True, rerun=True)
     shop.handle(undo_all())  # the run has been retried, but there is nothing to undo
 
 

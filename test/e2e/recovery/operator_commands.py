@@ -1,34 +1,10 @@
-"""What ff and the HTTP API tell an operator about expired, future, paused, edited and undone work."""
+"""What ff and the HTTP API tell an operator about paused, edited and undone work."""
 
-from e2e.recovery.compensation import DONE, ERROR, PAID, Shop, advance, get, save, undo
+from e2e.recovery.compensation import DONE, ERROR, PAID, Shop, advance, save, undo
 from e2e.support.http_api import Server, run_cases, serving
 from servers import until
 
 DAY_MS = 86_400_000
-
-
-def a_bulk_retry_counts_expired_runs_and_can_skip_them(server: Server) -> None:
-    shop = Shop(server)
-    failed, code = shop.begin(ERROR), server.submit(shop.name, expires="1ms")
-    advance(server, 2)
-    until(lambda: get(server, code)["status"] == "timed_out", "the code to expire")
-    retry = "retry", f"--task={shop.name}"
-    for option in [], ["--dry-run"]:
-        assert "1 expired before starting; add --skip-expired" in server.ff(*retry, *option).stderr
-    assert "(1 failed; 1 skipped as expired)" in server.ff(*retry, "--skip-expired").stderr
-    result = server.ff(*retry, "--skip-expired", "--yes")
-    assert result.returncode == 0 and "1 skipped: they expired" in result.stderr, result
-    assert [get(server, run)["status"] for run in (failed, code)] == ["queued", "timed_out"]
-
-
-def a_retry_can_keep_a_future_start(server: Server) -> None:
-    run = server.submit("renew", start_at="2099-03-04T05:06:00Z")
-    server.ok("POST", f"/v1/runs/{run}/cancel", {})
-    preview = server.ff("retry", run, "--dry-run")
-    assert "2099-03-04 05:06 UTC" in preview.stdout + preview.stderr, preview
-    assert server.ff("retry", run, "--keep-start").returncode == 0
-    assert get(server, run)["status"] == "scheduled"
-    assert server.ff("edit", run, "--start-at", "2098-03-04 00:00:00Z").returncode == 0
 
 
 def the_list_of_steps_shows_an_undo_until_the_retry(server: Server) -> None:
@@ -84,8 +60,6 @@ def a_handler_is_retained_from_the_end_of_its_alarm(server: Server) -> None:
 
 
 CASES = [
-    a_bulk_retry_counts_expired_runs_and_can_skip_them,
-    a_retry_can_keep_a_future_start,
     the_list_of_steps_shows_an_undo_until_the_retry,
     a_signal_reports_that_its_run_stays_paused,
     an_edit_warns_if_json_becomes_something_else,

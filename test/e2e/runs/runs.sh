@@ -80,11 +80,13 @@ expect 0 call fail "{\"handle\":$held,\"reason\":\"no stock\",\"failure_class\":
 type_in 200 /order-7
 has out '"state":"failed"'
 has out '"reason":"no stock"'
-type_in 409 /order-7/cancel -X POST
-has out 'the run has already finished'
+type_in 200 /order-7/cancel -X POST
+has out '"state":"failed"'
 type_in 400 /order-7/replay -d '{"from_step": "post", "from_key": "7"}'
 has out 'with that key'
-type_in 200 /order-7/replay -X POST
+type_in 409 /order-7/replay -X POST
+has out 'a cancellation has dismissed the run'
+type_in 200 /order-7/replay -d '{"force": true}'
 has out '"state":"waiting"'
 type_in 409 /order-7/replay -X POST
 has out 'the run has not finished'

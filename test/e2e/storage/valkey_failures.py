@@ -68,13 +68,9 @@ def full_store(work):
             assert count_runs(server) == 2
 
 
-def strict_trim(work):
-    """Trimming a full store spares the failures of a strict task, unless they are dismissed."""
+def full_trim(work):
+    """Trimming a full store spares failures, unless they are dismissed."""
     with running(Valkey(work)) as valkey, serving(valkey.url, work) as server:
-        tasks = [{"name": "job", "lane_id": "default"}]
-        server.call(
-            "register_tasks", worker_instance_id="w", liveness_ttl_ms=HOUR_MS, tasks=tasks, strict=[{"level": 1}]
-        )
         for key, operation in ("failed", "fail"), ("dismissed", "fail"), ("completed", "complete"):
             submit(server, key=key)
             server.call(operation, handle=claim(server)["task"]["handle"])
@@ -151,6 +147,4 @@ def silent_primary(work):
 
 
 if __name__ == "__main__":
-    run_cases(
-        [full_store, strict_trim, full_before_upgrade, lost_replicas, invalid_urls, blocked_config, silent_primary]
-    )
+    run_cases([full_store, full_trim, full_before_upgrade, lost_replicas, invalid_urls, blocked_config, silent_primary])

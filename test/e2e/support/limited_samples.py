@@ -162,7 +162,7 @@ ROUTES = {
     "POST /v1/runs/{run}/token": Sample({}),
     "POST /v1/runs/{run}/dismiss": Sample({}, "failed"),
     "POST /v1/runs/{run}/retry": Sample({}, "failed"),
-    "POST /v1/runs/{run}/replay": Sample({}, "completed"),
+    "POST /v1/runs/{run}/replay": Sample({"rerun": True}, "completed"),
     "POST /v1/runs/{run}/retry-now": Sample({}, "retrying"),
     "POST /v1/schedule": Sample({"name": "$uuid", "cron": "0 1 29 2 *", "task": "$task"}),
     "POST /v1/unschedule": Sample({"name": "$task"}),

@@ -72,8 +72,9 @@ def test_diagnose_preview_and_retry(agent: Agent, shop: Shop) -> None:
     shop.is_fixed = True
     assert agent.call("retry_run", run="order-7")["preview"] == preview
     assert run.result(WAIT_S) == "parcel"
-    assert "from_step" in agent.call("preview_retry", run="order-7")["hint"]
-    assert "hint" not in agent.call("retry_run", run="order-7", from_step="ship")
+    assert agent.call("preview_retry", run="order-7")["preview"]["reason"] == "completed"
+    assert "from_step" in agent.call("preview_retry", run="order-7", rerun=True)["hint"]
+    assert "hint" not in agent.call("retry_run", run="order-7", from_step="ship", rerun=True)
     assert run.result(WAIT_S) == "parcel"
     assert shop.calls == ["charge", "ship", "ship", "ship"]
 

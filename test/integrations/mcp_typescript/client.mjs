@@ -31,7 +31,8 @@ async function callEveryTool(mode) {
   assert.equal((await call("search_runs", { status: "cancelled" })).runs[0].key, "a");
   assert.deepEqual((await call("get_statistics", {})).runs.counts, { cancelled: 1 });
   assert.equal((await call("preview_retry", { run: "a" })).preview.repeated, 0);
-  assert.equal((await call("retry_run", { run: "a" })).run.status, "queued");
+  assert.ok((await client.callTool({ name: "retry_run", arguments: { run: "a" } })).isError, "the run was cancelled");
+  called.add("retry_run");
 
   // JavaScript can send half a surrogate pair, which the store keeps as it is written.
   await call("start_run", { task: "resize", key: "b", input: ["\ud83d"] });

@@ -31,7 +31,7 @@ class Engine:
             self.app.connect().call("replay_execution", execution_id=run.id, keep=True)
         else:
             first_dropped = [step for step in await stored.asteps() if step.status == "completed"][after]
-            await stored.aretry(first_dropped.name, from_key=first_dropped.key)
+            await stored.aretry(first_dropped.name, from_key=first_dropped.key, rerun=True)
         recovered = await self.outcome(stored)
         assert self.invocations > invocations
         return recovered

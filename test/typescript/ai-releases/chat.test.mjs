@@ -348,7 +348,7 @@ test("a reply that is retried from its start never shows both versions", async (
   await ask(open());
   replies.splice(0, 1, ...REFUND);
   const [run, during, after] = [await latestRun(), open(), open()];
-  await run.retry({ fresh: true });
+  await run.retry({ fresh: true, rerun: true });
   await during.resumeStream();
   assert.match(during.error?.message ?? shown(during).join(), /Reload the page/);
   await until(async () => (await run.describe()).approvals?.length);

@@ -1,5 +1,5 @@
 // One flow: the graph of its steps, its critical path, and its pending approvals.
-import { call, get } from '../../api/http';
+import { call, get, type ApiError } from '../../api/http';
 import { useQuery } from '../../api/live';
 import { retryRun } from '../../api/runs';
 import type { Execution } from '../../api/types';
@@ -163,14 +163,25 @@ function Steps({ flow, members, approvals }: FlowData) {
   );
 }
 
+const wasAlreadyRetried = ({ code, reason }: ApiError) => code === 'execution_not_terminal' || reason === 'completed';
+
 function RetryFlowDialog({ members }: { members: Member[] }) {
   const steps = members
     .filter((member) => isFailure(statusOf(member)) || member.public_state === 'skipped')
     .sort((a, b) => a.level - b.level);
   const retry = async () => {
     // In dependency order, because a skipped step is skipped again if its dependency is still failed.
-    for (const step of steps) await retryRun(plainId(step.execution_id));
-    return `Retried ${plural(steps.length, 'step')}`;
+    let retried = 0;
+    for (const step of steps) {
+      try {
+        await retryRun(plainId(step.execution_id));
+        retried++;
+      } catch (error) {
+        if (!wasAlreadyRetried(error as ApiError)) throw error;
+      }
+    }
+    const skipped = steps.length - retried;
+    return `Retried ${plural(retried, 'step')}${skipped ? `. Skipped ${plural(skipped, 'step')}: already retried.` : ''}`;
   };
   return (
     <Dialog title={`Retry ${plural(steps.length, 'failed or skipped step')}?`} confirm="Retry" onSubmit={retry}>

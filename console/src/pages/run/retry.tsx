@@ -156,8 +156,7 @@ export function PlanSummary({ plans }: { plans: RetryPlan[] }) {
   );
 }
 
-const flagsOf = ({ from_step, from_key, fresh, force, failed_steps, keep_start }: RetryOptions) => [
-  ...(keep_start ? ['--keep-start'] : []),
+const flagsOf = ({ from_step, from_key, fresh, force, failed_steps }: RetryOptions) => [
   ...(failed_steps ? ['--failed-steps'] : []),
   ...(from_step ? ['--from', from_step] : []),
   ...(from_key ? ['--from-key', from_key] : []),
@@ -166,28 +165,29 @@ const flagsOf = ({ from_step, from_key, fresh, force, failed_steps, keep_start }
 ];
 
 export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
-  const verb = run.status === 'completed' ? 'Rerun' : 'Retry';
+  // The action stays the one that the user chose, even if the run completes while the dialog is open.
+  const [rerun] = useState(run.status === 'completed');
+  const verb = rerun ? 'Rerun' : 'Retry';
   const [mode, setMode] = useState<'fresh' | 'failed_steps'>();
   const fresh = mode === 'fresh';
   const [force, setForce] = useState<true>();
-  const chosen: RetryOptions = mode ? { [mode]: true, force } : { from_step: from?.name, from_key: from?.key, force };
+  const chosen: RetryOptions = mode
+    ? { [mode]: true, force, rerun }
+    : { from_step: from?.name, from_key: from?.key, force, rerun };
   const preview = useQuery(`${mode} ${force}`, (abort) => previewRetry(run.id, chosen, abort), REFRESH.onAction);
-  const [startsNow, setStartsNow] = useState(false);
-  const startWarning = preview.data?.warnings?.find(({ code }) => code === 'start_time_removed');
-  const warnings = preview.data?.warnings?.filter((warning) => startsNow || warning !== startWarning);
-  const plan = preview.data && { ...preview.data, warnings: warnings?.length ? warnings : undefined };
+  const plan = preview.data;
   // The server chooses a step if the run continued after a failure, and a fresh start after cleanup.
-  const suggested = { from_step: plan?.from_step, from_key: plan?.from_key, fresh: plan?.fresh, force };
-  const scope = (plan?.from_step || plan?.fresh) && !fresh ? suggested : chosen;
-  const options = { ...scope, keep_start: startWarning && !startsNow };
-  const needsForce = plan?.outcome === 'reject' && plan.reason !== 'needs_option';
+  const suggested = { from_step: plan?.from_step, from_key: plan?.from_key, fresh: plan?.fresh, force, rerun };
+  const options = (plan?.from_step || plan?.fresh) && !fresh ? suggested : chosen;
+  const isRejected = plan?.outcome === 'reject' && plan.reason !== 'needs_option';
+  const needsForce = isRejected && plan.reason !== 'completed';
   const fromName = options.from_step && stepName({ name: options.from_step, key: options.from_key });
   const parent = !handledRun(run) && run.ancestors?.at(-1);
   return (
     <Dialog
       title={`${verb} ${runName(run)}${fromName ? ` from step ${fromName}` : ''}?`}
       confirm={verb}
-      disabled={!plan || needsForce}
+      disabled={!plan || isRejected}
       danger={
         plan &&
         (Boolean(plan.warnings) ||
@@ -196,7 +196,7 @@ export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
       }
       onSubmit={async () => (await retryRun(run.id, options), `${verb} requested`)}
     >
-      {needsForce && <p class="warning">{capitalize(plan.message ?? '')}</p>}
+      {isRejected && <p class="warning">{capitalize(plan.message ?? '')}</p>}
       {plan?.alternative_step ? (
         <p>
           The retry keeps the earlier failure of step{' '}
@@ -210,12 +210,6 @@ export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
         <p class="warning">The run cleaned up after its cancellation, so it starts over without its saved results.</p>
       )}
       <Loaded query={preview}>{() => <PlanSummary plans={[plan!]} />}</Loaded>
-      {startWarning && (
-        <label class="checkbox">
-          <input type="checkbox" checked={!startsNow} onChange={() => setStartsNow(!startsNow)} />
-          Keep the start time, {startWarning.key}
-        </label>
-      )}
       {verb === 'Rerun' && <p>The current result moves to the run's list of attempts.</p>}
       {parent && (
         <p>
@@ -248,7 +242,7 @@ export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
           {verb} anyway{fresh && ', and skip any failed undo'}
         </label>
       )}
-      {plan && <Command args={['retry', run.id, ...flagsOf(options)]} />}
+      {plan && <Command args={[rerun ? 'rerun' : 'retry', run.id, ...flagsOf(options)]} />}
     </Dialog>
   );
 }

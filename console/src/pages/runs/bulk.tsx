@@ -41,28 +41,32 @@ interface BulkAction {
   statuses: readonly Status[];
   command?: string[];
   /** Validates the dialog's fields, and returns the function that changes one run. */
-  prepare: (field: (name: string) => string, target: Target) => (id: string) => Promise<unknown>;
+  prepare: (field: (name: string) => string) => (id: string) => Promise<unknown>;
+  /** Set if the action is a retry or a rerun, whose plans the dialog shows. */
+  retryOptions?: RetryOptions;
   takesReason?: boolean;
   note?: string;
 }
 
 export type BulkActionName = 'retry' | 'rerun' | 'retryNow' | 'dismiss' | 'pause' | 'unpause' | 'priority' | 'cancel';
 
-const retryOptionsOf = ({ withExpired }: Target): RetryOptions => ({
-  skip_replaced: true,
-  skip_expired: !withExpired,
-  keep_start: true,
-});
-const RETRY: Pick<BulkAction, 'scope' | 'command' | 'prepare'> = {
-  scope: 'operate',
-  command: ['retry'],
-  prepare: (_field, target) => (id) => retryRun(id, retryOptionsOf(target)),
-};
+function retryWith(options: RetryOptions): Pick<BulkAction, 'scope' | 'command' | 'prepare' | 'retryOptions'> {
+  const retryOptions = { ...options, skip_replaced: true };
+  return {
+    scope: 'operate',
+    command: [options.rerun ? 'rerun' : 'retry'],
+    prepare: () => (id) => retryRun(id, retryOptions),
+    retryOptions,
+  };
+}
 
 /** The reasons for which the server leaves a run out of a bulk retry. */
 const SKIP_REASONS: Record<string, string> = {
   ...DISMISSALS,
+  completed: 'already completed',
   expired: 'expired before starting',
+  deadline_passed: 'the deadline is a date that has passed',
+  parent_completed: 'the parent has completed or was deleted',
   blocked_child: "a child run can't resume",
   undeclared_undo: "the failure handler didn't declare what it undid",
   undo_key_mismatch: 'an undo matched no step',
@@ -75,9 +79,9 @@ const SKIP_REASONS: Record<string, string> = {
 };
 
 export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
-  retry: { ...RETRY, button: 'Retry…', verb: 'Retry', done: 'Retried', statuses: UNSUCCESSFUL },
+  retry: { ...retryWith({}), button: 'Retry…', verb: 'Retry', done: 'Retried', statuses: UNSUCCESSFUL },
   rerun: {
-    ...RETRY,
+    ...retryWith({ rerun: true }),
     button: 'Rerun…',
     verb: 'Rerun',
     done: 'Reran',
@@ -148,9 +152,7 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
   },
 };
 
-type Target = ({ filter: Filter; runs?: undefined } | { runs: Run[]; filter?: undefined }) & {
-  withExpired?: boolean;
-};
+type Target = { filter: Filter; runs?: undefined } | { runs: Run[]; filter?: undefined };
 
 interface Batch {
   runs: Run[];
@@ -246,7 +248,7 @@ async function* readBatches(
   }
   const families = noFamilies();
   for await (const runs of readPages(preview.large.parameters, abort))
-    yield preview.plans ? await planRetries({ runs }, retryOptionsOf(target), abort, families) : { runs };
+    yield action.retryOptions ? await planRetries({ runs }, action.retryOptions, abort, families) : { runs };
 }
 
 function countEach(words: string[], counts: Record<string, number> = {}): Record<string, number> {
@@ -307,23 +309,16 @@ function commandFor(action: BulkAction, target: Target, { runs, large }: Batch):
   const flags = filter && filter.queue !== 'default' ? filterToFlags(narrowFilter(filter, action)) : null;
   if (filter?.queue) flags?.push('--include-task-queue');
   const selector = flags ?? (!large && runs.length <= IDS_IN_COMMAND && runs.map((run) => run.id));
-  const options =
-    action !== BULK_ACTIONS.retry ? [] : [...(target.withExpired ? [] : ['--skip-expired']), '--keep-start'];
-  return action.command && selector ? [...action.command, ...selector, ...options] : null;
+  return action.command && selector ? [...action.command, ...selector] : null;
 }
 
-function LargeSelectionNote({ large, isRetry }: { large: LargeSelection; isRetry: boolean }) {
+function LargeSelectionNote({ large }: { large: LargeSelection }) {
   return (
-    <>
-      <p>
-        {large.isLowerBound ? 'At least' : 'About'} {plural(large.count, 'run')} match. The action covers all of them,
-        but no runs that are created later. Keep this tab open until it finishes. The details below describe a sample of{' '}
-        {count(PAGE_SIZE)} runs.
-      </p>
-      {isRetry && large.parameters.get('status')!.includes('cancelled') && (
-        <p class="warning">This also restarts cancelled runs. To retry only failures, filter by status:failed.</p>
-      )}
-    </>
+    <p>
+      {large.isLowerBound ? 'At least' : 'About'} {plural(large.count, 'run')} match. The action covers all of them, but
+      no runs that are created later. Keep this tab open until it finishes. The details below describe a sample of{' '}
+      {count(PAGE_SIZE)} runs.
+    </p>
   );
 }
 
@@ -348,13 +343,8 @@ function BatchPreview({ batch }: { batch: Batch }) {
   const statuses = countEach(runs.map((run) => run.status));
   return (
     <>
-      {large && <LargeSelectionNote large={large} isRetry={Boolean(plans)} />}
+      {large && <LargeSelectionNote large={large} />}
       {plans && runs.length > 0 && <p>By status: {summarizeCounts(statuses)}.</p>}
-      {plans && !large && statuses.cancelled && (
-        <p class="warning">
-          This restarts {plural(statuses.cancelled, 'cancelled run')}. To retry only failures, filter by status:failed.
-        </p>
-      )}
       {plans && runs.length > 0 && <PlanSummary plans={plans} />}
       {runs.length ? (
         <ul class="boxed-list" aria-label="Affected runs">
@@ -388,19 +378,16 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
   const [batch, setBatch] = useState<Batch>();
   const [error, setError] = useState('');
   const [progress, setProgress] = useState<number>();
-  const [withExpired, setWithExpired] = useState(false);
-  const target = { ...props.target, withExpired };
+  const { target } = props;
   useEffect(() => () => abort.abort(), []);
   useEffect(() => {
     findRuns(target, action, abort.signal)
-      .then((found) =>
-        action.prepare === RETRY.prepare ? planRetries(found, retryOptionsOf(target), abort.signal) : found,
-      )
+      .then((found) => (action.retryOptions ? planRetries(found, action.retryOptions, abort.signal) : found))
       .then(setBatch, (failure: Error) => setError(failure.message));
-  }, [withExpired]);
+  }, []);
 
   async function apply(field: (name: string) => string): Promise<string> {
-    const change = action.prepare(field, target);
+    const change = action.prepare(field);
     const batches = readBatches(batch!, target, action, abort.signal);
     setProgress(0);
     const summary = await changeRuns(batches, change, action, abort.signal, setProgress).finally(() =>
@@ -413,7 +400,6 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
   const subject = batch?.large ? 'all matching runs' : batch ? plural(batch.runs.length, 'run') : 'runs';
   const title = `${action.verb} ${subject}${props.action === 'retryNow' ? ' now' : ''}`;
   const hasRuns = Boolean(batch?.runs.length || batch?.large);
-  const mayHaveExpired = batch?.plans && batch.large?.parameters.get('status')!.includes('timed_out');
   const isCancel = props.action === 'cancel';
   return (
     <Dialog
@@ -425,17 +411,6 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
       onSubmit={apply}
     >
       {error ? <Alert>{error}</Alert> : batch ? <BatchPreview batch={batch} /> : <p class="muted loading">Loading…</p>}
-      {batch && (withExpired || mayHaveExpired || batch.skipped?.includes(SKIP_REASONS.expired)) && (
-        <label class="checkbox">
-          <input
-            type="checkbox"
-            checked={withExpired}
-            disabled={progress !== undefined}
-            onChange={() => (setBatch(undefined), setWithExpired(!withExpired))}
-          />
-          Also start the runs that expired
-        </label>
-      )}
       {action.note && <p>{action.note}</p>}
       {props.action === 'priority' && (
         <Field label="Priority" hint="0 to 9000, higher starts first">

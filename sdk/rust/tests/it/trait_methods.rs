@@ -134,10 +134,11 @@ async fn policies_may_be_objects_and_ends_trimmed_by_tag() -> Tried {
             "policy": { "retry_policy": { "max_retries": 0 } },
             "tags": { "app.who": who },
         });
-        engine.call("submit", made).await?;
+        let submitted = engine.call("submit", made).await?;
         let handle = claim(&engine, &LaneId::new("default")).await?;
         let failed = engine.fail(&handle, FailureReason::new("no luck"), FailureClass::Transient).await?;
         assert!(matches!(failed, ff_core::backend::FailOutcome::TerminalFailed), "{failed:?}");
+        engine.call("dismiss_run", json!({ "execution_id": submitted["execution_id"] })).await?;
     }
     tokio::time::sleep(Duration::from_millis(20)).await;
     let (lane, now) = (LaneId::new("default"), TimestampMs::now());

@@ -60,11 +60,13 @@ export interface RunRetryOptions {
   fresh?: boolean;
   /** Repeats only the failed, interrupted and undone steps, and keeps the steps after them. */
   failedSteps?: boolean;
-  /** Waits for the start time again if it is still in the future. */
+  /** Also accepts a run that has completed, and runs it again. */
+  rerun?: boolean;
+  /** @deprecated This option has no effect. */
   keepStart?: boolean;
   /** Keeps failed steps too, so the handler receives their failures again. */
   keep?: boolean;
-  /** Overrides a dismissal and the limit of ten retries. With `fresh`, it also skips a failed undo. */
+  /** Overrides a dismissal, a past deadline and the limit of ten retries. With `fresh`, it also skips a failed undo. */
   force?: boolean;
 }
 
@@ -244,7 +246,7 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     await this.#connection.call({ path: "/v1/ops/erase_run", body, waitMs: ERASE_WAIT_MS });
   }
 
-  /** Starts a finished run again. By default, it reuses the completed steps that were not undone. It logs any warnings. */
+  /** Starts an unsuccessful run again, and logs any warnings. By default, it reuses the completed steps. */
   async retry(options: RunRetryOptions = {}): Promise<void> {
     const { warnings = [] } = await this.#act<{ warnings?: RunWarning[] }>("/retry", retryFields(options));
     for (const warning of warnings) this.#connection.hooks.warn(warningText(warning, this.id));
@@ -428,11 +430,11 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   }
 }
 
-const RETRY_OPTIONS = ["fromStep", "fromKey", "fresh", "keep", "force", "failedSteps", "keepStart"];
+const RETRY_OPTIONS = ["fromStep", "fromKey", "fresh", "keep", "force", "failedSteps", "rerun", "keepStart"];
 
 function retryFields(options: RunRetryOptions): object {
   checkOptions(options, RETRY_OPTIONS);
-  const { fromStep, fromKey, fresh, keep, force, failedSteps, keepStart } = options;
+  const { fromStep, fromKey, fresh, keep, force, failedSteps, rerun } = options;
   return {
     from_step: fromStep,
     from_key: fromKey,
@@ -440,7 +442,7 @@ function retryFields(options: RunRetryOptions): object {
     keep,
     force,
     failed_steps: failedSteps,
-    keep_start: keepStart,
+    rerun,
   };
 }
 
