@@ -446,6 +446,17 @@ static bool has_only_known_fields(struct gathering *g, const struct json *object
   return wire_reject_unknown(g->args, &rest, g->arena, &g->problem->error) == FF_OK;
 }
 
+static bool set_body_defaults(struct gathering *g, const struct json *body) {
+  const char *words = g->route->body;
+  struct ff_str word;
+  while (take_word(&words, &word)) {
+    struct source s = read_source(word);
+    if (!s.otherwise.ptr || is_given(body, arena_text(g->arena, s.argument).ptr)) continue;
+    if (!set_text(g, s.argument, s.otherwise)) return false;
+  }
+  return true;
+}
+
 static bool take_body(struct gathering *g, const struct json *body) {
   struct ff_error *e = &g->problem->error;
   bool odd;
@@ -461,6 +472,7 @@ static bool take_body(struct gathering *g, const struct json *body) {
   if (values_parse_json_noting(g->args, g->values, &object, g->arena, &odd, e) != FF_OK ||
       !route_check_ids(g->args, g->values, &object, e))
     return body_refused(g, WIRE_SHAPE);
+  if (!set_body_defaults(g, &object)) return false;
   if (ignores_unknown_fields(g->route)) remove_unknown_policy_fields(g);
   else if (odd && !has_only_known_fields(g, &object)) return body_refused(g, WIRE_SHAPE);
   const struct ff_field *fence = values_field(g->args, TEXT_LIT("fence"));
