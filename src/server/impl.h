@@ -74,7 +74,6 @@ struct request {
   char allow[48];           /* the methods of a path, when this one is not among them */
   char method[12];
   char id[132]; /* X-Request-Id */
-  char ignored[176]; /* members of the body that mean nothing (wire/meant.h) */
   char origin[256]; /* Access-Control-Allow-Origin, "" for none */
   bool head_only, keep_alive, takes_body;
   bool accepts_text; /* /v1/changes: Accept is text/plain */
@@ -324,9 +323,8 @@ struct ff_str request_query(const struct connection *);
 void request_call(struct connection *, const void *args);
 /* Calls the internal form of the request's operation. Logs and metrics still name the request's. */
 void request_call_as(struct connection *, const struct ff_operation *, const void *args);
-/* Checks the scopes and limits for a call, and responds if it is rejected. `ignored` lists the
- * unknown fields of the body. */
-bool request_admit(struct connection *, const void *args, struct ff_str ignored) MUST_USE;
+/* Checks the scopes and limits for a call, and responds if it is rejected. */
+bool request_admit(struct connection *, const void *args) MUST_USE;
 /* Judges a request by its head: true when it may go on, else it is answered. */
 bool request_judge(struct connection *, const struct http_head *);
 /* The whole body is here: calls, or answers. */

@@ -439,32 +439,14 @@ static bool is_allowed(struct connection *c, const void *args) {
   return false;
 }
 
-/* A schedule or a limit with a misspelt member would do something else than meant, for years. */
-static bool is_strict(const struct ff_operation *op) {
-  static const char *const strict[] = {"put_schedule",      "pause_schedule", "resume_schedule",
-                                       "backfill_schedule", "set_limit",      "set_share"};
-  for (size_t i = 0; i < ARRAY_LEN(strict); i++)
-    if (strcmp(op->name, strict[i]) == 0) return true;
-  return false;
-}
-
-bool request_admit(struct connection *c, const void *args, struct ff_str ignored) {
-  struct ff_error e = {.retry_after_ms = -1};
-  snprintf(c->request.ignored, sizeof c->request.ignored, TEXT_FMT, TEXT_ARG(ignored));
-  if (!ignored.len || !is_strict(c->request.op)) return is_allowed(c, args);
-  (void)error_field(&e, FF_CODE_invalid_input, "body", "unknown fields: %s", c->request.ignored);
-  answer_bad_argument(c, &e);
-  return false;
-}
+bool request_admit(struct connection *c, const void *args) { return is_allowed(c, args); }
 
 static void run_operation(struct connection *c, struct ff_str body) {
   void *args;
-  struct ff_str ignored;
   struct ff_error e = {.retry_after_ms = -1};
-  enum wire_fault fault =
-      wire_args_read(c->request.op->args, body, &c->loop->arena, &args, &ignored, &e);
+  enum wire_fault fault = wire_args_read(c->request.op->args, body, &c->loop->arena, &args, &e);
   if (fault != WIRE_FINE) answer_fault(c, fault, &e);
-  else if (request_admit(c, args, ignored)) request_call(c, args);
+  else if (request_admit(c, args)) request_call(c, args);
 }
 
 static void call_with_timeout(struct connection *c, const void *args, int64_t timeout_ms) {

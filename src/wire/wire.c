@@ -88,11 +88,10 @@ enum wire_fault wire_object_read(struct ff_str body, struct arena *arena,
 }
 
 enum wire_fault wire_args_read(const struct ff_struct *s, struct ff_str body, struct arena *arena,
-                               void **args, struct ff_str *ignored, struct ff_error *e) {
+                               void **args, struct ff_error *e) {
   const struct json *object;
   bool odd;
   *args = NULL;
-  *ignored = (struct ff_str){NULL, 0};
   enum wire_fault fault = wire_object_read(body, arena, &object, e);
   if (fault != WIRE_FINE) return fault;
   void *values = arena_zalloc(arena, s->size);

@@ -19,9 +19,9 @@ enum wire_fault {
   WIRE_SHAPE   /* JSON, but not these arguments: 422, error->field is the path (HT-6) */
 };
 /* Reads the JSON of arguments into a struct of the arena, its size set; members point into the arena
- * and into `body`. Unknown fields are rejected, so *ignored is always absent. */
+ * and into `body`. Unknown fields are rejected. */
 enum wire_fault wire_args_read(const struct ff_struct *, struct ff_str body, struct arena *,
-                               void **args, struct ff_str *ignored, struct ff_error *) MUST_USE;
+                               void **args, struct ff_error *) MUST_USE;
 /* The first half of it: JSON that is an object. */
 enum wire_fault wire_object_read(struct ff_str body, struct arena *, const struct json **object,
                                  struct ff_error *) MUST_USE;

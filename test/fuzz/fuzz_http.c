@@ -106,12 +106,11 @@ static void typed(struct ff_str text) {
 static void answer(const char *octets, size_t size) {
   struct arena arena;
   struct ff_error e = {0};
-  struct ff_str ignored;
   void *args;
   arena_init(&arena);
   for (int op = 0; op < OP_COUNT; op += 7) {
     one_answer(op_infos[op].result, text_of(octets, size), &arena);
-    bool fine = wire_args_read(op_infos[op].args, text_of(octets, size), &arena, &args, &ignored,
+    bool fine = wire_args_read(op_infos[op].args, text_of(octets, size), &arena, &args,
                                &e) == WIRE_FINE;
     INVARIANT(fine ? args != NULL : e.code == FF_CODE_invalid_input);
   }

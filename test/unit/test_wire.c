@@ -18,7 +18,6 @@
 #define T(literal) TEXT_LIT(literal)
 
 static struct arena arena;
-static struct ff_str ignored;
 
 /* ---- any struct, filled with something ---- */
 
@@ -113,7 +112,7 @@ static void arguments_there_and_back(void **state) {
       buffer_init(&body);
       fill(s, values, &at);
       assert_true(wire_args_write(s, values, &body, &e));
-      assert_int_equal(wire_args_read(s, buffer_text(&body), &arena, &back, &ignored, &e),
+      assert_int_equal(wire_args_read(s, buffer_text(&body), &arena, &back, &e),
                        WIRE_FINE);
       assert_int_equal(*(uint32_t *)back, s->size);
       assert_same(s, values, back);
@@ -180,7 +179,7 @@ static void assert_fault(const char *body, enum wire_fault wanted, const char *f
   void *args;
   struct ff_error e = {0};
   enum wire_fault fault =
-      wire_args_read(&op_args_create_executions, ff_text(body), &arena, &args, &ignored, &e);
+      wire_args_read(&op_args_create_executions, ff_text(body), &arena, &args, &e);
   assert_int_equal(fault, wanted);
   if (wanted == WIRE_FINE) return;
   assert_int_equal(e.code, FF_CODE_invalid_input);
@@ -217,7 +216,7 @@ static bool is_taken(const struct ff_struct *s, const struct ff_field *has, cons
   struct ff_error e;
   struct ff_str body = arena_printf(&arena, "{\"%s\":7%s%s%s%s}", has[1].name, said ? ",\"" : "",
                                     said ? has->name : "", said ? "\":" : "", said ? said : "");
-  assert_int_equal(wire_args_read(s, body, &arena, &args, &ignored, &e), WIRE_FINE);
+  assert_int_equal(wire_args_read(s, body, &arena, &args, &e), WIRE_FINE);
   return *(bool *)((char *)args + has->offset);
 }
 

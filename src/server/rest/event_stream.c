@@ -43,7 +43,7 @@ static void end_with(struct connection *c, const char *name) {
 
 static void events_begin(struct connection *c, struct ff_str body) {
   void *args;
-  if (!named_route_parse(c, body, &args) || !request_admit(c, args, TEXT_LIT(""))) return;
+  if (!named_route_parse(c, body, &args) || !request_admit(c, args)) return;
   c->stream = heap_zalloc(sizeof *c->stream);
   buffer_init(&c->stream->position);
   const struct ff_field *after = values_field(c->request.op->args, TEXT_LIT("after"));

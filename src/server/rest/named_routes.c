@@ -31,8 +31,7 @@ bool named_route_parse(struct connection *c, struct ff_str body, void **args) {
 
 static void begin_call(struct connection *c, struct ff_str body) {
   void *args;
-  if (named_route_parse(c, body, &args) && request_admit(c, args, TEXT_LIT("")))
-    request_call(c, args);
+  if (named_route_parse(c, body, &args) && request_admit(c, args)) request_call(c, args);
 }
 
 static void send_result(struct connection *c, const struct exchange *x) {
