@@ -167,7 +167,8 @@ static bool is_shown_whole(const char *value) {
 }
 
 static bool is_retry_or_rerun(const struct cli *cli) {
-  return cli->verb == &cli_verb_retry || cli->verb == &cli_verb_rerun;
+  const char *name = cli->verb ? cli->verb->name : "";
+  return strcmp(name, "retry") == 0 || strcmp(name, "rerun") == 0;
 }
 
 /* The replay that a refusal suggests, to be copied. */
