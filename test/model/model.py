@@ -172,6 +172,10 @@ class Run:
             return self.is_replaced and self.dismissal == "superseded"
         return self.outcome == "cancelled" or self.is_dismissed()
 
+    def awaits_retry_as_job(self) -> bool:
+        """Whether the run has no steps, and its next attempt would overwrite the result of a newer run."""
+        return bool(self.invocations) and not self.request.program and not self.outcome and not self.is_open
+
     def dismiss(self, reason: str) -> None:
         self.dismissal = self.dismissal or reason
 
@@ -377,6 +381,8 @@ class Model:
                 if run or not key.may_be_forgotten:
                     previous = run or key.run
                     previous.dismiss("superseded")
+                    if action.debounce and previous.awaits_retry_as_job():
+                        self.finish(previous, "cancelled")
                 else:
                     previous = self.find(key.run.id) or key.run
                     previous.may_be_superseded = True
