@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from e2e.runs.published_events import apply, claim, post, read_pages
-from e2e.storage.sharded_moves import FINISH, Work
+from e2e.storage.sharded_moves import FINISH, MixedKeys, Work
 from e2e.workers import lease_outages
 from servers import (
     ClusterNode,
@@ -50,7 +50,8 @@ class Workload:
     """Unfinished runs of every kind, and a numbered series of runs that continues during the backup."""
 
     def __init__(self):
-        self.unfinished = [kind(0) for kind in Work.__subclasses__()]
+        # MixedKeys chooses its IDs, so its keys reach the shards of later submissions only through a move.
+        self.unfinished = [kind(0) for kind in Work.__subclasses__() if kind is not MixedKeys]
         self.submitted = self.before_backup = 0
 
     @contextlib.contextmanager
