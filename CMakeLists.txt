@@ -1,15 +1,15 @@
 # FlowFabric: one library, one command line, tests. Layers are object libraries; tool/check-layers holds who may include whom.
 # As a part of another project (add_subdirectory, FetchContent) it offers flowfabric::flowfabric, flowfabric::static and the modules.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(flowfabric VERSION 0.7.0 LANGUAGES C)
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 include(CheckPIESupported)
 enable_testing()
 
-set(CMAKE_C_STANDARD 17)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
-set(CMAKE_C_EXTENSIONS ON) # gnu17: POSIX calls are declared; no trigraphs
+set(CMAKE_C_EXTENSIONS ON) # gnu23: POSIX calls are declared; no trigraphs
 set(CMAKE_C_VISIBILITY_PRESET hidden)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)

@@ -1,6 +1,6 @@
 # cmake -DSOURCE=... -DOUT=... -P: writes the commit of the source to a C file, which stays as it is while the commit does. ""
 # without git, and when the folder belongs to another repository.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 set(commit "")
 if(EXISTS ${SOURCE}/.git)
   execute_process(COMMAND git -C ${SOURCE} describe --always --exclude=* --abbrev=12 --dirty

@@ -41,7 +41,7 @@ class LintCache:
     def __init__(self) -> None:
         folder = subprocess.check_output([ROOT / "tool/cache-path", "clang-tidy"], text=True)
         self._folder = pathlib.Path(folder.strip())
-        version = subprocess.check_output(["clang-tidy", "--version"], text=True)
+        version = subprocess.check_output(["clang-tidy-22", "--version"], text=True)
         self._setup = [version, (ROOT / ".clang-tidy").read_text()]
         self._commands: dict[str, list[str]] = {}
         for entry in json.loads((ROOT / "build/dev/compile_commands.json").read_text()):

@@ -15,7 +15,7 @@ cat "$RULE"
 ! grep -q wrong "$RULE"
 SH
 cat >source/CMakeLists.txt <<'CMAKE'
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(tiny NONE)
 enable_testing()
 add_custom_target(modules grep -qv nonsense ${CMAKE_SOURCE_DIR}/rule.c)

@@ -23,7 +23,7 @@ echo "$1${FF_SEED:+ $FF_SEED}" >>"$WORK/ledger"
 echo 'cases: 30 tried, 0 failed'
 """
 RUN = '#!/bin/sh\nbuild=$1\nshift\nexec ctest --test-dir "$build" --output-junit results.xml "$@"\n'
-PROJECT = """cmake_minimum_required(VERSION 3.25)
+PROJECT = """cmake_minimum_required(VERSION 4.4)
 project(tiny NONE)
 enable_testing()
 add_custom_target(cpu_time)
