@@ -227,7 +227,8 @@ FF_OPERATION(register_lane, .summary = "Registers a queue", .class = "write", .s
 /* ---------------------------------------------------------------- administration */
 
 /* A real round trip to the store (CP-6). Errors: unavailable, with `commits`, while every commit waits for a
- * synchronous standby that is missing (PostgreSQL; context `waits_for` is `standby`). */
+ * synchronous standby that is missing (PostgreSQL; context `waits_for` is `standby`); transport, with
+ * `commits`, while writes have stopped because the database can lose them (`waits_for` is `persistence`). */
 struct ff_ping_args {
   uint32_t size;
   bool commits; /* looks, too, whether a commit would end */

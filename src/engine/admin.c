@@ -129,9 +129,15 @@ enum ff_rc prepare_run(struct engine *e, const void *args, void *result, struct 
 /* A question costs a connection to the store; many may ask. */
 static enum ff_rc look_at_commits(struct engine *e, struct ff_error *error) {
   const char *reason;
+  struct ff_error why = {0};
   int64_t now = engine_now(e);
   if (now < atomic_load(&e->due->next_commit_check)) return FF_OK;
-  if (store_commit_wait(e->store, &reason, NULL) != FF_OK) return FF_OK; /* it has just answered */
+  if (store_commit_wait(e->store, &reason, &why) != FF_OK) {
+    const char *awaited = ff_error_context_get(&why, "waits_for");
+    if (!awaited || strcmp(awaited, "persistence") != 0) return FF_OK; /* it has just answered */
+    if (error) *error = why;
+    return why.rc;
+  }
   if (reason) {
     enum ff_rc rc = error_set(error, FF_CODE_unavailable, "%s", reason);
     error_context(error, "waits_for", "standby");

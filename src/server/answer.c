@@ -131,7 +131,7 @@ void answer_refuse(struct connection *c, int status, const char *text, const cha
   buffer_append_c(body, "{\"error\":");
   json_write_text(body, ff_text(text));
   /* For tokens, released clients derive the code from the status. */
-  if (status == 403 && c->request.credential.kind == CREDENTIAL_PROXY)
+  if (status == 403 && (c->request.credential.kind == CREDENTIAL_PROXY || c->is_other_user))
     buffer_append_c(body, ",\"code\":\"forbidden\"");
   buffer_append_char(body, '}');
   answer_begin(c, status, buffer_text(body), extra);
@@ -196,6 +196,7 @@ const char *answer_reason(const struct ff_error *e) {
   const char *waits_for = ff_error_context_get(e, "waits_for");
   if (e->code == FF_CODE_schema_too_new) return "schema_too_new";
   if (waits_for && strcmp(waits_for, "standby") == 0) return "standby";
+  if (waits_for && strcmp(waits_for, "persistence") == 0) return "persistence";
   return waits_for && strcmp(waits_for, "schema") == 0 ? "schema_upgrade" : "store";
 }
 

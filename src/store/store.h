@@ -110,6 +110,7 @@ struct store_use {
   uint64_t peak;        /* the most that was used, where the store knows; else 0 */
   const char *refuses;  /* why it takes no writes for now, whatever its room; NULL = it does */
   const char *waits;    /* why no commit ends for now, or NULL */
+  char unsafe[256];     /* why writes have stopped, if its server can now lose them; else "" */
   char eviction[32];    /* the policy by which the server may delete our records, or "" */
   const char *risk;     /* what it may lose as it is set up, or NULL */
   char slowdown[256];   /* what is making it slower, or "" */
@@ -206,7 +207,8 @@ struct store_vtable {
   /* How full it is now. Any thread. */
   enum ff_rc (*room)(struct store *, struct store_use *out, struct ff_error *);
 
-  /* Only store_use.waits, which is cheap enough for readiness probes. Any thread. NULL if commits never wait. */
+  /* Only store_use.waits, which is cheap enough for readiness probes. If store_use.unsafe would be set, it fails as a
+   * write does, with waits_for=persistence. Any thread. NULL if neither can happen. */
   enum ff_rc (*commit_wait)(struct store *, const char **reason, struct ff_error *);
 
   /* The engines that are connected, whatever their version; `stays` is left to the caller. */

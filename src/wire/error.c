@@ -124,9 +124,10 @@ const char *wire_error_detail(const struct ff_error *e) {
            "it more disk space or memory (maxmemory on Valkey)";
   if (strcmp(fact(e, "waits_for", ""), "replica") == 0)
     return "the store has too few replicas to confirm a write; run `ff doctor`";
-  if (strcmp(fact(e, "waits_for", ""), "persistence") == 0)
-    return "the store's server can now lose runs in a crash; set appendonly yes and appendfsync "
-           "always, or add ?wait=0 to the store's URL to accept that";
+  if (strcmp(fact(e, "waits_for", ""), "persistence") == 0) {
+    const char *address_end = strstr(e->detail, ": "); /* clients get only the cause and its remedy */
+    return address_end ? address_end + strlen(": ") : e->detail;
+  }
   switch (e->code) {
     case FF_CODE_store_read_only:
       return "the store is not accepting writes; check that the database is a writable primary "

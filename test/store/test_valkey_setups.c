@@ -200,7 +200,7 @@ static void no_persistence(void **state) {
     uint8_t status;
   } levels[] = {
       {"CONFIG SET appendonly no\r\n",
-       "none (no persistence): acknowledged work can be lost; set appendonly yes",
+       "none (no persistence): acknowledged work can be lost; run `CONFIG SET appendonly yes",
        FF_check_status_warn},
       {"CONFIG SET appendonly yes\r\n", "fsync (appendfsync=always)", FF_check_status_ok}};
   for (size_t i = 0; i < ARRAY_LEN(levels); i++) {

@@ -49,6 +49,7 @@ struct doctor {
   struct find_overdue_result overdue;
   struct ff_count_stuck_runs_result stuck;
   bool has_stuck;
+  bool is_unsafe; /* check_store has found that writes have stopped */
   struct ff_event_readers event_readers;
   struct find_overdue_result overdue_in[SHARDS_MAX + 1]; /* of each member of a sharded store */
 };
@@ -77,9 +78,11 @@ static enum ff_rc check_store(struct doctor *d, struct ff_error *error) {
   long long took_ms = (clock_monotonic_us() - began_us) / 1000;
   TRY(store_room(d->e->store, &use, error));
   double used = (double)use.used / MIB, limit = (double)use.limit / MIB;
+  d->is_unsafe |= use.unsafe[0] != '\0';
   if (use.eviction[0])
     SAY(d, fail, "maxmemory-policy is now %s, which lets the server delete runs when memory is "
         "low; set it to noeviction", use.eviction);
+  else if (use.unsafe[0]) SAY(d, fail, "accepts no writes: %s", use.unsafe);
   else if (use.limit && use.used > use.limit)
     SAY(d, fail,
         "memory is full (%.1f of %.1f MiB used), so the store rejects new runs; raise %s, %s",
@@ -101,7 +104,10 @@ static enum ff_rc check_store(struct doctor *d, struct ff_error *error) {
 static enum ff_rc check_durability(struct doctor *d, struct ff_error *error) {
   const char *durability = d->e->store->traits.durability, *remedy = d->e->store->traits.remedy;
   (void)error;
-  if (strncmp(durability, "fsync", 5) == 0) SAY(d, ok, "%s", durability);
+  if (d->is_unsafe)
+    SAY(d, fail, "the database can now lose acknowledged work, so writes have stopped until you "
+        "correct its settings");
+  else if (strncmp(durability, "fsync", 5) == 0) SAY(d, ok, "%s", durability);
   else SAY(d, warn, "%s: acknowledged work can be lost%s%s", durability, remedy ? "; " : "",
            remedy ? remedy : "");
   return FF_OK;

@@ -9,6 +9,9 @@
 #define POSTGRES_BRIEF_MS 5000 /* the deadline for a statement that does no real work */
 #define POSTGRES_STARTED_US "(extract(epoch FROM pg_postmaster_start_time())*1000000)::int8"
 #define POSTGRES_NOW_MS "(extract(epoch FROM now())*1000)::int8"
+/* Neon turns fsync off, because a commit waits until its storage service has synced the WAL. */
+#define POSTGRES_IS_NEON "coalesce(current_setting('neon.timeline_id',true),'')<>''"
+#define POSTGRES_TORN_PAGES "full_page_writes=off"
 
 /* ---- link.c ---- */
 void postgres_link_attach(PGconn *conn);
@@ -86,6 +89,9 @@ enum ff_rc postgres_skip_stored_event_ids(struct postgres_session *c, struct ff_
 /* Checks the server's version, encoding and durability, and fills in the traits. */
 enum ff_rc postgres_check_server(struct postgres_store *s, PGconn *conn,
                                  struct ff_error *e) MUST_USE;
+/* Fails, and sets is_unsafe, if the server of a new connection can lose commits. It sends nothing. */
+enum ff_rc postgres_recheck_durability(struct postgres_store *s, const PGconn *conn,
+                                       struct ff_error *e) MUST_USE;
 enum ff_rc postgres_commit_wait(struct store *store, const char **reason, struct ff_error *e);
 enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_error *e);
 

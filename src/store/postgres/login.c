@@ -96,8 +96,18 @@ enum ff_rc postgres_log_in(struct postgres_store *s, const char *const *override
 #define CAN_USE_LZ4                                                            \
   "EXISTS(SELECT FROM pg_settings WHERE name='default_toast_compression' AND " \
   "source='default' AND 'lz4'=ANY(enumvals))"
-#define BACKEND \
-  "SELECT pg_backend_pid()," POSTGRES_STARTED_US ",pg_is_in_recovery()," DATABASE "," CAN_USE_LZ4
+/* Aurora's storage service builds pages from the WAL, so a crash cannot tear one. */
+#define IS_AURORA "to_regprocedure('aurora_version()') IS NOT NULL"
+/* The setting with which a crash can lose commits, or NULL. connect.c overrides synchronous_commit=off. */
+#define UNSAFE_SETTING                                                                      \
+  "CASE WHEN " POSTGRES_IS_NEON " THEN CASE current_setting('synchronous_commit') "         \
+  "WHEN 'local' THEN 'synchronous_commit=local' END "                                       \
+  "WHEN current_setting('fsync')='off' THEN 'fsync=off' "                                   \
+  "WHEN current_setting('full_page_writes')='off' AND NOT " IS_AURORA                       \
+  " THEN '" POSTGRES_TORN_PAGES "' END"
+#define BACKEND                                                                                   \
+  "SELECT pg_backend_pid()," POSTGRES_STARTED_US ",pg_is_in_recovery()," DATABASE "," CAN_USE_LZ4 \
+  "," UNSAFE_SETTING
 #define TIMELINE \
   "CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_lsn()),8) END"
 #define SYSTEM "(SELECT system_identifier FROM pg_control_system())"
@@ -121,8 +131,9 @@ enum ff_rc postgres_identify(struct postgres_store *s, PGconn *conn, int64_t tim
   link->standby = *PQgetvalue(r, 0, 2) == 't';
   link->database = (Oid)strtoul(PQgetvalue(r, 0, 3), NULL, 10);
   link->can_use_lz4 = *PQgetvalue(r, 0, 4) == 't';
-  link->timeline = (uint32_t)strtoul(PQgetvalue(r, 0, 5), NULL, 16);
-  link->system = strtoll(PQgetvalue(r, 0, 6), NULL, 10);
+  snprintf(link->unsafe_setting, sizeof link->unsafe_setting, "%s", PQgetvalue(r, 0, 5));
+  link->timeline = (uint32_t)strtoul(PQgetvalue(r, 0, 6), NULL, 16);
+  link->system = strtoll(PQgetvalue(r, 0, 7), NULL, 10);
   PQclear(r);
   return FF_OK;
 }

@@ -6,33 +6,22 @@
 
 #include <stdlib.h>
 
-/* Neon turns fsync off, because a commit waits until its storage service has synced the WAL. */
-#define IS_NEON "coalesce(current_setting('neon.timeline_id',true),'')<>''"
-/* Aurora's storage service builds pages from the WAL, so a crash cannot tear one. */
-#define IS_AURORA "to_regprocedure('aurora_version()') IS NOT NULL"
-#define TORN_PAGES "full_page_writes=off"
-/* The setting with which a crash can lose commits, or NULL. connect.c overrides synchronous_commit=off. */
-#define UNSAFE_SETTING                                                                \
-  "CASE WHEN current_setting('fsync')='off' AND NOT " IS_NEON " THEN 'fsync=off' "    \
-  "WHEN " IS_NEON " THEN CASE current_setting('synchronous_commit') WHEN 'local' "    \
-  "THEN 'synchronous_commit=local' END "                                              \
-  "WHEN current_setting('full_page_writes')='off' AND NOT " IS_AURORA                \
-  " THEN '" TORN_PAGES "' END"
+/* Returns the setting with which the server can lose commits, or NULL if there is none or the URL accepts it. */
+static const char *find_unsafe_setting(const struct postgres_store *s, const PGconn *conn) {
+  const char *setting = postgres_link(conn)->unsafe_setting;
+  bool is_accepted = s->target.atomic_pages && strcmp(setting, POSTGRES_TORN_PAGES) == 0;
+  return *setting && !is_accepted ? setting : NULL;
+}
 
-/* Returns the UNSAFE_SETTING in that column, or NULL if there is none or the URL accepts it. */
-static const char *read_unsafe_setting(const struct postgres_store *s, const PGresult *r,
-                                       int column) {
-  if (PQgetisnull(r, 0, column)) return NULL;
-  const char *setting = PQgetvalue(r, 0, column);
-  return s->target.atomic_pages && strcmp(setting, TORN_PAGES) == 0 ? NULL : setting;
+static bool is_dev_mode(const struct postgres_store *s) {
+  return s->dev_mode || text_equal_c(ff_text(getenv("FF_DEV_MODE")), "1");
 }
 
 static enum ff_rc demand_consent(struct postgres_store *s, const char *what, struct ff_error *e) {
-  const char *environment = getenv("FF_DEV_MODE");
-  if (s->dev_mode || (environment && strcmp(environment, "1") == 0)) return FF_OK;
-  if (strcmp(what, TORN_PAGES) == 0)
+  if (is_dev_mode(s)) return FF_OK;
+  if (strcmp(what, POSTGRES_TORN_PAGES) == 0)
     return error_set(e, FF_CODE_requires_dev_mode,
-                     "%.64s: " TORN_PAGES
+                     "%.64s: " POSTGRES_TORN_PAGES
                      " requires FF_DEV_MODE=1, because a crash can corrupt "
                      "data; turn it on, or add atomic_page_writes=1 to the URL if the storage "
                      "prevents torn pages, as ZFS does",
@@ -43,16 +32,29 @@ static enum ff_rc demand_consent(struct postgres_store *s, const char *what, str
                    s->target.shown, what);
 }
 
-static enum ff_rc check_durability(struct postgres_store *s, const PGresult *r,
+static enum ff_rc check_durability(struct postgres_store *s, const PGconn *conn, bool is_neon,
                                    struct ff_error *e) {
   struct store_traits *t = &s->base.traits;
-  const char *missing = read_unsafe_setting(s, r, 0);
-  bool is_neon = *PQgetvalue(r, 0, 1) == 't';
+  const char *missing = find_unsafe_setting(s, conn);
   t->durable = !missing;
   t->remedy = is_neon ? "set synchronous_commit to on" : "set fsync and full_page_writes to on";
   if (missing) snprintf(t->durability, sizeof t->durability, "none (%s)", missing);
   else snprintf(t->durability, sizeof t->durability, "fsync%s", is_neon ? " (Neon storage)" : "");
   return missing ? demand_consent(s, missing, e) : FF_OK;
+}
+
+enum ff_rc postgres_recheck_durability(struct postgres_store *s, const PGconn *conn,
+                                       struct ff_error *e) {
+  const char *setting = find_unsafe_setting(s, conn);
+  bool is_unsafe = setting && !s->target.read_only && !is_dev_mode(s);
+  atomic_store(&s->is_unsafe, is_unsafe);
+  if (!is_unsafe) return FF_OK;
+  enum ff_rc rc =
+      error_set(e, FF_CODE_transport,
+                "%.100s: the store can lose runs in a crash, because PostgreSQL now has %s; %s",
+                s->target.shown, setting, s->base.traits.remedy);
+  error_context(e, "waits_for", "persistence");
+  return rc;
 }
 
 enum ff_rc postgres_check_server(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
@@ -64,15 +66,15 @@ enum ff_rc postgres_check_server(struct postgres_store *s, PGconn *conn, struct 
   snprintf(s->base.traits.version, sizeof s->base.traits.version, "PostgreSQL %.40s",
            PQparameterStatus(conn, "server_version"));
   PGresult *r;
-  enum ff_rc rc = postgres_query(s, conn, "SELECT " UNSAFE_SETTING "," IS_NEON, NULL,
-                                 "query the server's status", &r, e);
+  enum ff_rc rc =
+      postgres_query(s, conn, "SELECT " POSTGRES_IS_NEON, NULL, "query the server's status", &r, e);
   if (rc) return rc;
   if (postgres_link(conn)->standby && !s->target.read_only)
     rc = error_set(e, FF_CODE_store_read_only,
                    "%s: the server is a read-only replica; connect to the primary "
                    "(target_session_attrs=read-write), or read with mode=ro",
                    s->target.shown);
-  if (!rc) rc = check_durability(s, r, e);
+  if (!rc) rc = check_durability(s, conn, *PQgetvalue(r, 0, 0) == 't', e);
   PQclear(r);
   return rc;
 }
@@ -139,6 +141,7 @@ enum ff_rc postgres_commit_wait(struct store *store, const char **reason, struct
       NULL, "query the server's status", &r, e);
   if (!rc && PQgetvalue(r, 0, 0)[0] == 't') *reason = awaits_standby;
   if (!rc) PQclear(r);
+  if (!rc) rc = postgres_recheck_durability(s, conn, e);
   PQfinish(conn);
   return rc;
 }
@@ -148,6 +151,7 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
   struct postgres_store *s = postgres_store_of(store);
   PGconn *conn;
   PGresult *r;
+  struct ff_error why;
   *out = (struct store_use){0};
   TRY(postgres_connect(s, &conn, e));
   enum ff_rc rc =
@@ -155,13 +159,15 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
                      "SELECT pg_is_in_recovery(),(SELECT reset_val FROM pg_settings WHERE "
                      "name='default_transaction_read_only')," AWAITS_STANDBY
                      ","
-                     "pg_database_size(current_database())," UNSAFE_SETTING,
+                     "pg_database_size(current_database())",
                      NULL, "query the server's status", &r, e);
   if (!rc && PQgetvalue(r, 0, 0)[0] == 't') out->refuses = "the server is a replica";
   else if (!rc && strcmp(PQgetvalue(r, 0, 1), "on") == 0)
     out->refuses = "default_transaction_read_only is on";
   else if (!rc && PQgetvalue(r, 0, 2)[0] == 't') out->waits = awaits_standby;
-  if (!rc && store->traits.durable && read_unsafe_setting(s, r, 4))
+  if (!rc && postgres_recheck_durability(s, conn, &why) != FF_OK)
+    snprintf(out->unsafe, sizeof out->unsafe, "%s", why.detail);
+  else if (!rc && store->traits.durable && find_unsafe_setting(s, conn))
     out->risk =
         "a crash can now lose acknowledged work: fsync or full_page_writes has been turned off; "
         "set both to on (on Neon, set synchronous_commit to on)";

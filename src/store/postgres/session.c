@@ -70,6 +70,7 @@ static enum ff_rc connect_session(struct postgres_session *c, struct ff_error *e
   c->conn = take_spare(c->store);
   if (!c->conn) rc = postgres_connect(c->store, &c->conn, e);
   if (!rc) rc = reject_standby(c, e);
+  if (!rc && c->writer) rc = postgres_recheck_durability(c->store, c->conn, e);
   if (!rc) rc = postgres_schema_check(c->store, c->conn, e);
   if (!rc && c->writer) rc = postgres_enter(c->store, c->conn, e);
   /* A move cannot see an engine that has no connection. It checks for engines after it has written its marks. */
@@ -89,8 +90,12 @@ static enum ff_rc connect_session(struct postgres_session *c, struct ff_error *e
   return FF_OK;
 }
 
+static bool must_reconnect(const struct postgres_session *c) {
+  return postgres_is_left(c) || (c->writer && atomic_load(&c->store->is_unsafe));
+}
+
 enum ff_rc postgres_session_ready(struct postgres_session *c, struct ff_error *e) {
-  if (c->conn && PQstatus(c->conn) == CONNECTION_OK && (c->in_transaction || !postgres_is_left(c)))
+  if (c->conn && PQstatus(c->conn) == CONNECTION_OK && (c->in_transaction || !must_reconnect(c)))
     return FF_OK;
   if (c->conn) postgres_session_drop(c);
   int64_t wait = c->retry_at_us - clock_monotonic_us();

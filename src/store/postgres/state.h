@@ -62,6 +62,7 @@ struct postgres_link {
   bool can_use_lz4; /* the server has it, and no compression method is configured */
   int64_t pid;        /* of the backend, unless it is pooled */
   char tag[32];       /* the application_name of its pooled transactions */
+  char unsafe_setting[32]; /* such as "fsync=off" if a crash can lose commits; else "" */
   int64_t system;     /* the cluster's system_identifier; 0 if the role may not read it */
   Oid database;
   int64_t started_us; /* the server's start time, which identifies the server */
@@ -168,6 +169,7 @@ struct postgres_store {
   struct postgres_vacuum vacuum;
   struct postgres_old_snapshot old_snapshot;
   struct postgres_windows windows;
+  atomic_bool is_unsafe; /* the latest check of the server's durability has failed (server.c) */
   atomic_bool pooled; /* a pooler in transaction mode was found, or the URL says so */
   atomic_bool was_read_only; /* a write has been rejected for that reason */
   struct postgres_presence presence;

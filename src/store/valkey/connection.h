@@ -155,12 +155,18 @@ enum ff_rc valkey_read_settings(struct valkey_store *s, struct valkey_wire *w, s
                                 struct valkey_settings *out, struct ff_error *e) MUST_USE;
 /* Fills in the traits. */
 void valkey_describe_durability(struct valkey_store *s, const struct valkey_settings *set);
-/* Fails if the server can lose a write and the user hasn't accepted that. */
+/* Why the server doesn't support wait=aof, or NULL if it does. */
+const char *valkey_explain_missing_aof(const struct valkey_settings *set);
+/* Fails with the server's address and the whole text of the problem. */
+enum ff_rc valkey_reject_settings(struct valkey_store *s, enum ff_code code, const char *problem,
+                                  struct ff_error *e) MUST_USE;
+/* Fails, and sets is_unsafe, if the server can lose a write and the user hasn't accepted that. */
 enum ff_rc valkey_require_durability(struct valkey_store *s, const struct valkey_settings *set,
                                      struct ff_error *e) MUST_USE;
 /* The same for the server behind a new connection. */
 enum ff_rc valkey_recheck_durability(struct valkey_store *s, struct valkey_wire *w,
                                      struct ff_error *e) MUST_USE;
+enum ff_rc valkey_check_commits(struct store *, const char **reason, struct ff_error *);
 
 /* ---- look.c ---- */
 /* Checks the server and its guarantees, and fills in the traits. */

@@ -61,17 +61,13 @@ static enum ff_rc look_at_memory(struct valkey_store *s, struct ff_str text, str
                    s->target.shown, (int)policy.len, policy.ptr);
 }
 
-/* With appendfsync no the server waits for a sync that never comes. */
-static enum ff_rc look_at_wait(struct valkey_store *s, struct ff_str text, struct ff_str fsync,
+static enum ff_rc look_at_wait(struct valkey_store *s, const struct valkey_settings *set,
                                struct ff_error *e) {
   if (!s->target.wait_aof) return FF_OK;
-  const char *missing = NULL;
-  if (version_number(valkey_info(text, "redis_version")) < 702) missing = "Redis 7.2 or Valkey";
-  else if (!text_equal_c(valkey_info(text, "aof_enabled"), "1"))
-    missing = "appendonly yes on the server";
-  else if (text_equal_c(fsync, "no")) missing = "appendfsync everysec or always on the server";
-  if (!missing) return FF_OK;
-  return error_set(e, FF_CODE_config, "%s: wait=aof requires %s", s->target.shown, missing);
+  bool is_old = version_number(valkey_info(set->info, "redis_version")) < 702;
+  const char *problem =
+      is_old ? "wait=aof requires Redis 7.2 or Valkey" : valkey_explain_missing_aof(set);
+  return problem ? valkey_reject_settings(s, FF_CODE_config, problem, e) : FF_OK;
 }
 
 /* This is not an error, because a replica is briefly missing after every failover. */
@@ -88,7 +84,7 @@ static enum ff_rc look_closely(struct valkey_store *s, const struct valkey_setti
                                struct ff_error *e) {
   TRY(look_at_role(s, set->info, e));
   TRY(look_at_memory(s, set->info, e));
-  TRY(look_at_wait(s, set->info, set->fsync, e));
+  TRY(look_at_wait(s, set, e));
   if (!s->visitor) TRY(valkey_require_durability(s, set, e));
   valkey_describe_durability(s, set);
   warn_of_missing_replicas(s, set->info);
@@ -124,27 +120,21 @@ static void look_at_replicas(struct ff_str text, struct store_use *out) {
 }
 
 /* Settings can change after the store was opened, on a provider's settings page or by a failover. */
-static void check_changed_settings(const struct valkey_store *s, struct ff_str info,
-                                   struct ff_str fsync, struct store_use *out) {
-  snprintf(out->eviction, sizeof out->eviction, TEXT_FMT, TEXT_ARG(evicting_policy(info)));
-  bool synced = !fsync.ptr || text_equal_c(fsync, "always") ||
-                (s->target.wait_aof && text_equal_c(fsync, "everysec"));
-  if (s->base.traits.durable && (!synced || !text_equal_c(valkey_info(info, "aof_enabled"), "1")))
+static enum ff_rc check_changed_settings(struct valkey_store *s, struct valkey_wire *w,
+                                         struct arena *arena, struct store_use *out,
+                                         struct ff_error *e) {
+  struct valkey_settings set;
+  struct ff_error why;
+  TRY(valkey_read_settings(s, w, arena, &set, e));
+  snprintf(out->eviction, sizeof out->eviction, TEXT_FMT, TEXT_ARG(evicting_policy(set.info)));
+  if (!s->base.traits.durable) return FF_OK;
+  bool synced = !set.fsync.ptr || text_equal_c(set.fsync, "always") || s->target.wait_aof;
+  if (valkey_require_durability(s, &set, &why) != FF_OK)
+    snprintf(out->unsafe, sizeof out->unsafe, "%s", why.detail);
+  else if (!synced || !set.has_aof)
     out->risk = "a crash can now lose acknowledged work: appendonly or appendfsync has been "
-                "changed; set appendonly yes and appendfsync always";
-}
-
-/* CONFIG may be blocked: then the value is absent. */
-static struct ff_str ask_appendfsync(struct valkey_store *s, struct valkey_wire *w,
-                                     struct arena *arena) {
-  struct buffer request;
-  const struct valkey_reply *r;
-  struct ff_error ignored;
-  buffer_init(&request);
-  valkey_command(&request, "CONFIG", "GET", "appendfsync", NULL);
-  enum ff_rc rc = valkey_ask(s, w, &request, arena, &r, 1, "", &ignored);
-  buffer_fini(&request);
-  return rc ? text_of(NULL, 0) : valkey_text(valkey_item(r, 1));
+                "changed; see doc/reference/stores.md#persistence";
+  return FF_OK;
 }
 
 /* All keys of a deployment are on one node: that of a cluster which serves them is asked. A server that cannot
@@ -176,7 +166,7 @@ enum ff_rc valkey_room(struct store *store, struct store_use *out, struct ff_err
       valkey_replicas_check_minimum(s, w, &arena, out);
   }
   if (!rc && !s->target.wait_replicas) look_at_replicas(info, out);
-  if (!rc) check_changed_settings(s, info, ask_appendfsync(s, w, &arena), out);
+  if (!rc) rc = check_changed_settings(s, w, &arena, out, e);
   if (!rc && s->cluster) rc = valkey_route_describe(s, w, &arena, out, e);
   buffer_fini(&request);
   arena_fini(&arena);

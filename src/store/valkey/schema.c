@@ -233,6 +233,16 @@ void valkey_schema_fini(struct valkey_store *s) {
   }
 }
 
+/* A reader can open a server that `ff schema` would reject. */
+static void advise_durability_first(const struct valkey_store *s, const char *shown,
+                                    struct ff_error *e) {
+  if (!e || s->base.traits.durable || s->target.has_wait || s->dev_mode) return;
+  snprintf(e->detail, sizeof e->detail,
+           "%.60s: the store has not been created yet, and could lose runs in a crash; follow "
+           "doc/reference/stores.md#persistence or add ?wait=0 to the URL, then run `ff schema`",
+           shown);
+}
+
 static enum ff_rc judge(struct valkey_store *s, struct ff_str text, struct ff_error *e) {
   struct valkey_stored stored;
   char mark[17];
@@ -246,7 +256,9 @@ static enum ff_rc judge(struct valkey_store *s, struct ff_str text, struct ff_er
   struct valkey_schema_name name = valkey_schema_name(s);
   if (fit != STORE_FITS && !reads) {
     enum ff_rc rc = store_fit_error(fit, name.text, stored.format, e);
-    if (!stored.format.format) error_context(e, "store_is_empty", "true");
+    if (stored.format.format) return rc;
+    advise_durability_first(s, name.text, e);
+    error_context(e, "store_is_empty", "true");
     return rc;
   }
   TRY(store_check_still_migrated(&s->base, name.text, valkey_raised_format(&stored), e));

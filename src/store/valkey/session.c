@@ -126,7 +126,8 @@ static enum ff_rc connect_session(struct valkey_session *c, struct ff_error *e) 
 enum ff_rc valkey_session_ready(struct valkey_session *c, struct ff_error *e) {
   uint32_t demotions = atomic_load(&c->store->demotions);
   bool lost = c->link.wire && valkey_wire_problem(c->link.wire)[0];
-  if (c->link.wire && !lost && c->link.demotions == demotions) return FF_OK;
+  bool must_recheck = c->writer && atomic_load(&c->store->is_unsafe);
+  if (c->link.wire && !lost && !must_recheck && c->link.demotions == demotions) return FF_OK;
   valkey_session_drop(c);
   c->link.demotions = demotions;
   int64_t wait = c->link.retry_at_us - clock_monotonic_us();

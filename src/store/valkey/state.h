@@ -117,6 +117,7 @@ struct valkey_store {
   struct hints *hints;
   bool visitor;
   bool dev_mode;
+  atomic_bool is_unsafe;     /* the latest check of the server's durability has failed (durability.c) */
   atomic_bool running;       /* an engine's writer has connected and found no marks */
   atomic_bool nameless;      /* the server rejects CLIENT, so a move may overlook this engine (marks.c) */
   struct buffer mark_keys[MARK_PLACES];

@@ -93,6 +93,7 @@ static const struct store_vtable vtable = {
     .restore_log = restore_log,
     .others = valkey_others,
     .room = valkey_room,
+    .commit_wait = valkey_check_commits,
     .programs = valkey_programs,
     .classify = valkey_classify,
     .idle = idle,

@@ -67,6 +67,7 @@ def only_the_owner_and_root_are_admitted(work: pathlib.Path) -> None:
         for path in ("/v1/runs", "/metrics", "/"):
             assert [get_as(user, server.port, path)[0] for user in (OWNER, 0, STRANGER)] == [200, 200, 403], path
         assert f"only user {OWNER} can connect; set FF_API_TOKEN" in get_as(STRANGER, server.port, "/v1/runs")[1]
+        assert '"code":"forbidden"' in get_as(STRANGER, server.port, "/v1/runs")[1]  # so no SDK blames a scope
         assert [get_as(STRANGER, server.port, path)[0] for path in ("/healthz", "/readyz")] == [200, 200]
 
 
