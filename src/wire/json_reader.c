@@ -4,8 +4,8 @@
 #include "wire/json_reader.h"
 
 #include "base/json/json_scan.h"
+#include "op/execution/meant.h"
 #include "wire/lease_text.h"
-#include "wire/meant.h"
 
 #include <inttypes.h>
 

@@ -8,11 +8,11 @@
 #include "flowfabric/control.h"
 #include "flowfabric/lifecycle.h"
 #include "flowfabric/publish.h"
+#include "op/execution/meant.h"
 #include "op/execution/policy_fields.h"
 #include "op/publish/subject.h"
 #include "op/values/value_types.h"
 #include "op/values/values.h"
-#include "wire/meant.h"
 #include "wire/route.h"
 #include "wire/runs.h"
 
@@ -360,6 +360,7 @@ static bool set(const struct reading *r, const struct run_member *m, const struc
   if (m->type == RUN_SIGNAL) return set_signal(r, m, v->raw);
   if (m->type == RUN_BATCH) return set_batch(r, m, v->raw);
   if (m->type == RUN_YES) return set_yes(r, m, v);
+  if (m->type == RUN_TIME) return set_time(r, m, v->type == JSON_STRING ? v->text : v->raw);
   if (m->type == RUN_LENGTH && v->type != JSON_STRING)
     return reject_type(r, m, "a duration string such as \"20s\"", v->raw);
   if (v->type != JSON_STRING) return reject_type(r, m, "a string", v->raw);
@@ -368,7 +369,6 @@ static bool set(const struct reading *r, const struct run_member *m, const struc
   if (m->type == RUN_WORD) return set_word(r, m, v->text);
   if (m->type == RUN_SEQ) return set_seq(r, m, v->text);
   if (m->type == RUN_PAGE) return set_page(r, m, v->text);
-  if (m->type == RUN_TIME) return set_time(r, m, v->text);
   if (m->type == RUN_ORDER) return set_order(r, m, v->text);
   if (m->type == RUN_TAG) return add_tag(r, m, v->text);
   if (m->type == RUN_PLAIN) return set_payload(r, m, v->text, "text");

@@ -4,9 +4,9 @@
 #include "wire/unknown_fields.h"
 
 #include "base/error.h"
+#include "op/execution/meant.h"
 #include "op/op.h"
 #include "op/values/values.h"
-#include "wire/meant.h"
 
 enum { SHOWN_MAX = 40 };
 

@@ -7,7 +7,7 @@
 #include "flowfabric/message.h"
 #include "flowfabric/run_stream.h"
 #include "flowfabric/step.h"
-#include "wire/meant.h"
+#include "op/execution/meant.h"
 #include "wire/worker_tables.h"
 
 /* ---- fields ---- */

@@ -3,6 +3,8 @@
  */
 #include "op/execution/policy_fields.h"
 
+#include "op/execution/meant.h"
+
 #include "flowfabric/lifecycle.h"
 
 enum { SHOWN_MAX = 100 };
@@ -73,6 +75,11 @@ enum ff_rc policy_reject_unknown(struct ff_str policy, struct arena *arena, stru
     given.first = given.first->next;
   struct ff_str unknown = policy_find_unknown(&given, arena);
   if (!unknown.ptr) return FF_OK;
+  struct ff_str meant = meant_policy(unknown);
+  if (meant.ptr)
+    return error_field(e, FF_CODE_invalid_policy_json, "policy",
+                       TEXT_FMT ":unknown; did you mean " TEXT_FMT "?",
+                       TEXT_ARG(text_cut(unknown, SHOWN_MAX)), TEXT_ARG(meant));
   return error_field(e, FF_CODE_invalid_policy_json, "policy",
                      TEXT_FMT ":unknown; correct or remove it (see doc/reference/policies.md)",
                      TEXT_ARG(text_cut(unknown, SHOWN_MAX)));

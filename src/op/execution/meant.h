@@ -1,8 +1,8 @@
 /*
  * Suggests the name that was probably meant by an unknown field.
  */
-#ifndef WIRE_MEANT_H
-#define WIRE_MEANT_H
+#ifndef OP_EXECUTION_MEANT_H
+#define OP_EXECUTION_MEANT_H
 
 #include "base/json/json.h"
 #include "flowfabric/engine.h"

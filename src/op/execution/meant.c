@@ -1,7 +1,7 @@
 /*
  * Compares field names with the known ones. This runs only after an unknown field is found.
  */
-#include "wire/meant.h"
+#include "op/execution/meant.h"
 
 #include "flowfabric/lifecycle.h"
 
