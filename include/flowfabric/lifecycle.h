@@ -612,6 +612,9 @@ struct ff_replay_execution_args {
   /* A retry sets both of these fields, and a rerun sets only the second. They fail with replay_not_allowed. */
   bool reject_completed FF_OMIT_EMPTY; /* rejects a completed run, even with `force` */
   bool reject_unwanted FF_OMIT_EMPTY;  /* requires `force` after any dismissal, or a deadline date that has passed */
+  /* The completed_at with which you listed the run, or 0. If the run has been retried and has finished again since,
+   * the call fails with replay_not_allowed, even with `force`. */
+  int64_t completed_at FF_OMIT_EMPTY;
 };
 struct ff_replay_execution_result {
   struct ff_memory *memory;

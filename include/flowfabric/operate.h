@@ -126,6 +126,7 @@ struct ff_preview_retry_args {
   bool skip_expired FF_OMIT_EMPTY, keep_start FF_OMIT_EMPTY;
   size_t reserved4; /* leave it 0 */
   bool reject_completed FF_OMIT_EMPTY, reject_unwanted FF_OMIT_EMPTY;
+  int64_t completed_at FF_OMIT_EMPTY;
 };
 struct ff_preview_retry_result {
   struct ff_memory *memory;

@@ -190,7 +190,8 @@ static void preview_retry(struct connection *c) {
                                        .failed_steps = retry->failed_steps,
                                        .skip_replaced = retry->skip_replaced,
                                        .reject_completed = retry->reject_completed,
-                                       .reject_unwanted = retry->reject_unwanted};
+                                       .reject_unwanted = retry->reject_unwanted,
+                                       .completed_at = retry->completed_at};
   call(c, ACTING, "preview_retry", &args);
 }
 

@@ -23,6 +23,8 @@ export interface RetryOptions {
   failed_steps?: boolean;
   /** Marks a bulk retry, in which the server skips runs that are no longer wanted. */
   skip_replaced?: boolean;
+  /** The server rejects a run that has finished again after this time. */
+  finished_at?: number;
   /** Without this option, the server rejects a run that has completed. */
   rerun?: boolean;
 }

@@ -23,6 +23,7 @@ static const struct {
     {"superseded", "newer runs have replaced them"},
     {"parent", "an ancestor was cancelled or dismissed"},
     {"completed", "they have completed since they were selected"},
+    {"retried", "they have been retried and have finished again since they were selected"},
     {"parent_completed", "an ancestor has completed or was deleted"},
     {"ancestor", "only the retry of an ancestor can resume them"},
     {"handler",
@@ -42,6 +43,7 @@ static const struct {
 struct selected_run {
   uint8_t status;
   bool is_handler, is_retried;
+  int64_t completed_at;
   size_t *awaited_skips; /* the counter of its skip, if a failure handler may be the cause */
 };
 
@@ -79,6 +81,7 @@ static void count_selected(struct change *change, const struct ff_execution *exe
   struct selected_run selected;
   memset(&selected, 0, sizeof selected); /* the padding is written to a file too */
   selected.status = status;
+  selected.completed_at = execution->completed_at;
   selected.is_handler = is_handler_task(execution->execution_kind);
   cli_spool_append(&retry->runs, &selected);
   if (reason) retry->dismissed[reason]++;
@@ -182,6 +185,7 @@ static enum ff_rc retry_run(struct change *change, size_t index, struct ff_error
   struct ff_replay_execution_args args = retry->args;
   struct ff_replay_execution_result result;
   args.execution_id = ff_text(cli_change_id(change, index));
+  if (index < retry->runs.count) args.completed_at = get_run(retry, index).completed_at;
   enum ff_rc rc = ff_replay_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   cli_change_print(change, "replay_execution", index,

@@ -101,6 +101,16 @@ static void check_completed(struct planner *p) {
   set_outcome(p, p->is_bulk ? RETRY_SKIPPED : RETRY_REJECTED, "completed", &error);
 }
 
+/* Another client has already retried the outcome that the caller saw. `force` doesn't override this check either. */
+static void check_finished_again(struct planner *p) {
+  struct ff_error error = {0};
+  int64_t listed_at = p->args->completed_at;
+  if (!listed_at || !p->x->replay_count || p->x->completed_at <= listed_at) return;
+  (void)error_set(&error, FF_CODE_replay_not_allowed,
+                  "the run has been retried and has finished again since it was selected");
+  set_outcome(p, p->is_bulk ? RETRY_SKIPPED : RETRY_REJECTED, "retried", &error);
+}
+
 /* Only a retry of the parent can tell whether the parent still needs this child's work. */
 static void check_parent(struct planner *p) {
   if (!run_is_unsuccessful(p->x) || uuid_is_nil(p->x->parent_id)) return;
@@ -276,6 +286,7 @@ static void check_kept_steps(struct planner *p, const struct planned_run *run) {
 
 static enum ff_rc plan_family(struct planner *p, struct ff_error *e) {
   check_completed(p);
+  check_finished_again(p);
   if (p->x->lifecycle_phase == FF_lifecycle_phase_terminal) TRY(check_dismissal(p));
   check_parent(p);
   check_times(p, p->x);

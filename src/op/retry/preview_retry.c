@@ -110,7 +110,8 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
                                            .failed_steps = a->failed_steps,
                                            .skip_replaced = a->skip_replaced,
                                            .reject_completed = a->reject_completed,
-                                           .reject_unwanted = a->reject_unwanted};
+                                           .reject_unwanted = a->reject_unwanted,
+                                           .completed_at = a->completed_at};
   const struct execution *x = NULL;
   struct family_plan plan;
   TRY(execution_load(tx, *(const struct exec_id *)prep, &x, e));

@@ -243,6 +243,19 @@ test('a bulk action skips a run that stops matching while the dialog is open', a
   await started(complete());
 });
 
+test('a bulk retry skips a run that fails again while the dialog is open', async ({ ui, page, server }) => {
+  for (const key of ['refund-1', 'refund-2']) await server.work('refund', { key }, fail('declined'));
+  await ui.open('runs?task=refund');
+  await ui.click(page.getByLabel('Select all on this page'));
+  await ui.press('Retry…');
+  await ui.shows('Retry 2 runs?', ui.dialog);
+  await server.request('runs/refund-1/retry', {});
+  const again = await server.claim('refund');
+  await again(fail('declined again'));
+  await ui.confirm('Retry 2 runs');
+  assert.deepEqual([await server.status('refund-1'), await server.status('refund-2')], ['failed', 'queued']);
+});
+
 testChangingBrowser('a large bulk action can be stopped and repeated, and ends', async ({ ui, page, server }) => {
   const [task, tags] = ['flood', { batch: 'flood' }];
   const startChild = { type: 'start_child', name: 'part', task: 'flood-part', queue: 'flood-part', tags };

@@ -1,4 +1,4 @@
-"""Two operators retry the same failed runs at once while a worker completes them, and each run executes once.
+"""Two operators retry the same failed runs at once while a worker finishes them, and each run executes once.
 
 usage: rival_retries.py [RUNS]
 """
@@ -7,6 +7,7 @@ import collections
 import contextlib
 import json
 import os
+import pty
 import subprocess
 import sys
 import uuid
@@ -14,7 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from e2e.support.stores import two_servers
-from servers import FfServer, isolate_home, serving, temporary_folder
+from servers import FfServer, isolate_home, serving, temporary_folder, until
 
 PAGE = 500
 HOUR_MS = 3_600_000
@@ -53,6 +54,36 @@ def start_retry(server: FfServer, selection: str, ids: Path, log: Path) -> subpr
         return subprocess.Popen(command, stdin=stdin, stdout=output, stderr=subprocess.STDOUT)
 
 
+def check_runs_that_fail_again(first: FfServer, second: FfServer, log: Path) -> None:
+    """One operator is still reading the question while the other retries the runs."""
+
+    def fail_runs() -> list[str]:
+        return finish_runs(first, error={"type": "Outage"}, final=True)
+
+    post(first, "/v1/runs/batch", runs=[{"task": "refund", "queue": "pay"}] * 20)
+    failed = fail_runs()
+    listed = first.ask("GET", f"/v1/runs/{failed[0]}")[1]
+    keyboard, terminal = pty.openpty()
+    command = [os.environ["FF"], "retry", "--task=refund", "--force", "--url"]
+    with log.open("w") as output:
+        slow = subprocess.Popen([*command, second.origin], stdin=terminal, stdout=output, stderr=output)
+    until(lambda: "[y/N]" in log.read_text())
+    subprocess.run([*command, first.origin, "--yes"], capture_output=True, check=True)
+    assert sorted(fail_runs()) == sorted(failed)
+    os.write(keyboard, b"y\n")
+    assert slow.wait() == 0 and "20 skipped: they have been retried" in log.read_text(), log.read_text()
+    os.close(keyboard)
+    os.close(terminal)
+
+    path = f"/v1/runs/{failed[0]}/retry"
+    stale = {"skip_replaced": True, "finished_at": listed["finished_at"]}
+    assert second.ask("POST", path, json.dumps(stale))[1]["context"]["reason"] == "retried"
+    assert second.ask("POST", path, json.dumps(stale | {"dry_run": True}))[1]["outcome"] == "skip"
+    assert not fail_runs()
+    subprocess.run([*command, second.origin, "--yes"], capture_output=True, check=True)
+    assert sorted(fail_runs()) == sorted(failed)
+
+
 def check_store(store: str, count: int, work: Path) -> None:
     with servers_on(store, work) as (first, second):
         failed: list[str] = []
@@ -75,6 +106,7 @@ def check_store(store: str, count: int, work: Path) -> None:
         ids.write_text("\n".join(failed[:PAGE]))
         start_retry(second, "--stdin", ids, logs[1]).wait()
         assert logs[1].read_text().count("has completed") == PAGE and not finish_runs(first)
+        check_runs_that_fail_again(first, second, logs[0])
 
 
 if __name__ == "__main__":

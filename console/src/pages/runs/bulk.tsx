@@ -41,7 +41,7 @@ interface BulkAction {
   statuses: readonly Status[];
   command?: string[];
   /** Validates the dialog's fields, and returns the function that changes one run. */
-  prepare: (field: (name: string) => string) => (id: string) => Promise<unknown>;
+  prepare: (field: (name: string) => string) => (id: string, run: Run) => Promise<unknown>;
   /** Set if the action is a retry or a rerun, whose plans the dialog shows. */
   retryOptions?: RetryOptions;
   takesReason?: boolean;
@@ -55,7 +55,7 @@ function retryWith(options: RetryOptions): Pick<BulkAction, 'scope' | 'command' 
   return {
     scope: 'operate',
     command: [options.rerun ? 'rerun' : 'retry'],
-    prepare: () => (id) => retryRun(id, retryOptions),
+    prepare: () => (id, run) => retryRun(id, { ...retryOptions, finished_at: run.finished_at }),
     retryOptions,
   };
 }
@@ -64,6 +64,7 @@ function retryWith(options: RetryOptions): Pick<BulkAction, 'scope' | 'command' 
 const SKIP_REASONS: Record<string, string> = {
   ...DISMISSALS,
   completed: 'already completed',
+  retried: 'already retried',
   expired: 'expired before starting',
   deadline_passed: 'the deadline is a date that has passed',
   parent_completed: 'the parent has completed or was deleted',
@@ -193,9 +194,9 @@ const noFamilies = () => ({ descendants: new Set<string>(), largeParents: new Se
 async function planRetries(batch: Batch, options: RetryOptions, abort: AbortSignal, families = noFamilies()) {
   const plans = new Map<string, RetryPlan>();
   const skipped = new Map<string, string>();
-  await forEachConcurrently(batch.runs, abort, async ({ id }) => {
+  await forEachConcurrently(batch.runs, abort, async ({ id, finished_at }) => {
     try {
-      const plan = await previewRetry(id, options, abort);
+      const plan = await previewRetry(id, { ...options, finished_at }, abort);
       if (plan.reason) skipped.set(id, SKIP_REASONS[plan.reason] ?? plan.reason);
       else plans.set(id, plan);
     } catch (error) {
@@ -262,7 +263,7 @@ const describeSkips = (reasons: Record<string, number>) =>
 /** Returns the summary. An abort stops it after the current requests. */
 async function changeRuns(
   batches: AsyncIterable<Batch>,
-  change: (id: string) => Promise<unknown>,
+  change: (id: string, run: Run) => Promise<unknown>,
   action: BulkAction,
   abort: AbortSignal,
   onProgress: (processed: number) => void,
@@ -276,9 +277,9 @@ async function changeRuns(
       let outage: Error | undefined;
       countEach(batch.skipped ?? [], skips);
       skipped += (batch.skipped?.length ?? 0) + (batch.resumedByParent ?? 0);
-      await forEachConcurrently(batch.runs, abort, async ({ id }) => {
+      await forEachConcurrently(batch.runs, abort, async (run) => {
         try {
-          await change(id);
+          await change(run.id, run);
           changed++;
         } catch (error) {
           failed++;
