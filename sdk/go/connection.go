@@ -80,7 +80,10 @@ var adviceByStatus = map[int]string{
 }
 
 func (b *errorBody) toError(status int) *Error {
-	message := cmp.Or(b.Detail, b.Error, fmt.Sprint("unexpected response with HTTP status ", status)) + adviceByStatus[status]
+	message := cmp.Or(b.Detail, b.Error, fmt.Sprint("unexpected response with HTTP status ", status))
+	if b.Code != "forbidden" { // its cause is not a scope
+		message += adviceByStatus[status]
+	}
 	if b.Error == "no such route" {
 		message += "; correct the URL, or upgrade ff-server"
 	}

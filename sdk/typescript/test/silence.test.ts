@@ -54,3 +54,14 @@ test("the time that a silent server has taken counts toward a submission's 30 se
   await assert.rejects(new Client("http://127.0.0.1", { fetch }).remote("mail").submit(1), { name: "ServerAway" });
   assert.equal(elapsedMs, 32_000);
 });
+
+test("an outage's error includes the server's explanation", async (context) => {
+  let elapsedMs = 0;
+  context.mock.method(Date, "now", () => 1e12 + elapsedMs);
+  const body = { error: "transport", code: "transport", detail: "the store can lose runs in a crash" };
+  const fetch = () => ((elapsedMs += 30_000), Promise.resolve(Response.json(body, { status: 500 })));
+  await assert.rejects(new Client("http://127.0.0.1", { fetch }).remote("mail").submit(1), {
+    name: "ServerAway",
+    message: /HTTP 500: the store can lose runs in a crash/,
+  });
+});

@@ -18,23 +18,26 @@ def temporary_failure(response: Response) -> str | None:
     status = response.status
     if status < 500 and status not in (408, 429):
         return None
-    code = error_code(response.body)
+    code, detail = read_error(response.body)
     if status == 500 and code and code not in TEMPORARY_CODES:
         return None
     is_closing = b"engine is closing" in response.body  # a server that is stopping doesn't always send Retry-After
     if status == 503 and code and response.retry_after_s is None and not is_closing:
         return None
-    return f"HTTP {status}, {code}" if code else f"HTTP {status}"
+    summary = f"HTTP {status}, {code}" if code else f"HTTP {status}"
+    return f"{summary}: {detail}" if detail else summary
 
 
-def error_code(body: bytes) -> str:
-    """Empty if the response does not come from the engine. A proxy's JSON may have a `code` too, but no `error`."""
+def read_error(body: bytes) -> tuple[str, str]:
+    """The code and the detail, if the engine has responded. A proxy's JSON may have a `code` too, but no `error`."""
     try:
         fields = json.loads(body)
     except ValueError:
-        return ""
+        return "", ""
     code = fields.get("code") if isinstance(fields, dict) else None
-    return code if isinstance(code, str) and ("error" in fields or code in TEMPORARY_CODES) else ""
+    if isinstance(code, str) and ("error" in fields or code in TEMPORARY_CODES):
+        return code, str(fields.get("detail") or "")
+    return "", ""
 
 
 def backoff_delays() -> Iterator[float]:

@@ -139,7 +139,8 @@ export class Connection {
         if (request.avoidsShards && body && namesShard(body)) {
           return { ...body, elapsedMs: failures === 0 && beganAt ? Date.now() - beganAt : Infinity } as T;
         }
-        cause = `HTTP ${status}`;
+        const { detail }: ErrorBody = body ?? {};
+        cause = detail ? `HTTP ${status}: ${detail}` : `HTTP ${status}`;
         delayMs = Math.max(delayMs, Math.min(Number(retryAfter) * 1000 || 0, PATIENCE_MS));
       } catch (error) {
         request.signal?.throwIfAborted();
