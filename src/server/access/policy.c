@@ -283,14 +283,37 @@ struct access_policy *access_policy_parse(struct ff_str text, struct ff_error *e
   return NULL;
 }
 
+/* The offset of the last byte of the comment that starts the text: 0 if there is none, text.len if it is unclosed. */
+static size_t find_comment_end(struct ff_str text) {
+  bool is_block = text_starts_with(text, "/*");
+  if (!is_block && !text_starts_with(text, "//") && !text_starts_with(text, "#")) return 0;
+  const char *end = is_block ? "*/" : "\n";
+  size_t len = is_block ? strlen("/*") : 1;
+  while (len < text.len && !text_starts_with(text_of(text.ptr + len, text.len - len), end)) len++;
+  return is_block && len < text.len ? len + 1 : len;
+}
+
+/* Returns the policy's hash that the text starts with, or NULL. */
+static const struct access_hash *match_hash(const struct access_policy *policy,
+                                            struct ff_str text) {
+  uint8_t digest[ACCESS_HASH_BYTES];
+  struct ff_str digits = text_of(text.ptr, 0);
+  while (digits.len < text.len && isxdigit((unsigned char)text.ptr[digits.len])) digits.len++;
+  if (digits.len != 2 * sizeof digest || !hex_decode(digits, digest)) return NULL;
+  return access_policy_find(policy, digest);
+}
+
 void access_policy_drop_absent_hashes(struct access_policy *policy, struct ff_str text) {
   bool *is_present = ARENA_ARRAY(&policy->arena, bool, policy->hash_count + 1);
+  bool in_string = false;
   for (size_t at = 0; at < text.len; at++) {
-    uint8_t digest[ACCESS_HASH_BYTES];
-    struct ff_str digits = text_of(text.ptr + at, 0);
-    for (; at < text.len && isxdigit((unsigned char)text.ptr[at]); at++) digits.len++;
-    if (digits.len != 2 * sizeof digest || !hex_decode(digits, digest)) continue;
-    const struct access_hash *hash = access_policy_find(policy, digest);
+    if (!in_string) at += find_comment_end(text_of(text.ptr + at, text.len - at));
+    if (at == text.len) break;
+    if (text.ptr[at] == '\n') in_string = false; /* a missing quote affects only its line */
+    if (text.ptr[at] != '"' || (at && text.ptr[at - 1] == '\\')) continue;
+    in_string = !in_string;
+    const struct access_hash *hash =
+        match_hash(policy, text_of(text.ptr + at + 1, text.len - at - 1));
     if (hash) is_present[hash - policy->hashes] = true;
   }
   size_t count = 0;

@@ -39,7 +39,8 @@ struct access_policy {
 
 /* Returns NULL if the text is invalid. The error then names the entry, and never quotes a hash. */
 struct access_policy *access_policy_parse(struct ff_str text, struct ff_error *) MUST_USE;
-/* Removes the hashes that don't occur in the text, which need not be valid. Call it before the policy is shared. */
+/* Removes the hashes that the text doesn't quote outside comments. The text need not be valid. Call it before the
+ * policy is shared. */
 void access_policy_drop_absent_hashes(struct access_policy *, struct ff_str text);
 struct access_policy *access_policy_retain(struct access_policy *);
 void access_policy_release(struct access_policy *);

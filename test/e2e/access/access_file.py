@@ -202,6 +202,18 @@ def bad_reload_keeps_only_the_hashes_that_remain(server: Server) -> None:
     assert statuses() == [200, 200, 401, 200]
 
 
+def a_token_that_is_commented_out_stops_working(server: Server) -> None:
+    billing, mail, everything = (json.dumps(token) for token in POLICY["tokens"])
+    proxy = json.dumps(POLICY["proxy"])  # the slashes of its origin start no comment
+    marked_hash = mail.replace(digest("mail"), "#" + digest("mail"))
+    for disabled in f"// {mail},", f"# {mail},", f"/*\n{mail},\n*/", f"{marked_hash},":
+        text = f'{{"proxy": {proxy}, "tokens": [{billing},\n  {disabled}\n{everything}]}}'
+        assert "failed" in replace_policy(server, text)
+        statuses = [whoami(server, token).status for token in ("billing", "mail", "everything")]
+        assert statuses == [200, 401, 200], disabled
+    replace_policy(server, POLICY)
+
+
 def rotation_keeps_leases(server: Server) -> None:
     created = json.loads(ff_as(server, "", "access", "new", "billing", "--task", "billing.*", "-o", "json").stdout)
     token, new_entry = created["token"], created["entry"]
@@ -256,6 +268,7 @@ if __name__ == "__main__":
                 handler_of_a_moved_task_reads_its_failed_run,
                 doctor_reports_a_bad_reload_until_the_file_is_fixed,
                 bad_reload_keeps_only_the_hashes_that_remain,
+                a_token_that_is_commented_out_stops_working,
                 rotation_keeps_leases,
                 removal_ends_streams_and_long_polls,
             ],

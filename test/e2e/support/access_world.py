@@ -35,7 +35,7 @@ def serving_with(policy: dict[str, Any], store_url: str = "sqlite:test.db") -> I
             yield server
 
 
-def replace_policy(server: Server, policy: dict[str, Any] | None) -> str:
+def replace_policy(server: Server, policy: dict[str, Any] | str | None) -> str:
     """Replaces or deletes the access file, and returns the log line of the reload."""
 
     def reloads() -> list[str]:
@@ -45,7 +45,8 @@ def replace_policy(server: Server, policy: dict[str, Any] | None) -> str:
     if policy is None:
         path.unlink()
     else:
-        path.with_suffix(".new").write_text(json.dumps(policy) + " " * (count + 1))
+        text = policy if isinstance(policy, str) else json.dumps(policy)
+        path.with_suffix(".new").write_text(text + " " * (count + 1))
         path.with_suffix(".new").replace(path)
     return str(until(lambda: reloads()[count:])[0])
 
