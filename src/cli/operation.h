@@ -21,6 +21,10 @@ struct cli_reply {
   const char *then;    /* replaces `text` if the result has that outcome */
   const char *subject; /* replaces the subject of cli_apply, except in errors */
 };
+/* Deleting a limit, budget or quota also releases the runs that wait for its definition. */
+#define CLI_DELETED                                                                         \
+  ((struct cli_reply){"had no definition; runs no longer wait for one", FF_outcome_deleted, \
+                      "deleted"})
 /* Calls the operation, prints its outcome or error, and returns the exit code. */
 int cli_apply(struct cli *, const char *operation, const void *args, const char *subject,
               struct cli_reply);

@@ -34,3 +34,12 @@ has out "$waiting"
 expect 0 submit chat --limit opnai --url sqlite:c.db
 expect 0 why "$(cat out)" --url sqlite:c.db
 has out "waiting for limit \"opnai\", which isn't defined"
+expect 0 limit delete opnai --url sqlite:c.db
+has out 'runs no longer wait'
+
+quota=22222222-2222-4222-8222-222222222222
+expect 0 submit chat --policy "{\"quota_policy_id\":\"$quota\"}" --url sqlite:c.db
+expect 0 why "$(cat out)" --url sqlite:c.db
+has out "  $quota not defined"
+expect 0 quota delete "$quota" --url sqlite:c.db
+has out 'runs no longer wait'

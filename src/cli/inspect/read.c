@@ -189,6 +189,11 @@ static void show_blocker(struct cli *cli, const struct ff_blocker *b) {
   else if (b->current) snprintf(count, sizeof(count), " %" PRIu64, b->current);
   cli_line(b->id, id, sizeof(id));
   cli_line(b->detail, detail, sizeof(detail));
+  const char *after_id = text_equal_c(b->kind, "quota") ? strstr(detail, ": ") : NULL;
+  if (after_id) { /* a quota's detail has its ID, and can have its usage too */
+    memmove(detail, after_id + strlen(": "), strlen(after_id + strlen(": ")) + 1);
+    if (strstr(detail, count)) count[0] = '\0';
+  }
   int state = ff_word_parse(FF_WORD_public_state, b->detail);
   if (state >= 0 && text_equal(b->kind, ff_text("dependency")))
     snprintf(detail, sizeof(detail), "%s", cli_output_status(cli, id, (uint8_t)state));

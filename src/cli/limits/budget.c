@@ -166,8 +166,7 @@ static int reset(const struct cli_request *r) {
 static int delete(const struct cli_request *r) {
   struct ff_delete_budget_args call = FF_ARGS(delete_budget);
   call.budget_id = ff_text(r->words[0]);
-  struct cli_reply reply = {"not found", FF_outcome_deleted, "deleted"};
-  return cli_apply(r->cli, "delete_budget", &call, r->words[0], reply);
+  return cli_apply(r->cli, "delete_budget", &call, r->words[0], CLI_DELETED);
 }
 
 static void print_status(const struct ff_get_budget_status_result *b) {

@@ -119,7 +119,7 @@ static int delete(const struct cli_request *r) {
   struct ff_delete_limit_args call = FF_ARGS(delete_limit);
   char name[256];
   call.limit = ff_text(name_of(r->words[0], r->options, name));
-  return cli_apply(r->cli, "delete_limit", &call, name, reply);
+  return cli_apply(r->cli, "delete_limit", &call, name, CLI_DELETED);
 }
 
 /* ---- list ---- */

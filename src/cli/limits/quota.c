@@ -69,8 +69,7 @@ static int set(const struct cli_request *r) {
 static int delete(const struct cli_request *r) {
   struct ff_delete_quota_policy_args call = FF_ARGS(delete_quota_policy);
   call.quota_policy_id = ff_text(r->words[0]);
-  struct cli_reply reply = {"not found", FF_outcome_deleted, "deleted"};
-  return cli_apply(r->cli, "delete_quota_policy", &call, r->words[0], reply);
+  return cli_apply(r->cli, "delete_quota_policy", &call, r->words[0], CLI_DELETED);
 }
 
 static int get(const struct cli_request *r) {

@@ -4,13 +4,18 @@
  * A deletion is one write, whatever hangs on the budget: the row becomes that of a budget nobody has
  * defined, in a new epoch. It stays while late workers may still charge it, so that what they leave is
  * found and removed with it. After that, an empty row remains, so that the runs which name the budget don't
- * wait for a definition. A flow's budget needs no such row, because its runs don't name it.
+ * wait for a definition. A flow's budget needs no such row, because its runs don't name it. Deleting a budget that
+ * was never defined leaves the same row, which releases its runs.
  */
 #include "op/budget/budget.h"
 
 enum { QUIET_MS = 86400000, LEDGERS_A_STEP = 256 };
 
 BUDGET_TAKES_ID(delete_budget);
+
+static bool is_deleted(const struct budget *b) {
+  return !b->created_at && !text_present(b->dimensions) && (b->unbounded_at || b->next_reset_at);
+}
 
 /* Nothing of the row is decoded: an unreadable budget can be deleted too. */
 static enum ff_rc delete_run(struct tx *tx, const void *args, const void *prep, void *result,
@@ -21,13 +26,15 @@ static enum ff_rc delete_run(struct tx *tx, const void *args, const void *prep, 
   TRY(tx_get_budget(tx, key, &stored));
   uuid_format_id(key->budget_id, &r->budget_id);
   r->outcome = FF_outcome_already_satisfied;
-  if (!stored || (!stored->created_at && !text_present(stored->dimensions))) return FF_OK;
-  if (stored->created_at) r->outcome = FF_outcome_deleted;
-  bool is_of_flow = text_equal_c(stored->scope_type, "flow");
-  struct budget *b = tx_edit_budget(tx, stored);
-  record_init(RECORD_KIND_budget, b);
-  record_copy_key(RECORD_KIND_budget, stored, b);
-  b->reset_count = stored->reset_count + 1;
+  if (stored && is_deleted(stored)) return FF_OK;
+  if (stored && stored->created_at) r->outcome = FF_outcome_deleted;
+  bool is_of_flow = stored && text_equal_c(stored->scope_type, "flow");
+  struct budget *b = stored ? tx_edit_budget(tx, stored) : tx_insert_budget(tx, key);
+  if (stored) {
+    record_init(RECORD_KIND_budget, b);
+    record_copy_key(RECORD_KIND_budget, stored, b);
+    b->reset_count = stored->reset_count + 1;
+  }
   b->last_updated_at = b->unblock_at = tx_now(tx);
   b->unbounded_at = is_of_flow ? 0 : tx_now(tx);
   b->next_reset_at = add_saturating(tx_now(tx), QUIET_MS);

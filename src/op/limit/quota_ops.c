@@ -104,7 +104,7 @@ const struct op_code op_code_update_quota_policy = {sizeof(struct quota), define
 
 /* ---- delete_quota_policy ---- */
 
-/* The row stays, so that the runs which name the quota don't wait for a definition (undefined_ids.h). */
+/* A row remains, so that the runs which name the quota don't wait for a definition (undefined_ids.h). */
 static enum ff_rc delete_run(struct tx *tx, const void *args, const void *prep, void *result,
                              struct ff_error *e) {
   const struct quota *key = prep, *stored = NULL;
@@ -113,13 +113,13 @@ static enum ff_rc delete_run(struct tx *tx, const void *args, const void *prep, 
   TRY(tx_get_quota(tx, key, &stored));
   uuid_format_id(key->quota_policy_id, &r->quota_policy_id);
   r->outcome = FF_outcome_already_satisfied;
-  if (!stored || !stored->created_at) return FF_OK;
-  struct quota *q = tx_edit_quota(tx, stored);
+  if (stored && !stored->created_at && stored->unbounded_at) return FF_OK;
+  if (stored && stored->created_at) r->outcome = FF_outcome_deleted;
+  struct quota *q = stored ? tx_edit_quota(tx, stored) : tx_insert_quota(tx, key);
   define(q, &(struct ff_create_quota_policy_args){.size = 0});
   q->created_at = 0;
   q->unbounded_at = tx_now(tx);
   quota_due_by(q, tx_now(tx));
-  r->outcome = FF_outcome_deleted;
   return FF_OK;
 }
 
