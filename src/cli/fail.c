@@ -114,6 +114,9 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
   case FF_CODE_invalid_blocking_reason:
     return "use `ff why RUN` to see what is blocking the run. If the run is on hold, use `ff "
            "release-hold RUN`";
+  case FF_CODE_duplicate_run:
+    if (!cli->verb || strcmp(cli->verb->name, "submit") != 0) return NULL;
+    return strstr(error->detail, "on_conflict") ? "pass --on-conflict replace" : NULL;
   case FF_CODE_lane_not_accepting:
     return "run `ff queues resume QUEUE` to make the queue accept new runs";
   case FF_CODE_unauthorized:

@@ -19,16 +19,18 @@ static const struct cli_option options[] = {
 struct discard {
   struct cli_selection selection;
   struct cli_spool ids; /* of struct ff_id */
-  size_t started, discarded;
+  size_t started, dependent, discarded;
 };
 
 static const char *plural(size_t count) { return count == 1 ? "" : "s"; }
 
 static bool add_run(void *user, const struct ff_execution *run) {
   struct discard *d = user;
-  if (!run->total_attempt_count && !run->replay_count)
-    cli_spool_append(&d->ids, &run->execution_id);
-  else if (run->lifecycle_phase != FF_lifecycle_phase_terminal) d->started++;
+  const struct ff_run_details *details = d->selection.details;
+  if (run->total_attempt_count || run->replay_count)
+    d->started += run->lifecycle_phase != FF_lifecycle_phase_terminal;
+  else if (run->flow_id.text[0] || (details && details->parent.text[0])) d->dependent++;
+  else cli_spool_append(&d->ids, &run->execution_id);
   return true;
 }
 
@@ -85,10 +87,13 @@ static int discard_matching(struct cli *cli, struct discard *d, bool dry_run) {
   if (d->started)
     cli_note(cli, "ff: note: %zu skipped because they have started; stop them with `ff cancel`",
              d->started);
-  if (!dry_run && d->discarded < d->ids.count)
+  if (d->dependent)
     cli_note(cli,
-             "ff: note: %zu skipped because they belong to another run or a flow, or because they "
-             "or their failure handlers have started",
+             "ff: note: %zu not counted because they belong to another run or a flow; a queued "
+             "failure handler is deleted only together with its run",
+             d->dependent);
+  if (!dry_run && d->discarded < d->ids.count)
+    cli_note(cli, "ff: note: %zu skipped because they or their failure handlers have started",
              d->ids.count - d->discarded);
   return CLI_OK;
 }
@@ -109,6 +114,7 @@ static int run_discard(struct cli *cli, int argc, char **argv) {
   if (option != CLI_ARGS_END) return cli_args_stop(option);
   if (args.word_count || !d.selection.given)
     return cli_usage(cli, "discard expects a filter such as --task, and no run IDs");
+  d.selection.args.with_details = true;
   code = discard_matching(cli, &d, dry_run);
   cli_spool_fini(&d.ids);
   return code;

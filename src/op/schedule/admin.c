@@ -130,12 +130,10 @@ static enum ff_rc backfill_run(struct tx *tx, const void *args, const void *prep
                        "must not be in the future; a backfill only creates past runs");
   TRY(schedule_load(tx, prep, &read, e));
   TRY(schedule_running(tx, read, &going));
-  int64_t ends_at = read->backfill_rest_until ? read->backfill_rest_until : read->backfill_until;
   if (read->backfill_from || read->backfill_rest_until)
     return error_field(e, FF_CODE_invalid_input, "from",
-                       "another backfill, which ends at %lld, is still in progress; wait for it to "
-                       "finish",
-                       (long long)tx_from_clock(tx, ends_at));
+                       "another backfill of this schedule is still in progress; wait for it to "
+                       "finish");
   struct schedule *s = tx_edit_schedule(tx, read);
   begin_backfill(tx, s, a);
   if (going) schedule_await(s, tx_edit_execution(tx, going));

@@ -163,6 +163,7 @@ def a_cancelled_key_rejects_a_different_input(server: Server) -> None:
     assert submit("wrong").json["id"] == run
     rejected = submit("corrected")
     assert (rejected.problem, rejected.json["context"]["run_id"]) == ((409, "duplicate_run", "key"), run), rejected
+    assert "pass --on-conflict replace" in server.ff("submit", "sync", "--key=row-1", "--payload=1").stderr
     assert submit("corrected", on_conflict="replace").json["status"] == "queued"
 
 

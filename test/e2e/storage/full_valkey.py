@@ -124,6 +124,19 @@ def discarding_works_beyond_the_reserve(work: Path) -> None:
         assert "at most 1000" in str(shop.server.ask("POST", "/v1/ops/discard_runs", too_many))
 
 
+def a_dry_run_counts_what_discard_deletes(work: Path) -> None:
+    with opening(work) as shop:
+        runs = [shop.post("runs", **IMPORT)["id"] for _ in range(3)]
+        shop.post(f"runs/{runs[0]}/cancel")
+        shop.claim("sync_crm", "crm")
+        assert shop.list_runs("task=sync_crm.after_failure")
+        for option, summary in ("--dry-run", "selected 2 runs\n"), ("--yes", "discarded 2 runs\n"):
+            done = ff("--url", shop.server.origin, "discard", "--queue=crm", option)
+            assert done.stdout == summary, done
+            assert "1 skipped because they have started;" in done.stderr, done
+            assert "1 not counted because they belong to another run" in done.stderr, done
+
+
 def pausing_works_beyond_the_reserve(work: Path) -> None:
     with opening(work) as shop:
         shop.valkey.call("SETRANGE", "ballast", 20 * MIB, "x")
@@ -139,6 +152,7 @@ if __name__ == "__main__":
             the_runbook_frees_the_memory,
             cancelling_leaves_memory_for_other_runs,
             discarding_works_beyond_the_reserve,
+            a_dry_run_counts_what_discard_deletes,
             pausing_works_beyond_the_reserve,
         ]
     )
