@@ -2,11 +2,12 @@
 #   docker build -f packaging/Dockerfile -t flowfabric .
 #   docker run -e FF_API_TOKEN=… -p 127.0.0.1:9090:9090 -v flowfabric:/var/lib/flowfabric flowfabric
 FROM debian:12 AS build
-RUN apt-get update && apt-get install -y --no-install-recommends build-essential cmake ninja-build pkg-config \
+RUN apt-get update && apt-get install -y --no-install-recommends build-essential ninja-build pkg-config python3-venv \
   libsqlite3-dev libssl-dev nettle-dev libyaml-dev libpq-dev libhiredis-dev
 COPY . /src
 WORKDIR /src
-RUN cmake --preset release -B /build \
+RUN PATH=$(tool/toolchain-path cmake) \
+  && cmake --preset release -B /build \
   && cmake --build /build --target flowfabric flowfabric_archive ff ff-server modules \
   && tool/package /build /packages
 

@@ -49,11 +49,13 @@ def programs_of(folder: Path) -> dict[str, bytes]:
 def compile_programs() -> None:
     # Without apt-get or a network, CMake looks for the system's static libpq, and leaves PostgreSQL out if it has none.
     subprocess.run([TREE / "tool/fetch-libpq", platform.machine()], check=False, stdout=sys.stderr)
+    path = subprocess.check_output([TREE / "tool/toolchain-path", "cmake"], text=True).strip()
+    environment = os.environ | {"PATH": path}
     for command in (
         ["cmake", "--preset", "static"],
         ["cmake", "--build", "build/static", "--parallel", str(os.cpu_count()), "--target", "ff"],
     ):
-        subprocess.run(command, cwd=TREE, check=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        subprocess.check_output(command, cwd=TREE, env=environment, stderr=subprocess.STDOUT, text=True)
 
 
 def platform_tag(machine: str) -> str:

@@ -61,6 +61,7 @@ class Project:
         files = {name: (SOURCE / name).read_text() for name in copied}
         files |= {"dev": DEV, "real-dev": (SOURCE / "dev").read_text(), "step": STEP, "CMakeLists.txt": PROJECT}
         files |= {"test/harness/run": RUN, "tool/install-packages": "#!/bin/sh\n", "tool/cross": DEV}
+        files["tool/toolchain-path"] = '#!/bin/sh\necho "$PATH"\n'
         for name, text in files.items():
             (self.root / name).parent.mkdir(exist_ok=True)
             (self.root / name).write_text(text)
