@@ -106,6 +106,11 @@ static uint32_t any_write(struct pair *p, struct versions *v, uint32_t key,
     *w = write_of(RECORD_KIND_execution, any_execution(p, key, 1), &wrong, false);
     return 1;
   }
+  if (*own && draw(p, 6) == 0) { /* a rewrite, after which the attempts remain */
+    w[0] = write_of(RECORD_KIND_execution, any_execution(p, key, 1), own, true);
+    w[1] = write_of(RECORD_KIND_execution, any_execution(p, key, 1), own, false);
+    return 2;
+  }
   bool gone = *own && draw(p, 4) == 0;
   for (uint32_t i = 0; gone && i < ATTEMPTS; i++)
     if (v->attempt[key][i])

@@ -78,7 +78,9 @@ static void enter(struct sqlite_recent *r, const struct staged *s, uint64_t sequ
   memory_group_enter(rows, s->stages, s->stage_count);
   for (uint32_t i = 0; i < s->stage_count; i++) {
     struct memory_row *row = s->stages[i].row;
-    if (s->stages[i].write->kind != RECORD_UPDATE) row->born = row->data ? sequence : 0;
+    /* A row that is deleted and inserted again isn't new: the tables can have records that it owns. */
+    bool is_new = s->stages[i].write->kind == RECORD_INSERT && row->written != sequence;
+    if (is_new || !row->data) row->born = row->data ? sequence : 0;
     row->written = sequence;
   }
   r->entered = sequence;
