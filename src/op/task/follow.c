@@ -60,6 +60,16 @@ bool task_limits_may_be_outdated(const struct registered_task *task, const struc
          x->created_at <= task->limits_changed_at + TASK_CHANGE_RACE_MS;
 }
 
+/* Python sends a copy of its definition's limits, if that has any. If no worker has registered the definition, copies
+ * and choices look alike, so the run keeps all of its limits and gets the task's too. */
+static void mark_copied_limits(struct arena *arena, struct execution *x,
+                               const struct task_definition *submitted) {
+  static const struct task_definition unknown;
+  bool may_have_copies = x->definition.len && place_limits(x->place, arena).count > 0;
+  if (submitted && !place_limits(submitted->place, arena).count) may_have_copies = false;
+  if (may_have_copies) (void)task_mark_copied_limits(arena, x, submitted ? submitted : &unknown);
+}
+
 /* Leaves the run only the limits that its submitter chose. */
 static enum ff_rc remove_limits_of_task(struct tx *tx, struct execution *x,
                                         const struct task_definition *submitted,
@@ -68,7 +78,7 @@ static enum ff_rc remove_limits_of_task(struct tx *tx, struct execution *x,
   struct policy_facts policy = {0};
   TRY(limit_by_remove(arena, x, NULL));
   if (!(x->inherited & INHERITS_LIMITS)) TRY(execution_policy(tx, x, &policy, NULL));
-  if (policy.names_limits && submitted) (void)task_mark_copied_limits(arena, x, submitted);
+  if (policy.names_limits) mark_copied_limits(arena, x, submitted);
   if (!(x->inherited & INHERITS_LIMITS)) {
     *names_limits = policy.names_limits || place_limits(x->place, arena).count > 0;
     return FF_OK;
