@@ -15,8 +15,8 @@ static inline void write_name(struct buffer *out, const char *name) {
   char *at = buffer_extend(out, len + 3 + !first);
   if (!first) *at++ = ',';
   *at++ = '"';
-  memcpy(at, name, len);
-  memcpy(at + len, "\":", 2);
+  memcpy(at, name, len);      /* NOLINT(bugprone-not-null-terminated-result) */
+  memcpy(at + len, "\":", 2); /* NOLINT(bugprone-not-null-terminated-result) */
 }
 
 static inline void write_text(struct buffer *out, const char *name, struct ff_str text) {

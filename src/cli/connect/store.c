@@ -96,7 +96,8 @@ void cli_remove_own_store_if_empty(void) {
   closedir(folder);
   if (others) return;
   (void)unlink(GITIGNORE);
-  if (rmdir(CLI_RUN_DIRECTORY) != 0) (void)cli_make_own_store(); /* another command has added a file */
+  if (rmdir(CLI_RUN_DIRECTORY) != 0)
+    (void)cli_make_own_store(); /* another command has added a file */
 }
 
 const char *cli_own_store(void) {
