@@ -1,7 +1,7 @@
 /*
  * delete_budget against each operation that reads or writes a budget, either one held up by the
  * other at every step: what was charged counts once or not at all, nobody stays blocked, the new budget
- * knows nothing of the old, and two days later nothing is left (QP-6 … QP-10).
+ * knows nothing of the old, and two days later no usage is left (QP-6 … QP-10).
  *
  * Two manual engines on one store, as two processes would be.
  */
@@ -177,11 +177,11 @@ static uint64_t usage(void) {
   return used;
 }
 
-static void check_dump(const char *what, bool expected) {
+static void check_dump(const char *what, const char *text, bool expected) {
   struct buffer dump;
   buffer_init(&dump);
   engine_dump(ours, &dump);
-  bool there = strstr(buffer_text(&dump).ptr, "\nbudget") != NULL;
+  bool there = strstr(buffer_text(&dump).ptr, text) != NULL;
   if (there != expected) stop(what, buffer_text(&dump).ptr);
   buffer_fini(&dump);
 }
@@ -205,13 +205,14 @@ static void check_end(enum rival rival, const struct answer *answer) {
   if (used > charged) stop("the new budget has usage of the old one", "");
   (void)run(RELEASE);
   if (rival != SPEND && usage() != used) stop("a share of the old budget is given back", "");
-  check_dump("no budget in the dump", true);
+  check_dump("no budget in the dump", "\nbudget ", true);
   (void)run(DELETE);
   for (int day = 1; day <= 2; day++) {
     clock_now = START + day * (DAY + 1);
     tick();
   }
-  check_dump("something is left", false);
+  check_dump("usage is left", "\nbudget_", false);
+  check_dump("the budget has no definition without bounds", " unbounded_at=", true);
 }
 
 enum { BLOCKED = 1, SWEPT = 2, VARIANTS = 4 }; /* work waits already; due work is done in between */

@@ -12,8 +12,8 @@ struct ff_str queue_budget_name(struct arena *arena, struct uuid budget_id) {
   return part_of_budgets(ff_text(id), arena);
 }
 
-/* Not for an undefined budget, a budget that ends each member of a flow, or any budget with a flow as its scope. Closing
- * a queue edits the budget, and the scan of a flow's budgets does not list rows that the same operation has edited. */
+/* Not for an undefined budget, a budget that ends each member of a flow, or any budget with a flow as its scope.
+ * Closing a queue edits the budget, and the scan of a flow's budgets omits rows that the same operation has edited. */
 bool queue_budget_blocks_all(const struct execution *x, const struct verdict *v) {
   return v->reason == FF_blocking_reason_waiting_for_budget && !v->ends_flow && !v->of_flow &&
          !v->is_undefined && admission_names(x, v->on);

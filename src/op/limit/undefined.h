@@ -5,8 +5,8 @@
  * a single key, or deleting a limit, therefore leaves a definition of `tenant:*` without bounds. Every place has the
  * name without the key, so only that name is checked.
  *
- * In 0.6.0, an undefined name restricted nothing. An upgraded store therefore has a *grace period*, in which it *adopts*
- * each undefined name that it meets by giving it such a definition.
+ * In 0.6.0, an undefined name restricted nothing. An upgraded store therefore has a *grace period*, in which it
+ * *adopts* each undefined name that it meets by giving it such a definition.
  */
 #ifndef OP_LIMIT_UNDEFINED_H
 #define OP_LIMIT_UNDEFINED_H
