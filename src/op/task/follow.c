@@ -44,7 +44,7 @@ static enum ff_rc is_in_former_queue(struct tx *tx, const struct registered_task
   if (definition_is_of_other_app(submitted, task)) return FF_OK;
   if (x->inherited & INHERITS_QUEUE) *is_in = true;
   else if (submitted) *is_in = text_equal(x->lane_id, submitted->lane_id);
-  else *is_in = x->created_at <= left_at + TASK_CHANGE_RACE_MS;
+  else *is_in = x->created_at <= left_at + (x->definition.len ? TASK_CHANGE_RACE_MS : 0);
   return FF_OK;
 }
 
