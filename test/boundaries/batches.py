@@ -137,6 +137,8 @@ def priority(probe: Probe) -> None:
 
 def named_limits(probe: Probe) -> None:
     names = [f"limit-{letter}" for letter in "abcde"[: probe.size]]
+    for name in names:
+        probe.ff("limit", "set", name, "--running", "100")
     with probe.rejected_if_over():
         probe.ff("submit", "t", "--queue", probe.queue, *(f"--limit={name}" for name in names))
     with probe.rejected_if_over():

@@ -11,6 +11,7 @@ manager.settimeout(60)
 env = dict(os.environ, NOTIFY_SOCKET="@flowfabric-service-%d" % os.getpid(), WATCHDOG_USEC="600000")
 with open("log", "w") as log:
     made = os.fstat(log.fileno())
+    env["FF_UNKNOWN"] = "1"
     env["JOURNAL_STREAM"] = f"{made.st_dev}:{made.st_ino}"
     server = subprocess.Popen([sys.argv[1], "--listen", "127.0.0.1:0", "--store-url", sys.argv[2]], stderr=log, env=env)
 try:
@@ -19,7 +20,7 @@ try:
         assert said == wanted, f"expected {wanted}, the manager heard {said}"
     hears("READY=1")
     said = open("log").read()
-    assert "\n<4>warn  server no token" in said and "\n<6>info  server listening" in said, said
+    assert "<4>warn  server ignoring unknown" in said and "\n<6>info  server listening" in said, said
     port = re.search(r"port=(\d+)", said)[1]
     second = subprocess.run([sys.argv[1], "--listen", f"127.0.0.1:{port}", "--store-url", "memory:"], capture_output=True, text=True)
     assert second.returncode == 1 and f"ff-server: 127.0.0.1:{port}: transport: cannot listen" in second.stderr, second

@@ -13,7 +13,7 @@ chmod +x bin/pkg-config bin/cc
 PATH=$work/bin "$SOURCE_DIR/dev" build >out 2>err
 equal $? 1 'exit code of ./dev build'
 equal "$(lines err)" 1 'lines'
-for missing in cmake ninja 'sqlite3>=' 'nettle>=' 'libssl>='; do has err " $missing"; done
+for missing in ninja 'sqlite3>=' 'nettle>=' 'libssl>='; do has err " $missing"; done
 hasnt err ' cc'
 hasnt err " pkg-config "
 hasnt err yaml
@@ -29,8 +29,8 @@ cp "$SOURCE_DIR/dev" clone
 cp "$SOURCE_DIR/tool/install-packages" clone/tool
 for tool in dpkg-query apt-get sudo; do printf '#!/bin/sh\n' >"debian/$tool"; done
 printf '#!/bin/sh\necho 1000\n' | tee debian/id >debian/apt-cache
-printf '#!/bin/sh\nexit 1\n' >debian/cmake
-chmod +x debian/*
+printf '#!/bin/sh\nexit 1\n' >clone/tool/toolchain-path
+chmod +x debian/* clone/tool/*
 
 # installs COMMAND WANTED UNWANTED
 installs() {

@@ -226,7 +226,8 @@ def every_wait_is_expected_or_raises_an_alarm(work):
         checks = json.loads(ff_output("--url", server.origin, "-o", "json", "doctor"))  # it still exits with 0
         (stuck,) = (check for check in checks if check["name"] == "stuck")
         assert stuck["status"] == "warn"
-        assert all(message in stuck["detail"] for message in shown.values()), stuck
+        explained = {cause for (cause, _), message in shown.items() if message in stuck["detail"]}
+        assert explained == {cause for cause, _ in alarms}, stuck
         assert 'encryption key "k1"' in stuck["detail"]
 
         metrics = read_metrics(server)

@@ -84,7 +84,6 @@ def submit(case):
 
 
 def named_queue(case):
-    case.register("elsewhere")
     case.set_state()
     case.ask("POST", "/v1/runs", {"task": case.task, "queue": case.queue})
 
@@ -176,7 +175,7 @@ def expected_status(case):
 
 
 def check_creation(case):
-    case.register(case.queue)
+    case.register("elsewhere" if case.origin.create is named_queue else case.queue)
     try:
         case.origin.create(case)
     except Rejected:

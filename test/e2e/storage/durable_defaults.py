@@ -77,6 +77,10 @@ def assert_writes_resume(server: FfServer, earlier_runs: int) -> None:
     assert store_finding(server).startswith("ok")
 
 
+def await_rewrite(valkey: Valkey) -> None:
+    until(lambda: "aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0" in valkey.ask("INFO persistence"))
+
+
 def stock_valkey(work: Path) -> None:
     """Every program reports both remedies at once, and each remedy works."""
     with running(Valkey(work, "--appendonly", "no", "--appendfsync", "everysec")) as valkey:
@@ -119,7 +123,7 @@ def the_remedy_keeps_queued_runs(work: Path) -> None:
         run = ff_output("--url", f"{valkey.url}?wait=0", "submit", "mail")
         turn_on, save = re.findall("`(.*?)`", ff("--url", valkey.url, "submit", "mail").stderr)
         valkey.call(*turn_on.split())
-        until(lambda: "aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0" in valkey.ask("INFO persistence"))
+        await_rewrite(valkey)
         valkey.call(*save.split())
         valkey.kill()
         valkey.start()
@@ -170,6 +174,7 @@ def reconnect_with_wait_aof(work: Path) -> None:
         assert_writes_have_stopped(server, f"wait=aof requires an append-only file; {TURN_ON_AOF}")
         valkey.call("CONFIG", "SET", "appendonly", "yes")
         assert_writes_resume(server, 1)
+        await_rewrite(valkey)  # Valkey doesn't stop before that
 
 
 def postgres_restart(work: Path) -> None:

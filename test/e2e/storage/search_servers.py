@@ -41,6 +41,9 @@ def share(first: FfServer, second: FfServer) -> None:
         expect(server, "crane", [two, one])
         expect(server, one[-36:], [one])
 
+    for run in (one, two):
+        first.call("dismiss_run", execution_id=run)
+
     def purged() -> bool:
         first.call("trim_retention", retention_ms=1, batch_size=100)
         return first.call("describe_execution", execution_id=one) == "None"

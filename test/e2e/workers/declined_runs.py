@@ -53,6 +53,7 @@ def check_wakeup(rejecting_server, waiting_server, *, waits_for_limit=False, has
     for worker in ["first", *outdated, "new"]:
         task = {"name": "ship", "queue": "ship", "definition": "v2" if worker == "new" else "v1"}
         work_as(worker, rejecting_server, "register", protocol=1, lease_ms=600_000, tasks=[task, other_task])
+    rejecting_server.call("set_limit", limit="dock", running=2)
     policy = {"limits": ["dock"]} if waits_for_limit else {}
     body = {"task": "ship", "queue": "ship", "definition": "v2", "policy": policy}
     status, response = rejecting_server.ask("POST", "/v1/runs", json.dumps(body))
