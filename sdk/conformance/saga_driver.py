@@ -263,7 +263,7 @@ class Concurrent(Interpreter):
 
     async def parallel(self, node: Node, saga: Saga) -> None:
         branches = [self.block(block, saga) for block in node["branches"]]
-        if sys.version_info >= (3, 11) and node["join"] == "group":
+        if node["join"] == "group":
             async with asyncio.TaskGroup() as group:
                 for branch in branches:
                     group.create_task(branch)

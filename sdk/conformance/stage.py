@@ -220,16 +220,11 @@ class Stage:
 
 
 async def read_response(reader: asyncio.StreamReader) -> tuple[bytes, Any]:
-    # Before Python 3.12, asyncio.wait_for() can swallow the cancellation that ends a failed batch.
-    timeout = TimeoutError(f"The server did not respond within {DEADLINE_S} seconds.")
-    timer = asyncio.get_running_loop().call_later(DEADLINE_S, reader.set_exception, timeout)
-    try:
+    async with asyncio.timeout(DEADLINE_S):
         headers = await reader.readuntil(b"\r\n\r\n")
         length = CONTENT_LENGTH.search(headers)
         assert length, headers
         return headers, json.loads(await reader.readexactly(int(length[1])))
-    finally:
-        timer.cancel()
 
 
 class RequestFailed(Exception):

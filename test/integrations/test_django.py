@@ -1,11 +1,10 @@
 """The Django Tasks backend from the wheel: its guide, Django 6, the backport on Django 5.2, and Wagtail."""
 
-import subprocess
 from pathlib import Path
 
 import pytest
 from servers import Postgres, running, temporary_folder
-from virtualenvs import HERE, ROOT, Virtualenv
+from virtualenvs import HERE, Virtualenv
 
 CASES = 35
 
@@ -16,8 +15,7 @@ def import_error(virtualenv: Virtualenv) -> str:
 
 @pytest.fixture(scope="module")
 def django_6(tmp_path_factory: pytest.TempPathFactory) -> Virtualenv:
-    python = subprocess.check_output([ROOT / "tool/python-path"], text=True, timeout=1200).strip()
-    virtualenv = Virtualenv(tmp_path_factory.mktemp("django-6"), lock="django", python=python)
+    virtualenv = Virtualenv(tmp_path_factory.mktemp("django-6"), lock="django")
     virtualenv.follow_guide("django")
     virtualenv.run("pip", "install", "pytest", "psycopg[binary]")
     assert virtualenv.run("django-admin", "--version").startswith("6.")

@@ -7,7 +7,7 @@
 
 The virtualenv's `pip` is uv, which needs a fraction of the CPU time. It replaces `./sdk/python` with the wheel, and
 takes all other versions from locks/LOCK.txt. To write a lock, list the packages in a file and run
-`uv pip compile --universal --python-version 3.11 --no-header --no-annotate FILE`.
+`uv pip compile --universal --python-version 3.15 --no-header --no-annotate FILE`.
 
 FF and FFSERVER name the programs to pack. The wheel, uv and its cache are in `integrations` next to FFSERVER, or in
 FF_INTEGRATIONS_CACHE.
@@ -31,7 +31,7 @@ ROOT = HERE.parent.parent
 SDK = ROOT / "sdk/python"
 PROGRAMS = Path(os.environ["FFSERVER"]).parent
 CACHE = Path(os.environ.get("FF_INTEGRATIONS_CACHE") or PROGRAMS / "integrations")
-UV_VERSION = "0.13.15"
+UV_VERSION = "0.14.1"
 TIMEOUT_S = 1200
 
 PIP = """#!/bin/bash
@@ -84,7 +84,7 @@ def build_wheel() -> Path:
 class Virtualenv:
     """`environment` activates the virtualenv, and has no variable that points to this tree's SDK or server."""
 
-    def __init__(self, folder: Path, *, lock: str, python: str = sys.executable) -> None:
+    def __init__(self, folder: Path, *, lock: str) -> None:
         self.folder = folder
         self.bin = folder / "venv/bin"
         self.python = self.bin / "python"
@@ -99,7 +99,7 @@ class Virtualenv:
         }
         if index := os.environ.get("PIP_INDEX_URL"):
             self.environment.setdefault("UV_DEFAULT_INDEX", index)
-        self.run(self._uv, "venv", "--quiet", "--no-config", "--no-python-downloads", "--python", python, "venv")
+        self.run(self._uv, "venv", "--quiet", "--no-config", "--no-python-downloads", "--python", sys.executable, "venv")
         constraints = folder / "constraints.txt"
         constraints.write_text(f"flowfabric @ {build_wheel().as_uri()}\n{self.lock.read_text()}")
         pip = self.bin / "pip"

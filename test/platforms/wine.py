@@ -17,7 +17,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 BUILD = HERE.parents[1] / "build"
 RUNTIMES = BUILD / "windows-runtimes"
-PACKAGES = ["python=3.11.16", "nodejs=22.22.2"]  # pip on Python 3.12 needs a function that Wine 8 lacks
+PACKAGES = ["python=3.15", "nodejs=26"]
 WINDOWS_PYTHON = BUILD / "installed/my prøject 项目/venv/Scripts/python.exe"
 DEADLINE_S = 3600
 
@@ -34,7 +34,6 @@ def prepare() -> None:
         subprocess.run([*create, *PACKAGES], check=True, timeout=DEADLINE_S)
     search_path = ";".join(windows_path(folder) for folder in (RUNTIMES, RUNTIMES / "Library/bin"))
     os.environ.update(WINEPREFIX=str(BUILD / "wine"), WINEDEBUG="-all", WINEPATH=search_path, LC_ALL="C.UTF-8")
-    os.environ.update(PYTHONIOENCODING="utf-8")
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # these runtimes come without bytecode, and start slowly without it
     if not (BUILD / "wine").exists():
         windows_10 = ["wine", "winecfg", "-v", "win10"]  # Node requires it

@@ -2,8 +2,7 @@
 
 import base64
 import hashlib
-import json
-import re
+import tomllib
 import zipfile
 from pathlib import Path
 from types import TracebackType
@@ -13,13 +12,8 @@ THEN = (2020, 1, 1, 0, 0, 0)
 
 
 def read_project(folder: Path) -> dict[str, Any]:
-    """Parses the fields that we need from pyproject.toml, because Python 3.10 has no TOML reader."""
-    text = (folder / "pyproject.toml").read_text(encoding="utf-8")
-    project = dict(re.findall(r'^([\w-]+) = "(.*)"$', text, re.MULTILINE))
-    project["plugin"] = project.pop("flowfabric")
-    project["readme"] = (folder / "README.md").read_text(encoding="utf-8")
-    extras = text.partition("[project.optional-dependencies]\n")[2].partition("\n\n")[0]
-    project["extras"] = {name: json.loads(value) for name, value in re.findall(r"^(\S+) = (.*)$", extras, re.MULTILINE)}
+    project: dict[str, Any] = tomllib.loads((folder / "pyproject.toml").read_text())["project"]
+    project["readme"] = (folder / project["readme"]).read_text()
     return project
 
 
@@ -43,7 +37,7 @@ Summary: {project["description"]}
 License: Apache-2.0
 Classifier: Typing :: Typed
 Requires-Python: {project["requires-python"]}
-{extras_metadata(project["extras"])}Description-Content-Type: text/markdown
+{extras_metadata(project["optional-dependencies"])}Description-Content-Type: text/markdown
 
 {project["readme"]}""".encode()
 
@@ -90,6 +84,7 @@ class WheelFile:
         kind = f"Wheel-Version: 1.0\nGenerator: flowfabric_build\nRoot-Is-Purelib: true\n{tags}"
         self.add_about("METADATA", core_metadata(project))
         self.add_about("WHEEL", kind.encode())
-        self.add_about("entry_points.txt", f"[pytest11]\nflowfabric = {project['plugin']}\n".encode())
+        plugin = project["entry-points"]["pytest11"]["flowfabric"]
+        self.add_about("entry_points.txt", f"[pytest11]\nflowfabric = {plugin}\n".encode())
         self._record.append(f"{self._info}/RECORD,,")
         self._archive.writestr(zipfile.ZipInfo(f"{self._info}/RECORD", THEN), "\n".join(self._record) + "\n")

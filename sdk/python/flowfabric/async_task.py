@@ -3,7 +3,6 @@
 import asyncio
 import datetime
 import functools
-import sys
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, Generic, Literal, ParamSpec, TypeVar, cast, overload
 
@@ -23,14 +22,6 @@ from .task import BaseTask, Task
 P = ParamSpec("P")
 R = TypeVar("R")
 K = TypeVar("K")
-
-# Python 3.10 has two classes for timeouts, and code around asyncio.wait_for catches the one from asyncio.
-if sys.version_info < (3, 11):
-
-    class AnyTimeoutError(asyncio.TimeoutError, TimeoutError): ...
-
-else:
-    AnyTimeoutError = TimeoutError
 
 
 class AsyncChild(Generic[R]):
@@ -287,7 +278,7 @@ class AsyncTask(BaseTask):
         try:
             return pending.outcome()
         except Withdrawn as problem:
-            raise AnyTimeoutError(str(problem)) from None
+            raise TimeoutError(str(problem)) from None
 
     async def _post(self, post: Callable[[], None]) -> None:
         """This does not wait for the server, because the time that takes must not decide a race."""

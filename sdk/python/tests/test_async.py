@@ -263,7 +263,6 @@ async def grouped(task: AsyncTask, fails: bool) -> None:
         group.create_task(task.options(retries=0).step("pay", declines) if fails else task.signal("never"))
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="has no TaskGroup")
 def test_a_task_group_hides_nothing(flowfabric_app: TestApp) -> None:
     failing, asked = grouped.submit(True), grouped.submit(False)
     flowfabric_app.advance(0.1)

@@ -14,7 +14,6 @@ import pytest
 from flowfabric import App, AsyncTask, BadValue, CancelAsked, Run, RunCancelled, StepFailed, Task, TestApp
 from helpers import until
 
-needs_task_groups = pytest.mark.skipif(sys.version_info < (3, 11), reason="has no TaskGroup")
 
 
 @pytest.fixture(scope="module")
@@ -177,7 +176,7 @@ def test_a_wait_in_the_handler_of_a_timeout_is_not_cleanup(app: TestApp) -> None
 
 
 @pytest.mark.parametrize("rule", ["once", "all"])
-@pytest.mark.parametrize("join", ["gather", "wait", pytest.param("group", marks=needs_task_groups)])
+@pytest.mark.parametrize("join", ["gather", "wait", "group"])
 def test_every_branch_finishes_its_cleanup(app: TestApp, effects: list[str], rule: Any, join: str) -> None:
     @app.task(name=f"branches_{rule}_{join}", cancellation=rule)
     async def trip(task: AsyncTask) -> None:
@@ -204,7 +203,6 @@ def test_every_branch_finishes_its_cleanup(app: TestApp, effects: list[str], rul
     assert effects == ["flight", "car", "hotel"]
 
 
-@needs_task_groups
 def test_the_sibling_in_a_group_can_catch_cancelled_error(app: TestApp, effects: list[str]) -> None:
     @app.task
     async def grouped(task: AsyncTask) -> None:
@@ -427,7 +425,7 @@ def test_a_sync_step_that_outlasts_the_grace_period_is_interrupted(tmp_path: Pat
     assert (run.preview_retry().fresh, run.preview_retry().from_step) == (True, None)
 
 
-@pytest.mark.parametrize("join", ["gather", pytest.param("group", marks=needs_task_groups)])
+@pytest.mark.parametrize("join", ["gather", "group"])
 def test_a_wait_beside_an_endless_step_raises_after_the_grace_period(tmp_path: Path, join: str) -> None:
     app = App(tmp_path / "runs.db")
 

@@ -15,7 +15,7 @@ from flowfabric.runtime.machine.invocation import Invocation
 from flowfabric.runtime.protocol.link import Link
 from helpers import DEADLINE_S, until
 
-DEPTH = 2000 if sys.version_info < (3, 12) else 200_000
+DEPTH = 200_000
 
 
 @pytest.fixture

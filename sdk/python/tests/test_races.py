@@ -187,7 +187,6 @@ def test_a_branch_that_awaits_something_else_postpones_the_suspension(app: TestA
     assert effects == ["sent"]
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="has no TaskGroup")
 def test_a_failed_attempt_does_not_withdraw_the_other_branches(app: TestApp) -> None:
     async def flaky() -> None:
         task = current_task()

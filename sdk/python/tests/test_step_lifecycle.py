@@ -16,7 +16,6 @@ from flowfabric import App, AsyncTask, BadValue, NonRetryable, Run, RunFailed, S
 from flowfabric.runtime.machine.ending import end_after_steps
 from helpers import until
 
-needs_task_groups = pytest.mark.skipif(sys.version_info < (3, 11), reason="has no TaskGroup")
 
 
 @pytest.fixture(scope="module")
@@ -50,7 +49,7 @@ class Charge:
         await asyncio.to_thread(until, lambda: self.calls)
 
 
-@pytest.mark.parametrize("join", ["gather", pytest.param("group", marks=needs_task_groups)])
+@pytest.mark.parametrize("join", ["gather", "group"])
 def test_a_step_beside_a_failure_is_saved_and_nothing_new_starts(app: App, join: str) -> None:
     charge = Charge()
     shipped: list[int] = []
@@ -119,7 +118,6 @@ def test_a_step_that_is_never_awaited_finishes_unless_it_is_cancelled(test_app: 
     assert outcomes == ["completed", "completed", "interrupted"]
 
 
-@needs_task_groups
 @pytest.mark.parametrize("culprit", ["branch", "block"])
 def test_the_next_attempt_reopens_what_a_group_interrupted(test_app: TestApp, culprit: str) -> None:
     calls: list[int] = []
@@ -154,7 +152,6 @@ def test_the_next_attempt_reopens_what_a_group_interrupted(test_app: TestApp, cu
     assert calls == [0, 1]
 
 
-@needs_task_groups
 def test_the_waits_of_a_failed_group_close_when_the_task_continues(test_app: TestApp) -> None:
     @test_app.task
     async def recover(task: AsyncTask) -> str:
@@ -178,7 +175,6 @@ def test_the_waits_of_a_failed_group_close_when_the_task_continues(test_app: Tes
     assert run.result(timeout=120) == "hello"
 
 
-@needs_task_groups
 def test_a_group_lets_cleanup_finish_and_then_cancels_the_branch(test_app: TestApp) -> None:
     effects: list[str] = []
 
@@ -299,7 +295,6 @@ def test_an_interrupted_at_most_once_step_fails(app: App) -> None:
         assert (run.result(timeout=120), calls) == ("StepInterrupted", ["send"])
 
 
-@needs_task_groups
 def test_an_invalid_signal_lets_the_coroutines_of_a_group_finish(app: App) -> None:
     charge, is_invalid = Charge(), threading.Event()
 
@@ -472,8 +467,7 @@ def test_a_cause_can_be_printed_without_its_omitted_attributes(test_app: TestApp
 
     run = thumbnail.submit()
     test_app.advance("1m")
-    command = "'<not saved>'" if sys.version_info < (3, 15) else "<not saved>"  # newer versions print its repr
-    assert run.result(timeout=120) == f"Command {command} returned non-zero exit status 1."
+    assert run.result(timeout=120) == "Command <not saved> returned non-zero exit status 1."
 
 
 def test_a_step_in_a_thread_pool_finds_its_task(test_app: TestApp) -> None:

@@ -1,4 +1,4 @@
-"""RFC 3339 times as other languages write them. Python 3.10 parses fewer of them than later versions."""
+"""RFC 3339 times as other languages write them."""
 
 import datetime
 

@@ -59,7 +59,7 @@ class Page(typing.Generic[T]):
 
 class Row(typing.TypedDict):
     name: str
-    count: typing.NotRequired[int] if hasattr(typing, "NotRequired") else int  # type: ignore[valid-type]
+    count: typing.NotRequired[int]
 
 
 @dataclass
@@ -190,7 +190,6 @@ def test_links_that_a_class_makes_itself() -> None:
     assert back.children[1].parent is back
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="has no NotRequired")
 def test_marks_in_annotations_that_are_text() -> None:
     class Some(typing.TypedDict):
         a: "int"
@@ -463,17 +462,16 @@ def test_models_arrive_equal_or_are_refused() -> None:
 
 
 def test_names_of_types() -> None:
-    extensions = pytest.importorskip("typing_extensions")  # of Python 3.12: type Pair[T] = tuple[T, T]
-    pair = extensions.TypeAliasType("Pair", tuple[T, T], type_params=(T,))
-    assert load(dump((1, 2), "v"), extensions.TypeAliasType("Two", pair[int]), "v") == (1, 2)
+    type Pair[V] = tuple[V, V]
+    type Two = Pair[int]
+    assert load(dump((1, 2), "v"), Two, "v") == (1, 2)
     with pytest.raises(BadValue, match=r"v\[1\]: 2 is not a valid str"):
-        load(dump(("1", 2), "v"), pair[str], "v")
+        load(dump(("1", 2), "v"), Pair[str], "v")
 
 
 def test_classes_that_are_defined_further_down() -> None:
-    later = "from __future__ import annotations\n" if sys.version_info < (3, 14) else ""
     names: dict[str, Any] = {}
-    exec(compile(f"{later}def f(task, a: Later): ...\n", "f", "exec", dont_inherit=True), names)
+    exec(compile("def f(task, a: Later): ...\n", "f", "exec", dont_inherit=True), names)
     signature = Signature(names["f"], "f")
     names["Later"] = Item
     assert signature.unpack(load(signature.pack((Item("cup"),), {}), Any, "v")) == ((Item("cup"),), {})

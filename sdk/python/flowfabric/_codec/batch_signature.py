@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from ..errors import BadValue
-from .decode import LISTS, UNIONS, from_foreign_json, from_json
+from .decode import LISTS, from_foreign_json, from_json
 from .encode import Json
 from .signature import Signature, return_type
 from .values import encode_value, json_text
@@ -71,7 +71,7 @@ def accepts_list(annotation: Any) -> bool:
 
 
 def choices_of(annotation: Any) -> tuple[Any, ...]:
-    return typing.get_args(annotation) if typing.get_origin(annotation) in UNIONS else (annotation,)
+    return typing.get_args(annotation) if typing.get_origin(annotation) is typing.Union else (annotation,)
 
 
 def item_of(annotation: Any) -> Any:

@@ -12,7 +12,7 @@ from decimal import Decimal
 from typing import Any, TypeAlias
 
 from ..errors import BadValue
-from .decode import LISTS, MAPPINGS, UNIONS
+from .decode import LISTS, MAPPINGS
 from .encode import Json, has_written_decimal
 from .omissions import MARKER
 
@@ -25,7 +25,7 @@ MAX_TYPES_BYTES = 48_000  # fits into 64 KiB when encrypted
 def is_untyped(annotation: Any) -> bool:
     """Whether the annotation leaves the type of every item open, as `dict` and `list[dict[str, Any]]` do."""
     kind, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
-    if kind in UNIONS:
+    if kind is typing.Union:
         return all(choice is types.NoneType or is_untyped(choice) for choice in arguments)
     if kind is tuple or kind in LISTS:
         return all(item is ... or is_untyped(item) for item in arguments)

@@ -70,7 +70,6 @@ MAPPINGS: dict[Any, Any] = {
     collections.defaultdict: collections.defaultdict,
 }
 EMPTY = (list, set, dict, int, float, str, collections.Counter, decimal.Decimal)  # what a defaultdict can make
-UNIONS = (typing.Union, types.UnionType)
 EXACT = 2**53  # a float holds every whole number up to this
 
 
@@ -84,7 +83,7 @@ def from_json(value: Json, annotation: Any, where: str, sent: Any = UNKNOWN) -> 
         return value
     if origin is typing.Annotated or mark_of(annotation):
         return from_json(value, arguments[0], where, sent)
-    if origin in UNIONS:
+    if origin is typing.Union:
         return from_union(value, arguments, where, sent)
     if origin is typing.Literal:
         for choice in arguments:
@@ -252,7 +251,7 @@ def from_key(text: str, annotation: Any, where: str, sent: Any) -> Any:
         if not text.removeprefix("-").isdecimal():
             raise
         return from_json(int(text), annotation, where)
-    if type(sent) is int and typing.get_origin(annotation) in UNIONS:
+    if type(sent) is int and typing.get_origin(annotation) is typing.Union:
         raise WouldChange(where, f"the key {sent} would be read back as {key!r}", "use keys of one type")
     return key
 

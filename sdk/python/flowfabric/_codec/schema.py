@@ -9,7 +9,7 @@ import typing
 import uuid
 from typing import Any
 
-from .decode import LISTS, MAPPINGS, TEXTS, UNIONS
+from .decode import LISTS, MAPPINGS, TEXTS
 from .encode import to_json
 from .models import is_model
 
@@ -53,7 +53,7 @@ def describe(annotation: Any, outer: tuple[Any, ...]) -> dict[str, Any]:
         return schema_of(annotation.__supertype__, outer)
     if origin is typing.Annotated:
         return schema_of(arguments[0], outer)
-    if origin in UNIONS:
+    if origin is typing.Union:
         return {"anyOf": [schema_of(choice, outer) for choice in arguments]}
     if origin is typing.Literal:
         return {"enum": to_json(arguments, "")}

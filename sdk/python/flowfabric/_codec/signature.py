@@ -1,12 +1,12 @@
 """The arguments of a function as one JSON object, and what it returns."""
 
+import annotationlib
 import base64
 import functools
 import inspect
 import os
 import pathlib
 import re
-import sys
 import types
 import typing
 import uuid
@@ -48,8 +48,8 @@ def annotated(function: Callable[..., Any]) -> Callable[..., Any]:
 
 def return_type(function: Callable[..., Any]) -> Any:
     """Any where nothing is said: the value is then what its JSON says."""
-    if type(function) is types.FunctionType and function.__module__ not in KNOWN_MODULES and sys.version_info < (3, 14):
-        written = function.__annotations__.get("return", Any)
+    if type(function) is types.FunctionType and function.__module__ not in KNOWN_MODULES:
+        written = written_annotations(function).get("return", Any)
         if written is Any or type(written) is type:  # called for every step, and resolving annotations is slow
             return written
     function = annotated(function)
@@ -62,14 +62,14 @@ def return_type(function: Callable[..., Any]) -> Any:
     return known or hints_of(function, ["return"]).get("return", Any)
 
 
+def written_annotations(function: Callable[..., Any]) -> dict[str, Any]:
+    """Names that are not defined yet become forward references, instead of raising NameError."""
+    return annotationlib.get_annotations(function, format=annotationlib.Format.FORWARDREF)
+
+
 def hints_of(function: Callable[..., Any], names: Collection[str]) -> dict[str, Any]:
     """Only these are read: others may name what is imported for type checkers alone."""
-    if sys.version_info >= (3, 14):
-        import annotationlib
-
-        written = annotationlib.get_annotations(function, format=annotationlib.Format.FORWARDREF)
-    else:
-        written = getattr(function, "__annotations__", {})
+    written = written_annotations(function)
     wanted = types.SimpleNamespace(__annotations__={name: written[name] for name in names if name in written})
     inner = inspect.unwrap(function)
     variables = {one.__name__: one for one in getattr(inner, "__type_params__", ())}
@@ -83,11 +83,7 @@ def hints_of(function: Callable[..., Any], names: Collection[str]) -> dict[str, 
 
 def parameters_of(function: Callable[..., Any]) -> list[inspect.Parameter]:
     """Annotations may name classes that are defined further down: they are not read here."""
-    if sys.version_info >= (3, 14):
-        import annotationlib
-
-        return list(inspect.signature(function, annotation_format=annotationlib.Format.FORWARDREF).parameters.values())
-    return list(inspect.signature(function).parameters.values())
+    return list(inspect.signature(function, annotation_format=annotationlib.Format.FORWARDREF).parameters.values())
 
 
 class Signature:

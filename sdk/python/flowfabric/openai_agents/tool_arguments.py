@@ -12,7 +12,7 @@ from agents.function_schema import function_schema
 from annotated_types import Ge, Gt, Le, Lt, MaxLen, MinLen, MultipleOf
 from pydantic import Strict
 
-JSON_TYPES = Any, types.NoneType, bool, int, float, str, list, dict, Union, types.UnionType
+JSON_TYPES = Any, types.NoneType, bool, int, float, str, list, dict, Union
 CONSTRAINTS = Ge, Gt, Le, Lt, MaxLen, MinLen, MultipleOf, Strict
 
 

@@ -51,7 +51,6 @@ class Worker(celery_worker.Worker):
         super().__init__(*args, **options)
         self.controller = self
         self._stopper = Shutdown(self.hostname, self.app.conf.worker_soft_shutdown_timeout or 0)
-        # Before Python 3.13, SimpleQueue.get waits forever if a signal handler returns after its timeout.
         self._solo_jobs: queue.Queue[Callable[[], object]] = queue.Queue()
 
     def start(self) -> None:

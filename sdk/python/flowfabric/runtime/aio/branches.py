@@ -37,7 +37,6 @@ from .task_groups import (
     CancelAskedInGroup,
     TaskGroups,
     awaiting_frames,
-    is_cancelling,
     is_in_group_exit,
     shield_from_anyio,
 )
@@ -263,7 +262,7 @@ class Branches:
         branch: Any = operation.branch
         if branch not in self._spared or operation.is_cleanup:
             return
-        if not is_cancelling(branch):  # it has left the `async with` block of the group
+        if not branch.cancelling():  # it has left the `async with` block of the group
             del self._spared[branch]
         elif not (self._spared[branch] or operation.has_cancel_record):
             del self._spared[branch]
@@ -278,7 +277,7 @@ class Branches:
         idle = [branch for branch in self._spared if branch.done() or not self._is_busy(branch)]
         for branch in idle:
             del self._spared[branch]
-        return any([is_cancelling(branch) and not is_in_group_exit(branch) and branch.cancel() for branch in idle])
+        return any([branch.cancelling() and not is_in_group_exit(branch) and branch.cancel() for branch in idle])
 
     def note_signal(self, wait: Operation | None) -> None:
         branch = asyncio.current_task()
@@ -498,7 +497,7 @@ class Branches:
         """asyncio turns the cancellation by its timer into this error, which another attempt would raise again."""
         saved = self._timeouts and self._timeouts.last_fired
         for member in members_of(problem) if saved else ():
-            is_timeout = isinstance(member, TimeoutError | asyncio.TimeoutError)
+            is_timeout = isinstance(member, TimeoutError)
             if saved and is_timeout and isinstance(member.__cause__ or member.__context__, asyncio.CancelledError):
                 mark_as_timeout_of(member, saved)
                 blame_saved_result(member, saved)  # so that a manual retry waits again

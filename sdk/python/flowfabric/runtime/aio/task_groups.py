@@ -55,17 +55,6 @@ def is_group_frame(frame: FrameType, anyio_method: str) -> bool:
     return module == GROUP_MODULE
 
 
-def is_cancelling(branch: Any) -> bool:
-    """Python 3.10 has no `Task.cancelling`, and its only groups are those of AnyIO."""
-    if hasattr(branch, "cancelling"):
-        return bool(branch.cancelling())
-    state = getattr(sys.modules.get(ANYIO_MODULE), "_task_states", {}).get(branch)
-    scope: Any = getattr(state, "cancel_scope", None)
-    while scope and not scope.cancel_called:
-        scope = getattr(scope, "_parent_scope", None)
-    return scope is not None
-
-
 def shield_from_anyio(is_needed: bool = True) -> contextlib.AbstractContextManager[object]:
     """AnyIO repeats a cancellation on every turn of the loop, so a branch that keeps waiting would never settle."""
     if is_needed and ANYIO_MODULE in sys.modules and sys.modules["anyio"].current_effective_deadline() == -math.inf:

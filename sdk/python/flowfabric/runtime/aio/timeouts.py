@@ -60,8 +60,7 @@ class Timer:
         step = self.innermost_of
         if step is None or step.is_closed or step.kind != "step":
             return False
-        branches: dict[Any, None] = dict.fromkeys([self.branch, step.branch])  # they differ before Python 3.12
-        frames = [frame for branch in branches for frame in awaiting_frames(branch.get_coro())]
+        frames = awaiting_frames(self.branch.get_coro() if self.branch else None)
         return any(
             caller.f_code is asyncio.wait_for.__code__ and called.f_globals.get("__name__") == "flowfabric.async_task"
             for caller, called in itertools.pairwise(frames)

@@ -39,9 +39,7 @@ class AwaitedAnswer(Coroutine[Any, Any, bool]):
 
 
 class GuardedCall(functools.partial[Any]):
-    """A method whose coroutine must be awaited. It is a partial so that `inspect.iscoroutinefunction` sees the wrapped
-    coroutine function, because `inspect.markcoroutinefunction` needs Python 3.12.
-    """
+    """A method whose coroutine must be awaited. As a partial, it is a coroutine function to `inspect`."""
 
     def __get__(self, task: object, _owner: type | None = None) -> Any:
         return self if task is None else MethodType(self, task)

@@ -81,9 +81,8 @@ class Threads:
 
     def is_handling_request(self, owed: Collection[object]) -> bool:
         """A handler may pass its steps to other threads, which don't inherit its exception."""
-        by_thread: dict[int, Any] = sys._current_exceptions()  # the values are tuples before Python 3.12
-        handled = map(by_thread.get, (self._main_thread, *self._receivers))
-        return any(is_caused_by_request(one[1] if isinstance(one, tuple) else one) for one in handled)
+        handled = map(sys._current_exceptions().get, (self._main_thread, *self._receivers))
+        return any(map(is_caused_by_request, handled))
 
     def is_unaware_of_request(self, operation: Operation) -> bool:
         """An executor starts its next job before the task function reads the error of the last job."""

@@ -93,9 +93,9 @@ def is_final(problem: BaseException) -> bool:
 
 def members_of(problem: BaseException) -> list[BaseException]:
     """What a TaskGroup has wrapped, or the exception itself."""
-    if not any(kind.__name__ == "BaseExceptionGroup" for kind in type(problem).__mro__):  # Python 3.10 has none
+    if not isinstance(problem, BaseExceptionGroup):
         return [problem]
-    return [member for inner in getattr(problem, "exceptions", ()) for member in members_of(inner)]
+    return [member for inner in problem.exceptions for member in members_of(inner)]
 
 
 def category_of(problem: BaseException) -> str:
