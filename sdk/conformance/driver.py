@@ -65,7 +65,7 @@ def request_with_start(entry: dict[str, Any]) -> list[Any]:
 
 
 def timed_call(entry: dict[str, Any]) -> Any:
-    start_at = datetime.datetime.fromtimestamp(entry["start_at"] / 1000, datetime.timezone.utc)
+    start_at = datetime.datetime.fromtimestamp(entry["start_at"] / 1000, datetime.UTC)
     child = app.tasks["play"].options(queue=entry["queue"], start_at=start_at, expires=entry["expires_ms"] / 1000)
     return child.call([])
 

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from program_generator import TICK_MS, Block, Node
 
 # A part of a program. It yields the condition under which it continues.
-Coroutine = Generator[Callable[[], bool], None, None]
+Coroutine = Generator[Callable[[], bool]]
 
 
 class Event(NamedTuple):

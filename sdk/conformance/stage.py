@@ -24,7 +24,7 @@ RECOVERY_MS = 300_000  # covers the delay after repeated crashes; all recoveries
 
 
 class Driver:
-    def __init__(self, process: asyncio.subprocess.Process, on_message: Callable[["Driver", Any], None]) -> None:
+    def __init__(self, process: asyncio.subprocess.Process, on_message: Callable[[Driver, Any], None]) -> None:
         self.alive = True
         self._is_stopping = False
         self._process = process
@@ -50,7 +50,7 @@ class Driver:
             self._process.kill()
         try:
             await asyncio.wait_for(asyncio.gather(self._process.wait(), self._reader), DEADLINE_S)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             raise RuntimeError("The killed driver's output is still open. Is one of its subprocesses alive?") from None
 
     def check(self) -> None:
@@ -58,7 +58,7 @@ class Driver:
             self._reader.result()
             raise RuntimeError("The driver exited unexpectedly.")
 
-    async def _read(self, on_message: Callable[["Driver", Any], None]) -> None:
+    async def _read(self, on_message: Callable[[Driver, Any], None]) -> None:
         assert self._process.stdout
         async for line in self._process.stdout:
             if line.startswith(b"{"):
@@ -94,7 +94,7 @@ class Stage:
         self._not_killing = asyncio.Event()
         self._not_killing.set()
 
-    async def __aenter__(self) -> "Stage":
+    async def __aenter__(self) -> Stage:
         for _ in range(CONNECTIONS):
             self._connections.put_nowait(await asyncio.open_connection("127.0.0.1", self.proxy.server))
         return self

@@ -45,7 +45,7 @@ class World:
         self._drivers = itertools.cycle(drivers)
         self.proxy = Proxy()
 
-    def __enter__(self) -> "World":
+    def __enter__(self) -> World:
         if self._database:
             self._database.start()
         try:

@@ -51,7 +51,7 @@ class ControlPlane:
             return response.status, response.read()
 
     @contextlib.contextmanager
-    def running(self) -> Iterator["ControlPlane"]:
+    def running(self) -> Iterator[ControlPlane]:
         etcd_port = free_port()
         clients, peers = f"http://127.0.0.1:{etcd_port}", f"http://127.0.0.1:{free_port()}"
         etcd = f"""etcd --data-dir=etcd --listen-client-urls={clients} --advertise-client-urls={clients}

@@ -119,7 +119,7 @@ class Runner:
         return [pod for pod in list(self._pods.values()) if pod.labels["app.kubernetes.io/component"] == component]
 
     @contextlib.contextmanager
-    def running(self) -> Iterator["Runner"]:
+    def running(self) -> Iterator[Runner]:
         threading.Thread(target=self._serve, daemon=True).start()
         with self._listener, ThreadPoolExecutor() as pool:
             updates = pool.submit(self._update_all)

@@ -47,7 +47,7 @@ def cell_problems(cell, ours, theirs, time_of):
     lowest, highest = min(their_times) / max(our_times), max(their_times) / min(our_times)
     shown, expected = numbers_in(cell), [ratio] if lowest == highest else [ratio, lowest, highest]
     if len(shown) != len(expected) or not all(
-        map(partial(math.isclose, rel_tol=0.006, abs_tol=0.006), shown, expected)
+        map(partial(math.isclose, rel_tol=0.006, abs_tol=0.006), shown, expected, strict=True)
     ):
         yield f"must show {expected}"
     is_tie = lowest <= 1 <= highest or 0.85 <= ratio <= 1.15

@@ -99,7 +99,8 @@ class Virtualenv:
         }
         if index := os.environ.get("PIP_INDEX_URL"):
             self.environment.setdefault("UV_DEFAULT_INDEX", index)
-        self.run(self._uv, "venv", "--quiet", "--no-config", "--no-python-downloads", "--python", sys.executable, "venv")
+        options = "--quiet", "--no-config", "--no-python-downloads", "--python", sys.executable
+        self.run(self._uv, "venv", *options, "venv")
         constraints = folder / "constraints.txt"
         constraints.write_text(f"flowfabric @ {build_wheel().as_uri()}\n{self.lock.read_text()}")
         pip = self.bin / "pip"

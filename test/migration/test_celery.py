@@ -11,7 +11,7 @@ import time
 import urllib.request
 import uuid
 from collections.abc import Iterator
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -165,7 +165,7 @@ def test_autoretry(system: System, name: str) -> None:
 
 @row("`add.apply_async((2, 3), eta=noon, expires=evening)`")
 def test_start_and_expiry(system: System, name: str) -> None:
-    now, outcomes = datetime.now(timezone.utc), []
+    now, outcomes = datetime.now(UTC), []
     for window in ((1, 3600), (-20, -10), (-20, 3600)):
         start, end = (now + timedelta(seconds=seconds) for seconds in window)
         if system.is_celery:
@@ -394,7 +394,7 @@ def test_eager(system: System) -> None:
 
 
 def test_replacement_for_temporals_workflow_now() -> None:
-    app, start = flowfabric.App("never-opened.db"), datetime(2031, 5, 6, tzinfo=timezone.utc)
+    app, start = flowfabric.App("never-opened.db"), datetime(2031, 5, 6, tzinfo=UTC)
 
     @app.task(retries=1)
     def daily(task: flowfabric.Task) -> list[datetime]:

@@ -36,7 +36,7 @@ class Message:
     starts: bool
     is_from_old_engine: bool
 
-    def must_follow(self, other: "Message") -> bool:
+    def must_follow(self, other: Message) -> bool:
         # Version 0.4.0 numbered signals and requests separately.
         is_ordered = not self.is_from_old_engine or (self.name in SIGNALS) == (other.name in SIGNALS)
         return is_ordered and other.number < self.number

@@ -136,7 +136,7 @@ class CommandLine(Route):
 
 class Python(Route):
     def time(self, epoch_ms: int) -> Any:
-        return datetime.datetime.fromtimestamp(epoch_ms / 1000, datetime.timezone.utc)
+        return datetime.datetime.fromtimestamp(epoch_ms / 1000, datetime.UTC)
 
     @rejecting(FlowFabricError)
     def submit(self, _task: str, requests: list[Request], transaction: object = None) -> list[str]:

@@ -6,7 +6,6 @@ import signal
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TypeVar
 
 from .polling import TIMEOUT_S, until
 
@@ -71,11 +70,8 @@ class Daemon:
             self.kill()
 
 
-AnyDaemon = TypeVar("AnyDaemon", bound=Daemon)
-
-
 @contextlib.contextmanager
-def running(daemon: AnyDaemon) -> Iterator[AnyDaemon]:
+def running[AnyDaemon: Daemon](daemon: AnyDaemon) -> Iterator[AnyDaemon]:
     daemon.start()
     try:
         yield daemon

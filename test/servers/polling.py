@@ -2,13 +2,11 @@
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
-T = TypeVar("T")
 TIMEOUT_S = 240  # only reports a hang, so it allows for an overloaded machine
 
 
-def until(condition: Callable[[], T | None], description: str = "a condition", timeout_s: float = TIMEOUT_S) -> T:
+def until[T](condition: Callable[[], T | None], description: str = "a condition", timeout_s: float = TIMEOUT_S) -> T:
     """Returns the condition's first true result. An OSError, such as a failed connection, counts as false."""
     began = time.monotonic()
     while True:

@@ -65,7 +65,7 @@ class Postgres(Daemon):
     stop_signal = signal.SIGINT  # disconnects the clients instead of waiting for them
 
     def __init__(
-        self, work: Path, *settings: str, port: int = 0, create: Callable[["Postgres"], None] | None = None
+        self, work: Path, *settings: str, port: int = 0, create: Callable[[Postgres], None] | None = None
     ) -> None:
         self.port = port or free_port()
         self.url = f"postgres://app@{HOST}:{self.port}/postgres"

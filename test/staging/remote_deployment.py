@@ -14,7 +14,7 @@ NGINX_FOLDERS = " ".join(f"{name}_temp_path nginx;" for name in ("client_body", 
 
 
 class RemotePod(Pod):
-    def __init__(self, name: str, deployment: "RemoteDeployment", language: str) -> None:
+    def __init__(self, name: str, deployment: RemoteDeployment, language: str) -> None:
         super().__init__(name, deployment.database, language)
         self._url = f"http://127.0.0.1:{deployment.port}"
 

@@ -10,7 +10,6 @@ import os
 import uuid
 from collections.abc import Awaitable, Callable, Iterable
 from datetime import timedelta
-from typing import TypeVar
 
 import uvloop
 from temporalio import activity, workflow
@@ -19,8 +18,6 @@ from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 from .workload import CONCURRENT_WORKFLOWS, PAYLOAD, STEPS, idle_tasks
 
-T = TypeVar("T")
-R = TypeVar("R")
 CALLERS = 16
 QUEUE = "peers"
 TIMEOUT = timedelta(minutes=2)
@@ -84,7 +81,7 @@ def work(low_latency: bool, ready: Callable[[], None]) -> None:
     loop.run_until_complete(run())
 
 
-def each(function: Callable[[T], Awaitable[R]], items: Iterable[T], at_once: int) -> list[R]:
+def each[T, R](function: Callable[[T], Awaitable[R]], items: Iterable[T], at_once: int) -> list[R]:
     slots = asyncio.Semaphore(at_once)
 
     async def one(item: T) -> R:

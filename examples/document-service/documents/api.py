@@ -59,7 +59,7 @@ class DocumentView(BaseModel):
 
 
 @asynccontextmanager
-async def lifespan(_: FastAPI) -> AsyncGenerator[None, None]:
+async def lifespan(_: FastAPI) -> AsyncGenerator[None]:
     create_tables()  # a real service would run migrations instead
     yield
 

@@ -1,7 +1,7 @@
 """The application's own tables."""
 
 import os
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Literal
 from uuid import uuid4
 
@@ -30,7 +30,7 @@ class Document(Base):
     text: Mapped[str] = mapped_column(Text)
     summary: Mapped[str | None] = mapped_column(Text)
     status: Mapped[Status] = mapped_column(default="uploaded", index=True)
-    created_at: Mapped[datetime] = mapped_column(DateTime(timezone=True), default=lambda: datetime.now(timezone.utc))
+    created_at: Mapped[datetime] = mapped_column(DateTime(timezone=True), default=lambda: datetime.now(UTC))
 
     @property
     def pages(self) -> list[str]:

@@ -1,6 +1,6 @@
 """The workflows. Start a worker with `python -m flowfabric work documents.tasks:app`."""
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 from flowfabric import App, Backoff, NonRetryable, RetryAfter, Task
 from sqlalchemy import delete, orm, select
@@ -52,7 +52,7 @@ def submit_document(session: orm.Session, document: Document) -> None:
 @app.cron("0 3 * * *")
 @app.task(retries=3)
 def nightly_cleanup(task: Task) -> None:
-    now = task.scheduled_for or datetime.now(timezone.utc)  # a run that you submit by hand has no scheduled time
+    now = task.scheduled_for or datetime.now(UTC)  # a run that you submit by hand has no scheduled time
     task.step("delete-rejected", delete_rejected, now - REJECTED_RETENTION)
     task.step("submit-missed", submit_missed)
 

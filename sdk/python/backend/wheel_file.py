@@ -52,7 +52,7 @@ class WheelFile:
         self._archive = zipfile.ZipFile(self.path, "w", zipfile.ZIP_DEFLATED, compresslevel=9)
         self._record: list[str] = []
 
-    def __enter__(self) -> "WheelFile":
+    def __enter__(self) -> WheelFile:
         return self
 
     def __exit__(

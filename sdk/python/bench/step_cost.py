@@ -46,7 +46,7 @@ def serve_rounds() -> None:
             print((time.process_time() - began) * 1e6 / (RUNS * STEPS), flush=True)
 
 
-def measure_round(worker: "subprocess.Popen[str]", task: str) -> float:
+def measure_round(worker: subprocess.Popen[str], task: str) -> float:
     assert worker.stdin and worker.stdout
     print(task, file=worker.stdin, flush=True)
     return float(worker.stdout.readline())

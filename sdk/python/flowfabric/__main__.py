@@ -205,7 +205,7 @@ def chosen_queues(options: argparse.Namespace) -> list[str]:
     return [name for name in ",".join([*options.queues, options.lanes]).split(",") if name]
 
 
-def announce_if_registered(app: App, worker: "Worker", options: argparse.Namespace) -> bool:
+def announce_if_registered(app: App, worker: Worker, options: argparse.Namespace) -> bool:
     if not worker._has_registered:
         return False
     queues = ", ".join(chosen_queues(options))

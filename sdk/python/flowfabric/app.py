@@ -60,20 +60,20 @@ M = TypeVar("M", bound=Middleware)
 F = TypeVar("F", bound=Callable[[FailedAttempt], object])
 H = TypeVar("H", bound=Handler[..., Any])
 
-apps_with_schedules: "weakref.WeakSet[App]" = weakref.WeakSet()  # a TestApp starts them without waiting for a call
-apps_with_subscriptions: "weakref.WeakSet[App]" = weakref.WeakSet()  # a TestApp starts them before any app publishes
+apps_with_schedules: weakref.WeakSet[App] = weakref.WeakSet()  # a TestApp starts them without waiting for a call
+apps_with_subscriptions: weakref.WeakSet[App] = weakref.WeakSet()  # a TestApp starts them before any app publishes
 
 
 class Define(Protocol):
     @overload
-    def __call__(self, function: Callable[Concatenate["AsyncTask", P], Awaitable[R]], /) -> Handler[P, R]: ...
+    def __call__(self, function: Callable[Concatenate[AsyncTask, P], Awaitable[R]], /) -> Handler[P, R]: ...
     @overload
     def __call__(self, function: Callable[Concatenate[Task, P], R], /) -> Handler[P, R]: ...
 
 
 class DefineBatch(Protocol):
     @overload
-    def __call__(self, function: Callable[["AsyncTask", list[T]], Awaitable[object]], /) -> Handler[[T], Any]: ...
+    def __call__(self, function: Callable[[AsyncTask, list[T]], Awaitable[object]], /) -> Handler[[T], Any]: ...
     @overload
     def __call__(self, function: Callable[[Task, list[T]], object], /) -> Handler[[T], Any]: ...
 
@@ -82,7 +82,7 @@ class Plan(Protocol):
     @overload
     def __call__(self, task: H, /) -> H: ...
     @overload
-    def __call__(self, function: Callable[["AsyncTask"], Awaitable[R]], /) -> Handler[[], R]: ...
+    def __call__(self, function: Callable[[AsyncTask], Awaitable[R]], /) -> Handler[[], R]: ...
     @overload
     def __call__(self, function: Callable[[Task], R], /) -> Handler[[], R]: ...
 
@@ -90,7 +90,7 @@ class Plan(Protocol):
 class StandIn(Protocol):
     client: Client
 
-    def work_for(self, app: "App") -> Client: ...
+    def work_for(self, app: App) -> Client: ...
 
 
 class App(AppClient):
@@ -144,7 +144,7 @@ class App(AppClient):
             self._task_defaults = check_task_defaults(task_defaults, self.task)
 
     @overload
-    def task(self, function: Callable[Concatenate["AsyncTask", P], Awaitable[R]], /) -> Handler[P, R]: ...
+    def task(self, function: Callable[Concatenate[AsyncTask, P], Awaitable[R]], /) -> Handler[P, R]: ...
     @overload
     def task(self, function: Callable[Concatenate[Task, P], R], /) -> Handler[P, R]: ...
     @overload
@@ -489,7 +489,7 @@ class App(AppClient):
 
         return await self.connect().aperform(delete_schedule(self.tasks, name))
 
-    def schedules(self, task: "str | Submitter[..., Any] | None" = None) -> "Iterator[Schedule]":
+    def schedules(self, task: str | Submitter[..., Any] | None = None) -> Iterator[Schedule]:
         """Iterate over the store's schedules by name, including those from `@app.cron` and `ff schedule`.
 
         Args:
@@ -502,7 +502,7 @@ class App(AppClient):
             page, cursor = self.connect().perform(list_schedules(task, cursor))
             yield from page
 
-    async def aschedules(self, task: "str | Submitter[..., Any] | None" = None) -> "AsyncIterator[Schedule]":
+    async def aschedules(self, task: str | Submitter[..., Any] | None = None) -> AsyncIterator[Schedule]:
         """The async form of `schedules`, for `async for`."""
         from ._client.schedules import list_schedules
 
@@ -513,8 +513,8 @@ class App(AppClient):
                 yield schedule
 
     def check(
-        self, task: "str | Handler[..., Any] | None" = None, run: "str | Run[Any] | None" = None, limit: int = 1000
-    ) -> "list[CheckResult]":
+        self, task: str | Handler[..., Any] | None = None, run: str | Run[Any] | None = None, limit: int = 1000
+    ) -> list[CheckResult]:
         """Replay the started, unfinished runs of this app's tasks, to learn which of them the local code would break.
 
         No step function, hook or middleware is called, and nothing is registered, claimed or written. A token needs
@@ -535,14 +535,14 @@ class App(AppClient):
         return self._checker().check(task, run, limit)
 
     async def acheck(
-        self, task: "str | Handler[..., Any] | None" = None, run: "str | Run[Any] | None" = None, limit: int = 1000
-    ) -> "list[CheckResult]":
+        self, task: str | Handler[..., Any] | None = None, run: str | Run[Any] | None = None, limit: int = 1000
+    ) -> list[CheckResult]:
         """The async form of `check`. Async tasks are replayed on a separate event loop."""
         from ._util.in_thread import in_thread
 
         return await in_thread(lambda: self.check(task, run, limit))
 
-    def _checker(self) -> "Checker":
+    def _checker(self) -> Checker:
         from ._check.checker import Checker  # slow to import
 
         return Checker((self.stand_in or self).client, self.tasks)  # `connect` would start a worker in a TestApp
@@ -632,12 +632,12 @@ class App(AppClient):
         use_full_grace: bool = False,
         exit_when_idle: Duration | None = None,
         health_addr: str | None = None,
-        loop: "asyncio.AbstractEventLoop | None" = None,
+        loop: asyncio.AbstractEventLoop | None = None,
         module: str | None = None,
         max_runs_per_process: int | None = None,
         max_memory_per_process: str | int | None = None,
         lanes: Collection[str] = (),
-    ) -> "Worker":
+    ) -> Worker:
         """Create a worker that runs the app's tasks in background threads for the duration of a `with` block.
 
         Args:
@@ -677,7 +677,7 @@ class App(AppClient):
         return Worker(self.connect(), self.tasks, loop=loop, health_addr=health_addr, **options)
 
     @overload
-    def lifespan(self, _server: object, /) -> "contextlib.AbstractAsyncContextManager[None]": ...
+    def lifespan(self, _server: object, /) -> contextlib.AbstractAsyncContextManager[None]: ...
     @overload
     def lifespan(
         self,
@@ -692,7 +692,7 @@ class App(AppClient):
         module: str | None = None,
         max_runs_per_process: int | None = None,
         max_memory_per_process: str | int | None = None,
-    ) -> "Lifespan": ...
+    ) -> Lifespan: ...
     def lifespan(self, _server: object = None, **options: Any) -> Any:
         """Run a worker for the lifetime of an ASGI application, as in `FastAPI(lifespan=app.lifespan)`.
 
@@ -714,10 +714,10 @@ class App(AppClient):
 class Lifespan:
     """An async context manager that runs a worker. A web framework calls it first, which returns a fresh one."""
 
-    def __init__(self, create_worker: Callable[["asyncio.AbstractEventLoop"], "Worker"]) -> None:
+    def __init__(self, create_worker: Callable[[asyncio.AbstractEventLoop], Worker]) -> None:
         self._create_worker = create_worker
 
-    def __call__(self, _server: object = None, /) -> "Lifespan":
+    def __call__(self, _server: object = None, /) -> Lifespan:
         return Lifespan(self._create_worker)
 
     async def __aenter__(self) -> None:

@@ -4,7 +4,7 @@ import asyncio
 import datetime
 import functools
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from typing import Any, Generic, Literal, ParamSpec, TypeVar, cast, overload
+from typing import Any, Literal, ParamSpec, TypeVar, cast, overload
 
 from .call import Call
 from .duration import Duration
@@ -24,7 +24,7 @@ R = TypeVar("R")
 K = TypeVar("K")
 
 
-class AsyncChild(Generic[R]):
+class AsyncChild[R]:
     """A child run, as returned by `AsyncTask.start`.
 
     Attributes:

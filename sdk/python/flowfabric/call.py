@@ -2,13 +2,11 @@
 
 import dataclasses
 from collections.abc import Callable, Collection, Mapping
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from ._definition.events import SUBJECT_TAG
 from ._definition.start_window import Expiry
 from .errors import BadValue, FlowFabricError
-
-R = TypeVar("R")
 
 MAX_PRIORITY = 9000
 
@@ -75,7 +73,7 @@ def is_list_of_strings(value: Any) -> bool:
 
 
 @dataclasses.dataclass(frozen=True, init=False)
-class Call(Generic[R]):
+class Call[R]:
     """A task with its arguments and options. `Handler.call` creates it, and nothing has been submitted yet."""
 
     task: str

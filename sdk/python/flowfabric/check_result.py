@@ -1,9 +1,9 @@
 """The outcome of replaying one run."""
 
 import dataclasses
-from typing import Literal, TypeAlias
+from typing import Literal
 
-Verdict: TypeAlias = Literal["ok", "changed", "raises", "undecodable"]
+type Verdict = Literal["ok", "changed", "raises", "undecodable"]
 
 
 @dataclasses.dataclass(frozen=True)

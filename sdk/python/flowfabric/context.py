@@ -3,7 +3,7 @@
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Protocol
 
 from .errors import FlowFabricError
 
@@ -49,7 +49,7 @@ class StepInfo:
         return hashlib.sha256(f"{self._idempotency_prefix}{self.name}\n{self.key}".encode()).hexdigest()[:32]
 
 
-OutgoingCall: TypeAlias = tuple[str, str | None, str]  # the target, the key and the input as JSON text
+type OutgoingCall = tuple[str, str | None, str]  # the target, the key and the input as JSON text
 
 
 class CallRecorder(Protocol):

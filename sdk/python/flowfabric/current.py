@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from .async_task import AsyncTask
 
 
-def current_task() -> "Task | AsyncTask":
+def current_task() -> Task | AsyncTask:
     """Return the first argument of the task function that is running, as in `current_task().emit(token)`.
 
     It works in the task function, in its steps and in everything that they call.

@@ -238,7 +238,7 @@ class StreamEvent:
     discard_from: int
 
 
-EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
+EPOCH = datetime.datetime.fromtimestamp(0, datetime.UTC)
 
 
 def read_time(fields: dict[str, Any], name: str) -> datetime.datetime | None:

@@ -2,11 +2,10 @@
 
 import re
 from datetime import timedelta
-from typing import TypeAlias
 
 from .errors import BadValue
 
-Duration: TypeAlias = str | float | timedelta
+Duration = str | float | timedelta
 
 UNITS_MS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000, "w": 604_800_000}
 PART = re.compile(r"(\d+(?:\.\d+)?)(ms|[smhdw])")

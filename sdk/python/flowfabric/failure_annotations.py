@@ -1,16 +1,14 @@
 """Lets any exception carry what `NonRetryable` and `RetryAfter` carry, without changing its class."""
 
-from typing import Any, TypeVar
+from typing import Any
 
 from .duration import Duration
 from .retries import NonRetryable, RetryAfter
 
-E = TypeVar("E", bound=BaseException)
-
 ATTRIBUTE = "_flowfabric_failure"
 
 
-def annotate_failure(
+def annotate_failure[E: BaseException](
     error: E, *, details: Any = None, retry_after: Duration | None = None, retryable: bool = True
 ) -> E:
     """Choose how an exception is saved and retried when it leaves a step or task, and return the exception.

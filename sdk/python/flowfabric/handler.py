@@ -21,15 +21,15 @@ T = TypeVar("T")
 
 class Definer(Protocol):
     def _add_failure_handler(
-        self, task: "Handler[..., Any]", function: Callable[..., Any], immediate: bool
-    ) -> "Handler[..., Any]": ...
+        self, task: Handler[..., Any], function: Callable[..., Any], immediate: bool
+    ) -> Handler[..., Any]: ...
 
 
 class FailureDecorator(Protocol):
     @overload
-    def __call__(self, function: Callable[["AsyncTask", FailedRun], Awaitable[T]], /) -> "Handler[[FailedRun], T]": ...
+    def __call__(self, function: Callable[[AsyncTask, FailedRun], Awaitable[T]], /) -> Handler[[FailedRun], T]: ...
     @overload
-    def __call__(self, function: Callable[["Task", FailedRun], T], /) -> "Handler[[FailedRun], T]": ...
+    def __call__(self, function: Callable[[Task, FailedRun], T], /) -> Handler[[FailedRun], T]: ...
 
 
 class Handler(Submitter[P, R]):
@@ -68,10 +68,10 @@ class Handler(Submitter[P, R]):
 
     @overload
     def after_failure(
-        self, function: Callable[["AsyncTask", FailedRun], Awaitable[T]], /
-    ) -> "Handler[[FailedRun], T]": ...
+        self, function: Callable[[AsyncTask, FailedRun], Awaitable[T]], /
+    ) -> Handler[[FailedRun], T]: ...
     @overload
-    def after_failure(self, function: Callable[["Task", FailedRun], T], /) -> "Handler[[FailedRun], T]": ...
+    def after_failure(self, function: Callable[[Task, FailedRun], T], /) -> Handler[[FailedRun], T]: ...
     @overload
     def after_failure(self, /, *, immediate: bool = False) -> FailureDecorator: ...
     def after_failure(self, function: Callable[..., Any] | None = None, /, *, immediate: bool = False) -> Any:
@@ -97,16 +97,16 @@ class Handler(Submitter[P, R]):
             FlowFabricError: The task already has a handler.
         """
 
-        def define(handler: Callable[..., Any]) -> "Handler[..., Any]":
+        def define(handler: Callable[..., Any]) -> Handler[..., Any]:
             return cast(Definer, self.app)._add_failure_handler(self, handler, immediate)
 
         return define if function is None else define(function)
 
     @overload
-    def __call__(self, task: "Task", /, *args: P.args, **kwargs: P.kwargs) -> R: ...
+    def __call__(self, task: Task, /, *args: P.args, **kwargs: P.kwargs) -> R: ...
     @overload
-    def __call__(self, task: "AsyncTask", /, *args: P.args, **kwargs: P.kwargs) -> Awaitable[R]: ...
-    def __call__(self, task: "Task | AsyncTask", /, *args: P.args, **kwargs: P.kwargs) -> Any:
+    def __call__(self, task: AsyncTask, /, *args: P.args, **kwargs: P.kwargs) -> Awaitable[R]: ...
+    def __call__(self, task: Task | AsyncTask, /, *args: P.args, **kwargs: P.kwargs) -> Any:
         """Call the task's function inside another task, as in `order(task, "visa", 4200)`.
 
         This creates no run. The function's steps become steps of the current run.

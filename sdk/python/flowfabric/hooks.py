@@ -5,15 +5,15 @@ import dataclasses
 import inspect
 import logging
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from .errors import BadValue
 
 log = logging.getLogger("flowfabric")
 
-Outcome: TypeAlias = Literal["completed", "failed", "suspended", "continued", "cancelled", "interrupted"]
-Block: TypeAlias = contextlib.AbstractContextManager[object]
-Middleware: TypeAlias = Callable[["Activity"], Iterator[object] | Block | None]
+type Outcome = Literal["completed", "failed", "suspended", "continued", "cancelled", "interrupted"]
+type Block = contextlib.AbstractContextManager[object]
+type Middleware = Callable[["Activity"], Iterator[object] | Block | None]
 
 
 @dataclasses.dataclass

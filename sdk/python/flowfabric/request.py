@@ -1,15 +1,12 @@
 """A request as the task that has taken it sees it."""
 
 from collections.abc import Awaitable, Callable
-from typing import Generic, TypeVar
 
 from .runtime.calls.requests import RequestSteps
 from .runtime.calls.task_calls import Pending
 
-V = TypeVar("V")
 
-
-class TaskRequest(Generic[V]):
+class TaskRequest[V]:
     """A request from `Run.request`, as returned by `Task.request`. Its caller waits until you reply or reject.
 
     Attributes:
@@ -40,7 +37,7 @@ class TaskRequest(Generic[V]):
         self._perform(self._steps.reject(reason))
 
 
-class AsyncTaskRequest(Generic[V]):
+class AsyncTaskRequest[V]:
     """A request from `Run.request`, as returned by `AsyncTask.request`.
 
     Attributes:

@@ -133,7 +133,7 @@ class RetryOptions(NamedTuple):
         backoff: Backoff | Sequence[Duration] | None,
         no_retry: Collection[type[BaseException]] | None,
         retry_on: Collection[type[BaseException]] | None = None,
-    ) -> "RetryOptions":
+    ) -> RetryOptions:
         return RetryOptions(
             self.retries if retries is None else check_retries(retries),
             self.backoff if backoff is None else backoff_policy(backoff),

@@ -13,7 +13,7 @@ import time
 import urllib.parse
 import uuid
 from collections.abc import AsyncGenerator, Callable, Generator
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from ._client.recording import outlast_cancellation, send_once
 from ._client.run_control import send_action, send_edit, send_start_now
@@ -40,7 +40,6 @@ if TYPE_CHECKING:
     from .call import Call
     from .descriptions import RetryPreview, RunDescription, StepDescription, StreamEvent
 
-R = TypeVar("R")
 T = TypeVar("T")
 ROUND_MS = 20_000  # the duration of one long poll
 ERASE_WAIT_MS = 600_000  # on SQLite, an erasure reads the whole file
@@ -54,7 +53,7 @@ def plain_id(execution_id: str) -> str:
     return execution_id.replace("{fp:", "").replace("}:", ".")
 
 
-class Run(Generic[R]):
+class Run[R]:
     """One submission of a task. `Handler.submit`, `Handler.find` and `App.find` return it.
 
     A run is stored durably, so it continues if you drop this object. To refer to it from another process, pass its
@@ -489,7 +488,7 @@ class Run(Generic[R]):
         fields = retry_fields(from_step, from_key, fresh, force, failed_steps, rerun)
         return await self._aperform(self._preview_retry(fields))
 
-    def stream(self, after: int | str | None = None) -> Generator[StreamEvent, None, None]:
+    def stream(self, after: int | str | None = None) -> Generator[StreamEvent]:
         """Yield the stream items that the run emits, from the beginning, until the run has finished.
 
         If the connection is lost, reading resumes after the last item, so no item is missed or repeated. The stream
@@ -509,7 +508,7 @@ class Run(Generic[R]):
         with waiting_for_run():
             yield from read_stream(self._client, StreamCursor(self.id, position, self._client.keys))
 
-    async def astream(self, after: int | str | None = None) -> AsyncGenerator[StreamEvent, None]:
+    async def astream(self, after: int | str | None = None) -> AsyncGenerator[StreamEvent]:
         """The async form of `stream`, for `async for`."""
         position = stream_position(after)
         await self._client.aperform(self._wait_until_created())
@@ -543,7 +542,7 @@ class Run(Generic[R]):
         return await self._client.aperform(exchange)
 
     @contextlib.contextmanager
-    def _waiter(self, *, waits: bool = True) -> Generator[Waiter, None, None]:
+    def _waiter(self, *, waits: bool = True) -> Generator[Waiter]:
         with waiting_for_run() if waits else contextlib.nullcontext(), Waiter(self._client.long_polls) as waiter:
             yield waiter
 

@@ -5,7 +5,7 @@ import dataclasses
 import datetime
 import logging
 from collections.abc import Collection, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeVar
 
 from ._client.finding import find_same_run_id
 from ._client.observed_submission import ObservedSubmission
@@ -29,8 +29,6 @@ from .hooks import Middleware
 from .retries import check_retries
 from .run import Run, refuse_to_block
 
-P = ParamSpec("P")
-R = TypeVar("R")
 S = TypeVar("S", bound="Submitter[..., Any]")
 
 MAX_SIGNAL_KEY_BYTES = 256
@@ -45,7 +43,7 @@ class Connector(Protocol):
     def _middleware(self) -> tuple[Middleware, ...]: ...
 
 
-class Submitter(Generic[P, R]):
+class Submitter[**P, R]:
     """The base class of `Handler`. Every run that it submits carries `policy`."""
 
     _limit_pointers: tuple[str, ...] = ()
@@ -426,7 +424,7 @@ def release_time(unique_until: Duration | None) -> str | None:
         raise BadValue("unique_until", f"{unique_until!r} is not valid", advice) from None
 
 
-def list_calls(calls: Iterable[Call[R]], field: str = "calls") -> list[Call[R]]:
+def list_calls[R](calls: Iterable[Call[R]], field: str = "calls") -> list[Call[R]]:
     listed = list(calls)
     for call in listed:
         if type(call) is not Call:

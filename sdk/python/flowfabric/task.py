@@ -4,7 +4,7 @@ import datetime
 import sys
 import threading
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from typing import Any, Generic, Literal, NoReturn, ParamSpec, TypeVar, cast, overload
+from typing import Any, Literal, NoReturn, ParamSpec, TypeVar, cast, overload
 
 from ._codec.signature import return_type
 from ._definition.definition import check_flag, positive_ms
@@ -34,7 +34,7 @@ T = TypeVar("T", bound="BaseTask")
 NO_OPTIONS = StepOptions()
 
 
-class Child(Generic[R]):
+class Child[R]:
     """A child run, as returned by `Task.start`.
 
     Attributes:
@@ -90,7 +90,7 @@ class BaseTask:
     def scheduled_for(self) -> datetime.datetime | None:
         """The time, in UTC, for which a schedule created the run. It is `None` if the run was submitted another way."""
         time_ms = self._claim.get("scheduled_for")
-        return datetime.datetime.fromtimestamp(time_ms / 1000, datetime.timezone.utc) if time_ms else None
+        return datetime.datetime.fromtimestamp(time_ms / 1000, datetime.UTC) if time_ms else None
 
     def options(
         self: T,

@@ -27,7 +27,7 @@ KEEP_MS = 100 * 366 * 86_400_000  # finished runs stay available for inspection
 ADVANCE_MS = 3_600_000  # the longest that the server takes to move the clock
 HANDLER_MS = 30_000  # of real time, after which the clock stops waiting for a handler
 
-open_tests: list["TestApp"] = []
+open_tests: list[TestApp] = []
 
 
 def moment(text: datetime.datetime | str) -> datetime.datetime:
@@ -92,7 +92,7 @@ class TestApp(App):
         self._workers: list[tuple[Tasks, Worker]] = []
         self._lock = threading.Lock()
 
-    def __enter__(self) -> "TestApp":
+    def __enter__(self) -> TestApp:
         with contextlib.ExitStack() as opened:
             self.client = self._serve(opened)
             open_tests.append(self)
@@ -134,7 +134,7 @@ class TestApp(App):
     @property
     def now(self) -> datetime.datetime:
         """The current time of the test clock, in UTC."""
-        return datetime.datetime.fromtimestamp(self._now_ms() / 1000, datetime.timezone.utc)
+        return datetime.datetime.fromtimestamp(self._now_ms() / 1000, datetime.UTC)
 
     def advance(
         self,

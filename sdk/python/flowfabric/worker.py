@@ -66,7 +66,7 @@ class Worker:
         use_full_grace: bool = False,
         exit_when_idle_ms: int = 0,
         health_addr: str | None = "none",
-        loop: "asyncio.AbstractEventLoop | None" = None,
+        loop: asyncio.AbstractEventLoop | None = None,
         lanes: Collection[str] = (),
         process_options: ProcessOptions | None = ProcessOptions(),  # noqa: B008 (it is immutable)
         _name: str = "",
@@ -100,7 +100,7 @@ class Worker:
         self._wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()  # unlike an Event, safe in a signal handler
         self._waits = False
 
-    def __enter__(self) -> "Worker":
+    def __enter__(self) -> Worker:
         if not self._tasks:
             raise FlowFabricError(
                 "cannot start a worker because the app has no tasks",

@@ -4,7 +4,7 @@ import contextlib
 import inspect
 import weakref
 from collections.abc import Awaitable, Callable, Iterator
-from typing import Any, ParamSpec, TypeVar, cast
+from typing import Any, cast
 
 from ._client.transaction_adapters import adapt
 from ._codec.deep_json import parse_json
@@ -19,9 +19,6 @@ from .errors import BadValue
 from .failure_annotations import annotate_failure
 from .runtime.execution.session import Session
 
-P = ParamSpec("P")
-R = TypeVar("R")
-
 # sdk/conformance/exactly_once.sql explains these statements.
 CREATE_TABLE = (
     "CREATE TABLE flowfabric_writes (key text PRIMARY KEY, result text NOT NULL, "
@@ -35,10 +32,10 @@ SAVE = """WITH saved AS (INSERT INTO flowfabric_writes (key, result)
     SELECT CAST(%(key)s AS text), CAST(%(result)s AS text)
     WHERE txid_current()::text = CAST(%(txid)s AS text)) SELECT txid_current()::text AS value"""
 
-callers: "weakref.WeakSet[StepInfo | Session]" = weakref.WeakSet()  # attempts and invocations that have made a call
+callers: weakref.WeakSet[StepInfo | Session] = weakref.WeakSet()  # attempts and invocations that have made a call
 
 
-def exactly_once(transaction: Any, function: Callable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R:
+def exactly_once[**P, R](transaction: Any, function: Callable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R:
     """Call a function that writes to PostgreSQL, unless an earlier attempt of this step has committed that write.
 
     The function's result is saved in the table `flowfabric_writes`, in your transaction. If the step runs again, the
@@ -64,7 +61,7 @@ def exactly_once(transaction: Any, function: Callable[P, R], /, *args: P.args, *
     return cast(R, write.decode(stored))
 
 
-async def aexactly_once(
+async def aexactly_once[**P, R](
     transaction: Any, function: Callable[P, Awaitable[R]], /, *args: P.args, **kwargs: P.kwargs
 ) -> R:
     """The async form of `exactly_once`, for an async connection or session."""

@@ -28,7 +28,7 @@ def start(tmp_path: Path) -> Iterator[Start]:
     """Runs Python text in the folder of the test."""
     started: list[subprocess.Popen[str]] = []
 
-    def run(text: str) -> "subprocess.Popen[str]":
+    def run(text: str) -> subprocess.Popen[str]:
         program = tmp_path / "program.py"
         program.write_text(text)
         process = subprocess.Popen([sys.executable, str(program)], cwd=tmp_path, stdout=subprocess.PIPE, text=True)

@@ -47,7 +47,7 @@ def test_invalid_targets(flowfabric_app: TestApp) -> None:
 
 def test_a_schedule_with_a_start_and_an_end() -> None:
     days: list[str] = []
-    start, end = (datetime.datetime(2032, month, 1, tzinfo=datetime.timezone.utc) for month in (2, 4))
+    start, end = (datetime.datetime(2032, month, 1, tzinfo=datetime.UTC) for month in (2, 4))
     with TestApp(start="2032-01-30T00:00:00Z") as app:
         bill = app.task(name="bill")(lambda task: days.append(f"{task.scheduled_for:%m-%d}"))
         app.schedule("monthly", "0 9 L * *", bill.call(), start_at=start, end_at=end)

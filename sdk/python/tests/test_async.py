@@ -1,7 +1,6 @@
 """Async tasks: branches run concurrently, and nothing is lost when the run is suspended."""
 
 import asyncio
-import sys
 import time
 
 import pytest

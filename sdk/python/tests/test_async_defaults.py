@@ -79,7 +79,7 @@ def test_the_timer_of_wait_for_survives_suspensions(app: App, clock: TestApp, is
 
         try:
             outcome = await asyncio.wait_for(payment(), 3600)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             outcome = "timed out"
         await task.sleep("cool off", "1h")
         return outcome
@@ -262,7 +262,7 @@ def test_a_timeout_starts_again_after_a_redone_step(app: App, clock: TestApp) ->
         await task.step("charge", str)
         try:
             return await asyncio.wait_for(task.signal("confirmed"), 3600)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             raise NonRetryable("no answer") from None
 
     @order.after_failure

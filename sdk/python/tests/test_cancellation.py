@@ -2,7 +2,6 @@
 
 import asyncio
 import itertools
-import sys
 import threading
 import time
 from collections.abc import Iterator
@@ -13,7 +12,6 @@ from typing import Any
 import pytest
 from flowfabric import App, AsyncTask, BadValue, CancelAsked, Run, RunCancelled, StepFailed, Task, TestApp
 from helpers import until
-
 
 
 @pytest.fixture(scope="module")

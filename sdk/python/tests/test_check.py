@@ -328,7 +328,7 @@ def test_the_commands_with_a_read_only_token(url: str, tmp_path: Path) -> None:
     (tmp_path / "shop.py").write_text(NEW_CODE.format(url=url))
     (tmp_path / "broken.py").write_text("1 / 0")
 
-    def command(words: str, status: int, typed: str = "") -> "subprocess.CompletedProcess[str]":
+    def command(words: str, status: int, typed: str = "") -> subprocess.CompletedProcess[str]:
         program = [sys.executable, "-m", "flowfabric", *words.split()]
         done = subprocess.run(program, cwd=tmp_path, input=typed, capture_output=True, text=True, check=False)
         assert done.returncode == status, done

@@ -20,7 +20,7 @@ def test_a_finished_run_takes_one_request() -> None:
         result: Any = "text" if number < 0 else 12 // number
         return result
 
-    with TestApp(app, start=datetime.datetime(2020, 1, 1, tzinfo=datetime.timezone.utc)) as clock:
+    with TestApp(app, start=datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)) as clock:
         mistyped, failed, waiting, *completed = (divide.submit(number) for number in range(-1, 5))
         clock.advance("1s")
         with mock.patch.object(flowfabric.run, "call_operation", wraps=call_operation) as calls:

@@ -84,7 +84,7 @@ def launch(python: tuple[str, dict[str, str]], database: SecureDatabase, tmp_pat
 
     def run(
         url: str, argument: str, password: str = ENCODED, host: str = "localhost", **changes: str
-    ) -> "subprocess.Popen[str]":
+    ) -> subprocess.Popen[str]:
         store = url.format(password=password, host=f"{host}:{database.port}")
         settings = {"STORE": store, "TMPDIR": str(tmp_path), "HOME": str(tmp_path)}
         environment = {**python[1], **settings, "SSL_CERT_FILE": str(database.certificate), **changes}

@@ -133,7 +133,7 @@ def test_schedules_fire_without_a_call_and_when_defined_late(flowfabric_app: Tes
     flowfabric_app.advance("1d")
     app.cron("30 17 * * *")(app.task(name="late")(note))
     flowfabric_app.advance("1d")
-    utc = datetime.timezone.utc
+    utc = datetime.UTC
     assert sorted(times) == [datetime.time(9, tzinfo=utc)] * 2 + [datetime.time(17, 30, tzinfo=utc)]
 
 

@@ -22,7 +22,7 @@ def test_a_schedule_for_each_user() -> None:
         app.client.call("pause_schedule", name="digest/bob")
         app.schedule("digest/bob", "0 9 * * *", digest.call("robert"))
         app.schedule("digest/ada", "0 7 * * *", digest.call("Ada"))
-        next_at = datetime.datetime(2030, 1, 2, 9, tzinfo=datetime.timezone.utc)
+        next_at = datetime.datetime(2030, 1, 2, 9, tzinfo=datetime.UTC)
         assert list(app.schedules(digest))[1] == Schedule("digest/bob", "0 9 * * *", "UTC", "digest", True, next_at)
         app.advance("1d")
         assert [app.unschedule("digest/ada"), app.unschedule("digest/ada")] == [True, False]

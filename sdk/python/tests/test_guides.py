@@ -60,7 +60,7 @@ def test_the_webhooks_guide(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
     payment = json.dumps({"type": "payment.succeeded", "data": {"order": "order-7", "cents": 4200}})
 
     def deliver(url: str, delivery_id: str, body: str, signed: str = "") -> None:
-        now = datetime.datetime.now(datetime.timezone.utc)
+        now = datetime.datetime.now(datetime.UTC)
         headers = {"webhook-id": delivery_id, "webhook-timestamp": str(int(now.timestamp()))}
         headers["webhook-signature"] = sender.sign(delivery_id, now, signed or body)
         urllib.request.urlopen(urllib.request.Request(f"{url}/webhooks", body.encode(), headers), timeout=120).close()

@@ -176,7 +176,7 @@ async def blocks_loop(task):
 
 
 @contextlib.contextmanager
-def work(folder: Path, *flags: str) -> Iterator["subprocess.Popen[bytes]"]:
+def work(folder: Path, *flags: str) -> Iterator[subprocess.Popen[bytes]]:
     (folder / "shop.py").write_text(SHOP)
     with subprocess.Popen([sys.executable, "-m", "flowfabric", "work", "shop:app", *flags], cwd=folder) as process:
         try:

@@ -3,13 +3,10 @@
 import dataclasses
 import math
 from decimal import Decimal
-from typing import Generic, TypeVar
 
 import pytest
 from flowfabric import App, BadValue, FailedRun, NonRetryable, StepFailed
 from flowfabric._codec.omissions import mark_listed_omissions
-
-T = TypeVar("T")
 
 
 @pytest.fixture
@@ -105,7 +102,7 @@ def test_emitting_less_in_a_replay_warns(app, flowfabric_app, caplog, is_replaye
 
 
 @dataclasses.dataclass
-class Box(Generic[T]):
+class Box[T]:
     content: T
 
 

@@ -2,7 +2,6 @@
 
 import asyncio
 import datetime
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -121,7 +120,7 @@ def test_a_step_that_wait_for_abandoned_does_not_run_again(app: TestApp) -> None
             await asyncio.sleep(0.001)
         try:
             await asyncio.wait_for(first, 0.01)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             await task.step("second", calls.append, "second")
         await task.sleep("settle", "1h")
         return "paid"

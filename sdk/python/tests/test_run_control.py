@@ -55,7 +55,7 @@ def test_an_edit_keeps_the_key_and_the_signals(test: TestApp) -> None:
         run.edit(start_at=datetime.datetime.fromisoformat("2031-05-06T09:00"))
     run.edit(call=greet.call("Ann"), delay="1d")
     assert run.status == "scheduled"
-    run.edit(start_at=datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc))
+    run.edit(start_at=datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC))
     assert greet.find("ann").result(timeout=120) == "Hello Ann"
     with pytest.raises(FlowFabricError, match="has finished"):
         run.edit(delay=0)

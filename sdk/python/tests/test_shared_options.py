@@ -21,7 +21,7 @@ def test_they_apply_unless_a_call_sets_its_own(flowfabric_app: TestApp, is_async
 
 def test_the_start_time_of_a_call_replaces_a_shared_delay(flowfabric_app: TestApp) -> None:
     mail = flowfabric_app.task(name="mail")(lambda task: None)
-    past = datetime.datetime(2020, 1, 1, tzinfo=datetime.timezone.utc)
+    past = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
     runs = mail.options(delay="1h").submit_many([mail.options(start_at=past).call(), mail.call()])
     flowfabric_app.advance("1m")
     assert [run.status for run in runs] == ["completed", "scheduled"]

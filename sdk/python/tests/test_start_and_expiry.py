@@ -1,13 +1,13 @@
 """The options start_at, expires and signal_key, under the test clock."""
 
 from collections.abc import Iterator
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
 from flowfabric import BadValue, FailedRun, RunExpired, Task, TestApp
 
-NOW = datetime(2031, 5, 6, tzinfo=timezone.utc)
+NOW = datetime(2031, 5, 6, tzinfo=UTC)
 HOUR = timedelta(hours=1)
 
 

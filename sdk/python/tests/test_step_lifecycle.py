@@ -4,7 +4,6 @@ import asyncio
 import dataclasses
 import http
 import subprocess
-import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -15,7 +14,6 @@ import pytest
 from flowfabric import App, AsyncTask, BadValue, NonRetryable, Run, RunFailed, StepFailed, Task, TestApp, current_task
 from flowfabric.runtime.machine.ending import end_after_steps
 from helpers import until
-
 
 
 @pytest.fixture(scope="module")

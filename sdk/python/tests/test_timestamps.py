@@ -5,7 +5,7 @@ import datetime
 import pytest
 from flowfabric import Task, TestApp
 
-UTC = datetime.timezone.utc
+UTC = datetime.UTC
 
 
 @pytest.mark.parametrize(

@@ -82,8 +82,8 @@ def test_the_trace_reaches_steps_and_children_and_is_linked_after_a_sleep(is_asy
     [before], [after] = spans("step before"), spans("step after")  # a saved step has no second span
     assert [is_child(first, request), is_child(resumed, request), links_to(woken, request)] == [True] * 3
     assert [is_child(before, first), is_child(after, woken)] == [True] * 2
-    assert list(map(is_child, spans("query"), (before, after))) == [True] * 2
-    assert list(map(is_child, spans("task child"), (first, woken))) == [True] * 2
+    assert list(map(is_child, spans("query"), (before, after), strict=True)) == [True] * 2
+    assert list(map(is_child, spans("task child"), (first, woken), strict=True)) == [True] * 2
     attributes = {"flowfabric.task": "parent", "flowfabric.run_id": run.id}
     assert (first.attributes, after.attributes) == ({**attributes, "flowfabric.outcome": "suspended"}, attributes)
     assert all(span.status.is_ok and not span.events for span in exporter.get_finished_spans())

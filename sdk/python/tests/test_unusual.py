@@ -109,10 +109,10 @@ def test_any_exception_is_told_with_its_cause(app: App, text: str, shown: str) -
 def test_annotations_for_type_checkers(app: App) -> None:
     done = []
 
-    def library(context: "Context | None" = None) -> "datetime.date":
+    def library(context: "Context | None" = None) -> "datetime.date":  # noqa: UP037
         return datetime.date(2027, 1, 2)
 
-    def unreadable() -> "Context":
+    def unreadable() -> "Context":  # noqa: UP037
         done.append("effect")
 
     assert app.task(name="a")(lambda task: task.step("s", library).year).run() == 2027

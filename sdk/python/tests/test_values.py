@@ -8,7 +8,6 @@ import enum
 import functools
 import json
 import math
-import sys
 import threading
 import typing
 import uuid
@@ -47,11 +46,8 @@ class Point(typing.NamedTuple):
     y: int
 
 
-T = typing.TypeVar("T")
-
-
 @dataclass
-class Page(typing.Generic[T]):
+class Page[T]:
     first: T
     others: list[T]
     more: bool = False
@@ -103,7 +99,7 @@ class Rights(enum.Flag):
 UserId = typing.NewType("UserId", int)
 COUNTED = Counted()
 COUNTED.seen = 5
-PARCEL = Parcel(uuid.uuid4(), datetime.datetime(2027, 3, 28, 0, 55, tzinfo=datetime.timezone.utc), (Item("cup"),))
+PARCEL = Parcel(uuid.uuid4(), datetime.datetime(2027, 3, 28, 0, 55, tzinfo=datetime.UTC), (Item("cup"),))
 
 
 @pytest.mark.parametrize(
@@ -175,8 +171,8 @@ def test_what_would_arrive_as_another_value(value: Any, annotation: Any, said: s
 
 @dataclass
 class Tree:
-    children: "list[Tree]"
-    parent: "Tree | None" = field(init=False, default=None, compare=False)
+    children: "list[Tree]"  # noqa: UP037
+    parent: Tree | None = field(init=False, default=None, compare=False)
 
     def __post_init__(self) -> None:
         for child in self.children:
@@ -192,8 +188,8 @@ def test_links_that_a_class_makes_itself() -> None:
 
 def test_marks_in_annotations_that_are_text() -> None:
     class Some(typing.TypedDict):
-        a: "int"
-        b: "typing.NotRequired[Size]"
+        a: "int"  # noqa: UP037
+        b: "typing.NotRequired[Size]"  # noqa: UP037
 
     assert load(dump({"a": 1}, "v"), Some, "v") == {"a": 1}
     assert load(dump({"a": 1, "b": Size.LARGE}, "v"), Some, "v") == {"a": 1, "b": Size.LARGE}

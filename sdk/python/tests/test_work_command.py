@@ -45,7 +45,7 @@ def app(tmp_path: Path) -> App:
 
 
 @contextlib.contextmanager
-def work(folder: Path, *before: str, flags: tuple[str, ...] = (), **options: Any) -> Iterator["subprocess.Popen[Any]"]:
+def work(folder: Path, *before: str, flags: tuple[str, ...] = (), **options: Any) -> Iterator[subprocess.Popen[Any]]:
     command = [sys.executable, *before, "-m", "flowfabric", "work", "shop:app", *flags]
     with subprocess.Popen(command, cwd=folder, **options) as process:
         try:

@@ -31,7 +31,7 @@ def version(task: Task) -> str:
 
 
 @pytest.fixture
-def work(tmp_path: Path) -> Iterator["subprocess.Popen[str]"]:
+def work(tmp_path: Path) -> Iterator[subprocess.Popen[str]]:
     (tmp_path / "shop.py").write_text(SHOP)
     command = [sys.executable, "-m", "flowfabric", "work", "shop:app", "--reload", "--processes", "2"]
     with subprocess.Popen(command, cwd=tmp_path, stderr=subprocess.PIPE, text=True) as process:
@@ -39,7 +39,7 @@ def work(tmp_path: Path) -> Iterator["subprocess.Popen[str]"]:
         process.terminate()
 
 
-def test_a_command_that_reloads(work: "subprocess.Popen[str]", tmp_path: Path) -> None:
+def test_a_command_that_reloads(work: subprocess.Popen[str], tmp_path: Path) -> None:
     app = App(tmp_path / "shop.db")
 
     @app.task()

@@ -67,7 +67,7 @@ def relay(source: socket.socket, target: socket.socket, count: Callable[[bytes],
 
 def create_schedules(port: int, first: int) -> None:
     """They are due in about half a year, and their names sort before all others."""
-    month = (datetime.datetime.now(datetime.timezone.utc).month + 5) % 12 + 1
+    month = (datetime.datetime.now(datetime.UTC).month + 5) % 12 + 1
     with contextlib.closing(Client(port)) as client:
         for user in range(first, SCHEDULES, WRITERS):
             fields = {"name": f"a-{user}", "cron": f"{user % 60} 9 1 {month} *", "task": "digest", "input": user}

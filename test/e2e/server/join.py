@@ -32,7 +32,7 @@ class Joiner:
         pipe = subprocess.PIPE
         self.process = subprocess.Popen([program, "--join"], env=environment, stdin=pipe, stdout=pipe)
 
-    def read(self) -> "Joiner":
+    def read(self) -> Joiner:
         assert self.process.stdout
         self.line: dict[str, Any] = json.loads(self.process.stdout.readline())
         return self

@@ -10,7 +10,7 @@ import signal
 import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from unittest import mock
 
 from e2e.runs.published_events import claim, get, post, read_metric
@@ -225,7 +225,7 @@ def check_schedules_return(url, work, node):
     node.call("FLUSHALL")
     ff("--url", url, "submit", "job")  # an engine gives the shard a schema, but doesn't use it
     check_copies_fail(url, work, "shard 1 has lost its data")
-    lost_at = datetime.fromtimestamp(int(node.call("TIME")[0]), timezone.utc).strftime("%FT%TZ")
+    lost_at = datetime.fromtimestamp(int(node.call("TIME")[0]), UTC).strftime("%FT%TZ")
     recreate(url)
     with serving(url, work) as server:
         after = list_schedules(server)

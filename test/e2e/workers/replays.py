@@ -134,7 +134,8 @@ def a_retry_waits_again(server: Server) -> None:
 def a_redone_step_clears_later_rejections(server: Server) -> None:
     for answer, kept in ("no", []), ("yes", ["paid"]):
         shop = CurrentShop(server, after_failure=True)
-        run = shop.begin(save("charge"), {**PAID, "question": "Ship?"}, {**PAID, "name": "late", "signal": "late", "duration_ms": 0})
+        expired = {**PAID, "name": "late", "signal": "late", "duration_ms": 0}
+        run = shop.begin(save("charge"), {**PAID, "question": "Ship?"}, expired)
         server.ok("POST", f"/v1/runs/{run}/approve", {"name": "paid", "reject": answer == "no"})
         shop.do(ERROR)
         shop.handle(undo("charge"), save("refund"), DONE)

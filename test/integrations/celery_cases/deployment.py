@@ -68,7 +68,7 @@ class Deployment:
         self._workers: list[subprocess.Popen[bytes]] = []
         self._printed = 0
 
-    def __enter__(self) -> "Deployment":
+    def __enter__(self) -> Deployment:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -100,7 +100,7 @@ class Deployment:
         run.retry()
         return self.await_status(task_id, "completed")
 
-    def spawn(self, *words: str, **variables: str) -> "subprocess.Popen[bytes]":
+    def spawn(self, *words: str, **variables: str) -> subprocess.Popen[bytes]:
         command, environment = [sys.executable, "-m", "celery", *words], self.environment | variables
         with (self.folder / "log").open("a") as log:
             process = subprocess.Popen(
@@ -109,7 +109,7 @@ class Deployment:
         self._workers.append(process)
         return process
 
-    def start_worker(self, *options: str, app: str = "shop", **variables: str) -> "subprocess.Popen[bytes]":
+    def start_worker(self, *options: str, app: str = "shop", **variables: str) -> subprocess.Popen[bytes]:
         name = f"w{len(self._workers)}@{self.queue}"
         worker = self.spawn("-A", app, "worker", "-n", name, "-c", "2", "-l", "INFO", *options, **variables)
         eventually(lambda: f"{name} ready" in self.log() or worker.poll() is not None)

@@ -45,7 +45,7 @@ def until(read: Callable[[], Any], expected: Any = True) -> None:
 
 
 @contextlib.contextmanager
-def running(folder: Path, *command: str) -> Iterator["subprocess.Popen[bytes]"]:
+def running(folder: Path, *command: str) -> Iterator[subprocess.Popen[bytes]]:
     with (folder / f"{command[0]}.log").open("w") as log:
         process = subprocess.Popen(command, cwd=folder, stdout=log, stderr=log)
     try:

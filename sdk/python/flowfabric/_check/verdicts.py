@@ -1,6 +1,5 @@
 """Decides what a finished replay says about the code."""
 
-from typing import TypeAlias
 
 from ..check_result import CheckResult, Verdict
 from ..errors import StepFailed
@@ -8,7 +7,7 @@ from ..runtime.failures.failure import members_of
 from ..runtime.machine.history import StepId
 from .replay import Replay
 
-Finding: TypeAlias = tuple[Verdict, str | None, str]  # with the step and the message
+type Finding = tuple[Verdict, str | None, str]  # with the step and the message
 
 
 def result_of(replay: Replay) -> CheckResult:

@@ -2,17 +2,15 @@
 
 import dataclasses
 from collections.abc import Sequence
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from .._telemetry.tracing import current_traceparent
 from ..call import Call
 from ..errors import BadValue
 from ..hooks import Activity, Middleware, MiddlewareStack
 
-R = TypeVar("R")
 
-
-class ObservedSubmission(Generic[R]):
+class ObservedSubmission[R]:
     """A context manager that returns the calls to submit."""
 
     _stack: MiddlewareStack | None = None
@@ -52,7 +50,7 @@ def check_tags(tags: dict[Any, Any]) -> None:
             raise BadValue(f"tags[{name!r}]", f"expected a string, got {value!r}", "convert it with str(…)")
 
 
-def with_tags(call: Call[R], tags: dict[str, str]) -> Call[R]:
+def with_tags[R](call: Call[R], tags: dict[str, str]) -> Call[R]:
     return dataclasses.replace(call, options=dataclasses.replace(call.options, tags={**tags, **call.options.tags}))
 
 

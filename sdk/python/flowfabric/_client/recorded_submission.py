@@ -1,7 +1,7 @@
 """A submission in a task function, outside its steps. Only the calls that no earlier invocation made are sent."""
 
 import contextlib
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from .._transport.client import Client
 from .._transport.exchange import Exchange
@@ -10,10 +10,8 @@ from ..context import CallRecorder, OutgoingCall
 from ..run import Run
 from .recording import UNSENT_ID
 
-R = TypeVar("R")
 
-
-class RecordedSubmission(Generic[R]):
+class RecordedSubmission[R]:
     def __init__(self, recorder: CallRecorder, client: Client, calls: list[Call[R]]) -> None:
         self._recorder = recorder
         self._client = client

@@ -4,12 +4,10 @@ import contextlib
 import uuid
 from collections.abc import Awaitable, Callable, Iterator
 from contextvars import ContextVar
-from typing import Any, TypeVar
+from typing import Any
 
 from .._transport.exchange import Exchange
 from ..context import CallRecorder, OutgoingCall, running_step, running_task
-
-T = TypeVar("T")
 
 UNSENT_ID = "0.00000000-0000-0000-0000-000000000000"  # returned by a new call while a run is only being checked
 
@@ -34,7 +32,7 @@ def as_part_of_call() -> Iterator[None]:
         is_part_of_call.reset(token)
 
 
-def outlast_cancellation(call: Awaitable[T]) -> Awaitable[T]:
+def outlast_cancellation[T](call: Awaitable[T]) -> Awaitable[T]:
     """A call that is cancelled in flight may have been delivered, so it finishes in the background and is recorded."""
     running = running_task.get()
     if running is None or running_step.get() or not running.may_interrupt_call():
@@ -44,7 +42,7 @@ def outlast_cancellation(call: Awaitable[T]) -> Awaitable[T]:
     return asyncio.shield(call)
 
 
-def send_once(call: OutgoingCall, send: Exchange[T]) -> Exchange[T]:
+def send_once[T](call: OutgoingCall, send: Exchange[T]) -> Exchange[T]:
     """The result of `send` must be a string or None."""
     if (recorder := current_recorder()) is None:
         return (yield from send)

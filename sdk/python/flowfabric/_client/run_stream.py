@@ -69,7 +69,7 @@ def read_part(client: Client, connection: Connection) -> bytes:
     return client.wait_for_run(lambda: complete(connection.read_part()))
 
 
-def read_stream(client: Client, cursor: StreamCursor) -> Generator[StreamEvent, None, None]:
+def read_stream(client: Client, cursor: StreamCursor) -> Generator[StreamEvent]:
     while True:
         connection = client.send(cursor.next_request()).connection
         try:
@@ -83,7 +83,7 @@ def read_stream(client: Client, cursor: StreamCursor) -> Generator[StreamEvent, 
         time.sleep(cursor.next_delay_s())
 
 
-async def aread_stream(client: Client, cursor: StreamCursor) -> AsyncGenerator[StreamEvent, None]:
+async def aread_stream(client: Client, cursor: StreamCursor) -> AsyncGenerator[StreamEvent]:
     import asyncio
 
     from .._transport.async_io import acomplete

@@ -1,17 +1,15 @@
 """Applies the options of the task that `submit_many` is called on to its calls."""
 
 import dataclasses
-from typing import Any, TypeVar
+from typing import Any
 
 from ..call import Call, Options
 from ..errors import BadValue
 
-R = TypeVar("R")
-
 START_OPTIONS = frozenset({"delay_ms", "start_at_ms", "debounce"})
 
 
-def apply_shared_options(calls: list[Call[R]], shared: Options) -> list[Call[R]]:
+def apply_shared_options[R](calls: list[Call[R]], shared: Options) -> list[Call[R]]:
     """A call's own options take precedence. Tags and extra limits are combined."""
     names = shared.chosen - {"transaction", "extra_limits"}  # options() always sets the latter
     if not names and not shared.extra_limits:

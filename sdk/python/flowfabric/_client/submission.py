@@ -7,7 +7,7 @@ import os
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from .._encryption.keyring import Keyring
 from .._transport.client import Client
@@ -20,8 +20,6 @@ from .._util.lookahead import Lookahead
 from ..call import Call
 from ..errors import BadValue, FlowFabricError
 from ..run import Run
-
-R = TypeVar("R")
 
 BATCH_RUNS = 1000
 KEYED_BATCH_RUNS = 100  # each claim reads the rest of such a batch to keep it in order
@@ -42,7 +40,7 @@ tasks_warned_of_deleted_runs: set[str] = set()
 last_encodings: dict[str, Encoding] = {}  # by task
 
 
-def submit_calls(client: Client, calls: list[Call[R]], transaction: Any = None) -> Exchange[list[Run[R]]]:
+def submit_calls[R](client: Client, calls: list[Call[R]], transaction: Any = None) -> Exchange[list[Run[R]]]:
     """The one path of submit, submit_many and signal_with_start, sync or async, with or without a transaction."""
     checked = None
     for call in calls:
@@ -63,14 +61,14 @@ def submit_calls(client: Client, calls: list[Call[R]], transaction: Any = None) 
     return (yield from sender.send())
 
 
-def submit_one(client: Client, call: Call[R]) -> Exchange[Run[R]]:
+def submit_one[R](client: Client, call: Call[R]) -> Exchange[Run[R]]:
     """Skips the batching, which a single call doesn't need."""
     [request_id] = request_ids.take(1)
     body = request_body(encode_options_once(call), request_id, call)
     return read_run(client, call, request_id, (yield Request("POST", "/v1/runs", body)))
 
 
-def read_run(client: Client, call: Call[R], request_id: str, response: dict[str, Any]) -> Run[R]:
+def read_run[R](client: Client, call: Call[R], request_id: str, response: dict[str, Any]) -> Run[R]:
     run: Run[R] = Run(client, response["id"], call.returns)
     # A resend finds the run of its own first attempt, whose ID is the request ID.
     run.existed = bool(call.options.key) and not response.get("created") and not run.id.endswith(request_id)
@@ -81,7 +79,7 @@ def read_run(client: Client, call: Call[R], request_id: str, response: dict[str,
     return run
 
 
-def encrypt_call(keys: Keyring, call: Call[R]) -> Call[R]:
+def encrypt_call[R](keys: Keyring, call: Call[R]) -> Call[R]:
     kind = call.signal_kind
     signal = call.signal and (call.signal[0], keys.encrypt_message(call.signal[1], f"{kind} {call.signal[0]}"))
     stored: Call[R] = object.__new__(Call)  # the constructor would copy the attributes twice more
@@ -109,7 +107,7 @@ def send_calls(calls: list[Call[Any]]) -> Exchange[list[str]]:
     return BatchSender[str](calls, lambda _call, _request_id, response: response["id"]).send()
 
 
-class BatchSender(Generic[R]):
+class BatchSender[R]:
     """Sends one batch at a time. While the server stores it, this encodes the next batch and reads the previous one."""
 
     def __init__(self, calls: list[Call[Any]], read: Callable[[Call[Any], str, dict[str, Any]], R]) -> None:
@@ -144,7 +142,7 @@ class BatchSender(Generic[R]):
 
     def _read_responses(self) -> None:
         unread = slice(len(self._results), len(self._responses))
-        self._results += map(self._read, self._calls[unread], self._ids[unread], self._responses[unread])
+        self._results += map(self._read, self._calls[unread], self._ids[unread], self._responses[unread], strict=False)
 
 
 def send_batch(batch: list[bytes], responses: list[dict[str, Any]], meanwhile: Callable[[], None]) -> Exchange[None]:

@@ -237,7 +237,7 @@ class CommitHooks:
         self._on_end()
 
 
-commit_hooks: "weakref.WeakKeyDictionary[Any, CommitHooks]" = weakref.WeakKeyDictionary()
+commit_hooks: weakref.WeakKeyDictionary[Any, CommitHooks] = weakref.WeakKeyDictionary()
 
 
 def with_callbacks(do_commit: Callable[..., None]) -> Callable[..., None]:

@@ -39,7 +39,7 @@ SUBMIT = """SELECT {schema}.submit(
 log = logging.getLogger("flowfabric")
 
 
-def submit_in_transaction(client: Client, calls: list[Call[R]], handle: Any, send: Send) -> Exchange[list[Run[R]]]:
+def submit_in_transaction[R](client: Client, calls: list[Call[R]], handle: Any, send: Send) -> Exchange[list[Run[R]]]:
     transaction = adapt(handle)
     arguments = [sql_arguments(call) for call in calls]
     schema = yield from find_store_schema(client, transaction)
@@ -173,7 +173,7 @@ class DeferredRun(Run[R]):
         )
 
 
-def send_deferred(runs: list[DeferredRun[R]], send: Send) -> Exchange[None]:
+def send_deferred[R](runs: list[DeferredRun[R]], send: Send) -> Exchange[None]:
     """An error must not reach the code that commits, which would conclude that the commit has failed."""
     try:
         run_ids = yield from send([run.call for run in runs])

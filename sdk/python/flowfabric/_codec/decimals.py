@@ -9,14 +9,14 @@ import types
 import typing
 from collections.abc import Iterator, Mapping
 from decimal import Decimal
-from typing import Any, TypeAlias
+from typing import Any
 
 from ..errors import BadValue
 from .decode import LISTS, MAPPINGS
 from .encode import Json, has_written_decimal
 from .omissions import MARKER
 
-Path: TypeAlias = tuple[str | int | None, ...]
+type Path = tuple[str | int | None, ...]
 
 TYPE_NAME = "Decimal"
 MAX_TYPES_BYTES = 48_000  # fits into 64 KiB when encrypted

@@ -292,9 +292,9 @@ def from_class(value: Json, kind: type, where: str, arguments: tuple[Any, ...], 
 def has_dropped_fields(value: Json, read: Any) -> bool:
     """Whether a pydantic model in `read` has ignored a part of its JSON."""
     if isinstance(value, list) and isinstance(read, list | tuple):
-        return any(map(has_dropped_fields, value, read))
+        return any(map(has_dropped_fields, value, read, strict=False))
     if isinstance(value, dict) and isinstance(read, dict):
-        return any(map(has_dropped_fields, value.values(), read.values()))
+        return any(map(has_dropped_fields, value.values(), read.values(), strict=False))
     given = getattr(read, "model_fields_set", None)
     if not isinstance(value, dict) or given is None:
         return False

@@ -10,13 +10,13 @@ import enum
 import math
 import pathlib
 import uuid
-from typing import Any, TypeAlias
+from typing import Any
 
 from .._util.django_locale import is_lazy_string
 from ..errors import BadValue
 from .models import is_model, write_model
 
-Json: TypeAlias = Any  # None, bool, int, float, str, lists and dicts of these with str as keys
+type Json = Any  # None, bool, int, float, str, lists and dicts of these with str as keys
 
 PLAIN = {bool, int, str}  # need no conversion
 

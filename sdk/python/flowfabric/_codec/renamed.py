@@ -7,13 +7,13 @@ the value is read the same without it.
 import dataclasses
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from .encode import PLAIN, Json, key_text, to_json
 from .models import is_model
 
-Path: TypeAlias = tuple[str | None, ...]  # names of members; None is every item of a list, in whatever order
-Read: TypeAlias = Callable[[Json], Any]
+type Path = tuple[str | None, ...]  # names of members; None is every item of a list, in whatever order
+type Read = Callable[[Json], Any]
 
 TRIES_MAX = 100  # members that are left out one by one; each try reads the whole value
 
@@ -131,7 +131,7 @@ def is_same(one: Any, other: Any) -> bool:
     if isinstance(one, dict):
         return one.keys() == other.keys() and all(is_same(item, other[key]) for key, item in one.items())
     if isinstance(one, list | tuple):
-        return len(one) == len(other) and all(map(is_same, one, other))
+        return len(one) == len(other) and all(map(is_same, one, other, strict=True))
     return bool(one == other)
 
 

@@ -60,7 +60,7 @@ class Definition:
         self._is_handler_immediate = False
         self._fields: dict[str, Any] | None = None
 
-    def add_failure_handler(self, signature: Signature, immediate: bool) -> "Definition":
+    def add_failure_handler(self, signature: Signature, immediate: bool) -> Definition:
         """The handler must run however the task's run ended, so it has no timeout, deadline or limits."""
         handler = Definition(signature.name, self.queue, signature, self.retry, retention_ms=self.retention_ms)
         handler.record_inputs, handler.capture_logs = self.record_inputs, self.capture_logs

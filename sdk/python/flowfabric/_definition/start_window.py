@@ -6,7 +6,7 @@ from typing import NamedTuple
 from ..duration import Duration, milliseconds
 from ..errors import BadValue
 
-EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
+EPOCH = datetime.datetime.fromtimestamp(0, datetime.UTC)
 
 
 class Expiry(NamedTuple):

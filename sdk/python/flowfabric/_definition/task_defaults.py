@@ -3,11 +3,9 @@
 import functools
 import inspect
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from ..errors import BadValue
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 NOT_SHARED = ("function", "name", "lane", "on", "cancel_on", "batch", "batch_wait")
 
@@ -24,7 +22,7 @@ def check_task_defaults(defaults: Mapping[str, Any], define: Callable[..., Any])
     return dict(defaults)
 
 
-def with_task_defaults(define: F) -> F:
+def with_task_defaults[F: Callable[..., Any]](define: F) -> F:
     """Only a wrapper can tell an omitted option from one that is passed with its usual value."""
 
     @functools.wraps(define)

@@ -37,7 +37,7 @@ MAX_STARTS = 3  # a server that exits without an error from its store may have b
 NAME_MAX = 80  # bytes; with /proc/self/fd/N/ and .sock, the name must fit in a socket address
 NOBODY = (FileNotFoundError, ConnectionRefusedError)  # no process serves the file
 
-child_servers: "list[subprocess.Popen[bytes]]" = []  # those started without a shell
+child_servers: list[subprocess.Popen[bytes]] = []  # those started without a shell
 
 
 def use(lock: Path) -> int:

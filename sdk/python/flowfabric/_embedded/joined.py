@@ -14,7 +14,7 @@ from ..errors import FlowFabricError, ServerAway
 from .location import InUse, place_from
 from .programs import NO_TERMINAL, server_command
 
-joiners: "list[subprocess.Popen[bytes]]" = []  # kept until they have exited
+joiners: list[subprocess.Popen[bytes]] = []  # kept until they have exited
 
 
 class Joined:

@@ -35,7 +35,7 @@ class Tracing:
 
     def start_invocation(
         self, task: str, attributes: Mapping[str, object], traceparents: Iterable[str], is_linked: bool
-    ) -> "ActiveSpan":
+    ) -> ActiveSpan:
         """Continues the submitter's trace, or with `is_linked` starts a trace that links to the submitters."""
         trace, parent = self.trace, self.context.Context()
         submitters = [span for text in traceparents if (span := self._parse(text))]
@@ -45,7 +45,7 @@ class Tracing:
         span = self._tracer.start_span(f"task {task}", parent, trace.SpanKind.CONSUMER, attributes, links)
         return ActiveSpan(self, span)
 
-    def start_step(self, step: str, attributes: Mapping[str, object]) -> "ActiveSpan":
+    def start_step(self, step: str, attributes: Mapping[str, object]) -> ActiveSpan:
         return ActiveSpan(self, self._tracer.start_span(f"step {step}", attributes=attributes))
 
     def _parse(self, traceparent: str) -> Any:

@@ -7,18 +7,15 @@ import select
 import socket
 import threading
 from collections.abc import Callable
-from typing import TypeVar
 
 from .._util.forks import begin_anew_in_children
 from .connection import Connection, Transfer
-
-T = TypeVar("T")
 
 OPENING_THREADS = 8
 POLL_S = 0.01
 
 
-async def acomplete(connection: Connection, transfer: Transfer[T], timeout_s: float) -> T:
+async def acomplete[T](connection: Connection, transfer: Transfer[T], timeout_s: float) -> T:
     """Like `complete`. The timeout applies to each wait, as a socket's does."""
     connection.set_timeout(0)
     while True:

@@ -85,7 +85,7 @@ class Client:
     """Safe to use from any thread and event loop. A request may be sent twice, so it has to be idempotent."""
 
     is_inline = False  # sync tasks run on the thread of a test
-    unserved_queues: "UnservedQueues | None" = None  # of a TestApp that is not inline
+    unserved_queues: UnservedQueues | None = None  # of a TestApp that is not inline
 
     def __init__(self, place: Place, patience_s: float = 30.0, timeout_s: float = ANSWER_S) -> None:
         self.place = place

@@ -8,10 +8,9 @@ connections.
 import math
 import socket
 from collections.abc import Callable, Generator, Mapping
-from typing import Literal, NamedTuple, TypeAlias, TypeVar
+from typing import Literal, NamedTuple
 
-T = TypeVar("T")
-Transfer: TypeAlias = Generator[Literal["read", "write"], None, T]
+type Transfer[T] = Generator[Literal["read", "write"], None, T]
 
 RECEIVE = 1 << 16
 MAX_HEAD = 1 << 16  # also for a chunk's size line, and for all trailers
@@ -37,7 +36,7 @@ class Response(NamedTuple):
     body: bytes
 
 
-def complete(transfer: Transfer[T]) -> T:
+def complete[T](transfer: Transfer[T]) -> T:
     try:
         next(transfer)
     except StopIteration as finished:

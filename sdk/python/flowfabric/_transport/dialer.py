@@ -110,7 +110,7 @@ class Dialer:
         )
 
 
-def tls_context() -> "ssl.SSLContext":
+def tls_context() -> ssl.SSLContext:
     """Trusts the system's certificate authorities and those in FF_TLS_CA."""
     import ssl  # slow to import, and often not needed
 

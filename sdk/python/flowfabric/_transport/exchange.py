@@ -7,12 +7,10 @@ raised at the `yield`. `Client.perform` runs it with blocking I/O, and `Client.a
 import json
 import time
 from collections.abc import Awaitable, Callable, Generator
-from typing import Any, NamedTuple, TypeAlias, TypeVar
+from typing import Any, NamedTuple
 
 from .connection import Request
 from .responses import Answer, answer_of
-
-T = TypeVar("T")
 
 
 class Effect(NamedTuple):
@@ -22,7 +20,7 @@ class Effect(NamedTuple):
     aperform: Callable[[], Awaitable[Any]]
 
 
-Exchange: TypeAlias = Generator[Request | Effect, Any, T]
+type Exchange[T] = Generator[Request | Effect, Any, T]
 
 
 def operation_request(operation: str, arguments: dict[str, Any], waiting_ms: int = 0) -> Request:

@@ -48,7 +48,7 @@ class Waiter:
         self._polls = polls
         self._is_dedicated = False
 
-    def __enter__(self) -> "Waiter":
+    def __enter__(self) -> Waiter:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -2,9 +2,7 @@
 
 import functools
 from collections.abc import Callable
-from typing import Any, NoReturn, TypeVar, cast
-
-F = TypeVar("F", bound=Callable[..., Any])
+from typing import Any, NoReturn, cast
 
 OPTION_ADVICE = {
     "bind": "remove it, because the first parameter of a task function is always the Task",
@@ -21,7 +19,7 @@ OPTION_ADVICE = {
 }
 
 
-def explain_celery_options(function: F) -> F:
+def explain_celery_options[F: Callable[..., Any]](function: F) -> F:
     @functools.wraps(function)
     def call(*args: Any, **kwargs: Any) -> Any:
         for name in kwargs:

@@ -3,10 +3,6 @@
 import contextlib
 import sys
 from collections.abc import Callable
-from typing import ParamSpec, TypeVar
-
-P = ParamSpec("P")
-R = TypeVar("R")
 
 GETTERS = {"django.utils.translation": "get_language", "django.utils.timezone": "get_current_timezone"}
 
@@ -17,7 +13,7 @@ def is_lazy_string(value: object) -> bool:
     return isinstance(value, promise) and value == str(value)
 
 
-def bind_locale(function: Callable[P, R]) -> Callable[P, R]:
+def bind_locale[**P, R](function: Callable[P, R]) -> Callable[P, R]:
     """Keeps the active language and time zone for a call on another thread, where asgiref hides their context."""
     settings = getattr(sys.modules.get("django.conf"), "settings", None)
     if settings is None or not settings.configured:

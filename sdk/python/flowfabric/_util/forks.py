@@ -9,7 +9,7 @@ class BeginsAnew(Protocol):
     def begin_anew(self) -> None: ...
 
 
-known: "weakref.WeakSet[BeginsAnew]" = weakref.WeakSet()
+known: weakref.WeakSet[BeginsAnew] = weakref.WeakSet()
 
 
 def begin_anew_in_children(thing: BeginsAnew) -> None:

@@ -5,12 +5,9 @@ import contextlib
 import contextvars
 import threading
 from collections.abc import Callable
-from typing import TypeVar
-
-R = TypeVar("R")
 
 
-async def in_thread(function: Callable[[], R]) -> R:
+async def in_thread[R](function: Callable[[], R]) -> R:
     """Runs the function on a new thread, so that it never queues behind other blocking calls."""
     loop = asyncio.get_running_loop()
     context = contextvars.copy_context()

@@ -42,7 +42,7 @@ def list_bindings(queues: Iterable[Any]) -> list[tuple[str, str, str, str]]:
 
 
 class Channel(virtual.Channel):
-    def __init__(self, connection: "Transport", **options: Any) -> None:
+    def __init__(self, connection: Transport, **options: Any) -> None:
         super().__init__(connection, **options)
         self._store = connection.store
         settings = connection.client.transport_options

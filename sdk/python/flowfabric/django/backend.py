@@ -44,7 +44,7 @@ class AfterCommit:
         self._send()
 
 
-uncommitted: "weakref.WeakValueDictionary[str, AfterCommit]" = weakref.WeakValueDictionary()
+uncommitted: weakref.WeakValueDictionary[str, AfterCommit] = weakref.WeakValueDictionary()
 
 
 class FlowFabricBackend(BaseTaskBackend):

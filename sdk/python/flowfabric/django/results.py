@@ -57,7 +57,7 @@ def to_timestamp(moment: datetime.datetime) -> float:
 def to_datetime(timestamp: float | None) -> datetime.datetime | None:
     if timestamp is None:
         return None
-    moment = datetime.datetime.fromtimestamp(timestamp, datetime.timezone.utc)
+    moment = datetime.datetime.fromtimestamp(timestamp, datetime.UTC)
     return moment if settings.USE_TZ else timezone.make_naive(moment, timezone.get_default_timezone())
 
 

@@ -34,7 +34,7 @@ def durable(
     approval_timeout: Duration | None = None,
     on_interrupt: InterruptHandler | None = None,
     keep_stopped_turns: bool = True,
-) -> "DurableGraph":
+) -> DurableGraph:
     """Wrap an agent or a compiled graph for use in async tasks. Outside a task, it works as before.
 
     Args:
@@ -176,7 +176,7 @@ class DurableGraph(Runnable[Any, Any]):
 
 
 @contextlib.asynccontextmanager
-async def settling_thread(checkpointer: BufferedCheckpointer, config: RunnableConfig) -> AsyncGenerator[None, None]:
+async def settling_thread(checkpointer: BufferedCheckpointer, config: RunnableConfig) -> AsyncGenerator[None]:
     """A graceful cancellation lets tools finish, but prevents the next step, which would save their results."""
     try:
         yield

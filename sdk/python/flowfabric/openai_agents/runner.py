@@ -186,7 +186,7 @@ class DurableResult:
                 self.start_stream()
 
     @contextlib.asynccontextmanager
-    async def _conversing(self) -> AsyncGenerator[None, None]:
+    async def _conversing(self) -> AsyncGenerator[None]:
         async with saving_calls_if_cancelled(self._run):
             with contextlib.closing(self._conversation), self._translating_errors():
                 yield

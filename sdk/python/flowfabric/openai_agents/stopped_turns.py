@@ -23,7 +23,7 @@ write_locks: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] 
 
 
 @contextlib.asynccontextmanager
-async def saving_calls_if_cancelled(run: AgentRun) -> AsyncGenerator[None, None]:
+async def saving_calls_if_cancelled(run: AgentRun) -> AsyncGenerator[None]:
     if run.session is None:
         yield
         return

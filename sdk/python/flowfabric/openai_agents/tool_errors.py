@@ -52,7 +52,7 @@ async def invoke_with_timeout(tool: FunctionTool, context: ToolContext[Any], arg
     call = asyncio.ensure_future(tool.on_invoke_tool(context, arguments))
     try:
         return await asyncio.wait_for(call, tool.timeout_seconds)
-    except asyncio.TimeoutError:
+    except TimeoutError:
         if not call.cancelled():  # the tool's own error
             raise
     error = ToolTimeoutError(tool_name=tool.name, timeout_seconds=tool.timeout_seconds)

@@ -46,7 +46,7 @@ class StepBackend(DurableOperationBackend[StepOptions]):
     has_event_handler: bool
     saves_deps: bool
 
-    def bind(self, operation: DurableOperation[Any, Any, Any]) -> "BoundStep":
+    def bind(self, operation: DurableOperation[Any, Any, Any]) -> BoundStep:
         return BoundStep(self, operation)
 
     def config_for_tool(

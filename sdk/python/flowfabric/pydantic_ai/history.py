@@ -45,7 +45,7 @@ class SaveHistory(AbstractCapability[Any]):
         self._messages: list[ModelMessage] = []
         self._results: dict[str, Sequence[ModelRequestPart]] = {}  # of the current round, by the call's ID
 
-    async def for_run(self, ctx: RunContext[Any]) -> "SaveHistory":
+    async def for_run(self, ctx: RunContext[Any]) -> SaveHistory:
         return SaveHistory(self._save)
 
     async def before_model_request(

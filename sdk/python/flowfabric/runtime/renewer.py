@@ -218,7 +218,7 @@ def watch_input() -> Callable[[float], bool]:
     return lambda seconds: not closed.wait(seconds)
 
 
-def exit_on_error(arguments: "threading.ExceptHookArgs") -> None:
+def exit_on_error(arguments: threading.ExceptHookArgs) -> None:
     """The worker then starts a new renewer."""
     threading.__excepthook__(arguments)
     os._exit(1)

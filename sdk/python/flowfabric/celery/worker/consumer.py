@@ -9,7 +9,7 @@ from .prefork import PoolProcess
 
 
 class Consumer(Worker):
-    def __enter__(self) -> "Consumer":
+    def __enter__(self) -> Consumer:
         """Claims nothing until `start_claiming`, because receivers of `worker_ready` run before the first task."""
         self._claimed_version = self._tasks.version
         super().__enter__()

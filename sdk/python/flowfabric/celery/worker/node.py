@@ -62,7 +62,7 @@ class Node:
         return context.run(call_with_variables, contextvars.copy_context(), function)
 
 
-def call_with_variables(variables: contextvars.Context, function: Callable[[], T]) -> T:
+def call_with_variables[T](variables: contextvars.Context, function: Callable[[], T]) -> T:
     tokens = [variable.set(value) for variable, value in variables.items()]
     try:
         return function()

@@ -79,12 +79,12 @@ class Branches:
         self._timer: asyncio.TimerHandle | None = None
         self._busy_since: float | None = None
 
-    def start(self, run: Callable[["Branches"], Coroutine[Any, Any, None]]) -> None:
+    def start(self, run: Callable[[Branches], Coroutine[Any, Any, None]]) -> None:
         with self._invocation.lock:
             self._invocation.driver = self
         contextvars.Context().run(self._create_root, run)
 
-    def _create_root(self, run: Callable[["Branches"], Coroutine[Any, Any, None]]) -> None:
+    def _create_root(self, run: Callable[[Branches], Coroutine[Any, Any, None]]) -> None:
         observer.set(self)
         self._outer_error = sys.exc_info()[1]
         self._root = self._loop.loop.create_task(run(self))
@@ -329,7 +329,7 @@ class Branches:
         if not self._is_starting or self._invocation.is_ended:  # `perform` requests the first check
             self._check_soon()
 
-    def _note_done(self, branch: "asyncio.Task[Any]") -> None:
+    def _note_done(self, branch: asyncio.Task[Any]) -> None:
         self._branches.discard(branch)
         if self._forgotten:
             self._forgotten.note_done(branch)
@@ -411,7 +411,7 @@ class Branches:
         self._busy_since = self._busy_since or now
         return max(0, self._busy_since + BUSY_S - now)
 
-    def _is_busy(self, branch: "asyncio.Task[Any]") -> bool:
+    def _is_busy(self, branch: asyncio.Task[Any]) -> bool:
         """Whether the branch awaits something outside the invocation, such as a socket or `asyncio.sleep`."""
         awaited = getattr(branch, "_fut_waiter", None)
         if awaited is None or awaited in self._waiting or awaited in self._branches:

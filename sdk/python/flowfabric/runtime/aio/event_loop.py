@@ -84,10 +84,10 @@ def observe_timeouts(schedule: Callable[..., asyncio.TimerHandle]) -> Callable[.
     return observed
 
 
-def observe_branches(loop: asyncio.AbstractEventLoop) -> Callable[..., "asyncio.Task[Any]"]:
+def observe_branches(loop: asyncio.AbstractEventLoop) -> Callable[..., asyncio.Task[Any]]:
     create_task = loop.create_task
 
-    def observed(coro: Any, **options: Any) -> "asyncio.Task[Any]":
+    def observed(coro: Any, **options: Any) -> asyncio.Task[Any]:
         owner, token = observer.get(), None
         if owner and running_step.get() is None:
             if (group := spawning_group(sys._getframe(1))) is not None:

@@ -16,7 +16,7 @@ MIN_PRUNED_CALLS = 64
 
 
 class ForgottenWork:
-    returned: "asyncio.Future[None] | None" = None  # exists once the function has returned; done when the work is
+    returned: asyncio.Future[None] | None = None  # exists once the function has returned; done when the work is
 
     def __init__(self, invocation: Invocation, lineage: Lineage) -> None:
         self._invocation = invocation
@@ -46,7 +46,7 @@ class ForgottenWork:
             self._looping.add(branch)
         names.add(name)
 
-    def note_done(self, branch: "asyncio.Task[Any]") -> None:
+    def note_done(self, branch: asyncio.Task[Any]) -> None:
         """The errors of background work that has nothing to do with the run are left to asyncio."""
         if has_unobserved_error(branch) and not self.is_loser(branch):
             members = members_of(cast(Any, branch)._exception)
@@ -123,6 +123,6 @@ def is_unstarted(coroutine: Coroutine[Any, Any, Any]) -> bool:
     return inspect.iscoroutine(coroutine) and inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED
 
 
-def has_unobserved_error(branch: "asyncio.Task[Any]") -> bool:
+def has_unobserved_error(branch: asyncio.Task[Any]) -> bool:
     """asyncio has no public way to ask this, because `exception()` marks the error as observed."""
     return bool(getattr(branch, "_log_traceback", False))

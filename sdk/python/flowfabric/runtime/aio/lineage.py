@@ -10,7 +10,7 @@ AS_COMPLETED = ("as_completed.", "_AsCompletedIterator.")  # it never removes it
 class Origin:
     has_lost_race = False
 
-    def __init__(self, branch: "asyncio.Task[Any]", parent: "Origin | None", timeouts: int) -> None:
+    def __init__(self, branch: asyncio.Task[Any], parent: Origin | None, timeouts: int) -> None:
         self.branch = branch
         self.parent = parent
         self.timeouts = timeouts  # how many the task function had received

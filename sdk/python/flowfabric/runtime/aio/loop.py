@@ -5,4 +5,4 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:  # many programs have no use for asyncio, which takes long to import
     import asyncio
 
-at_work: "set[asyncio.AbstractEventLoop]" = set()
+at_work: set[asyncio.AbstractEventLoop] = set()

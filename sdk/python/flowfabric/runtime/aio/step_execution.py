@@ -18,7 +18,7 @@ class StepExecution:
     delivered while a step runs.
     """
 
-    _finished: "asyncio.Future[None] | None" = None  # exists while `wait` is called
+    _finished: asyncio.Future[None] | None = None  # exists while `wait` is called
 
     def __init__(self, session: Session, loop: EventLoop, call: StepCall) -> None:
         self.operation = call.operation

@@ -86,7 +86,7 @@ def errors_of(group: Any) -> list[BaseException]:
     return errors
 
 
-def is_in_group_exit(branch: "asyncio.Task[Any]") -> bool:
+def is_in_group_exit(branch: asyncio.Task[Any]) -> bool:
     return any(is_group_frame(frame, "__aexit__") for frame in awaiting_frames(branch.get_coro()))
 
 

@@ -34,7 +34,7 @@ class Inbox:
         self._signals = kinds_by_name(signals, "signals")
         self._requests = kinds_by_name(requests, "requests")
 
-    def with_key(self, key: str) -> "Inbox":
+    def with_key(self, key: str) -> Inbox:
         self._key = key
         return self
 

@@ -48,7 +48,7 @@ class Source:
     def free(self) -> int:
         return self.slots.free() - self.reserved
 
-    def claim(self, lease_ms: int, is_idle: bool) -> "Claim":
+    def claim(self, lease_ms: int, is_idle: bool) -> Claim:
         count = min(self.free(), MAX_RUNS)
         self.reserved += count
         fields = {

@@ -52,7 +52,7 @@ class Dispatcher(BaseHost):
         leases: Leases,
         slots: Mapping[bool, Slots],
         grace_s: float,
-        loop: "asyncio.AbstractEventLoop | None",
+        loop: asyncio.AbstractEventLoop | None,
         process_options: ProcessOptions | None,
     ) -> None:
         """Without `process_options`, isolated tasks run like any others."""
@@ -90,7 +90,7 @@ class Dispatcher(BaseHost):
         """Once this process reaches a maximum, it starts no more runs, and calls `on_spent` with the reason."""
         self._recycling, self._on_spent = Recycling(options), on_spent
 
-    def processes(self) -> "Processes":
+    def processes(self) -> Processes:
         if self._processes is None:
             from ..isolation.processes import Processes  # most workers never need it
 

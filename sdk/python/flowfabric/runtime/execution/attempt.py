@@ -52,7 +52,7 @@ REPORT_MARGIN_S = 1.0  # a failure must reach the server before the run times ou
 class Attempt:
     """Sync and async task functions are both called inside `with attempt:`."""
 
-    _loop: "EventLoop"  # only for an async function
+    _loop: EventLoop  # only for an async function
     _observation: Observation | None = None
     _reported: BaseException | None = None  # one exception can fail every run of a batch
 
@@ -101,7 +101,7 @@ class Attempt:
             self._report_result(result)
         session.break_cycles()
 
-    def start_on(self, loop: "EventLoop") -> None:
+    def start_on(self, loop: EventLoop) -> None:
         self._loop = loop
         load_async_classes()  # so that the import does not block the loop
         loop.submit(self._start_async)
@@ -110,7 +110,7 @@ class Attempt:
         _, new_branches = load_async_classes()
         new_branches(self._session, self._loop).start(self._run_async)
 
-    async def _run_async(self, branches: "Branches") -> None:
+    async def _run_async(self, branches: Branches) -> None:
         session = self._session
         if not self._decode_input():
             return
@@ -328,7 +328,7 @@ class Attempt:
 
 
 @functools.cache
-def load_async_classes() -> tuple[type["AsyncTask"], type["Branches"]]:
+def load_async_classes() -> tuple[type[AsyncTask], type[Branches]]:
     """These import asyncio, which is slow. An import statement would also take time in every run."""
     from ...async_task import GuardedAsyncTask
     from ..aio.branches import Branches

@@ -45,7 +45,7 @@ class BaseHost:
         worker_id: str,
         running_steps: StepTracker,
         grace_s: float,
-        loop: "asyncio.AbstractEventLoop | None",
+        loop: asyncio.AbstractEventLoop | None,
     ) -> None:
         self.client = client
         self.keys = client.keys
@@ -139,7 +139,7 @@ class BaseHost:
                 return
             after = page["steps"][-1]["seq"]
 
-    def _event_loop(self) -> "EventLoop":
+    def _event_loop(self) -> EventLoop:
         if self._loop is None:
             from ..aio.event_loop import EventLoop  # imports asyncio, which is slow
 

@@ -34,7 +34,7 @@ class Threads:
         self._receivers: dict[Any, Operation] = {}  # by thread, the last operation that raised a cancellation request
 
     @staticmethod
-    def of(session: Session, main_thread: int) -> "Threads":
+    def of(session: Session, main_thread: int) -> Threads:
         """The driver is created on first use, because many tasks have no steps."""
         invocation = session.invocation
         driver = invocation.driver

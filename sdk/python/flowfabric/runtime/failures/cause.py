@@ -13,15 +13,13 @@ import math
 import sys
 import types
 from collections.abc import Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 from ..._codec.unsaved import Unsaved
 from ...errors import StepFailed, original_error
 from ...retries import NonRetryable
 from ..machine.history import Fields
 from .saved_paths import current_path
-
-T = TypeVar("T")
 
 log = logging.getLogger("flowfabric")
 
@@ -167,7 +165,7 @@ def class_path(kind: type) -> str:
     return f"{kind.__module__}.{kind.__qualname__}"
 
 
-def find_class(path: str, base: type[T]) -> type[T] | None:
+def find_class[T](path: str, base: type[T]) -> type[T] | None:
     path = current_path(path)
     module, _, name = path.rpartition(".")
     found = getattr(sys.modules.get(module), "__dict__", {}).get(name)
@@ -185,7 +183,7 @@ def allocate(kind: type[Exception]) -> Exception:
     return cause
 
 
-def subclasses(base: type[T]) -> Iterator[type[T]]:
+def subclasses[T](base: type[T]) -> Iterator[type[T]]:
     """The most recently defined class comes first, because it replaces an earlier one of the same name."""
     yield base
     for subclass in reversed(base.__subclasses__()):

@@ -25,7 +25,7 @@ log = logging.getLogger("flowfabric")
 class Reports:
     """The hooks for one run are called in order. A slow hook delays neither other runs nor any log record."""
 
-    def __init__(self, hooks: Hooks, pool: Pool, event_loop: Callable[[], "EventLoop"]) -> None:
+    def __init__(self, hooks: Hooks, pool: Pool, event_loop: Callable[[], EventLoop]) -> None:
         self._hooks = hooks
         self.start_report: Callable[..., None] = pool.run  # an inline test sets these two
         self.observer: Callable[[Fields, FailedAttempt], None] | None = None

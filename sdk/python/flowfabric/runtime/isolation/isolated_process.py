@@ -52,8 +52,8 @@ class Worker(Host, Protocol):
 
 
 class Owner(Protocol):
-    def note_idle(self, process: "IsolatedProcess") -> None: ...
-    def note_gone(self, process: "IsolatedProcess") -> None:
+    def note_idle(self, process: IsolatedProcess) -> None: ...
+    def note_gone(self, process: IsolatedProcess) -> None:
         """The process takes no more jobs. This may be called twice."""
 
 
@@ -362,7 +362,7 @@ def ignore(_result: Fields) -> None:
     pass
 
 
-def spawn(terms: Fields, connection: socket.socket) -> "subprocess.Popen[Any]":
+def spawn(terms: Fields, connection: socket.socket) -> subprocess.Popen[Any]:
     python = find_interpreter()
     if python is None:
         raise OSError(f"{sys.executable} is not a Python interpreter")

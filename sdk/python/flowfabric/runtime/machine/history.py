@@ -6,7 +6,7 @@ import heapq
 import json
 import threading
 from collections.abc import Iterable
-from typing import Any, TypeAlias
+from typing import Any
 
 from ..._codec.decimals import is_untyped, restore_decimals
 from ..._codec.decode import from_json
@@ -19,8 +19,8 @@ from ..._encryption.keyring import Keyring, key_id_of
 from ..._encryption.responses import decrypt_step
 from ...errors import DecryptionFailed
 
-StepId: TypeAlias = tuple[str, str]  # name and key
-Fields: TypeAlias = dict[str, Any]  # a JSON object of the protocol
+type StepId = tuple[str, str]  # name and key
+type Fields = dict[str, Any]  # a JSON object of the protocol
 
 STEP_OVERHEAD_BYTES = 400
 MIN_CACHED_BYTES = 32 << 10  # a claim includes a smaller history anyway

@@ -5,13 +5,11 @@ import json
 import zlib
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterator
-from typing import Any, Generic, TypeAlias, TypeVar
+from typing import Any
 
 from ..._codec.deep_json import loads
 
-T = TypeVar("T")
-
-FieldDigests: TypeAlias = dict[str, str]  # the digest of each value, by the digest of its path
+type FieldDigests = dict[str, str]  # the digest of each value, by the digest of its path
 
 MAX_DEPTH = 3
 MAX_FIELDS = 64
@@ -38,7 +36,7 @@ def checksum(text: str) -> str:
     return f"{zlib.crc32(text.encode()):08x}"
 
 
-class ReshapedInputs(Generic[T]):
+class ReshapedInputs[T]:
     """Earlier inputs, grouped by their paths so that a long list of one shape needs no search."""
 
     def __init__(self) -> None:

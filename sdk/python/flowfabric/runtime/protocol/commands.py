@@ -90,7 +90,7 @@ class Emit(Command):
         self.values.append(value)
         self.size += len(value)
 
-    def part(self, start: int, end: int) -> "Emit":
+    def part(self, start: int, end: int) -> Emit:
         fields = {**self.fields, "position": self.position + start}
         part = Emit(self.lease, self.on_result, fields, self.source)
         for value in self.values[start:end]:

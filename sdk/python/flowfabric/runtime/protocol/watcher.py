@@ -28,7 +28,7 @@ class Listing(NamedTuple):
     ready: set[StepId]
 
     @staticmethod
-    def of(run: Fields) -> "Listing":
+    def of(run: Fields) -> Listing:
         retrying, ready = ({(one["name"], one["key"]) for one in run.get(name, ())} for name in ("retrying", "ready"))
         return Listing(retrying, "throttled" in run, ready)
 
