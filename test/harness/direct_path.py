@@ -2,25 +2,30 @@
 """Prints a PATH on which Python and PostgreSQL's clients start quickly: direct_path.py FOLDER.
 
 The tests start these programs thousands of times. A wrapper, such as a pyenv shim or Debian's pg_wrapper, takes several
-times as long to start as the program itself. FOLDER becomes a virtualenv of this Python, with access to its pytest.
+times as long to start as the program itself. FOLDER becomes a virtualenv of this Python, with requirements.txt.
 """
 
-import importlib.util
+import fcntl
 import os
 import shutil
+import subprocess
 import sys
 import venv
 from pathlib import Path
 
+REQUIREMENTS = Path(__file__).with_name("requirements.txt")
+
 
 def create_virtualenv(folder: Path) -> None:
-    pytest = importlib.util.find_spec("pytest")
-    packages = Path(pytest.origin).parent.parent if pytest and pytest.origin else ""
-    link = folder / f"lib/python{sys.version_info.major}.{sys.version_info.minor}/site-packages/pytest.pth"
-    text = f"# {Path(sys.executable).resolve()}\n{packages}\n"
-    if not link.exists() or link.read_text() != text:
-        venv.create(folder, symlinks=True, clear=True)
-        link.write_text(text)
+    record, wanted = folder / "installed", f"{Path(sys.executable).resolve()}\n{REQUIREMENTS.read_text()}"
+    folder.mkdir(parents=True, exist_ok=True)
+    with folder.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not record.exists() or record.read_text() != wanted:
+            venv.create(folder, symlinks=True, clear=True, with_pip=True)
+            pip = [folder / "bin/pip", "install", "--quiet", "--disable-pip-version-check"]
+            subprocess.run([*pip, "-r", REQUIREMENTS], stdout=sys.stderr, check=True)
+            record.write_text(wanted)
 
 
 def postgres_folders() -> list[str]:

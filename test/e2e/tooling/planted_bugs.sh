@@ -5,7 +5,7 @@ command -v git >/dev/null || { echo 'skipped: no git'; exit 77; }
 
 mkdir -p source/tool source/test/mutants source/test/harness
 cp "$SOURCE_DIR/tool/mutants" "$SOURCE_DIR/tool/check-mutants" source/tool
-cp "$SOURCE_DIR/test/harness/direct_path.py" source/test/harness
+cp "$SOURCE_DIR/test/harness/direct_path.py" "$SOURCE_DIR/test/harness/requirements.txt" source/test/harness
 git init -q source
 echo /build >source/.gitignore
 echo right >source/rule.c
