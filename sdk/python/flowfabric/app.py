@@ -1,5 +1,7 @@
 """The app: a store, and the tasks that are defined for it."""
 
+from __future__ import annotations
+
 import contextlib
 import datetime
 import os

@@ -1,5 +1,7 @@
 """Finds the running task from code that has no reference to it."""
 
+from __future__ import annotations
+
 from typing import TYPE_CHECKING, cast
 
 from .context import running_task

@@ -1,5 +1,7 @@
 """The worker half of a task: its function, and the settings with which a worker runs it."""
 
+from __future__ import annotations
+
 from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
 

@@ -1,5 +1,7 @@
 """A worker's life: registering its tasks, starting, and stopping. The work itself happens in `runtime`."""
 
+from __future__ import annotations
+
 import contextlib
 import json
 import logging

@@ -5,8 +5,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any, TypedDict
 
 import pytest
-from flowfabric import App, BadValue, Task, TestApp
-from helpers import log_of, until
+from flowfabric import App, BadValue, RunFailed, Task, TestApp
+from helpers import DEADLINE_S, log_of, until
 
 
 @pytest.fixture(scope="module")
@@ -70,13 +70,26 @@ def test_a_batch_parameter_can_be_any_kind_of_list(annotation: Any) -> None:
     assert App("never-opened.db").task(batch=2)(write).call({"page": "/"}).input == '{"page":"/"}'
 
 
-def test_a_timeout_in_place_of_the_signal_type_logs_a_warning(app: TestApp, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_batch_task_can_use_type_aliases(app: TestApp) -> None:
+    type Item = Event
+    type Many[T] = list[T]
+
+    @app.task(batch=2)
+    def shout(task: Task, events: Many[Item]) -> Many[Item]:
+        return [Event(event.page.upper()) for event in events]
+
+    runs = shout.submit_many(shout.call(Event(page)) for page in "ab")
+    assert [run.result(timeout=DEADLINE_S) for run in runs] == [Event("A"), Event("B")]
+    assert app.client.request("GET", "/v1/tasks/shout")["input_schema"]["required"] == ["page"]
+
+
+def test_a_timeout_in_place_of_the_signal_type_fails_the_run(app: TestApp) -> None:
     @app.task
     def wait(task: Task) -> None:
         task.signal("paid", "1h")
 
-    wait.submit()
-    until(lambda: "Use timeout='1h'" in caplog.text)
+    with pytest.raises(RunFailed, match="pass timeout='1h'"):
+        wait.submit().result(timeout=DEADLINE_S)
 
 
 def test_an_option_passed_to_submit_points_to_options() -> None:

@@ -3,10 +3,14 @@
 import ast
 import gc
 import graphlib
+import inspect
 import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+
+import flowfabric
+import pytest
 
 import flowfabric
 from flowfabric.runtime.failures.failure import is_sdk_file
@@ -68,3 +72,12 @@ from flowfabric import *
 def test_the_traceback_filter_covers_exactly_the_package() -> None:
     assert all(is_sdk_file(str(path)) for path in (ROOT / "flowfabric").rglob("*.py"))
     assert not is_sdk_file(str(ROOT / "app.py"))
+
+
+@pytest.mark.parametrize("name", flowfabric.__all__)
+def test_public_signatures_can_be_inspected(name: str) -> None:
+    """`inspect.signature` evaluates annotations, which may name a class that is imported only for type checkers."""
+    exported = getattr(flowfabric, name)
+    members = [member for _, member in inspect.getmembers_static(exported)] if isinstance(exported, type) else []
+    for function in filter(inspect.isfunction, [exported, *members]):
+        inspect.signature(function)

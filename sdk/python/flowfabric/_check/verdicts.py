@@ -1,6 +1,5 @@
 """Decides what a finished replay says about the code."""
 
-
 from ..check_result import CheckResult, Verdict
 from ..errors import StepFailed
 from ..runtime.failures.failure import members_of

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from ..errors import BadValue
-from .decode import LISTS, from_foreign_json, from_json
+from .decode import LISTS, from_foreign_json, from_json, resolve_alias
 from .encode import Json
 from .signature import Signature, return_type
 from .values import encode_value, json_text
@@ -25,6 +25,7 @@ class BatchSignature(Signature):
     @functools.cached_property
     def item_type(self) -> Any:
         [(parameter, annotation)] = self.hints.items()
+        annotation = resolve_alias(annotation)
         if not accepts_list(annotation):
             problem = f"the batch task {self.name} receives a list, but {parameter} is annotated as one item"
             raise BadValue("batch", problem, f"annotate it as list[{annotation.__name__}]")
@@ -71,9 +72,11 @@ def accepts_list(annotation: Any) -> bool:
 
 
 def choices_of(annotation: Any) -> tuple[Any, ...]:
+    annotation = resolve_alias(annotation)
     return typing.get_args(annotation) if typing.get_origin(annotation) is typing.Union else (annotation,)
 
 
 def item_of(annotation: Any) -> Any:
+    annotation = resolve_alias(annotation)
     arguments = typing.get_args(annotation)
     return arguments[0] if arguments and typing.get_origin(annotation) in LISTS else Any

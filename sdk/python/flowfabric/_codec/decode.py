@@ -91,8 +91,8 @@ def from_json(value: Json, annotation: Any, where: str, sent: Any = UNKNOWN) -> 
                 return choice
         raise misfit(value, annotation, where)
     kind = origin or annotation
-    if type(kind).__name__ == "TypeAliasType":  # type Pair[T] = tuple[T, T]
-        return from_json(value, kind.__value__[arguments] if arguments else kind.__value__, where, sent)
+    if is_alias(kind):
+        return from_json(value, resolve_alias(annotation), where, sent)
     if value is None and is_null_empty.get():
         value = empty_json(kind, arguments)
     if kind in (None, types.NoneType):
@@ -118,6 +118,18 @@ def from_json(value: Json, annotation: Any, where: str, sent: Any = UNKNOWN) -> 
     elif isinstance(kind, type):
         return from_class(value, kind, where, arguments, sent)
     raise misfit(value, annotation, where)
+
+
+def is_alias(kind: Any) -> bool:
+    return type(kind).__name__ == "TypeAliasType"  # typing_extensions has a class of its own
+
+
+def resolve_alias(annotation: Any) -> Any:
+    """Returns `tuple[int, int]` for `Pair[int]` after `type Pair[T] = tuple[T, T]`, and other annotations unchanged."""
+    while is_alias(kind := typing.get_origin(annotation) or annotation):
+        arguments = typing.get_args(annotation)
+        annotation = kind.__value__[arguments] if arguments else kind.__value__
+    return annotation
 
 
 @contextlib.contextmanager

@@ -9,7 +9,7 @@ import typing
 import uuid
 from typing import Any
 
-from .decode import LISTS, MAPPINGS, TEXTS
+from .decode import LISTS, MAPPINGS, TEXTS, is_alias, resolve_alias
 from .encode import to_json
 from .models import is_model
 
@@ -49,6 +49,8 @@ def schema_of(annotation: Any, outer: tuple[Any, ...] = ()) -> dict[str, Any]:
 def describe(annotation: Any, outer: tuple[Any, ...]) -> dict[str, Any]:
     origin, arguments = typing.get_origin(annotation), typing.get_args(annotation)
     kind = origin or annotation
+    if is_alias(kind):
+        return schema_of(resolve_alias(annotation), (*outer, annotation))
     if isinstance(annotation, typing.NewType):
         return schema_of(annotation.__supertype__, outer)
     if origin is typing.Annotated:

@@ -81,12 +81,12 @@ async def replace_stopped_calls(run: AgentRun, items: list[Any], **options: Any)
         stored = identify_items(stored_items, run.earlier_calls)
         identities = identify_items([*stored_items, *items], Counter())[len(stored_items) :]
         calls = {identity: item for identity, item in zip(identities, items, strict=True) if identity}
-        if calls.keys().isdisjoint(stored):
+        if set(stored).isdisjoint(calls):
             return False
         while stored and stored[-1] in calls:
             await run.session.pop_item(**options)
             stored.pop()
-        if not calls.keys().isdisjoint(stored):  # a later turn follows, and a session can remove only its last item
+        if not set(stored).isdisjoint(calls):  # a later turn follows, and a session can remove only its last item
             missing = [item for identity, item in calls.items() if identity not in stored]
             items = [{name: value for name, value in item.items() if name != "id"} for item in missing]
         if items:
