@@ -9,18 +9,12 @@ import pytest
 from flowfabric import BadValue, StepFailed
 from flowfabric._codec.omissions import mark_listed_omissions
 from flowfabric._codec.unsaved import UnsavedOfChild, load_partly
-from pydantic import BaseModel, Field
 
 
 @dataclasses.dataclass(frozen=True)
 class Score:
     id: int
     ratio: float | None = None
-
-
-class Model(BaseModel):
-    id: int
-    share: float = Field(0, alias="ratio")
 
 
 def load(value: Any, annotation: Any, *paths: list[Any]) -> Any:
@@ -32,8 +26,6 @@ def load(value: Any, annotation: Any, *paths: list[Any]) -> Any:
     ("value", "annotation", "path", "expected"),
     [
         ({"id": 7}, Score, ["ratio"], Score(7)),
-        ([{"id": 7}], list[Model], [None, "ratio"], [Model(id=7, ratio=0)]),
-        ({"id": 7}, Model, ["unknown"], Model(id=7, ratio=0)),
         ({"id": 7}, dict[str, float], ["ratio"], {"id": 7}),
         ([7, None], Any, [1], [7, None]),
         (None, float | None, [], None),
@@ -42,6 +34,17 @@ def load(value: Any, annotation: Any, *paths: list[Any]) -> Any:
 )
 def test_the_result_is_read_as_it_is_stored(value: Any, annotation: Any, path: list[Any], expected: Any) -> None:
     assert load(value, annotation, path) == expected
+
+
+def test_a_model_is_read_as_it_is_stored() -> None:
+    pydantic = pytest.importorskip("pydantic")
+
+    class Model(pydantic.BaseModel):
+        id: int
+        share: float = pydantic.Field(0, alias="ratio")
+
+    assert load([{"id": 7}], list[Model], [None, "ratio"]) == [Model(id=7, ratio=0)]
+    assert load({"id": 7}, Model, ["unknown"]) == Model(id=7, ratio=0)
 
 
 def test_a_required_part_has_no_substitute() -> None:
