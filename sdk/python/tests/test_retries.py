@@ -241,6 +241,8 @@ def test_a_bad_option_is_rejected_where_it_is_written(call: Callable[[App], obje
 
 
 def test_options_at_their_limits_are_accepted(app: TestApp) -> None:
+    for name in "abcd":
+        app.limit(name, running=1)
     NonRetryable("no", details="x" * 65_534)
     options: dict[str, Any] = {"backoff": ["1s"] * 100, "limits": list("abcd"), "batch": 1000, "batch_wait": "1d"}
     run = app.task(name="extreme", **options)(lambda task, items: None).submit(1)
