@@ -39,8 +39,6 @@ jobs:
         os: [ubuntu-24.04, windows-2022, macos-15, macos-15-intel]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 60
-    env:
-      PYTHONIOENCODING: utf-8
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
@@ -68,7 +66,6 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 90
     env:
-      PYTHONIOENCODING: utf-8
       FF_PROGRAMS: build/cross-${{ matrix.target }}
     steps:
       - run: git config --global core.autocrlf false

@@ -1,3 +1,4 @@
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -12,9 +13,10 @@ def mount_in_root(folder: Path, options: str) -> None:
 
 @pytest.fixture(scope="session")
 def environment() -> dict[str, str]:
-    """Adds Node and Go to the root, because those of Debian 12 are too old."""
+    """Adds Python, Node and Go to the root, because those of Debian 12 are too old."""
     mount_system_folders(ROOT)
     folders = [Path(program(name)).parent for name in ("node", "go")]
+    folders.append(Path(sys.base_prefix).resolve() / "bin")
     for folder in folders:
         mount_in_root(folder.parent, "ro")
     go_cache = run(SOURCE / "tool/cache-path", "go-without-cgo")

@@ -26,7 +26,7 @@ mkdir -p "$DEBIAN_ROOT/etc/dpkg/dpkg.cfg.d"
 echo force-unsafe-io >"$DEBIAN_ROOT/etc/dpkg/dpkg.cfg.d/quick"
 # shellcheck disable=SC2016 # apt's own variable
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' 'Label: Debian' | head -n 1)
-unshare --mount debootstrap --variant=minbase --include=python3-venv,git bookworm "$DEBIAN_ROOT" "$mirror" \
+unshare --mount debootstrap --variant=minbase --include=git bookworm "$DEBIAN_ROOT" "$mirror" \
   >"$work/log" 2>&1 || { tail -n 20 "$work/log" >&2; exit 1; }
 cp -R "$FF_DIST/." "$DEBIAN_ROOT/release"
 cp -R "$SOURCE_DIR/sdk/go" "$work/go"
