@@ -11,8 +11,6 @@ from pathlib import Path
 
 import flowfabric
 import pytest
-
-import flowfabric
 from flowfabric.runtime.failures.failure import is_sdk_file
 
 ROOT = Path(flowfabric.__file__).parents[1]
