@@ -3,7 +3,7 @@
 from .._util.extras import require_package
 
 require_package("langchain", at_least="1.3", tested="1.7", extra="langchain")
-require_package("langgraph", at_least="1.2", tested="1.3", extra="langchain")
+require_package("langgraph", at_least="1.2.4", tested="1.3", extra="langchain")
 
 from .._agents.steps import StepOptions  # noqa: E402
 from .._agents.stopped_questions import stopped_questions  # noqa: E402
