@@ -1,7 +1,6 @@
 """Async tasks: branches run concurrently, and nothing is lost when the run is suspended."""
 
 import asyncio
-import sys
 import time
 
 import pytest
@@ -263,7 +262,6 @@ async def grouped(task: AsyncTask, fails: bool) -> None:
         group.create_task(task.options(retries=0).step("pay", declines) if fails else task.signal("never"))
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="has no TaskGroup")
 def test_a_task_group_hides_nothing(flowfabric_app: TestApp) -> None:
     failing, asked = grouped.submit(True), grouped.submit(False)
     flowfabric_app.advance(0.1)

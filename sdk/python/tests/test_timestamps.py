@@ -1,11 +1,11 @@
-"""RFC 3339 times as other languages write them. Python 3.10 parses fewer of them than later versions."""
+"""RFC 3339 times as other languages write them."""
 
 import datetime
 
 import pytest
 from flowfabric import Task, TestApp
 
-UTC = datetime.timezone.utc
+UTC = datetime.UTC
 
 
 @pytest.mark.parametrize(

@@ -70,7 +70,6 @@ MAPPINGS: dict[Any, Any] = {
     collections.defaultdict: collections.defaultdict,
 }
 EMPTY = (list, set, dict, int, float, str, collections.Counter, decimal.Decimal)  # what a defaultdict can make
-UNIONS = (typing.Union, types.UnionType)
 EXACT = 2**53  # a float holds every whole number up to this
 
 
@@ -84,7 +83,7 @@ def from_json(value: Json, annotation: Any, where: str, sent: Any = UNKNOWN) -> 
         return value
     if origin is typing.Annotated or mark_of(annotation):
         return from_json(value, arguments[0], where, sent)
-    if origin in UNIONS:
+    if origin is typing.Union:
         return from_union(value, arguments, where, sent)
     if origin is typing.Literal:
         for choice in arguments:
@@ -92,8 +91,8 @@ def from_json(value: Json, annotation: Any, where: str, sent: Any = UNKNOWN) -> 
                 return choice
         raise misfit(value, annotation, where)
     kind = origin or annotation
-    if type(kind).__name__ == "TypeAliasType":  # type Pair[T] = tuple[T, T]
-        return from_json(value, kind.__value__[arguments] if arguments else kind.__value__, where, sent)
+    if is_alias(kind):
+        return from_json(value, resolve_alias(annotation), where, sent)
     if value is None and is_null_empty.get():
         value = empty_json(kind, arguments)
     if kind in (None, types.NoneType):
@@ -119,6 +118,18 @@ def from_json(value: Json, annotation: Any, where: str, sent: Any = UNKNOWN) -> 
     elif isinstance(kind, type):
         return from_class(value, kind, where, arguments, sent)
     raise misfit(value, annotation, where)
+
+
+def is_alias(kind: Any) -> bool:
+    return type(kind).__name__ == "TypeAliasType"  # typing_extensions has a class of its own
+
+
+def resolve_alias(annotation: Any) -> Any:
+    """Returns `tuple[int, int]` for `Pair[int]` after `type Pair[T] = tuple[T, T]`, and other annotations unchanged."""
+    while is_alias(kind := typing.get_origin(annotation) or annotation):
+        arguments = typing.get_args(annotation)
+        annotation = kind.__value__[arguments] if arguments else kind.__value__
+    return annotation
 
 
 @contextlib.contextmanager
@@ -252,7 +263,7 @@ def from_key(text: str, annotation: Any, where: str, sent: Any) -> Any:
         if not text.removeprefix("-").isdecimal():
             raise
         return from_json(int(text), annotation, where)
-    if type(sent) is int and typing.get_origin(annotation) in UNIONS:
+    if type(sent) is int and typing.get_origin(annotation) is typing.Union:
         raise WouldChange(where, f"the key {sent} would be read back as {key!r}", "use keys of one type")
     return key
 
@@ -293,9 +304,9 @@ def from_class(value: Json, kind: type, where: str, arguments: tuple[Any, ...], 
 def has_dropped_fields(value: Json, read: Any) -> bool:
     """Whether a pydantic model in `read` has ignored a part of its JSON."""
     if isinstance(value, list) and isinstance(read, list | tuple):
-        return any(map(has_dropped_fields, value, read))
+        return any(map(has_dropped_fields, value, read, strict=False))
     if isinstance(value, dict) and isinstance(read, dict):
-        return any(map(has_dropped_fields, value.values(), read.values()))
+        return any(map(has_dropped_fields, value.values(), read.values(), strict=False))
     given = getattr(read, "model_fields_set", None)
     if not isinstance(value, dict) or given is None:
         return False

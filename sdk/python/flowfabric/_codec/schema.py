@@ -9,7 +9,7 @@ import typing
 import uuid
 from typing import Any
 
-from .decode import LISTS, MAPPINGS, TEXTS, UNIONS
+from .decode import LISTS, MAPPINGS, TEXTS, is_alias, resolve_alias
 from .encode import to_json
 from .models import is_model
 
@@ -49,11 +49,13 @@ def schema_of(annotation: Any, outer: tuple[Any, ...] = ()) -> dict[str, Any]:
 def describe(annotation: Any, outer: tuple[Any, ...]) -> dict[str, Any]:
     origin, arguments = typing.get_origin(annotation), typing.get_args(annotation)
     kind = origin or annotation
+    if is_alias(kind):
+        return schema_of(resolve_alias(annotation), (*outer, annotation))
     if isinstance(annotation, typing.NewType):
         return schema_of(annotation.__supertype__, outer)
     if origin is typing.Annotated:
         return schema_of(arguments[0], outer)
-    if origin in UNIONS:
+    if origin is typing.Union:
         return {"anyOf": [schema_of(choice, outer) for choice in arguments]}
     if origin is typing.Literal:
         return {"enum": to_json(arguments, "")}

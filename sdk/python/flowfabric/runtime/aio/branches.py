@@ -37,7 +37,6 @@ from .task_groups import (
     CancelAskedInGroup,
     TaskGroups,
     awaiting_frames,
-    is_cancelling,
     is_in_group_exit,
     shield_from_anyio,
 )
@@ -80,12 +79,12 @@ class Branches:
         self._timer: asyncio.TimerHandle | None = None
         self._busy_since: float | None = None
 
-    def start(self, run: Callable[["Branches"], Coroutine[Any, Any, None]]) -> None:
+    def start(self, run: Callable[[Branches], Coroutine[Any, Any, None]]) -> None:
         with self._invocation.lock:
             self._invocation.driver = self
         contextvars.Context().run(self._create_root, run)
 
-    def _create_root(self, run: Callable[["Branches"], Coroutine[Any, Any, None]]) -> None:
+    def _create_root(self, run: Callable[[Branches], Coroutine[Any, Any, None]]) -> None:
         observer.set(self)
         self._outer_error = sys.exc_info()[1]
         self._root = self._loop.loop.create_task(run(self))
@@ -263,7 +262,7 @@ class Branches:
         branch: Any = operation.branch
         if branch not in self._spared or operation.is_cleanup:
             return
-        if not is_cancelling(branch):  # it has left the `async with` block of the group
+        if not branch.cancelling():  # it has left the `async with` block of the group
             del self._spared[branch]
         elif not (self._spared[branch] or operation.has_cancel_record):
             del self._spared[branch]
@@ -278,7 +277,7 @@ class Branches:
         idle = [branch for branch in self._spared if branch.done() or not self._is_busy(branch)]
         for branch in idle:
             del self._spared[branch]
-        return any([is_cancelling(branch) and not is_in_group_exit(branch) and branch.cancel() for branch in idle])
+        return any([branch.cancelling() and not is_in_group_exit(branch) and branch.cancel() for branch in idle])
 
     def note_signal(self, wait: Operation | None) -> None:
         branch = asyncio.current_task()
@@ -330,7 +329,7 @@ class Branches:
         if not self._is_starting or self._invocation.is_ended:  # `perform` requests the first check
             self._check_soon()
 
-    def _note_done(self, branch: "asyncio.Task[Any]") -> None:
+    def _note_done(self, branch: asyncio.Task[Any]) -> None:
         self._branches.discard(branch)
         if self._forgotten:
             self._forgotten.note_done(branch)
@@ -412,7 +411,7 @@ class Branches:
         self._busy_since = self._busy_since or now
         return max(0, self._busy_since + BUSY_S - now)
 
-    def _is_busy(self, branch: "asyncio.Task[Any]") -> bool:
+    def _is_busy(self, branch: asyncio.Task[Any]) -> bool:
         """Whether the branch awaits something outside the invocation, such as a socket or `asyncio.sleep`."""
         awaited = getattr(branch, "_fut_waiter", None)
         if awaited is None or awaited in self._waiting or awaited in self._branches:
@@ -498,7 +497,7 @@ class Branches:
         """asyncio turns the cancellation by its timer into this error, which another attempt would raise again."""
         saved = self._timeouts and self._timeouts.last_fired
         for member in members_of(problem) if saved else ():
-            is_timeout = isinstance(member, TimeoutError | asyncio.TimeoutError)
+            is_timeout = isinstance(member, TimeoutError)
             if saved and is_timeout and isinstance(member.__cause__ or member.__context__, asyncio.CancelledError):
                 mark_as_timeout_of(member, saved)
                 blame_saved_result(member, saved)  # so that a manual retry waits again
