@@ -14,8 +14,6 @@
 //! Each method of the trait calls `POST /v1/ops/{operation}`. Use [`Engine::call`] for operations that the trait does
 //! not cover. All errors are of type [`EngineError`](ff_core::EngineError).
 
-#![allow(clippy::result_large_err)] // the trait's own error type
-
 mod address;
 mod args;
 mod backend;
