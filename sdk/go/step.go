@@ -159,6 +159,10 @@ func ContinueAsNew(ctx context.Context, input any) error {
 	cmd := &command{Type: "continue_as_new", runFields: runFields{Definition: inv.task.hash}, input: data}
 	cmd.limitBy = inv.task.options.LimitBy
 	inv.completeAfterForgottenWork(false, func() { inv.endSuccessfully(OutcomeContinued, cmd) })
-	inv.park() // The branch is resumed only to exit.
-	return ErrInterrupted
+	if inv.outcome == "" {
+		inv.park() // The branch is resumed only to exit.
+	} else {
+		inv.mu.Unlock() // Nothing would resume the branch, because it was executing when the invocation ended.
+	}
+	return inv.enter(caller)
 }

@@ -92,6 +92,19 @@ func TestDeferredCodeOutsideStepsRunsAtEverySuspension(t *testing.T) {
 	equal(t, j.String(), "true context canceled, unlock, false <nil>")
 }
 
+func TestContinueAsNewRunsDeferredFunctions(t *testing.T) {
+	var j journal
+	poll := ff.NewJob("poll", nil, func(ctx context.Context, isLast bool) error {
+		if isLast {
+			return nil
+		}
+		defer func() { j.add("unwinding ", ff.Unwinding(ctx)) }()
+		return ff.ContinueAsNew(ctx, true)
+	})
+	must(poll.Run(t.Context(), flowfabrictest.New(t, poll).Client, false, nil))
+	j.await(t, "unwinding true")
+}
+
 func TestSuspendedRunsHoldNoGoroutineOrMemory(t *testing.T) {
 	const count = 100
 	var freed atomic.Int64
