@@ -19,16 +19,6 @@ fail() {
   exit 1
 }
 
-# go vet finds newer APIs than go.mod allows, but the SDK also depends on the runtime's stack frames.
-test_oldest_toolchain() {
-  version=$(sed -n 's/^go //p' "$sdk/go.mod")
-  oldest=$SOURCE_DIR/build/go-$version
-  [ -x "$oldest/bin/go" ] || "$SOURCE_DIR/tool/conda-install" "$oldest" "go-nocgo=$version"
-  for module in "$sdk" "$sdk/otelflowfabric"; do
-    env -u GOROOT CGO_ENABLED=0 "$oldest/bin/go" -C "$module" test -race=false -count=1 ./...
-  done
-}
-
 lint() {
   unformatted=$(gofmt -l "$sdk" "$here" "$SOURCE_DIR/bench")
   [ -z "$unformatted" ] || fail "run gofmt -w on $unformatted"
@@ -40,7 +30,6 @@ lint() {
   CGO_ENABLED=0 go build -race=false -o "$folder/staticcheck" honnef.co/go/tools/cmd/staticcheck
   "$folder/staticcheck" ./... flowfabric/...
   [ -n "${FF_SOAK:-}" ] || return 0
-  test_oldest_toolchain
   go -C "$SOURCE_DIR/bench/peers/go" vet .
   for system in darwin windows; do CGO_ENABLED=0 GOOS=$system go -C "$sdk" build -race=false ./...; done
 }

@@ -1,6 +1,6 @@
 module peers
 
-go 1.26.0
+go 1.27
 
 require (
 	flowfabric v0.0.0

@@ -1,11 +1,13 @@
 module flowfabric/otelflowfabric
 
-go 1.24
+go 1.27
 
 require (
 	flowfabric v0.0.0
-	go.opentelemetry.io/otel v1.38.0
-	go.opentelemetry.io/otel/trace v1.38.0
+	go.opentelemetry.io/otel v1.48.0
+	go.opentelemetry.io/otel/trace v1.48.0
 )
+
+require github.com/cespare/xxhash/v2 v2.3.0 // indirect
 
 replace flowfabric => ../
