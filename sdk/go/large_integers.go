@@ -39,7 +39,7 @@ func unmarshalExactly(data []byte, target any) error {
 
 // convertNumbers replaces each json.Number that the decoder has put into an interface.
 func convertNumbers(v reflect.Value) {
-	if !v.IsValid() || reflect.PointerTo(v.Type()).Implements(reflect.TypeFor[json.Unmarshaler]()) {
+	if !v.IsValid() || hasOwnDecoding(v.Type()) {
 		return
 	}
 	switch v.Kind() {

@@ -15,7 +15,7 @@ var protobufBookkeeping = []string{"state", "sizeCache", "unknownFields"}
 
 // describeLostData returns why data, the JSON of value, would be read as another value. It returns "" if it wouldn't.
 func describeLostData(data json.RawMessage, value any) string {
-	if !bytes.Contains(data, []byte("{}")) && !bytes.Contains(data, []byte(`\ufffd`)) {
+	if !bytes.Contains(data, []byte("{}")) && !bytes.Contains(data, []byte(string(utf8.RuneError))) {
 		return ""
 	}
 	return findLostData(reflect.ValueOf(value), false)

@@ -3,6 +3,8 @@ package flowfabric_test
 import (
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"strings"
 	"sync"
 	"testing"
@@ -93,4 +95,68 @@ func TestLargeIntegersInInterfacesAreExact(t *testing.T) {
 	run := must(forward.Submit(t.Context(), env.Client, want, nil))
 	env.Advance(day)
 	equal(t, must(run.Result(t.Context())), want)
+}
+
+// streamedPrice has only the methods of encoding/json/v2, which encoding/json also calls.
+type streamedPrice struct{ cents int }
+
+func (p streamedPrice) MarshalJSONTo(encoder *jsontext.Encoder) error {
+	return jsonv2.MarshalEncode(encoder, map[string]int{"cents": p.cents})
+}
+
+func (p *streamedPrice) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
+	var fields map[string]int
+	err := jsonv2.UnmarshalDecode(decoder, &fields)
+	p.cents = fields["cents"]
+	return err
+}
+
+type appendedCode struct{ text string }
+
+func (c appendedCode) AppendText(to []byte) ([]byte, error) { return append(to, c.text...), nil }
+
+func (c *appendedCode) UnmarshalText(text []byte) error {
+	c.text = string(text)
+	return nil
+}
+
+type invoice struct {
+	Total  streamedPrice
+	Code   appendedCode
+	Notes  struct{}
+	Buyer  struct{ Name string } `json:",embed"`
+	Extras struct {
+		Others map[string]int `json:",embed"`
+	}
+}
+
+func sampleInvoice() invoice {
+	sample := invoice{Total: streamedPrice{4200}, Code: appendedCode{"EUR"}}
+	sample.Buyer.Name, sample.Extras.Others = "Ann", map[string]int{"tip": 3}
+	return sample
+}
+
+func TestResultKeepsItsOwnEncodingAndEmbeddedFields(t *testing.T) {
+	type withCallback struct {
+		Invoice invoice
+		Refresh func()
+	}
+	want := sampleInvoice()
+	_, run := start(t, nil, func(ctx context.Context) error {
+		equal(t, must(ff.Step(ctx, "whole", func(context.Context) (invoice, error) { return want, nil })), want)
+		partial := must(ff.Step(ctx, "partial", func(context.Context) (withCallback, error) {
+			return withCallback{want, func() {}}, nil
+		}))
+		equal(t, partial.Invoice, want)
+		return nil
+	})
+	reaches(t, run, ff.StatusCompleted)
+}
+
+func TestOwnEncodingAndEmbeddedFieldsAreKnownToAnOlderWorker(t *testing.T) {
+	accept := func(context.Context, invoice) error { return nil }
+	old, current := ff.NewJob("bill", nil, accept), ff.NewJob("bill", &ff.TaskOptions{Version: "2"}, accept)
+	env, log := newLoggedEnv(t, old)
+	must(current.Run(t.Context(), env.Client, sampleInvoice(), nil))
+	equal(t, log.String(), "")
 }

@@ -3,7 +3,6 @@ package flowfabric
 // This file warns about protobuf messages with a oneof field, which encoding/json can write but not read.
 
 import (
-	"encoding/json"
 	"reflect"
 	"sync"
 )
@@ -25,7 +24,7 @@ func findNewOneof(t reflect.Type) string {
 
 // findOneof returns the name of the first oneof field that encoding/json would visit, or an empty string.
 func findOneof(t reflect.Type, seen map[reflect.Type]bool) string {
-	if seen[t] || reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
+	if seen[t] || hasOwnDecoding(t) {
 		return ""
 	}
 	seen[t] = true

@@ -3,7 +3,6 @@ package flowfabric
 import (
 	"cmp"
 	"encoding"
-	"encoding/json"
 	"reflect"
 	"slices"
 	"strings"
@@ -23,7 +22,7 @@ func (b *schemaBuilder) describe(t reflect.Type, outer []reflect.Type) map[strin
 	b.nodes++
 	inner := append(slices.Clip(outer), t)
 	switch kind := t.Kind(); {
-	case slices.Contains(outer, t) || reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()):
+	case slices.Contains(outer, t) || hasOwnDecoding(t):
 	case kind == reflect.String || reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]()),
 		kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
 		return map[string]any{"type": "string"}
@@ -40,25 +39,29 @@ func (b *schemaBuilder) describe(t reflect.Type, outer []reflect.Type) map[strin
 	case kind == reflect.Map:
 		return map[string]any{"type": "object", "additionalProperties": b.describe(t.Elem(), inner)}
 	case kind == reflect.Struct:
-		return map[string]any{"type": "object", "properties": b.properties(t, inner)}
+		return b.describeStruct(t, inner)
 	}
 	return map[string]any{}
 }
 
-func (b *schemaBuilder) properties(t reflect.Type, outer []reflect.Type) map[string]any {
+func (b *schemaBuilder) describeStruct(t reflect.Type, outer []reflect.Type) map[string]any {
 	properties := map[string]any{}
 	for i := 0; i < t.NumField() && b.nodes < maxSchemaNodes; i++ {
 		field := t.Field(i)
-		name, flags, _ := strings.Cut(field.Tag.Get("json"), ",")
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		if field.Tag.Get("json") == "-" || !(field.IsExported() || field.Anonymous) {
 			continue
 		}
 		schema := b.describe(field.Type, outer)
-		if slices.Contains(strings.Split(flags, ","), "string") {
+		if hasJSONOption(field, "string") {
 			schema = map[string]any{"type": "string"}
 		}
 		promoted, isStruct := schema["properties"].(map[string]any)
-		if !field.Anonymous || name != "" || !isStruct {
+		hasEmbedOption := name == "" && hasJSONOption(field, "embed")
+		if hasEmbedOption && !isStruct { // An embedded map accepts every field.
+			return map[string]any{"type": "object"}
+		}
+		if !(field.Anonymous || hasEmbedOption) || name != "" || !isStruct {
 			properties[cmp.Or(name, field.Name)] = schema
 			continue
 		}
@@ -68,5 +71,5 @@ func (b *schemaBuilder) properties(t reflect.Type, outer []reflect.Type) map[str
 			}
 		}
 	}
-	return properties
+	return map[string]any{"type": "object", "properties": properties}
 }

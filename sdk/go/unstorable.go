@@ -5,12 +5,10 @@ package flowfabric
 import (
 	"bytes"
 	"cmp"
-	"encoding"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"reflect"
-	"slices"
 	"strings"
 )
 
@@ -125,16 +123,19 @@ func (s *salvager) salvageFields(v reflect.Value, path string) map[string]any {
 	fields := map[string]any{}
 	for i := range v.NumField() {
 		field := v.Type().Field(i)
-		name, flags, _ := strings.Cut(field.Tag.Get("json"), ",")
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		isEmbedded := field.Anonymous && reflect.Indirect(v.Field(i)).Kind() == reflect.Struct && !hasOwnEncoding(field.Type)
 		if field.Tag.Get("json") == "-" || !(field.IsExported() || isEmbedded) {
 			continue
 		}
 		value := s.salvage(v.Field(i), path+"."+field.Name)
-		if data, ok := value.(json.RawMessage); ok && slices.Contains(strings.Split(flags, ","), "string") {
+		hasEmbedOption := name == "" && hasJSONOption(field, "embed")
+		if data, ok := value.(json.RawMessage); ok && hasEmbedOption {
+			value = splitObject(data)
+		} else if ok && hasJSONOption(field, "string") {
 			value = string(data)
 		}
-		if promoted, ok := value.(map[string]any); ok && isEmbedded && name == "" {
+		if promoted, ok := value.(map[string]any); ok && (hasEmbedOption || isEmbedded && name == "") {
 			for name, value := range promoted {
 				if fields[name] == nil {
 					fields[name] = value
@@ -147,14 +148,18 @@ func (s *salvager) salvageFields(v reflect.Value, path string) map[string]any {
 	return fields
 }
 
+func splitObject(data json.RawMessage) map[string]any {
+	var encoded map[string]json.RawMessage
+	_ = json.Unmarshal(data, &encoded) // encoding/json can embed only an object.
+	fields := map[string]any{}
+	for name, value := range encoded {
+		fields[name] = value
+	}
+	return fields
+}
+
 func (s *salvager) noteLoss(path string) {
 	if len(s.lost) < maxReportedPaths {
 		s.lost = append(s.lost, path)
 	}
-}
-
-func hasOwnEncoding(t reflect.Type) bool {
-	return reflect.PointerTo(t).Implements(reflect.TypeFor[json.Marshaler]()) ||
-		reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextMarshaler]()) ||
-		(t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8)
 }
