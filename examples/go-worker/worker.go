@@ -36,16 +36,13 @@ var client = http.Client{Timeout: time.Minute}
 func (w *Worker) post(route string, request object, response any) {
 	body, err := json.Marshal(request)
 	must(err)
-	for backoff := 10 * time.Millisecond; ; {
+	for backoff := 10 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
 		delay, err := w.postOnce(route, body, response)
 		if err == nil {
 			return
 		}
 		log.Printf("retrying %s: %v", route, err)
 		time.Sleep(delay + backoff)
-		if backoff < time.Second {
-			backoff *= 2
-		}
 	}
 }
 

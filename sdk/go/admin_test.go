@@ -15,7 +15,7 @@ func TestAdministration(t *testing.T) {
 	now := time.Date(2032, time.January, 1, 0, 0, 0, 0, time.UTC).Local()
 	client, ctx := flowfabrictest.NewWithConfig(t, flowfabrictest.Config{Now: now, Worker: workerFor(send)}).Client, t.Context()
 	for _, target := range []ff.Target{{Queue: "mail"}, {Task: "send"}} {
-		run := must(send.Submit(ctx, client, none{}, &ff.SubmitOptions{RunOptions: ff.RunOptions{StartAt: now.Add(day)}}))
+		run := must(send.Submit(ctx, client, none{}, &ff.SubmitOptions{StartAt: now.Add(day)}))
 		check(client.Pause(ctx, target))
 		check(run.StartNow(ctx))
 		equal(t, must(client.IsPaused(ctx, target)), true)
@@ -47,7 +47,7 @@ func TestPauseAWorkersQueueBeforeItsFirstRun(t *testing.T) {
 	check(env.Client.Resume(ctx, ff.Target{Queue: "globex"}))
 	check(env.Client.Pause(ctx, ff.Target{Queue: "acme"}))
 	matches(t, env.Client.Pause(ctx, ff.Target{Queue: "acne"}), nil, `the queue "acne"`)
-	run := must(send.Submit(ctx, env.Client, none{}, &ff.SubmitOptions{RunOptions: ff.RunOptions{Queue: "acme"}}))
+	run := must(send.Submit(ctx, env.Client, none{}, &ff.SubmitOptions{Queue: "acme"}))
 	env.Advance(0)
 	equal(t, must(run.Describe(ctx)).Status, "paused")
 	check(env.Client.Resume(ctx, ff.Target{Queue: "acme"}))

@@ -72,7 +72,7 @@ func (a *attempt) prepare(ctx context.Context) bool {
 	if function.isUndo && !a.declareUndo() {
 		return false
 	}
-	if len(function.limits) > 0 && !a.ask(&command{Type: "acquire", runFields: runFields{Limits: function.limits}}).Acquired {
+	if len(function.limits) > 0 && !a.ask(&command{Type: "acquire", Limits: function.limits}).Acquired {
 		return false
 	}
 	if inv.worker.stragglers.count.Load() > 0 {

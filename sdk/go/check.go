@@ -67,7 +67,7 @@ func (c *Client) Check(ctx context.Context, options CheckOptions) (results []Che
 		check.onlyTask = options.Tasks[0].Name()
 	}
 	if check.isNamed {
-		result, err := check.checkRun(ctx, &storedRun{claimedRun: claimedRun{Run: options.Run}, More: true})
+		result, err := check.checkRun(ctx, &storedRun{Run: options.Run, More: true})
 		if err != nil {
 			return nil, err
 		}
@@ -186,7 +186,7 @@ func (c *checker) usesQueue(queue string) bool {
 
 func (c *checker) readRun(ctx context.Context, keyOrID string) (run *storedRun, err error) {
 	for run == nil || run.More {
-		page, after := &storedRun{claimedRun: claimedRun{History: new(stepPage)}}, ""
+		page, after := &storedRun{History: new(stepPage)}, ""
 		if run != nil && len(run.History.Steps) > 0 {
 			after = strconv.Itoa(run.History.Steps[len(run.History.Steps)-1].Seq)
 		}

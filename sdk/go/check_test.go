@@ -93,7 +93,7 @@ func TestCheckComparesTheSubjectsOfOpenListens(t *testing.T) {
 		})
 	}
 	env := flowfabrictest.New(t, listener())
-	must(listener().Submit(t.Context(), env.Client, none{}, &ff.SubmitOptions{RunOptions: ff.RunOptions{Subject: "a"}}))
+	must(listener().Submit(t.Context(), env.Client, none{}, &ff.SubmitOptions{Subject: "a"}))
 	env.Advance(0)
 	verdict := func(options ...ff.Option) string {
 		result := must(env.Client.Check(t.Context(), ff.CheckOptions{Tasks: []ff.AnyTask{listener(options...)}}))[0]
@@ -113,7 +113,7 @@ func TestCheckReportsAQueueThatTheNewCodeLacks(t *testing.T) {
 	nap := func(ctx context.Context) error { return ff.Sleep(ctx, "nap", day) }
 	current, next := job("order", nil, nap), job("order", &ff.TaskOptions{Queue: "new"}, nap)
 	env := flowfabrictest.New(t, current)
-	must(current.Submit(t.Context(), env.Client, none{}, &ff.SubmitOptions{RunOptions: ff.RunOptions{Queue: "order"}}))
+	must(current.Submit(t.Context(), env.Client, none{}, &ff.SubmitOptions{Queue: "order"}))
 	env.Advance(0)
 	result := must(env.Client.Check(t.Context(), ff.CheckOptions{Tasks: []ff.AnyTask{next}}))[0]
 	equal(t, result.Verdict, ff.VerdictOK)

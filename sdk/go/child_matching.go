@@ -97,7 +97,7 @@ func (inv *invocation) matchChildren(ctx context.Context, g *childGroup) error {
 func (inv *invocation) compareDigests(g *childGroup) (size int, hasChanged bool) {
 	isComplete := true
 	// Started keys have no gaps, unless a retry has cleared some.
-	for i := 0; i < maxSteps; i++ {
+	for i := range maxSteps {
 		s := inv.history.steps[stepID{g.name, childKey(g.scope, i)}]
 		switch {
 		case i >= len(g.items) && (s == nil || g.isForeign(s, i)):
@@ -138,7 +138,7 @@ func (inv *invocation) readChildren(g *childGroup) (started []startedChild) {
 	var all []startedChild
 	for more := true; more && !inv.isEnding(); {
 		results := make(chan *commandResult, 1)
-		inv.post(&command{Type: "read_children", stepID: stepID{Name: g.name}, Position: len(all)},
+		inv.post(&command{Type: "read_children", Name: g.name, Position: len(all)},
 			func(result *commandResult) { results <- result })
 		inv.mu.Unlock()
 		result := <-results
@@ -204,7 +204,7 @@ func (g *childGroup) matchByInput(inv *invocation, started []startedChild, size 
 			continue // A retry has cleared its step, and it can't be started again.
 		}
 		g.keys = append(g.keys, child.Key)
-		g.commands[child.Key] = &command{Type: "start_child", runFields: runFields{Task: child.Task}, input: child.Input, Reopens: true}
+		g.commands[child.Key] = &command{Type: "start_child", Task: child.Task, input: child.Input, Reopens: true}
 	}
 	return nil
 }

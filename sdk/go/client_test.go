@@ -86,18 +86,16 @@ func TestBulkSubmissionsFailOnTheirOwnAndManyCallersCanWait(t *testing.T) {
 		items[i] = ff.Submission[int]{Input: i, Options: &ff.SubmitOptions{Key: fmt.Sprint(i)}}
 	}
 	items[300].Options.Priority, items[301].Options.OnConflict = 9001, "ignore"
-	_, err := echo.Submit(t.Context(), env.Client, 0, &ff.SubmitOptions{RunOptions: ff.RunOptions{Subject: "a\nb"}})
+	_, err := echo.Submit(t.Context(), env.Client, 0, &ff.SubmitOptions{Subject: "a\nb"})
 	matches(t, err, ff.ErrInvalid, "control characters")
 	runs, err := echo.SubmitMany(t.Context(), env.Client, items)
 	matches(t, err, ff.ErrInvalid, "2 of 302")
 	matches(t, err.(ff.ItemErrors)[301], ff.ErrInvalid, "on_conflict")
 	var callers sync.WaitGroup
 	for i, run := range runs[:300] {
-		callers.Add(1)
-		go func() {
-			defer callers.Done()
+		callers.Go(func() {
 			equal(t, must(run.Result(t.Context())), i)
-		}()
+		})
 	}
 	equal(t, countRuns(t, env, ff.RunFilter{Task: "echo"}), 300)
 	env.StartWorker(workerFor(echo))
@@ -105,7 +103,7 @@ func TestBulkSubmissionsFailOnTheirOwnAndManyCallersCanWait(t *testing.T) {
 }
 
 func TestBulkSubmissionsThatShareOptionsKeepTheirOwnInput(t *testing.T) {
-	env, tagged := flowfabrictest.New(t), &ff.SubmitOptions{RunOptions: ff.RunOptions{Tags: map[string]string{"a": "b"}}}
+	env, tagged := flowfabrictest.New(t), &ff.SubmitOptions{Tags: map[string]string{"a": "b"}}
 	task := ff.NewTask("double", nil, func(_ context.Context, n float64) (float64, error) { return 2 * n, nil })
 	items := []ff.Submission[float64]{{Input: 0}, {Input: 1}, {Input: 2, Options: tagged}, {Input: 3, Options: tagged},
 		{Input: 4}, {Input: math.NaN()}}

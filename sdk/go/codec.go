@@ -91,7 +91,7 @@ func (codec) decode(field string, data json.RawMessage, target any) error {
 		return nil
 	}
 	if err := unmarshalExactly(data, target); err != nil {
-		if mismatch := (*json.UnmarshalTypeError)(nil); errors.As(err, &mismatch) && mismatch.Type != nil && mismatch.Type.Kind() == reflect.Interface {
+		if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && mismatch.Type != nil && mismatch.Type.Kind() == reflect.Interface {
 			err = fmt.Errorf("%w; give the field a concrete type and retry the run, which repeats no completed step; "+
 				"for new values, %s", err, protojsonAdvice)
 		}

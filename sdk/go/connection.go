@@ -123,7 +123,7 @@ func (c *Client) call(ctx context.Context, req request, response any) error {
 		if permanent := req.permanentError(err); permanent != nil {
 			return permanent
 		}
-		if failure := (*shardFailure)(nil); errors.As(err, &failure) {
+		if failure, ok := errors.AsType[*shardFailure](err); ok {
 			failure.isRepeat = failures > 0
 			return failure
 		}

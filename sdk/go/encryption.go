@@ -134,7 +134,7 @@ func (inv *invocation) record(reports ...wireStep) {
 	for _, report := range reports {
 		value, err := inv.worker.client.codec.decryptStep(report.Name, report.Value, report.Error)
 		if err != nil {
-			inv.endUndecryptable(err, pointer(report))
+			inv.endUndecryptable(err, new(report))
 			continue
 		}
 		inv.noteDecrypted(report.Value)
@@ -189,8 +189,7 @@ func (inv *invocation) compareInput(cmd *command, stored json.RawMessage) bool {
 }
 
 func missingKeyOf(err error) string {
-	var problem *DecryptionError
-	if errors.As(err, &problem) {
+	if problem, ok := errors.AsType[*DecryptionError](err); ok {
 		return problem.MissingKey
 	}
 	return ""

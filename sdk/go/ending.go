@@ -107,7 +107,7 @@ func (inv *invocation) failureCommand(err error) *command {
 	wouldRepeat := errors.As(err, &step) || errors.Is(err, ErrInvalid) || errors.Is(err, ErrBudgetExceeded) ||
 		hasCode(err, "replay_not_allowed") && inv.failedRun != nil
 	wait := timedOutWait(err)
-	if advice := (*retryAdvice)(nil); errors.As(err, &advice) && !advice.isFinal {
+	if advice, ok := errors.AsType[*retryAdvice](err); ok && !advice.isFinal {
 		wait = nil // The task has asked for a retry.
 	}
 	wouldRepeat = wouldRepeat || wait != nil

@@ -82,5 +82,5 @@ func WithSubject(subject string) Option {
 
 // listenSubject returns the subject that a Listen waits for, which defaults to that of the run.
 func (inv *invocation) listenSubject(op *operation) string {
-	return *cmp.Or(op.commandFor(op.steps[0]).Subject, pointer(subjectOf(inv.claim.Tags)))
+	return *cmp.Or(op.commandFor(op.steps[0]).Subject, new(subjectOf(inv.claim.Tags)))
 }

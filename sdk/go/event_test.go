@@ -44,7 +44,7 @@ func TestEventsMatchBySubject(t *testing.T) {
 		return flowfabric.Sleep(ctx, "nap", day)
 	})
 	env, ctx := flowfabrictest.New(t, task), t.Context()
-	run := must(task.Submit(ctx, env.Client, none{}, &flowfabric.SubmitOptions{RunOptions: flowfabric.RunOptions{Subject: "ann"}}))
+	run := must(task.Submit(ctx, env.Client, none{}, &flowfabric.SubmitOptions{Subject: "ann"}))
 	keyed := &flowfabric.PublishOptions{Subject: "ann", Key: "k"}
 	must(ordered.Publish(ctx, env.Client, 1, nil))
 	must(flowfabric.Event[string](ordered).Publish(ctx, env.Client, "bad", &flowfabric.PublishOptions{Subject: "ann"}))

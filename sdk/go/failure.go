@@ -154,7 +154,7 @@ func restoreFields(destination reflect.Value, causes []savedCause) {
 		switch field := destination.Field(i); {
 		case !field.CanSet():
 		case field.Type() == errorType:
-			field.Set(reflect.ValueOf(pointer(restoreErrorField(causes, destination.Type().Field(i).Name))).Elem())
+			field.Set(reflect.ValueOf(new(restoreErrorField(causes, destination.Type().Field(i).Name))).Elem())
 		default:
 			_ = json.Unmarshal(fields[destination.Type().Field(i).Name], field.Addr().Interface())
 		}
@@ -294,9 +294,9 @@ func describeFailure(err error) command {
 		kind = "TimeoutError"
 	}
 	cmd := command{Error: &wireError{Type: kind, Message: storable(kind+": "+text, maxMessageBytes), Details: details}}
-	if advice := (*retryAdvice)(nil); errors.As(err, &advice) {
+	if advice, ok := errors.AsType[*retryAdvice](err); ok {
 		if cmd.Final = advice.isFinal; !cmd.Final {
-			cmd.RetryAfterMS = pointer(milliseconds(advice.delay))
+			cmd.RetryAfterMS = new(milliseconds(advice.delay))
 		}
 	}
 	return cmd

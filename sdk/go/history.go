@@ -46,7 +46,7 @@ func (h *history) step(id stepID, kind string) *step {
 		h.steps, h.ahead = map[stepID]*step{}, map[int]bool{}
 	}
 	if h.steps[id] == nil {
-		h.steps[id] = &step{wireStep: wireStep{stepID: id, Kind: kind}}
+		h.steps[id] = &step{stepID: id, Kind: kind}
 		if id.Name == callRecordName {
 			h.callRecords++
 		}

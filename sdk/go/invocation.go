@@ -257,7 +257,7 @@ func (inv *invocation) start(op *operation) {
 
 func (inv *invocation) commandOf(op *operation, s *step) *command {
 	cmd := *op.commandFor(s)
-	cmd.stepID, cmd.StartedAfter = s.stepID, pointer(inv.delivered)
+	cmd.stepID, cmd.StartedAfter = s.stepID, new(inv.delivered)
 	switch cmd.Type {
 	case "charge":
 		cmd.Name = "" // The server derives it from the unit.

@@ -103,7 +103,7 @@ func (inv *invocation) announceFailure(failure FailedAttempt) {
 	} else if !failure.WillRetry {
 		level = slog.LevelError
 	}
-	if panicked := (*PanicError)(nil); errors.As(failure.Err, &panicked) && panicked.Stack != "" {
+	if panicked, ok := errors.AsType[*PanicError](failure.Err); ok && panicked.Stack != "" {
 		logger = logger.With("stack", panicked.Stack)
 	}
 	w := inv.worker

@@ -32,8 +32,7 @@ func findOneof(t reflect.Type, seen map[reflect.Type]bool) string {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		return findOneof(t.Elem(), seen)
 	case reflect.Struct:
-		for i := range t.NumField() {
-			field := t.Field(i)
+		for field := range t.Fields() {
 			if field.Tag.Get("json") == "-" || !(field.IsExported() || field.Anonymous) {
 				continue
 			}

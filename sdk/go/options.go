@@ -47,7 +47,7 @@ func (o *callOptions) timeoutMS() *int64 {
 	if o.timeout == nil {
 		return nil
 	}
-	return pointer(max(0, milliseconds(*o.timeout)))
+	return new(max(0, milliseconds(*o.timeout)))
 }
 
 func setter(name string, set func(*callOptions)) Option {

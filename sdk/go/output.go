@@ -137,7 +137,7 @@ func Progress(ctx context.Context, percent int, message string) error {
 		}
 		cmd := &command{Type: "progress", Percent: &clamped, Message: storable(message, math.MaxInt)}
 		if a == nil && currentGoroutine() != stepGoroutine {
-			cmd.StartedAfter = pointer(inv.delivered)
+			cmd.StartedAfter = new(inv.delivered)
 		}
 		inv.post(cmd, inv.warnIfRejected)
 	})

@@ -284,8 +284,6 @@ func (r *commandResult) rejection() error {
 	return &Error{Code: r.Error.Code, Field: r.Error.Field, Message: r.Error.Message}
 }
 
-func pointer[T any](value T) *T { return &value }
-
 // milliseconds rounds up, so that a short duration doesn't become "none".
 func milliseconds(d time.Duration) int64 {
 	if d%time.Millisecond > 0 {

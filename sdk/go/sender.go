@@ -132,7 +132,7 @@ func dropLost(batch []*queuedCommand) []*queuedCommand {
 
 func (w *Worker) handleFailedBatch(batch []*queuedCommand, hadClaim, isRetry bool, err error) {
 	failure := &commandError{Code: "lease_lost"} // The worker has stopped.
-	if rejection := (*Error)(nil); errors.As(err, &rejection) {
+	if rejection, ok := errors.AsType[*Error](err); ok {
 		if hadClaim || len(batch) > 1 {
 			// One command can make the server or a proxy reject the whole request, so find it.
 			w.sendBatch(batch[:len(batch)/2], nil, isRetry)

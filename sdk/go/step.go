@@ -83,7 +83,7 @@ func Now(ctx context.Context, name string, options ...Option) (time.Time, error)
 
 // Sleep waits for a duration, which counts from the first invocation that reached it. The wait survives restarts.
 func Sleep(ctx context.Context, name string, duration time.Duration, options ...Option) error {
-	return sleep(ctx, name, &command{Type: "wait", DurationMS: pointer(max(0, milliseconds(duration)))}, options)
+	return sleep(ctx, name, &command{Type: "wait", DurationMS: new(max(0, milliseconds(duration)))}, options)
 }
 
 // SleepUntil is like [Sleep], but waits until a time on the server's clock.
@@ -156,7 +156,7 @@ func ContinueAsNew(ctx context.Context, input any) error {
 		inv.mu.Unlock()
 		return failure
 	}
-	cmd := &command{Type: "continue_as_new", runFields: runFields{Definition: inv.task.hash}, input: data}
+	cmd := &command{Type: "continue_as_new", Definition: inv.task.hash, input: data}
 	cmd.limitBy = inv.task.options.LimitBy
 	inv.completeAfterForgottenWork(false, func() { inv.endSuccessfully(OutcomeContinued, cmd) })
 	if inv.outcome == "" {

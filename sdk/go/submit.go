@@ -4,17 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/binary"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"maps"
 	"math"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
+	"uuid"
 )
 
 // RunOptions overrides the options of a task for one run.
@@ -394,21 +391,5 @@ func (c *Client) warnOfDeletedRun(task string, s *submission) {
 	}
 }
 
-var lastRequestID struct {
-	sync.Mutex
-	tick int64 // milliseconds, followed by a counter of 12 bits
-}
-
 // newRequestID returns increasing version 7 UUIDs. The server makes such an ID the run's ID, and stores nothing extra.
-func newRequestID() string {
-	lastRequestID.Lock()
-	tick := max(lastRequestID.tick+1, time.Now().UnixMilli()<<12)
-	lastRequestID.tick = tick
-	lastRequestID.Unlock()
-	var id [16]byte
-	binary.BigEndian.PutUint64(id[:], uint64(tick>>12<<16|0x7000|tick&0xfff))
-	rand.Read(id[8:])
-	id[8] = id[8]&0x3f | 0x80
-	text := hex.EncodeToString(id[:])
-	return text[:8] + "-" + text[8:12] + "-" + text[12:16] + "-" + text[16:20] + "-" + text[20:]
-}
+func newRequestID() string { return uuid.NewV7().String() }

@@ -53,7 +53,7 @@ func TestRetryOnAndRetriesLeft(t *testing.T) {
 			equal(t, got, want)
 		}
 	}
-	_, err := plain.Run(t.Context(), env.Client, 2, &ff.SubmitOptions{RunOptions: ff.RunOptions{Retries: new(int)}})
+	_, err := plain.Run(t.Context(), env.Client, 2, &ff.SubmitOptions{Retries: new(int)})
 	equal(t, strings.Contains(err.Error(), "set Retries"), true)
 }
 
@@ -97,7 +97,7 @@ func TestTaskExpiryAndFailureRetention(t *testing.T) {
 		return must(scan.Submit(t.Context(), env.Client, none{}, &ff.SubmitOptions{Key: "k"})).Existed()
 	}
 	equal(t, existed(), false)
-	run := must(scan.Submit(t.Context(), env.Client, none{}, &ff.SubmitOptions{RunOptions: ff.RunOptions{Queue: "unserved"}}))
+	run := must(scan.Submit(t.Context(), env.Client, none{}, &ff.SubmitOptions{Queue: "unserved"}))
 	env.Advance(time.Hour)
 	reaches(t, run, ff.StatusTimedOut)
 	equal(t, existed() && strings.Contains(log.String(), "deleted run"), true)

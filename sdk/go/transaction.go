@@ -215,7 +215,7 @@ func sqlPolicy(s *wireSubmission) []byte {
 	policy.Limits, policy.Share = s.Limits, s.Share
 	policy.Options.runFields = runFields{Definition: s.Definition, Trace: s.Trace, ExtraLimits: s.ExtraLimits}
 	if d, err := time.ParseDuration(string(s.UniqueUntil)); err == nil {
-		policy.Options.UniqueMS = pointer(d.Milliseconds())
+		policy.Options.UniqueMS = new(d.Milliseconds())
 	} else {
 		policy.Options.UniqueUntil = s.UniqueUntil
 	}

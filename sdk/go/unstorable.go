@@ -96,7 +96,7 @@ func (s *salvager) salvage(v reflect.Value, path string) (saved any) {
 	case kind == reflect.Map:
 		entries := reflect.MakeMap(reflect.MapOf(v.Type().Key(), reflect.TypeFor[any]()))
 		for key, value := range v.Seq2() {
-			entries.SetMapIndex(key, reflect.ValueOf(pointer(s.salvage(value, path+"[…]"))).Elem())
+			entries.SetMapIndex(key, reflect.ValueOf(new(s.salvage(value, path+"[…]"))).Elem())
 		}
 		v = entries
 	}

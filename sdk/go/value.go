@@ -36,14 +36,14 @@ func (inv *invocation) expose(name string, data json.RawMessage, isInStep bool) 
 	if !isKnown && len(inv.output.exposed) == maxExposedNames {
 		return invalid(name, "a run can expose at most %d names; combine values in a struct", maxExposedNames)
 	}
-	cmd := &command{Type: "expose", stepID: stepID{Name: name}, value: data}
+	cmd := &command{Type: "expose", Name: name, value: data}
 	if isInStep {
 		cmd.Position = inv.output.count("expose") - 1
 	} else {
 		if last.after != inv.delivered {
 			last = exposure{after: inv.delivered}
 		}
-		cmd.StartedAfter, cmd.Position = pointer(last.after), last.count
+		cmd.StartedAfter, cmd.Position = new(last.after), last.count
 		last.count++
 	}
 	inv.output.exposed[name] = last

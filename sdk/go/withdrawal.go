@@ -76,7 +76,7 @@ func (inv *invocation) withdrawalsOf(op *operation) (commands []*command) {
 	for _, s := range op.steps {
 		if !op.isShared && (s.Seq == 0 || (s.Kind == "signal" && s.State == "completed")) {
 			commands = append(commands,
-				&command{Type: "withdraw", stepID: s.stepID, StartedAfter: pointer(inv.delivered), Running: runningSteps(op)})
+				&command{Type: "withdraw", stepID: s.stepID, StartedAfter: new(inv.delivered), Running: runningSteps(op)})
 		}
 	}
 	return commands

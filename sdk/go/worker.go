@@ -136,11 +136,9 @@ func (c *Client) StartWorker(ctx context.Context, config WorkerConfig) (*Worker,
 	w.grace, w.endGrace = context.WithCancel(context.Background())
 	w.alive, w.finish = context.WithCancel(context.Background())
 	for _, loop := range []func(){w.claimRuns, w.sendHeartbeats, w.watchRuns, w.inspectRuns} {
-		w.loops.Add(1)
-		go func() {
-			defer w.loops.Done()
+		w.loops.Go(func() {
 			loop()
-		}()
+		})
 	}
 	context.AfterFunc(w.claiming, w.shutDown)
 	return w, nil
@@ -212,7 +210,7 @@ func (c *Client) checkStoreFormat(ctx context.Context) error {
 func (w *Worker) register(ctx context.Context) error {
 	var response struct{ Warnings []string }
 	err := w.client.call(ctx, request{path: "/v1/worker/register", body: w.registration}, &response)
-	if rejection := (*Error)(nil); errors.As(err, &rejection) {
+	if rejection, ok := errors.AsType[*Error](err); ok {
 		if rejection.Field == "protocol" {
 			return &Error{Code: "old_server", Message: fmt.Sprintf("the server doesn't support version %d of the worker "+
 				"protocol; upgrade the servers before the workers", protocolVersion)}

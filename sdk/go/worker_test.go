@@ -77,7 +77,7 @@ func TestCancelEndsTheContextAndStartsAfterFailure(t *testing.T) {
 
 func TestBatchRetriesOnlyFailedItems(t *testing.T) {
 	var j journal
-	options := ff.BatchOptions{Size: 4, TaskOptions: ff.TaskOptions{Retries: 1}}
+	options := ff.BatchOptions{Size: 4, Retries: 1}
 	task := ff.NewBatchTask("batch", options, func(ctx context.Context, items []int) ([]int, error) {
 		j.add(items)
 		matches(t, j.step(ctx, "step"), ff.ErrInvalid, "batch")

@@ -84,10 +84,10 @@ func TestTransactions(t *testing.T) {
 	tags := map[string]string{"plan": "pro's"}
 	duplicate := must(welcome.SubmitTx(ctx, client, tx, "again", &flowfabric.SubmitOptions{Key: "ann"}))
 	delayed := must(welcome.SubmitTx(ctx, client, tx, "later",
-		&flowfabric.SubmitOptions{Delay: 100 * 24 * time.Hour, RunOptions: flowfabric.RunOptions{Tags: tags}}))
+		&flowfabric.SubmitOptions{Delay: 100 * 24 * time.Hour, Tags: tags}))
 	plain := must(welcome.SubmitTx(ctx, client, tx, "bob\x00'", nil))
 	expired := must(welcome.SubmitTx(ctx, client, tx, "never",
-		&flowfabric.SubmitOptions{RunOptions: flowfabric.RunOptions{Queue: "unserved", ExpiresIn: time.Millisecond}}))
+		&flowfabric.SubmitOptions{Queue: "unserved", ExpiresIn: time.Millisecond}))
 	id := plain.ID()
 	check(open.Commit())
 	equal(t, must(duplicate.Result(ctx)), "hello ann")

@@ -59,7 +59,7 @@ var refund = ff.NewJob("refund", nil, func(ctx context.Context, _ input) error {
 })
 
 var welcome = ff.NewBatchTask("welcome",
-	ff.BatchOptions{Size: 2, Wait: time.Millisecond, TaskOptions: ff.TaskOptions{On: []string{"signup"}}},
+	ff.BatchOptions{Size: 2, Wait: time.Millisecond, On: []string{"signup"}},
 	func(_ context.Context, names []string) ([]string, error) { return names, nil })
 
 func lookUp(ctx context.Context) (string, error) {
@@ -113,7 +113,7 @@ var parallel = ff.NewTask("parallel", nil, func(ctx context.Context, in struct{ 
 
 func call(ctx context.Context, client *ff.Client) []string {
 	key := rand.Text()
-	options := &ff.SubmitOptions{Key: key, RunOptions: ff.RunOptions{Subject: key}, Signal: start.With(mark("startsignal"))}
+	options := &ff.SubmitOptions{Key: key, Subject: key, Signal: start.With(mark("startsignal"))}
 	run := must(order.Submit(ctx, client, input{mark("input"), "first"}, options))
 	check(note.Send(ctx, run, mark("signal"), nil))
 	options.Signal = add.With(mark("request"))
