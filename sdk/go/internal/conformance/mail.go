@@ -25,7 +25,7 @@ var (
 	mail     = flowfabric.NewJob("mail", &flowfabric.TaskOptions{Queue: "sagas", On: []string{string(mailEvent)}}, deliver)
 	mailbox  = flowfabric.NewJob("mailbox", &flowfabric.TaskOptions{Queue: "sagas"}, readMailbox)
 	bulkMail = flowfabric.NewBatchTask("bulk_mail",
-		flowfabric.BatchOptions{Size: 4, Queue: "sagas"}, deliverBatch)
+		flowfabric.BatchOptions{Size: 4, TaskOptions: flowfabric.TaskOptions{Queue: "sagas"}}, deliverBatch)
 )
 
 func deliver(ctx context.Context, l letter) error {
