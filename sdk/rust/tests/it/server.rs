@@ -18,8 +18,10 @@ async fn the_example_worker_shares_the_server_of_a_file() -> Tried {
     let file = folder.file("shop.db");
     let engine = flowfabric::open(&file).await?;
     let id = submit(&engine, &LaneId::new("greetings"), "ann").await?;
-    let beside = std::env::current_exe()?.with_file_name("../examples/worker");
-    let mut worker = Command::new(beside).arg(&file).stdin(Stdio::null()).spawn()?;
+    // Cargo doesn't specify how far below the profile's directory a test is.
+    let example = std::env::current_exe()?.ancestors().map(|dir| dir.join("examples/worker")).find(|p| p.exists());
+    let mut worker =
+        Command::new(example.ok_or("the example is not built")?).arg(&file).stdin(Stdio::null()).spawn()?;
     let state = until_ended(&engine, &id).await;
     worker.kill()?;
     worker.wait()?;

@@ -138,7 +138,7 @@ async fn policies_may_be_objects_and_ends_trimmed_by_tag() -> Tried {
         let handle = claim(&engine, &LaneId::new("default")).await?;
         let failed = engine.fail(&handle, FailureReason::new("no luck"), FailureClass::Transient).await?;
         assert!(matches!(failed, ff_core::backend::FailOutcome::TerminalFailed), "{failed:?}");
-        engine.call("dismiss_run", json!({ "execution_id": submitted["execution_id"] })).await?;
+        engine.call("dismiss_run", json!({ "execution_id": submitted["Created"]["execution_id"] })).await?;
     }
     tokio::time::sleep(Duration::from_millis(20)).await;
     let (lane, now) = (LaneId::new("default"), TimestampMs::now());
