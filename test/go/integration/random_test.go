@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -155,6 +156,16 @@ func TestRandomPrograms(t *testing.T) {
 	}
 }
 
+// resumeAfterCleanup forces a retry if only the deferred unlock, which could be an undo, has prevented an automatic one.
+func resumeAfterCleanup(t *testing.T, run *ff.Run[struct{}], d ff.RunDescription) bool {
+	if d.Status != ff.StatusFailed || strings.Contains(d.Reason, errSoldOut.Error()) {
+		return false
+	}
+	equal(t, must(run.PreviewRetry(t.Context(), nil)).Reason, "retried_after_cleanup")
+	check(run.Retry(t.Context(), &ff.RetryOptions{Force: true}))
+	return true
+}
+
 func runRandomPrograms(t *testing.T, first, count uint64) {
 	var programs []*randomProgram
 	var submissions []ff.Submission[uint64]
@@ -171,7 +182,7 @@ func runRandomPrograms(t *testing.T, first, count uint64) {
 		eventually(t, fmt.Sprint("seed ", first+uint64(i)), func() bool {
 			env.Advance(time.Hour)
 			d = must(runs[i].Describe(t.Context()))
-			return d.Status.Finished()
+			return d.Status.Finished() && !resumeAfterCleanup(t, runs[i], d)
 		})
 		if !p.isRight(d) {
 			t.Errorf("seed %d: %q is %s (%s), with the ledger %v", first+uint64(i), p.groups, d.Status, d.Reason, p.ledger)
