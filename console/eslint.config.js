@@ -1,6 +1,7 @@
+import { defineConfig } from 'eslint/config';
 import typescript from 'typescript-eslint';
 
-export default typescript.config(typescript.configs.recommendedTypeChecked, {
+export default defineConfig(typescript.configs.recommendedTypeChecked, {
   languageOptions: { parserOptions: { project: 'tsconfig.json' } },
   rules: {
     // Event handlers may be async functions.

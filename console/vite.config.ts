@@ -25,17 +25,16 @@ const server = process.env.FF_URL ?? 'http://127.0.0.1:9090';
 export default defineConfig({
   base: './',
   plugins: [digests],
-  esbuild: { jsx: 'automatic', jsxImportSource: 'preact', legalComments: 'none' },
   server: { proxy: { '/v1': server, '/readyz': server, '/healthz': server } },
   build: {
     target: 'es2022',
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
-    rollupOptions: {
+    rolldownOptions: {
       output: {
         entryFileNames: 'console/app.js',
         assetFileNames: 'console/app[extname]',
-        inlineDynamicImports: true,
+        codeSplitting: false,
       },
     },
   },

@@ -2,15 +2,13 @@
 import assert from 'node:assert/strict';
 import { packages } from './harness.mjs';
 
-const [bundle] = packages('esbuild').buildSync({
-  entryPoints: [`${process.env.CONSOLE_BUILD}/src/lib/filter.ts`], // the copy next to the installed packages
-  bundle: true,
-  format: 'esm',
-  define: { setInterval: 'Number' }, // the page's clock would keep this process alive
+const { output } = await packages('rolldown').build({
+  input: `${process.env.CONSOLE_BUILD}/src/lib/filter.ts`, // the copy next to the installed packages
+  transform: { define: { setInterval: 'Number' } }, // the page's clock would keep this process alive
   write: false,
-}).outputFiles;
+});
 const { filterFromText, filterToParameters, filterToText, TERMS } = await import(
-  `data:text/javascript,${encodeURIComponent(bundle.text)}`
+  `data:text/javascript,${encodeURIComponent(output[0].code)}`
 );
 
 const [seed = 1, rounds = 5000] = process.argv.slice(2).map(Number);

@@ -1,4 +1,4 @@
-import type { JSX } from 'preact';
+import type { TargetedSubmitEvent } from 'preact';
 import { useState } from 'preact/hooks';
 import { ApiError, loadScopes } from '../api/http';
 import { SESSION_HOURS, storeToken } from '../api/session';
@@ -25,7 +25,7 @@ export const SignInProblemPage = ({ problem }: { problem: string }) => (
 
 export function LoginPage() {
   const [error, setError] = useState('');
-  const submit = async (event: JSX.TargetedSubmitEvent<HTMLFormElement>) => {
+  const submit = async (event: TargetedSubmitEvent<HTMLFormElement>) => {
     event.preventDefault();
     const token = (new FormData(event.currentTarget).get('token') as string).trim();
     if (/[^ -~]/.test(token)) return setError(INVALID); // can't be sent in a header

@@ -1,6 +1,6 @@
 // Buttons and dialogs that change something, and the message that reports the outcome.
 import { signal } from '@preact/signals';
-import type { ComponentChildren, JSX } from 'preact';
+import type { ComponentChildren, JSX, TargetedSubmitEvent } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { refresh } from '../api/live';
 import { may, type Scope } from '../api/session';
@@ -106,7 +106,7 @@ export function Dialog({ title, children, confirm, dismiss, danger, disabled, on
   }, [disabled]);
   // A response or the close event can arrive when the next dialog is already open.
   const closeIfShown = () => element.current && closeDialog();
-  const submit = async (event: JSX.TargetedSubmitEvent<HTMLFormElement>) => {
+  const submit = async (event: TargetedSubmitEvent<HTMLFormElement>) => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
     setBusy(true);

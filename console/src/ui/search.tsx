@@ -1,5 +1,5 @@
 // The search box, which is also the filter of the Runs page. It suggests filters, their values and matching runs.
-import type { JSX } from 'preact';
+import type { TargetedKeyboardEvent } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { call, get } from '../api/http';
 import { overview, REFRESH, sleep, useQuery } from '../api/live';
@@ -127,7 +127,7 @@ export function SearchBox() {
     input.current!.blur();
     navigate(href);
   };
-  const onKeyDown = (event: JSX.TargetedKeyboardEvent<HTMLInputElement>) => {
+  const onKeyDown = (event: TargetedKeyboardEvent<HTMLInputElement>) => {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     if (event.key === 'Escape') setOpen(false);
     if (!step) return;

@@ -1,5 +1,5 @@
 // Statistics: the period selector, the totals and the charts.
-import type { JSX } from 'preact';
+import type { TargetedKeyboardEvent } from 'preact';
 import { useState } from 'preact/hooks';
 import { get } from '../api/http';
 import { useQuery } from '../api/live';
@@ -82,7 +82,7 @@ export function ThroughputChart({ stats, task }: { stats: Stats; task?: string }
   const describe = (point: Stats['series'][number]) =>
     `${formatTime(point.at, timeStyle)}: ${count(point.completed)} completed, ${count(failuresIn(point))} failed`;
   const height = (runs: number) => ({ height: runs ? `max(2px, ${(100 * runs) / top}%)` : 0 });
-  const moveFocus = (event: JSX.TargetedKeyboardEvent<HTMLElement>) => {
+  const moveFocus = (event: TargetedKeyboardEvent<HTMLElement>) => {
     const bar = event.target as HTMLElement;
     const next = { ArrowLeft: bar.previousElementSibling, ArrowRight: bar.nextElementSibling }[event.key];
     (next as HTMLElement | undefined)?.focus();

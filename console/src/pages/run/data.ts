@@ -108,7 +108,7 @@ async function loadRun(subject: string, previous: RunData | undefined, abort: Ab
 }
 
 export function useRun(subject: string): Query<RunData> {
-  const latest = useRef<RunData>();
+  const latest = useRef<RunData>(undefined);
   const query = useQuery(
     subject,
     async (abort) => (latest.current = await loadRun(subject, latest.current, abort)),
