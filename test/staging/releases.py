@@ -10,6 +10,7 @@ from pathlib import Path
 from peers.servers import FF, ROOT
 
 CACHE = ROOT / "build/staging"
+COMPILERS = ("@typescript/native", "typescript", "esbuild")
 TRANSPILE = """
 const source = require("fs").readFileSync(process.argv[1], "utf8");
 const compilerOptions = { target: "es2022", module: "es2022" };
@@ -37,9 +38,10 @@ class Release:
 
     def build_typescript_driver(self, name, folder, tree=ROOT):
         """Returns the command that runs a conformance driver of the source `tree` with this release's SDK."""
-        shutil.copytree(self.environment["NODE_PATH"], folder / "node_modules")
+        packages = self.environment["NODE_PATH"]
+        shutil.copytree(packages, folder / "node_modules")
         driver, source = folder / f"{name}.mjs", tree / f"sdk/typescript/test/drivers/{name}.ts"
-        driver.write_bytes(subprocess.check_output([self.node, "-e", TRANSPILE, source], cwd=CACHE))
+        driver.write_bytes(subprocess.check_output([self.node, "-e", TRANSPILE, source], cwd=packages))
         return [str(self.node), str(driver)]
 
 
@@ -54,19 +56,20 @@ def previous_release(commit=""):
 
 
 def compile_typescript_sdk(source, node):
-    """Returns a folder that contains the package. Each state of the source is compiled once."""
+    """Returns a folder that contains the package. Each state of the source is compiled once, by its own compilers."""
     files = [*source.glob("*.json"), *source.glob("scripts/*.js"), *source.glob("src/**/*.ts")]
     folder = CACHE / hashlib.sha256(b"".join(path.read_bytes() for path in sorted(files))).hexdigest()[:16]
-    folder.mkdir(parents=True, exist_ok=True)
+    packages = folder / "packages"
+    packages.mkdir(parents=True, exist_ok=True)
     with (CACHE / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (folder / "compiled").exists():
+        if not (packages / "compiled").exists():
             versions = json.loads((source / "package.json").read_text())["devDependencies"]
-            compilers = [f"{name}@{versions[name]}" for name in ("typescript", "esbuild") if name in versions]
-            install = ["npm", "install", "--prefix", CACHE, "--prefer-offline", "--ignore-scripts", "--no-audit"]
+            compilers = [f"{name}@{versions[name]}" for name in COMPILERS if name in versions]
+            install = ["npm", "install", "--prefix", folder, "--prefer-offline", "--ignore-scripts", "--no-audit"]
             subprocess.check_output([*install, "--no-update-notifier", *compilers])
             outputs = shutil.ignore_patterns("node_modules", "dist", "out")
-            shutil.copytree(source, folder / "flowfabric", ignore=outputs, dirs_exist_ok=True)
-            subprocess.run([node, "scripts/build.js"], cwd=folder / "flowfabric", check=True)
-            (folder / "compiled").touch()
-    return folder
+            shutil.copytree(source, packages / "flowfabric", ignore=outputs, dirs_exist_ok=True)
+            subprocess.run([node, "scripts/build.js"], cwd=packages / "flowfabric", check=True)
+            (packages / "compiled").touch()
+    return packages

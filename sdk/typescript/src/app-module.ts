@@ -35,10 +35,7 @@ export function runtimeOptions({ file }: AppModule): string[] {
   if (!/\.([cm]?ts|[jt]sx)$/.test(file) || hasLoader || process.versions.bun || process.versions.deno) return options;
   // Node's own support has no enums or path aliases, and doesn't map an import of "./a.js" to a.ts.
   const tsx = resolveFrom([file, join(process.cwd(), "index.js")], "tsx");
-  if (tsx) return [...options, "--import", pathToFileURL(tsx).href];
-  if ((process.features as { typescript?: unknown }).typescript) return options;
-  const advice = "run `npm install tsx`, use Node 22.18 or later, or name the compiled JavaScript file";
-  throw new BadValue("module", `Node ${process.versions.node} cannot load ${file}`, advice);
+  return tsx ? [...options, "--import", pathToFileURL(tsx).href] : options;
 }
 
 /** A bundler moves this file, so the program is taken from the package that the module would import. */

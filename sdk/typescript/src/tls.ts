@@ -77,21 +77,10 @@ function trustedAuthorities(): string[] | undefined {
   try {
     const pem = readFileSync(path, "utf8");
     new X509Certificate(pem); // `ca` would silently ignore a file without certificates
-    return [...defaultAuthorities(), pem];
+    return [...tls.getCACertificates(), pem];
   } catch (error) {
     const problem = `cannot load certificates from ${path} (${(error as Error).message})`;
     throw new BadValue("FF_TLS_CA", problem, "set it to a readable PEM file, or unset it", "config");
-  }
-}
-
-function defaultAuthorities(): readonly string[] {
-  const { getCACertificates } = tls as { getCACertificates?: () => string[] }; // since Node 22.15
-  try {
-    return (
-      getCACertificates?.() ?? [...tls.rootCertificates, readFileSync(process.env.NODE_EXTRA_CA_CERTS ?? "", "utf8")]
-    );
-  } catch {
-    return tls.rootCertificates;
   }
 }
 

@@ -81,9 +81,6 @@ const OPTIONS = ["concurrency", "queues", "lease", "healthAddr", ...STOP_OPTIONS
 
 export type Catalog = { app?: string; tasks: Map<string, Definition>; limits: Map<string, object> };
 
-// Node 20.3 lacks this symbol. Node 20.4 defines it with the same value.
-(Symbol as { asyncDispose: symbol }).asyncDispose ??= Symbol.for("nodejs.asyncDispose");
-
 /** @internal Checks the options and applies their defaults. */
 export function workerSettings(options: WorkerOptions): Settings {
   checkOptions(options, OPTIONS);
@@ -213,8 +210,8 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
     dispatcher.restartClaim();
   }
 
-  let requestStop: (graceMs: number) => void;
-  const stopped = new Promise<number>((resolve) => (requestStop = resolve)).then(async (graceMs) => {
+  const { promise: stopRequest, resolve: requestStop } = Promise.withResolvers<number>();
+  const stopped = stopRequest.then(async (graceMs) => {
     heartbeat.postMessage({ isDraining: true });
     await dispatcher.drain(graceMs);
     closed.abort();

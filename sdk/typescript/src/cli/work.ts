@@ -15,7 +15,7 @@ const HELP = `Usage: flowfabric work MODULE[:EXPORT] [options]
 Runs workers for the tasks of an app, until SIGTERM or Ctrl-C. A worker process that exits or freezes is replaced.
 
 MODULE is a JavaScript or TypeScript file that exports an App as "app" or as its default export. TypeScript is loaded
-with tsx if your project has it, and otherwise by the runtime (Node 22.18 or later).
+with tsx if your project has it, and otherwise by the runtime.
 
 Options:
   --concurrency N                concurrent runs per process, including isolated ones (default: 100)

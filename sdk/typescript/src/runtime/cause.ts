@@ -1,7 +1,6 @@
 // The `cause` of a StepFailed. The invocation in which the step failed has the error itself. Later ones rebuild it from
 // the stored message, whose last line has the error's plain fields, so that a handler takes the same branch each time.
 
-import { types } from "node:util";
 import { BadValue, type StepFailed, type StoredError, TimeoutError } from "../client/errors.js";
 import { NonRetryable, RetryAfter } from "../retries.js";
 
@@ -23,10 +22,7 @@ const warnedClasses = new Set<string>();
 const rebuiltCauses = new WeakMap<object, unknown>();
 
 /** Node's own errors come from another `vm` context under Jest, and `instanceof` misses those. */
-export const isError = (value: unknown): value is Error =>
-  value instanceof Error ||
-  types.isNativeError(value) ||
-  Object.prototype.toString.call(value) === "[object DOMException]";
+export const isError = (value: unknown): value is Error => value instanceof Error || Error.isError(value);
 
 /** A subclass that doesn't set `name` inherits it, so its class name is more specific. */
 export function typeOf(error: unknown): string {

@@ -76,8 +76,8 @@ export class Stragglers {
       this.#exhaustion?.end();
       this.#exhaustion = undefined;
     } else if (!this.#exhaustion) {
-      let end!: () => void;
-      this.#exhaustion = { over: new Promise((resolve) => (end = resolve)), end };
+      const { promise: over, resolve: end } = Promise.withResolvers<void>();
+      this.#exhaustion = { over, end };
     }
   }
 

@@ -30,7 +30,7 @@ function watch(controller: AbortController, reason?: unknown): () => boolean {
 
 /** Other runtimes observe signals in native code, and Node's `AbortSignal.any` may change. */
 function canWatch(): boolean {
-  if (process.versions.bun || process.versions.deno || typeof AbortSignal.any !== "function") return false;
+  if (process.versions.bun || process.versions.deno) return false;
   try {
     const [before, after] = [new AbortController(), new AbortController()];
     const isNoticedAfter = watch(after);
