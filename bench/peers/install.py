@@ -1,7 +1,6 @@
 """Installs the pinned versions of the other engines into build/peers, and builds our SDKs."""
 
 import json
-import os
 import re
 import shutil
 import subprocess
@@ -16,7 +15,6 @@ from .servers import INSTALLED, ROOT
 HERE = Path(__file__).parent
 REQUIREMENTS = HERE / "python/requirements.txt"
 TEMPORAL = "temporalio-cli=1.7.0"
-NODE = "nodejs=24"  # pg-boss and Graphile Worker need a newer version than our SDK does
 
 
 def pinned_version(engine: Engine) -> str:
@@ -80,8 +78,6 @@ def install(engines: list[Engine]) -> None:
     if any(engine.adapter == "temporal" for engine in engines):
         install_from_conda("temporal", TEMPORAL)
     if any(engine.language == "node" or engine.adapter == "restate" for engine in engines):
-        install_from_conda("nodejs", NODE)
-        os.environ["PATH"] = str(INSTALLED / "nodejs/bin") + os.pathsep + os.environ["PATH"]
         install_once("node", (HERE / "node/package-lock.json").read_text(), install_node)
         for script in HERE.glob("node/*.js"):  # Node looks for packages beside the importing file
             shutil.copy(script, INSTALLED / "node")

@@ -19,7 +19,7 @@ FAILURES = (RuntimeError, OSError, ValueError, subprocess.SubprocessError)
 
 def driver_command(engine: Engine) -> list[str]:
     if engine.language == "node":
-        return [str(INSTALLED / "nodejs/bin/node"), "--no-deprecation", str(INSTALLED / "node/driver.js")]
+        return ["node", "--no-deprecation", str(INSTALLED / "node/driver.js")]
     if engine.language == "go":
         return [str(INSTALLED / "go/driver")]
     python = INSTALLED / "python/bin/python"
