@@ -81,7 +81,7 @@ def typescript(document: pathlib.Path, url: str) -> None:
     said = run(tools / "node_modules/.bin/openapi-typescript", document, "-o", tools / "schema.ts")
     if re.search("⚠|warn", said, re.IGNORECASE):
         sys.exit(f"openapi-typescript complains:\n{said}")
-    options = ["--strict", "--module", "nodenext", "--target", "es2022", "--lib", "es2022,dom"]
+    options = ["--strict", "--module", "nodenext", "--target", "esnext"]
     run(tools / "node_modules/.bin/tsc", *options, tools / "submit.ts")
     run("node", tools / "submit.js", url)
 

@@ -14,7 +14,7 @@ The fenced blocks of a page run in order, by one shell in an empty directory:
   ```python   saved as the file that its first line names (`# shop.py`); a later command must run or import that file.
               A signature that is not meant to run is marked ```pyi
 A block that waits with `ff sleep`, `ff ask` or `ff receive` is the script of a task, which as-task.sh runs and answers.
-`ts` blocks and the `npx tsx` commands after them are run by test/typescript/docs.py.
+`ts` blocks and the `node` commands after them are run by test/typescript/docs.py.
 Blocks in other languages do not run. Commands that install or build are run by the tests that elsewhere.txt names.
 PAGE.sh beside this file, if there is one, is what the page takes for granted; what it calls FLOW or RUN stands where an
 example says FLOW or RUN, and its function `before` is called with each command ahead of it. The README of a folder has
@@ -123,7 +123,7 @@ def steps(text: str) -> Iterator[Step]:
             shown = at
             while at < len(lines) and prompt and not lines[at].startswith(prompt):
                 at += 1
-            if command.split("#")[0].strip() and not command.startswith("npx tsx "):
+            if command.split("#")[0].strip() and not command.startswith("node "):
                 yield Step(first + 1 + begun, command, "\n".join(lines[shown:at]).strip())
 
 

@@ -104,7 +104,7 @@ has err 'cd shop && python3 shop.py'
 expect 1 init python shop
 expect 0 init typescript shop
 equal "$(cat out)" shop/shop.mts
-has err 'cd shop && npx tsx shop.mts'
+has err 'cd shop && node shop.mts'
 expect 2 init c a b
 (cd other && rm README.md && "$FF" init c -q) >out || fail 'not in this folder'
 [ -s other/worker.c ] || fail 'no worker.c'

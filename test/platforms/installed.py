@@ -229,12 +229,12 @@ def typescript_databases(folder: Path) -> None:
 
 
 def typescript_shop(folder: Path) -> None:
-    assert run(folder, NODE, HOME / "node-tests/shop.js") == CHARGED + SHIPPED
+    assert run(folder, NODE, HOME / "node-tests/shop.ts") == CHARGED + SHIPPED
 
 
 def typescript_kill(folder: Path) -> None:
     """As in python_kill, the lease outlasts the check."""
-    program, kill = HOME / "node-tests/shop.js", (HOME / "node-tests/kill.js").as_uri()
+    program, kill = HOME / "node-tests/shop.ts", (HOME / "node-tests/kill.js").as_uri()
     (folder / "lease.js").write_text(LONG_LEASE)
     assert run(folder, NODE, "--import", kill, "--import", "./lease.js", program, succeeds=False) == CHARGED
     until(lambda: not (folder / "shop.db.sock").exists())

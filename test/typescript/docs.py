@@ -1,6 +1,6 @@
 """Type-checks and runs the TypeScript examples of the manual, and the starter that `ff init typescript` writes.
 
-A `ts` block starts with a comment that names a file, such as `// shop.ts`. If a console block with `$ npx tsx shop.ts`
+A `ts` block starts with a comment that names a file, such as `// shop.ts`. If a console block with `$ node shop.ts`
 follows it, the program must print that block's output. It runs in the built copy of the SDK that run.sh prepares.
 """
 
@@ -17,8 +17,8 @@ sys.path.insert(0, str(ROOT / "test/docs"))
 
 from examples import pattern  # noqa: E402
 
-BLOCK = re.compile(r"^```ts\n(.*?)^```\n(?:\n```console\n\$ npx tsx (\S+)\n(.*?)^```\n)?", re.MULTILINE | re.DOTALL)
-COMPILE = ["--strict", "--skipLibCheck", "--module", "node16", "--target", "es2022", "--types", "node"]
+BLOCK = re.compile(r"^```ts\n(.*?)^```\n(?:\n```console\n\$ node (\S+)\n(.*?)^```\n)?", re.MULTILINE | re.DOTALL)
+COMPILE = ["--ignoreConfig", "--noEmit", "--strict", "--skipLibCheck", "--module", "nodenext", "--types", "node"]
 AT_LEAST = 11
 
 
@@ -28,8 +28,8 @@ def collect(workspace: pathlib.Path) -> dict[pathlib.Path, str | None]:
     for page in [ROOT / "sdk/typescript/README.md", *sorted(ROOT.glob("doc/**/*.md"))]:
         text = page.read_text()
         blocks = list(BLOCK.finditer(text))
-        if text.count("$ npx tsx ") != sum(block[2] is not None for block in blocks):
-            sys.exit(f"{page}: each `npx tsx` must directly follow the block that it runs")
+        if text.count("$ node ") != sum(block[2] is not None for block in blocks):
+            sys.exit(f"{page}: each `node` command must directly follow the block that it runs")
         for block in blocks:
             name = re.match(r"// (\S+\.ts)\n", block[1])
             if not name or block[2] not in (None, name[1]):
@@ -43,9 +43,8 @@ def collect(workspace: pathlib.Path) -> dict[pathlib.Path, str | None]:
 
 
 def is_as_shown(source: pathlib.Path, shown: str) -> bool:
-    program = source.with_suffix(source.suffix.replace("ts", "js"))
     with tempfile.TemporaryDirectory() as folder:
-        ran = subprocess.run(["node", program], cwd=folder, capture_output=True, text=True, timeout=300)
+        ran = subprocess.run(["node", source], cwd=folder, capture_output=True, text=True, timeout=300)
     if ran.returncode == 0 and pattern(shown.strip()).fullmatch(ran.stdout.strip()):
         return True
     print(f"{source}\n--- shows:\n{shown}--- prints:\n{ran.stdout}{ran.stderr}")

@@ -12,7 +12,6 @@ mkdir "$project/src/app/api/webhooks"
 sed -n '\#^// src/app/api/webhooks/route.ts#,/^}/p' "$SOURCE_DIR/doc/guides/unique-runs.md" >"$project/src/app/api/webhooks/route.ts"
 npm install --prefix "$project/src" --no-save --ignore-scripts --prefer-offline --no-audit --no-fund --no-update-notifier \
   standardwebhooks@1.4.2
-node=$("$here/node-version.sh" newest) # the AI SDK needs Node 22
-"$node" "$here/nextjs/guide.mjs"
+node "$here/nextjs/guide.mjs"
 cd "$project"
-BROWSER=$browser PATH=$project/node_modules/.bin:${node%/*}:$PATH exec "$node" "$here/nextjs/browser.mjs" "$@"
+BROWSER=$browser PATH=$project/node_modules/.bin:$PATH exec node "$here/nextjs/browser.mjs" "$@"

@@ -15,8 +15,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SDK = pathlib.Path.cwd()
 ARCH = {"x86_64": "x64", "aarch64": "arm64"}[platform.machine()]
-TRANSPILE = """const ts = require("typescript");
-process.stdout.write(ts.transpile(require("fs").readFileSync(0, "utf8"), { module: "es2022", target: "es2022" }));"""
+SHOP = pathlib.Path(__file__).with_name("shop.ts")
 CHARGED, SHIPPED = "charging 4200 cents to visa\n", "shipped, receipt-1\n"
 # Loaded before the program. It kills the process once the first step is saved.
 KILL = """import { App } from "flowfabric";
@@ -28,9 +27,9 @@ App.prototype.task = function (name, options, handler) {
 """
 
 
-def run(folder: pathlib.Path, *command: object, source: str | None = None) -> str:
+def run(folder: pathlib.Path, *command: object) -> str:
     words = [str(word) for word in command]
-    return subprocess.run(words, cwd=folder, input=source, check=True, stdout=subprocess.PIPE, text=True).stdout
+    return subprocess.run(words, cwd=folder, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
 def new_project(folder: pathlib.Path) -> pathlib.Path:
@@ -39,8 +38,8 @@ def new_project(folder: pathlib.Path) -> pathlib.Path:
     return folder
 
 
-def check_program(project: pathlib.Path, program: str, path: list[pathlib.Path]) -> None:
-    (project / "shop.js").write_text(program)
+def check_program(project: pathlib.Path, path: list[pathlib.Path]) -> None:
+    shutil.copy(SHOP, project)
     (project / "kill.js").write_text(KILL)
     environment = {name: value for name, value in os.environ.items() if name != "FLOWFABRIC_SERVER"}
     environment["PATH"] = os.pathsep.join(map(str, path))
@@ -49,27 +48,21 @@ def check_program(project: pathlib.Path, program: str, path: list[pathlib.Path])
         ran = subprocess.run(["node", *words], cwd=project, env=environment, stdout=subprocess.PIPE, text=True)
         return ran.returncode, ran.stdout
 
-    assert node("--import", "./kill.js", "shop.js") == (-9, CHARGED)
-    assert node("shop.js") == (0, SHIPPED), "the saved step must not run again"
+    assert node("--import", "./kill.js", "shop.ts") == (-9, CHARGED)
+    assert node("shop.ts") == (0, SHIPPED), "the saved step must not run again"
     both = 'require("flowfabric").App.name + require("flowfabric/client").Client.name'
     assert node("--input-type=commonjs", "-p", both) == (0, "AppClient\n")
 
 
-def shop_program() -> str:
-    source = pathlib.Path(__file__).with_name("shop.ts").read_text()
-    return run(SDK, "node", "--input-type=commonjs", "-e", TRANSPILE, source=source)
-
-
 def export_programs(folder: pathlib.Path) -> None:
-    """Saves the compiled programs that test/platforms/installed.py runs on other systems."""
+    """Saves the programs that test/platforms/installed.py runs on other systems."""
     shutil.copytree(SDK / "out/test/drivers", folder, dirs_exist_ok=True)
     shutil.copytree(SDK / "node_modules/zod", folder / "node_modules/zod", dirs_exist_ok=True)  # for scenarios.js
-    (folder / "shop.js").write_text(shop_program())
+    shutil.copy(SHOP, folder)
     (folder / "kill.js").write_text(KILL)
 
 
 def main(folder: pathlib.Path) -> None:
-    program = shop_program()
     if sys.argv[1:]:
         export_programs(pathlib.Path(sys.argv[1]).with_name("node-tests"))
     tools, programs = folder / "tools", folder / "programs"
@@ -87,7 +80,7 @@ def main(folder: pathlib.Path) -> None:
     project = new_project(folder / "from-tarballs")
     wanted = [*tarballs.glob("flowfabric-[0-9]*.tgz"), *tarballs.glob(f"flowfabric-linux-{ARCH}-*.tgz")]
     run(project, "npm", "install", "--offline", "--ignore-scripts", "--no-audit", *wanted)
-    check_program(project, program, [tools])
+    check_program(project, [tools])
     print("ok     installed from tarballs")
 
     repository = folder / "repository"
@@ -101,7 +94,7 @@ def main(folder: pathlib.Path) -> None:
     os.environ["NPM_CONFIG_PREFER_OFFLINE"] = "true"
     url = f"git+file://{repository}#path:/sdk/typescript"
     run(project, SDK / "node_modules/.bin/pnpm", "add", "--store-dir", folder / "store", url)
-    check_program(project, program, [tools, programs])
+    check_program(project, [tools, programs])
     print("ok     installed by pnpm from git")
 
 

@@ -3,9 +3,6 @@
 # usage: stacks.sh [OPTIONS OF node --test]
 set -eu
 here=$SOURCE_DIR/test/typescript project=$PWD-stacks
-OLDEST_NODE=$("$here/node-version.sh" oldest)
-NEWEST_NODE=$("$here/node-version.sh" newest)
-export OLDEST_NODE NEWEST_NODE
 "$here/install.sh" "$here/stacks" "$project"
 cd "$project"
 node_modules/.bin/tsc

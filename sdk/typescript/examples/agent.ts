@@ -1,5 +1,5 @@
 // An agent on the Vercel AI SDK. Each model call and each tool call is a step, so a restart repeats none that was saved.
-// It uses a mock model. Run it with `npx tsx agent.ts`.
+// It uses a mock model. Run it with `node agent.ts`.
 
 import { generateText, isStepCount, tool } from "ai";
 import { MockLanguageModelV4 } from "ai/test";

@@ -1,5 +1,5 @@
 // An order that is charged, waits up to a week for approval, and is then shipped or refunded.
-// Run it with `npx tsx order.ts`.
+// Run it with `node order.ts`.
 
 import { App, NonRetryable, TimeoutError } from "flowfabric";
 import { z } from "zod";

@@ -1,5 +1,5 @@
 // A Hono service that writes a report in the background and streams it to a page. Reloading the page loses nothing.
-// Run it with `npx tsx service.ts`, and open http://127.0.0.1:3000.
+// Run it with `node service.ts`, and open http://127.0.0.1:3000.
 
 import { setTimeout } from "node:timers/promises";
 import { serve } from "@hono/node-server";

@@ -227,7 +227,7 @@ static const struct language {
      "cd %s && go mod init shop && " GO_REPLACE_COMMAND "go mod tidy && go run .",
      {{"main.go", main_go}}},
     {"python", "cd %s && python3 shop.py", {{"shop.py", shop_py}}},
-    {"typescript", "cd %s && npx tsx shop.mts", {{"shop.mts", shop_mts}}},
+    {"typescript", "cd %s && node shop.mts", {{"shop.mts", shop_mts}}},
 };
 
 static const struct language *find_language(const char *name) {

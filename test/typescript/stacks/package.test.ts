@@ -39,7 +39,7 @@ test("the types are right in every resolution mode", () =>
   check("attw", "--no-definitely-typed", resolve("flowfabric.tgz")));
 
 test("the declarations compile for Node without skipLibCheck", () => {
-  compile(entryPoints, ["imports.mts", "requires.cts"], { module: "node16", lib: ["es2022"], types: ["node"] });
+  compile(entryPoints, ["imports.mts", "requires.cts"], { module: "nodenext", lib: ["es2025"], types: ["node"] });
 });
 
 test("the client's declarations compile for a browser without skipLibCheck", () => {

@@ -18,8 +18,7 @@ const compiled = (program: string) => resolve(`out/programs/${program}.js`);
 const source = (program: string) => resolve(`programs/${program}.ts`);
 
 const RUNTIMES: Record<string, Runtime> = {
-  "the oldest Node": { command: [process.env.OLDEST_NODE!], path: compiled },
-  "the newest Node": { command: [process.env.NEWEST_NODE!], path: compiled },
+  Node: { command: [process.execPath], path: compiled },
   tsx: { command: [resolve("node_modules/.bin/tsx")], path: source },
   Bun: { command: [BUN, "--no-install"], path: source },
   Deno: { command: [DENO, "run", "--allow-all", "--cached-only", "--sloppy-imports"], path: source },
