@@ -11,31 +11,26 @@ export function abortAndWatch(controller: AbortController, reason?: unknown): ()
   return () => true;
 }
 
+/** `AbortSignal.any` adds no listener and calls no getter, so this watches the signal's internal fields. */
 function watch(controller: AbortController, reason?: unknown): () => boolean {
   const { signal } = controller;
-  // AbortSignal.any adds no listener, but a hidden property.
-  const hasDependents = Reflect.ownKeys(signal).length !== Reflect.ownKeys(new AbortController().signal).length;
+  const field = (name: string) => Object.getOwnPropertySymbols(signal).find((key) => key.description === name)!;
+  const hasDependents = Reflect.get(signal, field("kDependantSignals")) !== undefined;
   let isNoticed = hasDependents || getEventListeners(signal, "abort").length > 0;
   controller.abort(reason);
-  for (const name of ["aborted", "reason", "throwIfAborted"] as const) {
-    const value: unknown = Reflect.get(signal, name);
-    const get = () => {
-      isNoticed = true;
-      return value;
-    };
-    Object.defineProperty(signal, name, { get, configurable: true });
-  }
+  // `aborted`, `reason` and `throwIfAborted` read this field too.
+  Object.defineProperty(signal, field("kAborted"), { get: () => (isNoticed = true) });
   return () => isNoticed;
 }
 
-/** Other runtimes observe signals in native code, and Node's `AbortSignal.any` may change. */
+/** Other runtimes observe signals in native code, and Node's internal fields may change. */
 function canWatch(): boolean {
   if (process.versions.bun || process.versions.deno) return false;
   try {
-    const [before, after] = [new AbortController(), new AbortController()];
-    const isNoticedAfter = watch(after);
+    const [before, after, polled] = [new AbortController(), new AbortController(), new AbortController()];
+    const [isNoticedAfter, isPollNoticed] = [watch(after), watch(polled)];
     for (const { signal } of [before, after]) AbortSignal.any([signal]);
-    return watch(before)() && isNoticedAfter();
+    return watch(before)() && isNoticedAfter() && polled.signal.aborted && isPollNoticed();
   } catch {
     return false; // a test environment such as jsdom has replaced AbortController
   }
