@@ -13,8 +13,6 @@ from saga_play import expect
 async def answer_one_of_three_heartbeats(case: Case, answered: int) -> None:
     """That heartbeat gets an unknown worker ID, so a worker that accepts the response registers again."""
     proxy = case.stage.proxy
-    await case.until("the shared worker registers", lambda: proxy.workers)
-    others = set(proxy.workers)
     connections: list[threading.Thread] = []
     has_three = threading.Event()
 
@@ -29,8 +27,8 @@ async def answer_one_of_three_heartbeats(case: Case, answered: int) -> None:
         return request.replace(worker.encode(), b"x" * len(worker)) if position == answered else b""
 
     await case.start_worker()
-    await case.until("the worker registers", lambda: proxy.workers - others)
-    [worker], registrations = proxy.workers - others, proxy.requests["register"]
+    await case.until("the worker registers", lambda: proxy.workers)
+    [worker], registrations = proxy.workers, proxy.requests["register"]
     proxy.edit_request = hold_heartbeat
     await case.submit(step("long"))  # which brings the next heartbeat forward
     await case.until("the worker registers again", lambda: proxy.requests["register"] > registrations)

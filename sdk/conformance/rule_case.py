@@ -15,7 +15,6 @@ from saga_play import Mismatch, expect
 from stage import Driver, Stage
 
 HOUR_MS = 3_600_000
-SHARED_QUEUE = "rules"
 QUIET_S = 0.5  # how long something must not happen; on a busy machine the check is only weaker
 STEP_TIMEOUT_MS = 1000  # in real time, so no rule requires such a step to succeed
 FEATURES = ("isolation", "freezing", "hung_slots", "snooze")  # that an SDK may lack
@@ -62,18 +61,16 @@ class Call:
 
 
 class Case:
-    """One check of one rule. Its runs go to the shared worker, unless it starts a worker of its own."""
+    """One check of one rule. If it starts no worker, its first submission does."""
 
-    def __init__(self, stage: Stage, name: str, patience_s: float) -> None:
+    def __init__(self, stage: Stage, patience_s: float) -> None:
         self.stage = stage
-        self.queue = SHARED_QUEUE
+        self.queue = "rules"
         self.runs: list[str] = []
         self.moves_clock = True
-        self._name = name
         self._patience_s = patience_s
         self._calls: list[Call] = []
         self._failures: list[dict[str, Any]] = []
-        self._workers: list[Driver] = []
         stage.listeners[""] = self._receive
 
     def _receive(self, _driver: Driver, message: dict[str, Any]) -> None:
@@ -94,7 +91,7 @@ class Case:
 
     async def close(self) -> None:
         self.stage.proxy.edit_request = self.stage.proxy.edit_response = unchanged
-        for driver in self._workers:
+        for driver in self.stage.drivers:
             await driver.kill()
         for call in self._calls:
             call.answer()
@@ -102,11 +99,9 @@ class Case:
     # ---- workers ----
 
     async def start_worker(self, grace_ms: int = HOUR_MS, slots: int = 10, **variables: str) -> Driver:
-        self.queue = self._name[:60]
         variables |= {"QUEUE": self.queue, "GRACE_MS": str(grace_ms), "SLOTS": str(slots)}
         await self.stage.start_driver(True, {**variables, "REPLIES": str(self.stage.folder)})
-        self._workers.append(self.stage.drivers[-1])
-        return self._workers[-1]
+        return self.stage.drivers[-1]
 
     async def register_successor(self) -> None:
         """Registers a worker that never claims, so a run that is handed over stays queued."""
@@ -128,6 +123,8 @@ class Case:
     async def submit(
         self, *script: Entry, task: str = "rules", retries: int = 0, backoff_ms: int = 1, **fields: Any
     ) -> str:
+        if not self.stage.drivers:
+            await self.start_worker()
         policy = {"retry_policy": {"max_retries": retries, "backoff": {"type": "fixed", "delay_ms": backoff_ms}}}
         policy |= fields.pop("policy", {})
         if any("all" in entry for entry in script):

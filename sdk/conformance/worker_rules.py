@@ -18,7 +18,6 @@ from rule_case import (
     FEATURES,
     HOUR_MS,
     RULES,
-    SHARED_QUEUE,
     STEP_TIMEOUT_MS,
     Case,
     Rule,
@@ -327,13 +326,12 @@ async def step_with_an_unstorable_result_is_completed(case: Case) -> None:
 
 
 async def check_rules(command: list[str], rules: list[Rule], patience_s: float) -> int:
-    """Returns the number of failures. The rules run in turn, because they share the server's clock."""
+    """Returns the number of failures. Each rule has its own server, so no other rule's worker takes its runs."""
     failed = 0
-    with tempfile.TemporaryDirectory() as folder:
-        async with Stage(Path(folder), [command], slots=10) as stage:
-            await stage.start_driver(True, {"QUEUE": SHARED_QUEUE, "GRACE_MS": str(HOUR_MS), "REPLIES": folder})
-            for check in rules:
-                case = Case(stage, check.__name__, patience_s)
+    for check in rules:
+        with tempfile.TemporaryDirectory() as folder:
+            async with Stage(Path(folder), [command], slots=10) as stage:
+                case = Case(stage, patience_s)
                 try:
                     await check(case)
                     print(f"ok     {check.__name__}", flush=True)
