@@ -57,8 +57,8 @@ test('a dismissed run can retry only its failed steps after a confirmation', asy
 test('an incident can be dismissed, and a bulk retry then skips its runs', async ({ ui, page, server }) => {
   const unwanted = await server.work('restock', {}, fail('no', 'Discontinued'));
   const wanted = await server.work('restock', {}, fail('no', 'Outage'));
-  const cancelled = await server.work('restock');
-  await server.request(`runs/${cancelled.id}/cancel`, {});
+  const late = await server.submit('restock', { deadline: '1ms' });
+  await until('the run has timed out', async () => (await server.status(late)) === 'timed_out');
   const dismiss = 'Dismiss… 1 × Discontinued in restock';
   await ui.open('');
   await until('the incident is listed', async () => {
@@ -74,13 +74,13 @@ test('an incident can be dismissed, and a bulk retry then skips its runs', async
   await ui.visit('runs?task=restock');
   await ui.click(page.getByLabel('Select all on this page'));
   await ui.press('Retry…');
-  await ui.shows('By status: 1 failed, 1 cancelled.', ui.dialog);
+  await ui.shows('By status: 1 failed, 1 timed out.', ui.dialog);
   await ui.shows('Skips 1 run: dismissed by a user.', ui.dialog);
-  await server.request(`runs/${cancelled.id}/dismiss`, {}); // after the preview
+  await server.request(`runs/${late}/dismiss`, {}); // after the preview
   await ui.confirm('Retry 2 runs');
   await ui.shows('Retried 1 run. Skipped 1 run: dismissed by a user.');
-  const statuses = await Promise.all([unwanted, wanted, cancelled].map(({ id }) => server.status(id)));
-  assert.deepEqual(statuses, ['failed', 'queued', 'cancelled']);
+  const statuses = await Promise.all([unwanted.id, wanted.id, late].map((id) => server.status(id)));
+  assert.deepEqual(statuses, ['failed', 'queued', 'timed_out']);
 });
 
 test('a retry keeps a future start time', async ({ ui, server }) => {

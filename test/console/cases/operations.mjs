@@ -173,6 +173,7 @@ test('a schedule is run, edited, paused and resumed, and shows its last outcome'
     priority: 7,
     input_payload: btoa('7'),
   };
+  await server.call('set_limit', { limit: 'x', running: 1 });
   await server.call('put_schedule', { ...definition, expression: '0 2 29 2 *', dynamic: true, extra_limits: ['x'] });
   await ui.open('schedules');
   const row = ui.row('weekly');

@@ -190,7 +190,7 @@ test('a run follows a signal, a cancellation and a retry without a reload', asyn
   await ui.fill('Reason', 'sold out');
   await ui.confirm('Cancel 1 run');
   await ui.shows('Cancelled: sold out');
-  await server.request(`runs/${id}/retry`, {});
+  await server.request(`runs/${id}/retry`, { force: true });
   await ui.shows(/waiting for a worker/);
 });
 
