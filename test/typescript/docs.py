@@ -18,7 +18,8 @@ sys.path.insert(0, str(ROOT / "test/docs"))
 from examples import pattern  # noqa: E402
 
 BLOCK = re.compile(r"^```ts\n(.*?)^```\n(?:\n```console\n\$ node (\S+)\n(.*?)^```\n)?", re.MULTILINE | re.DOTALL)
-COMPILE = ["--ignoreConfig", "--noEmit", "--strict", "--skipLibCheck", "--module", "nodenext", "--types", "node"]
+COMPILE = ["--ignoreConfig", "--noEmit", "--allowImportingTsExtensions", "--skipLibCheck"]
+COMPILE += ["--strict", "--module", "nodenext", "--types", "node"]
 AT_LEAST = 11
 
 

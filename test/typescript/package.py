@@ -92,8 +92,9 @@ def main(folder: pathlib.Path) -> None:
     run(repository, "git", *author, "commit", "--quiet", "-m", "SDK")
     project = new_project(folder / "from-git")
     os.environ["NPM_CONFIG_PREFER_OFFLINE"] = "true"
-    url = f"git+file://{repository}#path:/sdk/typescript"
-    run(project, SDK / "node_modules/.bin/pnpm", "add", "--store-dir", folder / "store", url)
+    url = f"git+file://{repository}"
+    pnpm_add = ["node", SDK / "node_modules/pnpm/bin/pnpm.mjs", "add", "--store-dir", folder / "store"]
+    run(project, *pnpm_add, f"--allow-build=flowfabric@{url}", f"{url}#path:/sdk/typescript")
     check_program(project, [tools, programs])
     print("ok     installed by pnpm from git")
 

@@ -32,7 +32,7 @@ function start(context, words, env = {}) {
 
 const work = (file) => [resolve("node_modules/flowfabric/dist/cjs/cli/main.js"), "work", resolve(file)];
 
-test("Sentry gets one event for each run that fails permanently, without setup", async (context) => {
+test("Sentry gets one event for each run that fails permanently", async (context) => {
   const events = [];
   const sentry = createServer(async (request, response) => {
     const items = (await text(request)).trim().split("\n").map(JSON.parse);

@@ -1,7 +1,12 @@
 import * as Sentry from "@sentry/node";
 import { App } from "flowfabric";
 
-Sentry.init({ dsn: process.env.SENTRY_DSN, sendClientReports: false, spotlight: false });
+Sentry.init({
+  dsn: process.env.SENTRY_DSN,
+  integrations: (all) => all.filter(({ name }) => name !== "Dedupe"),
+  sendClientReports: false,
+  spotlight: false,
+});
 
 export const app = new App("app.db");
 
