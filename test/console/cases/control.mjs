@@ -57,7 +57,7 @@ test('a dismissed run can retry only its failed steps after a confirmation', asy
 test('an incident can be dismissed, and a bulk retry then skips its runs', async ({ ui, page, server }) => {
   const unwanted = await server.work('restock', {}, fail('no', 'Discontinued'));
   const wanted = await server.work('restock', {}, fail('no', 'Outage'));
-  const late = await server.submit('restock', { deadline: '1ms' });
+  const late = await server.submit('restock', { policy: { timeout_policy: { execution_deadline_ms: 1 } } });
   await until('the run has timed out', async () => (await server.status(late)) === 'timed_out');
   const dismiss = 'Dismiss… 1 × Discontinued in restock';
   await ui.open('');
@@ -74,7 +74,7 @@ test('an incident can be dismissed, and a bulk retry then skips its runs', async
   await ui.visit('runs?task=restock');
   await ui.click(page.getByLabel('Select all on this page'));
   await ui.press('Retry…');
-  await ui.shows('By status: 1 failed, 1 timed out.', ui.dialog);
+  await ui.shows('By status: 1 timed out, 1 failed.', ui.dialog);
   await ui.shows('Skips 1 run: dismissed by a user.', ui.dialog);
   await server.request(`runs/${late}/dismiss`, {}); // after the preview
   await ui.confirm('Retry 2 runs');
