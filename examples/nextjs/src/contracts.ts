@@ -1,7 +1,7 @@
 // The worker, the server actions and the browser all import this file, so it imports no server code.
 
 import type { UIMessage } from "ai";
-import { contract, type } from "flowfabric/client";
+import { contract } from "flowfabric/client";
 import { z } from "zod";
 
 export const AnswerTicket = contract("answer-ticket", {
@@ -10,5 +10,5 @@ export const AnswerTicket = contract("answer-ticket", {
 });
 
 export const ReplyInChat = contract("reply-in-chat", {
-  input: type<{ orderId: number; messages: UIMessage[] }>(),
+  input: z.object({ orderId: z.int(), messages: z.custom<UIMessage[]>() }),
 });
