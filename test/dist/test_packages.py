@@ -32,7 +32,7 @@ def test_npm_install(project: Project, postgres_url: str) -> None:
     project.shell(f"npm install /release/flowfabric-{VERSION}.tgz /release/flowfabric-linux-{architecture}-*.tgz")
     for store, url in ("shop.db", "sqlite:shop.db"), (postgres_url, postgres_url):
         project.write("shop.ts", readme_program("sdk/typescript/README.md", "ts", store))
-        assert project.shell("node --experimental-strip-types shop.ts") == "shipped, paid 4200 with visa"
+        assert project.shell("node shop.ts") == "shipped, paid 4200 with visa"
         assert "completed" in project.shell(f"npx ff --url {url} list --task order")
 
 
