@@ -10,7 +10,7 @@ from pathlib import Path
 from peers.servers import FF, ROOT
 
 CACHE = ROOT / "build/staging"
-COMPILERS = ("@typescript/native", "typescript", "esbuild")
+COMPILERS = ("@types/node", "@typescript/native", "typescript", "esbuild")
 TRANSPILE = """
 const source = require("fs").readFileSync(process.argv[1], "utf8");
 const compilerOptions = { target: "es2022", module: "es2022" };
