@@ -46,7 +46,7 @@ jobs:
           python-version: "3.15"
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
       - uses: actions/download-artifact@v4
         with:
           name: packages
@@ -75,7 +75,7 @@ jobs:
           python-version: "3.15"
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
       - uses: actions/download-artifact@v4
         with:
           name: packages

@@ -74,7 +74,7 @@ jobs:
           path: dist
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
           registry-url: ${{ vars.NPM_REGISTRY_URL }}
       - name: Publish the platform packages, and then the SDK that depends on them
         env:
