@@ -86,8 +86,9 @@ def test_the_adapters_records_do_not_make_a_job_record_its_calls(shop: Deploymen
     assert get(result) == "submitted"
     assert {step.name for step in shop.store.find(result.id).steps()} == {"celery.started", "celery.retry"}
     assert (len(list(shop.store.runs(task=shop.queue))), sorted(shop.await_entries(shop.queue, 2))) == (2, [0, 1])
-    assert get(shop.send("submit_runs_late", "with-a-step", True)) == "submitted"
-    assert (len(list(shop.store.runs(task="with-a-step"))), sorted(shop.await_entries("with-a-step", 2))) == (1, [0, 1])
+    name = f"{shop.queue}-with-a-step"  # the deployments share a store
+    assert get(shop.send("submit_runs_late", name, True)) == "submitted"
+    assert (len(list(shop.store.runs(task=name))), sorted(shop.await_entries(name, 2))) == (1, [0, 1])
 
 
 @pytest.mark.parametrize(("task", "failures", "calls"), [("flaky", 4, [0, 1, 2, 0, 1]), ("crash", 1, [None, None])])
