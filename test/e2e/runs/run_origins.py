@@ -84,6 +84,7 @@ def submit(case):
 
 
 def named_queue(case):
+    case.call("register_lane", lane_id=case.queue)
     case.set_state()
     case.ask("POST", "/v1/runs", {"task": case.task, "queue": case.queue})
 
