@@ -174,7 +174,7 @@ class Run:
 
     def awaits_retry_as_job(self) -> bool:
         """Whether the run has no steps, and its next attempt would overwrite the result of a newer run."""
-        return bool(self.invocations) and not self.request.program and not self.outcome and not self.is_open
+        return bool(self.invocations) and not self.saved and not self.outcome and not self.is_open
 
     def dismiss(self, reason: str) -> None:
         self.dismissal = self.dismissal or reason
@@ -777,9 +777,25 @@ class Model:
 
     # ---- the state in which the workers have nothing to do ----
 
+    def observe_queue(self, run: Run, seen: dict[str, Any]) -> None:
+        """A run follows its task once the old queue has lost its worker (guides/workers.md#task-definitions)."""
+        request, current = run.request, self.fleet.queue_of(run.task)
+        if request.queue == current or self.fleet.has_worker_of(request.queue):
+            return
+        is_registered = request.action.version in self.fleet.registered
+        if seen["queue"] == current:
+            is_override = request.action.route in ("python", "transaction") and not request.inherits_queue
+            may_move = not (is_override and is_registered) or run.has_default_queue or request.action.debounce
+            require(may_move, "definition", f"{run} has left the queue that its submitter chose")
+            run.request = request._replace(queue=current, inherits_queue=True)
+        elif request.inherits_queue and is_registered and "finished_at" not in seen and seen["status"] != "running":
+            require(not self.fleet.has_worker_of(current), "definition", f"{run} is stranded in {request.queue}")
+
     def observe(self, listing: Listing, journal: list[tuple[Any, ...]]) -> None:
         self.listing = listing
         for run in self.runs:
+            if run.id in listing and run.request.queue:
+                self.observe_queue(run, listing[run.id])
             run.is_parked &= self.queue_of(run) in self.draining | self.paused
         self.follow([entry for entry in journal if entry[0] != "handle"])
         for run in self.unfinished():

@@ -51,6 +51,9 @@ class Fleet:
     def queue_of(self, task: str) -> str:
         return VERSIONS[self.version_of(task)].queue
 
+    def has_worker_of(self, queue: str | None) -> bool:
+        return any(VERSIONS[number].queue == queue and not only_default for number, only_default in self.workers.items())
+
     def serves(self, task: str, names_queue: bool) -> bool:
         if not any(VERSIONS[number].defines(task) for number in self.workers):
             return False

@@ -17,7 +17,7 @@ from e2e.storage.shard_failures import cluster
 from e2e.support.alert_recording import RULES, SOURCE, Recording, await_increase, await_sweep, scrape, total
 from flowfabric import App, Task
 from servers import CallFailed, FfServer, Postgres, Valkey, paused, running, temporary_folder, until
-from servers.daemon import AnyDaemon
+from servers.daemon import Daemon
 
 HOUR_MS = 3_600_000
 WORKER = {"worker_id": "w", "worker_instance_id": "w"}
@@ -31,7 +31,7 @@ class Incident(Recording):
         super().__init__(scrape_interval_s)
         self.work, self.stack = work, stack
 
-    def start(self, daemon: AnyDaemon) -> AnyDaemon:
+    def start[AnyDaemon: Daemon](self, daemon: AnyDaemon) -> AnyDaemon:
         return self.stack.enter_context(running(daemon))
 
     def serve(self, url: str = "memory:", instance: str = "a", **settings: str) -> FfServer:
