@@ -23,6 +23,7 @@ static bool find_field(struct prefix object, struct ff_str name, struct prefix *
   for (size_t i = 0; i < count; i++) {
     if (strncmp(paths[i], object.path, object.len) != 0) continue;
     const char *rest = paths[i] + object.len;
+    if (!name.len || *rest != *name.ptr) continue;
     if (!text_equal(name, text_of(rest, strcspn(rest, ".")))) continue;
     *inner = (struct prefix){paths[i], rest[name.len] ? object.len + name.len + 1 : 0};
     return true;

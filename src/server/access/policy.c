@@ -115,7 +115,7 @@ static enum ff_rc read_patterns(const struct parser *p, const struct json *list,
   add_to_fingerprint(entry, arena_printf(p->arena, "%s %zu", field, list->count));
   for (const struct json *item = list->first; item; item = item->next, items++) {
     TRY(read_text(p, item, each, items));
-    if (memchr(items->ptr, '*', items->len - 1))
+    if (items->len && memchr(items->ptr, '*', items->len - 1))
       return reject(p, "%s: * is allowed only at the end of a name, got %s", field,
                     quote(p, *items));
     add_to_fingerprint(entry, *items);
