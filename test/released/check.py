@@ -116,6 +116,8 @@ def routes(release):
 def within(old, new, where):
     """Every field that the old program returned must be present with the same value."""
     if isinstance(old, dict) and isinstance(new, dict):
+        if old.get("dismissed") == "none" and old.get("terminal_outcome") == "cancelled":
+            old = old | {"dismissed": "cancelled"}  # a cancellation now dismisses every run
         for key, value in old.items():
             if key in ("position", "now"):
                 continue
