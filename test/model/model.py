@@ -118,6 +118,7 @@ class Run:
     id: str = ""
     until: str | int | None = None  # the unique_until of its first submission
     max_wait: int | None = None
+    has_left_active_queue: bool = False  # since the last observation, so it may have started there
     has_default_queue: bool = False  # a debounced submission copied it from its task
     expires_at: int | None = None  # until the run starts or is retried
     parent: Run | None = None
@@ -174,7 +175,8 @@ class Run:
 
     def awaits_retry_as_job(self) -> bool:
         """Whether the run has no steps, and its next attempt would overwrite the result of a newer run."""
-        return bool(self.invocations) and not self.saved and not self.outcome and not self.is_open
+        is_waiting = not self.outcome and (self.task == "batch" or not self.is_open)
+        return bool(self.invocations) and not self.saved and is_waiting
 
     def dismiss(self, reason: str) -> None:
         self.dismissal = self.dismissal or reason
@@ -668,7 +670,7 @@ class Model:
         require(not run.outcome, "stays-finished", f"{run} was invoked although it is {run.outcome}")
         require((label, start) == (run.label, run.start), "last-input", f"{run} got {label=}, {start=}")
         require(self.now >= run.due_at, "held", f"{run} started {run.due_at - self.now} ms early")
-        require(not self.is_paused(run), "held", f"{run} started while paused")
+        require(run.has_left_active_queue or not self.is_paused(run), "held", f"{run} started while paused")
         require(self.is_served(run), "held", f"{run} started although no worker serves its queue")
         if any(self.fleet.workers.values()):
             self.features.add("default_worker")
@@ -780,6 +782,7 @@ class Model:
     def observe_queue(self, run: Run, seen: dict[str, Any]) -> None:
         """A run follows its task once the old queue has lost its worker (guides/workers.md#task-definitions)."""
         request, current = run.request, self.fleet.queue_of(run.task)
+        run.has_left_active_queue = False
         if request.queue == current or self.fleet.has_worker_of(request.queue):
             return
         is_registered = request.action.version in self.fleet.registered
@@ -787,9 +790,16 @@ class Model:
             is_override = request.action.route in ("python", "transaction") and not request.inherits_queue
             may_move = not (is_override and is_registered) or run.has_default_queue or request.action.debounce
             require(may_move, "definition", f"{run} has left the queue that its submitter chose")
+            run.has_left_active_queue = not self.is_paused(run)
             run.request = request._replace(queue=current, inherits_queue=True)
-        elif request.inherits_queue and is_registered and "finished_at" not in seen and seen["status"] != "running":
-            require(not self.fleet.has_worker_of(current), "definition", f"{run} is stranded in {request.queue}")
+        require(not self.awaits_move(run, seen), "definition", f"{run} is stranded in {request.queue}")
+
+    def awaits_move(self, run: Run, seen: dict[str, Any]) -> bool:
+        request, fleet = run.request, self.fleet
+        if not request.inherits_queue or request.action.version not in fleet.registered or "finished_at" in seen:
+            return False
+        is_left = seen["queue"] == request.queue and not fleet.has_worker_of(request.queue)
+        return is_left and fleet.has_worker_of(fleet.queue_of(run.task))
 
     def observe(self, listing: Listing, journal: list[tuple[Any, ...]]) -> None:
         self.listing = listing

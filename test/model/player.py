@@ -185,7 +185,8 @@ class Player:
             if self.is_busy(listing):
                 continue
             is_stable = previous == (previous := (listing, len(journal)))  # a list need not be a snapshot
-            if is_stable and not awaits_permit:
+            awaits_move = any(model.awaits_move(run, listing[run.id]) for run in model.stored() if run.id in listing)
+            if is_stable and not awaits_permit and not awaits_move:
                 break
             self.deployment.set_time(model.now)
         for run_id in listing.keys() - {run.id for run in model.stored()}:

@@ -52,7 +52,7 @@ class Fleet:
         return VERSIONS[self.version_of(task)].queue
 
     def has_worker_of(self, queue: str | None) -> bool:
-        return any(VERSIONS[number].queue == queue and not only_default for number, only_default in self.workers.items())
+        return queue in (VERSIONS[number].queue for number, only_default in self.workers.items() if not only_default)
 
     def serves(self, task: str, names_queue: bool) -> bool:
         if not any(VERSIONS[number].defines(task) for number in self.workers):
