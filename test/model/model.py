@@ -663,6 +663,8 @@ class Model:
             run = next((run for run in expected if run.request.label == given.get("label")), None)
         require(run, "no-phantom", f"unexpected run {seen}")
         run.id = run_id
+        if seen and run.request.queue:
+            self.observe_queue(run, seen)
         return run
 
     def on_invoke(self, run: Run, label: int, start: int) -> None:
@@ -792,7 +794,6 @@ class Model:
             require(may_move, "definition", f"{run} has left the queue that its submitter chose")
             run.has_left_active_queue = not self.is_paused(run)
             run.request = request._replace(queue=current, inherits_queue=True)
-        require(not self.awaits_move(run, seen), "definition", f"{run} is stranded in {request.queue}")
 
     def awaits_move(self, run: Run, seen: dict[str, Any]) -> bool:
         request, fleet = run.request, self.fleet
@@ -806,6 +807,7 @@ class Model:
         for run in self.runs:
             if run.id in listing and run.request.queue:
                 self.observe_queue(run, listing[run.id])
+                require(not self.awaits_move(run, listing[run.id]), "definition", f"{run} is stranded in its queue")
             run.is_parked &= self.queue_of(run) in self.draining | self.paused
         self.follow([entry for entry in journal if entry[0] != "handle"])
         for run in self.unfinished():
