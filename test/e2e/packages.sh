@@ -7,7 +7,11 @@ build=$(dirname "$FF")
 packaging=$SOURCE_DIR/packaging
 
 # ---- the packages ----
-DPKG_DEB_COMPRESSOR_TYPE=none "$SOURCE_DIR/tool/package" "$build" made >out 2>err || fail 'no packages'
+# The sanitizers' libraries belong to no package unless the compiler is Debian's.
+mkdir bin
+printf '#!/bin/sh\nexec %s --ignore-missing-info "$@"\n' "$(command -v dpkg-shlibdeps)" >bin/dpkg-shlibdeps
+chmod +x bin/dpkg-shlibdeps
+PATH=$work/bin:$PATH DPKG_DEB_COMPRESSOR_TYPE=none "$SOURCE_DIR/tool/package" "$build" made >out 2>err || fail 'no packages'
 DESTDIR=$work/all cmake --install "$build" --prefix /usr >out 2>err || fail 'not installed'
 (cd all && find . ! -type d) | sed -E 's|(/man1/.*)|\1.gz|; s|zsh/site-functions|zsh/vendor-completions|' | sort >installed
 mkdir tree

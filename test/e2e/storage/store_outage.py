@@ -27,6 +27,7 @@ ARGUMENTS = {
     "work": ["order -- true"],
     "why": ["order-7", f"7.{UUID}"],
     "cancel": ["order-7", "--task order"],
+    "discard": ["--task order"],
     "retry": ["order-7", "--task order"],
     "edit": ["order-7 --now"],
     "open": ["order-7"],
