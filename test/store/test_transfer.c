@@ -191,7 +191,7 @@ static void assert_no_engine(const char *url, enum ff_code code, const char *cau
 }
 
 /* Moves what is at a place, and is the same there, to one of another store. */
-static void go_on(struct place *at, size_t store, const char *label, const struct buffer *before) {
+static void go_on(struct place *at, size_t store, const char *label, struct buffer *before) {
   struct place to;
   struct engine *engine;
   struct ff_transfer_report report = {.size = sizeof report};
@@ -203,6 +203,7 @@ static void go_on(struct place *at, size_t store, const char *label, const struc
   assert_refused(move(at->url, to.url, NULL, NULL), FF_CODE_config, "has already moved to");
   assert_fine(try_engine(to.url, &engine));
   engine_close(engine);
+  dump_of(to.url, before); /* the first engine migrates what came from a memory store */
   place_remove(at);
   *at = to;
 }
