@@ -42,6 +42,8 @@ void os_die_with_parent(void);
 int os_process_watch(int pid);
 /* Whether the child has exited. It is not reaped. */
 bool os_child_has_exited(int pid);
+/* Whether a process group still has a process that has not exited. */
+bool os_group_is_running(int group);
 /* Whether orphans become children of this process, as they do for the first one of a container. */
 bool os_adopts_orphans(void);
 /* The name that process listings show. Only Linux does this. */

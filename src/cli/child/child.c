@@ -1,8 +1,8 @@
 /*
  * Starts, watches, stops and reaps one command.
  *
- * When the command exits, any processes left in its group are killed. The command stays a zombie until then, which
- * prevents its process ID, and so its group ID, from being reused.
+ * A command has finished when its process group is empty. The group's ID can't be reused while it has a process, and
+ * the group is signalled for only a few seconds after it was last seen.
  */
 #include "child.h"
 
@@ -84,11 +84,13 @@ static int exec_command(void *user) {
   return errno;
 }
 
-static void reap(struct child *child, int *status) {
-  if (child->guard) guard_remove(child->guard, child->pid);
-  while (waitpid(child->pid, status, 0) < 0 && errno == EINTR) {
+static int reap(struct child *child) {
+  int status = 0;
+  while (waitpid(child->pid, &status, 0) < 0 && errno == EINTR) {
   }
   child_close(&child->pidfd);
+  child->exited = true;
+  return status;
 }
 
 int child_start(struct child *child, const struct guard *guard,
@@ -100,7 +102,10 @@ int child_start(struct child *child, const struct guard *guard,
   *child = (struct child){.pidfd = -1, .guard = guard, .kill_at = INT64_MAX};
   child->pid = os_spawn(exec_command, &launch, &failed);
   free(launch.shield);
-  if (child->pid > 0 && failed) reap(child, NULL);
+  if (child->pid > 0 && failed) {
+    if (guard) guard_remove(guard, child->pid);
+    reap(child);
+  }
   if (failed) return failed;
   child->pidfd = os_process_watch(child->pid);
   return 0;
@@ -115,7 +120,8 @@ bool child_may_start_later(int failed) {
 
 /* Signals the whole process group if the command has its own. */
 static void send_signal(const struct child *child, int number) {
-  kill(child->guard ? -child->pid : child->pid, number);
+  if (child->guard) kill(-child->pid, number);
+  else if (!child->exited) kill(child->pid, number);
 }
 
 void child_end(struct child *child, int64_t grace_ms) {
@@ -151,7 +157,7 @@ static bool is_over(const struct child *child, const struct child_care *care) {
 static int poll_timeout(const struct child *child, int64_t next) {
   int64_t now = cli_monotonic_ms();
   if (child->kill_at < next) next = child->kill_at;
-  if (child->pidfd < 0 && next > now + BLIND_MS) next = now + BLIND_MS;
+  if (child->pidfd < 0 && !child->exited && next > now + BLIND_MS) next = now + BLIND_MS;
   if (child->ending && next > now + ENDING_MS) next = now + ENDING_MS; /* no event would wake us */
   if (next == INT64_MAX) return -1;
   return next <= now ? 0 : next - now > POLL_MAX_MS ? POLL_MAX_MS : (int)(next - now);
@@ -167,12 +173,27 @@ static void wait_once(const struct child *child, const struct child_care *care, 
   struct pollfd fds[STREAMS_MAX + 3];
   for (size_t i = 0; i < care->count; i++)
     fds[i] = (struct pollfd){*care->streams[i].fd, care->streams[i].events, 0};
-  fds[care->count] = (struct pollfd){child->exited ? -1 : child->pidfd, POLLIN, 0};
+  fds[care->count] = (struct pollfd){child->pidfd, POLLIN, 0};
   for (size_t i = 0; i < 2; i++)
     fds[care->count + 1 + i] = (struct pollfd){child->ending ? -1 : care->wake[i], POLLIN, 0};
   if (os_poll(fds, care->count + 3, poll_timeout(child, next)) <= 0) return;
   for (size_t i = 0; i < care->count; i++)
     if (fds[i].revents) care->streams[i].take(care->user);
+}
+
+/* Waits for the processes that an exited command has left in its group. Returns false if some are still running. */
+static bool await_leftovers(struct child *child, const struct child_care *care) {
+  int64_t since = cli_monotonic_ms();
+  for (int64_t pause_ms = 1; os_group_is_running(child->pid);) {
+    int64_t next = care->look(care->user), now = cli_monotonic_ms();
+    if (child->ending) return false;
+    if (atomic_load(&child->awaited_count)) since = now;
+    child->had_leftovers = now >= since + CHILD_LEFTOVER_MS;
+    if (child->had_leftovers) return false;
+    wait_once(child, care, next < now + pause_ms ? next : now + pause_ms);
+    if (pause_ms < ENDING_MS) pause_ms *= 2;
+  }
+  return true;
 }
 
 int child_watch(struct child *child, const struct child_care *care) {
@@ -188,10 +209,15 @@ int child_watch(struct child *child, const struct child_care *care) {
       child->kill_at = cli_monotonic_ms() + KILLED_MS;
     }
     wait_once(child, care, next);
-    if (!child->exited) child->exited = os_child_has_exited(child->pid);
+    if (child->exited || !os_child_has_exited(child->pid)) continue;
+    status = reap(child);
+    if (!child->guard || child->ending || !WIFEXITED(status)) continue;
+    if (!await_leftovers(child, care) && !status) status = CHILD_LEFTOVER_STATUS << 8;
   }
-  if (child->guard) kill(-child->pid, SIGKILL);
+  if (child->guard) {
+    send_signal(child, SIGKILL);
+    guard_remove(child->guard, child->pid);
+  }
   take_all(care);
-  reap(child, &status);
   return status;
 }

@@ -14,6 +14,10 @@
 #include <stdatomic.h>
 
 enum { CHILD_GRACE_MS = 5000 }; /* from TERM to KILL */
+/* How long a command's background processes may outlive it, and the permanent failure that follows. */
+enum { CHILD_LEFTOVER_MS = 10000, CHILD_LEFTOVER_STATUS = 70 };
+#define CHILD_LEFTOVER_REASON \
+  "killed background processes that outlived the command by 10 s; end it with wait, or kill them"
 
 /* ---- environment.c ---- */
 
@@ -48,6 +52,8 @@ struct child {
   int pidfd; /* -1 if the kernel doesn't support it */
   const struct guard *guard;
   bool exited, killed;
+  bool had_leftovers; /* its background processes were killed after CHILD_LEFTOVER_MS */
+  atomic_int awaited_count; /* while other threads keep it above 0, those processes have no time limit */
   atomic_bool ending; /* asked to stop; other threads may read this */
   int64_t kill_at; /* monotonic ms; INT64_MAX = never */
 };
@@ -83,8 +89,8 @@ struct child_care {
   void *user;
 };
 
-/* Waits for the command to exit, kills the rest of its group, drains its pipes and reaps it. Returns the status from
- * waitpid. */
+/* Waits for the command and the rest of its group, drains its pipes and reaps it. Returns the status from waitpid. If
+ * background processes had to be stopped, a status of 0 becomes an exit with CHILD_LEFTOVER_STATUS. */
 int child_watch(struct child *child, const struct child_care *care);
 /* Asks the whole group to stop, and kills it after the grace period. Later calls can only shorten that period. */
 void child_end(struct child *child, int64_t grace_ms);

@@ -3,8 +3,8 @@
  *
  * The parent-death signal reaches only the process a worker started, not what that started. The guard reads the groups
  * from a pipe; when we die the pipe ends and the guard kills them all, and removes our folder. A command enters itself
- * before it becomes its program, so no instant is left uncovered; it is taken out while its process id is still held by
- * the zombie, so no other process can be hit.
+ * before it becomes its program, so no instant is left uncovered; it is taken out as soon as its group
+ * is empty or has been killed.
  */
 #include "guard.h"
 

@@ -4,10 +4,12 @@
 #include "cli/child/child.h"
 #include "base/os/file.h"
 #include "flow.h"
+#include "shell.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -87,15 +89,18 @@ static int start_shell(struct command *c, struct arena *arena, struct ff_bytes c
   static char name[] = "sh", script_path[] = "/dev/fd/3", option[] = "-c", ends_options[] = "--";
   struct interpreter *interpreter = &c->attempt->run->shell;
   /* Under the name "sh", bash would switch to POSIX mode. */
-  char *argv[INTERPRETER_OPTIONS_MAX + 5] = {interpreter->chosen ? interpreter->path : name};
+  bool is_sh = strcmp(interpreter->path, INTERPRETER_DEFAULT) == 0;
+  char *argv[INTERPRETER_OPTIONS_MAX + 5] = {is_sh ? name : interpreter->path};
   char **rest = argv + 1 + interpreter->option_count;
   memcpy(argv + 1, interpreter->options, interpreter->option_count * sizeof *argv);
   rest[0] = script_path;
   int script = -1;
+  const char *suffix = shell_await_suffix(command.ptr, command.len);
+  char *text = arena_zalloc(arena, command.len + strlen(suffix) + 1);
+  memcpy(text, command.ptr, command.len);
+  memcpy(text + command.len, suffix, strlen(suffix) + 1);
+  command = (struct ff_bytes){text, command.len + strlen(suffix)};
   if (command.len <= ARGUMENT_MAX) {
-    char *text = arena_zalloc(arena, command.len + 1);
-    memcpy(text, command.ptr, command.len);
-    text[command.len] = '\0';
     rest[0] = option;
     rest[1] = ends_options; /* a command may begin with '-' */
     rest[2] = text;
@@ -207,6 +212,22 @@ static int64_t look(void *user) {
   return frame < timeout ? frame : timeout;
 }
 
+/* Adds the cause of a failure that the command itself doesn't report to the end of its output. */
+static void explain_status(const struct command *c, int status) {
+  static const char broken_pipe[] =
+      "a pipeline's reader stopped early; append \"|| true\" if that is intended";
+  struct run_attempt *a = c->attempt;
+  bool is_broken_pipe = WIFEXITED(status) && WEXITSTATUS(status) == 128 + SIGPIPE;
+  const char *cause = c->child.had_leftovers ? CHILD_LEFTOVER_REASON
+                      : is_broken_pipe       ? broken_pipe
+                                             : NULL;
+  if (!cause) return;
+  if (a->output_total && a->output[(a->output_total - 1) % RUN_OUTPUT_MAX] != '\n')
+    keep_output(a, "\n", 1);
+  keep_output(a, cause, strlen(cause));
+  keep_output(a, "\n", 1);
+}
+
 struct run_outcome run_command(struct run_attempt *a, const char *results) {
   struct command c = {.attempt = a,
                       .out = -1,
@@ -226,6 +247,7 @@ struct run_outcome run_command(struct run_attempt *a, const char *results) {
   } else {
     if (a->line->job->timeout_ms) c.timeout_at = cli_monotonic_ms() + a->line->job->timeout_ms;
     status = child_watch(&c.child, &care);
+    explain_status(&c, status);
     if (c.end != RUN_LOST) run_frames_send(a, true);
   }
   task_end(&c.task);

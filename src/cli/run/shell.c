@@ -24,6 +24,7 @@ struct shell {
   unsigned depth;
   bool lenient;  /* the end of the text closes here-documents */
   bool dangling; /* the text ends in a backslash that joins lines */
+  bool is_in_background; /* the last token was `&` */
   struct document documents[DOCUMENTS_MAX];
   size_t document_count;
   struct shell_problem *problem;
@@ -511,7 +512,9 @@ static bool list(struct shell *r, enum end end, size_t begin, const char *opener
       break;
     }
     if (r->text[r->at] != '\n') {
+      bool is_ampersand = is(r, "&") && !is(r, "&&") && !is(r, "&>");
       if (!token(r, &s)) return false;
+      r->is_in_background = is_ampersand;
       continue;
     }
     if (!new_line(r)) return false;
@@ -537,6 +540,13 @@ size_t shell_command(const char *text, size_t len, struct shell_problem *problem
 bool shell_text(const char *text, size_t len, struct shell_problem *problem) {
   struct shell r = {.text = text, .len = len, .lenient = true, .problem = problem};
   return list(&r, END_TEXT, 0, "");
+}
+
+const char *shell_await_suffix(const char *text, size_t len) {
+  struct shell_problem ignored;
+  struct shell r = {.text = text, .len = len, .lenient = true, .problem = &ignored};
+  if (!memchr(text, '&', len) || !list(&r, END_TEXT, 0, "") || !r.is_in_background) return "";
+  return "\nwait \"$!\"; set -- \"$?\"; wait; exit \"$1\"";
 }
 
 void shell_find_bashisms(const char *text, size_t len, struct bashisms *found) {

@@ -25,6 +25,8 @@ size_t shell_command(const char *text, size_t len, struct shell_problem *problem
 /* Whether all commands in `text` are complete. As with `sh -c`, the text may end inside a here-document or with a
  * backslash. */
 bool shell_text(const char *text, size_t len, struct shell_problem *problem);
+/* What to append to `text` so that the shell waits for a final `&` and exits with that command's status, or "". */
+const char *shell_await_suffix(const char *text, size_t len);
 /* Finds the bash syntax in `text`, up to the first problem that shell_text would report. */
 void shell_find_bashisms(const char *text, size_t len, struct bashisms *found);
 

@@ -23,7 +23,7 @@ has out 'its run was deleted'
 
 # A script that exits during a background step gets a warning, unless it waits for the step.
 echo 'ff step a -- sh -c "touch busy; sleep 600" & until test -e busy; do sleep 0.1; done' >killed.txt
-expect 0 run killed.txt --url "sqlite:$work/killed.db"
+expect 1 run killed.txt --url "sqlite:$work/killed.db"
 has err 'a running step was killed'
 echo 'trap wait EXIT; ff step a -- ./missing; ff step b -- false; ff step c -- sleep 0.2 & exit 64' >waited.txt
 expect 1 run waited.txt --url "sqlite:$work/killed.db"

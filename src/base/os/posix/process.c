@@ -7,11 +7,13 @@
 #include "base/base.h"
 #include "base/os/posix/inherit.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/select.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -210,6 +212,40 @@ bool os_child_has_exited(int pid) {
   siginfo_t info = {0};
   return waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid == pid &&
          info.si_code != CLD_STOPPED && info.si_code != CLD_CONTINUED;
+}
+
+#ifdef __linux__
+static bool is_zombie(int pid) {
+  char text[512];
+  snprintf(text, sizeof text, "/proc/%d/stat", pid);
+  int fd = open(text, O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return errno == ENOENT;
+  ssize_t size = read(fd, text, sizeof text);
+  close(fd);
+  const char *name_end = size > 0 ? memrchr(text, ')', (size_t)size) : NULL;
+  return name_end && name_end + 2 < text + size && name_end[2] == 'Z';
+}
+
+/* The first process of a container may never reap its orphans, which then stay in their groups. */
+static bool has_only_zombies(int group) {
+  DIR *processes = opendir("/proc");
+  size_t zombies = 0, others = 0;
+  if (!processes) return false;
+  for (const struct dirent *entry; !others && (entry = readdir(processes));) {
+    int pid = (int)strtol(entry->d_name, NULL, 10);
+    if (pid > 0 && getpgid(pid) == group) ++*(is_zombie(pid) ? &zombies : &others);
+  }
+  closedir(processes);
+  return zombies && !others;
+}
+#endif
+
+bool os_group_is_running(int group) {
+#ifdef __linux__
+  return (kill(-group, 0) == 0 || errno == EPERM) && !has_only_zombies(group);
+#else
+  return kill(-group, 0) == 0; /* a group of zombies gives EPERM */
+#endif
 }
 
 bool os_adopts_orphans(void) {
