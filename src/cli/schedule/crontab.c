@@ -9,6 +9,7 @@
 #include "cli/args.h"
 #include "cli/output/out.h"
 #include "cli/run/interpreter.h"
+#include "cli/run/shell.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -25,6 +26,7 @@ struct crontab {
   size_t count;
   const char *assignments; /* the variables so far, quoted for a shell, each followed by a space */
   const char *shell;
+  bool lacks_zone; /* that error has been reported */
 };
 
 static struct ff_str skip_bytes(struct ff_str text, size_t count) {
@@ -198,16 +200,23 @@ static void read_job(struct crontab *tab, struct ff_str line) {
   if (!written.len) {
     run_wrong(reader, offset_of(tab, line.ptr),
               "expected five time fields followed by a command, or NAME=VALUE");
+  } else if (!schedule.zone.len) {
+    if (!tab->lacks_zone)
+      run_wrong(reader, offset_of(tab, line.ptr),
+                "cron uses the machine's time zone; name it, as in --zone Europe/Berlin");
+    tab->lacks_zone = true;
   } else if (ff_calendar_next(schedule.expression, schedule.zone, cli_now_ms(), &next, &error) !=
              FF_OK) {
     run_wrong(reader, offset_of(tab, line.ptr), "%s", error.detail);
   } else if (unescape_command(tab, written, &command) &&
              (tab->shell ||
               interpreter_check(reader->shell, reader, command, offset_of(tab, written.ptr)))) {
+    const char *awaited = join(
+        tab, (const char *[]){command.ptr, shell_await_suffix(command.ptr, command.len), NULL});
     const char *script =
         join(tab, (const char *[]){"cd; exec env ", tab->assignments,
                                    tab->shell ? tab->shell : INTERPRETER_DEFAULT, " -c ",
-                                   quote(tab, command), " </dev/null\n", NULL});
+                                   quote(tab, ff_text(awaited)), " </dev/null\n", NULL});
     warn_about_user_column(tab, written);
     schedule.name = ff_text(name_schedule(tab, command));
     schedule.input_payload = (struct ff_bytes){script, strlen(script)};

@@ -469,7 +469,7 @@ const struct cli_verb cli_verb_schedule = {
         "backfill creates runs only for the times that have never fired.\n"
         "\n"
         "apply --task cron reads a crontab instead. Each line becomes a schedule, and\n"
-        "`ff work cron -- sh` runs the commands. Times are in UTC unless you set --zone or\n"
+        "`ff work cron -- sh` runs the commands. Name the time zone with --zone or\n"
         "CRON_TZ. Set --name if the file's path can change. See doc/guides/shell-jobs.md.",
     .options = options,
     .words = "put list get pause resume run backfill delete apply next",

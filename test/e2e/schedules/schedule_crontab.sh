@@ -18,11 +18,12 @@ EOT
 expect 2 schedule apply crontab
 has err 'crontab:1:1: this file is a crontab'
 has err 'add --task cron'
+expect 2 schedule apply crontab --task cron
+has err "crontab:4:1: cron uses the machine's time zone; name it, as in --zone Europe/Berlin"
 
-expect 0 schedule apply crontab --task cron
+expect 0 schedule apply crontab --task cron --zone UTC
 equal "$(grep -c ' created' out)" 3
 has err 'crontab:2:1: MAILTO has no effect'
-has err 'read as UTC'
 weekdays=$(sed -n '1s/ .*//p' out)
 daily=$(sed -n '2s/ .*//p' out)
 expect 0 schedule get "$daily"
@@ -37,12 +38,19 @@ until_true 60 test -s worker.log || fail 'the worker did not start'
 equal "$(output_of "$weekdays")" "it's \$late 100% a\\q $HOME"
 equal "$(output_of "$daily")" 'a b'
 
+# CRON_TZ is enough, and a final & is awaited.
+printf 'CRON_TZ=UTC\n@yearly (sleep 0.1; exit 64) &\n' >background
+expect 0 schedule apply background --task cron
+background=$(sed 's/ .*//' out)
+expect 6 wait "$("$FF" schedule run "$background")" --timeout 60
+has out failed
+expect 0 schedule delete "$background"
+
 # New times update a schedule, and a removed line deletes it.
 sed -i 's/^30/45/; /@weekly/d' crontab
 expect 0 schedule apply crontab --task cron --zone Asia/Tokyo
 hasnt out ' created'
 equal "$(grep -c ' deleted' out)" 1
-hasnt err 'read as UTC'
 expect 0 schedule get "$weekdays"
 has out 45
 has out Asia/Tokyo
@@ -51,7 +59,7 @@ rows=0
 while IFS='~' read -r line message; do
   rows=$((rows + 1))
   printf '@hourly true\n%s\n' "$line" >bad
-  expect 2 schedule apply bad --task cron
+  expect 2 schedule apply bad --task cron --zone UTC
   has err "bad:2:$message"
 done <<'EOT'
 0 0 * * * date +%F~17: cron ends the command at %
@@ -62,7 +70,7 @@ EOT
 equal $rows 4 'the numbers of rows'
 has err '@reboot'
 : >./crontab
-expect 2 schedule apply crontab --task cron
+expect 2 schedule apply crontab --task cron --zone UTC
 has err 'the file is empty'
 expect 0 schedule list -o jsonl
 equal "$(lines out)" 2 'the numbers of schedules after rejected files'
@@ -75,33 +83,33 @@ equal "$(json out '["schedule"]["execution_kind"]') $(json out '["schedule"]["la
 
 # A copy of a system crontab gets a warning. `sync` is a user on many systems, but also a program.
 printf '0 3 * * * root ./backup.sh\n0 4 * * * sync -f .\n' >system
-expect 0 schedule apply system --task cron
+expect 0 schedule apply system --task cron --zone UTC
 has err 'system:1:11: "root" looks like a user name'
 hasnt err 'system:2'
 
 # A copy in another directory gets a warning, and a named copy takes the schedule over.
 mkdir one two
 printf '0 2 L * * ./invoices\n' | tee one/tab >two/tab
-expect 0 schedule apply one/tab --task moved
+expect 0 schedule apply one/tab --task moved --zone UTC
 first=$(sed 's/ .*//' out)
-expect 0 schedule apply two/tab --task moved
+expect 0 schedule apply two/tab --task moved --zone UTC
 has err "ff schedule delete $first"
 expect 0 schedule delete "$(sed 's/ .*//' out)"
 expect 0 schedule pause "$first"
-expect 0 schedule apply two/tab --task moved --name shop
+expect 0 schedule apply two/tab --task moved --zone UTC --name shop
 hasnt err warning
 printf 'A=1\n0 3 L * * ./invoices\n' >one/tab
-expect 0 schedule apply one/tab --task moved --name shop
+expect 0 schedule apply one/tab --task moved --zone UTC --name shop
 hasnt out ' created'
 expect 0 schedule get "$first"
 has out paused
 has out '0 3 L'
-expect 0 schedule apply two/tab --task moved --name other
+expect 0 schedule apply two/tab --task moved --zone UTC --name other
 has out ' created'
 echo '# nothing' >two/tab
-expect 0 schedule apply two/tab --task moved --name shop
+expect 0 schedule apply two/tab --task moved --zone UTC --name shop
 has out ' deleted'
-expect 2 schedule apply two/tab --task moved --name task
+expect 2 schedule apply two/tab --task moved --zone UTC --name task
 
 # A schedule can have a start and an end.
 expect 0 schedule put trial @daily remind --start-at 2999-06-15T00:00:00Z
