@@ -135,17 +135,15 @@ equal "$(cat won)" fast 'the winner'
 # a result that is too long is not handed on in part
 cat >long.yaml <<'FLOW'
 steps:
-  long: {run: yes | head -c 1100000}
-  whole: {run: yes | head -c 1000000}
-  short: {needs: [long, whole], run: 'ls "$FF_RESULTS"; wc -c <"$FF_RESULTS/whole"; ! cat "$FF_RESULTS/long"'}
+  long: {run: head -c 1100000 /dev/zero}
+  whole: {run: head -c 1000000 /dev/zero}
+  ordered: {needs: [long, whole], run: 'wc -c <"$FF_RESULTS/whole" >size'}
+  reader: {needs: [long, whole], retries: 0, run: 'cat "$FF_RESULTS"/* | wc -c'}
 FLOW
-expect 0 flow run long.yaml
-expect 0 flow run long.yaml -o json
-expect 0 flow show long.yaml -o json
-id=$(json out '["steps"][2]["execution_id"]')
-expect 0 result "$id" --url sqlite:.flowfabric/flowfabric.db
-has out 1000000
-hasnt out long
+expect 1 flow run long.yaml -o json
+equal "$(json out '["completed"]') $(json out '["failures"][0]["step"]')" '3 reader' 'the outcomes'
+equal "$(tr -d ' ' <size)" 1000000 'the size of the result that fits'
+has err 'the result of "long" is larger than 1 MiB'
 
 # watched from another terminal, until the run that owns the store has ended too
 echo 'steps: {a: {run: "until [ -e watching ]; do sleep 0.05; done"}}' >watched.yaml

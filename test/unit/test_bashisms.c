@@ -41,7 +41,7 @@ static const struct example examples[] = {
     {"work ${f:0:2}", "${f:0:2}", BASHISM_PARAMETER},
     {"work ${#list[@]}", "${#list[@]}", BASHISM_PARAMETER},
     {"work ${!name}", "${!name}", BASHISM_PARAMETER},
-    {"work data/{a,b}.csv", "{a,b}", BASHISM_MAYBE_BRACES},
+    {"work data/{a,b}.csv", "{a,b}", BASHISM_BRACES},
     {"source env.sh; work", "source", BASHISM_SOURCE},
     {"pushd out", "pushd", BASHISM_BUILTIN},
 };

@@ -25,7 +25,7 @@ static const struct cli_option options[] = {
     [RUN_CAPABILITY] = {"capability", 'c', "NAMES",
                         "run: capabilities of this worker, separated by commas"},
     [RUN_CONSOLE] = {"console", 0, NULL, "run: serve the web console while running"},
-    [RUN_SHELL] = {"shell", 0, "SHELL", "run: the shell for commands (default: /bin/sh)"},
+    [RUN_SHELL] = {"shell", 0, "SHELL", "run: the shell (default: bash -e -o pipefail)"},
     [ALL] = {"all", 'a', NULL, "list, members, edges: show all rows"},
     [LIMIT] = {"limit", 'n', "N", "list, members, edges: maximum rows (default: 50)"},
     [POLICY] = {"policy", 'p', "POLICY",
@@ -367,8 +367,9 @@ const struct cli_verb cli_verb_flow = {
              "      needs: [total, ok]\n"
              "      run: cp \"$FF_RESULTS/total\" published\n"
              "\n"
-             "See doc/guides/flow-files.md for the format. Exit statuses and bash syntax are\n"
-             "handled as in ff run. Changing the file or --key starts a new flow. Without --url,\n"
+             "See doc/guides/flow-files.md for the format. Steps run in bash, and fail at their\n"
+             "first failed command. Exit statuses mean the same as in ff run.\n"
+             "Changing the file or --key starts a new flow. Without --url,\n"
              "run and show use .flowfabric/flowfabric.db in this directory.\n"
              "\n"
              "Cancelling stops the flow from accepting new runs. In addition, cancel_all cancels\n"

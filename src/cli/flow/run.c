@@ -26,10 +26,11 @@ static int check_capabilities(const struct run *run, const struct flow_plan *pla
 
 int cli_flow_run(struct run *run, const char *file, bool dry_run) {
   struct flow_plan plan;
-  int code = flow_file_load(run->cli, file, run->flow_key, &run->shell, &run->file, &plan);
+  int code = flow_file_load(run->cli, file, run->flow_key, NULL, &run->file, &plan);
   if (code != CLI_OK) return code;
   if (dry_run) return cli_flow_show_plan(run->cli, &plan);
   code = check_capabilities(run, &plan);
+  if (code == CLI_OK) code = interpreter_choose_for_flow(run->cli, &run->shell);
   if (code != CLI_OK) return code;
   run->plan = &plan;
   code = run_start(run);

@@ -1,41 +1,33 @@
 /*
  * Decides whether a piece of a command is bash syntax. shell.c finds the pieces.
  *
- * A job file that works with /bin/sh must never be rejected, so anything ambiguous is either ignored or not `certain`.
+ * Syntax that commonly works as intended with /bin/sh is ignored.
  */
 #include "bashism.h"
 
 #include <ctype.h>
 #include <string.h>
 
-#define BRACES_PROBE "set -- {a,b}; [ $# = 2 ]"
-
 const struct bashism_rule bashism_rules[BASHISM_COUNT] = {
     [BASHISM_REDIRECT] = {"false &>/dev/null; [ $? = 1 ]",
                           "start the command in the background and report success at once",
-                          "write >FILE 2>&1 (>>FILE 2>&1 to append)", true},
-    [BASHISM_CONDITION] = {"[[ a = a ]]", "treat the condition as false", "write [ ... ]", true},
+                          "write >FILE 2>&1 (>>FILE 2>&1 to append)"},
+    [BASHISM_CONDITION] = {"[[ a = a ]]", "treat the condition as false", "write [ ... ]"},
     [BASHISM_ARITHMETIC] = {"x=1; ((x=2)); [ $x = 2 ]", "run the expression as a command",
-                            "write $((...))", true},
+                            "write $((...))"},
     [BASHISM_ESCAPES] = {"[ $'\\101' = A ]", "keep the dollar sign and the backslashes",
-                         "use printf", true},
-    [BASHISM_BRACES] = {BRACES_PROBE, "not expand the braces",
-                        "list the words (quote the braces if you mean them literally)", true},
+                         "use printf"},
+    [BASHISM_BRACES] = {"set -- {a,b}; [ $# = 2 ]", "not expand the braces",
+                        "list the words (quote the braces if you mean them literally)"},
     [BASHISM_APPEND] = {"x=a; x+=b; [ $x = ab ]", "leave the variable unchanged",
-                        "write NAME=\"${NAME}VALUE\"", true},
-    [BASHISM_EQUALS] = {"[ a == a ]", "treat the comparison as false", "write a single =", true},
+                        "write NAME=\"${NAME}VALUE\""},
+    [BASHISM_EQUALS] = {"[ a == a ]", "treat the comparison as false", "write a single ="},
     [BASHISM_PARAMETER] = {"x=ab; [ ${x/a/c}${x:1} = cbb ]", "abandon the command that contains it",
-                           "use sed or cut", true},
-    [BASHISM_MAYBE_BRACES] = {BRACES_PROBE, "not expand the braces",
-                              "quote the braces if the program expands them", false},
-    [BASHISM_SOURCE] = {"command -v source", "not read the file", "write . ./FILE", false},
-    [BASHISM_BUILTIN] = {"command -v pushd", "not find the command", "avoid the command", false},
+                           "use sed or cut"},
+    [BASHISM_SOURCE] = {"command -v source", "not read the file", "write . ./FILE"},
+    [BASHISM_BUILTIN] = {"command -v pushd", "not find the command", "avoid the command"},
 };
 
-/* These take file names or plain words and never expand braces. "in" starts the word list of a for loop. */
-static const char literal_programs[] =
-    " in echo printf cat cp mv rm ln ls mkdir rmdir touch chmod chown tee tar gzip gunzip diff cmp"
-    " head tail wc sort du ";
 /* These expand braces themselves, or pass them to a remote shell. */
 static const char expanding_programs[] = " curl rg jq ssh scp ";
 static const char bash_builtins[] = " pushd popd shopt declare typeset let mapfile readarray ";
@@ -106,11 +98,9 @@ static bool has_keys(const char *at, const char *end) {
 void bashism_check_braces(struct bashisms *found, const char *text, struct shell_span braces,
                           bool comma, struct shell_span program) {
   const char *start = text + braces.at + 1, *end = text + braces.at + braces.len - 1;
-  bool sequence = is_sequence(start, end);
   if (!program.len || is_listed(expanding_programs, text, program)) return;
-  if (!sequence && (!comma || has_keys(start, end))) return;
-  bool certain = sequence || is_listed(literal_programs, text, program);
-  bashism_note(found, certain ? BASHISM_BRACES : BASHISM_MAYBE_BRACES, braces.at, braces.len);
+  if (is_sequence(start, end) || (comma && !has_keys(start, end)))
+    bashism_note(found, BASHISM_BRACES, braces.at, braces.len);
 }
 
 void bashism_check_parameter(struct bashisms *found, const char *text,

@@ -14,11 +14,10 @@ enum bashism {
   BASHISM_CONDITION,    /* [[ … ]] */
   BASHISM_ARITHMETIC,   /* (( … )) */
   BASHISM_ESCAPES,      /* $'\t' */
-  BASHISM_BRACES,       /* {1..5}, or {a,b} for a program that cannot expand it */
+  BASHISM_BRACES,       /* {1..5} or {a,b} */
   BASHISM_APPEND,       /* NAME+=VALUE */
   BASHISM_EQUALS,       /* [ a == b ] */
   BASHISM_PARAMETER,    /* ${x/a/b} */
-  BASHISM_MAYBE_BRACES, /* {a,b} for a program that may expand it itself */
   BASHISM_SOURCE,
   BASHISM_BUILTIN, /* pushd */
   BASHISM_COUNT
@@ -28,7 +27,6 @@ struct bashism_rule {
   const char *probe;   /* a script without side effects that succeeds in a shell with the feature */
   const char *effect;  /* follows "/bin/sh would" */
   const char *rewrite; /* the portable alternative */
-  bool certain;        /* false: the command may work as intended, so it only gets a warning */
 };
 extern const struct bashism_rule bashism_rules[BASHISM_COUNT];
 

@@ -54,6 +54,15 @@ static bool script_succeeds(struct interpreter *shell, const char *script) {
   return child_start(&child, NULL, &program) == 0 && child_watch(&child, &care) == 0;
 }
 
+/* Splits words in place. Returns false if there are too many. */
+static bool add_options(struct interpreter *shell, char *words) {
+  while (*words && shell->option_count < INTERPRETER_OPTIONS_MAX) {
+    shell->options[shell->option_count++] = words;
+    for (words += strcspn(words, " "); *words == ' ';) *words++ = '\0';
+  }
+  return !*words;
+}
+
 int interpreter_choose(const struct cli *cli, struct interpreter *shell, const char *name) {
   shell->chosen = name;
   shell->option_count = 0;
@@ -63,17 +72,25 @@ int interpreter_choose(const struct cli *cli, struct interpreter *shell, const c
   if (rest) *rest++ = '\0';
   if (!rest || !find_program(shell->words, shell->path))
     return cli_usage(cli, "--shell expects the name or path of an installed shell, got '%s'", name);
-  while (*rest && shell->option_count < INTERPRETER_OPTIONS_MAX) {
-    shell->options[shell->option_count++] = rest;
-    for (rest += strcspn(rest, " "); *rest == ' ';) *rest++ = '\0';
-  }
   /* With an option such as -n, every line would complete without running. */
-  if (!*rest && script_succeeds(shell, "exit 0") && !script_succeeds(shell, "exit 1"))
+  if (add_options(shell, rest) && script_succeeds(shell, "exit 0") &&
+      !script_succeeds(shell, "exit 1"))
     return CLI_OK;
   return cli_usage(cli,
                    "--shell expects a shell and up to %d words of options with which it runs "
                    "commands, such as 'bash -o pipefail', got '%s'",
                    INTERPRETER_OPTIONS_MAX, name);
+}
+
+int interpreter_choose_for_flow(const struct cli *cli, struct interpreter *shell) {
+  if (!shell->chosen && !find_program("bash", shell->path))
+    return cli_usage(cli, "bash was not found; install it, or pass --shell 'sh -e'");
+  if (shell->option_count || strcmp(strrchr(shell->path, '/') + 1, "bash") != 0) return CLI_OK;
+  /* With xpg_echo, echo expands backslashes as it does in /bin/sh. */
+  snprintf(shell->words, sizeof shell->words, "-e -o pipefail%s",
+           shell->chosen ? "" : " -O xpg_echo");
+  (void)add_options(shell, shell->words);
+  return CLI_OK;
 }
 
 static bool has_feature(struct interpreter *shell, enum bashism which) {
@@ -99,29 +116,20 @@ static bool tests_for_bash(struct ff_str command) {
   return memmem(command.ptr, command.len, "BASH_VERSION", strlen("BASH_VERSION")) != NULL;
 }
 
-bool interpreter_skips_part(const struct interpreter *shell, struct ff_str command) {
-  bool lacks_source = shell->warned[BASHISM_SOURCE], lacks_builtin = shell->warned[BASHISM_BUILTIN];
-  struct bashisms found;
-  if (shell->chosen || (!lacks_source && !lacks_builtin) || tests_for_bash(command)) return false;
-  shell_find_bashisms(command.ptr, command.len, &found);
-  return (lacks_source && found.first[BASHISM_SOURCE].len) ||
-         (lacks_builtin && found.first[BASHISM_BUILTIN].len);
-}
-
 bool interpreter_check(struct interpreter *shell, struct run_reader *reader, struct ff_str command,
                        size_t offset) {
   struct bashisms found;
   size_t errors = reader->errors;
+  /* Naming the shell overrides the check, for the rare command that means what it says. */
+  if (shell->chosen) return true;
   shell_find_bashisms(command.ptr, command.len, &found);
   for (enum bashism which = 0; which < BASHISM_COUNT; which++) {
     const struct bashism_rule *rule = &bashism_rules[which];
     struct shell_span span = found.first[which];
     char shown[48];
-    if (!span.len || shell->warned[which] || has_feature(shell, which)) continue;
+    if (!span.len || has_feature(shell, which)) continue;
     if (tests_for_bash(command)) break;
-    /* Naming the shell overrides the check, for the rare command that means what it says. */
-    shell->warned[which] = !rule->certain || shell->chosen;
-    (shell->warned[which] ? run_warn : run_wrong)(
+    run_wrong(
         reader, offset_in_source(reader, offset, command, span),
         "\"%s\" needs bash, and %s would %s; %s, or %s",
         cli_line((struct ff_str){command.ptr + span.at, span.len}, shown, sizeof shown),

@@ -23,16 +23,16 @@ struct interpreter {
   char *options[INTERPRETER_OPTIONS_MAX];
   size_t option_count;
   enum { FEATURE_UNKNOWN, FEATURE_PRESENT, FEATURE_MISSING } features[BASHISM_COUNT];
-  bool warned[BASHISM_COUNT];
 };
 
 /* Handles --shell: finds the program in $PATH, and checks any options after its name. Returns the exit code. */
 int interpreter_choose(const struct cli *cli, struct interpreter *shell, const char *name);
-/* Reports the bash syntax in `command` that the shell would misread. The command is written at `offset` in the
- * reader's text, possibly quoted or indented. Returns false if it reported an error, and not just a warning. */
+/* Makes a failed command or pipeline fail a flow's step, unless --shell named options or a shell other than bash.
+ * Returns the exit code. */
+int interpreter_choose_for_flow(const struct cli *cli, struct interpreter *shell);
+/* Reports the bash syntax in `command` that the default shell would misread. The command is written at `offset` in the
+ * reader's text, possibly quoted or indented. Returns false if it reported an error. */
 bool interpreter_check(struct interpreter *shell, struct run_reader *reader, struct ff_str command,
                        size_t offset);
-/* Whether the default shell skips a part of the command that only bash can run. Call it after the check. */
-bool interpreter_skips_part(const struct interpreter *shell, struct ff_str command);
 
 #endif

@@ -2,8 +2,8 @@
  * Results that are handed on: a step finds in $FF_RESULTS a file for every step it needs, with what that has written to
  * its standard output. Files, so that nothing of it ever becomes part of a command.
  *
- * The members of a matrix are one file, in the order of the matrix. A result that was too long to be kept whole is left
- * out: who reads it fails, and does not go on with a part.
+ * The members of a matrix are one file, in the order of the matrix. A result that is too large or has expired becomes
+ * a dangling link, so that reading it fails even through a glob.
  */
 #include "cli/folder.h"
 #include "flow.h"
@@ -27,18 +27,16 @@ static bool write_all(int fd, const char *data, size_t size) {
   return true;
 }
 
-/* Appends the result of one member; *whole becomes false when it is only a part. */
+/* Appends the result of one member. Sets *missing to the reason if that result is not available. */
 static bool add_result(struct run *run, const struct run_line *from, bool several, int fd,
-                       bool *whole, struct ff_error *error) {
+                       const char **missing, struct ff_error *error) {
   struct ff_get_execution_result_args args = FF_ARGS(get_execution_result);
   struct ff_get_execution_result_result found;
   args.execution_id = ff_text(from->id.text);
   if (ff_get_execution_result(run->cli->engine, &args, &found, error) != FF_OK) return false;
   const char *data = found.payload.ptr;
   size_t size = found.outcome == FF_outcome_ok ? found.payload.len : 0;
-  bool cut = found.encoding.len == strlen(RUN_CUT) &&
-             memcmp(found.encoding.ptr, RUN_CUT, found.encoding.len) == 0;
-  if (cut) *whole = false;
+  if (text_equal_c(found.encoding, RUN_CUT)) *missing = "is larger than 1 MiB";
   bool good = !size || write_all(fd, data, size);
   if (good && several && size && data[size - 1] != '\n') good = write_all(fd, "\n", 1);
   int problem = errno;
@@ -47,20 +45,23 @@ static bool add_result(struct run *run, const struct run_line *from, bool severa
   return good;
 }
 
-static bool write_step(struct run *run, const struct flow_step *step, const char *folder,
-                       struct ff_error *error) {
+static bool write_step(struct run *run, const struct run_line *reader, const struct flow_step *step,
+                       const char *folder, struct ff_error *error) {
   char path[PATH_MAX];
-  bool whole = true, good = true;
+  const char *missing = NULL;
+  bool good = true;
   snprintf(path, sizeof(path), "%s/%.*s", folder, (int)step->name.len, step->name.ptr);
   int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (fd < 0) return false;
-  for (size_t i = 0; i < step->count && whole && good; i++)
-    good = add_result(run, &run->lines[step->first + i], step->count > 1, fd, &whole, error);
+  for (size_t i = 0; i < step->count && !missing && good; i++)
+    good = add_result(run, &run->lines[step->first + i], step->count > 1, fd, &missing, error);
   int problem = errno;
   if (close(fd) != 0 && good) good = false, problem = errno;
-  if (!whole) unlink(path);
   errno = problem;
-  return good;
+  if (!missing || !good) return good;
+  run_show_event(run, reader, "note: the result of \"" TEXT_FMT "\" %s, so reading its file fails",
+                 TEXT_ARG(step->name), missing);
+  return unlink(path) == 0 && symlink("/nonexistent/result", path) == 0;
 }
 
 bool run_results_write(struct run *run, const struct run_line *line, char *out, size_t out_size,
@@ -74,6 +75,6 @@ bool run_results_write(struct run *run, const struct run_line *line, char *out, 
     return false;
   }
   for (size_t i = 0; i < step->need_count; i++)
-    if (!write_step(run, step->needs[i].step, out, error)) return false;
+    if (!write_step(run, line, step->needs[i].step, out, error)) return false;
   return true;
 }

@@ -229,41 +229,6 @@ static void show_failures(struct run *run, const struct run_counts *c) {
   if (cli_kept_until(run->cli, first, kept)) printf("their records are kept until %s\n", kept);
 }
 
-static bool completed_in_part(const struct run *run, const struct run_line *line) {
-  return line->state == RUN_DONE && interpreter_skips_part(&run->shell, line->job->command);
-}
-
-/* The warning about `source` has scrolled away by now, and --shell bash alone would skip these lines. */
-static void warn_about_skipped_parts(const struct run *run, const struct run_counts *c) {
-  enum { WORD_MAX = 8400, IDS_PREFERRED = 5 };
-  char shown_url[4200], url[WORD_MAX] = " --url ", name_word[WORD_MAX];
-  size_t count = 0;
-  for (size_t i = 0; i < run->file.job_count; i++) count += completed_in_part(run, &run->lines[i]);
-  if (!count) return;
-  const char *name = cli_quoted(run->file.name, name_word, sizeof name_word);
-  cli_url_shown(run->cli, shown_url, sizeof shown_url);
-  if (run->cli->url_from == CLI_URL_DEFAULT) url[0] = '\0';
-  else cli_quoted(shown_url, url + strlen(url), sizeof url - strlen(url));
-  fflush(stdout);
-  fprintf(stderr,
-          "ff: warning: %zu completed command%s `source` or another bash builtin, which %s "
-          "skips\nrerun under bash: ",
-          count, count == 1 ? " uses" : "s use", run->shell.path);
-  if (run->plan) {
-    fprintf(stderr, "ff flow run %s --key bash --shell bash%s\n", name, url);
-    return;
-  }
-  if (!cli_store_is_memory(run->cli)) {
-    bool lists_ids = count <= IDS_PREFERRED || count + c->forgotten < c->done;
-    fprintf(stderr, "ff rerun --fresh --yes%s", url);
-    if (!lists_ids) fprintf(stderr, " --run %s --status completed", name);
-    for (size_t i = 0; lists_ids && i < run->file.job_count; i++)
-      if (completed_in_part(run, &run->lines[i])) fprintf(stderr, " %s", run->lines[i].id.text);
-    fputs(" && ", stderr);
-  }
-  fprintf(stderr, "ff run %s --shell bash%s\n", name, url);
-}
-
 static void summary_text(struct run *run, const struct run_counts *c, int64_t elapsed) {
   char span[32];
   printf("%zu %s%s: %zu completed, %zu failed", c->total, run->plan ? "step" : "line",
@@ -289,7 +254,6 @@ static void summary_text(struct run *run, const struct run_counts *c, int64_t el
     printf("some output of %zu command%s was discarded; redirect long output to a file\n",
            truncated, truncated == 1 ? "" : "s");
   show_failures(run, c);
-  warn_about_skipped_parts(run, c);
 }
 
 int run_show_summary(struct run *run) {

@@ -9,6 +9,7 @@ if ! /bin/sh -c 'false &>/dev/null'; then
 fi
 
 # Each command writes "right" to ./got in bash. The table is checked against both real shells.
+echo 'x=right' >env.sh
 rows=0
 while IFS='~' read -r column construct command; do
   rows=$((rows + 1))
@@ -35,29 +36,17 @@ done <<'EOT'
 6~x+=~x=r; x+=ight; echo $x >got
 5~==~[ a == a ] && echo right >got
 15~${x/l/r}~x=light; echo ${x/l/r} | cat >got
+1~source~source ./env.sh; echo $x >got
+15~{l,r}~basename -a x/{l,r}ight | tail -n 1 >got
 EOT
-equal $rows 10 'the numbers of rows'
+equal $rows 12 'the numbers of rows'
 
-# JSON lines and flow files name the place of the construct, too.
+# JSON lines name the place of the construct, too.
 echo '{"retries": 0, "command": "echo \"&>\" &> log"}' >json.txt
 expect 2 run json.txt --check
 has err 'json.txt:1:40: "&>" needs bash'
-cat >flow.yaml <<'EOT'
-steps:
-  build:
-    run: |
-      echo '&>' >first
-      echo built &> build.log
-EOT
-expect 2 flow run flow.yaml
-has err 'flow.yaml:5:18: "&>" needs bash'
-[ ! -e first ] || fail 'a step of the rejected flow ran'
-expect 0 flow run flow.yaml --shell bash
-equal "$(cat build.log)" built
-expect 0 flow show flow.yaml
-has out completed
 
-# Commands that are right for /bin/sh run without a warning. The shell is not part of a line's identity.
+# Commands that are right for /bin/sh are accepted. The shell is not part of a line's identity.
 cat >portable.txt <<'EOT'
 echo '&>' "[[ {a,b}" >>seen # ((i++))
 bash -c 'echo {1..2} &>> seen'
@@ -73,20 +62,10 @@ equal "$(lines seen)" 5
 expect 0 run portable.txt --shell bash -o json
 equal "$(json out '["already_completed"]')" 5
 
-# A program may expand braces itself, so they get one warning for the whole file.
-printf '%s\n' 'basename {a,b}' 'basename {c,d}' >doubtful.txt
-expect 0 run doubtful.txt
-has err 'ff: warning: doubtful.txt:1:10: "{a,b}" needs bash'
-hasnt err '{c,d}'
-
-# Naming the shell turns errors into warnings. Its features count, not its name.
+# Naming the shell turns the check off.
 echo 'echo {a,b} >literal' >literal.txt
 expect 0 run literal.txt --shell /bin/sh
-has err 'ff: warning: literal.txt:1:6:'
 equal "$(cat literal)" '{a,b}'
-ln -s "$(command -v bash)" sh
-expect 0 run literal.txt --shell ./sh --check
-hasnt err 'needs bash'
 
 # Retries, very long commands and the suggested command all use the chosen shell.
 {
