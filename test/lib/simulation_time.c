@@ -86,9 +86,12 @@ static const struct execution *find(const struct simulation *s, struct exec_id i
 }
 
 void sim_tell_waking(struct simulation *s) {
-  for (uint32_t i = 0; i < s->rival_count; i++)
-    if (s->rivals[i].engine)
-      oracle_awake(s->oracle, atomic_load(&engine_store(s->rivals[i].engine)->time.awake_from));
+  for (uint32_t i = 0; i < s->rival_count; i++) {
+    if (!s->rivals[i].engine) continue;
+    const struct store_time *time = &engine_store(s->rivals[i].engine)->time;
+    oracle_awake(s->oracle, atomic_load(&time->awake_from));
+    oracle_awake(s->oracle, atomic_load(&time->opened_at)); /* L-65 */
+  }
 }
 
 bool sim_stand_still(struct simulation *s) {

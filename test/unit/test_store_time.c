@@ -320,7 +320,8 @@ static void an_opened_store_knows_what_came_before(void **state) {
   engine_close(e);
 }
 
-static void assert_nothing_is_overdue(struct engine *e) {
+/* Of the two checks of the doctor that report expired leases. */
+static int count_passed_checks(struct engine *e) {
   struct ff_doctor_args args = FF_ARGS(doctor);
   struct ff_doctor_result result;
   struct ff_error error;
@@ -332,7 +333,11 @@ static void assert_nothing_is_overdue(struct engine *e) {
       passed += check->status == FF_check_status_ok;
   }
   ff_clear(&result);
-  assert_int_equal(passed, 2);
+  return passed;
+}
+
+static void assert_nothing_is_overdue(struct engine *e) {
+  assert_int_equal(count_passed_checks(e), 2);
 }
 
 /* Leases last 24 hours here, so a standstill of 4 hours protects a lease for 8 more. */
@@ -383,6 +388,88 @@ static void a_server_waits_for_its_load_balancer(void **state) {
   assert_false(renews_after(e, 16000, &early)); /* a renewal ends the grace */
   assert_true(renews_after(e, 13000, &late));
   assert_false(renews_after(e, 2000, &dead));
+  engine_close(e);
+}
+
+/* Returns a new engine. The previous one has leased runs for 15 seconds each, and was closed 25 seconds ago. */
+static struct engine *open_after_outage(struct ff_handle *handles, struct ff_id *ids, int count) {
+  struct engine *e = open_engine();
+  for (int i = 0; i < count; i++) {
+    ids[i] = submit(e, 0, 0);
+    assert_true(claim_for(e, 15000, &handles[i]));
+  }
+  engine_close(e);
+  pass(25000);
+  return open_engine();
+}
+
+static struct engine *restart_after(struct engine *e, int64_t ms) {
+  settle(e);
+  engine_close(e);
+  pass(ms);
+  return open_engine();
+}
+
+/* L-65 */
+static void an_engine_that_starts_after_an_outage_waits_for_renewals(void **state) {
+  struct ff_handle handles[2];
+  struct ff_id ids[2];
+  struct engine *e = open_after_outage(handles, ids, 2);
+  (void)state;
+  settle(e);
+  assert_nothing_is_overdue(e);
+  assert_true(renews_after(e, 4900, &handles[0]));
+  assert_false(renews_after(e, 200, &handles[1]));
+
+  e = restart_after(e, 25000); /* the renewal has earned another grace period */
+  assert_true(renews_after(e, 4900, &handles[0]));
+  engine_close(e);
+}
+
+/* L-66 */
+static void short_lived_engines_share_one_grace_period(void **state) {
+  struct ff_handle handles[2];
+  struct ff_id ids[2];
+  struct engine *e = open_after_outage(handles, ids, 2);
+  (void)state;
+  for (int i = 0; i < 4; i++) e = restart_after(e, 1200);
+  assert_true(renews_after(e, 0, &handles[0]));
+  e = restart_after(e, 400);
+  assert_false(renews_after(e, 0, &handles[1]));
+  engine_close(e);
+}
+
+static bool is_reclaimable(struct engine *e, const struct ff_id *id) {
+  struct ff_auto_reclaim_args args = FF_ARGS(auto_reclaim);
+  struct ff_auto_reclaim_result result;
+  args.execution_id = ff_text(id->text);
+  call(e, OP_auto_reclaim, &args, &result);
+  return result.outcome != FF_outcome_not_reclaimable;
+}
+
+/* L-66. No scanner runs here. */
+static void a_request_to_reclaim_begins_the_grace_period(void **state) {
+  struct ff_handle handle;
+  struct ff_id id;
+  struct engine *e = open_after_outage(&handle, &id, 1);
+  (void)state;
+  assert_false(is_reclaimable(e, &id));
+  engine_close(e);
+  pass(5100);
+  e = open_engine();
+  assert_true(is_reclaimable(e, &id));
+  engine_close(e);
+}
+
+static void a_new_engine_reports_an_abandoned_lease(void **state) {
+  struct ff_handle handle;
+  struct ff_id id;
+  struct engine *e = open_after_outage(&handle, &id, 1);
+  (void)state;
+  engine_close(e);
+  pass(HOUR);
+  e = open_engine();
+  assert_int_equal(count_passed_checks(e), 0);
   engine_close(e);
 }
 
@@ -441,6 +528,17 @@ static void an_engine_that_starts_after_an_outage_waits_for_results(void **state
   pass(12000);
   e = open_engine();
   assert_true(completes_after(e, 9000, &finished));
+  assert_false(completes_after(e, 2000, &hanging));
+  engine_close(e);
+}
+
+static void a_result_is_accepted_after_an_outage_that_outlasts_the_lease(void **state) {
+  struct engine *e = open_engine();
+  struct ff_handle finished = claim_with_timeout(e), hanging = claim_with_timeout(e);
+  (void)state;
+  e = restart_after(e, 40000);
+  e = restart_after(e, 6000);
+  assert_true(completes_after(e, 3000, &finished));
   assert_false(completes_after(e, 2000, &hanging));
   engine_close(e);
 }
@@ -519,6 +617,11 @@ int main(void) {
       cmocka_unit_test_setup(a_timeout_waits_for_results_after_an_outage, setup),
       cmocka_unit_test_setup(an_earlier_outage_does_not_postpone_a_timeout, setup),
       cmocka_unit_test_setup(an_engine_that_starts_after_an_outage_waits_for_results, setup),
+      cmocka_unit_test_setup(a_result_is_accepted_after_an_outage_that_outlasts_the_lease, setup),
+      cmocka_unit_test_setup(an_engine_that_starts_after_an_outage_waits_for_renewals, setup),
+      cmocka_unit_test_setup(short_lived_engines_share_one_grace_period, setup),
+      cmocka_unit_test_setup(a_request_to_reclaim_begins_the_grace_period, setup),
+      cmocka_unit_test_setup(a_new_engine_reports_an_abandoned_lease, setup),
       cmocka_unit_test_setup(a_short_standstill_does_not_end_the_grace_of_a_long_one, setup),
       cmocka_unit_test_setup(a_server_waits_for_its_load_balancer, setup),
       cmocka_unit_test_setup(dates_keep_to_a_clock_that_is_set, setup),

@@ -127,6 +127,11 @@ enum ff_rc overlay_fetch(struct engine *e, struct store_session *session, struct
   return FF_OK;
 }
 
+/* A file's only outage is the absence of its engine. A command that opens the file briefly doesn't end that outage. */
+static bool may_follow_outage(const struct engine *e) {
+  return e->store->traits.shared || e->due->scanners_started;
+}
+
 void overlay_fetched(struct engine *e, struct overlay *o, int64_t now) {
   if (time_stepped(e)) duties_wake(e);
   const struct store_time *t = &e->store->time;
@@ -136,7 +141,7 @@ void overlay_fetched(struct engine *e, struct overlay *o, int64_t now) {
       .latest = {atomic_load(&t->still_ms), atomic_load(&t->awake_from)},
       .longest = {atomic_load(&t->long_still_ms), atomic_load(&t->long_awake_from)},
       .downtime = {TIME_OUTAGE_MAX_MS, atomic_load(&t->serving_from)},
-      .opened_at = atomic_load(&t->opened_at)};
+      .before_open = {TIME_OUTAGE_MAX_MS, may_follow_outage(e) ? atomic_load(&t->opened_at) : 0}};
   overlay_loaded(o, &time);
   unreadable_report(e, o);
 }

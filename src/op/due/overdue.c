@@ -34,7 +34,7 @@ static enum ff_rc overdue_run(struct tx *tx, const void *args, const void *prep,
     TRY(due_next(&due, &x));
     if (!x || x->next_due_at > until) break;
     bool lost = x->ownership_state == FF_ownership_state_leased && x->lease_expires_at <= until;
-    if (lost && !lease_is_over(tx, x))
+    if (lost && !lease_is_overdue(tx, x))
       continue; /* its worker has time to reconnect after an outage */
     count(&r->due, &r->first_due, x);
     if (lost) count(&r->leases, &r->first_lease, x);

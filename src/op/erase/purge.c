@@ -398,6 +398,10 @@ static enum ff_rc due_run(struct tx *tx, const void *args, const void *prep, voi
                                                           : 0;
     bool waits = grace_ends_at > r->now;
     if (waits) see_next_due(r, grace_ends_at);
+    if (waits && lease_has_unrecorded_grace(tx, x)) {
+      kind = DUE_STALE; /* refresh_due records it */
+      waits = false;
+    }
     r->expired += kind == DUE_PURGE && execution_only_awaits_expiry(x);
     if (is_postponed && !others) see_next_due(r, a->purge_from);
     if (r->from == INT64_MAX && !(others && due_at == INT64_MAX)) r->from = x->next_due_at;
@@ -430,6 +434,7 @@ static enum ff_rc refresh_run(struct tx *tx, const void *args, const void *prep,
   r->outcome = x ? FF_outcome_updated : FF_outcome_not_found;
   if (!x) return FF_OK;
   struct execution *edit = tx_edit_execution(tx, x); /* sealing derives next_due_at */
+  lease_record_grace(tx, edit);
   if (edit->purge_at) edit->purge_at = execution_purge_at(edit, tx_config(tx));
   bool unused = grant_needs_expiry(edit) && edit->grant_expires_at <= tx_now(tx);
   return unused ? grant_drop(tx, edit) : FF_OK; /* it has taken places */

@@ -3,6 +3,7 @@
  */
 #include "op/execution/attempt_timeout.h"
 
+#include "op/execution/lease_grace.h"
 #include "op/tx/overlay_impl.h"
 #include "op/tx/routing_grace.h"
 
@@ -26,9 +27,9 @@ int64_t attempt_times_out_at(const struct tx *tx, const struct execution *x) {
   if (x->ownership_state != FF_ownership_state_leased) return x->attempt_timeout_at;
   int64_t at = grace_ends_at(x, tx_standstill_ended_at(tx, TIMEOUT_OUTAGE_MIN_MS));
   if (at) at = later(at, routing_grace_ends_at(tx, x->lease_last_renewed_at, x->lease_expires_at));
-  /* An engine can't know whether an outage preceded its start. An embedded engine doesn't extend leases for that
-   * reason, so the timeout must still come before the end of the lease. */
-  int64_t after_start = grace_ends_at(x, tx->overlay->time.opened_at);
-  if (after_start >= x->lease_expires_at) after_start = x->lease_expires_at - 1;
+  /* An outage may have preceded this engine's start. A hanging attempt must time out before it loses its lease. */
+  int64_t after_start = grace_ends_at(x, tx->overlay->time.before_open.ended_at);
+  int64_t over_at = lease_over_at(tx, x);
+  if (after_start >= over_at) after_start = over_at - 1;
   return later(x->attempt_timeout_at, later(at, after_start));
 }

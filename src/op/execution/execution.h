@@ -9,6 +9,7 @@
 #define OP_EXECUTION_EXECUTION_H
 
 #include "base/submit_limits.h"
+#include "op/execution/lease_grace.h"
 #include "op/op.h"
 
 /* Limits of LM-34. */
@@ -174,13 +175,6 @@ enum ff_rc execution_cancel(struct tx *, const struct execution *read, struct ff
                             struct ff_str cancelled_by, enum ff_revoked_by) MUST_USE;
 /* Marks a due lease expired (L-64): vector, lease_expired_at, event expired. */
 void lease_mark_expired(struct tx *, struct execution *);
-/* From when on a lease that nobody has renewed is over. That is when it ran out; but where its owner may have stood
- * still for half of the time between two renewals or more, and has not been awake since for as long as there is between
- * them, it may still renew it: nobody could have told it from a dead one. */
-int64_t lease_over_at(const struct tx *, const struct execution *);
-static inline bool lease_is_over(const struct tx *tx, const struct execution *x) {
-  return tx_now(tx) >= lease_over_at(tx, x);
-}
 bool lease_is_lost(const struct execution *);                   /* marked expired, or revoked */
 /* The holder of a live lease goes on for so long (renew.c). */
 void lease_extend(struct tx *, struct execution *, uint64_t ttl_ms);

@@ -9,7 +9,6 @@
 #include "op/execution/execution.h"
 #include "op/execution/settle.h"
 #include "op/hooks.h"
-#include "op/tx/routing_grace.h"
 
 static const struct ff_str absent;
 
@@ -142,6 +141,7 @@ static enum ff_attempt_type pending_type(const struct execution *x) {
 
 static void clear_loss(struct execution *x) {
   x->lease_expired_at = 0;
+  x->lease_grace_from = 0;
   x->lease_revoked_at = 0;
   x->lease_revoke_reason = absent;
 }
@@ -262,17 +262,6 @@ void lease_mark_revoked(struct tx *tx, struct execution *x, struct ff_str reason
   execution_move(tx, x, vector,
                  arena_printf(tx_arena(tx), "lease revoked: " TEXT_FMT, TEXT_ARG(reason)));
   execution_lease_event(tx, x, FF_lease_event_revoked, reason, FF_revoked_by_operator);
-}
-
-/* Owners renew every third of a lease. */
-int64_t lease_over_at(const struct tx *tx, const struct execution *x) {
-  int64_t interval_ms = (x->lease_expires_at - x->lease_last_renewed_at) / 3;
-  int64_t awake_from = tx_standstill_ended_at(tx, interval_ms / 2);
-  if (!awake_from) return x->lease_expires_at;
-  int64_t had_a_chance_at = add_saturating(awake_from, interval_ms);
-  int64_t routed_at = routing_grace_ends_at(tx, x->lease_last_renewed_at, x->lease_expires_at);
-  if (routed_at > had_a_chance_at) had_a_chance_at = routed_at;
-  return x->lease_expires_at > had_a_chance_at ? x->lease_expires_at : had_a_chance_at;
 }
 
 /* ---- grants ---- */

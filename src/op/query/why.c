@@ -152,10 +152,10 @@ static enum ff_rc why_active(struct inquiry *q) {
   const struct execution *x = q->x;
   struct ff_str worker = x->worker_instance_id;
   bool leased = x->ownership_state == FF_ownership_state_leased;
-  if (leased && !lease_is_over(q->tx, x)) {
+  if (leased && !lease_is_overdue(q->tx, x)) {
     struct ff_blocker *b = blocker(q, "lease");
     b->id = worker;
-    b->until = lease_over_at(q->tx, x);
+    b->until = lease_overdue_at(q->tx, x);
     struct ff_str left = in_time(q, b->until);
     if (x->blocked_epoch && x->blocked_epoch == x->current_lease_epoch) {
       SAY(q, running, 0,

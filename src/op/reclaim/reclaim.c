@@ -24,6 +24,7 @@ enum ff_rc reclaim_begin(struct tx *tx, const struct execution **x, struct ff_st
     *x = marked;
   }
   if (!lease_is_lost(*x)) {
+    lease_record_grace(tx, *x);
     *obstacle = unreclaimable_state(*x);
     return FF_OK;
   }

@@ -211,7 +211,7 @@ enum ff_rc stuck_classify(struct stuck_classifier *c, const struct execution *x,
   /* After an outage, a lease stays due while its worker has time to reconnect. */
   bool is_lease_due =
       x->ownership_state == FF_ownership_state_leased && due_at == x->lease_expires_at;
-  if (is_lease_due && !lease_is_over(tx, x)) due_at = 0;
+  if (is_lease_due && !lease_is_overdue(tx, x)) due_at = 0;
   if (due_at && due_at <= tx_now(tx) - overdue.after_ms) {
     *out = (struct stuck_finding){.cause = &overdue, .queue = out->queue, .since = due_at};
     return worst;

@@ -37,8 +37,8 @@ struct overlay_time {
   int64_t now;
   int64_t ahead_ms; /* of `now` is the store's clock */
   struct standstill latest, longest;
-  struct standstill downtime; /* before a standalone server started */
-  int64_t opened_at;          /* when this engine opened the store, or 0 */
+  struct standstill downtime;    /* before a standalone server started */
+  struct standstill before_open; /* the outage that may have preceded this engine's start */
 };
 void overlay_loaded(struct overlay *, const struct overlay_time *);
 /* What could not be read since this was last asked, for the log. */

@@ -55,7 +55,7 @@ def server_restart(work: Path) -> None:
 
         fcntl.flock(users, fcntl.LOCK_SH)
         restart_after_hours(server, 2, "--users", users.name)
-        assert not can_renew(server, live), "an embedded server has waited for a worker"
+        assert can_renew(server, live), "an embedded server has not waited for a worker"
 
 
 def renew_through_balancer(server: FfServer, answered: int) -> None:
