@@ -557,9 +557,12 @@ if(TARGET ff)
       python3 -B -m staging --store ${store} --long --rounds 1)
   endforeach()
   ff_test(staging/incidents long python3 -B -m staging --incidents)
+  ff_test(staging/embedded_postgres long python3 -B -m staging --embedded)
+  ff_test(staging/embedded_shards long python3 -B -m staging --embedded --store valkey --shards 3)
   ff_test(staging/checks unit python3 -B -m pytest -q -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/staging)
   ff_test(staging/bench e2e python3 -B -m distance --scale 0.01 --delay 5)
   set_property(TEST staging/postgres staging/valkey staging/cluster staging/incidents staging/checks staging/bench
+    staging/embedded_postgres staging/embedded_shards
     APPEND PROPERTY ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}:${CMAKE_SOURCE_DIR}/bench")
 endif()
 

@@ -11,10 +11,12 @@ import time
 import traceback
 from pathlib import Path
 
+from . import embedded_outage
 from .crowd import idle_crowd
 from .databases import DATABASES
 from .deployment import Deployment
 from .disruptions import DISRUPTIONS, raise_format, roll_out, wait_for_recovery
+from .embedded_deployment import EmbeddedDeployment
 from .encryption import FIRST_KEYS, rotate_key
 from .incidents import INCIDENTS, check_nginx_limits, check_no_step_repeated
 from .ledger import Ledger
@@ -22,7 +24,7 @@ from .machine import Machine
 from .outages import CLUSTER_DISRUPTIONS
 from .releases import current_release, previous_release
 from .remote_deployment import RemoteDeployment
-from .report import print_report
+from .report import print_report, print_verdict
 from .restarts import restart_during_long_runs, restart_pods
 from .tokens import rotate_token
 from .workload import Workload
@@ -54,6 +56,7 @@ def parse_options():
     parser.add_argument("--long", action="store_true", help="use more pods, clients and rounds, and add a rollback")
     parser.add_argument("--only", nargs="*", choices=names, help="the disruptions (default: all that suit the store)")
     parser.add_argument("--incidents", nargs="*", choices=INCIDENTS, help="run these incidents instead (default: all)")
+    parser.add_argument("--embedded", action="store_true", help="run an outage with only embedded engines instead")
     parser.add_argument("--previous", action="store_true", help="test the previous release alone, without an upgrade")
     parser.add_argument("--direct", action="store_true", help="connect the engines to PostgreSQL without PgBouncer")
     parser.add_argument("--keep", action="store_true", help="keep the ledger and the logs even if the test passes")
@@ -61,6 +64,7 @@ def parse_options():
     add_number("--seed", seed, 0, 2**32, "selects the customers, the order of the disruptions and their victims")
     add_number("--delay", 5, 0, 100, "round-trip time to the database in milliseconds")
     add_number("--pods", 4, 2, 16, "Python and Node processes with embedded engines")
+    add_number("--shards", 1, 1, 16, "shards of the store, with --embedded --store valkey")
     add_number("--idle-clients", 100, 0, 300, "clients that stream or wait during the disruptions")
     add_number("--customers", 4, 2, 100, "customers that arrive around each disruption or restart")
     add_number("--rate", 2, 1, 100, "new customers a second once a disruption has begun")
@@ -75,6 +79,12 @@ def parse_options():
         options.delay = 0
         if options.store != "postgres":
             parser.error(f"--incidents needs --store postgres, not {options.store}")
+    if options.embedded:
+        options.delay = 0
+        if options.store == "cluster" or options.incidents is not None:
+            parser.error("--embedded can't be combined with --store cluster or --incidents; remove one of them")
+    if options.shards > 1 and not (options.embedded and options.store == "valkey"):
+        parser.error(f"--shards {options.shards} needs --embedded and --store valkey")
     if unsuitable := [name for name in options.only if name not in suitable]:
         parser.error(f"--store {options.store} has no disruption '{unsuitable[0]}'; choose from {', '.join(suitable)}")
     return options
@@ -138,6 +148,15 @@ def run_incidents(machine, ledger, options):
             check_no_step_repeated(workload)
 
 
+def run_embedded(machine, ledger, options):
+    release = previous_release() if options.previous else current_release(uses_pooler=False)
+    deployment = EmbeddedDeployment(machine, ledger, release, options.store, options.shards)
+    choices = random.Random(options.seed)
+    for number in range(1, options.rounds + 1):
+        print(f"staging: outage {number}", flush=True)
+        embedded_outage.run_outage(deployment, f"round{number}", choices)
+
+
 def main():
     options = parse_options()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
@@ -147,13 +166,16 @@ def main():
     ledger = Ledger(folder)
     with Machine(folder, options.patience) as machine:
         try:
-            run = run_shop if options.incidents is None else run_incidents
+            run = run_embedded if options.embedded else run_shop if options.incidents is None else run_incidents
             run(machine, ledger, options)
         except AssertionError as error:
             ledger.record("problem", message=str(error))
         except (Exception, KeyboardInterrupt):
             ledger.record("problem", message=traceback.format_exc())
-        has_passed = print_report(ledger.read())
+        entries = ledger.read()
+        if options.embedded:
+            embedded_outage.print_effects(entries)
+        has_passed = print_verdict(entries, embedded_outage.CHECKS) if options.embedded else print_report(entries)
     if has_passed and not options.keep:
         shutil.rmtree(folder)
     else:

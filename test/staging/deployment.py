@@ -9,6 +9,7 @@ from pathlib import Path
 from distance.client import is_ready
 from servers import FfServer, free_port
 
+from .container import Container
 from .machine import clean_environment
 
 SHOP = Path(__file__).with_name("shop")
@@ -38,6 +39,15 @@ http {{
   }}
 }}
 """
+
+
+def find_engines(container: Container) -> set[int]:
+    engines = set()
+    for pid in container.list_processes():
+        with contextlib.suppress(OSError):
+            if b"\0--users\0" in Path(f"/proc/{pid}/cmdline").read_bytes():
+                engines.add(pid)
+    return engines
 
 
 class Service:
@@ -74,7 +84,7 @@ class Pod(Service):
 
     def start(self, release):
         self.start_shop(release, self.database.url("pods", release.uses_pooler), LEASE_S)
-        self._engines = self._find_engines()
+        self._engines = find_engines(self.container)
         assert self._engines, f"{self.name} has no embedded engine of its own"
 
     def start_shop(self, release, store, lease_s):
@@ -91,15 +101,7 @@ class Pod(Service):
     def check_running(self):
         """The SDK replaces an engine that has crashed, which would hide the crash."""
         super().check_running()
-        assert self._engines & self._find_engines(), f"the embedded engine of {self.name} has exited"
-
-    def _find_engines(self):
-        engines = set()
-        for pid in self.container.list_processes():
-            with contextlib.suppress(OSError):
-                if b"\0--users\0" in Path(f"/proc/{pid}/cmdline").read_bytes():
-                    engines.add(pid)
-        return engines
+        assert self._engines & find_engines(self.container), f"the embedded engine of {self.name} has exited"
 
 
 class Deployment:

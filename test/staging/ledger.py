@@ -15,6 +15,8 @@ idle         `clients` waiting clients took the servers from `before` to `after`
 outage       In the phase `name`, healthy shards completed their first runs after `first_s`, and then `during` runs a
              second instead of `before`.
 promotion    In the phase `name`, a replica was promoted at `began`, and writes had succeeded by `at`.
+effect       In the embedded deployment, `pod` began to execute the only step of the run `key`.
+kill         The `part` of `pod`, which is its worker, its engine or its whole machine, was ended abruptly.
 latency      The call `name` lasted from `began` until `at`, including retries.
 phase        The phase `name` lasted from `began` until `at`.
 problem      A client or the test itself failed with `message`.

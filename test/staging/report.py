@@ -64,8 +64,12 @@ def print_report(entries):
     for print_section in print_latencies, print_phases, *([print_outages] if entries["outage"] else []), print_totals:
         print()
         print_section(entries)
+    return print_verdict(entries, audit.CHECKS)
+
+
+def print_verdict(entries, checks):
     print()
-    violations = {check.__doc__: list(check(entries)) for check in audit.CHECKS}
+    violations = {check.__doc__: list(check(entries)) for check in checks}
     for guarantee, messages in violations.items():
         print(f"FAILED  {guarantee} ({len(messages)})" if messages else f"ok      {guarantee}")
         for message in messages[:MAX_MESSAGES]:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from . import audit
+from . import audit, embedded_outage
 from .ledger import Ledger
 
 
@@ -66,3 +66,14 @@ def test_only_the_expected_check_fails(name, tmp_path):
     for kind, fields in entries:
         ledger.record(kind, **fields)
     assert [check for check in audit.CHECKS if list(check(ledger.read()))] == ([expected] if expected else [])
+
+
+@pytest.mark.parametrize(
+    ("killed_pod", "killed_at", "violations"), [("first", 1, 0), ("other", 1, 1), ("first", -1, 1), ("first", 3, 1)]
+)
+def test_only_a_kill_of_its_own_pod_excuses_a_repeated_effect(killed_pod, killed_at, violations, tmp_path):
+    ledger = Ledger(tmp_path)
+    ledger.record("effect", key="a", pod="first", at=0)
+    ledger.record("kill", pod=killed_pod, part="engine", at=killed_at)
+    ledger.record("effect", key="a", pod="second", at=2)
+    assert len(list(embedded_outage.check_effects(ledger.read()))) == violations

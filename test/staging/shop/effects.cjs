@@ -21,4 +21,4 @@ async function sideEffect(task, key, step, { limit = null, work = () => sleep(10
   return saved;
 }
 
-module.exports = { sideEffect };
+module.exports = { record, sideEffect };
