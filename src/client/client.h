@@ -23,12 +23,6 @@ void client_key(const char *url, const char *token, char *out, size_t size);
  * there), unavailable (no TLS installed), unauthorized (the server does not know the token). */
 enum ff_rc client_open(struct ff_str url, const struct ff_open_options *, struct client **,
                        struct ff_error *) MUST_USE;
-/* The ports that a URL without one stands for. Tests pass ports of their own. */
-struct client_ports {
-  uint16_t first, second;
-};
-enum ff_rc client_open_at(struct ff_str url, const struct ff_open_options *, struct client_ports,
-                          struct client **, struct ff_error *) MUST_USE;
 /* The same through the socket a local owner of a store listens at; no token. Errors: transport,
  * timeout (it does not answer at once). */
 enum ff_rc client_open_socket(const char *path, const struct ff_open_options *, struct client **,

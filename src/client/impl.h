@@ -33,7 +33,7 @@ struct client {
   char host[256], port[8];
   char prefix[256]; /* the path of the URL, without a final slash */
   struct proxy proxy;
-  atomic_bool prefers_direct; /* the proxy failed last time and a direct connection worked */
+  bool has_default_port; /* the URL of an ff-server names no port */
   char *socket; /* the path of a socket of this machine, then host is localhost; NULL: TCP */
   char *headers; /* whole lines sent with every request, secrets among them; NULL: none */
   bool secure;             /* https */
@@ -69,8 +69,6 @@ struct answer {
  * (both with the context `tls`, base/net/tls.h). */
 enum ff_rc transport_ask(struct client *, const char *path, struct ff_str body, int64_t timeout_ms,
                          bool again, struct answer *, struct ff_error *) MUST_USE;
-/* Opens a connection and keeps it for the next request. Sends nothing to the server. */
-bool transport_connect(struct client *, int64_t timeout_ms) MUST_USE;
 /* Sends the request on a new connection, which the caller closes. False if that fails. */
 bool transport_send_copy(struct client *, struct ff_str request, int64_t until,
                          struct channel *) MUST_USE;

@@ -11,7 +11,6 @@
 
 #define TIMEOUT_MS 30000
 #define ASYNC_THREADS_MAX 256
-#define PROBE_MS 3000 /* for each port that a URL without one may stand for */
 #define OWNER_MS 3000 /* an owner that is stopped, or hangs, is no owner to wait for */
 
 const char *client_label(const struct client *c) { return c->label; }
@@ -47,7 +46,7 @@ static enum ff_rc read_query(struct client *c, struct ff_str query, struct ff_er
   return FF_OK;
 }
 
-/* HOST[:PORT], HOST perhaps in brackets. Without a port c->port stays as it is. */
+/* HOST[:PORT], HOST perhaps in brackets. */
 static enum ff_rc read_authority(struct client *c, struct ff_str a, struct ff_error *e) {
   struct ff_str host = a, port = {NULL, 0};
   uint64_t number;
@@ -66,7 +65,8 @@ static enum ff_rc read_authority(struct client *c, struct ff_str a, struct ff_er
       return bad_url(e, "the host name has invalid characters");
   if (!host.len || host.len >= sizeof c->host) return bad_url(e, "the host is missing or too long");
   snprintf(c->host, sizeof c->host, TEXT_FMT, TEXT_ARG(host));
-  if (!colon) return FF_OK;
+  c->has_default_port = !colon;
+  if (!colon) port = ff_text(c->secure ? "443" : "80");
   if (!parse_u64(port, &number) || number < 1 || number > 65535)
     return bad_url(e, "the port must be an integer from 1 to 65535");
   snprintf(c->port, sizeof c->port, "%u", (unsigned)number);
@@ -101,8 +101,9 @@ static enum ff_rc read_url(struct client *c, struct ff_str url, struct ff_error 
     TRY(read_prefix(c, text_of(slash, rest.len - len), e));
     rest.len = len;
   }
-  enum ff_rc rc = read_authority(c, rest, e);
-  return rc == FF_OK ? read_query(c, query, e) : rc;
+  TRY(read_authority(c, rest, e));
+  if (c->secure) proxy_from_environment(c->host, c->port, &c->proxy);
+  return read_query(c, query, e);
 }
 
 /* Whom to believe: the URL says it, else $FF_TLS_CA, else the system. */
@@ -134,53 +135,23 @@ static enum ff_rc read_token(struct client *c, const char *given, struct ff_erro
   return FF_OK;
 }
 
-enum readiness { NO_FLOWFABRIC, NOT_READY, READY };
-
 /* GET /readyz, which needs no token. A server that is ready also names its store. */
-static enum readiness read_readiness(struct client *c, int64_t timeout_ms) {
+static bool is_ready(struct client *c) {
   struct answer a = {.any_status_is_final = true};
   struct arena arena;
   const struct json *body = NULL;
   struct json_error problem;
   arena_init(&arena);
   buffer_init(&a.body);
-  if (transport_ask(c, "/readyz", (struct ff_str){NULL, 0}, timeout_ms, true, &a, NULL) != FF_OK ||
+  if (transport_ask(c, "/readyz", (struct ff_str){0}, c->timeout_ms, true, &a, NULL) != FF_OK ||
       !json_parse(buffer_text(&a.body), &arena, &body, &problem))
     body = NULL;
   const struct json *status = json_member(body, "status"), *backend = json_member(body, "backend");
-  enum readiness found = NO_FLOWFABRIC;
-  if (status && text_equal_c(status->text, "not_ready") && json_member(body, "reason"))
-    found = NOT_READY;
-  if (status && text_equal_c(status->text, "ready") && backend) {
-    found = READY;
-    snprintf(c->label, sizeof c->label, TEXT_FMT, TEXT_ARG(backend->text));
-  }
+  bool ready = status && text_equal_c(status->text, "ready") && backend;
+  if (ready) snprintf(c->label, sizeof c->label, TEXT_FMT, TEXT_ARG(backend->text));
   buffer_fini(&a.body);
   arena_fini(&arena);
-  return found;
-}
-
-/* NO_PROXY may name a port, so the proxy is chosen with it. */
-static void choose_proxy(struct client *c) {
-  if (c->secure) proxy_from_environment(c->host, c->port, &c->proxy);
-  c->prefers_direct = false;
-}
-
-static void use_port(struct client *c, uint16_t port) {
-  transport_drop_idle(c); /* no other thread knows the client yet */
-  snprintf(c->port, sizeof c->port, "%u", port);
-  choose_proxy(c);
-}
-
-/* The first port is the one that such URLs have always meant, so it is used whenever it accepts a connection.
- * Another service may listen on the second, which gets no token until it has responded as FlowFabric does. */
-static void choose_port(struct client *c, struct client_ports ports) {
-  int64_t timeout_ms = c->timeout_ms < PROBE_MS ? c->timeout_ms : PROBE_MS;
-  INVARIANT(!c->headers);
-  use_port(c, ports.first);
-  if (transport_connect(c, timeout_ms)) return;
-  use_port(c, ports.second);
-  if (read_readiness(c, timeout_ms) == NO_FLOWFABRIC) use_port(c, ports.first);
+  return ready;
 }
 
 /* Who has no token for the server may still have one for a waitpoint (AU-2): deliver_signal works, any
@@ -190,8 +161,7 @@ static enum ff_rc ask_who(struct client *c, struct ff_error *e) {
   struct ff_capabilities_result who;
   struct ff_error refused;
   enum ff_rc rc = client_call(c, OP_capabilities, &args, &who, &refused);
-  if (rc != FF_OK && refused.code == FF_CODE_unauthorized && !c->headers &&
-      read_readiness(c, c->timeout_ms) == READY)
+  if (rc != FF_OK && refused.code == FF_CODE_unauthorized && !c->headers && is_ready(c))
     return FF_OK;
   if (rc != FF_OK) {
     if (e) *e = refused;
@@ -215,31 +185,17 @@ static struct client *client_new(const struct ff_open_options *options) {
   return c;
 }
 
-enum ff_rc client_open_at(struct ff_str url, const struct ff_open_options *options,
-                          struct client_ports ports, struct client **out, struct ff_error *e) {
+enum ff_rc client_open(struct ff_str url, const struct ff_open_options *options,
+                       struct client **out, struct ff_error *e) {
   struct client *c = client_new(options);
   enum ff_rc rc = read_url(c, url, e);
-  bool has_port = c->port[0];
   if (rc == FF_OK) rc = read_trust(c, e);
-  if (rc == FF_OK && has_port) choose_proxy(c);
-  if (rc == FF_OK && !has_port) choose_port(c, ports);
   if (rc == FF_OK) rc = read_token(c, options->api_token, e);
   if (rc == FF_OK) rc = ask_who(c, e);
-  if (e && rc == FF_TRANSPORT && !has_port && !c->label[0]) {
-    size_t len = strlen(e->detail);
-    snprintf(e->detail + len, sizeof e->detail - len, " (a URL without a port means %u or %u)",
-             ports.first, ports.second);
-  }
   c->open = rc == FF_OK;
   if (rc != FF_OK) client_close(c);
   *out = rc == FF_OK ? c : NULL;
   return rc;
-}
-
-enum ff_rc client_open(struct ff_str url, const struct ff_open_options *options,
-                       struct client **out, struct ff_error *e) {
-  bool secure = url.len >= 6 && memcmp(url.ptr, "https:", 6) == 0;
-  return client_open_at(url, options, (struct client_ports){9090, secure ? 443 : 80}, out, e);
 }
 
 enum ff_rc client_probe(struct ff_str url, int64_t timeout_ms, int *status, struct buffer *body,
@@ -251,12 +207,8 @@ enum ff_rc client_probe(struct ff_str url, int64_t timeout_ms, int *status, stru
   c->timeout_ms = timeout_ms;
   enum ff_rc rc = read_url(c, url, error);
   if (rc == FF_OK) rc = read_trust(c, error);
-  if (rc == FF_OK) {
-    if (c->port[0]) choose_proxy(c);
-    else choose_port(c, (struct client_ports){9090, c->secure ? 443 : 80});
-    const struct ff_str no_body = {NULL, 0};
-    rc = transport_ask(c, "/readyz", no_body, c->timeout_ms, true, &response, error);
-  }
+  if (rc == FF_OK)
+    rc = transport_ask(c, "/readyz", (struct ff_str){0}, c->timeout_ms, true, &response, error);
   client_close(c);
   *status = response.status;
   *body = response.body;
@@ -284,13 +236,11 @@ enum ff_rc client_open_other(const struct client_other *other, struct client **o
                              struct ff_error *e) {
   static const struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
   struct client *c = client_new(&options);
-  bool secure = other->url.len >= 6 && memcmp(other->url.ptr, "https:", 6) == 0;
-  snprintf(c->port, sizeof c->port, secure ? "443" : "80");
   snprintf(c->ca_file, sizeof c->ca_file, "%s", other->ca);
   enum ff_rc rc = client_takes(other->url) ? read_url(c, other->url, NULL) : FF_CONFIG;
   if (rc != FF_OK) rc = error_set(e, FF_CODE_config, "expected http[s]://HOST[:PORT][/PATH]");
   if (rc == FF_OK) rc = read_trust(c, e);
-  if (rc == FF_OK) choose_proxy(c);
+  c->has_default_port = false; /* errors must not suggest ff-server's port */
   c->headers = heap_alloc(other->headers.len + 1);
   snprintf(c->headers, other->headers.len + 1, TEXT_FMT, TEXT_ARG(other->headers));
   c->open = true; /* it may be away for a moment */

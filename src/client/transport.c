@@ -17,7 +17,6 @@
 #define TRIES 13               /* within 10 s: a restart of the server is survived */
 #define PAUSE_MS 100           /* after the first; then doubled */
 #define PAUSE_MAX_MS 1000
-#define FIRST_ROUTE_MS 5000 /* for the proxy, before a direct connection is tried; or the reverse */
 
 static int64_t now_ms(void) { return clock_monotonic_us() / 1000; }
 
@@ -303,11 +302,18 @@ static void write_authority(const struct client *c, struct buffer *out) {
                 c->port);
 }
 
+static enum ff_rc proxy_failed(const struct client *c, const char *problem, struct ff_error *e) {
+  return error_set(e, FF_CODE_transport,
+                   "the proxy %.40s:%s opened no tunnel to %.40s:%s (%.36s); to connect directly, "
+                   "add the host to NO_PROXY",
+                   c->proxy.host, c->proxy.port, c->host, c->port, problem);
+}
+
 /* Asks the proxy for a tunnel to the server. The API token travels only inside of TLS. */
 static enum ff_rc open_tunnel(const struct client *c, int64_t until, struct channel *ch,
                               struct ff_error *e) {
   const char *problem = dial(c->proxy.host, c->proxy.port, until, &ch->fd);
-  if (problem) return error_set(e, FF_CODE_transport, "%s", problem);
+  if (problem) return proxy_failed(c, problem, e);
   struct buffer text;
   struct http_head h = {0};
   int64_t retry_after_ms;
@@ -322,8 +328,11 @@ static enum ff_rc open_tunnel(const struct client *c, int64_t until, struct chan
   buffer_clear(&text);
   if (got == DONE) got = receive_head(ch, &text, &h, &retry_after_ms, until);
   buffer_fini(&text);
-  if (got != DONE) return error_set(e, FF_CODE_transport, "no valid response to CONNECT");
-  return h.status / 100 == 2 ? FF_OK : error_set(e, FF_CODE_transport, "HTTP %d", h.status);
+  if (got != DONE) return proxy_failed(c, "no valid response to CONNECT", e);
+  if (h.status / 100 == 2) return FF_OK;
+  char status[24];
+  snprintf(status, sizeof status, "HTTP %d", h.status);
+  return proxy_failed(c, status, e);
 }
 
 static enum ff_rc open_direct(const struct client *c, int64_t until, struct channel *ch,
@@ -339,43 +348,22 @@ static enum ff_rc open_direct(const struct client *c, int64_t until, struct chan
   return no_answer(c, strerror(errno), e);
 }
 
-static enum ff_rc connect_by(const struct client *c, bool direct, int64_t until,
-                             struct channel *ch, struct ff_error *e) {
+static void suggest_port(struct ff_error *e) {
+  size_t len = strlen(e->detail);
+  snprintf(e->detail + len, sizeof e->detail - len, "; for ff-server's default port, add :9090");
+}
+
+static enum ff_rc connect_to(const struct client *c, int64_t until, struct channel *ch,
+                             struct ff_error *e) {
   *ch = (struct channel){-1, NULL};
-  enum ff_rc rc = direct ? open_direct(c, until, ch, e) : open_tunnel(c, until, ch, e);
+  enum ff_rc rc = c->proxy.host[0] ? open_tunnel(c, until, ch, e) : open_direct(c, until, ch, e);
+  if (rc != FF_OK && c->has_default_port) suggest_port(e);
   if (rc == FF_OK && c->tls) {
     ch->tls = tls_connect(c->tls, ch->fd, c->host);
     rc = greet(c, ch, until, e);
   }
   if (rc != FF_OK) channel_close(ch);
   return rc;
-}
-
-/* With a proxy there are two routes, and the one that worked last is tried first. */
-static enum ff_rc connect_to(struct client *c, int64_t until, struct channel *ch,
-                             struct ff_error *e) {
-  if (!c->proxy.host[0]) return connect_by(c, true, until, ch, e);
-  struct ff_error by_proxy = {0};
-  bool direct = c->prefers_direct;
-  int64_t half_ms = (until - now_ms()) / 2;
-  int64_t first_until = now_ms() + (half_ms < FIRST_ROUTE_MS ? half_ms : FIRST_ROUTE_MS);
-  if (connect_by(c, direct, first_until, ch, direct ? e : &by_proxy) == FF_OK) return FF_OK;
-  if (connect_by(c, !direct, until, ch, direct ? &by_proxy : e) == FF_OK) {
-    c->prefers_direct = !direct;
-    return FF_OK;
-  }
-  size_t len = strlen(e->detail);
-  snprintf(e->detail + len, sizeof e->detail - len, "; the proxy %.60s:%s also failed: %.160s",
-           c->proxy.host, c->proxy.port, by_proxy.detail);
-  return e->rc;
-}
-
-bool transport_connect(struct client *c, int64_t timeout_ms) {
-  struct channel ch;
-  struct ff_error ignored;
-  if (connect_to(c, now_ms() + timeout_ms, &ch, &ignored) != FF_OK) return false;
-  keep(c, &ch);
-  return true;
 }
 
 bool transport_send_copy(struct client *c, struct ff_str request, int64_t until,

@@ -1,19 +1,15 @@
 /*
- * The remote client behind proxies and gateways: retries, path prefixes, default ports, proxy variables.
+ * The remote client behind proxies and gateways: retries, path prefixes and proxy variables.
  */
-#include <netinet/in.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include <cmocka.h>
 
-#include "client/client.h"
 #include "client/proxy.h"
 #include "flowfabric/flowfabric.h"
 #include "test/lib/canned_server.h"
@@ -105,47 +101,6 @@ static void opening_retries_and_keeps_a_path_prefix(void **state) {
   assert_non_null(strstr(c.requests[1], "POST /jobs/ff/v1/ops/capabilities HTTP/1.1\r\n"));
 }
 
-static enum ff_rc open_without_port(uint16_t first, uint16_t second) {
-  struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
-  struct client *client;
-  options.api_token = "canary";
-  enum ff_rc rc = client_open_at(ff_text("http://127.0.0.1"), &options,
-                                 (struct client_ports){first, second}, &client, &error);
-  if (rc == FF_OK) client_close(client);
-  return rc;
-}
-
-/* N-40 */
-static void the_second_port_gets_a_token_only_if_it_is_flowfabric(void **state) {
-  (void)state;
-  static const char ready[] =
-      UNTIL_CLOSE("200 OK", "{\"status\":\"ready\",\"backend\":\"memory\"}");
-  struct canned first = {.answers = {ANSWER("200 OK", WHO, "59")}, .count = 1};
-  struct canned ours = {.answers = {ready, ANSWER("200 OK", WHO, "59")}, .count = 2};
-  struct canned stranger = {.answers = {UNTIL_CLOSE("200 OK", "{\"status\":\"ok\"}")}, .count = 2};
-  struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-  socklen_t size = sizeof at;
-  int closed = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0); /* bound, but not listening */
-  assert_int_equal(bind(closed, (struct sockaddr *)&at, size), 0);
-  assert_int_equal(getsockname(closed, (struct sockaddr *)&at, &size), 0);
-  canned_start(&first);
-  canned_start(&ours);
-  canned_start(&stranger);
-  assert_int_equal(open_without_port(first.port, ours.port), FF_OK);
-  assert_int_equal(ours.served, 0);
-  assert_int_equal(open_without_port(ntohs(at.sin_port), ours.port), FF_OK);
-  assert_int_equal(open_without_port(ntohs(at.sin_port), stranger.port), FF_TRANSPORT);
-  canned_stop(&first);
-  canned_stop(&ours);
-  canned_stop(&stranger);
-  close(closed);
-  assert_non_null(strstr(first.requests[0], "Bearer canary"));
-  assert_null(strstr(ours.requests[0], "canary"));
-  assert_non_null(strstr(ours.requests[1], "Bearer canary"));
-  assert_int_equal(stranger.served, 1);
-  assert_null(strstr(stranger.requests[0], "canary"));
-}
-
 static void proxy_variables(void **state) {
   (void)state;
   static const struct {
@@ -184,7 +139,6 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(temporary_failures_are_retried_where_that_is_safe),
       cmocka_unit_test(opening_retries_and_keeps_a_path_prefix),
-      cmocka_unit_test(the_second_port_gets_a_token_only_if_it_is_flowfabric),
       cmocka_unit_test(proxy_variables)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The C client behind HTTPS_PROXY: a tunnel with credentials, NO_PROXY, and a direct connection if the proxy fails (N-41).
+# The C client behind HTTPS_PROXY: a tunnel with credentials, NO_PROXY, a failing proxy (N-41) and the default port (N-40).
 . "$SOURCE_DIR/test/e2e/lib.inc"
 unset https_proxy HTTPS_PROXY no_proxy NO_PROXY
 
@@ -39,13 +39,17 @@ hasnt requests "$FF_API_TOKEN"
 HTTPS_PROXY="http://ann:p%40ss@$proxy" NO_PROXY=example.com,127.0.0.0/8 expect 0 --url "https://127.0.0.1:$port" submit mail
 equal "$(cat requests)" '' 'requests to the proxy despite NO_PROXY'
 
-HTTPS_PROXY="http://ann:wrong-password@$proxy" expect 0 --url "https://127.0.0.1:$port" submit mail
-equal "$(grep -c CONNECT requests)" 1 'requests to a proxy that rejects the client'
-
-kill "$server"
-wait "$server"
 HTTPS_PROXY="http://ann:wrong-password@$proxy" "$FF" --url "https://127.0.0.1:$port" submit mail >out 2>err &&
-  fail 'a submission without a server'
-has err "the proxy $proxy also failed: HTTP 407"
+  fail 'a submission despite a proxy that rejects the client'
+has err "the proxy $proxy opened no tunnel to 127.0.0.1:$port (HTTP 407)"
+has err NO_PROXY
 hasnt err wrong-password
+hasnt err 'add :9090'
+
+: >requests
+HTTPS_PROXY="http://ann:p%40ss@$proxy" expect 0 --url https://flows.invalid submit mail
+HTTPS_PROXY="http://$proxy" "$FF" --url https://flows.invalid ready >out 2>err && fail 'ready despite the proxy'
+HTTPS_PROXY="http://$proxy" "$FF" --url https://flows.invalid submit mail >out 2>err && fail 'a submission despite the proxy'
+has err 'add :9090'
+equal "$(grep CONNECT requests | cut -d ' ' -f 2 | sort -u)" flows.invalid:443 'the addresses of a URL without a port'
 echo "https_proxy: ok"
