@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/url"
@@ -42,6 +43,7 @@ type Config struct {
 type Client struct {
 	baseURL, token string
 	http           *http.Client
+	routeAdvice    string           // follows the error of a request that got no response
 	embedded       *embedded.Server // nil for the URL of a server
 	logger         *slog.Logger
 	middleware     []Middleware
@@ -101,7 +103,8 @@ func open(store string, config Config, serverEnv []string) (*Client, error) {
 
 // useServer shows neither the URL nor the token in its errors, because both may be secret.
 func (c *Client) useServer(address string, config Config) error {
-	if parsed, err := url.Parse(address); err != nil || parsed.Host == "" || strings.ContainsAny(address, "@?#") {
+	parsed, err := url.Parse(address)
+	if err != nil || parsed.Host == "" || strings.ContainsAny(address, "@?#") {
 		return invalid("store", `is not the URL of a server; use one such as "https://ff.example.com", and set Config.Token`)
 	}
 	c.baseURL = strings.TrimRight(address, "/")
@@ -109,8 +112,14 @@ func (c *Client) useServer(address string, config Config) error {
 	if strings.ContainsFunc(c.token, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return invalid("Token", "is not printable ASCII; check its value")
 	}
+	if parsed.Port() == "" {
+		c.routeAdvice = "; for ff-server's default port, add :9090"
+	}
 	if c.http.Transport = config.Transport; config.Transport != nil {
 		return nil
+	}
+	if proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: parsed}); proxy != nil {
+		c.routeAdvice = fmt.Sprintf("; to bypass the proxy %s, add the host to NO_PROXY%s", proxy.Host, c.routeAdvice)
 	}
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: maxLongPolls,
 		IdleConnTimeout: 30 * time.Second, TLSClientConfig: &tls.Config{}}

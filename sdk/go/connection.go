@@ -176,7 +176,7 @@ func (c *Client) send(ctx context.Context, req request, atMost time.Duration, re
 	}
 	reply, err := c.http.Do(outgoing)
 	if err != nil {
-		return 0, cmp.Or(context.Cause(ctx), err)
+		return 0, c.withRouteAdvice(cmp.Or(context.Cause(ctx), err))
 	}
 	defer reply.Body.Close()
 	if read, ok := response.(bodyReader); ok && reply.StatusCode == http.StatusOK {
@@ -200,6 +200,13 @@ func (c *Client) send(ctx context.Context, req request, atMost time.Duration, re
 	_ = json.Unmarshal(body.Bytes(), &failure) // A proxy's error page is not JSON.
 	seconds, _ := strconv.Atoi(reply.Header.Get("Retry-After"))
 	return time.Duration(seconds) * time.Second, failure.toError(reply.StatusCode)
+}
+
+func (c *Client) withRouteAdvice(err error) error {
+	if c.routeAdvice == "" || errors.As(err, new(*tls.CertificateVerificationError)) {
+		return err
+	}
+	return fmt.Errorf("%w%s", err, c.routeAdvice)
 }
 
 // permanentError returns nil if the request should be sent again.

@@ -104,7 +104,7 @@ class App(AppClient):
         store: The path of a SQLite file such as `"shop.db"`, a `postgres://` or `valkey://` URL, or the `http://` or
             `https://` URL of an `ff-server`. For a file or a database, the SDK starts an embedded server, which all
             processes of the same user share. A server's URL may have a path prefix. Without a port, it
-            tries port 9090 and then 80 or 443.
+            uses port 80 or 443, so add `:9090` for the default port of `ff-server`.
         token: The API token for a URL. Defaults to the environment variable `FF_API_TOKEN`.
         name: Identifies the application among those that share a store. With a name, the schedules of tasks that you
             remove or rename are deleted on the next deploy.

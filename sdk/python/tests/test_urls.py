@@ -17,15 +17,12 @@ import pytest
 from flowfabric import App, FlowFabricError, ServerAway
 from flowfabric._transport.exchange import call_operation
 
-READY = {"status": "ready", "backend": "memory"}
-
 
 class Mock(http.server.ThreadingHTTPServer):
     """Records its requests. It acts as a server, and as a proxy that tunnels only to `tunnel_to`."""
 
-    def __init__(self, readiness: dict[str, str], tls: ssl.SSLContext | None) -> None:
+    def __init__(self, tls: ssl.SSLContext | None) -> None:
         super().__init__(("127.0.0.1", 0), Responder)
-        self.readiness = readiness
         self.tunnel_to: Mock | None = None
         self.requests: list[tuple[str, str | None]] = []  # the method and path, and the credentials
         if tls:
@@ -42,9 +39,6 @@ class Responder(http.server.BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers["Content-Length"] or 0))
         content = json.dumps(body).encode() if body else b""
         self.wfile.write(b"HTTP/1.1 %d Mock\r\nContent-Length: %d\r\n\r\n%s" % (status, len(content), content))
-
-    def do_GET(self) -> None:
-        self.respond(200, self.server.readiness)
 
     def do_POST(self) -> None:
         self.respond(200, {"now_ms": 7})
@@ -74,7 +68,7 @@ def serve(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Serve]:
         monkeypatch.delenv(name, raising=False)
     with contextlib.ExitStack() as servers:
 
-        def start(readiness: dict[str, str] = READY, tls: bool = False) -> Mock:
+        def start(tls: bool = False) -> Mock:
             context = None
             if tls:
                 key, certificate = tmp_path / "key.pem", tmp_path / "ca.pem"
@@ -84,7 +78,7 @@ def serve(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Serve]:
                 context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
                 context.load_cert_chain(certificate, key)
                 monkeypatch.setenv("FF_TLS_CA", str(certificate))
-            server = servers.enter_context(Mock(readiness, context))
+            server = servers.enter_context(Mock(context))
             threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
             servers.callback(server.shutdown)
             return server
@@ -97,11 +91,6 @@ def closed_port() -> Iterator[int]:
     with socket.socket() as bound:
         bound.bind(("127.0.0.1", 0))
         yield bound.getsockname()[1]
-
-
-def use_default_ports(monkeypatch: pytest.MonkeyPatch, first: int, second: int) -> None:
-    monkeypatch.setattr("flowfabric._transport.dialer.SERVER_PORT", first)
-    monkeypatch.setattr("flowfabric._transport.dialer.STANDARD_PORTS", {"http": second, "https": second})
 
 
 def call(url: str) -> None:
@@ -120,31 +109,19 @@ def test_a_path_prefix(serve: Serve) -> None:
     assert server.requests == [("POST /jobs/api/v1/ops/server_time_ms", "Bearer secret")]
 
 
-def test_without_a_port_the_released_one_comes_first(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
-    first, second = serve(), serve()
-    use_default_ports(monkeypatch, first.server_port, second.server_port)
-    call("http://127.0.0.1")
-    assert (first.requests, second.requests) == ([CALL], [])
+@pytest.mark.parametrize(("scheme", "port"), [("http", 80), ("https", 443)])
+@pytest.mark.usefixtures("serve")
+def test_a_url_without_a_port(monkeypatch: pytest.MonkeyPatch, scheme: str, port: int) -> None:
+    addresses = set()
 
+    def reject_connection(address: tuple[str, int], _timeout_s: float) -> socket.socket:
+        addresses.add(address)
+        raise ConnectionRefusedError("refused")
 
-@pytest.mark.parametrize("scheme", ["http", "https"])
-def test_the_standard_port_gets_the_token_after_flowfabric_has_responded(
-    serve: Serve, monkeypatch: pytest.MonkeyPatch, closed_port: int, scheme: str
-) -> None:
-    server = serve(tls=scheme == "https")
-    use_default_ports(monkeypatch, closed_port, server.server_port)
-    call(f"{scheme}://127.0.0.1")
-    assert server.requests == [("GET /readyz", None), CALL]
-
-
-def test_another_service_on_the_standard_port_gets_no_token(
-    serve: Serve, monkeypatch: pytest.MonkeyPatch, closed_port: int
-) -> None:
-    other = serve({"status": "ready"})
-    use_default_ports(monkeypatch, closed_port, other.server_port)
-    with pytest.raises(ServerAway, match=f"port {closed_port}: .*port {other.server_port}: .* not from FlowFabric"):
-        call("http://127.0.0.1")
-    assert other.requests == [("GET /readyz", None)]
+    monkeypatch.setattr(socket, "create_connection", reject_connection)
+    with pytest.raises(ServerAway, match=r"refused; .* add :9090"):
+        call(f"{scheme}://flows.invalid")
+    assert addresses == {("flows.invalid", port)}
 
 
 def test_an_async_call_over_tls(serve: Serve) -> None:
@@ -184,12 +161,14 @@ def test_https_proxy(serve: Serve, monkeypatch: pytest.MonkeyPatch, no_proxy: st
     assert proxy.requests == [(f"CONNECT 127.0.0.1:{server.server_port}", "Basic YW5uOnBAc3M=")] * is_used
 
 
-def test_a_failing_proxy_is_bypassed(serve: Serve, monkeypatch: pytest.MonkeyPatch, closed_port: int) -> None:
+def test_a_failing_proxy_fails_the_call(serve: Serve, monkeypatch: pytest.MonkeyPatch, closed_port: int) -> None:
     server, rejecting = serve(tls=True), serve()
-    for port in (rejecting.server_port, closed_port):
+    for port, cause in ((rejecting.server_port, "HTTP 403"), (closed_port, "refused")):
         monkeypatch.setenv("https_proxy", f"127.0.0.1:{port}")
-        call(f"https://127.0.0.1:{server.server_port}")
-    assert (server.requests, len(rejecting.requests)) == ([CALL, CALL], 1)
+        with pytest.raises(ServerAway, match=f"the proxy 127.0.0.1:{port} .*{cause}.*NO_PROXY") as caught:
+            call(f"https://127.0.0.1:{server.server_port}")
+        assert "add :9090" not in str(caught.value)
+    assert server.requests == []
 
 
 @pytest.mark.parametrize(

@@ -25,11 +25,10 @@ pub struct Engine {
 
 /// Connects to a running `ff-server` at `http[s]://HOST[:PORT][/PREFIX]`, using the token in `FF_API_TOKEN` if it is set.
 ///
-/// A URL without a port means the default port of its scheme. If nothing responds there and FlowFabric responds on
-/// port 9090, that port is used instead.
+/// A URL without a port means the default port of its scheme. The default port of `ff-server` is 9090.
 ///
 /// For `https`, the client trusts the system's certificate authorities, or the ones in the PEM file that `FF_TLS_CA`
-/// names. It honors `HTTPS_PROXY` and `NO_PROXY`, and connects directly if the proxy fails.
+/// names. It honors `HTTPS_PROXY` and `NO_PROXY`. If the proxy fails, so does the call.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), ff_core::EngineError> {
@@ -40,12 +39,12 @@ pub struct Engine {
 /// ```
 pub async fn connect(url: &str) -> Result<Arc<Engine>, EngineError> {
     let token = std::env::var("FF_API_TOKEN").ok().filter(|token| !token.is_empty());
-    Engine::new(Http::to_url(url, token).await?).await
+    Engine::new(Http::to_url(url, token)?).await
 }
 
 /// Like [`connect`], but with an explicit API token.
 pub async fn connect_with_token(url: &str, token: impl Into<String>) -> Result<Arc<Engine>, EngineError> {
-    Engine::new(Http::to_url(url, Some(token.into())).await?).await
+    Engine::new(Http::to_url(url, Some(token.into()))?).await
 }
 
 /// Opens a SQLite store, creating the file if it does not exist.

@@ -8,11 +8,11 @@ use ff_core::EngineError;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use reqwest::header::RETRY_AFTER;
-use reqwest::{Client, RequestBuilder, Url};
+use reqwest::{RequestBuilder, Url};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::address::{self, Routes};
+use crate::address::{self, Route};
 use crate::error::{self, transport};
 use crate::plaintext;
 use crate::repeat::{self, Failure};
@@ -27,7 +27,7 @@ const RESEND: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
 pub(crate) struct Http {
-    routes: Routes,
+    route: Route,
     base: String,
     token: Option<String>,
     server: Option<Arc<FileServer>>,
@@ -48,15 +48,15 @@ impl Trouble {
 }
 
 impl Http {
-    pub async fn to_url(url: &str, token: Option<String>) -> Result<Self, EngineError> {
-        let (routes, base) = address::resolve(url).await?;
-        Ok(Self { routes, base, token, server: None, rejects_plaintext: plaintext::is_forbidden() })
+    pub fn to_url(url: &str, token: Option<String>) -> Result<Self, EngineError> {
+        let (route, base) = address::resolve(url)?;
+        Ok(Self { route, base, token, server: None, rejects_plaintext: plaintext::is_forbidden() })
     }
 
     pub fn to_file(server: Arc<FileServer>) -> Result<Self, EngineError> {
-        let routes = Routes::direct(address::no_tls().unix_socket(server.socket()))?;
+        let route = Route::direct(address::no_tls().unix_socket(server.socket()))?;
         let base = "http://localhost".to_owned();
-        Ok(Self { routes, base, token: None, server: Some(server), rejects_plaintext: plaintext::is_forbidden() })
+        Ok(Self { route, base, token: None, server: Some(server), rejects_plaintext: plaintext::is_forbidden() })
     }
 
     pub async fn call(&self, op: &'static str, args: Value) -> Result<Answer, EngineError> {
@@ -78,7 +78,7 @@ impl Http {
     /// `None` for a SQLite file, which has only one server.
     fn with_new_connections(&self) -> Option<Self> {
         let url = Url::parse(&self.base).ok().filter(|_| self.server.is_none())?;
-        Some(Self { routes: Routes::to(&url).ok()?, ..self.clone() })
+        Some(Self { route: Route::to(&url).ok()?, ..self.clone() })
     }
 
     /// A call that the server holds for up to `wait`.
@@ -116,14 +116,13 @@ impl Http {
         args: &Value,
         timeout: Duration,
     ) -> Result<Result<Answer, Trouble>, EngineError> {
-        let request = |client: &Client| {
-            let request = client.post(format!("{}/v1/ops/{op}", self.base)).json(args).timeout(timeout);
-            self.token.iter().fold(request, RequestBuilder::bearer_auth)
-        };
-        let response = match self.routes.send(request).await {
+        let request = self.route.client.post(format!("{}/v1/ops/{op}", self.base)).json(args).timeout(timeout);
+        let response = match self.token.iter().fold(request, RequestBuilder::bearer_auth).send().await {
             Ok(response) => response,
             Err(e) if is_certificate_error(&e) => return Err(transport(e)),
-            Err(e) if e.is_connect() => return Ok(Err(Trouble::new(transport(e), Failure::NotConnected))),
+            Err(e) if e.is_connect() => {
+                return Ok(Err(Trouble::new(self.route.connection_error(e), Failure::NotConnected)));
+            }
             Err(e) => return Ok(Err(Trouble::new(transport(e), Failure::OutcomeUnknown))),
         };
         let status = response.status();

@@ -47,7 +47,6 @@ function checkIdentity({ cert, key, passphrase }: ClientCertificate): ClientCert
   }
 }
 
-/** If the proxy opens no tunnel, the agent connects directly. */
 export function tlsAgent({ authorities, identity, tunnel }: TlsRoute): https.Agent {
   const secureContext = tls.createSecureContext({ ca: authorities, ...identity });
   const agent = new https.Agent({ keepAlive: true, secureContext });
@@ -59,13 +58,18 @@ export function tlsAgent({ authorities, identity, tunnel }: TlsRoute): https.Age
   return Object.assign(agent, { createConnection });
 }
 
-function openTunnel(options: http.RequestOptions): Promise<Duplex | undefined> {
-  return new Promise((resolve) => {
-    const request = http.request(options).on("error", () => resolve(undefined));
-    request.on("timeout", () => request.destroy());
-    request.on("connect", ({ statusCode = 500 }, socket) =>
-      resolve(statusCode < 300 ? socket.setTimeout(0) : void socket.destroy()),
-    );
+function openTunnel(options: http.RequestOptions): Promise<Duplex> {
+  return new Promise((resolve, reject) => {
+    const request = http.request(options).on("error", (error: NodeJS.ErrnoException) => {
+      const problem = `the proxy ${options.hostname}:${options.port || 80} opened no tunnel to ${options.path}`;
+      reject(new Error(`${problem} (${error.message || error.code}); to connect directly, add the host to NO_PROXY`));
+    });
+    request.on("timeout", () => request.destroy(new Error("no response to CONNECT")));
+    request.on("connect", ({ statusCode = 500 }, socket) => {
+      if (statusCode < 300) return resolve(socket.setTimeout(0));
+      socket.destroy();
+      request.emit("error", new Error(`HTTP ${statusCode}`));
+    });
     request.end();
   });
 }

@@ -37,6 +37,7 @@ test("every connection of an app uses the certificate authority, the proxy and t
 
   let [connections, tunnels, hasHeartbeat] = [0, 0, false];
   let requiresCertificate = false;
+  let onDenial: (target?: string) => void = () => assert.fail("the proxy has denied a tunnel");
   const gateway = tls.createServer({ key, cert, ca: cert, requestCert: true, rejectUnauthorized: false }, (near) => {
     if (requiresCertificate && !near.authorized) return void near.end("HTTP/1.1 403 Forbidden\r\n\r\n");
     connections++;
@@ -46,6 +47,7 @@ test("every connection of an app uses the certificate authority, the proxy and t
   const port = await listen(gateway);
   const proxy = http.createServer().on("connect", ({ url, headers }, near) => {
     const isAllowed = url === `127.0.0.1:${port}` && headers["proxy-authorization"] === `Basic ${btoa("me:p@ss")}`;
+    if (!isAllowed) onDenial(url);
     if (!isAllowed) return near.on("error", () => undefined).end("HTTP/1.1 407 Denied\r\n\r\n");
     tunnels++;
     near.write("HTTP/1.1 200 OK\r\n\r\n");
@@ -68,10 +70,23 @@ test("every connection of an app uses the certificate authority, the proxy and t
   await assert.rejects(open({ FF_TLS_CA: join(folder, "key.pem") }).find("a"), { code: "config", field: "FF_TLS_CA" });
 
   const direct = ["*", "other, 127.0.0.1", `127.0.0.1:${port}`, "127.0.0.0/8"].map((NO_PROXY) => ({ NO_PROXY }));
-  for (const settings of [...direct, { HTTPS_PROXY: proxyHost }, { HTTPS_PROXY: "" }]) {
+  for (const settings of [...direct, { HTTPS_PROXY: "" }]) {
     await open(settings).find("a");
     assert.deepEqual([connections, tunnels], [1, 0], JSON.stringify(settings));
   }
+
+  const denied = new Set<string | undefined>();
+  context.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  onDenial = (target) => {
+    denied.add(target);
+    context.mock.timers.tick(60_000); // ends the retries
+  };
+  const message = /the proxy 127\S+ opened no tunnel .*HTTP 407.*NO_PROXY\)/;
+  await assert.rejects(open({ HTTPS_PROXY: proxyHost }).find("a"), { message });
+  assert.equal(connections, 0);
+  await assert.rejects(new Client("https://flows.invalid").find("a"), { message: /NO_PROXY.* add :9090/ });
+  assert.deepEqual([...denied], [`127.0.0.1:${port}`, "flows.invalid:443"]);
+  context.mock.timers.reset();
 
   open({});
   assert.equal(await new Client(url, { token }).find("a"), undefined);

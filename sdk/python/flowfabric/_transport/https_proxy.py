@@ -15,6 +15,13 @@ class Proxy(NamedTuple):
     authorization: str  # a whole header line, or empty
 
     def open_tunnel(self, authority: str, timeout_s: float) -> socket.socket:
+        try:
+            return self._request_tunnel(authority, timeout_s)
+        except OSError as problem:
+            message = f"the proxy {self.host}:{self.port} opened no tunnel to {authority} ({problem})"
+            raise ConnectionError(f"{message}; to connect directly, add the host to NO_PROXY") from problem
+
+    def _request_tunnel(self, authority: str, timeout_s: float) -> socket.socket:
         tunnel = socket.create_connection((self.host, self.port), timeout_s)
         try:
             tunnel.sendall(f"CONNECT {authority} HTTP/1.1\r\nHost: {authority}\r\n{self.authorization}\r\n".encode())
@@ -22,8 +29,8 @@ class Proxy(NamedTuple):
             while b"\r\n\r\n" not in head and len(head) < MAX_RESPONSE_BYTES and (data := tunnel.recv(4096)):
                 head += data
             if not head.startswith(b"HTTP/1.") or head[9:10] != b"2":
-                status = head[9:12].decode() if head[9:12].isdigit() else "no status"
-                raise ConnectionError(f"the proxy {self.host}:{self.port} did not open a tunnel: {status}")
+                status = head[9:12]
+                raise ConnectionError(f"HTTP {status.decode()}" if status.isdigit() else "no valid response to CONNECT")
         except BaseException:
             tunnel.close()
             raise

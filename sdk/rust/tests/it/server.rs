@@ -1,5 +1,6 @@
 //! The server of a file: found, shared, started again, ended.
 
+use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
@@ -134,24 +135,31 @@ async fn https_is_spoken_with_whom_an_authority_vouches_for() -> Tried {
     let path = |file: &Path| file.display().to_string();
     let server = Server::start(&folder, &[("FF_TLS_CERT", &path(&cert)), ("FF_TLS_KEY", &path(&key))]);
     let url = server.url.replace("http:", "https:");
-    let with_proxy = |authority: &str, proxy: &str, exempt: &str| {
+    let start_client = |url: &str, authority: &str, proxy: &str, exempt: &str| {
         Command::new(std::env::current_exe()?)
             .args(["--ignored", "--exact", "server::one_task_at_the_server_of_the_environment"])
-            .env("FLOWFABRIC_TEST_URL", &url)
+            .env("FLOWFABRIC_TEST_URL", url)
             .env("FF_TLS_CA", folder.file(authority))
             .envs([("https_proxy", ""), ("no_proxy", ""), ("HTTPS_PROXY", proxy), ("NO_PROXY", exempt)])
-            .output()
+            .stdout(Stdio::piped())
+            .spawn()
     };
+    let with_proxy =
+        |authority: &str, proxy: &str, exempt: &str| start_client(&url, authority, proxy, exempt)?.wait_with_output();
+    // These two clients retry for 30 seconds, so they run concurrently with the others.
+    let (rejecting, rejected) = start_proxy(None)?;
+    let denied = start_client(&url, "own.pem", &rejecting, "")?;
+    let without_port = start_client("https://flows.invalid", "own.pem", &rejecting, "")?;
     let mut checked = 0;
-    for (is_open, exempt, is_asked) in [(true, "", true), (false, "", true), (true, "127.0.0.0/8", false)] {
-        let (proxy, requests) = start_proxy(is_open.then(|| url.replace("https://", "")))?;
+    for (exempt, is_asked) in [("", true), ("127.0.0.0/8", false)] {
+        let (proxy, requests) = start_proxy(Some(url.replace("https://", "")))?;
         let done = with_proxy("own.pem", &proxy, exempt)?;
         assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stdout));
         let connect = format!("CONNECT {} ", url.replace("https://", ""));
         assert_eq!(requests.try_iter().any(|request| request.starts_with(&connect)), is_asked);
         checked += 1;
     }
-    assert_eq!(checked, 3);
+    assert_eq!(checked, 2);
     let trusted = with_proxy("own.pem", "", "")?;
     let said = String::from_utf8_lossy(&trusted.stdout).into_owned();
     assert!(trusted.status.success() && said.contains("1 passed"), "{said}");
@@ -160,6 +168,14 @@ async fn https_is_spoken_with_whom_an_authority_vouches_for() -> Tried {
     let said = String::from_utf8_lossy(&foreign.stdout).into_owned();
     assert!(!foreign.status.success() && said.contains("InvalidCertificate"), "{said}");
     assert_eq!(connections.try_iter().count(), 1, "an invalid certificate must not be retried");
+    for (client, suggests_port) in [(denied, false), (without_port, true)] {
+        let done = client.wait_with_output()?;
+        let output = String::from_utf8_lossy(&done.stdout);
+        assert!(!done.status.success() && output.contains("NO_PROXY"), "{output}");
+        assert_eq!(output.contains("add :9090"), suggests_port, "{output}");
+    }
+    let targets: BTreeSet<_> = rejected.try_iter().filter_map(|r| Some(r.split(' ').nth(1)?.to_owned())).collect();
+    assert_eq!(targets, BTreeSet::from([url.replace("https://", ""), "flows.invalid:443".to_owned()]));
     Ok(())
 }
 

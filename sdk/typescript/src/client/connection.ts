@@ -86,6 +86,7 @@ const UNTRUSTED_CODES = [
   "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
   "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
 ];
+const URL_WITHOUT_PORT = /^https?:\/\/(\[.*\]|[^/:]+)(\/|$)/;
 const INVALID_BODY_STATUSES = [400, 413, 422];
 const ADVICE: Record<number, string> = {
   200: "check that the URL points to an ff-server",
@@ -149,7 +150,7 @@ export class Connection {
         if (untrusted && !request.persist) throw untrusted;
         cause = untrusted?.message ?? error;
       }
-      const problem = `cannot reach ${this.transport.name} (${describeCause(cause)})`;
+      const problem = describeFailure(this.transport, cause);
       deadline ??= Math.min(
         Math.max((beganAt ?? Date.now()) + PATIENCE_MS, Date.now() + LAST_ATTEMPT_MS),
         request.giveUpAt ?? Infinity,
@@ -232,6 +233,13 @@ function isProgrammingError(error: unknown): boolean {
   const { name, message = "" } = (error ?? {}) as Partial<Error>;
   const isMisuse = /is not a (function|constructor)|illegal invocation|cannot read propert/i.test(message);
   return name === "ReferenceError" || (name === "TypeError" && isMisuse);
+}
+
+/** A `cause` that is a string comes from a response, so the port is open. */
+function describeFailure({ name }: Transport, cause: unknown): string {
+  const suggestsPort = typeof cause !== "string" && URL_WITHOUT_PORT.test(name);
+  const advice = suggestsPort ? "; for ff-server's default port, add :9090" : "";
+  return `cannot reach ${name} (${describeCause(cause)}${advice})`;
 }
 
 /** `fetch` reports only "fetch failed", and has the reason as its cause. */
