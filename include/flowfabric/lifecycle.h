@@ -586,8 +586,8 @@ struct ff_run_warnings {
  * duplicate_run (another unfinished run has its key; the context has run_id).
  * Failed children are resumed when the handler starts them again. Steps that an after_failure handler has undone run
  * again with new idempotency keys. If that handler or one of its undos is unfinished, the error is
- * replay_not_allowed.
- * A start time that is still in the future is kept, and a deadline that is a duration restarts. */
+ * replay_not_allowed. A start time that is still in the future is kept, and a deadline that is a duration restarts.
+ * With reject_unwanted or skip_replaced, or in a flow file, the members that were skipped because of it restart too. */
 struct ff_replay_execution_args {
   uint32_t size;
   struct ff_str execution_id;

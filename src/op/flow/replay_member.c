@@ -16,6 +16,7 @@ struct replay {
   const struct pending_cancel_group *pending;
   const struct edge **in, **out;
   uint32_t in_count, out_count;
+  bool keeps_failures;
 };
 
 /* However many: no member has more edges than its flow. */
@@ -83,10 +84,15 @@ static enum ff_rc rejudge(struct replay *r, const struct edge *edge, struct edge
   const struct flow_member *up = NULL;
   TRY(flow_member_get(r->tx, r->id, edge->upstream_execution_id, &up));
   if (edge->resolution == FF_edge_resolution_impossible) {
-    struct edge *x = tx_edit_edge(r->tx, edge);
     bool success = up && up->last_outcome == FF_terminal_outcome_success;
+    bool has_failed = !success && up && up->last_outcome;
+    if (has_failed && r->keeps_failures) {
+      edge_group_count(g, (enum ff_terminal_outcome)up->last_outcome);
+      return FF_OK;
+    }
+    struct edge *x = tx_edit_edge(r->tx, edge);
     x->resolution = success ? FF_edge_resolution_satisfied : FF_edge_resolution_unsatisfied;
-    x->rearmed = !success && up && up->last_outcome;
+    x->rearmed = has_failed;
     edge = x;
   }
   g->succeeded += edge->resolution == FF_edge_resolution_satisfied;
@@ -131,9 +137,9 @@ static enum ff_rc rearm_out(struct replay *r, uint8_t outcome) {
   return FF_OK;
 }
 
-enum ff_rc replay_member(struct tx *tx, const struct execution *x, struct member_replay *out,
-                         struct ff_error *e) {
-  struct replay r = {.tx = tx, .id = flow_of_member(x)};
+enum ff_rc replay_member(struct tx *tx, const struct execution *x, bool keeps_failures,
+                         struct member_replay *out, struct ff_error *e) {
+  struct replay r = {.tx = tx, .id = flow_of_member(x), .keeps_failures = keeps_failures};
   *out = (struct member_replay){0};
   TRY(load(&r, x));
   if (!r.flow || !r.member) return FF_OK;

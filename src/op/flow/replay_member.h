@@ -13,8 +13,9 @@ struct member_replay {
   uint32_t groups_reset; /* 0, 1 */
 };
 /* x is the record as it ended. Refuses members of cancelled flows: flow_already_terminal. Stages
- * everything but the execution. FF_MISS. */
-enum ff_rc replay_member(struct tx *, const struct execution *x, struct member_replay *,
-                         struct ff_error *) MUST_USE;
+ * everything but the execution. With keeps_failures, its group still counts the dependencies that have failed, instead
+ * of waiting for their next outcome. FF_MISS. */
+enum ff_rc replay_member(struct tx *, const struct execution *x, bool keeps_failures,
+                         struct member_replay *, struct ff_error *) MUST_USE;
 
 #endif

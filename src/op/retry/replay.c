@@ -7,11 +7,13 @@
  */
 #include "op/child/child.h"
 #include "op/child/reopen_child.h"
+#include "op/execution/file_runs.h"
 #include "op/flow/replay_member.h"
 #include "op/retry/erasure_fence.h"
 #include "op/retry/family_plan.h"
 #include "op/retry/replay_steps.h"
 #include "op/retry/retry_key.h"
+#include "op/retry/revive.h"
 #include "op/step/incomplete_undo.h"
 #include "op/step/step_log.h"
 #include "op/step/warnings.h"
@@ -140,7 +142,8 @@ enum ff_rc execution_replay(struct tx *tx, const struct execution *read,
                             const struct retry_plan *plan, struct ff_error *e) {
   struct member_replay member = {0};
   int64_t start_at = read->unreached_start_at;
-  if (!uuid_is_nil(read->flow_id)) TRY(replay_member(tx, read, &member, e));
+  if (!uuid_is_nil(read->flow_id))
+    TRY(replay_member(tx, read, plan->request.is_revival, &member, e));
   struct execution *x = tx_edit_execution(tx, read);
   if (!plan->request.by_parent) TRY(child_reopen_step(tx, read));
   TRY(incomplete_undo_waive(tx, x));
@@ -173,7 +176,12 @@ static enum ff_rc replay_run(struct tx *tx, const void *args, const void *prep, 
     return plan.error.rc;
   }
   TRY(retry_take_key(tx, read, e));
+  struct revival revival = {0};
+  /* The trait's replay sets neither field, and restarts only the run that it names. */
+  if (a->reject_unwanted || a->skip_replaced || run_is_flow_file_step(read))
+    TRY(revival_plan(tx, read, &revival));
   TRY(execution_replay(tx, read, &plan.root.plan, e));
+  TRY(revival_carry_out(tx, &revival, a->source_identity, e));
   r->warnings = plan.root.plan.warnings;
   struct execution *x = tx_edit_execution(tx, read);
   if (a->request_id.len) x->replay_request_id = a->request_id;

@@ -23,6 +23,7 @@ struct retry_request {
   struct ff_replay_execution_args args;
   bool by_parent; /* the run is a child that its retried parent starts again */
   bool revokes;   /* that parent has dropped its cancellation request */
+  bool is_revival; /* the run is a skipped member of a flow, and its dependency is being retried */
   bool retries_cause; /* after a handled failure, retry the step that ended the run if it was the last */
 };
 static inline struct retry_request retry_request_of_parent(uint8_t phase_flags, uint8_t mode) {

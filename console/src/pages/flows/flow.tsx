@@ -170,9 +170,10 @@ function RetryFlowDialog({ members }: { members: Member[] }) {
     .filter((member) => isFailure(statusOf(member)) || member.public_state === 'skipped')
     .sort((a, b) => a.level - b.level);
   const retry = async () => {
-    // In dependency order, because a skipped step is skipped again if its dependency is still failed.
+    // The server revives the skipped steps after them.
+    const failed = steps.filter((step) => step.public_state !== 'skipped');
     let retried = 0;
-    for (const step of steps) {
+    for (const step of failed) {
       try {
         await retryRun(plainId(step.execution_id));
         retried++;
@@ -180,8 +181,8 @@ function RetryFlowDialog({ members }: { members: Member[] }) {
         if (!wasAlreadyRetried(error as ApiError)) throw error;
       }
     }
-    const skipped = steps.length - retried;
-    return `Retried ${plural(retried, 'step')}${skipped ? `. Skipped ${plural(skipped, 'step')}: already retried.` : ''}`;
+    const skipped = failed.length - retried;
+    return `Retried ${plural(retried, 'failed step')}${skipped ? `. Skipped ${plural(skipped, 'step')}: already retried.` : ''}`;
   };
   return (
     <Dialog title={`Retry ${plural(steps.length, 'failed or skipped step')}?`} confirm="Retry" onSubmit={retry}>
