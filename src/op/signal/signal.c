@@ -6,6 +6,7 @@
  */
 #include "flowfabric/signal.h"
 #include "op/access/access.h"
+#include "op/execution/file_runs.h"
 #include "op/signal/suspend.h"
 
 enum {
@@ -189,6 +190,29 @@ static enum ff_rc check_state(struct tx *tx, const struct execution *x, const st
   return FF_OK;
 }
 
+/* The approvals of a flow file count people, and a caller can send any name. */
+static enum ff_rc reject_second_approval(struct tx *tx, const struct waitpoint *w,
+                                         const struct delivery *d, struct ff_error *e) {
+  struct ff_str actor = tx_actor(tx);
+  struct signal from = {
+      .partition = w->partition, .execution_id = w->execution_id, .waitpoint_id = w->waitpoint_id};
+  struct tx_scan scan;
+  if (!text_starts_with(actor, "user:") && !text_starts_with(actor, "token:")) return FF_OK;
+  TRY(tx_scan_open(tx, INDEX_signal_by_waitpoint, &from, false,
+                   (uint32_t)w->retained_signal_count + 1, &scan));
+  for (;;) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    const struct signal *s = record;
+    if (!s) return FF_OK;
+    if (text_equal(s->actor, actor) && text_equal(s->signal_name, d->signal_name))
+      return error_set(e, FF_CODE_forbidden,
+                       TEXT_FMT " has already approved this step as \"" TEXT_FMT
+                                "\"; the next approval must come from another user or token",
+                       TEXT_ARG(actor), TEXT_ARG(s->source_identity));
+  }
+}
+
 /* ---- D-16 … D-22 ---- */
 
 static struct signal *insert_signal(struct tx *tx, struct execution *x, const struct delivery *d,
@@ -333,7 +357,16 @@ static enum ff_rc deliver(struct tx *tx, const struct execution *x, const struct
     return FF_OK;
   }
   TRY(check_state(tx, x, w, d, e));
-  return accept(tx, x, w, d, r, e);
+  bool counts_people = run_is_flow_file_step(x) && text_equal_c(x->execution_kind, "ff-approval") &&
+                       text_equal_c(d->signal_name, "approved");
+  bool is_first = !w->matched_signal_count;
+  if (counts_people && !is_first) TRY(reject_second_approval(tx, w, d, e));
+  TRY(accept(tx, x, w, d, r, e));
+  bool is_enough = is_first && r->effect == FF_signal_effect_resume_condition_satisfied;
+  if (!counts_people || is_enough || !text_equal_c(tx_actor(tx), "anonymous")) return FF_OK;
+  return error_set(e, FF_CODE_forbidden,
+                   "this step needs several approvers, and a waitpoint token identifies none; "
+                   "approve it with your own API token");
 }
 
 /* ---- deliver_signal ---- */
