@@ -1,8 +1,8 @@
 /*
  * Matches the lines of a job file with their stored runs, so that a moved line doesn't run again.
  *
- * A key contains the number that its line had when it was first submitted. Matching only chooses the
- * number for each line's key and stores nothing, so a crash can't leave it half done.
+ * A key contains the number that its line had when it was first submitted. A completed run outlasts
+ * its key and its output. Matching stores nothing, so a crash can't leave it half done.
  */
 #include "run.h"
 
@@ -19,7 +19,7 @@ struct entry {
   int64_t created_at;
   enum progress progress;
   bool was_removed; /* the run is on hold because an earlier version of the file lacked its line */
-  const struct ff_id *expired_id; /* set if the key has expired, and so no longer finds the run */
+  const struct ff_id *id; /* of the run */
   bool is_matched;
 };
 
@@ -75,11 +75,6 @@ static void collect_run(void *user, const struct ff_execution *e, struct ff_str 
   struct run_job job = {0};
   struct ff_str namespace_ = ff_text(c->run->cli->namespace_);
   if ((e->namespace_.len || namespace_.len) && !text_equal(e->namespace_, namespace_)) return;
-  int64_t expires_at = e->created_at + RUN_KEEP_MS;
-  bool has_expired_key = c->run->since_ms >= expires_at;
-  bool outlasts_key =
-      e->lifecycle_phase != FF_lifecycle_phase_terminal || e->completed_at >= expires_at;
-  if (has_expired_key && !outlasts_key) return;
   if (!key.len || !parse_key(&c->run->file, key, &job)) return;
   if (c->stored.count == c->capacity) {
     c->capacity = c->capacity ? 2 * c->capacity : 256;
@@ -90,9 +85,8 @@ static void collect_run(void *user, const struct ff_execution *e, struct ff_str 
                                                       .created_at = e->created_at,
                                                       .progress = progress_of(e),
                                                       .was_removed = run_is_held_as_removed(e)};
-  if (has_expired_key)
-    c->stored.items[c->stored.count - 1].expired_id =
-        arena_copy(&c->run->file.arena, &e->execution_id, sizeof e->execution_id);
+  c->stored.items[c->stored.count - 1].id =
+      arena_copy(&c->run->file.arena, &e->execution_id, sizeof e->execution_id);
 }
 
 /* Two lines must never get the same key, so only the newest run of a key remains. */
@@ -119,8 +113,7 @@ static struct entries next_group(struct entries *rest, uint64_t hash) {
 
 static void assign_run(struct entry *line, struct entry *stored) {
   line->is_matched = stored->is_matched = true;
-  line->job->key_line = stored->number;
-  line->expired_id = stored->expired_id;
+  line->id = stored->id;
 }
 
 /*
@@ -159,9 +152,9 @@ static void match_file(struct run *run, struct entries stored) {
     match_group(next_group(&lines, hash), next_group(&stored, hash));
   }
   for (size_t i = 0; i < file->job_count; i++) {
-    if (!all[i].expired_id) continue;
+    if (!all[i].id) continue;
     uint32_t index = (uint32_t)(all[i].job - file->jobs);
-    run->lines[index].id = *all[i].expired_id;
+    run->lines[index].id = *all[i].id;
     run->lines[index].duplicate = true;
     run_remember(run, index);
   }
