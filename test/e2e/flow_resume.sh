@@ -97,7 +97,7 @@ ids=
 has run.out 'the flow was cancelled and cannot be resumed'
 hasnt run.out 'retry them'
 
-# an approval has a time limit; a changed file is a new flow, what is left of the old one is left alone
+# An approval has a time limit. An edit cancels what is left of the previous version.
 echo 'steps: {ask: {approve: x, timeout: 1s, retries: 0}}' >late.yaml
 expect 1 flow run late.yaml
 has out '1 failed'
@@ -107,4 +107,5 @@ until_true 20 sh -c "\"$FF\" -q flow show change.yaml | grep -q active" || fail 
 killed
 echo 'steps: {a: {run: echo new}}' >change.yaml
 expect 0 flow run change.yaml
-has out 'did not run 1 unfinished step from an earlier version of the file'
+expect 0 list --status cancelled -o json
+has out 'replaced by a newer version'

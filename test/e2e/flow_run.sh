@@ -36,7 +36,7 @@ equal "$(tr '\n' ' ' <names)" 'count total ' 'the files of the results'
 [ ! -e hacked.txt ] || fail 'a value became part of a command'
 [ -z "$(ls tmp)" ] || fail 'results were left behind'
 
-# again: nothing runs; another key, or a changed file: a new flow
+# again: nothing runs; another key: a new flow
 rm seen
 expect 0 flow run words.yaml -o json
 equal "$(json out '["already_completed"]')" 5 'steps that had ended'

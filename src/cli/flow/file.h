@@ -46,6 +46,13 @@ struct flow_plan {
   size_t step_count;
 };
 
+/* How many runs of the steps that it needs must complete before it starts. */
+static inline size_t flow_needed_count(const struct flow_step *step) {
+  size_t all = 0;
+  for (size_t i = 0; i < step->need_count; i++) all += step->needs[i].step->count;
+  return step->policy == FLOW_ANY_OF ? 1 : step->policy == FLOW_QUORUM ? (size_t)step->quorum : all;
+}
+
 /* Reads and checks the whole file: file->jobs become the members of the flow. As run_file_load. `key` as
  * below: flows that are to run beside each other share no lane. */
 int flow_file_load(struct cli *cli, const char *name, const char *key, struct interpreter *shell,

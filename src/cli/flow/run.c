@@ -3,6 +3,8 @@
  */
 #include "run.h"
 
+#include "cli/connect/store.h"
+#include "cli/run/versions.h"
 #include "show.h"
 
 #include <string.h>
@@ -24,16 +26,37 @@ static int check_capabilities(const struct run *run, const struct flow_plan *pla
   return CLI_OK;
 }
 
+static bool has_store(struct cli *cli) {
+  char path[4096];
+  cli_choose_run_store(cli);
+  return !cli_store_path(cli, path, sizeof path) || access(path, F_OK) == 0;
+}
+
+static int show_dry_run(struct run *run) {
+  struct flow_versions versions;
+  const struct ff_id **kept;
+  int code = CLI_OK;
+  if (has_store(run->cli) && cli_open_silently(run->cli, CLI_READ)) {
+    code = flow_versions_find(run, &versions);
+    if (code == CLI_OK) code = flow_choose_kept(run, &versions, &kept);
+  } else if (has_store(run->cli)) {
+    cli_note(run->cli, "ff: note: cannot read the store, so it is unknown which steps are kept");
+  }
+  return code == CLI_OK ? cli_flow_show_plan(run->cli, run->plan) : code;
+}
+
+static int start_flow(struct run *run) {
+  int code = check_capabilities(run, run->plan);
+  if (code == CLI_OK) code = interpreter_choose_for_flow(run->cli, &run->shell);
+  return code == CLI_OK ? run_start(run) : code;
+}
+
 int cli_flow_run(struct run *run, const char *file, bool dry_run) {
   struct flow_plan plan;
   int code = flow_file_load(run->cli, file, run->flow_key, NULL, &run->file, &plan);
   if (code != CLI_OK) return code;
-  if (dry_run) return cli_flow_show_plan(run->cli, &plan);
-  code = check_capabilities(run, &plan);
-  if (code == CLI_OK) code = interpreter_choose_for_flow(run->cli, &run->shell);
-  if (code != CLI_OK) return code;
   run->plan = &plan;
-  code = run_start(run);
+  code = dry_run ? show_dry_run(run) : start_flow(run);
   run->plan = NULL;
   return code;
 }
@@ -43,24 +66,21 @@ static bool is_id(const char *text) {
 }
 
 static int show_file(struct cli *cli, const char *name, const char *key, bool watch) {
-  struct run_file file;
   struct flow_plan plan;
-  char id[37];
-  int code = flow_file_load(cli, name, key, NULL, &file, &plan);
+  struct run run = {.cli = cli, .plan = &plan, .flow_key = key};
+  struct flow_versions versions;
+  int code = flow_file_load(cli, name, key, NULL, &run.file, &plan);
   if (code == CLI_OK) {
-    flow_file_id(&file, key, id);
-    bool unnamed = !cli->url;
-    char path[4096];
-    cli_choose_run_store(cli);
-    bool none = unnamed && cli_store_path(cli, path, sizeof path) && access(path, F_OK) != 0;
-    if (!none) code = cli_open(cli, watch ? CLI_WATCH : CLI_READ);
-    if (code == CLI_OK) code = none ? CLI_MISSING : cli_flow_show(cli, id, watch);
+    code = has_store(cli) ? cli_open(cli, watch ? CLI_WATCH : CLI_READ) : CLI_MISSING;
+    if (code == CLI_OK) code = flow_versions_find(&run, &versions);
+    if (code == CLI_OK)
+      code = versions.is_stored ? cli_flow_show(cli, run.flow_id, watch) : CLI_MISSING;
     if (code == CLI_MISSING) {
       cli_note(cli, "ff: note: this flow has not started, or the file has changed since it ran");
       code = cli_flow_show_plan(cli, &plan);
     }
   }
-  run_file_fini(&file);
+  run_file_fini(&run.file);
   return code;
 }
 

@@ -12,6 +12,7 @@
 #include "cli/output/status.h"
 #include "cli/output/style.h"
 #include "cli/inspect/watch.h"
+#include "cli/run/versions.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -49,14 +50,6 @@ struct graph {
   bool unnamed; /* some have no names: edges say what they need */
   int64_t until; /* so long the store is waited for; monotonic ms, 0 = not */
 };
-
-static struct ff_str tag(const struct ff_execution *e, const char *key) {
-  for (size_t i = 0; i < e->tags.count; i++)
-    if (e->tags.items[i].key.len == strlen(key) &&
-        memcmp(e->tags.items[i].key.ptr, key, strlen(key)) == 0)
-      return e->tags.items[i].value;
-  return (struct ff_str){0};
-}
 
 static struct ff_str keep(struct graph *g, struct ff_str text) {
   char *out = arena_zalloc(&g->arena, text.len + 1);
@@ -145,13 +138,13 @@ static void explain(const struct graph *g, struct row *row, const struct ff_exec
 }
 
 static void add_member(struct graph *g, const struct ff_execution *e, size_t place) {
-  struct ff_str name = tag(e, "flow.step");
+  struct ff_str name = run_tag(e->tags, TAG_STEP);
   bool named = name.len > 0;
   if (!named) name = ff_text(e->execution_id.text);
   const char *values = memchr(name.ptr, ' ', name.len);
   size_t len = values ? (size_t)(values - name.ptr) : name.len;
   struct row *row = find(g, name.ptr, len);
-  if (!row) row = add_row(g, (struct ff_str){name.ptr, len}, tag(e, "flow.needs"));
+  if (!row) row = add_row(g, (struct ff_str){name.ptr, len}, run_tag(e->tags, TAG_NEEDS));
   if (!named) row->kind = keep(g, e->execution_kind), g->unnamed = true;
   if (!row->members || place < row->place) row->place = place;
   bool ended = e->lifecycle_phase == FF_lifecycle_phase_terminal;
@@ -503,6 +496,14 @@ static void read_statuses(struct cli *cli, struct graph *g) {
   }
 }
 
+/* The trait calls a flow completed even if a failure that was retried later has left steps skipped. */
+static const char *state_of_file(const struct ff_flow *flow) {
+  bool has_stranded_steps = flow->public_flow_state == FF_flow_public_state_completed &&
+                            flow->members_skipped && !flow->members_cancelled_quorum;
+  return ff_word(FF_WORD_flow_public_state,
+                 has_stranded_steps ? FF_flow_public_state_failed : flow->public_flow_state);
+}
+
 /* One look; *over when nothing will change any more. until: how long to wait for a store that is away, 0 = not. */
 static int show_once(struct cli *cli, const char *flow_id, bool redraw, int64_t until,
                      bool *over) {
@@ -516,7 +517,8 @@ static int show_once(struct cli *cli, const char *flow_id, bool redraw, int64_t 
   while (ff_describe_flow(cli->engine, &args, &found, &error) != FF_OK)
     if (!cli_outlast(cli, until, &error)) return cli_fail_about(cli, flow_id, &error);
   int code = found.outcome == FF_outcome_none ? CLI_MISSING : read_members(cli, flow_id, &g);
-  const char *state = ff_word(FF_WORD_flow_public_state, found.flow.public_flow_state);
+  const char *state = g.unnamed ? ff_word(FF_WORD_flow_public_state, found.flow.public_flow_state)
+                                : state_of_file(&found.flow);
   if (code == CLI_OK && g.unnamed) code = read_edges(cli, flow_id, &g);
   *over = found.flow.members_alive == 0;
   arrange(&g);

@@ -3,28 +3,18 @@
  */
 #include "flow.h"
 
+#include "versions.h"
+
 #include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-
-enum { NEEDS_SHOWN = 1000 };
 
 /* ---- creating ---- */
 
 static struct ff_str copy(struct arena *arena, const char *text) {
   size_t len = strlen(text);
   return (struct ff_str){memcpy(arena_zalloc(arena, len + 1), text, len), len};
-}
-
-/* For people who look at the flow without its file. */
-static struct ff_str needs_text(struct run *run, const struct flow_step *step) {
-  char text[NEEDS_SHOWN + FLOW_NAME_MAX + 8] = "";
-  size_t used = 0;
-  for (size_t i = 0; i < step->need_count && used < NEEDS_SHOWN; i++)
-    used += (size_t)snprintf(text + used, sizeof(text) - used, "%s%.*s", i ? " " : "",
-                             (int)step->needs[i].name.len, step->needs[i].name.ptr);
-  return copy(&run->file.arena, text);
 }
 
 static struct ff_str policy_text(struct run *run, const struct flow_step *step) {
@@ -39,21 +29,39 @@ static struct ff_str policy_text(struct run *run, const struct flow_step *step) 
   return copy(&run->file.arena, text);
 }
 
-static void set_member(struct run *run, size_t index, struct ff_graph_member *m) {
-  const struct run_job *job = &run->file.jobs[index];
+static struct ff_pairs make_tags(struct run *run, const struct run_job *job, int64_t version,
+                                 const struct ff_id *kept) {
   struct arena *arena = &run->file.arena;
-  struct ff_pair *tags = arena_zalloc(arena, 3 * sizeof(*tags));
+  struct ff_pair *tags = ARENA_ARRAY(arena, struct ff_pair, 5);
+  char definition[DEFINITION_SIZE];
+  size_t count = 0;
+  flow_step_definition(run, job, definition);
+  tags[count++] = (struct ff_pair){ff_text(TAG_STEP), job->name};
+  tags[count++] = (struct ff_pair){ff_text(TAG_DEFINITION), copy(arena, definition)};
+  if (job->step->need_count)
+    tags[count++] = (struct ff_pair){ff_text(TAG_NEEDS), flow_needs_text(run, job->step)};
+  if (version)
+    tags[count++] =
+        (struct ff_pair){ff_text(TAG_VERSION), arena_printf(arena, "%" PRId64, version)};
+  if (kept) tags[count++] = (struct ff_pair){ff_text(TAG_KEPT), ff_text(kept->text)};
+  return (struct ff_pairs){tags, count};
+}
+
+static void set_member(struct run *run, size_t index, int64_t version, const struct ff_id *kept,
+                       struct ff_graph_member *m) {
+  struct run_job *job = &run->file.jobs[index];
+  struct arena *arena = &run->file.arena;
   char number[24];
   snprintf(number, sizeof(number), "%zu", index);
-  tags[0] = (struct ff_pair){ff_text("flow.step"), job->name};
-  tags[1] = (struct ff_pair){ff_text("flow.needs"), needs_text(run, job->step)};
+  run->lines[index].is_kept = kept != NULL;
+  if (kept) job->limits.count = 0; /* copying a result must not use up a rate limit */
   m->name = copy(arena, number);
   m->lane_id = ff_text(run->file.lanes[job->lane]);
   m->execution_kind = ff_text(job->step->approve.ptr ? "ff-approval" : "ff-flow");
   m->input_payload = (struct ff_bytes){job->command.ptr, job->command.len};
   m->payload_encoding = ff_text(job->step->approve.ptr ? "text" : "shell");
   m->priority = job->priority;
-  m->tags = (struct ff_pairs){tags, job->step->need_count ? 2 : 1};
+  m->tags = make_tags(run, job, version, kept);
   m->policy = run_policy(run, job, arena);
   m->edge_policy = policy_text(run, job->step);
 }
@@ -80,7 +88,7 @@ static void take_ids(struct run *run, const struct ff_create_flow_graph_result *
   }
 }
 
-int run_flow_submit(struct run *run) {
+static int create_flow(struct run *run, int64_t version, const struct ff_id *const *kept) {
   struct ff_create_flow_graph_args args = FF_ARGS(create_flow_graph);
   struct ff_create_flow_graph_result made;
   struct ff_error error = {0};
@@ -88,8 +96,7 @@ int run_flow_submit(struct run *run) {
   struct ff_graph_member *members = cli_alloc(count * sizeof(*members));
   struct ff_graph_edge *edges = cli_alloc(FLOW_EDGES_MAX * sizeof(*edges));
   memset(members, 0, count * sizeof(*members));
-  for (size_t i = 0; i < count; i++) set_member(run, i, &members[i]);
-  flow_file_id(&run->file, run->flow_key, run->flow_id);
+  for (size_t i = 0; i < count; i++) set_member(run, i, version, kept[i], &members[i]);
   args.flow_id = ff_text(run->flow_id);
   args.flow_kind = run->plan->name.len ? run->plan->name : ff_text("ff-flow");
   args.namespace_ = ff_text(run->cli->namespace_ ? run->cli->namespace_ : "default");
@@ -103,6 +110,29 @@ int run_flow_submit(struct run *run) {
   take_ids(run, &made);
   ff_clear(&made);
   return CLI_OK;
+}
+
+int run_flow_submit(struct run *run) {
+  struct flow_versions versions;
+  const struct ff_id **kept;
+  int code = flow_versions_find(run, &versions);
+  if (code == CLI_OK) code = flow_versions_check_idle(run, &versions);
+  if (code == CLI_OK) code = flow_choose_kept(run, &versions, &kept);
+  if (code == CLI_OK) code = create_flow(run, versions.number, kept);
+  if (code == CLI_OK) code = flow_record_definitions(run, &versions);
+  return code == CLI_OK ? flow_versions_cancel_earlier(run, &versions) : code;
+}
+
+bool run_flow_is_stranded(const struct run *run, const struct run_line *line) {
+  const struct flow_step *step = line->job->step;
+  size_t possible = 0;
+  if (!step || line->state != RUN_SKIPPED || line->lost_race) return false;
+  for (size_t n = 0; n < step->need_count; n++)
+    for (size_t i = 0; i < step->needs[n].step->count; i++) {
+      uint8_t state = run->lines[step->needs[n].step->first + i].state;
+      possible += state != RUN_FAILED && state != RUN_SKIPPED && state != RUN_FORGOTTEN;
+    }
+  return possible >= flow_needed_count(step);
 }
 
 /* ---- asking people ---- */

@@ -10,6 +10,11 @@
 /* Creates the flow with all its members, or finds it: the lines get their ids. */
 int run_flow_submit(struct run *run);
 
+/* Whether the step is skipped although its dependencies are not lost. A retry by 0.6.0 leaves such steps. */
+bool run_flow_is_stranded(const struct run *run, const struct run_line *line);
+/* kept_result.c: the handler of the runtime. It passes the steps that must run to run_handle. */
+int run_flow_handle(struct ff_job *job, void *run);
+
 /* What an attempt of a step that asks for approval has to do next. */
 enum run_answer { RUN_ASKED, RUN_APPROVED, RUN_REJECTED, RUN_NO_ANSWER };
 /* Reads the answer; without one the step is suspended until there is. Names are those who answered, one a line; free

@@ -37,6 +37,7 @@ static bool add_result(struct run *run, const struct run_line *from, bool severa
   const char *data = found.payload.ptr;
   size_t size = found.outcome == FF_outcome_ok ? found.payload.len : 0;
   if (text_equal_c(found.encoding, RUN_CUT)) *missing = "is larger than 1 MiB";
+  if (text_equal_c(found.encoding, RUN_EXPIRED)) *missing = "has expired (see ff help rerun)";
   bool good = !size || write_all(fd, data, size);
   if (good && several && size && data[size - 1] != '\n') good = write_all(fd, "\n", 1);
   int problem = errno;

@@ -65,16 +65,30 @@ void run_settle(struct run *run, struct run_line *line, enum run_state state, co
   pthread_cond_broadcast(&run->idle);
 }
 
-void run_reopen(struct run *run, struct run_line *line) {
+static bool has_capabilities(const struct run *run, const struct run_job *job) {
+  for (size_t i = 0; i < job->capabilities.count; i++)
+    if (!run_has_capability(run, job->capabilities.items[i])) return false;
+  return true;
+}
+
+static void make_waiting(struct run *run, struct run_line *line) {
   struct run_counts *c = &run->counts;
-  if (line->state == RUN_WAITING || line->state == RUN_RUNNING) return;
   if (line->state == RUN_DONE) c->done--, c->done_before -= line->before;
   if (line->state == RUN_FAILED) c->failed--, c->failed_before -= line->before;
   if (line->state == RUN_SKIPPED) c->skipped--, c->skipped_before -= line->before;
   if (line->state == RUN_FORGOTTEN) c->forgotten--;
-  c->left++;
-  line->before = false;
+  line->unmatched = !has_capabilities(run, line->job);
+  ++*(line->unmatched ? &c->unmatched : &c->left);
+  line->before = line->lost_race = false;
   line->state = RUN_WAITING;
+}
+
+/* The retry may have revived skipped steps. run_reconcile settles the others again. */
+void run_reopen(struct run *run, struct run_line *line) {
+  if (line->state == RUN_WAITING || line->state == RUN_RUNNING) return;
+  make_waiting(run, line);
+  for (size_t i = 0; run->plan && i < run->file.job_count; i++)
+    if (run->lines[i].state == RUN_SKIPPED) make_waiting(run, &run->lines[i]);
 }
 
 /* "exit 3\n…\nlast output" as a worker stored it. */
@@ -96,22 +110,15 @@ static void settle_by_reason(struct run *run, struct run_line *line, const struc
   run_settle(run, line, RUN_FAILED, how, last);
 }
 
-/* A step that does not run because of how others ended; losing a race that was won is no failure. */
-static bool is_skipped(const struct ff_execution *e) {
-  static const char lost[] = "sibling_quorum_satisfied";
-  return e->public_state == FF_public_state_skipped ||
-         (e->public_state == FF_public_state_cancelled &&
-          e->cancellation_reason.len == sizeof(lost) - 1 &&
-          memcmp(e->cancellation_reason.ptr, lost, sizeof(lost) - 1) == 0);
-}
-
 void run_settle_as(struct run *run, struct run_line *line, const struct ff_execution *e) {
   if (line->attempts < e->total_attempt_count) line->attempts = e->total_attempt_count;
+  line->lost_race = text_equal_c(e->cancellation_reason, "sibling_quorum_satisfied");
   if (e->lifecycle_phase != FF_lifecycle_phase_terminal)
     run_settle(run, line, RUN_WAITING, NULL, NULL);
   else if (e->public_state == FF_public_state_completed)
     run_settle(run, line, RUN_DONE, NULL, NULL);
-  else if (is_skipped(e)) run_settle(run, line, RUN_SKIPPED, NULL, NULL);
+  else if (e->public_state == FF_public_state_skipped || line->lost_race)
+    run_settle(run, line, RUN_SKIPPED, NULL, NULL);
   else settle_by_reason(run, line, e, ff_word(FF_WORD_public_state, e->public_state));
 }
 
@@ -188,8 +195,7 @@ static void make_lines(struct run *run) {
   for (size_t i = 0; i < count; i++) {
     struct run_line *line = &run->lines[i];
     line->job = &run->file.jobs[i];
-    for (size_t c = 0; c < line->job->capabilities.count && !line->unmatched; c++)
-      line->unmatched = !run_has_capability(run, line->job->capabilities.items[c]);
+    line->unmatched = !has_capabilities(run, line->job);
     if (line->unmatched) run->counts.unmatched++;
     else run->counts.left++;
   }
@@ -255,7 +261,8 @@ static enum ff_rc start_runtime(struct run *run, struct ff_error *error) {
   o.log = hear_runtime;
   o.log_unused_steps = show_runtime_message;
   o.log_user = run;
-  return runner_start(&run->runner, run->cli->engine, &o, run_handle, run, error);
+  return runner_start(&run->runner, run->cli->engine, &o, run->plan ? run_flow_handle : run_handle,
+                      run, error);
 }
 
 static void stop(struct run *run) {

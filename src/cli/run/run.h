@@ -29,7 +29,8 @@ enum {
   RUN_SCOUT_MS = 50           /* how long the one idle worker that looks for work waits for it */
 };
 #define RUN_CUT "output-cut" /* the encoding of a step's result that is not all of it */
-#define RUN_KEEP_MS (30LL * 86400000) /* finished lines are remembered so long */
+#define RUN_EXPIRED "output-expired" /* and of one that retention has deleted */
+#define RUN_KEEP_MS (30LL * 86400000) /* the retention of output, and of runs that did not complete */
 
 /* SKIPPED: a step that did not run because of how others ended. */
 enum run_state { RUN_WAITING, RUN_RUNNING, RUN_DONE, RUN_FAILED, RUN_SKIPPED, RUN_FORGOTTEN };
@@ -42,6 +43,8 @@ struct run_line {
   bool before;    /* it had ended before this run began */
   bool duplicate; /* it was submitted before this run */
   bool asks;      /* a step that waits for people */
+  bool is_kept;   /* a step that has a result from the previous version of its file */
+  bool lost_race; /* a step that was cancelled because other steps were enough */
   bool unmatched; /* it needs a capability this run does not have */
   bool is_log_truncated; /* some output of an attempt is missing from its log */
   uint32_t attempts;
@@ -127,7 +130,7 @@ void run_poll_signals(struct run *run);
 /* Changes a line's state and the counters. how and last may be NULL; both are copied. Call with run->lock held. */
 void run_settle(struct run *run, struct run_line *line, enum run_state state, const char *how,
                 const char *last);
-/* Makes a finished line wait again, because another client has retried its run. Call with run->lock held. */
+/* Makes a finished line wait again, because its run is being retried. Call with run->lock held. */
 void run_reopen(struct run *run, struct run_line *line);
 /* Settles a line by what the engine says of its execution. Call with run->lock held. */
 void run_settle_as(struct run *run, struct run_line *line, const struct ff_execution *execution);
@@ -146,11 +149,15 @@ void run_reconcile(struct run *run);
 typedef void run_visitor(void *user, const struct ff_execution *execution, struct ff_str key);
 /* Visits the runs in the file's queues that match the query. Returns an exit code. */
 int run_walk(struct run *run, struct ff_query_executions_args *args, run_visitor *each, void *user);
+int run_walk_queue(struct run *run, struct ff_str queue, struct ff_query_executions_args *args,
+                   run_visitor *each, void *user);
+/* The value of a tag, which is absent if there is no such tag. */
+struct ff_str run_tag(struct ff_pairs tags, const char *key);
+bool run_worker_is_dead(const struct run *run, struct ff_str instance);
 bool run_is_held_as_removed(const struct ff_execution *execution);
 
 /* ---- match.c ---- */
-/* Sets key_line for the lines that have moved since they were submitted. A line whose run has outlasted its key
- * gets that run's ID, and must not be submitted. Returns an exit code. */
+/* Gives each line that has a stored run its ID. Such a line must not be submitted. Returns an exit code. */
 int run_match_lines(struct run *run);
 
 /* ---- attempt.c ---- */

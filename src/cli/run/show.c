@@ -6,7 +6,7 @@
 #include "cli/flow/file.h"
 #include "base/os/terminal.h"
 #include "cli/output/style.h"
-#include "run.h"
+#include "flow.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -229,6 +229,13 @@ static void show_failures(struct run *run, const struct run_counts *c) {
   if (cli_kept_until(run->cli, first, kept)) printf("their records are kept until %s\n", kept);
 }
 
+static size_t count_stranded(const struct run *run) {
+  size_t count = 0;
+  for (size_t i = 0; i < run->file.job_count; i++)
+    count += run_flow_is_stranded(run, &run->lines[i]);
+  return count;
+}
+
 static void summary_text(struct run *run, const struct run_counts *c, int64_t elapsed) {
   char span[32];
   printf("%zu %s%s: %zu completed, %zu failed", c->total, run->plan ? "step" : "line",
@@ -254,6 +261,9 @@ static void summary_text(struct run *run, const struct run_counts *c, int64_t el
     printf("some output of %zu command%s was discarded; redirect long output to a file\n",
            truncated, truncated == 1 ? "" : "s");
   show_failures(run, c);
+  if (c->failed || !count_stranded(run)) return;
+  puts("some steps are still skipped because of a failure that has been retried since");
+  show_again(run);
 }
 
 int run_show_summary(struct run *run) {
@@ -266,5 +276,5 @@ int run_show_summary(struct run *run) {
     cli_note(run->cli, "interrupted; run the same command again to resume");
     return CLI_INTERRUPTED;
   }
-  return c.failed || c.unmatched || c.left ? CLI_REFUSED : CLI_OK;
+  return c.failed || c.unmatched || c.left || count_stranded(run) ? CLI_REFUSED : CLI_OK;
 }

@@ -5,7 +5,8 @@
  * counted, leases of the dead runner are taken away and their lines made claimable at once, lines no longer in the
  * file are put on hold so that nobody runs them by accident.
  */
-#include "run.h"
+#include "flow.h"
+#include "versions.h"
 
 #include "base/os/wait.h"
 #include "cli/child/child.h"
@@ -333,7 +334,7 @@ static void do_all(struct todos *todos) {
 
 /* Whether the worker instance "host:pid" can still hold anything. One process owns a SQLite file, and that is us;
  * behind a server others may be at work, whatever its store. */
-static bool is_dead(const struct run *run, struct ff_str instance) {
+bool run_worker_is_dead(const struct run *run, struct ff_str instance) {
   char text[PATH_MAX];
   if (cli_store_path(run->cli, text, sizeof(text))) return true;
   cli_str(instance, text, sizeof(text));
@@ -362,12 +363,15 @@ static void leave_alone(struct todos *todos, const struct ff_execution *e) {
     add_todo(todos, &e->execution_id, HOLD);
 }
 
+struct ff_str run_tag(struct ff_pairs tags, const char *key) {
+  for (size_t i = 0; i < tags.count; i++)
+    if (text_equal_c(tags.items[i].key, key)) return tags.items[i].value;
+  return (struct ff_str){0};
+}
+
 static bool has_moved(const struct run_line *line, const struct ff_execution *e) {
   int64_t number = 0;
-  for (size_t i = 0; i < e->tags.count; i++)
-    if (text_equal_c(e->tags.items[i].key, "run.line"))
-      return parse_i64(e->tags.items[i].value, &number) && number != line->job->line;
-  return false;
+  return parse_i64(run_tag(e->tags, "run.line"), &number) && number != line->job->line;
 }
 
 static void go_on_with(struct todos *todos, struct run_line *line, const struct ff_execution *e) {
@@ -377,19 +381,16 @@ static void go_on_with(struct todos *todos, struct run_line *line, const struct 
     add_todo(todos, &e->execution_id, RENUMBER);
     todos->moved++;
   }
-  bool failed = e->lifecycle_phase == FF_lifecycle_phase_terminal &&
-                e->public_state != FF_public_state_completed &&
-                !text_equal_c(e->cancellation_reason, "sibling_quorum_satisfied");
-  if (failed && run->retry_failed) {
-    add_todo(todos, &e->execution_id, REPLAY);
-  } else if (e->lifecycle_phase == FF_lifecycle_phase_terminal) {
+  line->is_kept = !e->replay_count && run_tag(e->tags, TAG_KEPT).len;
+  if (e->lifecycle_phase == FF_lifecycle_phase_terminal) {
     line->before = true;
     pthread_mutex_lock(&run->lock);
     run_settle_as(run, line, e);
     pthread_mutex_unlock(&run->lock);
   } else if (e->lifecycle_phase == FF_lifecycle_phase_active) {
     if (!e->leased) add_todo(todos, &e->execution_id, RECLAIM);
-    else if (is_dead(run, e->worker_instance_id)) add_todo(todos, &e->execution_id, REVOKE);
+    else if (run_worker_is_dead(run, e->worker_instance_id))
+      add_todo(todos, &e->execution_id, REVOKE);
   } else if (run_is_held_as_removed(e)) {
     add_todo(todos, &e->execution_id, RELEASE);
   } else if (e->lifecycle_phase == FF_lifecycle_phase_suspended && !line->asks) {
@@ -398,30 +399,33 @@ static void go_on_with(struct todos *todos, struct run_line *line, const struct 
   }
 }
 
+int run_walk_queue(struct run *run, struct ff_str queue, struct ff_query_executions_args *args,
+                   run_visitor *each, void *user) {
+  char *cursor = NULL;
+  args->lane_id = queue;
+  do {
+    struct ff_error error = {0};
+    struct ff_query_executions_result page;
+    args->limit = 1000;
+    args->cursor = ff_text(cursor);
+    enum ff_rc rc = ff_query_executions(run->cli->engine, args, &page, &error);
+    free(cursor);
+    if (rc != FF_OK) return cli_fail(run->cli, &error);
+    for (size_t i = 0; i < page.executions.count; i++)
+      each(user, &page.executions.items[i],
+           i < page.details.count ? page.details.items[i].key : (struct ff_str){0});
+    cursor = page.next_cursor.len ? cli_copy(page.next_cursor.ptr, page.next_cursor.len) : NULL;
+    ff_clear(&page);
+  } while (cursor);
+  return CLI_OK;
+}
+
 int run_walk(struct run *run, struct ff_query_executions_args *args, run_visitor *each,
              void *user) {
-  for (uint32_t lane = 0; lane < run->file.lane_count; lane++) {
-    char *cursor = NULL;
-    args->lane_id = ff_text(run->file.lanes[lane]);
-    for (bool more = true; more;) {
-      struct ff_error error = {0};
-      struct ff_query_executions_result page;
-      args->limit = 1000;
-      args->cursor = ff_text(cursor);
-      enum ff_rc rc = ff_query_executions(run->cli->engine, args, &page, &error);
-      free(cursor);
-      cursor = NULL;
-      if (rc != FF_OK) return cli_fail(run->cli, &error);
-      for (size_t i = 0; i < page.executions.count; i++)
-        each(user, &page.executions.items[i],
-             i < page.details.count ? page.details.items[i].key : (struct ff_str){0});
-      more = page.next_cursor.len > 0;
-      if (more) cursor = cli_copy(page.next_cursor.ptr, page.next_cursor.len);
-      ff_clear(&page);
-    }
-    free(cursor);
-  }
-  return CLI_OK;
+  int code = CLI_OK;
+  for (uint32_t lane = 0; lane < run->file.lane_count && code == CLI_OK; lane++)
+    code = run_walk_queue(run, ff_text(run->file.lanes[lane]), args, each, user);
+  return code;
 }
 
 static void each_found(void *user, const struct ff_execution *e, struct ff_str key) {
@@ -430,6 +434,17 @@ static void each_found(void *user, const struct ff_execution *e, struct ff_str k
   struct run_line *line = run_find(todos->run, e->execution_id.text);
   if (!line) leave_alone(todos, e);
   else if (line->duplicate) go_on_with(todos, line, e);
+}
+
+/* The engine revives the steps that were skipped because of these. */
+static void retry_failed_lines(struct todos *todos) {
+  struct run *run = todos->run;
+  size_t first = todos->count;
+  for (size_t i = 0; i < run->file.job_count; i++)
+    if (run->lines[i].state == RUN_FAILED || run_flow_is_stranded(run, &run->lines[i]))
+      add_todo(todos, &run->lines[i].id, REPLAY);
+  for (size_t i = first; i < todos->count; i++)
+    run_reopen(run, run_find(run, todos->items[i].id.text));
 }
 
 int run_resume(struct run *run) {
@@ -446,6 +461,7 @@ int run_resume(struct run *run) {
     if (line->duplicate && line->state == RUN_WAITING)
       run_settle(run, line, RUN_FORGOTTEN, NULL, NULL);
   }
+  if (run->retry_failed) retry_failed_lines(&todos);
   pthread_mutex_unlock(&run->lock);
   if (todos.moved)
     cli_note(run->cli, "ff: note: matched %zu moved line%s with earlier runs", todos.moved,

@@ -1,0 +1,168 @@
+/*
+ * Finds the stored versions of a flow file: see versions.h.
+ */
+#include "versions.h"
+
+#include "cli/flow/build.h"
+#include "cli/operation.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+struct collector {
+  struct run *run;
+  struct stored_steps steps;
+  size_t capacity;
+};
+
+static void collect_step(void *user, const struct ff_execution *e, struct ff_str key) {
+  struct collector *c = user;
+  struct arena *arena = &c->run->file.arena;
+  (void)key;
+  if (!e->flow_id.text[0]) return;
+  if (c->steps.count == c->capacity) {
+    c->capacity = c->capacity ? 2 * c->capacity : 64;
+    c->steps.items = cli_grow(c->steps.items, c->capacity * sizeof *c->steps.items);
+  }
+  struct stored_step *s = &c->steps.items[c->steps.count++];
+  *s = (struct stored_step){
+      .id = e->execution_id,
+      .flow_id = e->flow_id,
+      .name = arena_text(arena, run_tag(e->tags, TAG_STEP)),
+      .needs = arena_text(arena, run_tag(e->tags, TAG_NEEDS)),
+      .definition = arena_text(arena, run_tag(e->tags, TAG_DEFINITION)),
+      .completed_at = e->completed_at,
+      .is_finished = e->lifecycle_phase == FF_lifecycle_phase_terminal,
+      .is_completed = e->public_state == FF_public_state_completed,
+      .was_restarted = e->replay_count > 0,
+      .is_running = e->leased && !run_worker_is_dead(c->run, e->worker_instance_id)};
+  if (!parse_i64(run_tag(e->tags, TAG_VERSION), &s->version)) s->version = 0;
+  if (s->is_completed) s->result_id = s->id;
+  else if (!s->was_restarted)
+    cli_str(run_tag(e->tags, TAG_KEPT), s->result_id.text, sizeof s->result_id.text);
+}
+
+/* An earlier version may have named other queues, whose names start with that of the first. */
+static int collect_queues(struct collector *c) {
+  const char *first = c->run->file.lanes[0];
+  struct ff_query_executions_args query = FF_ARGS(query_executions);
+  struct ff_list_lanes_args list = FF_ARGS(list_lanes);
+  struct cli_pager pager = {c->run->cli, "list_lanes", "lanes", &list};
+  int code = run_walk_queue(c->run, ff_text(first), &query, collect_step, c);
+  list.cursor = ff_text(first);
+  list.limit = RUN_LANES_MAX;
+  for (const struct ff_lane *lane;
+       code == CLI_OK && (lane = cli_pager_next(&pager)) && text_starts_with(lane->lane_id, first);)
+    code = run_walk_queue(c->run, lane->lane_id, &query, collect_step, c);
+  int listed = cli_pager_end(&pager);
+  return code == CLI_OK ? listed : code;
+}
+
+/* The IDs of a flow's runs ascend in the order of its file. */
+static int compare_steps(const void *left, const void *right) {
+  const struct stored_step *a = left;
+  const struct stored_step *b = right;
+  int order = strcmp(a->flow_id.text, b->flow_id.text);
+  return order ? order : strcmp(a->id.text, b->id.text);
+}
+
+static struct stored_steps steps_of_flow(struct stored_steps all, const char *flow_id) {
+  struct stored_steps steps = {0};
+  for (size_t i = 0; i < all.count; i++)
+    if (strcmp(all.items[i].flow_id.text, flow_id) == 0 && !steps.count++)
+      steps.items = &all.items[i];
+  return steps;
+}
+
+/* All flows of 0.6.0 have the number 0, so the latest completion decides between them. */
+static bool is_newer(const struct stored_step *a, const struct stored_step *b) {
+  if (a->version != b->version) return a->version > b->version;
+  if (a->is_completed != b->is_completed) return a->is_completed;
+  return a->completed_at > b->completed_at;
+}
+
+static void set_flow_id(struct run *run, int64_t version) {
+  struct run_file salted = run->file;
+  if (version) salted.hash ^= hash_mix64((uint64_t)version);
+  flow_file_id(&salted, run->flow_key, run->flow_id);
+}
+
+/* Retention deletes the runs that did not complete. They can't be retried, so they need a new flow. */
+static int check_resumable(struct run *run, struct flow_versions *versions) {
+  struct ff_describe_flow_result found;
+  size_t unsuccessful = 0;
+  if (versions->newest.count >= run->file.job_count) return CLI_OK;
+  int code = cli_flow_find(run->cli, run->flow_id, &found);
+  if (code != CLI_OK) return code;
+  const struct ff_flow *f = &found.flow;
+  for (size_t i = 0; i < versions->newest.count; i++)
+    unsuccessful += !versions->newest.items[i].is_completed;
+  bool only_lost_races = !f->members_failed && !f->members_expired && f->members_cancelled &&
+                         f->members_cancelled == f->members_cancelled_quorum;
+  versions->is_stored = only_lost_races || f->members_completed + unsuccessful >= f->node_count;
+  ff_clear(&found);
+  return CLI_OK;
+}
+
+int flow_versions_find(struct run *run, struct flow_versions *out) {
+  struct collector c = {.run = run};
+  int code = collect_queues(&c);
+  *out = (struct flow_versions){0};
+  set_flow_id(run, 0);
+  if (c.steps.count) {
+    qsort(c.steps.items, c.steps.count, sizeof *c.steps.items, compare_steps);
+    out->all.items =
+        arena_copy(&run->file.arena, c.steps.items, c.steps.count * sizeof *c.steps.items);
+    out->all.count = c.steps.count;
+  }
+  free(c.steps.items);
+  if (code != CLI_OK || !out->all.count) return code;
+  const struct stored_step *newest = out->all.items;
+  for (size_t i = 1; i < out->all.count; i++)
+    if (is_newer(&out->all.items[i], newest)) newest = &out->all.items[i];
+  out->number = newest->version;
+  set_flow_id(run, out->number);
+  out->newest = steps_of_flow(out->all, run->flow_id);
+  out->is_stored = out->newest.count > 0;
+  if (out->is_stored) code = check_resumable(run, out);
+  else out->newest = steps_of_flow(out->all, newest->flow_id.text);
+  if (!out->is_stored) set_flow_id(run, ++out->number);
+  return code;
+}
+
+static bool is_leftover(const struct run *run, const struct stored_step *s) {
+  return !s->is_finished && strcmp(s->flow_id.text, run->flow_id) != 0;
+}
+
+int flow_versions_check_idle(const struct run *run, const struct flow_versions *versions) {
+  for (size_t i = 0; i < versions->all.count; i++) {
+    const struct stored_step *s = &versions->all.items[i];
+    char name[256];
+    if (is_leftover(run, s) && s->is_running)
+      return cli_error(CLI_REFUSED,
+                       "step \"%s\" of an earlier version of %s is still running; wait for it, or "
+                       "stop that `ff flow run`",
+                       cli_line(s->name, name, sizeof name), run->file.name);
+  }
+  return CLI_OK;
+}
+
+int flow_versions_cancel_earlier(const struct run *run, const struct flow_versions *versions) {
+  const char *cancelled = "";
+  for (size_t i = 0; i < versions->all.count; i++) {
+    const struct stored_step *s = &versions->all.items[i];
+    struct ff_cancel_flow_args args = FF_ARGS(cancel_flow);
+    struct ff_error error = {0};
+    if (!is_leftover(run, s) || strcmp(s->flow_id.text, cancelled) == 0) continue;
+    cancelled = s->flow_id.text;
+    args.flow_id = ff_text(cancelled);
+    args.cancellation_policy = ff_text("cancel_all");
+    args.reason = ff_text("replaced by a newer version of the flow file");
+    args.wait = FF_flow_wait_wait_indefinite;
+    /* A concurrent `ff flow run`, or an operator, may have cancelled it already. */
+    if (ff_cancel_flow(run->cli->engine, &args, NULL, &error) != FF_OK &&
+        error.code != FF_CODE_flow_already_terminal)
+      return cli_fail_about(run->cli, cancelled, &error);
+  }
+  return CLI_OK;
+}

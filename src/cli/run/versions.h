@@ -1,0 +1,69 @@
+/*
+ * The versions of a flow file. Each edit creates a flow, which keeps the unchanged results of the previous one.
+ *
+ * The runs of all versions are in the file's queues, and their tags say which version they belong to. Only the newest
+ * version is ever resumed, so restoring earlier contents is an edit like any other.
+ */
+#ifndef CLI_RUN_VERSIONS_H
+#define CLI_RUN_VERSIONS_H
+
+#include "cli/flow/file.h"
+#include "run.h"
+
+#define TAG_STEP "flow.step"
+#define TAG_NEEDS "flow.needs"
+#define TAG_VERSION "flow.version"       /* absent in the first version */
+#define TAG_DEFINITION "flow.definition" /* absent in the runs of 0.6.0 and earlier */
+#define TAG_KEPT "flow.kept"             /* the run whose result this run copies */
+
+enum { DEFINITION_SIZE = 17 };
+
+/* The run of a step in some version. */
+struct stored_step {
+  struct ff_id id, flow_id;
+  struct ff_str name, needs, definition;
+  struct ff_id result_id; /* the run that has its result; "" = none */
+  int64_t version, completed_at;
+  bool is_finished, is_completed, was_restarted;
+  bool is_running; /* in a process that may be alive */
+};
+
+struct stored_steps {
+  struct stored_step *items;
+  size_t count;
+};
+
+struct flow_versions {
+  struct stored_steps all;    /* sorted by flow, and then in the order of each file */
+  struct stored_steps newest; /* a part of `all` */
+  int64_t number;             /* of the file's version */
+  bool is_stored;             /* that version is the newest */
+};
+
+/* ---- versions.c; all functions return an exit code ---- */
+/* Sets run->flow_id. The result is in the file's arena. */
+int flow_versions_find(struct run *run, struct flow_versions *out);
+/* Fails if another process is still running a step of an earlier version. */
+int flow_versions_check_idle(const struct run *run, const struct flow_versions *versions);
+/* Cancels the unfinished flows of earlier versions. */
+int flow_versions_cancel_earlier(const struct run *run, const struct flow_versions *versions);
+
+/* ---- kept_steps.c ---- */
+/* A digest of the step's command, environment and dependencies. */
+void flow_step_definition(const struct run *run, const struct run_job *job,
+                          char out[DEFINITION_SIZE]);
+/* For a version that is not stored yet, says which steps it keeps. *out has an entry for each job: the run with the
+ * result to keep, or NULL. Returns an exit code. */
+int flow_choose_kept(struct run *run, const struct flow_versions *versions,
+                     const struct ff_id ***out);
+/* The stored step's value of TAG_NEEDS. */
+struct ff_str flow_needs_text(struct run *run, const struct flow_step *step);
+
+/* ---- undefined_steps.c: for runs without TAG_DEFINITION; `earlier` has an entry or NULL for each job ---- */
+/* Sets the definitions of the previous version's steps that match their jobs. Returns an exit code. */
+int flow_recover_definitions(struct run *run, struct stored_steps previous,
+                             struct stored_step *const *earlier);
+/* Adds the tag to the runs of a resumed flow. Returns an exit code. */
+int flow_record_definitions(struct run *run, const struct flow_versions *versions);
+
+#endif
